@@ -7,10 +7,21 @@ import { until } from '../lib/check.mjs';
 
 const DOCS = path.resolve(import.meta.dirname, '../../../docs/embedding.md');
 
+/** Collects the events from the start: a listener that the story adds after the page has loaded would miss the first ones. */
+const COLLECT = `
+  Object.assign(window, { meeting, seen: [] });
+  for (const name of ['joined', 'left', 'participant-joined', 'participant-left', 'media', 'chat', 'hand', 'error'])
+    meeting.addEventListener(name, ({ detail }) => window.seen.push([name, detail]));
+`;
+
+/** Waits for an event of the meeting in an application's page; returns its detail. */
+const eventOf = (page, name, test = () => true) =>
+  until(`event ${name}`, async () => (await page.evaluate(() => window.seen)).find(([each, detail]) => each === name && test(detail))?.[1]);
+
 /** Serves the example with the address of the node, on an origin of its own; `undefined` if this machine lacks the address. */
 async function application(node, address) {
   const [, example] = /```html\n([\s\S]*?)```/.exec(readFileSync(DOCS, 'utf8'));
-  const body = example.replace('http://localhost:7880', node.url).replace('const meeting =', 'const meeting = window.meeting =');
+  const body = example.replace('http://localhost:7880', node.url).replace(/const meeting = .*/, line => line + COLLECT);
   const server = http.createServer((_, response) => response.writeHead(200, { 'content-type': 'text/html' }).end(body));
   await new Promise(resolve => server.listen(0, address).once('listening', resolve).once('error', resolve));
   return server.address() ? server : undefined;
@@ -25,14 +36,7 @@ export default {
     const stranger = await application(stage.node, '::1');
     try {
       const { page } = await stage.open(`http://127.0.0.1:${server.address().port}/`);
-      const events = await page.evaluateHandle(() => {
-        const seen = [];
-        for (const name of ['joined', 'left', 'participant-joined', 'participant-left', 'media', 'chat', 'hand', 'error'])
-          window.meeting.addEventListener(name, ({ detail }) => seen.push([name, detail]));
-        return seen;
-      });
-      const event = (name, test = () => true) =>
-        until(`event ${name}`, async () => (await events.jsonValue()).find(([each, detail]) => each === name && test(detail))?.[1]);
+      const event = (name, test) => eventOf(page, name, test);
       const refused = (method, ...values) =>
         page.evaluate(
           ([name, args]) =>
@@ -82,9 +86,7 @@ export default {
       if (!stranger) return;
       const origin = `http://[::1]:${stranger.address().port}`;
       const other = await stage.open(origin);
-      const why = await other.page.evaluate(
-        () => new Promise(resolve => window.meeting.addEventListener('error', ({ detail }) => resolve(detail.message))),
-      );
+      const why = (await eventOf(other.page, 'error')).message;
       assert.ok(why.endsWith(`meetings.embed_origins of the node has to contain ${origin}`), why);
     } finally {
       server.close();
