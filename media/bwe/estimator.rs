@@ -361,12 +361,16 @@ impl BandwidthEstimator {
         // While the path has shown no limit, seek the bandwidth for all layers at once.
         let all = self.bandwidth.is_none().then_some(self.need.requested as f64);
         if let Some(target) = self.schedule.next_target(self.estimate, next, all, now) {
-            self.prober.start(target.min(ESTIMATE_MAX_BPS as f64), self.schedule.failures(), now);
+            self.prober.start(target.min(ESTIMATE_MAX_BPS as f64), self.schedule.probe_length(), now);
         }
     }
 
     fn apply_probe(&mut self, result: ProbeResult, now: Instant) {
         match result {
+            // Shapers let a short probe pass as a burst, although the path's limit is unchanged.
+            ProbeResult::Carried(_) if self.bandwidth.is_some() && self.schedule.probe_length() == 0 => {
+                return self.schedule.repeat_longer();
+            }
             ProbeResult::Carried(bandwidth) => {
                 self.bandwidth = self.bandwidth.filter(|known| *known > bandwidth);
                 self.raise(bandwidth, now);

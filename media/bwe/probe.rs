@@ -4,7 +4,7 @@
 use std::time::{Duration, Instant};
 
 /// Duration of a probe. A path that carries only half of the rate delays packets by as much. Shapers and policers let
-/// short bursts pass, so probes last longer after increases that failed in spite of a probe.
+/// short bursts pass, so probes last longer to confirm a result, and after increases that failed in spite of a probe.
 const PROBE_TIMES: [Duration; 3] = [Duration::from_millis(80), Duration::from_millis(320), Duration::from_millis(640)];
 /// Delay of the queue in milliseconds at which a probe ends early.
 const QUEUE_MAX_MS: f64 = 50.0;
@@ -61,11 +61,11 @@ pub(super) struct Prober {
 }
 
 impl Prober {
-    pub(super) fn start(&mut self, target_bps: f64, failures: usize, now: Instant) {
+    pub(super) fn start(&mut self, target_bps: f64, length: usize, now: Instant) {
         self.running = Some(Running {
             target_bps,
             since: now,
-            duration: PROBE_TIMES[failures.min(PROBE_TIMES.len() - 1)],
+            duration: PROBE_TIMES[length.min(PROBE_TIMES.len() - 1)],
             bytes: 0,
             packets: 0,
             first: None,

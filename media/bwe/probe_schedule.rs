@@ -45,11 +45,13 @@ pub(super) struct ProbeSchedule {
     /// Time of the last increase of the estimate by a probe.
     raised_at: Option<Instant>,
     failed_step: Option<FailedStep>,
+    /// Whether the next probe has to confirm the result of a short one.
+    is_confirming: bool,
 }
 
 impl ProbeSchedule {
     pub(super) fn new(now: Instant) -> Self {
-        Self { next_probe: now, pause: PROBE_PAUSE, raised_at: None, failed_step: None }
+        Self { next_probe: now, pause: PROBE_PAUSE, raised_at: None, failed_step: None, is_confirming: false }
     }
 
     /// Returns the bit rate of a probe that is due, to increase the estimate to `next`, or to `all` if there is no reason
@@ -71,8 +73,19 @@ impl ProbeSchedule {
         self.failed_step.map_or(0, |step| step.count as usize)
     }
 
+    /// Returns the length of the next probe as a step; 0 is the shortest.
+    pub(super) fn probe_length(&self) -> usize {
+        self.failures().max(self.is_confirming.into())
+    }
+
+    /// Has a longer probe follow at once.
+    pub(super) fn repeat_longer(&mut self) {
+        self.is_confirming = true;
+    }
+
     /// Sets the time of the next probe after the result of the last one.
     pub(super) fn record_result(&mut self, result: ProbeResult, now: Instant) {
+        self.is_confirming = false;
         match result {
             ProbeResult::Carried(_) => (self.next_probe, self.pause) = (now, PROBE_PAUSE),
             ProbeResult::Exceeded(_) => {

@@ -104,10 +104,22 @@ fn stalls_of_a_wireless_line_are_no_congestion() {
 fn policed_line_settles() {
     let mut missed = Missed::default();
     for seed in SEEDS {
-        let mut meeting = Meeting::new(3, 2, Line { queue_ms: 0.0, ..Line::new(2e6, seed) }, seed);
+        let mut meeting = Meeting::new(3, 2, Line { queue_ms: 0.0, burst: 15_000.0, ..Line::new(2e6, seed) }, seed);
         meeting.run(200);
         let report = meeting.report(20, 200);
         missed.check(&format!("policed-{seed}"), &meeting, &report, report.switches <= 3);
+    }
+}
+
+#[test]
+fn bursts_that_a_shaper_lets_pass_raise_no_layer() {
+    let mut missed = Missed::default();
+    for seed in SEEDS {
+        let rates = vec![(0, 4e6), (15_000, 6.5e5)];
+        let mut meeting = Meeting::new(3, 2, Line { rates, burst: 3_000.0, ..Line::new(0.0, seed) }, seed);
+        meeting.run(80);
+        let report = meeting.report(18, 80);
+        missed.check(&format!("shaped-{seed}"), &meeting, &report, report.switches == 0);
     }
 }
 

@@ -18,7 +18,7 @@ pub(super) struct Line {
     pub(super) loss: f64,
     /// Longest queue in milliseconds; 0 = a policer, which drops instead.
     pub(super) queue_ms: f64,
-    /// Bytes that a policer lets pass at once.
+    /// Bytes that a policer or a shaper lets pass at once.
     pub(super) burst: f64,
     /// Milliseconds for which nothing passes, about every second, as on Wi-Fi and mobile networks.
     pub(super) stall_ms: u64,
@@ -39,7 +39,7 @@ impl Line {
             rates: vec![(0, rate)],
             loss: 0.0,
             queue_ms: 400.0,
-            burst: 15_000.0,
+            burst: 0.0,
             stall_ms: 0,
             delay: 20,
             random: SmallRng::seed_from_u64(seed),
@@ -77,13 +77,12 @@ impl Line {
             return Vec::new();
         }
         let bytes = self.rate(now) / 8_000.0;
-        self.credit = (self.credit + bytes).min(if self.queue_ms == 0.0 { self.burst } else { bytes });
-        let mut left = bytes;
+        self.credit = (self.credit + bytes).min(self.burst.max(bytes));
         let mut delivered = Vec::new();
         while let Some((id, size, since)) = self.queue.front_mut() {
-            let carried = left.min(*size);
+            let carried = self.credit.min(*size);
             *size -= carried;
-            left -= carried;
+            self.credit -= carried;
             self.queued -= carried;
             if *size > 0.0 {
                 break;
