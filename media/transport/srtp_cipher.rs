@@ -1,9 +1,10 @@
-//! The two SRTP ciphers, with aws-lc-rs: derivation of session keys, and encryption of single packets with a given
+//! The two SRTP ciphers: derivation of session keys, and encryption of single packets with a given
 //! index.
 
 use aws_lc_rs::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use aws_lc_rs::cipher::{AES_128, EncryptingKey, EncryptionContext, UnboundCipherKey};
-use aws_lc_rs::{constant_time, hmac};
+use aws_lc_rs::constant_time;
+use hmac::Mac;
 
 use super::error::SrtpError;
 use super::srtp::SrtpProfile;
@@ -12,6 +13,9 @@ const GCM_TAG: usize = 16;
 const SHA1_TAG: usize = 10;
 const RTCP_HEADER: usize = 8;
 const RTCP_TRAILER: usize = 4;
+
+/// RustCrypto's HMAC: aws-lc-rs copies a context of over 1 kB for each tag, which takes longer than hashing an audio packet.
+type HmacSha1 = hmac::Hmac<sha1::Sha1>;
 
 /// Purpose of a session key; the value is its first label in RFC 3711 §4.3.2.
 #[derive(Clone, Copy, Debug)]
@@ -25,7 +29,7 @@ pub(super) enum Cipher {
     /// AEAD_AES_128_GCM.
     Gcm { key: LessSafeKey, salt: [u8; 12] },
     /// AES_CM_128_HMAC_SHA1_80.
-    Cm { key: EncryptingKey, salt: [u8; 14], authentication: hmac::Key },
+    Cm { key: EncryptingKey, salt: [u8; 14], authentication: HmacSha1 },
 }
 
 impl std::fmt::Debug for Cipher {
@@ -75,7 +79,7 @@ impl Cipher {
                 let (mut session_salt, mut authentication) = ([0; 14], [0; 20]);
                 derive_key(&master, salt, label + 1, &mut authentication);
                 derive_key(&master, salt, label + 2, &mut session_salt);
-                let authentication = hmac::Key::new(hmac::HMAC_SHA1_FOR_LEGACY_USE_ONLY, &authentication);
+                let authentication = HmacSha1::new_from_slice(&authentication).expect("HMAC takes keys of any length");
                 Self::Cm { key: counter_mode(&session), salt: session_salt, authentication }
             }
         }
@@ -197,11 +201,11 @@ fn mask(target: &mut [u8], bits: &[u8]) {
     target.iter_mut().zip(bits).for_each(|(byte, bit)| *byte ^= bit);
 }
 
-fn sha1_tag(key: &hmac::Key, parts: &[&[u8]]) -> [u8; SHA1_TAG] {
-    let mut context = hmac::Context::with_key(key);
+fn sha1_tag(key: &HmacSha1, parts: &[&[u8]]) -> [u8; SHA1_TAG] {
+    let mut context = key.clone();
     parts.iter().for_each(|part| context.update(part));
-    let tag = context.sign();
-    *tag.as_ref().first_chunk().expect("HMAC-SHA1 gives 20 bytes")
+    let tag = context.finalize().into_bytes();
+    *tag.first_chunk().expect("HMAC-SHA1 gives 20 bytes")
 }
 
 fn check(expected: &[u8], found: &[u8]) -> Result<(), SrtpError> {
