@@ -152,6 +152,19 @@ pub struct ReceiveSection {
     pub rids: Vec<String>,
     /// SSRCs from `a=ssrc`, lowest layer first (`a=ssrc-group:SIM`), each with its RTX SSRC (`FID`).
     pub ssrcs: Vec<(u32, Option<u32>)>,
+    /// The client's stream of FlexFEC packets, if negotiated.
+    pub flexfec: Option<FlexFec>,
+}
+
+/// A stream of FlexFEC repair packets (`a=ssrc-group:FEC-FR`, RFC 5956 §4.3).
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub struct FlexFec {
+    /// Payload type of the repair packets.
+    pub pt: u8,
+    /// SSRC of the repair packets.
+    pub ssrc: u32,
+    /// SSRC of the media.
+    pub protected_ssrc: u32,
 }
 
 impl ReceiveSection {

@@ -7,6 +7,7 @@ mod accepted;
 mod arrivals;
 mod binding;
 mod feedback;
+mod flexfec;
 mod key_frame;
 mod missing;
 mod reception;
@@ -25,8 +26,9 @@ pub use state::{IngressState, IngressStateError};
 use crate::codec::{Codec, ExtensionIds, Kind, Payload, ReceiveSection};
 use crate::command::LayerSnapshot;
 use crate::id::TrackKey;
-use crate::packet::rtp::RtpHeader;
+use crate::packet::rtp::{self, RtpHeader};
 use arrivals::Arrivals;
+use flexfec::FlexFecDecoder;
 use reception::SenderReport;
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
@@ -34,6 +36,9 @@ use stream::{Extensions, MediaPacket, ReceivedPacket, Stream};
 
 /// Streams of one peer: LiveKit's clients publish a few tracks with at most 3 layers each.
 pub const STREAMS_MAX: usize = 32;
+
+/// Streams of one peer that FlexFEC repairs; each needs up to 350 kB. Further ones have retransmissions only.
+const FLEXFEC_STREAMS_MAX: usize = 4;
 
 /// Longest round-trip time in microseconds with which repeated audio arrives before it is played. libwebrtc's jitter buffer
 /// grows to the delay of repeated packets, which would become noticeable in a conversation.
@@ -102,6 +107,7 @@ pub struct Ingress {
     routes: BTreeMap<u32, Route>,
     /// SSRCs that a newer one has replaced, each with the time until which its late packets are ignored.
     replaced_ssrcs: VecDeque<(u32, i64)>,
+    flexfec: Vec<FlexFecDecoder>,
     arrivals: Arrivals,
     rtt_us: Option<i64>,
     next_report_us: Option<i64>,
@@ -124,6 +130,7 @@ impl Ingress {
             streams: Vec::new(),
             routes: BTreeMap::new(),
             replaced_ssrcs: VecDeque::new(),
+            flexfec: Vec::new(),
             arrivals: Arrivals::default(),
             rtt_us: None,
             next_report_us: None,
@@ -136,6 +143,10 @@ impl Ingress {
     /// Replaces the list of sections. Streams end if their track has no section any more.
     pub fn configure(&mut self, _now: Instant, extensions: ExtensionIds, sections: Vec<ReceiveSection>) {
         self.extensions = extensions;
+        let protected = sections.iter().filter_map(|section| section.flexfec).take(FLEXFEC_STREAMS_MAX);
+        if !protected.clone().eq(self.flexfec.iter().map(|decoder| decoder.streams)) {
+            self.flexfec = protected.map(FlexFecDecoder::new).collect();
+        }
         self.sections = sections;
         for index in 0..self.streams.len() {
             let Some(stream) = self.streams.get_mut(index).and_then(Option::as_mut) else { continue };
@@ -168,8 +179,36 @@ impl Ingress {
         if let Some(sequence) = extensions.transport_cc {
             self.arrivals.record(at_us, sequence, header.ssrc);
         }
+        self.receive(at_us, &ReceivedPacket { header, packet, extensions }, false)
+    }
+
+    /// Returns a lost packet that FlexFEC has restored, with its bytes. Call it after [`Ingress::handle_rtp`] until it returns
+    /// `None`.
+    pub fn recover_protected(&mut self, now: Instant) -> Option<(Accepted, Vec<u8>)> {
+        loop {
+            let packet = self.flexfec.iter_mut().find_map(FlexFecDecoder::restore)?;
+            let Ok(header) = rtp::parse(&packet) else { continue };
+            let extensions = Extensions::read(&self.extensions, &header, &packet);
+            let restored = ReceivedPacket { header: &header, packet: &packet, extensions };
+            if let Some(accepted) = self.receive(self.micros(now), &restored, true) {
+                return Some((accepted, packet));
+            }
+        }
+    }
+
+    fn receive(&mut self, at_us: i64, wire: &ReceivedPacket<'_>, is_restored: bool) -> Option<Accepted> {
+        let (header, packet) = (wire.header, wire.packet);
+        for decoder in &mut self.flexfec {
+            if header.ssrc == decoder.streams.protected_ssrc {
+                decoder.add_media(&self.extensions, header, packet);
+            } else if header.ssrc == decoder.streams.ssrc {
+                let payload = header.payload(packet).ok().and_then(|payload| packet.get(payload));
+                self.counters.malformed += u64::from(!decoder.add_repair(payload.unwrap_or_default()));
+                return None;
+            }
+        }
         let known = self.routes.get(&header.ssrc).copied();
-        let Some(route) = known.or_else(|| self.bind(at_us, header, &extensions)) else {
+        let Some(route) = known.or_else(|| self.bind(at_us, header, &wire.extensions)) else {
             self.counters.unbound += 1;
             return None;
         };
@@ -189,7 +228,7 @@ impl Ingress {
             return None;
         };
         let (codec, nack) = (table.codec, self.requests(table));
-        let mut media = MediaPacket { sequence: header.sequence, payload, codec, nack, recovered: false };
+        let mut media = MediaPacket { sequence: header.sequence, payload, codec, nack, recovered: is_restored };
         if route.repair {
             let (original, _) = packet.get(media.payload.clone())?.split_first_chunk::<2>().or_else(|| {
                 self.counters.padding += 1;
@@ -203,9 +242,10 @@ impl Ingress {
                 return None;
             }
         }
-        let wire = ReceivedPacket { header, packet, extensions };
+        // A restored packet is no answer to a NACK, so its delay is no round-trip time.
+        let rtt_us = if is_restored { &mut None } else { &mut self.rtt_us };
         let stream = self.streams.get_mut(route.stream)?.as_mut()?;
-        let mut accepted = stream.accept(at_us, &wire, media, &mut self.rtt_us, &mut self.counters)?;
+        let mut accepted = stream.accept(at_us, wire, media, rtt_us, &mut self.counters)?;
         accepted.stream = route.stream;
         Some(accepted)
     }

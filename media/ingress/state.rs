@@ -84,8 +84,7 @@ impl Ingress {
         let clock_us = state.clock_us.saturating_add(i64::try_from(age.as_micros()).unwrap_or(i64::MAX));
         ingress.clock_offset_us = clock_us;
         ingress.rtt_us = state.rtt_us;
-        ingress.extensions = state.extensions;
-        ingress.sections = state.sections;
+        ingress.configure(now, state.extensions, state.sections);
         ingress.streams = state.streams;
         ingress.arrivals = state.arrivals;
         ingress.next_report_us =

@@ -1,7 +1,7 @@
 //! Entry points for fuzzing: no input may cause a panic or unbounded growth.
 
 use super::dependency_descriptor::DependencyReader;
-use super::{payload, red, rtcp, rtp, vp8};
+use super::{flexfec, payload, red, rtcp, rtp, vp8};
 use crate::codec::Codec;
 
 /// Parses `bytes` as an RTP packet with all its extensions.
@@ -34,6 +34,9 @@ pub fn fuzz_payload(bytes: &[u8]) {
     }
     if let Ok(primary) = red::primary(bytes) {
         assert!(primary.len() < bytes.len(), "the primary block is within the payload");
+    }
+    if let Some(restored) = flexfec::Repair::parse(bytes).and_then(|repair| repair.restore(0, |_| Some(bytes))) {
+        assert!(restored.len() < bytes.len(), "a restored packet is shorter than its repair packet");
     }
     let mut reader = DependencyReader::default();
     let _ = reader.read(bytes);

@@ -4,6 +4,7 @@
 pub mod av1;
 mod cursor;
 pub mod dependency_descriptor;
+pub mod flexfec;
 pub mod fuzz;
 pub mod h264;
 pub mod h265;

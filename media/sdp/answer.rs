@@ -1,8 +1,9 @@
 //! Negotiation of a peer connection on which the client makes the offers: the v0 publisher connection, or the single
 //! connection of v1.
 
-use crate::codec::{ExtensionIds, Kind, Payload, ReceiveSection, RemoteTransport, SendSection};
+use crate::codec::{ExtensionIds, Kind, Payload, RemoteTransport, SendSection};
 use crate::id::TrackKey;
+use crate::sdp::answered_section::AnsweredSection;
 use crate::sdp::codec_selection::{self, UsablePayload};
 use crate::sdp::local_description::{
     LocalBody, LocalPayload, LocalSection, LocalSource, SessionHeader, session_id, write_description,
@@ -12,8 +13,8 @@ use crate::sdp::published_tracks::{Announced, MAX_LAYERS, Publishing, bind, lowe
 use crate::sdp::remote_description::{Description, Direction, Section};
 use crate::sdp::subscribed_tracks::{Receiving, Subscription, assign_sections, missing_sections};
 use crate::sdp::{
-    CodecPolicy, LocalTransport, Negotiated, PublishedSection, PublishedTrack, SdpError, SubscribedTrack, extensions,
-    import, previous_description,
+    CodecPolicy, LocalTransport, Negotiated, PublishedTrack, SdpError, SubscribedTrack, extensions, import,
+    previous_description,
 };
 use std::collections::BTreeMap;
 
@@ -21,22 +22,6 @@ use std::collections::BTreeMap;
 pub const MAX_TRACKS: usize = 2 * MAX_SECTIONS;
 /// Offers without new sections after which requested sections are requested again.
 const MAX_OFFERS_WITHOUT_SECTIONS: u8 = 3;
-
-/// One section of the client's last offer and of its answer.
-#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
-pub(super) struct AnsweredSection {
-    pub(super) mid: String,
-    /// Kind of media; `None` for data and for rejected sections.
-    pub(super) kind: Option<Kind>,
-    /// Payload types that both sides support, in the server's order.
-    pub(super) usable: Vec<UsablePayload>,
-    pub(super) publishing: Publishing,
-    pub(super) receiving: Receiving,
-    /// Payload types of the last answer.
-    payloads: Vec<Payload>,
-    rids: Vec<String>,
-    ssrcs: Vec<(u32, Option<u32>)>,
-}
 
 /// Negotiation state of a peer connection on which the client makes the offers: the v0 publisher connection, or the
 /// single connection of v1.
@@ -269,9 +254,9 @@ impl Answerer {
             remote,
             ice_restart: false,
             extensions: self.extensions,
-            receivers: self.sections.iter().filter_map(receiver).collect(),
+            receivers: self.sections.iter().filter_map(AnsweredSection::receiver).collect(),
             senders: self.sections.iter().filter_map(|section| self.sender(section)).collect(),
-            published: self.sections.iter().filter_map(published).collect(),
+            published: self.sections.iter().filter_map(AnsweredSection::published).collect(),
             mid_to_track_id: placed().map(|(mid, s)| (mid, s.track.track_sid.clone())).collect(),
             unplaced: (count(Kind::Audio), count(Kind::Video)),
             data: self.data,
@@ -364,6 +349,7 @@ impl Answerer {
             payloads: Vec::new(),
             rids: Vec::new(),
             ssrcs: section.media_ssrcs().into_iter().take(MAX_LAYERS).collect(),
+            flexfec: codec_selection::flexfec(section).filter(|_| active),
         }
     }
 
@@ -424,6 +410,7 @@ impl Answerer {
                 .into_iter()
                 .map(|accepted| local_payload(kind, accepted, track, subscription, single))
                 .collect(),
+            flexfec_pt: answered.flexfec.map(|flexfec| flexfec.pt),
             extensions: extensions::answered(offered, ids),
             rids,
             simulcast: !offered.simulcast.is_empty(),
@@ -433,28 +420,6 @@ impl Answerer {
                 ssrc: track.ssrc,
                 rtx_ssrc: track.rtx_ssrc,
             }),
-        }
-    }
-}
-
-impl AnsweredSection {
-    /// A section of an answer before a resume, until the client's next offer updates it.
-    fn resumed(old: Section) -> Self {
-        Self {
-            // A data section without a direction attribute counts as `sendrecv`; it must not look like a sending
-            // section.
-            receiving: Receiving {
-                available: false,
-                needs_inactive: old.is_rtp() && !old.rejected && old.direction.sends(),
-                was_used: true,
-            },
-            kind: old.media.kind(),
-            mid: old.mid,
-            usable: Vec::new(),
-            publishing: Publishing::default(),
-            payloads: Vec::new(),
-            rids: Vec::new(),
-            ssrcs: Vec::new(),
         }
     }
 }
@@ -483,32 +448,4 @@ fn bind_all(sections: &mut [AnsweredSection], tracks: &mut [Announced]) {
     let mut list: Vec<(Kind, &mut Publishing)> =
         sections.iter_mut().filter_map(|section| Some((section.kind?, &mut section.publishing))).collect();
     bind(&mut list, tracks);
-}
-
-fn receiver(section: &AnsweredSection) -> Option<ReceiveSection> {
-    let track = section.publishing.binding.as_ref()?.track;
-    Some(ReceiveSection {
-        mid: section.mid.clone(),
-        track,
-        kind: section.kind?,
-        payloads: section.payloads.clone(),
-        rids: section.rids.clone(),
-        ssrcs: section.ssrcs.clone(),
-    })
-}
-
-fn published(section: &AnsweredSection) -> Option<PublishedSection> {
-    let mut codecs: Vec<crate::codec::Codec> = Vec::new();
-    for payload in &section.payloads {
-        if !codecs.contains(&payload.codec) {
-            codecs.push(payload.codec);
-        }
-    }
-    Some(PublishedSection {
-        track: section.publishing.binding.as_ref()?.track,
-        mid: section.mid.clone(),
-        sdp_cid: section.publishing.sdp_cid.clone(),
-        codecs,
-        rids: section.rids.clone(),
-    })
 }

@@ -1,6 +1,6 @@
 //! Selection of payload types for a section: which ones, in which order, and with which parameters and feedback.
 
-use crate::codec::{Codec, Kind, Payload};
+use crate::codec::{Codec, FlexFec, Kind, Payload};
 use crate::sdp::remote_description::{Format, Section};
 use crate::sdp::{CodecPolicy, PublishedTrack, SubscribedTrack, extensions};
 
@@ -44,6 +44,15 @@ fn rtx_of(section: &Section, format: &Format) -> Option<u8> {
             && parameter(&candidate.fmtp, "apt").and_then(|apt| apt.parse().ok()) == Some(format.pt)
     };
     section.formats.iter().find(is_rtx).map(|rtx| rtx.pt)
+}
+
+/// Returns the FlexFEC stream that a publisher offers. libwebrtc offers none with simulcast.
+pub(super) fn flexfec(section: &Section) -> Option<FlexFec> {
+    let format = section.formats.iter().find(|format| format.name.eq_ignore_ascii_case("flexfec-03"))?;
+    let (_, members) = section.ssrc_groups.iter().find(|(semantics, _)| semantics == "FEC-FR")?;
+    let &[protected_ssrc, ssrc] = members.as_slice() else { return None };
+    let fits = section.media.kind() == Some(Kind::Video) && !RTCP_LOOKALIKES.contains(&format.pt);
+    fits.then_some(FlexFec { pt: format.pt, ssrc, protected_ssrc })
 }
 
 /// Returns all usable payload types in the policy's order of codecs; those of one codec keep the client's order.

@@ -43,6 +43,8 @@ pub(super) enum LocalBody {
         kind: Kind,
         direction: Direction,
         payloads: Vec<LocalPayload>,
+        /// Payload type of FlexFEC packets to receive.
+        flexfec_pt: Option<u8>,
         extensions: Vec<(u8, &'static str)>,
         /// Simulcast streams to receive, in the order of the offer.
         rids: Vec<String>,
@@ -130,14 +132,12 @@ fn write_section(out: &mut String, head: &SessionHeader<'_>, section: &LocalSect
             write_transport(out, head, mid, first);
             let _ = write!(out, "a=sctp-port:{DEFAULT_SCTP_PORT}\r\na=max-message-size:{MAX_MESSAGE_SIZE}\r\n");
         }
-        LocalBody::Rtp { kind, direction, payloads, extensions, rids, simulcast, source } => {
+        LocalBody::Rtp { kind, direction, payloads, flexfec_pt, extensions, rids, simulcast, source } => {
             let media = if *kind == Kind::Audio { "audio" } else { "video" };
             let _ = write!(out, "m={media} 9 {protocol}");
-            for payload in payloads {
-                let _ = write!(out, " {}", payload.pt);
-                if let Some(rtx) = payload.rtx_pt {
-                    let _ = write!(out, " {rtx}");
-                }
+            let types = payloads.iter().flat_map(|payload| [Some(payload.pt), payload.rtx_pt]);
+            for pt in types.chain([*flexfec_pt]).flatten() {
+                let _ = write!(out, " {pt}");
             }
             out.push_str("\r\nc=IN IP4 0.0.0.0\r\na=rtcp:9 IN IP4 0.0.0.0\r\n");
             write_transport(out, head, mid, first);
@@ -150,6 +150,10 @@ fn write_section(out: &mut String, head: &SessionHeader<'_>, section: &LocalSect
             }
             out.push_str("a=rtcp-mux\r\na=rtcp-rsize\r\n");
             payloads.iter().for_each(|payload| write_payload(out, payload));
+            if let Some(pt) = flexfec_pt {
+                // The format requires a repair window, in microseconds. This is libwebrtc's value.
+                let _ = write!(out, "a=rtpmap:{pt} flexfec-03/90000\r\na=fmtp:{pt} repair-window=10000000\r\n");
+            }
             write_streams(out, rids, *simulcast);
             if let Some(source) = source {
                 write_source(out, source, payloads.iter().any(|payload| payload.rtx_pt.is_some()));

@@ -5,6 +5,7 @@
 //! the media plane.
 
 mod answer;
+mod answered_section;
 mod candidates;
 mod codec_selection;
 mod extensions;

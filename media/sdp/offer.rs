@@ -453,6 +453,7 @@ impl OfferedSection {
                     payloads: self.payloads.clone(),
                     rids: Vec::new(),
                     simulcast: false,
+                    flexfec_pt: None,
                     source: self.track.as_ref().map(|track| LocalSource {
                         stream_id: if self.reused { reused_stream_id(track) } else { track.stream_id.clone() },
                         track_sid: track.track_sid.clone(),

@@ -3,7 +3,7 @@
 use crate::codec::Kind;
 use crate::id::TrackKey;
 use crate::sdp::SubscribedTrack;
-use crate::sdp::answer::AnsweredSection;
+use crate::sdp::answered_section::AnsweredSection;
 use crate::sdp::codec_selection;
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "virtual time needs one instant to count from")]
 
 mod feedback;
+mod flexfec;
 
 use super::*;
 use crate::codec::Payload;
@@ -39,6 +40,7 @@ fn section(mid: &str, track: TrackKey, codec: Codec, pt: u8, rtx_pt: Option<u8>)
         payloads: vec![payload],
         rids: Vec::new(),
         ssrcs: Vec::new(),
+        flexfec: None,
     }
 }
 

@@ -42,6 +42,9 @@ impl WorkerCore {
             }
             self.accept(now, index, &accepted, packet);
         }
+        while let Some((recovered, packet)) = self.peers[index].ingress.recover_protected(now) {
+            self.accept(now, index, &recovered, &packet);
+        }
     }
 
     fn accept(&mut self, now: Instant, index: usize, accepted: &Accepted, packet: &[u8]) {

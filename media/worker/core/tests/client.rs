@@ -325,6 +325,7 @@ impl Client {
     /// Prepares the receiver for the current sending sections.
     pub(super) fn configure_sink(&mut self, now: Instant) {
         let sections = self.senders.iter().map(|section| ReceiveSection {
+            flexfec: None,
             mid: section.mid.clone(),
             track: section.track,
             kind: section.kind,

@@ -207,6 +207,7 @@ impl World {
             self.clients[client].streams.push(stream);
         }
         self.clients[client].receivers.push(ReceiveSection {
+            flexfec: None,
             mid,
             track: TrackKey(track),
             kind,
