@@ -33,7 +33,7 @@ impl WorkerCore {
         let packet = &datagram[..length];
         let accepted = peer.ingress.handle_rtp(now, &header, packet);
         if peer.due > now + TICK {
-            let due = peer.wake_now(now);
+            let due = peer.wake_for_ingress(now);
             self.wake_by(due);
         }
         if let Some(accepted) = accepted {

@@ -144,7 +144,17 @@ impl Peer {
 
     /// Schedules a visit for the transport's next timer, at least one [`TICK`] from now. Returns its time.
     pub(super) fn wake_for_transport(&mut self, now: Instant) -> Instant {
-        if let Some(due) = self.transport.poll_timeout() {
+        let due = self.transport.poll_timeout();
+        self.wake_for(due, now)
+    }
+
+    /// Schedules a visit for the next feedback to the publisher, at least one [`TICK`] from now. Returns its time.
+    pub(super) fn wake_for_ingress(&mut self, now: Instant) -> Instant {
+        self.wake_for(self.ingress.poll_timeout(), now)
+    }
+
+    fn wake_for(&mut self, timer: Option<Instant>, now: Instant) -> Instant {
+        if let Some(due) = timer {
             self.due = self.due.min(due.max(now + TICK));
         }
         self.due
