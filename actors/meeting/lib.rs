@@ -8,6 +8,7 @@ pub mod breakouts;
 mod chat;
 mod documents;
 mod entry;
+mod microphones;
 mod polls;
 mod records;
 mod request;
@@ -65,6 +66,8 @@ pub enum MeetingEffect {
     Breakout(BreakoutEffect),
     /// Show those who wait the new [`EntryMode`].
     EntryModeChanged,
+    /// Apply [`Meeting::may_unmute`] to all participants.
+    MicrophoneRulesChanged,
 }
 
 /// Shared state of one meeting.
@@ -96,7 +99,7 @@ impl Meeting {
 
     /// Whether requests of this path need [`Meeting::set_people`] before.
     pub fn needs_people(path: &str) -> bool {
-        path.starts_with("entry/") || path.starts_with("breakouts/")
+        ["entry/", "breakouts/", "microphones/"].iter().any(|feature| path.starts_with(feature))
     }
 
     /// Sets the current participants.
@@ -126,6 +129,7 @@ impl Meeting {
             "chat" => chat::perform(&self.records, caller, method, now_ms),
             "breakouts" => self.perform_breakouts(caller, method, body, now_ms),
             "entry" => self.perform_entry(caller, method, body, now_ms),
+            "microphones" if method == "rule" => self.set_microphone_rule(caller, body, now_ms),
             "polls" => self.polls.handle(&mut self.records, caller, method, body, now_ms),
             "documents" => {
                 let (reply, change) = self.documents.perform(&mut self.records, caller, method, body, now_ms)?;

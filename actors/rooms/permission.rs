@@ -5,6 +5,9 @@ use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::{Kind, KindDetail};
 use starling_protocol::token::{Claims, VideoGrants};
 
+/// Attribute of a participant that a host keeps muted. The room sets it, and the participant's actor enforces it.
+pub(crate) const MUTED_ATTRIBUTE: &str = "starling.muted";
+
 /// The permission for a token's grants.
 pub(crate) fn from_grants(grants: &VideoGrants) -> lk::ParticipantPermission {
     let can_publish = grants.can_publish.unwrap_or(true);

@@ -10,6 +10,7 @@ pub(crate) mod early_offer;
 pub(crate) mod leave;
 pub(crate) mod media;
 pub(crate) mod message;
+pub(crate) mod mute;
 pub(crate) mod negotiate;
 pub(crate) mod output_commit;
 pub(crate) mod publish;

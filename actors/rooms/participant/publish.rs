@@ -99,6 +99,7 @@ impl ParticipantState {
         };
         self.tracks.insert(sid, track);
         self.send(Message::TrackPublished(lk::TrackPublishedResponse { cid, track: Some(info) }));
+        self.mute_forbidden_tracks(now);
         self.apply_late_publish(now);
     }
 
@@ -247,6 +248,10 @@ impl ParticipantState {
             set_ssrc(legacy::layers_mut(&mut track.info), layer, ssrc);
         }
         let sid = sid.clone();
+        if self.must_stay_muted(&sid) {
+            // Clients ignore the request until they have finished publishing the track.
+            self.mute_by_server(&sid, true, now);
+        }
         self.announce_track(&sid, now);
     }
 

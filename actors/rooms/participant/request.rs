@@ -3,7 +3,6 @@
 use crate::participant::state::{ParticipantState, WebSocketState};
 use crate::room::FromParticipant;
 use crate::signal::{self, Message};
-use starling_media::command::MediaCommand;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -33,7 +32,7 @@ impl ParticipantState {
                 self.answer_join_offer(now);
             }
             Request::AddTrack(request) => self.add_track(request, now),
-            Request::Mute(request) => self.mute(&request.sid, request.muted, now),
+            Request::Mute(request) => self.mute_by_client(&request.sid, request.muted, now),
             Request::Subscription(request) => self.room(FromParticipant::UpdateSubscription(request)),
             Request::TrackSetting(request) => self.apply_track_settings(&request),
             Request::Leave(_) => self.end(DisconnectReason::ClientInitiated, None, true),
@@ -126,22 +125,6 @@ impl ParticipantState {
             self.settings.insert(track_sid.clone(), settings);
             self.update_preference(track_sid);
         }
-    }
-
-    /// The server API mutes a track. The client has to mute itself as well.
-    pub(crate) fn mute_by_server(&mut self, track_sid: &str, muted: bool, now: Instant) {
-        if self.tracks.contains_key(track_sid) {
-            self.send(Message::Mute(lk::MuteTrackRequest { sid: track_sid.into(), muted }));
-            self.mute(track_sid, muted, now);
-        }
-    }
-
-    pub(crate) fn mute(&mut self, track_sid: &str, muted: bool, now: Instant) {
-        let Some(track) = self.tracks.get_mut(track_sid) else { return };
-        track.info.muted = muted;
-        let key = track.key;
-        self.media(MediaCommand::SetMuted { peer: self.publisher.peer, track: key, muted });
-        self.announce_track(track_sid, now);
     }
 }
 

@@ -118,7 +118,7 @@ pub fn initial_metadata(join: &Join) -> (String, HashMap<String, String>) {
 /// Whether only the server API may set this attribute: participants do not choose themselves for the spotlight of the
 /// meeting page.
 fn is_for_hosts(attribute: &str) -> bool {
-    attribute == "starling.spotlight"
+    ["starling.spotlight", permission::MUTED_ATTRIBUTE].contains(&attribute)
 }
 
 /// Total size of attributes in bytes.
@@ -258,7 +258,7 @@ impl RoomState {
         self.room.clone()
     }
 
-    fn send_own_info(&mut self, sid: &str) {
+    pub(crate) fn send_own_info(&mut self, sid: &str) {
         if let Some(member) = self.members.get(sid) {
             let info = Box::new(member.info.clone());
             self.to(sid, ToParticipant::InfoChanged(info));

@@ -82,7 +82,11 @@ impl RoomState {
                         self.disconnect(&sid, DisconnectReason::ParticipantRemoved, Action::Disconnect, now);
                     }
                 }
-                MeetingEffect::MakeHost { identity, by } => self.make_host(&identity, &by),
+                MeetingEffect::MakeHost { identity, by } => {
+                    self.make_host(&identity, &by);
+                    self.apply_microphone_rules(now);
+                }
+                MeetingEffect::MicrophoneRulesChanged => self.apply_microphone_rules(now),
                 MeetingEffect::Breakout(effect) => self.effects.push_back(RoomEffect::Breakout(effect)),
                 MeetingEffect::EntryModeChanged => self.announce_entry_mode(now),
             }

@@ -54,6 +54,7 @@ impl RoomState {
         self.subscribe_restored(&restored);
         self.merge_messages(reliable_messages);
         self.settle_entries(now);
+        self.apply_microphone_rules(now);
         self.count_participants(now);
         if !self.is_deserted() {
             self.closes_at = None;

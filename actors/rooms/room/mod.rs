@@ -19,6 +19,7 @@ pub(crate) mod join;
 pub(crate) mod meeting;
 pub(crate) mod merge;
 pub(crate) mod message;
+pub(crate) mod microphones;
 pub mod preset;
 pub(crate) mod publish_codecs;
 pub(crate) mod quality;

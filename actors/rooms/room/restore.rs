@@ -5,6 +5,7 @@ use crate::participant::message::Restored;
 use crate::permission;
 use crate::replication::{DataRecord, Document, SessionRecord, TrackRecord};
 use crate::room::info;
+use crate::room::microphones::mark_muted;
 use crate::room::roster::{own_record, subscriber_is_primary};
 use crate::room::state::dynacast::Dynacast;
 use crate::room::state::recent_messages::RecentMessages;
@@ -210,6 +211,7 @@ impl RoomState {
         let unix_ms = self.calendar.unix_ms(now);
         let mut info = info::participant(sid, join, &permission, &self.config, unix_ms);
         self.mark_waiting(&mut info, waits);
+        mark_muted(&self.meeting, &join.claims, &mut info);
         // Above every version that clients may have received.
         info.version = u32::try_from(unix_ms / 1_000).unwrap_or(u32::MAX / 2);
         let member = Member {

@@ -9,6 +9,7 @@ use crate::permission;
 use crate::replication::ParticipantRecord;
 use crate::revocation::Revocation;
 use crate::room::info;
+use crate::room::microphones::mark_muted;
 use crate::room::state::{Joined, Member, Resumable, RoomEffect, RoomState};
 use crate::session::Join;
 use crate::signal::{self, Message};
@@ -53,6 +54,7 @@ impl RoomState {
         let (publisher, subscriber) = self.new_peers(dual);
         let mut info = info::participant(&sid, join, &permission, &self.config, self.calendar.unix_ms(now));
         self.mark_waiting(&mut info, waits);
+        mark_muted(&self.meeting, &join.claims, &mut info);
         let member = Member {
             permission,
             waits,

@@ -370,7 +370,7 @@ impl ParticipantState {
                 self.claims.video.room_record |= may_record;
                 self.send_token(now);
             }
-            ToParticipant::InfoChanged(info) => self.info = *info,
+            ToParticipant::InfoChanged(info) => self.set_info(*info, now),
             ToParticipant::MuteTrack { track_sid, muted } => self.mute_by_server(&track_sid, muted, now),
             // Handled by the actor.
             ToParticipant::Recorded { .. } | ToParticipant::ReplaceRecord(_) => {}
@@ -379,6 +379,15 @@ impl ParticipantState {
             ToParticipant::MoveToRoom(room) => self.move_to_room(*room, now),
             ToParticipant::Leave { reason, action } => self.end(reason, Some(action), false),
         }
+    }
+
+    fn set_info(&mut self, info: lk::ParticipantInfo, now: Instant) {
+        let old = std::mem::replace(&mut self.info, info);
+        // A client that joins again, for example at another node, has these values from its latest token.
+        if old.attributes != self.info.attributes || old.name != self.info.name || old.metadata != self.info.metadata {
+            self.send_token(now);
+        }
+        self.mute_forbidden_tracks(now);
     }
 
     /// The client has resumed on a new WebSocket.

@@ -85,3 +85,17 @@ fn a_revoked_publish_permission_unpublishes_the_track() {
     assert!(seen.contains(&Seen::Send(Message::TrackUnpublished(gone))));
     assert!(seen.contains(&Seen::Room(FromParticipant::TrackUnpublished { track_sid: info.sid })));
 }
+
+#[test]
+fn audio_stays_muted_while_a_host_forbids_unmuting() {
+    let mut client = Client::v1();
+    client.state.info.attributes.insert("starling.muted".into(), "true".into());
+    let sid = client.publish(microphone()).sid;
+    assert!(client.offer(&offer("aaaa", Some("mic"))).contains(&Seen::Media("muted")));
+    let request = |muted| lk::MuteTrackRequest { sid: sid.clone(), muted };
+    assert!(client.ask(Request::Mute(request(false))).contains(&Seen::Send(Message::Mute(request(true)))));
+    assert!(client.state.tracks[&sid].info.muted);
+    client.state.info.attributes.clear();
+    client.ask(Request::Mute(request(false)));
+    assert!(!client.state.tracks[&sid].info.muted);
+}

@@ -5,7 +5,7 @@ use starling_meeting::Caller;
 
 const ENTRY: &str = "starling.entry";
 
-fn ask(room: &mut Room, identity: &str, path: &str, body: &str) -> u16 {
+pub(super) fn ask(room: &mut Room, identity: &str, path: &str, body: &str) -> u16 {
     let from = Caller { identity: identity.into(), ..Caller::default() };
     room.state.meeting_request(&from, path, body.as_bytes(), room.now).unwrap().status
 }

@@ -10,6 +10,7 @@ mod forward;
 mod limits;
 mod meeting;
 mod merge;
+mod microphones;
 mod quality;
 mod recording;
 mod restore;

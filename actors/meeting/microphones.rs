@@ -1,0 +1,46 @@
+//! Rules of hosts about unmuting: one for everybody, and exceptions for single participants. Hosts may always unmute.
+
+use crate::request::{Caller, MeetingError, read};
+use crate::{Meeting, MeetingEffect};
+use serde::Deserialize;
+use serde_json::{Value, json};
+
+const EVERYBODY: &str = "microphones/everybody";
+const EXCEPTIONS: &str = "microphones/exceptions/";
+
+#[derive(Deserialize)]
+struct RuleBody {
+    may_unmute: bool,
+    /// Without an identity, the rule is for everybody and ends all exceptions.
+    identity: Option<String>,
+}
+
+impl Meeting {
+    /// Whether a participant may send audio, unless its token has the host's grant.
+    pub fn may_unmute(&self, identity: &str) -> bool {
+        let rule = self.records.get(&format!("{EXCEPTIONS}{identity}")).or_else(|| self.records.get(EVERYBODY));
+        rule.unwrap_or(true) || self.is_cohost(identity)
+    }
+
+    pub(crate) fn set_microphone_rule(
+        &mut self,
+        caller: &Caller,
+        body: &[u8],
+        now_ms: i64,
+    ) -> Result<Value, MeetingError> {
+        caller.require_host()?;
+        let RuleBody { may_unmute, identity } = read(body)?;
+        if let Some(identity) = identity {
+            let person = self.people.present.get(&identity).ok_or(MeetingError::NoSuch("participant"))?;
+            if person.is_host && !may_unmute {
+                return Err(MeetingError::Conflict("hosts may always unmute"));
+            }
+            self.records.put(&format!("{EXCEPTIONS}{identity}"), &may_unmute, now_ms)?;
+        } else {
+            self.records.put(EVERYBODY, &may_unmute, now_ms)?;
+            self.records.remove_prefix(EXCEPTIONS);
+        }
+        self.effects.push_back(MeetingEffect::MicrophoneRulesChanged);
+        Ok(json!({}))
+    }
+}
