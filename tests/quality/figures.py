@@ -1,6 +1,7 @@
 """Figures of a phase, calculated from the viewer's samples. Counters in samples grow from the join on."""
 
 from collections import Counter
+from itertools import pairwise
 from statistics import mean, median
 
 STILL_MS = 1_000  # a picture that has not changed for so long is frozen, though its freeze is not over yet
@@ -30,6 +31,8 @@ def phase_figures(samples: list[dict], queue_ms: list[float], videos: int) -> di
         "freezes_per_minute": mean(each["freezes"] for each in pictures) * 60 / seconds if pictures else 0.0,
         # A video that never came was frozen all the time.
         "frozen": (sum(each["frozen"] for each in pictures) + videos - len(pictures)) / videos,
+        "longest_freeze": max((each["longest_freeze"] for each in pictures), default=0.0),
+        "switches": sum(each["switches"] for each in pictures),
         "paused": sum(each["paused"] for each in pictures) / videos,
         "key_frame_requests": sum(each["plis"] for each in pictures),
         "concealed": sum(now["concealed"] - then["concealed"] for then, now in sounds) / played if played > 0 else 1.0,
@@ -37,6 +40,16 @@ def phase_figures(samples: list[dict], queue_ms: list[float], videos: int) -> di
         "queue_ms": [round(percentile(queue_ms, share)) for share in (0.5, 0.95, 1)],
         "late_ms": percentile([each["late"] for each in samples[1:]], 0.9),
     }
+
+
+def settled_s(samples: list[dict]) -> float:
+    """Seconds from the first sample to the last change of a video's height."""
+
+    def heights(sample: dict) -> dict[tuple[str, str], int]:
+        return {key: stream["height"] for key, stream in _streams(sample).items() if stream["kind"] == "video"}
+
+    changes = [now["at"] for then, now in pairwise(samples) if heights(then) != heights(now)]
+    return (changes[-1] - samples[0]["at"]) / 1_000 if changes else 0.0
 
 
 def _streams(sample: dict) -> dict[tuple[str, str], dict]:
@@ -60,6 +73,8 @@ def _picture(then: dict | None, now: dict, samples: list[dict], key: tuple[str, 
         "size": f"{round(median(heights))}p" if heights else "none",
         "freezes": now["freezes"] - then["freezes"] + (pending(now) > 0),
         "frozen": 1.0 if frames == 0 else min(1.0, max(0.0, frozen / seconds)),
+        "longest_freeze": max([pending(now), *(state.get("longest", 0) for state in states)]) / 1_000,
+        "switches": sum(one != other for one, other in pairwise(filter(None, [then["height"], *heights]))),
         "paused": mean(state["paused"] for state in states) if states else 0.0,
         "plis": now["plis"] - then["plis"],
     }

@@ -9,7 +9,10 @@ HEAD = (
     "server",
     "videos",
     "frames/s",
+    "settled, s",
+    "switches",
     "freezes/min",
+    "longest freeze, s",
     "frozen",
     "paused",
     "audio concealed",
@@ -18,7 +21,8 @@ HEAD = (
     "first video, s",
 )
 ABOUT = (
-    "`videos`: shown of expected, and their heights. `freezes/min`: per video, with W3C's definition. `frozen`: share of the time without a new picture, "
+    "`videos`: shown of expected, and their heights. `settled`: from the join, or the change of the line, to the last change of a height. "
+    "`switches`: changes of heights, of all videos together. `freezes/min`: per video, with W3C's definition. `frozen`: share of the time without a new picture, "
     "also of videos that the server has paused (`paused`) or never sent. `queue`: p50 / p95 / longest wait before the viewer's line."
 )
 
@@ -49,7 +53,10 @@ def _cells(figures: dict) -> tuple[str, ...]:
     return (
         f"{figures['seen']:g}/{figures['videos']:g}: {sizes or 'none'}",
         f"{figures['frame_rate']:.1f}",
+        f"{figures['settled']:.0f}",
+        f"{figures['switches']:g}",
         f"{figures['freezes_per_minute']:.1f}",
+        f"{figures['longest_freeze']:.2f}",
         f"{100 * figures['frozen']:.1f} %",
         f"{100 * figures['paused']:.0f} %",
         f"{100 * figures['concealed']:.1f} %",

@@ -36,6 +36,7 @@ class Row:
 
 
 SMALL, MIDDLE, LARGE = (320, 180), (640, 360), (960, 540)
+DIP = (Phase(Line(4_000), name="4 Mbit/s"), Phase(Line(600), name="then 0.6 Mbit/s"), Phase(Line(4_000), name="then 4 Mbit/s again"))
 
 ROWS = (
     Row("perfect", "ten people, perfect line", 9, (Phase(Line()),), SMALL),
@@ -43,13 +44,9 @@ ROWS = (
     Row("thin", "four people, 500 kbit/s", 3, (Phase(Line(500)),), MIDDLE),
     Row("loss5", "three people, 20 Mbit/s, 5 % loss", 2, (Phase(Line(20_000, 5)),), LARGE),
     Row("loss10", "three people, 20 Mbit/s, 10 % loss", 2, (Phase(Line(20_000, 10)),), LARGE),
-    Row(
-        "dip",
-        "three people",
-        2,
-        (Phase(Line(4_000), name="4 Mbit/s"), Phase(Line(600), name="then 0.6 Mbit/s"), Phase(Line(4_000), name="then 4 Mbit/s again")),
-        LARGE,
-    ),
+    Row("dip", "three people", 2, DIP, LARGE),
+    # Two top layers fill 4 Mbit/s to 96 %; one fits with room to spare.
+    Row("dip1", "two people", 1, DIP, LARGE),
     Row("screen", "shared screen and nine cameras, 1.5 Mbit/s", 9, (Phase(Line(1_500)),), SMALL, screen=True),
     Row("uplink", "two people, the publisher's line has 1 Mbit/s and 5 % loss", 1, (Phase(Line()),), LARGE, publisher=Line(1_000, 5)),
 )

@@ -23,7 +23,7 @@ sys.path[:0] = [str(HERE), str(HERE.parent / "python")]
 import prepared_media  # noqa: E402
 import report  # noqa: E402
 import servers  # noqa: E402
-from figures import phase_figures  # noqa: E402
+from figures import phase_figures, settled_s  # noqa: E402
 from network import PUBLISHERS, SERVER, VIEWER, Network  # noqa: E402
 from node import BINARY, ROOT, token  # noqa: E402
 from rows import ROWS, Row  # noqa: E402
@@ -125,7 +125,9 @@ def measure(network: Network, row: Row, shown: Viewer) -> Iterator[dict]:
         samples = shown.samples[first:]
         if len(samples) < phase.seconds / 3:
             raise RuntimeError(f"the viewer's browser sent {len(samples)} samples in {phase.seconds} s")
-        yield {"phase": phase.name, **phase_figures(samples, queue, row.videos), "server_cpu": used[0], "viewer_cpu": used[1], "samples": samples}
+        # The first phase begins with the join.
+        figures = {**phase_figures(samples, queue, row.videos), "settled": settled_s(samples if number else shown.samples[:])}
+        yield {"phase": phase.name, **figures, "server_cpu": used[0], "viewer_cpu": used[1], "samples": samples}
 
 
 def play(row: Row, browser: str, server: Callable, binary: str, files: Path, logs: Path) -> list[dict]:

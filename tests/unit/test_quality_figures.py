@@ -20,6 +20,7 @@ def load(name: str) -> ModuleType:
 
 
 phase_figures = load("figures").phase_figures
+settled_s = load("figures").settled_s
 
 
 def video(identity: str, presented: int, **changes) -> dict:
@@ -63,3 +64,10 @@ def test_videos_that_never_came_or_were_paused_count_as_frozen():
     samples = [sample(0, video("ada", 0), video("bob", 9)), sample(10, video("ada", 200), video("bob", 9, paused=True, still=9_500))]
     figures = phase_figures(samples, [], 4)
     assert (figures["seen"], figures["frozen"], figures["paused"]) == (1, 0.75, 0.25)
+
+
+def test_switches_and_the_longest_freeze_come_from_all_samples():
+    states = [{"height": 720, "longest": 900}, {"height": 180, "longest": 450}, {"height": 360}, {"height": 360}]
+    samples = [sample(second, video("ada", second, **state)) for second, state in enumerate(states)]
+    figures = phase_figures(samples, [], 1)
+    assert (figures["switches"], figures["longest_freeze"], settled_s(samples)) == (2, 0.45, 2)

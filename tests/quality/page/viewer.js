@@ -20,6 +20,7 @@
         const usual = gaps.reduce((sum, each) => sum + each, 0) / Math.max(1, gaps.length);
         if (gaps.length === GAPS && gap > Math.max(3 * usual, usual + FREEZE_MS)) {
           tile.freezes += 1;
+          tile.longest = Math.max(tile.longest ?? 0, gap);
           tile.frozen += gap - usual;
         }
         gaps.push(gap);
@@ -71,6 +72,7 @@
         const tile = stat.type === 'inbound-rtp' && tiles.get(stat.trackIdentifier);
         if (!tile) continue;
         const { element, publication, last, ...counted } = tile;
+        tile.longest = 0; // longest freeze between two samples, milliseconds
         streams.push({
           ...counted,
           kind: stat.kind,
