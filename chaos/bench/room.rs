@@ -59,7 +59,7 @@ pub(crate) struct Scenario {
     pub(crate) publishes: Publishes,
 }
 
-const SCENARIOS: [Scenario; 3] = [
+const SCENARIOS: [Scenario; 5] = [
     Scenario {
         name: "webinar",
         description: "camera and microphone of one → 59",
@@ -83,6 +83,22 @@ const SCENARIOS: [Scenario; 3] = [
         members: 5,
         publishers: 5,
         publishes: Publishes { camera: true, microphone: true },
+    },
+    Scenario {
+        name: "small",
+        description: "one room of 4, cameras and microphones",
+        rooms: 1,
+        members: 4,
+        publishers: 4,
+        publishes: Publishes { camera: true, microphone: true },
+    },
+    Scenario {
+        name: "hall",
+        description: "one room of 400, three microphones",
+        rooms: 1,
+        members: 400,
+        publishers: 3,
+        publishes: Publishes { camera: false, microphone: true },
     },
 ];
 
