@@ -19,7 +19,7 @@ const proxy = {
   '/debug': { target: NODE_ORIGIN },
 };
 
-/** Compresses WebAssembly and what belongs to it, and Excalidraw, to a third. The node sends these files with `content-encoding: gzip`. */
+/** Compresses WebAssembly and what belongs to it, Excalidraw and PDF.js, to a third. The node sends these files with `content-encoding: gzip`. */
 const compressAssets: Plugin = {
   name: 'compress-assets',
   apply: (_, { mode }) => mode === 'production',
@@ -28,7 +28,7 @@ const compressAssets: Plugin = {
     order: 'post',
     async handler(_, bundle) {
       for (const file of Object.values(bundle)) {
-        const isLarge = file.type === 'asset' ? /\.(js|tflite|wasm)$|\/whiteboard-.*\.css$/.test(file.fileName) : file.name === 'whiteboard';
+        const isLarge = file.type === 'asset' ? /\.(bcmap|m?js|tflite|wasm)$|\/whiteboard-.*\.css$/.test(file.fileName) : ['pdf-pages', 'whiteboard'].includes(file.name);
         if (!isLarge) continue;
         const source = file.type === 'asset' ? (file.source as Uint8Array<ArrayBuffer>) : file.code;
         const compressed = new Blob([source]).stream().pipeThrough(new CompressionStream('gzip'));

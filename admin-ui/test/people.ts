@@ -7,6 +7,7 @@ export function person(identity: string, change: Partial<Person> = {}): Person {
     isLocal: identity === 'me',
     joinedAt: 0,
     micOn: true,
+    mayUnmute: true,
     cameraOn: true,
     screenOn: false,
     speaking: false,

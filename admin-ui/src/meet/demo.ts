@@ -7,6 +7,8 @@
 // `&sound=1`           the browser blocks sound
 // `&host=1`            the user is a host
 // `&recording=on|paused`, `&reactions=1`, `&captions=1`
+// `&waiting=2`         number of guests who wait; `&admission=waiting|locked`: the user waits
+// `&breakout=0|1`      breakout rooms are open, and the user is in this one
 // `&ended=REASON`      the meeting has ended
 import { remember } from '../shared/store';
 import type { ChatMessage } from './core/chat';
@@ -17,8 +19,11 @@ import { REACTIONS } from './core/reactions';
 import type { TrackSample } from './core/statistics';
 import type { Invitations } from './entry';
 import type { Host } from './host';
-import type { Recording, Session, SessionListener } from './session';
+import type { Admission, Recording, Session, SessionListener } from './session';
 import type { SharedState } from './shared-state';
+import { farewellPage } from './view/farewell';
+import { createMeeting } from './view/meeting';
+import { waitingPage } from './view/waiting-page';
 
 const NAMES = ['Ana López', 'Jonas Weber', 'Mei Tanaka', 'Samuel Okafor', 'Priya Raman', 'Lukas', 'Zoë van der Berg-Achternaamsma', 'Ivan Petrov', 'Fatima Zahra', 'Ole Hansen', 'Chloé Martin', 'Kofi Mensah'];
 const QUALITIES: Quality[] = ['excellent', 'good', 'excellent', 'poor', 'excellent', 'lost'];
@@ -30,8 +35,6 @@ function demoPoll({ results, ...poll }: Partial<Omit<Poll, 'results'>> & { resul
 
 /** Responses of the server by path. */
 const RESPONSES: Record<string, unknown> = {
-  'entry/state': { mode: 'open', waiting: [] },
-  'breakouts/state': { open: false, rooms: [], room: 0, people: [] },
   'polls/list': {
     polls: [
       demoPoll({ id: 'a', question: 'Which day suits you for the next workshop?', options: ['Tuesday', 'Wednesday afternoon', 'Friday'], choices: [1], voters: 7, results: [2, 4, 1] }),
@@ -42,15 +45,39 @@ const RESPONSES: Record<string, unknown> = {
   'documents/update': { complete: true },
 };
 
-const demoSharedState: SharedState = {
-  request: async <T>(path: string) => (RESPONSES[path] ?? {}) as T,
-  on: () => undefined,
-  broadcast: () => undefined,
-  onBroadcast: () => undefined,
-  onConnected: (listener) => listener(),
-};
+function demoSharedState(query: URLSearchParams): SharedState {
+  const open = query.has('breakout');
+  const people = NAMES.map((name, i) => ({ identity: `demo-${i}`, name, room: open ? i % 3 : 0 }));
+  const waiting = people.slice(7, 7 + Number(query.get('waiting')));
+  const responses: Record<string, unknown> = {
+    ...RESPONSES,
+    'entry/state': { mode: waiting.length > 0 ? 'waiting' : 'open', waiting },
+    'breakouts/state': { open, rooms: ['Room 1', 'Room 2'], room: Number(query.get('breakout')), remaining_ms: 540_000, people: people.slice(0, 4) },
+  };
+  return {
+    request: async <T>(path: string) => (responses[path] ?? {}) as T,
+    on: () => undefined,
+    broadcast: () => undefined,
+    onBroadcast: () => undefined,
+    onConnected: (listener) => listener(),
+  };
+}
 
-export function demoSession(search: string): Session {
+/** Shows the state that the address describes. */
+export function showDemo(app: HTMLElement, search: string): void {
+  const again = (): void => location.reload();
+  const admission = new URLSearchParams(search).get('admission') as Admission | null;
+  if (admission) {
+    const page = waitingPage(NAMES[0] ?? '', [], again);
+    page.show(admission);
+    return app.replaceChildren(page.root);
+  }
+  const session = demoSession(search);
+  const ended = (reason: string | undefined): void => app.replaceChildren(farewellPage(reason, undefined, again, again));
+  app.replaceChildren(createMeeting(session, { address: location.href, links: session.host() && demoInvitations, ended, deviceChosen: () => undefined }));
+}
+
+function demoSession(search: string): Session {
   const query = new URLSearchParams(search);
   remember('captions', query.get('captions') === '1' ? 'on' : 'off');
   const count = Math.min(60, Math.max(1, Number(query.get('demo'))));
@@ -74,6 +101,7 @@ export function demoSession(search: string): Session {
       isLocal: i === 0,
       joinedAt: i,
       micOn: i === 0 ? own.mic : i % 3 !== 2,
+      mayUnmute: i !== 5,
       cameraOn,
       screenOn: i === 0 ? own.screen : shared && i === 1,
       speaking: i === speaking && i !== 0,
@@ -90,8 +118,8 @@ export function demoSession(search: string): Session {
 
   return {
     roomName: 'weekly-sync',
-    fullRoomName: 'weekly-sync',
-    shared: demoSharedState,
+    fullRoomName: query.get('breakout') === '1' ? 'weekly-sync/breakout-1' : 'weekly-sync',
+    shared: demoSharedState(query),
     captions: {
       listen(show) {
         const say = (id: number, text: string, final: boolean): void => show({ id: String(id), identity: `demo-${id}`, name: NAMES[id] ?? '', text, final });
@@ -167,8 +195,8 @@ export function demoSession(search: string): Session {
 }
 
 const done = async (): Promise<void> => undefined;
-const demoHost: Host = { mayEnd: true, spotlight: done, mute: done, muteEveryone: done, lowerHand: done, makeHost: done, remove: done, endForAll: done };
-export const demoInvitations: Invitations = { create: async (role) => `https://meet.example.org/m/weekly-sync/${role}-aMo5MAJOoCJRk1c8h2vXbA`, withdraw: done };
+const demoHost: Host = { mayEnd: true, spotlight: done, mute: done, muteEveryone: done, allowUnmute: done, lowerHand: done, makeHost: done, remove: done, endForAll: done };
+const demoInvitations: Invitations = { create: async (role) => `https://meet.example.org/m/weekly-sync/${role}-aMo5MAJOoCJRk1c8h2vXbA`, withdraw: done };
 
 /** Counters that grow with the time. */
 function sample(i: number): TrackSample {

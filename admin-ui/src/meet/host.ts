@@ -20,6 +20,8 @@ export interface Host {
   /** Mutes a microphone, or stops a camera or a shared screen. */
   mute(identity: string, source: HostSource): Promise<void>;
   muteEveryone(): Promise<void>;
+  /** Sets whether a participant may unmute; without `identity`, everybody but hosts. `false` also mutes. */
+  allowUnmute(allowed: boolean, identity?: string): Promise<void>;
   lowerHand(identity: string): Promise<void>;
   /** Shows a participant large to everyone; `undefined` ends that. */
   spotlight(identity: string | undefined): Promise<void>;
@@ -52,6 +54,7 @@ export function hostOf(room: Room, shared: SharedState, access: () => { url: str
     mayEnd: claims.mayEnd && !isBreakout(room.name),
     mute,
     muteEveryone: async () => void (await Promise.all([...room.remoteParticipants.keys()].map((identity) => mute(identity, 'microphone')))),
+    allowUnmute: async (allowed, identity) => void (await shared.request('microphones/rule', { may_unmute: allowed, identity })),
     lowerHand: (identity) => call('UpdateParticipant', { identity, attributes: { [HAND]: String(-Date.now()) } }),
     async spotlight(identity) {
       const choose = (who: string, value: string): Promise<void> => call('UpdateParticipant', { identity: who, attributes: { [SPOTLIGHT]: value } });

@@ -2,7 +2,6 @@
 import {
   ConnectionError,
   ConnectionErrorReason,
-  ConnectionQuality,
   ConnectionState,
   DisconnectReason,
   type LocalTrack,
@@ -13,7 +12,6 @@ import {
   type RoomOptions,
   ScreenSharePresets,
   Track,
-  type TrackPublication,
   VideoPresets,
 } from 'livekit-client';
 import { Captions } from './captions';
@@ -21,10 +19,9 @@ import { ChatChannel } from './chat-channel';
 import { mainRoom } from './core/breakouts';
 import type { ChatMessage, SentFile } from './core/chat';
 import type { Link } from './core/connection';
-import type { Person, Picture, Quality } from './core/model';
+import type { Person } from './core/model';
 import { deviceProblem, type FileLimits, type JoinFailure } from './core/problems';
 import type { Reaction } from './core/reactions';
-import { SPOTLIGHT, spotlightTime } from './core/spotlight';
 import type { TrackSample } from './core/statistics';
 import { readToken } from './core/token';
 import { applyEffects, turnCameraOn } from './effects';
@@ -32,6 +29,7 @@ import { fileAddress, fileLimits, readFile, saveFile, sendFile } from './files';
 import { Gestures } from './gestures';
 import { type Host, hostOf } from './host';
 import { OtherNodes } from './other-nodes';
+import { mayUnmute, personOf } from './person';
 import { newId } from '../shared/new-id';
 import { apiBase, isRecordingPaused, pauseRecording, type RecordingLayout, startRecording, stopRecording } from './recording';
 import { RecordingLinks, type WatchableRecording } from './recording-links';
@@ -64,8 +62,6 @@ export class LiveSession implements Session {
   private readonly chat: ChatChannel;
   private listener: SessionListener | undefined;
   private readonly audioElements = document.createElement('div');
-  private readonly trackKeys = new WeakMap<object, number>();
-  private nextKey = 1;
   private access = { url: '', token: '' };
   private recordingPaused = false;
   private readonly gestures: Gestures;
@@ -202,7 +198,7 @@ export class LiveSession implements Session {
 
   people(): Person[] {
     if (!this.room.localParticipant.identity) return [];
-    return [this.room.localParticipant, ...this.room.remoteParticipants.values()].map((p) => this.person(p));
+    return [this.room.localParticipant, ...this.room.remoteParticipants.values()].map((p) => personOf(p, this.gestures.handAt(p)));
   }
 
   canShareScreen(): boolean {
@@ -278,6 +274,7 @@ export class LiveSession implements Session {
   }
 
   async setMic(on: boolean): Promise<void> {
+    if (on && !mayUnmute(this.room.localParticipant)) return this.listener?.problem(t('keptMuted'));
     await this.withProblem('microphone', () => this.room.localParticipant.setMicrophoneEnabled(on));
   }
 
@@ -373,43 +370,6 @@ export class LiveSession implements Session {
     }
   }
 
-  private person(p: Participant): Person {
-    const camera = p.getTrackPublication(Track.Source.Camera);
-    const screen = p.getTrackPublication(Track.Source.ScreenShare);
-    return {
-      identity: p.identity,
-      name: p.name || p.identity,
-      isLocal: p.isLocal,
-      joinedAt: p.joinedAt?.getTime() ?? 0,
-      micOn: p.isMicrophoneEnabled,
-      cameraOn: p.isCameraEnabled,
-      screenOn: p.isScreenShareEnabled,
-      speaking: p.isSpeaking && p.isMicrophoneEnabled,
-      lastSpokeAt: p.lastSpokeAt?.getTime() ?? 0,
-      handAt: this.gestures.handAt(p),
-      spotlightAt: spotlightTime(p.attributes[SPOTLIGHT]),
-      quality: QUALITIES[p.connectionQuality],
-      camera: this.picture(camera),
-      screen: this.picture(screen),
-    };
-  }
-
-  private picture(publication: TrackPublication | undefined): Picture | undefined {
-    const track = publication?.videoTrack;
-    if (!track || publication.isMuted) return undefined;
-    let key = this.trackKeys.get(track);
-    if (key === undefined) {
-      key = this.nextKey;
-      this.nextKey += 1;
-      this.trackKeys.set(track, key);
-    }
-    return {
-      key: String(key),
-      attach: (element) => void track.attach(element),
-      detach: (element) => void track.detach(element),
-    };
-  }
-
   /** The first token expires during the meeting; requests need the latest one. */
   private readonly renewToken = (token: string): void => {
     this.access = { ...this.access, token };
@@ -452,6 +412,10 @@ export class LiveSession implements Session {
       .on(RoomEvent.TrackUnsubscribed, (track) => {
         if (track.kind === Track.Kind.Audio) for (const element of track.detach()) element.remove();
         changed();
+      })
+      .on(RoomEvent.TrackMuted, ({ source }, { isLocal }) => {
+        // A host has stopped the sharing. The browser would go on capturing the screen, and sending its sound.
+        if (isLocal && source === Track.Source.ScreenShare) void this.setScreen(false);
       })
       .on(RoomEvent.RecordingStatusChanged, () => {
         changed();
@@ -502,14 +466,6 @@ export class LiveSession implements Session {
     }, HIDDEN_VIDEO_MS);
   }
 }
-
-const QUALITIES: Record<ConnectionQuality, Quality> = {
-  [ConnectionQuality.Excellent]: 'excellent',
-  [ConnectionQuality.Good]: 'good',
-  [ConnectionQuality.Poor]: 'poor',
-  [ConnectionQuality.Lost]: 'lost',
-  [ConnectionQuality.Unknown]: 'unknown',
-};
 
 /** A chat message of the page itself. */
 function notice(text: string): ChatMessage {

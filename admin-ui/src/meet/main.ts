@@ -248,15 +248,7 @@ async function begin(): Promise<void> {
   await startLanguage(params.language);
   if (params.autojoin && !meeting.name) meeting = { ...meeting, name: t('guest') };
   if (import.meta.env.DEV || import.meta.env.MODE === 'demo') {
-    const demo = new URLSearchParams(location.search).get('demo');
-    if (demo) {
-      const { demoInvitations, demoSession } = await import('./demo');
-      const session = demoSession(location.search);
-      const again = (): void => location.reload();
-      const links = session.host() && demoInvitations;
-      app.replaceChildren(createMeeting(session, { address: location.href, links, ended: (reason) => app.replaceChildren(farewellPage(reason, undefined, again, again)), deviceChosen: () => undefined }));
-      return;
-    }
+    if (new URLSearchParams(location.search).has('demo')) return (await import('./demo')).showDemo(app, location.search);
   }
   if (params.embed && parent !== window) {
     embedding = new Embedding({ join: (request) => void joinFor(request), session: () => live });

@@ -16,6 +16,8 @@ export interface Person {
   /** Milliseconds since the epoch. */
   readonly joinedAt: number;
   readonly micOn: boolean;
+  /** `false` while a host keeps the participant muted. */
+  readonly mayUnmute: boolean;
   readonly cameraOn: boolean;
   readonly screenOn: boolean;
   readonly speaking: boolean;

@@ -335,6 +335,12 @@ export const ar: Texts = {
 
   hostControls: 'أزرار المضيف',
   muteEveryone: 'كتم الجميع',
+  mayUnmute: 'يمكن للمشاركين إلغاء الكتم بأنفسهم',
+  letEveryoneUnmute: 'السماح للجميع بإلغاء الكتم',
+  letUnmute: 'السماح لـ {name} بإلغاء الكتم',
+  keepMuted: 'إبقاء صوت {name} مكتومًا',
+  keptMuted: 'كتم المضيف صوتك. يمكنك إلغاء الكتم عندما يسمح بذلك.',
+  mayUnmuteAgain: 'يمكنك إلغاء الكتم الآن.',
   endForAll: 'إنهاء للجميع',
   endForAllQuestion: 'هل تريد إنهاء الاجتماع للجميع؟',
   muteName: 'كتم {name}',
@@ -359,6 +365,10 @@ export const ar: Texts = {
   drawsOnWhiteboard: '{name} يرسم على السبورة',
   whiteboardFull: 'السبورة ممتلئة. احذف شيئًا لتتمكن من الرسم.',
   pictureFailed: 'تعذر إرسال صورة على السبورة أو تحميلها.',
+  addPdf: 'إضافة PDF',
+  pdfPage: 'الصفحة {page} من {pages}…',
+  pdfUnreadable: 'تعذر فتح {file}. إنه ليس ملف PDF أو أنه تالف أو يحتاج إلى كلمة مرور.',
+  pdfTooLong: '{file} طويل جدًا: الحد الأقصى لملفات PDF هو {pages} صفحة.',
   partNotLoaded: 'تعذر التحميل. حاول مرة أخرى.',
   // Waiting room, co-hosts and breakout rooms
   whoCanJoin: 'من يمكنه الانضمام',

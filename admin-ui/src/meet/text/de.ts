@@ -314,6 +314,12 @@ export const de: Texts = {
 
   hostControls: 'Funktionen der Leitung',
   muteEveryone: 'Alle stummschalten',
+  mayUnmute: 'Alle dürfen ihr Mikrofon wieder einschalten',
+  letEveryoneUnmute: 'Allen das Mikrofon erlauben',
+  letUnmute: '{name} das Mikrofon erlauben',
+  keepMuted: '{name} stummgeschaltet lassen',
+  keptMuted: 'Die Leitung hat dich stummgeschaltet. Du kannst dein Mikrofon einschalten, sobald sie es erlaubt.',
+  mayUnmuteAgain: 'Du kannst dein Mikrofon jetzt einschalten.',
   endForAll: 'Für alle beenden',
   endForAllQuestion: 'Die Besprechung für alle beenden?',
   muteName: '{name} stummschalten',
@@ -338,6 +344,10 @@ export const de: Texts = {
   drawsOnWhiteboard: '{name} zeichnet auf dem Whiteboard',
   whiteboardFull: 'Das Whiteboard ist voll. Lösche etwas, um weiterzuzeichnen.',
   pictureFailed: 'Ein Bild auf dem Whiteboard konnte nicht gesendet oder geladen werden.',
+  addPdf: 'PDF hinzufügen',
+  pdfPage: 'Seite {page} von {pages} …',
+  pdfUnreadable: '{file} lässt sich nicht öffnen. Die Datei ist kein PDF, beschädigt oder braucht ein Passwort.',
+  pdfTooLong: '{file} ist zu lang: PDF-Dateien können bis zu {pages} Seiten haben.',
   partNotLoaded: 'Das konnte nicht geladen werden. Versuche es noch einmal.',
   // Waiting room, co-hosts and breakout rooms
   whoCanJoin: 'Wer teilnehmen kann',

@@ -327,6 +327,12 @@ export const en = {
   // Host
   hostControls: 'Host controls',
   muteEveryone: 'Mute everyone',
+  mayUnmute: 'People may unmute themselves',
+  letEveryoneUnmute: 'Let everyone unmute',
+  letUnmute: 'Let {name} unmute',
+  keepMuted: 'Keep {name} muted',
+  keptMuted: 'A host has muted you. You can unmute when a host allows it.',
+  mayUnmuteAgain: 'You can unmute now.',
   endForAll: 'End for everyone',
   endForAllQuestion: 'End the meeting for everyone?',
   muteName: 'Mute {name}',
@@ -351,6 +357,10 @@ export const en = {
   drawsOnWhiteboard: '{name} is drawing on the whiteboard',
   whiteboardFull: 'The whiteboard is full. Delete something to draw more.',
   pictureFailed: 'A picture on the whiteboard could not be sent or loaded.',
+  addPdf: 'Add PDF',
+  pdfPage: 'Page {page} of {pages}…',
+  pdfUnreadable: '{file} cannot be opened. It is not a PDF file, is damaged or needs a password.',
+  pdfTooLong: '{file} is too long: PDF files can have up to {pages} pages.',
   partNotLoaded: 'This could not be loaded. Try again.',
   // Waiting room, co-hosts and breakout rooms
   whoCanJoin: 'Who can join',

@@ -314,6 +314,12 @@ export const es: Texts = {
 
   hostControls: 'Controles del anfitrión',
   muteEveryone: 'Silenciar a todos',
+  mayUnmute: 'Cada persona puede activar su micrófono',
+  letEveryoneUnmute: 'Permitir el micrófono a todos',
+  letUnmute: 'Permitir el micrófono a {name}',
+  keepMuted: 'Mantener en silencio a {name}',
+  keptMuted: 'Un anfitrión te ha silenciado. Podrás activar el micrófono cuando lo permita.',
+  mayUnmuteAgain: 'Ya puedes activar el micrófono.',
   endForAll: 'Terminar para todos',
   endForAllQuestion: '¿Terminar la reunión para todos?',
   muteName: 'Silenciar a {name}',
@@ -338,6 +344,10 @@ export const es: Texts = {
   drawsOnWhiteboard: '{name} está dibujando en la pizarra',
   whiteboardFull: 'La pizarra está llena. Borra algo para seguir dibujando.',
   pictureFailed: 'No se pudo enviar o cargar una imagen de la pizarra.',
+  addPdf: 'Añadir PDF',
+  pdfPage: 'Página {page} de {pages}…',
+  pdfUnreadable: 'No se puede abrir {file}. No es un PDF, está dañado o necesita contraseña.',
+  pdfTooLong: '{file} es demasiado largo: los PDF pueden tener hasta {pages} páginas.',
   partNotLoaded: 'No se pudo cargar. Inténtalo de nuevo.',
   // Waiting room, co-hosts and breakout rooms
   whoCanJoin: 'Quién puede entrar',

@@ -314,6 +314,12 @@ export const fr: Texts = {
 
   hostControls: "Commandes de l'hôte",
   muteEveryone: 'Couper tous les micros',
+  mayUnmute: 'Chacun peut réactiver son micro',
+  letEveryoneUnmute: 'Autoriser tous les micros',
+  letUnmute: 'Autoriser le micro de {name}',
+  keepMuted: 'Garder le micro de {name} coupé',
+  keptMuted: 'Un hôte a coupé votre micro. Vous pourrez l’activer quand il l’autorisera.',
+  mayUnmuteAgain: 'Vous pouvez activer votre micro.',
   endForAll: 'Terminer pour tous',
   endForAllQuestion: 'Terminer la réunion pour tous ?',
   muteName: 'Couper le micro de {name}',
@@ -338,6 +344,10 @@ export const fr: Texts = {
   drawsOnWhiteboard: '{name} dessine sur le tableau blanc',
   whiteboardFull: 'Le tableau blanc est plein. Supprimez un élément pour continuer.',
   pictureFailed: 'Une image du tableau blanc n’a pas pu être envoyée ou chargée.',
+  addPdf: 'Ajouter un PDF',
+  pdfPage: 'Page {page} sur {pages}…',
+  pdfUnreadable: 'Impossible d’ouvrir {file}. Ce fichier n’est pas un PDF, est endommagé ou exige un mot de passe.',
+  pdfTooLong: '{file} est trop long : un PDF peut avoir jusqu’à {pages} pages.',
   partNotLoaded: 'Le chargement a échoué. Réessayez.',
   // Waiting room, co-hosts and breakout rooms
   whoCanJoin: 'Qui peut rejoindre',

@@ -314,6 +314,12 @@ export const hi: Texts = {
 
   hostControls: 'होस्ट के बटन',
   muteEveryone: 'सबको म्यूट करें',
+  mayUnmute: 'लोग खुद को अनम्यूट कर सकते हैं',
+  letEveryoneUnmute: 'सबको अनम्यूट करने दें',
+  letUnmute: '{name} को अनम्यूट करने दें',
+  keepMuted: '{name} को म्यूट रखें',
+  keptMuted: 'होस्ट ने आपको म्यूट किया है। होस्ट की अनुमति मिलने पर आप अनम्यूट कर सकेंगे।',
+  mayUnmuteAgain: 'अब आप अनम्यूट कर सकते हैं।',
   endForAll: 'सबके लिए खत्म करें',
   endForAllQuestion: 'मीटिंग सबके लिए खत्म करें?',
   muteName: '{name} को म्यूट करें',
@@ -338,6 +344,10 @@ export const hi: Texts = {
   drawsOnWhiteboard: '{name} व्हाइटबोर्ड पर चित्र बना रहे हैं',
   whiteboardFull: 'व्हाइटबोर्ड भर गया है। और बनाने के लिए कुछ हटाएँ।',
   pictureFailed: 'व्हाइटबोर्ड का एक चित्र भेजा या लोड नहीं किया जा सका।',
+  addPdf: 'PDF जोड़ें',
+  pdfPage: '{pages} में से पेज {page}…',
+  pdfUnreadable: '{file} नहीं खुल सकती। यह PDF नहीं है, खराब है या इसे पासवर्ड चाहिए।',
+  pdfTooLong: '{file} बहुत लंबी है: PDF में अधिकतम {pages} पेज हो सकते हैं।',
   partNotLoaded: 'यह लोड नहीं हो सका। फिर से कोशिश करें।',
   // Waiting room, co-hosts and breakout rooms
   whoCanJoin: 'कौन शामिल हो सकता है',

@@ -314,6 +314,12 @@ export const ja: Texts = {
 
   hostControls: 'ホストの操作',
   muteEveryone: '全員をミュート',
+  mayUnmute: '参加者が自分でミュートを解除できる',
+  letEveryoneUnmute: '全員にミュート解除を許可',
+  letUnmute: '{name} にミュート解除を許可',
+  keepMuted: '{name} をミュートのままにする',
+  keptMuted: 'ホストがあなたをミュートしました。ホストが許可すると解除できます。',
+  mayUnmuteAgain: 'ミュートを解除できるようになりました。',
   endForAll: '全員の会議を終了',
   endForAllQuestion: '全員の会議を終了しますか？',
   muteName: '{name} さんをミュート',
@@ -338,6 +344,10 @@ export const ja: Texts = {
   drawsOnWhiteboard: '{name}さんがホワイトボードに描いています',
   whiteboardFull: 'ホワイトボードがいっぱいです。続けて描くには何かを削除してください。',
   pictureFailed: 'ホワイトボードの画像を送信または読み込みできませんでした。',
+  addPdf: 'PDF を追加',
+  pdfPage: '{page} / {pages} ページ…',
+  pdfUnreadable: '{file} を開けません。PDF ではないか、破損しているか、パスワードが必要です。',
+  pdfTooLong: '{file} は長すぎます。PDF は最大 {pages} ページです。',
   partNotLoaded: '読み込めませんでした。もう一度お試しください。',
   // Waiting room, co-hosts and breakout rooms
   whoCanJoin: '参加できる人',

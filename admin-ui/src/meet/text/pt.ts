@@ -314,6 +314,12 @@ export const pt: Texts = {
 
   hostControls: 'Controles do anfitrião',
   muteEveryone: 'Silenciar todos',
+  mayUnmute: 'As pessoas podem ligar o próprio microfone',
+  letEveryoneUnmute: 'Liberar o microfone de todos',
+  letUnmute: 'Liberar o microfone de {name}',
+  keepMuted: 'Manter {name} sem som',
+  keptMuted: 'Um anfitrião silenciou você. Você poderá ligar o microfone quando ele permitir.',
+  mayUnmuteAgain: 'Você já pode ligar o microfone.',
   endForAll: 'Encerrar para todos',
   endForAllQuestion: 'Encerrar a reunião para todos?',
   muteName: 'Silenciar {name}',
@@ -338,6 +344,10 @@ export const pt: Texts = {
   drawsOnWhiteboard: '{name} está desenhando no quadro branco',
   whiteboardFull: 'O quadro branco está cheio. Apague algo para continuar desenhando.',
   pictureFailed: 'Não foi possível enviar ou carregar uma imagem do quadro branco.',
+  addPdf: 'Adicionar PDF',
+  pdfPage: 'Página {page} de {pages}…',
+  pdfUnreadable: 'Não é possível abrir {file}. O arquivo não é um PDF, está danificado ou exige senha.',
+  pdfTooLong: '{file} é longo demais: um PDF pode ter até {pages} páginas.',
   partNotLoaded: 'Não foi possível carregar. Tente novamente.',
   // Waiting room, co-hosts and breakout rooms
   whoCanJoin: 'Quem pode entrar',

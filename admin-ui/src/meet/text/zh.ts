@@ -314,6 +314,12 @@ export const zh: Texts = {
 
   hostControls: '主持人控制',
   muteEveryone: '全体静音',
+  mayUnmute: '允许参会者自行取消静音',
+  letEveryoneUnmute: '允许所有人取消静音',
+  letUnmute: '允许 {name} 取消静音',
+  keepMuted: '让 {name} 保持静音',
+  keptMuted: '主持人已将您静音。主持人允许后，您才能取消静音。',
+  mayUnmuteAgain: '您现在可以取消静音了。',
   endForAll: '为所有人结束',
   endForAllQuestion: '为所有人结束会议？',
   muteName: '将 {name} 静音',
@@ -338,6 +344,10 @@ export const zh: Texts = {
   drawsOnWhiteboard: '{name}正在白板上绘图',
   whiteboardFull: '白板已满。请删除一些内容后再继续画。',
   pictureFailed: '白板上的一张图片无法发送或加载。',
+  addPdf: '添加 PDF',
+  pdfPage: '第 {page} 页，共 {pages} 页…',
+  pdfUnreadable: '无法打开 {file}。它不是 PDF 文件、已损坏或需要密码。',
+  pdfTooLong: '{file} 太长：PDF 文件最多 {pages} 页。',
   partNotLoaded: '无法加载。请重试。',
   // Waiting room, co-hosts and breakout rooms
   whoCanJoin: '谁可以加入',

@@ -3,6 +3,7 @@ import type { IconName } from '../../shared/icons';
 import type { Person } from '../core/model';
 import type { Session } from '../session';
 import { breakouts } from './breakouts';
+import { muteNotice } from './mute-notice';
 import { pollsFeature } from './polls-panel';
 import { documents } from './documents';
 import { whoCanJoin } from './who-can-join';
@@ -62,6 +63,7 @@ const FEATURES: readonly ((context: FeatureContext) => Feature)[] = [
   documents,
   whoCanJoin,
   breakouts,
+  muteNotice,
 ];
 
 export const createFeatures = (context: FeatureContext): Feature[] => FEATURES.map((create) => create(context));

@@ -159,7 +159,6 @@ export function createMeeting(session: Session, { address, links, ended, deviceC
   const more = moreControls([screen.root, hand.root, react.root, captionButton.root, record.root, pause.root, activitiesButton.root, settingsButton.root]);
   const bar = h('nav', { class: 'bar', 'aria-label': live('meetingControls') }, mic.root, camera.root, more.button, more.group, reactionChoice.root, activities.root, chatButton.root, peopleButton.root, leave.root);
   screen.root.hidden = !session.canShareScreen();
-  record.root.hidden = !session.canRecord();
   pictureButton.hidden = !picture.isAvailable;
   const talk = pushToTalk(
     () => own()?.micOn === false,
@@ -295,6 +294,7 @@ export function createMeeting(session: Session, { address, links, ended, deviceC
     react.set({ icon: 'smile', label: t('react'), short: t('react'), tone: 'plain' });
     captionButton.set({ icon: 'captions', label: t(captions.isOn() ? 'captionsOff' : 'captionsOn'), short: t('captions'), tone: captions.isOn() ? 'active' : 'plain' });
     const recording = session.recording();
+    record.root.hidden = !session.canRecord();
     record.set(recording !== 'off' ? { icon: 'record', label: t('stopRecording'), short: t('stopRecording'), tone: 'active' } : { icon: 'record', label: t('recordMeeting'), short: t('record'), tone: 'plain' });
     pause.set(recording === 'paused' ? { icon: 'resume', label: t('resumeRecording'), short: t('resume'), tone: 'off' } : { icon: 'pause', label: t('pauseRecording'), short: t('pause'), tone: 'plain' });
     pause.root.hidden = recording === 'off' || !session.canRecord();

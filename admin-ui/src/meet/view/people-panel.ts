@@ -7,6 +7,7 @@ import type { Person } from '../core/model';
 import { forList } from '../core/order';
 import type { Host } from '../host';
 import { digits, language, live, t } from '../text';
+import { type MuteDialog, muteDialog } from './mute-dialog';
 import { personState, qualityText } from './tile';
 
 export interface PeoplePanel {
@@ -31,6 +32,7 @@ export function peoplePanel(options: PeopleOptions): PeoplePanel {
   const { close, invite } = options;
   let shown: readonly Person[] = [];
   const bar = h('div', { class: 'host-bar', role: 'group', 'aria-label': live('hostControls') });
+  const muteAll = muteDialog(options.run);
   const title = h('h2', {}, live('peopleTitle'));
   const list = h('ul', { class: 'people' });
   const closeButton = h('button', { type: 'button', class: 'round', 'aria-label': live('close'), onclick: close }, icon('close'));
@@ -45,6 +47,7 @@ export function peoplePanel(options: PeopleOptions): PeoplePanel {
       bar,
       h('button', { type: 'button', class: 'secondary', 'data-part': 'invite', onclick: invite }, icon('link'), live('copyInvite')),
     ),
+    muteAll.root,
   );
   let drawn = '';
   return {
@@ -53,12 +56,13 @@ export function peoplePanel(options: PeopleOptions): PeoplePanel {
       const sorted = forList(people);
       const host = options.host();
       shown = people;
-      const shape = JSON.stringify([language(), host?.mayEnd, sorted.map((p) => [p.identity, p.name, p.micOn, p.cameraOn, p.screenOn, p.speaking, p.quality, p.handAt, p.spotlightAt])]);
-      if (shape === drawn) return;
+      const shape = JSON.stringify([language(), host?.mayEnd, sorted.map((p) => [p.identity, p.name, p.micOn, p.mayUnmute, p.cameraOn, p.screenOn, p.speaking, p.quality, p.handAt, p.spotlightAt])]);
+      // A button that is replaced while it is pressed loses the click. The meeting view draws again within half a second.
+      if (shape === drawn || list.querySelector('button:active')) return;
       drawn = shape;
       bar.hidden = !host;
-      const buttons = JSON.stringify([host?.mayEnd, people.some(({ handAt }) => handAt > 0)]);
-      if (host && buttons !== bar.dataset['buttons']) bar.replaceChildren(...hostButtons(host, options, () => shown));
+      const buttons = JSON.stringify([host?.mayEnd, people.some(({ handAt }) => handAt > 0), people.every(({ mayUnmute }) => mayUnmute)]);
+      if (host && buttons !== bar.dataset['buttons']) bar.replaceChildren(...hostButtons(host, muteAll, options, () => shown));
       bar.dataset['buttons'] = buttons;
       title.textContent = t('peopleNumber', { count: people.length });
       const places = handPlaces(people);
@@ -71,12 +75,14 @@ export function peoplePanel(options: PeopleOptions): PeoplePanel {
   };
 }
 
-function hostButtons(host: Host, { run, confirm }: PeopleOptions, people: () => readonly Person[]): HTMLElement[] {
-  const button = (text: 'muteEveryone' | 'lowerAllHands' | 'endForAll', className: string, act: () => void): HTMLElement => h('button', { type: 'button', class: className, onclick: act }, live(text));
+function hostButtons(host: Host, muteAll: MuteDialog, { run, confirm }: PeopleOptions, people: () => readonly Person[]): HTMLElement[] {
+  const button = (text: 'muteEveryone' | 'letEveryoneUnmute' | 'lowerAllHands' | 'endForAll', className: string, act: () => void): HTMLElement => h('button', { type: 'button', class: className, onclick: act }, live(text));
   const raised = (): readonly Person[] => people().filter(({ handAt }) => handAt > 0);
   const lowerAllHands = async (): Promise<void> => void (await Promise.all(raised().map(({ identity }) => host.lowerHand(identity))));
+  const mayAllUnmute = people().every(({ mayUnmute }) => mayUnmute);
   return [
-    button('muteEveryone', 'secondary', () => run(host.muteEveryone())),
+    button('muteEveryone', 'secondary', () => muteAll.open(host, mayAllUnmute)),
+    ...(mayAllUnmute ? [] : [button('letEveryoneUnmute', 'secondary', () => run(host.allowUnmute(true)))]),
     ...(raised().length > 0 ? [button('lowerAllHands', 'secondary', () => run(lowerAllHands()))] : []),
     ...(host.mayEnd ? [button('endForAll', 'secondary danger', () => confirm(t('endForAllQuestion'), t('endForAll'), () => run(host.endForAll())))] : []),
   ];
@@ -92,15 +98,18 @@ function row(person: Person, handPlace: number | undefined, host: Host | undefin
       : h('span', { class: className, role: 'img', 'aria-label': state, title: state }, ...content);
   const handState = t('handRaised', { place: handPlace ?? 0 });
   const micState = t(person.micOn ? 'micOn' : 'micOff');
+  // One button mutes, then keeps muted, then allows unmuting again.
+  const micLabel = t(person.micOn ? 'muteName' : person.mayUnmute ? 'keepMuted' : 'letUnmute', { name });
+  const micAct = others && (() => run(person.micOn ? others.mute(identity, 'microphone') : others.allowUnmute(!person.mayUnmute, identity)));
   return h(
     'li',
-    { class: person.speaking ? 'person speaking' : 'person', 'data-person': identity },
+    { class: ['person', person.speaking && 'speaking', others && 'hosted'].filter(Boolean).join(' '), 'data-person': identity },
     h('span', { class: 'person-mark', '--hue': hue(identity), 'aria-hidden': 'true' }, initials(name)),
     h('span', { class: 'person-name', title: name }, h('bdi', {}, person.isLocal ? t('nameYou', { name }) : name)),
     h('span', { class: 'visually-hidden' }, [personState(person), qualityText(person.quality)].join(', ')),
     handPlace !== undefined && orButton('hand', t('lowerHandOf', { name }), others && (() => run(others.lowerHand(identity))), 'person-hand', handState, icon('hand'), h('b', { 'data-place': digits(handPlace) })),
     person.screenOn && orButton('screen', t('stopScreenOf', { name }), others && (() => run(others.mute(identity, 'screen'))), 'on', t('sharesScreen'), icon('screen')),
-    orButton('mute', t('muteName', { name }), others && person.micOn ? () => run(others.mute(identity, 'microphone')) : undefined, person.micOn ? 'on' : 'off', micState, icon(person.micOn ? 'mic' : 'micOff')),
+    orButton('mute', micLabel, micAct, person.micOn ? 'on' : 'off', micState, icon(person.micOn ? 'mic' : person.mayUnmute ? 'micOff' : 'lock')),
     orButton('camera', t('stopCameraOf', { name }), others && person.cameraOn ? () => run(others.mute(identity, 'camera')) : undefined, person.cameraOn ? 'on' : 'off', t(person.cameraOn ? 'cameraOn' : 'cameraOff'), icon(person.cameraOn ? 'camera' : 'cameraOff')),
     spotlightMark(person, host, run),
     !person.isLocal && h('button', { type: 'button', class: 'round', 'data-act': `write ${identity}`, 'aria-label': t('privateMessageTo', { name }), title: t('privateMessageTo', { name }), onclick: () => write(person) }, icon('chat')),

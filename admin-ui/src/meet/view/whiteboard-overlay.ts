@@ -5,6 +5,7 @@ import { isDark } from '../../shared/theme';
 import type { DocumentChange } from '../shared-document';
 import { language, live, t } from '../text';
 import type { FeatureContext } from './features';
+import { pdfButton } from './pdf-button';
 import type { Pointer, Whiteboard } from './whiteboard';
 
 export interface WhiteboardOverlay {
@@ -30,9 +31,19 @@ export function whiteboardOverlay({ session, problem, changed }: FeatureContext,
   let pointedAt = 0;
   const canvas = h('div', { class: 'whiteboard-canvas' });
   const closeButton = h('button', { type: 'button', class: 'round', 'aria-label': live('closeWhiteboard'), title: live('closeWhiteboard'), onclick: () => toggle() }, icon('close'));
-  const root = h('section', { class: 'whiteboard', 'aria-label': live('whiteboard'), hidden: true }, h('header', { class: 'panel-head' }, h('h2', {}, live('whiteboard')), closeButton), canvas);
+  const pdf = pdfButton((pages) => use((loaded) => loaded.addPages(pages)), problem);
+  const root = h('section', { class: 'whiteboard', 'aria-label': live('whiteboard'), hidden: true }, h('header', { class: 'panel-head' }, h('h2', {}, live('whiteboard')), pdf.root, closeButton), canvas);
   // The letters that select Excalidraw's tools are shortcuts of the page, too.
   canvas.addEventListener('keydown', (event) => event.stopPropagation());
+  const dropPdf = (event: DragEvent): void => {
+    const file = event.dataTransfer?.files[0];
+    if (file?.type !== 'application/pdf' || pdf.root.hidden) return;
+    // Excalidraw would refuse the file.
+    event.preventDefault();
+    event.stopPropagation();
+    void pdf.add(file);
+  };
+  root.addEventListener('drop', dropPdf, { capture: true });
 
   const point = (pointer: Pointer): void => {
     if (Date.now() - pointedAt < POINTER_MS || !session.canChat()) return;
@@ -87,6 +98,7 @@ export function whiteboardOverlay({ session, problem, changed }: FeatureContext,
       const look = JSON.stringify([isDark(), language(), session.canChat()]);
       if (look === drawn) return;
       drawn = look;
+      pdf.root.hidden = !session.canChat();
       use((loaded) => loaded.draw());
     },
     close: () => use((loaded) => loaded.close()),

@@ -1,21 +1,23 @@
 // The shared whiteboard: Excalidraw, connected with the document. Loaded when the whiteboard is opened.
 import { CaptureUpdateAction, Excalidraw, getSceneVersion, MainMenu, restoreElements } from '@excalidraw/excalidraw';
 import '@excalidraw/excalidraw/index.css';
-import type { FileId, OrderedExcalidrawElement } from '@excalidraw/excalidraw/element/types';
-import type { BinaryFileData, BinaryFiles, Collaborator, DataURL, ExcalidrawImperativeAPI, SocketId } from '@excalidraw/excalidraw/types';
+import type { OrderedExcalidrawElement } from '@excalidraw/excalidraw/element/types';
+import type { BinaryFiles, Collaborator, ExcalidrawImperativeAPI, SocketId } from '@excalidraw/excalidraw/types';
 import { createElement as e } from 'react';
 import { createRoot } from 'react-dom/client';
 import type * as Y from 'yjs';
-import type { SentFile } from '../core/chat';
 import { fromText, ownChanges, toText, type Versions, versionOf, withOthersChanges } from '../core/drawing';
+import type { PagePicture } from '../pdf-pages';
 import { type DocumentChange, SharedDocument } from '../shared-document';
 import type { SharedState } from '../shared-state';
+import { addPages, type PictureOptions, pictureStore } from './whiteboard-pictures';
 
 export interface Whiteboard {
   apply(change: DocumentChange): void;
   sync(): void;
   /** The theme, the language or the permission may have changed. */
   draw(): void;
+  addPages(pages: readonly PagePicture[]): void;
   /** Shows the pointer of another participant. */
   point(identity: string, name: string, pointer: Pointer): void;
   close(): void;
@@ -29,7 +31,7 @@ export interface Pointer {
   readonly button: 'down' | 'up';
 }
 
-export interface WhiteboardOptions {
+export interface WhiteboardOptions extends PictureOptions {
   readonly shared: SharedState;
   readonly name: string;
   readonly mayWrite: () => boolean;
@@ -38,10 +40,6 @@ export interface WhiteboardOptions {
   readonly menuLabel: () => string;
   readonly full: () => void;
   readonly pointed: (pointer: Pointer) => void;
-  /** Stores a picture at the server. */
-  readonly upload: (file: File) => Promise<SentFile>;
-  readonly download: (file: SentFile) => Promise<Blob>;
-  readonly pictureFailed: () => void;
 }
 
 /** Interval at which a stroke is sent while it is drawn, milliseconds. */
@@ -89,11 +87,14 @@ export function whiteboard(root: HTMLElement, options: WhiteboardOptions): White
       changes.set(id, element && restoreElements([element], null)[0]);
     }
     const next = withOthersChanges(api.getSceneElementsIncludingDeleted(), changes, versions);
+    const newPage = [...changes.values()].find((element) => element?.type === 'image' && element.locked && !versions.has(element.id));
     for (const [id, element] of changes) {
       if (element) versions.set(id, versionOf(element));
       else versions.delete(id);
     }
     api.updateScene({ elements: next, captureUpdate: CaptureUpdateAction.NEVER });
+    // New PDF pages are beside the drawing, where the user would not notice them.
+    if (newPage && hasShownAll) api.scrollToContent(newPage, { fitToContent: true, animate: false });
     pictures.load();
   };
 
@@ -131,6 +132,8 @@ export function whiteboard(root: HTMLElement, options: WhiteboardOptions): White
   const changed = (all: readonly Element[], _: unknown, files: BinaryFiles): void => {
     // Excalidraw's button has an icon only.
     root.querySelector('.main-menu-trigger')?.setAttribute('aria-label', options.menuLabel());
+    // People who control the page by voice say the visible text, which the name of this button lacks. Its title stays.
+    root.querySelector('.reset-zoom-button')?.removeAttribute('aria-label');
     if (!isReady) {
       isReady = true;
       setTimeout(() => {
@@ -187,6 +190,7 @@ export function whiteboard(root: HTMLElement, options: WhiteboardOptions): White
     apply: (change) => board.apply(change),
     sync: () => void board.sync(),
     draw,
+    addPages: (pages) => api && addPages(api, pages),
     point(identity, username, { x, y, tool, button }) {
       const id = identity as SocketId;
       const show = (): void => api?.updateScene({ collaborators: new Map(pointers) });
@@ -206,68 +210,4 @@ export function whiteboard(root: HTMLElement, options: WhiteboardOptions): White
       page.unmount();
     },
   };
-}
-
-interface PictureStore {
-  bind(files: Y.Map<string>): void;
-  /** Uploads new pictures of the user. */
-  store(elements: readonly Element[], files: BinaryFiles): void;
-  /** Downloads the pictures of the others. */
-  load(): void;
-}
-
-/** Pictures are files of the meeting; the document has only their addresses, by Excalidraw's id. */
-function pictureStore({ upload, download, pictureFailed }: WhiteboardOptions, api: () => ExcalidrawImperativeAPI | undefined): PictureStore {
-  let stored: Y.Map<string>;
-  const busy = new Set<string>();
-
-  const put = async ({ id, dataURL, mimeType }: BinaryFileData): Promise<void> => {
-    const blob = await (await fetch(dataURL)).blob();
-    const file = await upload(new File([blob], `whiteboard.${mimeType.split(/[/+]/)[1] ?? 'png'}`, { type: mimeType }));
-    stored.set(id, JSON.stringify({ ...file, type: mimeType }));
-  };
-
-  const get = async (id: string, text: string): Promise<void> => {
-    const { type, ...file } = JSON.parse(text) as SentFile & { readonly type: BinaryFileData['mimeType'] };
-    const dataURL = await dataUrl(new Blob([await download(file)], { type }));
-    api()?.addFiles([{ id: id as FileId, dataURL, mimeType: type, created: Date.now() }]);
-  };
-
-  /** Each picture once; failures are reported, and not repeated until the whiteboard is opened again. */
-  const once = (id: string, act: () => Promise<void>): void => {
-    if (busy.has(id)) return;
-    busy.add(id);
-    act().catch((error: unknown) => {
-      console.warn('a picture of the whiteboard failed', error);
-      pictureFailed();
-    });
-  };
-
-  const load = (): void => {
-    const files = api()?.getFiles();
-    for (const [id, text] of stored.entries()) if (files && !files[id]) once(id, () => get(id, text));
-  };
-
-  return {
-    bind(files) {
-      stored = files;
-      stored.observe(load);
-    },
-    store(elements, files) {
-      for (const element of elements) {
-        const file = element.type === 'image' && !element.isDeleted && element.fileId && files[element.fileId];
-        if (file && !stored.has(file.id)) once(file.id, () => put(file));
-      }
-    },
-    load,
-  };
-}
-
-function dataUrl(blob: Blob): Promise<DataURL> {
-  return new Promise((resolve, reject) => {
-    const reader = new FileReader();
-    reader.onload = () => resolve(reader.result as DataURL);
-    reader.onerror = () => reject(reader.error);
-    reader.readAsDataURL(blob);
-  });
 }

@@ -1,0 +1,48 @@
+// Translates participants of the LiveKit client into the model of the page.
+import { ConnectionQuality, type Participant, Track, type TrackPublication } from 'livekit-client';
+import { newId } from '../shared/new-id';
+import type { Person, Picture, Quality } from './core/model';
+import { SPOTLIGHT, spotlightTime } from './core/spotlight';
+
+/** The attribute of participants whom a host keeps muted. */
+const KEPT_MUTED = 'starling.muted';
+
+const QUALITIES: Record<ConnectionQuality, Quality> = {
+  [ConnectionQuality.Excellent]: 'excellent',
+  [ConnectionQuality.Good]: 'good',
+  [ConnectionQuality.Poor]: 'poor',
+  [ConnectionQuality.Lost]: 'lost',
+  [ConnectionQuality.Unknown]: 'unknown',
+};
+
+const trackKeys = new WeakMap<object, string>();
+
+export const mayUnmute = (p: Participant): boolean => !p.attributes[KEPT_MUTED];
+
+export function personOf(p: Participant, handAt: number): Person {
+  return {
+    identity: p.identity,
+    name: p.name || p.identity,
+    isLocal: p.isLocal,
+    joinedAt: p.joinedAt?.getTime() ?? 0,
+    micOn: p.isMicrophoneEnabled,
+    mayUnmute: mayUnmute(p),
+    cameraOn: p.isCameraEnabled,
+    screenOn: p.isScreenShareEnabled,
+    speaking: p.isSpeaking && p.isMicrophoneEnabled,
+    lastSpokeAt: p.lastSpokeAt?.getTime() ?? 0,
+    handAt,
+    spotlightAt: spotlightTime(p.attributes[SPOTLIGHT]),
+    quality: QUALITIES[p.connectionQuality],
+    camera: pictureOf(p.getTrackPublication(Track.Source.Camera)),
+    screen: pictureOf(p.getTrackPublication(Track.Source.ScreenShare)),
+  };
+}
+
+function pictureOf(publication: TrackPublication | undefined): Picture | undefined {
+  const track = publication?.videoTrack;
+  if (!track || publication.isMuted) return undefined;
+  const key = trackKeys.get(track) ?? newId();
+  trackKeys.set(track, key);
+  return { key, attach: (element) => void track.attach(element), detach: (element) => void track.detach(element) };
+}
