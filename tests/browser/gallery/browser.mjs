@@ -34,7 +34,8 @@ export class Gallery {
   }
 
   /** Brings a page into the state and calls `look` with it, if given; returns its faults. */
-  async visit({ open, replies = {}, act }, { viewport, colorScheme }, look) {
+  async visit({ open, replies = {}, act, turned }, { viewport: usual, colorScheme }, look) {
+    const viewport = turned ? { width: usual.height, height: usual.width } : usual;
     const { context, page, lines } = await this.#browser.page('about:blank', { viewport, colorScheme });
     try {
       await page.route(
@@ -74,8 +75,9 @@ export class Gallery {
 
 /** Serves a page or one of its files. Nodes insert the absolute address of the files too. */
 function answer(url, response) {
-  const isPage = /^\/(meet|m|admin)(\/|$)/.test(url) && !/^\/(admin\/api|meet\/.)/.test(url);
-  const file = path.join(PAGES, isPage ? (url.startsWith('/admin') ? 'admin/index.html' : 'meet/index.html') : path.normalize(url));
+  const isPage = /^\/(meet|m|r|admin)(\/|$)/.test(url) && !/^\/(admin\/api|meet\/.)/.test(url);
+  const folder = { admin: 'admin', r: 'watch' }[url.split('/')[1]] ?? 'meet';
+  const file = path.join(PAGES, isPage ? `${folder}/index.html` : path.normalize(url));
   const stored = [file, `${file}.gz`].find(existsSync);
   if (!stored || !path.extname(file)) return response.writeHead(404).end();
   const body = readFileSync(stored);

@@ -3,6 +3,7 @@
 //   open     address; admin-ui/src/meet/demo.ts describes the parameters of `?demo=`
 //   replies  responses of the node by path, as JSON, or as [status, text]; others are 404
 //   act      brings the page into the state
+//   turned   true: the phone is held sideways, and an upright tablet replaces the desktop
 //   quick    true: part of `make test`, in the dark theme on a phone
 import { admin, loggedOut } from './replies.mjs';
 
@@ -11,6 +12,8 @@ const wait = ms => page => page.waitForTimeout(ms);
 /** Waits for the camera's picture. */
 const preview = page => page.locator('.preview.playing').waitFor();
 const click = name => page => page.click(`[data-control=${name}]:visible`);
+const button = name => page => page.getByRole('button', { name }).click();
+const steps = (first, second) => page => first(page).then(() => second(page));
 /** Opens a button that phones have in the menu "More". */
 const clickMore = name => async page => {
   const more = page.locator('[data-control=more]');
@@ -26,6 +29,11 @@ const activity = name => async page => {
 
 /** `GET /meet/session` of a node on which people need a link or a login. */
 const entry = (problem, more) => ({ '/meet/session': { access: 'link', passwords: true, openid: false, user: null, problem, ...more } });
+
+const PLAYER = '/r/EG_demo/aMo5MAJOoCJRk1c8h2vXbA';
+const recording = status => ({
+  '/recordings/EG_demo/status': { room: 'weekly-sync', status, percent: 40, details: '', started_at: 1_790_000_000_000, bytes: 48_000_000 },
+});
 
 export const STATES = [
   // Before the meeting
@@ -45,18 +53,40 @@ export const STATES = [
       await page.getByText('This room is full').waitFor();
     },
   },
+  { name: 'waiting for a host', open: '/meet?demo=1&admission=waiting' },
+  { name: 'meeting locked', open: '/meet?demo=1&admission=locked' },
 
   // In the meeting
   { name: 'alone', open: '/meet?demo=1' },
   { name: 'two', open: '/meet?demo=2' },
   { name: 'six', open: '/meet?demo=6' },
   { name: 'many with pages', open: '/meet?demo=60' },
+  {
+    name: 'second page',
+    open: '/meet?demo=60',
+    act: async page => {
+      await button('Next page')(page);
+      await page.getByText(/^2 of /).waitFor();
+    },
+  },
+  { name: 'tablet and turned phone', open: '/meet?demo=6', turned: true },
+  { name: 'spotlight', open: '/meet?demo=6&spotlight=2' },
   { name: 'shared screen', open: '/meet?demo=6&screen=1' },
   { name: 'chat', open: '/meet?demo=6', act: press('c'), quick: true },
   { name: 'people', open: '/meet?demo=6', act: press('p') },
   { name: 'people, for a host', open: '/meet?demo=6&host=1', act: press('p'), quick: true },
   { name: 'activities', open: '/meet?demo=6', act: press('a') },
   { name: 'polls', open: '/meet?demo=6', act: activity('polls') },
+  { name: 'new poll', open: '/meet?demo=6', act: steps(activity('polls'), button('New poll')) },
+  { name: 'notes', open: '/meet?demo=4', act: steps(activity('notes'), page => page.getByLabel('Shared notes').fill('1. Release\n2. Translations')) },
+  { name: 'whiteboard', open: '/meet?demo=4', act: steps(activity('whiteboard'), page => page.locator('canvas.interactive').waitFor()) },
+  { name: 'mute everyone', open: '/meet?demo=4&host=1', act: steps(press('p'), button('Mute everyone')) },
+  { name: 'end for everyone', open: '/meet?demo=4&host=1', act: steps(press('p'), button('End for everyone')) },
+  { name: 'guests wait', open: '/meet?demo=4&host=1&waiting=2' },
+  { name: 'waiting room', open: '/meet?demo=4&host=1&waiting=2', act: activity('entry') },
+  { name: 'breakout rooms', open: '/meet?demo=4&host=1', act: activity('breakouts') },
+  { name: 'breakout rooms are open', open: '/meet?demo=4&host=1&breakout=0', act: activity('breakouts') },
+  { name: 'in a breakout room', open: '/meet?demo=2&breakout=1' },
   { name: 'invite', open: '/meet?demo=2&host=1', act: click('invite') },
   { name: 'more controls', open: '/meet?demo=4', act: async page => (await page.locator('[data-control=more]').isVisible()) && click('more')(page) },
   { name: 'settings', open: '/meet?demo=2', act: clickMore('settings') },
@@ -72,6 +102,7 @@ export const STATES = [
       await page.locator('.statistics td', { hasText: '30/s' }).first().waitFor();
     },
   },
+  { name: 'start a recording', open: '/meet?demo=4', act: clickMore('record') },
   { name: 'recording', open: '/meet?demo=4&recording=on' },
   { name: 'recording paused', open: '/meet?demo=4&recording=paused' },
   { name: 'reconnecting', open: '/meet?demo=4&link=signal', quick: true },
@@ -81,6 +112,9 @@ export const STATES = [
   // After the meeting
   { name: 'left', open: '/meet?demo=2', act: click('leave') },
   { name: 'removed', open: '/meet?demo=2&ended=PARTICIPANT_REMOVED' },
+  { name: 'player, not ready', open: PLAYER, replies: recording('EGRESS_ENDING') },
+  { name: 'player', open: PLAYER, replies: recording('EGRESS_COMPLETE') },
+  { name: 'player, link expired', open: PLAYER },
 
   // The admin page
   { name: 'admin login', open: '/admin/', replies: loggedOut },
