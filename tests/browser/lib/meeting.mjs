@@ -1,20 +1,51 @@
 // Meeting pages at the nodes of a cluster.
 import { accessibilityProblems } from './axe.mjs';
 import { until } from './check.mjs';
-import { getAdmin } from './cluster.mjs';
+import { awaitMembers, getAdmin, withCluster } from './cluster.mjs';
 
 const CONNECTED_MS = 30_000;
 export const DESKTOP = { width: 1280, height: 720 };
 export const PHONE = { width: 390, height: 844 };
 
 /** Opens the meeting page of a node and joins; `video` has grants of the token. */
-export async function joinMeeting(stage, node, name, { video = {}, viewport = DESKTOP, cam = '0' } = {}) {
+export async function joinMeeting(stage, node, name, { video = {}, viewport = DESKTOP, cam = '0', mic = '1', init } = {}) {
   const token = stage.token(name.toLowerCase(), { name, video: { canUpdateOwnMetadata: true, ...video } });
-  const query = new URLSearchParams({ token, autojoin: '1', cam });
-  return (await stage.open(`${node.url}/meet?${query}`, { viewport, colorScheme: 'light' })).page;
+  const query = new URLSearchParams({ token, autojoin: '1', cam, mic });
+  return (await stage.open(`${node.url}/meet?${query}`, { viewport, colorScheme: 'light', init })).page;
 }
 
 export const inMeeting = page => page.locator('[data-control=leave]').waitFor();
+
+/**
+ * The `run` of a story on three nodes. `tell` gets `nodes`, `kill()` for the room's host, and `join(name, options)`, which joins at the
+ * next living node in turn and returns the page once it is in the meeting.
+ */
+export function onThreeNodes(tell) {
+  const names = ['one', 'two', 'three'];
+  return stage =>
+    withCluster(names, [], async nodes => {
+      await awaitMembers(nodes);
+      let joins = 0;
+      const join = async (name, options) => {
+        const alive = nodes.filter(node => !node.exit);
+        const page = await joinMeeting(stage, alive[joins++ % alive.length], name, options);
+        await inMeeting(page);
+        return page;
+      };
+      await tell(stage, { nodes, join, kill: () => killHost(nodes, names, stage.room) });
+    });
+}
+
+/** Whether a page shows the microphone of a participant as on. */
+export const micOn = (page, identity) => page.evaluate(who => window.starling.room.getParticipantByIdentity(who)?.isMicrophoneEnabled, identity);
+
+/** The tile that is larger than all others; `null` in the grid. */
+export const largest = page =>
+  page.evaluate(() => {
+    const tiles = [...document.querySelectorAll('.tile')].map(tile => ({ id: tile.dataset.tile, width: tile.offsetWidth }));
+    const [first, second] = tiles.sort((a, b) => b.width - a.width);
+    return first && second && first.width > 2 * second.width ? first.id : null;
+  });
 
 /** Opens one of the panels in the menu "Activities". */
 export async function openActivity(page, name) {

@@ -57,6 +57,16 @@ export default {
       await awaitOthers(ada, 'bob,cem', MOVED_MS);
       // Bob's camera is on again without a click.
       await ada.waitForFunction(() => [...document.querySelectorAll('.tile video')].some(video => video.videoWidth > 0));
+
+      // Rooms by chance, which people may change.
+      await ada.getByLabel('People choose their rooms').check();
+      await ada.click('[data-control=breakouts-random]');
+      await ada.click('[data-control=breakouts-open]');
+      await until('each room has one guest', async () => [await room(bob), await room(cem)].sort().join() === [red, blue].join());
+      await awaitConnected([bob, cem]);
+      await openActivity(bob, 'breakouts');
+      await bob.getByRole('button', { name: (await room(cem)) === red ? 'Join Room 1' : 'Join Room 2' }).click();
+      await awaitOthers(cem, 'bob', MOVED_MS);
     });
     assert.deepEqual(problems, []);
   },

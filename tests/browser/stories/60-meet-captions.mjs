@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { accessibilityProblems } from '../lib/axe.mjs';
 import { until } from '../lib/check.mjs';
+import { onThreeNodes } from '../lib/meeting.mjs';
 
 /** A browser whose speech recognition returns what the story says: `window.hear(text, isFinal)`. */
 function speechRecognition() {
@@ -35,20 +36,14 @@ export default {
   name: 'captions come from the browsers of speakers and from agents',
   modes: [null],
   gate: [null],
-  async run(stage) {
-    const open = async (identity, name, options) => {
-      const query = new URLSearchParams({ token: stage.token(identity, { name }), autojoin: '1', cam: '0' });
-      const page = await stage.visit(`/meet?${query}`, { viewport: { width: 1280, height: 720 }, colorScheme: 'light', ...options });
-      await page.locator('[data-control=leave]').waitFor();
-      return page;
-    };
+  run: onThreeNodes(async (stage, { nodes, join }) => {
     const isListening = page => page.evaluate(() => window.isListening());
-    const ada = await open('ada', 'Ada');
+    const ada = await join('Ada');
     await ada.keyboard.press('l');
     await ada.getByText('No captions yet').waitFor();
 
     // Bob joins later, and does not read captions.
-    const bob = await open('bob', 'Bob', { init: speechRecognition });
+    const bob = await join('Bob', { init: speechRecognition });
     await until("Bob's browser listens", () => isListening(bob));
     await bob.evaluate(() => window.hear('Good mor', false));
     await ada.getByText('Good mor', { exact: true }).waitFor();
@@ -57,6 +52,13 @@ export default {
       'the final result replaces the interim one',
       async () => (await captions(ada)).join() === 'Bob\nGood morning, <b>नमस्ते</b>, صباح الخير',
     );
+    const cem = await join('Cem', { mic: '0' });
+    await cem.keyboard.press('l');
+    await until('a late joiner gets captions too', async () => {
+      await bob.evaluate(() => window.hear('Hello, Cem', false));
+      return (await captions(cem)).includes('Bob\nHello, Cem');
+    });
+    await cem.keyboard.press('l');
     assert.deepEqual(await accessibilityProblems(ada), []);
     await stage.screenshot(ada, 'meet-captions');
     await bob.keyboard.press('m');
@@ -64,7 +66,7 @@ export default {
     await bob.keyboard.press('m');
     await until("Bob's browser listens again", () => isListening(bob));
 
-    const agent = await stage.python('agent', { claims: { kind: 'agent' } });
+    const agent = await stage.python('agent', { url: nodes[2].ws, claims: { kind: 'agent' } });
     const track = await bob.evaluate(() => [...window.starling.room.localParticipant.audioTrackPublications.values()][0].trackSid);
     await agent.do('transcribe', { identity: 'bob', track, texts: ['We', 'We begin', 'We begin now.'] });
     await until(
@@ -80,5 +82,5 @@ export default {
     await ada.keyboard.press('l');
     await ada.reload();
     await ada.getByText('No captions yet').waitFor();
-  },
+  }),
 };

@@ -1,5 +1,6 @@
 // Shared notes and whiteboard: two people write and draw while the node with the room dies, and a third one joins late elsewhere.
 import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
 import { accessibilityProblems } from '../lib/axe.mjs';
 import { until } from '../lib/check.mjs';
 import { awaitMembers, getAdmin, withCluster } from '../lib/cluster.mjs';
@@ -88,17 +89,15 @@ export default {
           error.message += `: ${await notes(page)}`;
           throw error;
         });
+      const [saved] = await Promise.all([cem.waitForEvent('download'), cem.getByRole('button', { name: 'Save as a file' }).click()]);
+      assert.ok((await readFile(await saved.path(), 'utf8')).includes(expected));
       await open(cem, 'whiteboard');
       await cem.locator('.whiteboard canvas.interactive').waitFor();
       await until('Cem sees both strokes', async () => (await strokes(cem)).length === 2, CONTINUED_MS);
       assert.deepEqual(await strokes(cem), await strokes(ada));
       await stage.screenshot(cem, 'meet-documents');
       assert.deepEqual(await accessibilityProblems(bob), []);
-      // The name of Excalidraw's zoom button differs from its text.
-      assert.deepEqual(
-        (await accessibilityProblems(cem)).filter(fault => !fault.includes('.reset-zoom-button')),
-        [],
-      );
+      assert.deepEqual(await accessibilityProblems(cem), []);
     });
   },
 };

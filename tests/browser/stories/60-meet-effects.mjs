@@ -7,6 +7,7 @@ import { accessibilityProblems } from '../lib/axe.mjs';
 import { Browser, WEBGL } from '../lib/browser.mjs';
 import { until } from '../lib/check.mjs';
 import { voiceFile } from '../lib/voice.mjs';
+import { onThreeNodes } from '../lib/meeting.mjs';
 
 const EFFECT_MS = 120_000; // for the first frame of an effect, whose shaders are compiled on the processor
 
@@ -47,16 +48,14 @@ const listen = (page, identity) =>
 export default {
   name: 'others see the chosen background and hear a voice without noise',
   modes: [null],
-  async run(stage) {
+  run: onThreeNodes(async (stage, { nodes, join }) => {
     const folder = mkdtempSync(path.join(tmpdir(), 'starling-voice-'));
     writeFileSync(path.join(folder, 'voice.wav'), voiceFile());
     const browser = await Browser.open([...WEBGL, `--use-file-for-fake-audio-capture=${path.join(folder, 'voice.wav')}`]);
     try {
-      const bob = await stage.visit(
-        `/meet?${new URLSearchParams({ token: stage.token('bob', { name: 'Bob' }), autojoin: '1', cam: '0', mic: '0' })}`,
-      );
+      const bob = await join('Bob', { mic: '0' });
       const { page: ada, context } = await browser.page(
-        `${stage.node.url}/meet?${new URLSearchParams({ token: stage.token('ada', { name: 'Ada' }) })}`,
+        `${nodes[2].url}/meet?${new URLSearchParams({ token: stage.token('ada', { name: 'Ada' }) })}`,
         {
           viewport: { width: 1280, height: 900 },
           colorScheme: 'light',
@@ -66,7 +65,7 @@ export default {
       const effectFiles = [];
       context.on('request', request => {
         const { protocol, host, pathname } = new URL(request.url());
-        if (protocol.startsWith('http') && host !== stage.node.http()) foreign.push(request.url());
+        if (protocol.startsWith('http') && host !== nodes[2].http()) foreign.push(request.url());
         if (/\.(wasm|tflite)$/.test(pathname)) effectFiles.push(pathname);
       });
       const problems = [];
@@ -109,6 +108,9 @@ export default {
       });
       await file.setInputFiles({ name: 'red.png', mimeType: 'image/png', buffer: Buffer.from(red, 'base64') });
       await until("Bob sees Ada's own picture", async () => (await look(bob, 'ada'))?.red > 150, EFFECT_MS);
+      const cem = await join('Cem', { mic: '0' });
+      await until('a late joiner sees it too', async () => (await look(cem, 'ada'))?.red > 150, EFFECT_MS);
+      await cem.close();
       await ada.getByRole('radio', { name: 'Lake' }).check();
       await until('Bob sees the lake again', isLake, EFFECT_MS);
 
@@ -142,5 +144,5 @@ export default {
       await browser.close();
       rmSync(folder, { recursive: true, force: true });
     }
-  },
+  }),
 };

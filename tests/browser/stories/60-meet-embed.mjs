@@ -4,6 +4,7 @@ import { readFileSync } from 'node:fs';
 import http from 'node:http';
 import path from 'node:path';
 import { until } from '../lib/check.mjs';
+import { inMeeting, onThreeNodes } from '../lib/meeting.mjs';
 
 const DOCS = path.resolve(import.meta.dirname, '../../../docs/embedding.md');
 
@@ -31,10 +32,16 @@ export default {
   name: 'another site embeds a meeting and controls it',
   modes: [null],
   gate: [null],
-  async run(stage) {
-    const server = await application(stage.node, '127.0.0.1');
-    const stranger = await application(stage.node, '::1');
+  run: onThreeNodes(async (stage, { nodes }) => {
+    const server = await application(nodes[0], '127.0.0.1');
+    const stranger = await application(nodes[0], '::1');
+    const join = async (name, node) => {
+      const { page } = await stage.open(`${node.url}/meet?room=demo&name=${name}&autojoin=1&cam=0`);
+      await inMeeting(page);
+      return page;
+    };
     try {
+      await join('Cem', nodes[2]);
       const { page } = await stage.open(`http://127.0.0.1:${server.address().port}/`);
       const event = (name, test) => eventOf(page, name, test);
       const refused = (method, ...values) =>
@@ -52,8 +59,8 @@ export default {
       assert.equal(await frame.locator('[data-control=invite]').isVisible(), false, 'the invitation is hidden');
       assert.equal(await frame.locator('html').getAttribute('data-theme'), 'dark');
 
-      const ben = await stage.visit('/meet?room=demo&name=Ben&autojoin=1&cam=0');
-      await ben.locator('[data-control=leave]').waitFor();
+      await event('participant-joined', ({ name }) => name === 'Cem');
+      const ben = await join('Ben', nodes[1]);
       await event('participant-joined', ({ name }) => name === 'Ben');
       await page.click('#mute');
       await event('media', ({ microphone }) => !microphone);
@@ -92,5 +99,5 @@ export default {
       server.close();
       stranger?.close();
     }
-  },
+  }),
 };

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { accessibilityProblems } from '../lib/axe.mjs';
 import { until } from '../lib/check.mjs';
+import { micOn, onThreeNodes } from '../lib/meeting.mjs';
 
 const hands = page =>
   page.evaluate(() =>
@@ -11,26 +12,14 @@ const hands = page =>
     ]),
   );
 
-const micOn = (page, identity) =>
-  page.evaluate(who => {
-    const { localParticipant, remoteParticipants } = window.starling.room;
-    return [localParticipant, ...remoteParticipants.values()].find(participant => participant.identity === who)?.isMicrophoneEnabled;
-  }, identity);
-
 export default {
   name: 'a late joiner sees raised hands in order, and a host lowers them',
   modes: [null],
   gate: [null],
-  async run(stage) {
-    const open = async (identity, name, video) => {
-      const query = new URLSearchParams({ token: stage.token(identity, { name, video }), autojoin: '1', cam: '0' });
-      const page = await stage.visit(`/meet?${query}`, { viewport: { width: 1280, height: 720 }, colorScheme: 'light' });
-      await page.locator('[data-control=leave]').waitFor();
-      return page;
-    };
-    const ada = await open('ada', 'Ada', { canUpdateOwnMetadata: true, roomAdmin: true, roomCreate: true });
+  run: onThreeNodes(async (stage, { join }) => {
+    const ada = await join('Ada', { video: { roomAdmin: true, roomCreate: true } });
     // Bob's token does not let him change his attributes: his hand is a message.
-    const bob = await open('bob', 'Bob', { canUpdateOwnMetadata: false });
+    const bob = await join('Bob', { video: { canUpdateOwnMetadata: false } });
     await bob.keyboard.press('h');
     await ada.getByText('Bob raised a hand').waitFor();
     await ada.keyboard.press('h');
@@ -38,7 +27,7 @@ export default {
       ['camera:bob', '1'],
       ['camera:ada', '2'],
     ];
-    const cem = await open('cem', 'Cem', {});
+    const cem = await join('Cem');
     for (const page of [cem, bob])
       await until('both hands in their order', async () => (await hands(page)).sort((a, b) => a[1] - b[1]).join() === order.join());
 
@@ -79,6 +68,9 @@ export default {
     await cem.keyboard.press('v');
     await ada.getByRole('button', { name: "Turn off Cem's camera" }).click();
     await cem.getByRole('button', { name: 'Turn camera on' }).waitFor();
+    await cem.keyboard.press('s');
+    await ada.getByRole('button', { name: "Stop Cem's screen sharing" }).click();
+    await cem.waitForFunction(() => !window.starling.room.localParticipant.getTrackPublication('screen_share'));
     await ada.getByRole('button', { name: 'Remove Bob' }).click();
     await check('question');
     await ada.getByRole('button', { name: 'Remove', exact: true }).click();
@@ -87,5 +79,5 @@ export default {
     await ada.getByRole('dialog').getByRole('button', { name: 'End for everyone' }).click();
     await cem.getByText('The meeting has ended').waitFor();
     assert.deepEqual(problems, []);
-  },
+  }),
 };

@@ -1,6 +1,7 @@
 // The meeting page in Arabic, which is written from the right, and in German; languages are loaded when they are used.
 import assert from 'node:assert/strict';
 import { accessibilityProblems } from '../lib/axe.mjs';
+import { onThreeNodes } from '../lib/meeting.mjs';
 
 const loaded = page =>
   page.evaluate(() =>
@@ -13,8 +14,10 @@ const loaded = page =>
 export default {
   name: 'the meeting page changes its language before and during a meeting',
   modes: [null],
-  async run(stage) {
-    const page = await stage.visit(`/meet?${new URLSearchParams({ room: stage.room, name: 'Ada', mic: '0', cam: '0' })}`, { colorScheme: 'light' });
+  run: onThreeNodes(async (stage, { nodes, join }) => {
+    const { page } = await stage.open(`${nodes[2].url}/meet?${new URLSearchParams({ room: stage.room, name: 'Ada', mic: '0', cam: '0' })}`, {
+      colorScheme: 'light',
+    });
     await page.getByRole('heading', { name: 'Ready to join?' }).waitFor();
     assert.deepEqual(await loaded(page), []);
     const problems = [];
@@ -39,6 +42,10 @@ export default {
     await page.getByRole('button', { name: 'Mikrofon einschalten' }).waitFor();
     await page.reload();
     await page.getByText('Du bist allein hier').waitFor();
+    await join('Bob', { mic: '0' });
+    const cem = await join('Cem', { mic: '0' });
+    await page.getByText('3 Personen').waitFor();
+    await cem.getByText('3 people').waitFor();
     assert.deepEqual(problems, []);
-  },
+  }),
 };

@@ -1,5 +1,6 @@
 // A poll of three people. The room's host dies between two votes, and one participant joins late through another node.
 import assert from 'node:assert/strict';
+import { readFile } from 'node:fs/promises';
 import { accessibilityProblems } from '../lib/axe.mjs';
 import { until } from '../lib/check.mjs';
 import { awaitMembers, getAdmin, withCluster } from '../lib/cluster.mjs';
@@ -58,6 +59,18 @@ export default {
       assert.deepEqual(await accessibilityProblems(ada), []);
       await ada.getByRole('button', { name: 'Close the poll' }).click();
       await cem.locator('.poll-rules', { hasText: 'Closed' }).waitFor();
+
+      await ada.getByRole('button', { name: 'New poll' }).click();
+      for (const [label, text] of Object.entries({ Question: 'Drinks?', 'Option 1': 'Tea', 'Option 2': 'Coffee' }))
+        await ada.getByLabel(label).fill(text);
+      await ada.getByLabel('Anonymous: nobody').check();
+      await ada.getByRole('button', { name: 'Start the poll' }).click();
+      await vote(bob, 'Coffee');
+      await ada.getByText('1 person has voted').waitFor();
+      const [saved] = await Promise.all([ada.waitForEvent('download'), ada.getByRole('button', { name: 'Save the results' }).click()]);
+      const table = await readFile(await saved.path(), 'utf8');
+      assert.match(table, /Friday.*Bob/);
+      assert.match(table, /Coffee\W+1\W*$/m, 'anonymous votes have no names');
     });
   },
 };

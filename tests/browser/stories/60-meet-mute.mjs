@@ -1,0 +1,73 @@
+// A host mutes everyone and decides who may unmute. The server enforces it, also for late joiners and after the room's node has died.
+import assert from 'node:assert/strict';
+import { until } from '../lib/check.mjs';
+import { awaitConnected, awaitOthers, largest, lookAt, micOn, onThreeNodes } from '../lib/meeting.mjs';
+
+const click = (page, name) => page.getByRole('button', { name, exact: true }).click();
+const awaitMic = (page, identity, on) => until(`${identity} is ${on ? 'heard' : 'muted'}`, async () => (await micOn(page, identity)) === on);
+
+/** Total energy of the sound that a page has received of a participant, and its limit for silence. */
+const energy = (page, identity) =>
+  page.evaluate(async who => {
+    const { track } = window.starling.room.remoteParticipants.get(who).getTrackPublication('microphone');
+    return (await track?.getReceiverStats())?.totalAudioEnergy ?? 0;
+  }, identity);
+const SILENCE = 0.001;
+
+async function muteEveryone(page, mayUnmute) {
+  await click(page, 'Mute everyone');
+  await page.getByLabel('People may unmute themselves').setChecked(mayUnmute);
+  await click(page.getByRole('dialog'), 'Mute everyone');
+}
+
+/** Unmutes without the page's buttons, and waits until the server has muted the client again. */
+async function unmuteInVain(page, identity) {
+  await page.evaluate(async () => void (await window.starling.room.localParticipant.setMicrophoneEnabled(true)));
+  await awaitMic(page, identity, false);
+}
+
+export default {
+  name: 'people stay muted until a host lets them unmute, also when the node of the room dies',
+  modes: [null],
+  gate: [null],
+  run: onThreeNodes(async (stage, { join, kill }) => {
+    const bob = await join('Bob');
+    const ada = await join('Ada', { video: { roomAdmin: true } });
+    await awaitMic(ada, 'bob', true);
+    await ada.keyboard.press('p');
+    await muteEveryone(ada, true);
+    for (const page of [ada, bob]) await awaitMic(page, 'bob', false);
+    await bob.keyboard.press('m');
+    await awaitMic(ada, 'bob', true);
+
+    await muteEveryone(ada, false);
+    await bob.getByText('A host has muted you.').waitFor();
+    await awaitMic(bob, 'bob', false);
+    await unmuteInVain(bob, 'bob');
+    const refusal = await bob.evaluate(() => window.starling.room.localParticipant.setAttributes({ 'starling.muted': '' }).catch(String));
+    assert.match(refusal, /only hosts/);
+    await bob.keyboard.press('h');
+    await click(ada, 'Show Bob large to everyone');
+    assert.deepEqual(await lookAt(stage, ada, 'meet-kept-muted'), []);
+
+    await kill();
+    const cem = await join('Cem');
+    await awaitConnected([ada, bob]);
+    await awaitOthers(cem, 'ada,bob');
+    await cem.waitForFunction(() => window.starling.room.localParticipant.getTrackPublication('microphone')?.isMuted);
+    await cem.locator('[data-tile="camera:bob"] .tile-hand').waitFor();
+    await until('the spotlight has outlived the node', async () => (await largest(cem)) === 'camera:bob');
+    await unmuteInVain(bob, 'bob');
+
+    await click(ada, 'Let Bob unmute');
+    await bob.getByText('You can unmute now.').waitFor();
+    await bob.keyboard.press('m');
+    await awaitMic(cem, 'bob', true);
+    await unmuteInVain(cem, 'cem');
+    await click(ada, 'Let everyone unmute');
+    await cem.getByText('You can unmute now.').waitFor();
+    assert.ok((await energy(ada, 'cem')) < SILENCE, 'Ada has heard nothing of Cem');
+    await cem.keyboard.press('m');
+    await until('Ada hears Cem', async () => (await energy(ada, 'cem')) > SILENCE);
+  }),
+};
