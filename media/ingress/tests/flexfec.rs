@@ -22,7 +22,7 @@ fn media(offset: u8, transport_number: u8) -> Vec<u8> {
 }
 
 fn repair(offsets: &[u8], mask: &[u8]) -> Vec<u8> {
-    let mut sum = vec![0; 200];
+    let mut sum = [0; 200];
     for mut protected in offsets.iter().map(|offset| media(*offset, 0)) {
         let length = protected.len() as u16 - 12;
         protected[2..4].copy_from_slice(&length.to_be_bytes());
