@@ -34,6 +34,7 @@ export default {
 
       // Somebody who joins late gets into the main room, and is assigned from there.
       const cem = await joinMeeting(stage, nodes[2], 'Cem');
+      await inMeeting(cem);
       await awaitOthers(ada, 'cem');
       await ada.getByLabel('Room for Cem').selectOption('2');
       await awaitRoom(cem, blue);
@@ -61,7 +62,12 @@ export default {
       // Rooms by chance, which people may change.
       await ada.getByLabel('People choose their rooms').check();
       await ada.click('[data-control=breakouts-random]');
-      await ada.click('[data-control=breakouts-open]');
+      // The server refuses new rooms while it calls people back from the previous ones.
+      const opens = async () => {
+        const [response] = await Promise.all([ada.waitForResponse(/breakouts\/open/), ada.click('[data-control=breakouts-open]')]);
+        return response.ok();
+      };
+      await until('the rooms open again', opens, MOVED_MS, 2_000);
       await until('each room has one guest', async () => [await room(bob), await room(cem)].sort().join() === [red, blue].join());
       await awaitConnected([bob, cem]);
       await openActivity(bob, 'breakouts');
