@@ -80,6 +80,14 @@ struct Plan {
     ends_at_ms: i64,
     /// End of the attempts to call everybody back; `None` while the rooms are open.
     recall_until_ms: Option<i64>,
+    /// The latest message to all rooms, for pages that were reconnecting or changing rooms when it was sent.
+    message: Option<Announcement>,
+}
+
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+struct Announcement {
+    name: String,
+    text: String,
 }
 
 /// Room of a participant who has been in a breakout room.
@@ -174,7 +182,7 @@ impl Meeting {
                     "open" => self.open_breakouts(read(body)?, now_ms)?,
                     "assign" => self.assign_breakouts(&read::<AssignBody>(body)?.places, now_ms)?,
                     "timer" => self.set_breakout_timer(read::<TimerBody>(body)?.minutes, now_ms)?,
-                    "message" => self.send_to_breakouts(caller, &read(body)?)?,
+                    "message" => self.send_to_breakouts(caller, &read(body)?, now_ms)?,
                     "close" => self.close_breakouts(now_ms),
                     _ => return Err(MeetingError::UnknownMethod(format!("breakouts/{method}"))),
                 }
@@ -203,7 +211,7 @@ impl Meeting {
             check("name of a breakout room in bytes", name.len(), ROOM_NAME_BYTES_MAX)?;
         }
         let (has_timer, ends_at_ms) = (minutes.is_some(), end_ms(minutes, now_ms)?);
-        let plan = Plan { id, rooms, may_choose, has_timer, ends_at_ms, recall_until_ms: None };
+        let plan = Plan { id, rooms, may_choose, has_timer, ends_at_ms, recall_until_ms: None, message: None };
         self.records.remove_prefix(PLACES);
         self.check_places(&plan, &places)?;
         self.records.put(PLAN, &plan, now_ms)?;
@@ -258,11 +266,13 @@ impl Meeting {
         Ok(())
     }
 
-    fn send_to_breakouts(&mut self, caller: &Caller, message: &MessageBody) -> Result<(), MeetingError> {
+    fn send_to_breakouts(&mut self, caller: &Caller, message: &MessageBody, now_ms: i64) -> Result<(), MeetingError> {
         check("message in bytes", message.text.len(), MESSAGE_BYTES_MAX)?;
-        let rooms = self.open_plan()?.rooms.len();
+        let latest = Announcement { name: caller.name.clone(), text: message.text.clone() };
+        let plan = Plan { message: Some(latest), ..self.open_plan()? };
+        self.records.put(PLAN, &plan, now_ms)?;
         let event = json!({ "id": message.id, "name": caller.name, "text": message.text });
-        self.send_to_all_rooms(rooms, "breakouts-message", &event);
+        self.send_to_all_rooms(plan.rooms.len(), "breakouts-message", &event);
         Ok(())
     }
 
@@ -318,7 +328,11 @@ impl Meeting {
 
     /// The plan for a page; hosts also see who is where.
     fn breakout_state(&self, caller: &Caller, now_ms: i64) -> Value {
-        let mut state = self.records.get::<Plan>(PLAN).unwrap_or_default().describe(now_ms);
+        let plan = self.records.get::<Plan>(PLAN).unwrap_or_default();
+        let mut state = plan.describe(now_ms);
+        if let Some(message) = plan.message {
+            state["message"] = json!(message);
+        }
         let room_of = |identity: &str| match self.people.present.contains_key(identity) {
             true => 0,
             false => self.records.get::<Place>(&place_key(identity)).map_or(0, |place| place.room),

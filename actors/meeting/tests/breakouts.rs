@@ -208,3 +208,12 @@ fn everybody_comes_back_although_the_meeting_has_too_many_records() {
     assert_eq!(rooms.places["ada"], 0);
     assert!(rooms.meeting.poll_timeout() > Some(rooms.now_ms), "the room does not wake again at once");
 }
+
+#[test]
+fn a_page_that_reconnects_gets_the_latest_message_from_the_next_host() {
+    let mut rooms = Rooms::new(&["host", "bob"]);
+    rooms.ask("host", "open", &json!({ "id": "a", "rooms": ["Red"], "places": { "bob": 1 } }));
+    rooms.ask("host", "message", &json!({ "id": "b", "text": "Five minutes" }));
+    rooms.meeting = Meeting::restore(rooms.meeting.records().clone());
+    assert_eq!(rooms.ask("bob", "state", &json!({})).1["message"], json!({ "name": "HOST", "text": "Five minutes" }));
+}

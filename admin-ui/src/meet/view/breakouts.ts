@@ -14,6 +14,8 @@ interface Plan {
   readonly remaining_ms?: number | null;
   /** The user's room; 0 is the main room. */
   readonly room?: number;
+  /** The latest message to all rooms. */
+  readonly message?: { readonly name: string; readonly text: string };
   /** For hosts. */
   readonly people?: readonly { readonly identity: string; readonly name: string; readonly room: number }[];
 }
@@ -91,6 +93,7 @@ export function breakouts({ session, changed, problem, show, shown }: FeatureCon
     const hadEnded = !next.open && plan.open;
     plan = { ...plan, ...next };
     endsAt = next.open && typeof next.remaining_ms === 'number' ? Date.now() + next.remaining_ms : undefined;
+    if (next.open && next.message) setText(announcement, t('toAllRooms', next.message));
     if (hadEnded) {
       chosen.clear();
       setText(announcement, '');
