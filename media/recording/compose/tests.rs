@@ -209,7 +209,8 @@ fn picture_has_names_and_a_plate_instead_of_a_camera() {
     let video = compose_quietly(folder.path(), &manifest, Layout::Grid, "640x180");
     let [name, plate_name, initials] = ["160:30:0:150", "160:30:320:150", "80:80:440:50"];
     for area in [name, plate_name, initials] {
-        assert!(brightest(&video, area) > 180, "text in {area}");
+        // At this size, the strokes of a light font such as Noto Sans cover no whole pixel.
+        assert!(brightest(&video, area) > 120, "text in {area}");
     }
     assert!(brightest(&video, "300:140:10:5") < 70, "text elsewhere on the video");
     let corner = ffmpeg(&format!(
