@@ -5,9 +5,11 @@ use super::acknowledged::AcknowledgedRate;
 use super::flight::{Arrived, Flight, PacketId, StatusChange};
 use super::loss_model::{LossModel, RANDOM_LOSS_MAX};
 use super::need::BandwidthNeed;
-use super::probe::{ProbeResult, Prober};
-use super::probe_schedule::{PROBE_CALM, PROBE_MARGIN, ProbeSchedule};
-use super::queue_monitor::{QueueMonitor, QueueState};
+use super::pacing_rate::pacing_bps;
+use super::path_limit::PathLimit;
+use super::probe::{Arrival, ProbeResult, Prober};
+use super::probe_schedule::{PROBE_CALM, ProbeSchedule};
+use super::queue_monitor::QueueMonitor;
 use std::time::{Duration, Instant};
 
 /// First estimate: a 720p stream without its highest layer.
@@ -19,9 +21,15 @@ pub const ESTIMATE_MAX_BPS: u64 = 100_000_000;
 
 /// Share of the path's bandwidth that is used after congestion (β in GCC §5.5). The rest drains the queue.
 const BACKOFF_FACTOR: f64 = 0.85;
-/// Share of the path's bandwidth that is used again once the queue has been short for [`PROBE_CALM`], by the number of
-/// increases that have failed.
-const STEADY_FACTORS: [f64; 4] = [0.95, 0.95, 0.92, 0.89];
+/// The same after a sudden fall, whose first measurement is often too high. Small key frames end the freeze sooner.
+const FALL_FACTOR: f64 = 0.6;
+/// Factor by which a probe exceeds the needed bit rate. [`BACKOFF_FACTOR`] of a carried probe is used, so that a shaper's
+/// burst does not pass for bandwidth.
+const PROBE_MARGIN: f64 = 1.3;
+/// Factor by which probes may exceed the estimate while the path has shown no limit.
+const PROBE_GROWTH: f64 = 2.5;
+/// Factor by which probes exceed a known limit. They measure it again, at the cost of about 30 ms of queue.
+const PROBE_ABOVE_LIMIT: f64 = 1.35;
 /// Shortest interval of reductions, in addition to one round trip.
 const REDUCE_INTERVAL: Duration = Duration::from_millis(200);
 /// A reduction to less than this share of the estimate need not wait.
@@ -37,9 +45,9 @@ const REPORT_GROWTH: f64 = 1.08;
 
 /// Factor by which the sent bit rate exceeds the estimate in an overload.
 const OVERLOAD: f64 = 1.5;
-/// Factor on the estimate at which packets are paced at least.
-const PACING_FACTOR: f64 = 1.3;
 
+/// Time after congestion after which a subscriber without video gets redundancy again. Its path cannot be probed.
+const LISTENER_LIMIT_LIFETIME: Duration = Duration::from_secs(60);
 /// Time after which a REMB message no longer limits the estimate. libwebrtc repeats the message in each of its reports,
 /// which are at most 7.5 s apart.
 const REMB_LIFETIME: Duration = Duration::from_secs(8);
@@ -54,12 +62,11 @@ pub struct BandwidthEstimator {
     queue: QueueMonitor,
     acknowledged: AcknowledgedRate,
     losses: LossModel,
+    limit: PathLimit,
     prober: Prober,
     /// Bits per second.
     estimate: f64,
     need: BandwidthNeed,
-    /// Rate that the path had when it was last busy.
-    bandwidth: Option<f64>,
     /// Whether the estimate was reduced since the last allocation.
     is_reduced: bool,
     /// The receiver's latest REMB and its time.
@@ -90,7 +97,7 @@ impl BandwidthEstimator {
             prober: Prober::default(),
             estimate: ESTIMATE_START_BPS as f64,
             need: BandwidthNeed::default(),
-            bandwidth: None,
+            limit: PathLimit::default(),
             is_reduced: false,
             remb: None,
             rtt: None,
@@ -132,7 +139,7 @@ impl BandwidthEstimator {
     /// Whether the path has shown a limit. Until then no track should be paused because of the estimate.
     #[must_use]
     pub fn is_confirmed(&self) -> bool {
-        self.bandwidth.is_some() || self.remb.is_some()
+        self.limit.bandwidth().is_some() || self.remb.is_some()
     }
 
     /// Whether the estimate was reduced since the last allocation. Otherwise the layers being sent fit, even if their
@@ -150,7 +157,8 @@ impl BandwidthEstimator {
     }
 
     /// Sets the bit rates of the layers that were just allocated. Probes seek the bandwidth for the next higher layer.
-    pub fn set_need(&mut self, need: BandwidthNeed) {
+    pub fn set_need(&mut self, need: BandwidthNeed, now: Instant) {
+        self.limit.record_allocation(need.allocated as f64, need.is_raised, now);
         self.need = need;
         self.is_reduced = false;
     }
@@ -159,10 +167,8 @@ impl BandwidthEstimator {
     /// carries far more than is sent.
     #[must_use]
     pub fn pacing_bps(&self) -> Option<u64> {
-        let is_limited = self.need.next.is_some_and(|next| next as f64 > self.estimate);
-        let is_near = self.bandwidth.is_some_and(|bandwidth| self.need.allocated as f64 * 2.0 > bandwidth);
-        let least = self.estimate.max(self.need.allocated as f64) * PACING_FACTOR;
-        (is_limited || is_near).then_some(self.bandwidth.unwrap_or(0.0).max(least) as u64)
+        let rate = pacing_bps(&self.need, self.estimate, self.limit.bandwidth(), self.queue.millis())?;
+        Some(rate.max(self.prober.sending_bps().unwrap_or(0.0)) as u64)
     }
 
     /// Records a sent packet of `size` bytes. `packet_id` identifies the media packet for a repair.
@@ -177,8 +183,10 @@ impl BandwidthEstimator {
     /// Whether audio may be sent with redundancy, which triples its bit rate. On a path that has shown a limit, the estimate
     /// must allow that; otherwise redundancy causes the losses that it repairs.
     #[must_use]
-    pub fn allows_redundancy(&self) -> bool {
-        !self.is_confirmed() || self.estimate_bps() >= self.need.allocated + 2 * self.need.audio
+    pub fn allows_redundancy(&self, now: Instant) -> bool {
+        let is_limit_old = self.need.requested == self.need.audio
+            && self.congested_at.is_some_and(|at| now.saturating_duration_since(at) > LISTENER_LIMIT_LIFETIME);
+        !self.is_confirmed() || is_limit_old || self.estimate_bps() >= self.need.allocated + 2 * self.need.audio
     }
 
     /// Whether the queue is still long after congestion.
@@ -197,7 +205,7 @@ impl BandwidthEstimator {
     /// Whether a probe is running, so that [`Self::probe_bytes`] is due every 5 ms.
     #[must_use]
     pub fn is_probing(&self) -> bool {
-        self.prober.is_sending()
+        self.prober.sending_bps().is_some()
     }
 
     /// Returns how many bytes of retransmissions and padding to send now for a probe.
@@ -219,7 +227,7 @@ impl BandwidthEstimator {
                     self.acknowledged.add(arrival, size);
                     self.queue.add(sent, arrival, size);
                     self.losses.add(size, false);
-                    self.prober.on_status(sequence, Some((size, arrival)));
+                    self.prober.on_status(sequence, Some(Arrival { sent, arrived: arrival, size }));
                     newest = Some(age);
                 }
                 (Some(StatusChange::Missing(size)), _) => {
@@ -250,22 +258,16 @@ impl BandwidthEstimator {
             self.apply_probe(result, now);
         }
         // Without an increase before, loss is random as long as it is moderate.
-        let is_raised = self.schedule.is_raised(now);
+        let is_raised = self.limit.is_raised(now);
         if let Some(bandwidth) = bandwidth.filter(|_| is_raised || self.loss > RANDOM_LOSS_MAX) {
             self.reduce(Some(bandwidth), now);
         } else if let Some(bandwidth) = self.queue.busy_bps().filter(|bps| self.need.allocated as f64 > bps * OVERLOAD)
         {
             // A sudden fall. Until higher layers stop, their packets fill the queue, which delays the lower ones.
             self.reduce(Some(bandwidth), now);
-        } else {
-            match self.queue.judge(self.estimate, self.prober.is_running(), now) {
-                QueueState::Short => {
-                    self.schedule.confirm_increase(self.need.allocated as f64, now);
-                    self.end_backoff(now);
-                }
-                QueueState::Long => {}
-                QueueState::Congested => self.reduce(self.acknowledged.bps().map(|bps| bps as f64), now),
-            }
+            self.set_estimate(self.estimate.min(bandwidth * FALL_FACTOR));
+        } else if self.queue.is_congested(self.estimate, self.prober.is_running(), now) {
+            self.reduce(self.acknowledged.bps().map(|bps| bps as f64), now);
         }
         self.start_probe(now);
     }
@@ -292,7 +294,7 @@ impl BandwidthEstimator {
         let before = self.grown_at.replace(now).unwrap_or(now);
         if self.loss > REPORT_LOSS_REDUCE {
             self.set_estimate(self.estimate * (1.0 - 0.5 * self.loss));
-            self.bandwidth = Some(self.estimate);
+            self.limit.record_measurement(self.estimate);
             self.record_congestion(now);
         } else if self.loss <= REPORT_LOSS_HOLD && self.estimate < self.need.requested as f64 * PROBE_MARGIN {
             let seconds = now.saturating_duration_since(before).as_secs_f64().min(5.0);
@@ -315,25 +317,21 @@ impl BandwidthEstimator {
         let bandwidth = bandwidth.unwrap_or(self.estimate);
         let reduced = bandwidth * BACKOFF_FACTOR;
         let interval = REDUCE_INTERVAL + self.rtt.unwrap_or_default();
-        self.bandwidth = Some(bandwidth);
+        self.limit.record_congestion(bandwidth, reduced.max(self.need.allocated as f64), now);
         let is_repeated = self.congested_at.is_some_and(|at| now.saturating_duration_since(at) < interval);
         // The measured bandwidth still includes the time before a sudden drop, so it may be corrected at once.
         if is_repeated && reduced > self.estimate * REDUCE_STEEP {
             return;
         }
-        self.schedule.record_reduction(bandwidth, now);
+        tracing::debug!(
+            bandwidth = bandwidth as u64,
+            queue_ms = self.queue.millis(),
+            loss = self.loss,
+            "path is congested"
+        );
         self.set_estimate(self.estimate.min(reduced));
+        self.is_reduced = true;
         self.record_congestion(now);
-    }
-
-    /// Uses the bandwidth that was spared to drain the queue. Congestion shortly afterwards is a failed increase; the next
-    /// attempt uses less.
-    fn end_backoff(&mut self, now: Instant) {
-        let is_drained = self.congested_at.is_some_and(|at| now.saturating_duration_since(at) > PROBE_CALM);
-        let share = STEADY_FACTORS.get(self.schedule.failures());
-        if let (true, Some(bandwidth), Some(share)) = (is_drained, self.bandwidth, share) {
-            self.raise(bandwidth * share, now);
-        }
     }
 
     /// Reduces the estimate and fills the queue.
@@ -348,6 +346,8 @@ impl BandwidthEstimator {
 
     fn record_congestion(&mut self, now: Instant) {
         self.congested_at = Some(now);
+        // A probe that began before would prolong the congestion, and measure the path's former bandwidth.
+        self.prober.cancel();
         self.schedule.record_congestion(now);
     }
 
@@ -355,41 +355,54 @@ impl BandwidthEstimator {
     fn start_probe(&mut self, now: Instant) {
         let Some(next) = self.need.next.map(|next| next as f64).filter(|next| *next > self.estimate) else { return };
         let is_idle = self.sent_at.is_none_or(|at| now.saturating_duration_since(at) > IDLE_TIME);
-        if self.prober.is_running() || is_idle || self.queue.is_noticeable() {
+        if self.prober.is_running() || is_idle || self.queue.is_noticeable() || !self.schedule.is_due(now) {
             return;
         }
-        // While the path has shown no limit, seek the bandwidth for all layers at once.
-        let all = self.bandwidth.is_none().then_some(self.need.requested as f64);
-        if let Some(target) = self.schedule.next_target(self.estimate, next, all, now) {
-            self.prober.start(target.min(ESTIMATE_MAX_BPS as f64), self.schedule.probe_length(), now);
-        }
+        let target = match self.limit.latest() {
+            Some(bandwidth) => bandwidth.max(self.need.allocated as f64) * PROBE_ABOVE_LIMIT,
+            // Seek the bandwidth for all layers at once.
+            None => (next.max(self.need.requested as f64) * PROBE_MARGIN).min(self.estimate * PROBE_GROWTH),
+        };
+        let step = if self.schedule.is_confirming() { self.limit.failures().max(1) } else { 0 };
+        self.prober.start(target.clamp(ESTIMATE_MIN_BPS as f64, ESTIMATE_MAX_BPS as f64), step, now);
     }
 
     fn apply_probe(&mut self, result: ProbeResult, now: Instant) {
+        tracing::debug!(?result, need = ?self.need, queue_ms = self.queue.millis(), "probe has ended");
+        let has_limit = self.limit.bandwidth().is_some() || self.limit.failures() > 0;
         match result {
             // Shapers let a short probe pass as a burst, although the path's limit is unchanged.
-            ProbeResult::Carried(_) if self.bandwidth.is_some() && self.schedule.probe_length() == 0 => {
+            ProbeResult::Carried(_) if has_limit && !self.schedule.is_confirming() => {
                 return self.schedule.repeat_longer();
             }
-            ProbeResult::Carried(bandwidth) => {
-                self.bandwidth = self.bandwidth.filter(|known| *known > bandwidth);
-                self.raise(bandwidth, now);
-            }
-            ProbeResult::Exceeded(bandwidth) => {
-                if self.estimate < bandwidth * BACKOFF_FACTOR && self.schedule.failures() == 0 {
-                    self.raise(bandwidth * BACKOFF_FACTOR, now);
+            ProbeResult::NotSent(_) if !self.schedule.needs_trial() => {}
+            ProbeResult::NotSent(rate) => {
+                if self.limit.bandwidth().is_some() {
+                    self.limit.record_measurement(rate);
                 }
-                self.bandwidth = Some(bandwidth);
+                self.estimate = self.estimate.max(rate * BACKOFF_FACTOR);
             }
-            ProbeResult::NotSent(bandwidth) => self.raise(bandwidth, now),
+            ProbeResult::Carried(rate) => {
+                self.limit.clear();
+                self.estimate = self.estimate.max(rate * BACKOFF_FACTOR);
+            }
+            ProbeResult::Exceeded(bandwidth) => self.record_limit(bandwidth, now),
+            // The rate includes a policer's burst.
+            ProbeResult::Dropped(rate) => self.record_limit(self.limit.latest().unwrap_or(rate * BACKOFF_FACTOR), now),
         }
         self.schedule.record_result(result, now);
     }
 
-    fn raise(&mut self, bandwidth: f64, now: Instant) {
-        if bandwidth > self.estimate {
-            self.estimate = bandwidth.min(ESTIMATE_MAX_BPS as f64);
-            self.schedule.record_increase(now);
+    /// Sets the estimate after a probe has exceeded the path's bandwidth.
+    fn record_limit(&mut self, bandwidth: f64, now: Instant) {
+        self.limit.record_measurement(bandwidth);
+        self.queue.allow_drain(now);
+        // Only congestion lowers the layers that are being sent.
+        let kept = self.estimate.min(self.need.allocated as f64);
+        let usable = self.limit.usable(now).unwrap_or(kept);
+        self.estimate = usable.max(kept).max(ESTIMATE_MIN_BPS as f64);
+        if self.limit.is_growing() {
+            self.schedule.reset_pause();
         }
     }
 
@@ -417,21 +430,31 @@ mod tests {
     fn a_full_path_leaves_no_room_for_redundancy_and_little_for_retransmissions() {
         let now = crate::downtrack::testing::start();
         let mut bwe = BandwidthEstimator::new(now);
-        let need = |allocated| BandwidthNeed { allocated, audio: 100_000, next: None, requested: allocated };
-        bwe.set_need(need(900_000));
-        assert!(bwe.allows_redundancy(), "the path has shown no limit");
+        let need = |allocated| BandwidthNeed { allocated, audio: 100_000, requested: allocated, ..Default::default() };
+        bwe.set_need(need(900_000), now);
+        assert!(bwe.allows_redundancy(now), "the path has shown no limit");
         assert_eq!(bwe.congested_spare_bps(now), None);
         bwe.reduce(Some(600_000.0), now);
-        assert!(!bwe.allows_redundancy());
+        assert!(!bwe.allows_redundancy(now));
         assert_eq!(bwe.congested_spare_bps(now), None, "the queue is empty");
         for delay in [0, 100_000] {
             bwe.queue.add(0, delay, 1_000);
             bwe.queue.finish_feedback(0);
         }
         assert_eq!(bwe.congested_spare_bps(now), Some(0));
-        bwe.set_need(need(300_000));
-        assert!(bwe.allows_redundancy());
+        bwe.set_need(need(300_000), now);
+        assert!(bwe.allows_redundancy(now));
         assert_eq!(bwe.congested_spare_bps(now), Some(210_000));
         assert_eq!(bwe.congested_spare_bps(now + PROBE_CALM), None);
+    }
+
+    #[test]
+    fn listener_gets_redundancy_again_a_minute_after_congestion() {
+        let now = crate::downtrack::testing::start();
+        let mut bwe = BandwidthEstimator::new(now);
+        bwe.set_need(BandwidthNeed { allocated: 50_000, audio: 50_000, requested: 50_000, ..Default::default() }, now);
+        bwe.reduce(Some(60_000.0), now);
+        assert!(!bwe.allows_redundancy(now + LISTENER_LIMIT_LIFETIME));
+        assert!(bwe.allows_redundancy(now + LISTENER_LIMIT_LIFETIME * 2));
     }
 }

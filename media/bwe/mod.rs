@@ -8,6 +8,8 @@ mod flight;
 mod loss_model;
 mod need;
 mod pacer;
+mod pacing_rate;
+mod path_limit;
 mod probe;
 mod probe_schedule;
 mod queue_delay;

@@ -11,4 +11,6 @@ pub struct BandwidthNeed {
     pub next: Option<u64>,
     /// Bit rate of the best layers of all tracks.
     pub requested: u64,
+    /// Whether a track has just started, or got a higher layer.
+    pub is_raised: bool,
 }

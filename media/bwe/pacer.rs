@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 /// Interval in which waiting packets are sent.
 pub const PACING_INTERVAL: Duration = Duration::from_millis(5);
-/// Longest delay of a packet. Beyond it packets leave faster than the path's bandwidth.
+/// Longest backlog at the pacing rate. A larger one is sent faster than the path's bandwidth.
 const DELAY_MAX: Duration = Duration::from_millis(300);
 /// Longest time for which packets that were sent without waiting hold up others.
 const DEBT_MAX: Duration = Duration::from_millis(50);

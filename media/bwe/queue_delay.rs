@@ -29,8 +29,10 @@ impl QueueDelay {
     pub(super) fn finish_feedback(&mut self, now: i64) {
         let Some(delay) = self.of_feedback.take() else { return };
         if now >= self.window_ends {
+            // During a long time without feedback, the clocks have drifted apart.
+            let is_recent = now < self.window_ends + WINDOW_MICROS;
             self.window_ends = now + WINDOW_MICROS;
-            self.previous = self.smallest.take();
+            self.previous = self.smallest.take().filter(|_| is_recent);
         }
         let smallest = self.smallest.map_or(delay, |smallest| smallest.min(delay));
         self.smallest = Some(smallest);
@@ -75,5 +77,6 @@ mod tests {
             feedback(second * 1_000_000, &[50_000]);
         }
         assert_eq!(feedback(40_000_000, &[50_000]), 0.0, "a longer route is not a queue");
+        assert_eq!(feedback(1_840_000_000, &[140_000]), 0.0, "nor is the drift of half an hour without feedback");
     }
 }

@@ -19,19 +19,10 @@ const QUEUE_FULL_MS: f64 = 120.0;
 const QUEUE_BUSY_MS: f64 = 30.0;
 /// Delay of the queue in milliseconds that is congestion during a probe, which fills the queue itself.
 const QUEUE_PROBED_MS: f64 = 200.0;
+/// Longest time for which a probe's queue drains.
+const DRAIN_TIME_MAX: Duration = Duration::from_secs(2);
 /// Time after which a delay that does not fall with the bit rate is that of a longer route.
 const QUEUE_TIME_MAX: Duration = Duration::from_secs(4);
-
-/// Judgement of the queue after a feedback.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum QueueState {
-    /// The queue is short.
-    Short,
-    /// The queue is long, but may drain by itself, or be that of a longer route.
-    Long,
-    /// More is sent than the path carries.
-    Congested,
-}
 
 /// Delay of the queue, its trend, and since when it has been too long.
 #[derive(Debug)]
@@ -40,11 +31,19 @@ pub(super) struct QueueMonitor {
     trendline: Trendline,
     busy: BusyPath,
     long_since: Option<Instant>,
+    /// Time until which the queue is that of a probe.
+    drains_until: Option<Instant>,
 }
 
 impl QueueMonitor {
     pub(super) fn new() -> Self {
-        Self { delay: QueueDelay::default(), trendline: Trendline::new(), busy: BusyPath::default(), long_since: None }
+        Self {
+            delay: QueueDelay::default(),
+            trendline: Trendline::new(),
+            busy: BusyPath::default(),
+            long_since: None,
+            drains_until: None,
+        }
     }
 
     /// Adds one packet of `size` bytes. Both times are in microseconds; the clocks need not be synchronized.
@@ -77,24 +76,28 @@ impl QueueMonitor {
         self.millis() > QUEUE_GROWING_MS
     }
 
-    /// Judges the queue after a feedback. `bps` is the estimated bandwidth of the path; `is_probed` means that a probe is
-    /// running.
-    pub(super) fn judge(&mut self, bps: f64, is_probed: bool, now: Instant) -> QueueState {
-        if !self.is_too_long(bps, is_probed) {
+    /// Takes the queue for that of a probe until it is short again.
+    pub(super) fn allow_drain(&mut self, now: Instant) {
+        self.drains_until = Some(now + DRAIN_TIME_MAX);
+    }
+
+    /// Whether more is sent than the path carries. Call it after each feedback. `bps` is the estimated bandwidth of the
+    /// path; `is_probed` means that a probe is running.
+    pub(super) fn is_congested(&mut self, bps: f64, is_probed: bool, now: Instant) -> bool {
+        let is_short = !self.is_noticeable();
+        self.drains_until.take_if(|until| is_short || *until < now);
+        if !self.is_too_long(bps, is_probed || self.drains_until.is_some()) {
             self.long_since = None;
-            return QueueState::Short;
+            return false;
         }
         let passed = now.saturating_duration_since(*self.long_since.get_or_insert(now));
         if passed > QUEUE_TIME_MAX {
             self.delay.rebase();
             self.long_since = None;
-            return QueueState::Long;
+            return false;
         }
         // After a stall of a wireless path, the first feedback alone reports a long queue.
-        if passed.is_zero() || passed < QUEUE_TIME_MIN && self.millis() < QUEUE_FULL_MS {
-            return QueueState::Long;
-        }
-        QueueState::Congested
+        !passed.is_zero() && (passed >= QUEUE_TIME_MIN || self.millis() >= QUEUE_FULL_MS)
     }
 
     fn is_too_long(&self, bps: f64, is_probed: bool) -> bool {

@@ -96,7 +96,7 @@ impl Subscription {
             let new = || Box::new(Redundancy { until: now, frames: Default::default(), payload: Vec::new() });
             redundancy.get_or_insert_with(new).until = now + LIFETIME;
         }
-        redundancy.filter(|redundancy| now < redundancy.until && bwe.allows_redundancy())
+        redundancy.filter(|redundancy| now < redundancy.until && bwe.allows_redundancy(now))
     }
 }
 

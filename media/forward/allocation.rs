@@ -113,6 +113,7 @@ pub fn allocate(budget: &Budget, demands: &[Demand]) -> Allocation {
         allocated: budget.audio_bps + video,
         next: remainder.next.map(|next| budget.audio_bps + next.max(0.0) as u64),
         requested: budget.audio_bps + best,
+        is_raised: demands.iter().zip(&choices).any(|(demand, choice)| *choice > demand.current),
     };
     Allocation { choices, need }
 }
@@ -174,7 +175,7 @@ mod tests {
         assert_eq!(allocation.choices, [Some(2), Some(2)]);
         assert_eq!(
             allocation.need,
-            BandwidthNeed { allocated: 3_500_000, audio: 100_000, next: None, requested: 3_500_000 }
+            BandwidthNeed { allocated: 3_500_000, audio: 100_000, next: None, requested: 3_500_000, is_raised: true }
         );
     }
 

@@ -4,6 +4,7 @@
 //! These are pure calculations on the worker's tables. Only [`speaker::SpeakerMeter::observe`] runs per packet.
 
 pub mod allocation;
+pub mod bit_rate;
 pub mod layer;
 pub mod quality;
 pub mod speaker;

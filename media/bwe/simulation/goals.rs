@@ -54,8 +54,45 @@ fn line_of_2_mbit_is_calm() {
         let mut meeting = Meeting::new(people, 2, Line::new(2e6, seed), seed);
         meeting.run(200);
         let report = meeting.report(20, 200);
-        let met = report.switches <= 3 && report.frozen_ms == 0 && report.queue_ms.0 < 100;
+        let met = report.switches <= 3 && report.frozen_ms == 0 && report.queue_ms.0 < 60;
         missed.check(&format!("2mbit-{people}-{seed}"), &meeting, &report, met);
+    }
+}
+
+#[test]
+fn lines_of_any_rate_have_at_most_one_switch_in_a_minute() {
+    let mut missed = Missed::default();
+    for seed in 0..12 {
+        let (people, rate) = (2 + seed as usize % 3, 6e5 * 1.2_f64.powi(seed as i32));
+        let mut meeting = Meeting::new(people, 2, Line::shaped(vec![(0, rate)], seed), seed);
+        meeting.run(70);
+        let report = meeting.report(10, 70);
+        let met = report.switches <= 1 && report.queue_ms.0 < 60;
+        missed.check(&format!("{rate:.0}-{people}"), &meeting, &report, met);
+    }
+}
+
+#[test]
+fn top_layers_come_soon_although_the_first_probes_have_no_packets() {
+    let mut missed = Missed::default();
+    for seed in SEEDS {
+        let mut meeting = Meeting::new(3, 2, Line::new(2e7, seed), seed);
+        meeting.probes_from = 1_000;
+        meeting.run(4);
+        let report = meeting.report(0, 4);
+        missed.check(&format!("late-{seed}"), &meeting, &report, report.layers == [2; 2]);
+    }
+}
+
+#[test]
+fn viewer_that_cannot_be_probed_gets_the_top_layers_by_trials() {
+    let mut missed = Missed::default();
+    for seed in SEEDS {
+        let mut meeting = Meeting::new(2, 2, Line::shaped(vec![(0, 8e5), (20_000, 2e7)], seed), seed);
+        meeting.probes_from = u64::MAX;
+        meeting.run(90);
+        let report = meeting.report(20, 90);
+        missed.check(&format!("trials-{seed}"), &meeting, &report, report.layers == [2]);
     }
 }
 
@@ -116,7 +153,7 @@ fn bursts_that_a_shaper_lets_pass_raise_no_layer() {
     let mut missed = Missed::default();
     for seed in SEEDS {
         let rates = vec![(0, 4e6), (15_000, 6.5e5)];
-        let mut meeting = Meeting::new(3, 2, Line { rates, burst: 3_000.0, ..Line::new(0.0, seed) }, seed);
+        let mut meeting = Meeting::new(3, 2, Line::shaped(rates, seed), seed);
         meeting.run(80);
         let report = meeting.report(18, 80);
         missed.check(&format!("shaped-{seed}"), &meeting, &report, report.switches == 0);
@@ -128,16 +165,21 @@ fn line_that_falls_to_600_kbit_and_recovers() {
     let mut missed = Missed::default();
     for (seed, people) in SEEDS.flat_map(|seed| [(seed, 2), (seed, 3)]) {
         let rates = vec![(0, 4e6), (30_000, 6e5), (60_000, 4e6)];
-        let mut meeting = Meeting::new(people, 2, Line { rates, ..Line::new(0.0, seed) }, seed);
+        let mut meeting = Meeting::new(people, 2, Line::shaped(rates, seed), seed);
         meeting.run(29);
         let before = meeting.report(10, 29);
         meeting.run(61);
         let (down, up) = (meeting.report(30, 60), meeting.report(68, 90));
-        missed.check(&format!("falls-before-{people}-{seed}"), &meeting, &before, before.switches <= 2);
+        missed.check(&format!("falls-before-{people}-{seed}"), &meeting, &before, before.switches == 0);
         // The key frames of several videos have to pass the thin line one after the other.
-        let freeze_max = if people == 2 { 400 } else { 600 };
-        missed.check(&format!("falls-{people}-{seed}"), &meeting, &down, down.longest_freeze_ms <= freeze_max);
-        let met = up.layers.iter().sum::<usize>() >= before.layers.iter().sum() && up.switches <= 1;
+        let freeze_max = if people == 2 { 400 } else { 650 };
+        missed.check(
+            &format!("falls-{people}-{seed}"),
+            &meeting,
+            &down,
+            down.longest_freeze_ms <= freeze_max && down.switches < people,
+        );
+        let met = up.layers.iter().sum::<usize>() >= before.layers.iter().sum() && up.switches == 0;
         missed.check(&format!("rises-{people}-{seed}"), &meeting, &up, met);
     }
 }

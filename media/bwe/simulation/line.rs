@@ -50,6 +50,11 @@ impl Line {
         }
     }
 
+    /// Creates a line like those of `make quality`: a token bucket with a queue of 300 ms.
+    pub(super) fn shaped(rates: Vec<(u64, f64)>, seed: u64) -> Self {
+        Self { rates, burst: 3_000.0, queue_ms: 300.0, ..Self::new(0.0, seed) }
+    }
+
     fn rate(&self, now: u64) -> f64 {
         self.rates.iter().rev().find(|(from, _)| *from <= now).map_or(0.0, |(_, rate)| *rate)
     }

@@ -9,14 +9,13 @@ use crate::command::Preference;
 use crate::downtrack::LayerTarget;
 use crate::forward::allocation::{Budget, Demand, allocate};
 use crate::forward::layer::{SourceLayers, options};
-use rand::SeedableRng;
 use rand::rngs::SmallRng;
+use rand::{Rng, SeedableRng};
 use std::collections::{BTreeMap, VecDeque};
 use std::time::{Duration, Instant};
 
 pub(super) const CAMERA: [f64; LAYERS] = [150_000.0, 500_000.0, 1_700_000.0];
 const ALLOCATION_INTERVAL: u64 = 200;
-const FEEDBACK_INTERVAL: u64 = 50;
 /// Size and interval of an Opus packet at 32 kbit/s, and the interval of a silent participant's packets (DTX).
 const AUDIO_BYTES: usize = 120;
 const AUDIO_INTERVAL: u64 = 20;
@@ -68,6 +67,10 @@ pub(super) struct Meeting {
     pub(super) now: u64,
     random: SmallRng,
     pub(super) line: Line,
+    /// Milliseconds between two transport-wide feedbacks. libwebrtc adapts it to the viewer's own bit rate.
+    feedback_interval: u64,
+    /// Time from which probes have packets to send.
+    pub(super) probes_from: u64,
     pub(super) bwe: BandwidthEstimator,
     pacer: Pacer<VideoPacket>,
     tracks: Vec<Track>,
@@ -109,6 +112,8 @@ impl Meeting {
             start,
             now: 0,
             line,
+            feedback_interval: if seed.is_multiple_of(2) { 100 } else { 50 },
+            probes_from: 0,
             bwe: BandwidthEstimator::new(start),
             pacer: Pacer::default(),
             tracks,
@@ -243,7 +248,7 @@ impl Meeting {
         let mut left = self.bwe.probe_bytes(now);
         let newest = self.tracks.iter().filter_map(|track| track.sent.last()).max_by_key(|sent| sent.1);
         let size = newest.map_or(255, |(packet, _)| packet.size);
-        while left > 0 {
+        while left > 0 && self.now >= self.probes_from {
             self.send(Content::Probe, size, None);
             left = left.saturating_sub(size);
         }
@@ -262,14 +267,16 @@ impl Meeting {
                 Content::Probe => {}
             }
         }
-        if !self.now.is_multiple_of(FEEDBACK_INTERVAL) {
+        if !self.now.is_multiple_of(self.feedback_interval) {
             return;
         }
         if let Some((&last, _)) = self.arrivals.last_key_value()
             && last > self.reported
         {
             let statuses = (self.reported + 1..=last).map(|id| (self.packets[&id].0, self.arrivals.get(&id).copied()));
-            self.feedback.push_back((self.now + self.line.delay, statuses.collect()));
+            if !self.random.random_bool(self.line.loss) {
+                self.feedback.push_back((self.now + self.line.delay, statuses.collect()));
+            }
             self.reported = last;
             self.packets = self.packets.split_off(&last);
             self.arrivals = self.arrivals.split_off(&last);
@@ -353,7 +360,7 @@ impl Meeting {
         let budget = Budget { estimate_bps, audio_bps, may_pause: false, is_reduced: self.bwe.is_reduced() };
         let allocation = allocate(&budget, &demands);
         let is_overloaded = self.bwe.is_overloaded();
-        self.bwe.set_need(allocation.need);
+        self.bwe.set_need(allocation.need, self.instant());
         for ((track, demand), choice) in self.tracks.iter_mut().zip(&demands).zip(allocation.choices) {
             let target = choice.and_then(|choice| demand.options.get(choice)).map(|option| option.target);
             track.temporal = target.map_or(LayerTarget::ALL, |target| target.temporal);

@@ -1,5 +1,6 @@
 //! A publisher's camera or screen with three simulcast layers: frames of varying size, and large key frames.
 
+use crate::forward::bit_rate::BitRate;
 use rand::Rng;
 use rand::rngs::SmallRng;
 
@@ -11,6 +12,7 @@ const KEY_FRAME_DELAY: u64 = 70;
 /// Shortest interval of key frames on request.
 const KEY_FRAME_INTERVAL: u64 = 500;
 const PACKET_BYTES: usize = 1_100;
+const HEADER_BYTES: usize = 40;
 
 #[derive(Clone, Copy, Debug)]
 pub(super) struct VideoPacket {
@@ -36,7 +38,7 @@ struct Layer {
     debt: f64,
     /// Bytes since the last measurement, and the measured bit rate.
     bytes: usize,
-    measured: f64,
+    measured: BitRate,
 }
 
 #[derive(Clone, Debug)]
@@ -49,7 +51,8 @@ pub(super) struct Source {
 
 impl Source {
     pub(super) fn new(track: usize, rates: [f64; LAYERS], now: u64, random: &mut SmallRng) -> Self {
-        let layer = |bps| Layer { bps, key_at: Some(now), last_key: 0, debt: 0.0, bytes: 0, measured: 0.0 };
+        let layer =
+            |bps| Layer { bps, key_at: Some(now), last_key: 0, debt: 0.0, bytes: 0, measured: BitRate::default() };
         let next = now + random.random_range(0..FRAME_INTERVAL);
         Self { track, layers: rates.map(layer).to_vec(), next, frame: 0 }
     }
@@ -62,13 +65,12 @@ impl Source {
     /// Measures the bit rates as `SourceRate` does, every 200 ms.
     pub(super) fn measure(&mut self) {
         for layer in &mut self.layers {
-            let newest = std::mem::take(&mut layer.bytes) as f64 * 8.0 / 0.2;
-            layer.measured += (newest - layer.measured) * if layer.measured == 0.0 { 1.0 } else { 0.1 };
+            layer.measured.add(std::mem::take(&mut layer.bytes) as f64 * 8.0 / 0.2);
         }
     }
 
     pub(super) fn bitrates(&self) -> [Option<u64>; LAYERS] {
-        [0, 1, 2].map(|layer: usize| Some(self.layers[layer].measured as u64))
+        [0, 1, 2].map(|layer: usize| Some(self.layers[layer].measured.bps() as u64))
     }
 
     /// Returns the packets that the publisher sends now.
@@ -97,8 +99,8 @@ impl Source {
                 size -= saved;
             }
             let size = size as usize;
-            layer.bytes += size;
             let count = size.div_ceil(PACKET_BYTES).max(1);
+            layer.bytes += size + count * HEADER_BYTES;
             packets.extend((0..count).map(|place| VideoPacket {
                 track: self.track,
                 layer: index,
@@ -106,7 +108,7 @@ impl Source {
                 key,
                 index: place,
                 count,
-                size: size / count + 40,
+                size: size / count + HEADER_BYTES,
                 temporal: if key { 0 } else { temporal },
                 interval: FRAME_INTERVAL,
             }));

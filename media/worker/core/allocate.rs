@@ -32,7 +32,7 @@ impl Track {
                 layers.scalable = true;
                 let mut sum = 0.0;
                 for spatial in 0..=usize::from(source.rate.spatial_seen) {
-                    sum += source.rate.rates_bps[spatial];
+                    sum += source.rate.rates_bps[spatial].bps();
                     layers.bitrates[spatial] = Some(sum as u64);
                 }
             } else if let Some(place) = layers.bitrates.get_mut(usize::from(source.layer)) {
@@ -111,7 +111,7 @@ impl WorkerCore {
             self.peers[index].resume_attempt.update(now, paused);
         }
         if let Some(peer_sender) = self.peer_senders.get_mut(index).and_then(Option::as_mut) {
-            peer_sender.bwe.set_need(allocation.need);
+            peer_sender.bwe.set_need(allocation.need, now);
         }
         self.update_pacing(now, index);
         for (((track, place), demand), choice) in places.into_iter().zip(&demands).zip(&allocation.choices) {

@@ -3,7 +3,7 @@
 use super::forwarding_queue::HeldPacket;
 use super::peer::TICK;
 use super::state::WorkerCore;
-use super::track::{Source, Track};
+use super::track::{PACKET_OVERHEAD, Source, Track};
 use crate::codec::Kind;
 use crate::command::MediaEvent;
 use crate::ingress::Accepted;
@@ -14,6 +14,8 @@ use std::time::Instant;
 
 /// Packets of one track forwarded to a subscriber at once: as many as one segmented message holds.
 const BATCH: usize = 64;
+/// Packets of a usual frame. A table for that many needs few cache lines.
+const SMALL_BATCH: usize = 6;
 /// Missed packets of one source that are sent to a subscription that migrated here. After a longer gap none are sent;
 /// the client requests the packets that it still needs.
 const MISSED_MAX: u64 = 128;
@@ -188,60 +190,70 @@ impl WorkerCore {
     }
 
     fn forward_track(&mut self, now: Instant, index: usize, arena: &mut SendArena) {
-        let track = &mut self.tracks[index];
-        let mut pending = std::mem::take(&mut track.pending);
-        let mut wanted_layers = 0_u32;
+        let mut pending = std::mem::take(&mut self.tracks[index].pending);
+        let mut wanted_layers = 0;
         for chunk in pending.chunks(BATCH) {
-            let mut packets: [Option<(u8, SourcePacket<'_>)>; BATCH] = [const { None }; BATCH];
-            for (place, (source, sequence)) in packets.iter_mut().zip(chunk) {
-                let source = &track.sources[usize::from(*source)];
-                *place = source.history.get(*sequence).map(|packet| (source.layer, packet));
-            }
-            for subscriber in &mut track.subscribers {
-                let Some(peer_sender) = self.peer_senders[subscriber.peer].as_mut() else {
-                    if subscriber.subscription.is_sending() {
-                        let (peer, track) = (subscriber.peer, track.key);
-                        for (source, sequence) in chunk {
-                            self.forwarding.hold(HeldPacket { peer, track, source: *source, sequence: *sequence });
-                        }
-                    }
-                    continue;
-                };
-                if track.kind == Kind::Video && arena.is_behind(&peer_sender.destination, now) {
-                    // The key frame that is requested once the connection has caught up replaces these packets.
-                    if subscriber.subscription.is_sending() {
-                        subscriber.subscription.stop_until_key_frame();
-                        self.pacing.discard(subscriber.peer, subscriber.subscription.ssrc());
-                    }
-                    continue;
-                }
-                if track.kind == Kind::Video && self.pacing.is_paced(subscriber.peer) {
-                    for ((source, _), place) in chunk.iter().zip(&packets) {
-                        if let Some((layer, packet)) = place {
-                            self.pacing.queue(now, subscriber, (index, track.key), (*source, *layer), packet);
-                        }
-                    }
-                    if let Some(layer) = subscriber.subscription.wants_key_frame(now) {
-                        wanted_layers |= 1 << u32::from(layer).min(31);
-                    }
-                    continue;
-                }
-                for (layer, packet) in packets[..chunk.len()].iter().flatten() {
-                    if subscriber.codec.is_some_and(|codec| codec != packet.codec) {
-                        continue;
-                    }
-                    let forwarded = subscriber.subscription.forward(now, *layer, packet, peer_sender, arena);
-                    self.counters.packets_forwarded += u64::from(forwarded.sent);
-                }
-                if let Some(layer) = subscriber.subscription.wants_key_frame(now) {
-                    wanted_layers |= 1 << u32::from(layer).min(31);
-                }
-                arena.flush_if_full();
-            }
+            wanted_layers |= match chunk.len() {
+                ..=SMALL_BATCH => self.forward_batch::<SMALL_BATCH>(now, index, chunk, arena),
+                _ => self.forward_batch::<BATCH>(now, index, chunk, arena),
+            };
         }
         pending.clear();
         self.tracks[index].pending = pending;
-        self.request_layers(now, index, wanted_layers);
+        if wanted_layers != 0 {
+            self.request_layers(now, index, wanted_layers);
+        }
+    }
+
+    /// Forwards up to `N` packets to all subscribers of a track. Returns the layers of which key frames are needed, as bits.
+    fn forward_batch<const N: usize>(
+        &mut self,
+        now: Instant,
+        index: usize,
+        chunk: &[(u8, u64)],
+        arena: &mut SendArena,
+    ) -> u32 {
+        let track = &mut self.tracks[index];
+        let mut packets: [Option<(u8, u8, SourcePacket<'_>)>; N] = [const { None }; N];
+        for (place, (source, sequence)) in packets.iter_mut().zip(chunk) {
+            let Source { layer, history, .. } = &track.sources[usize::from(*source)];
+            *place = history.get(*sequence).map(|packet| (*source, *layer, packet));
+        }
+        let packets = || packets[..chunk.len()].iter().flatten();
+        let (is_video, mut wanted_layers) = (track.kind == Kind::Video, 0);
+        for subscriber in &mut track.subscribers {
+            let (peer, subscription) = (subscriber.peer, &mut subscriber.subscription);
+            let Some(peer_sender) = self.peer_senders[peer].as_mut() else {
+                for (source, sequence) in chunk.iter().filter(|_| subscription.is_sending()) {
+                    self.forwarding.hold(HeldPacket { peer, track: track.key, source: *source, sequence: *sequence });
+                }
+                continue;
+            };
+            if is_video && arena.is_behind(&peer_sender.destination, now) {
+                // The key frame that is requested once the connection has caught up replaces these packets.
+                if subscription.is_sending() {
+                    subscription.stop_until_key_frame();
+                    self.pacing.discard(peer, subscription.ssrc());
+                }
+                continue;
+            }
+            let is_paced = self.pacing.is_paced(peer);
+            for (source, layer, packet) in packets() {
+                if is_video && is_paced {
+                    self.pacing.queue(now, subscriber, (index, track.key), (*source, *layer), packet);
+                } else if subscriber.codec.is_none_or(|codec| codec == packet.codec)
+                    && subscriber.subscription.forward(now, *layer, packet, peer_sender, arena).sent
+                {
+                    self.counters.packets_forwarded += 1;
+                    self.pacing.spend(peer, packet.payload.len() + PACKET_OVERHEAD);
+                }
+            }
+            if let Some(layer) = subscriber.subscription.wants_key_frame(now) {
+                wanted_layers |= 1 << u32::from(layer).min(31);
+            }
+            arena.flush_if_full();
+        }
+        wanted_layers
     }
 
     /// Queues the packets that arrived for a migrated subscription during its migration. They are sent as soon as the

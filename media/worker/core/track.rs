@@ -3,6 +3,7 @@
 use crate::codec::{Codec, Kind, SendSection};
 use crate::command::Preference;
 use crate::downtrack::{History, Subscription};
+use crate::forward::bit_rate::BitRate;
 use crate::forward::speaker::Speech;
 use crate::id::TrackKey;
 use crate::packet::SourcePacket;
@@ -271,7 +272,7 @@ impl Track {
 #[derive(Clone, Copy, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub(super) struct SourceRate {
     bytes: [u64; LAYERS],
-    pub(super) rates_bps: [f64; LAYERS],
+    pub(super) rates_bps: [BitRate; LAYERS],
     #[serde(skip)]
     measured_at: Option<Instant>,
     #[serde(skip)]
@@ -301,23 +302,19 @@ impl SourceRate {
     }
 
     pub(super) fn refresh(&mut self, now: Instant) {
-        /// Weight of the newest interval. The average covers about 2 s, so that a key frame does not look like a higher
-        /// bit rate.
-        const NEWEST_WEIGHT: f64 = 0.1;
         let Some(since) = self.measured_at.replace(now) else {
             self.bytes = [0; LAYERS];
             return;
         };
         let seconds = now.saturating_duration_since(since).as_secs_f64().max(0.001);
         for (rate, bytes) in self.rates_bps.iter_mut().zip(self.bytes) {
-            let newest = bytes as f64 * 8.0 / seconds;
-            *rate += (newest - *rate) * if *rate == 0.0 { 1.0 } else { NEWEST_WEIGHT };
+            rate.add(bytes as f64 * 8.0 / seconds);
         }
         self.bytes = [0; LAYERS];
     }
 
     /// Returns the bit rate of all layers of the source.
     pub(super) fn bps(&self) -> u64 {
-        self.rates_bps.iter().sum::<f64>() as u64
+        self.rates_bps.iter().map(BitRate::bps).sum::<f64>() as u64
     }
 }
