@@ -289,7 +289,7 @@ pub struct Preference {
     pub spatial_max: u8,
     /// Highest temporal layer requested, 3 = all.
     pub temporal_max: u8,
-    /// Tracks with a higher priority get bandwidth first; LiveKit's `priority`.
+    /// LiveKit's `priority` for bandwidth: 1 is the highest, 0 means none.
     pub priority: u32,
     /// Whether the track is a screen share, which gets bandwidth before all cameras.
     #[serde(default)]

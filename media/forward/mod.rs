@@ -6,5 +6,6 @@
 pub mod allocation;
 pub mod bit_rate;
 pub mod layer;
+pub mod priority;
 pub mod quality;
 pub mod speaker;

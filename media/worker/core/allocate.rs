@@ -8,6 +8,7 @@ use crate::codec::Kind;
 use crate::command::MediaEvent;
 use crate::forward::allocation::{Budget, Demand, allocate};
 use crate::forward::layer::{SourceLayers, options};
+use crate::forward::priority::{pinned_layer, priority};
 use std::time::{Duration, Instant};
 
 /// A layer counts as stopped if its newest packet is this much older than the track's newest packet. Subscribers see a
@@ -70,29 +71,7 @@ impl WorkerCore {
         }
         let Some(peer_sender) = self.peer_senders.get(index).and_then(Option::as_ref) else { return };
         let (estimate, confirmed) = self.estimate(peer_sender);
-        let references = self.peers[index].subscriptions.clone();
-        let active_speaker = self.active_speaker(now, &references);
-        let (mut demands, mut places, mut audio_bps) = (Vec::new(), Vec::new(), 0);
-        for reference in references {
-            let Some(track) = self.tracks.get(reference.track) else { continue };
-            if track.kind == Kind::Audio {
-                audio_bps += track.sources.iter().map(|source| source.rate.bps()).sum::<u64>();
-                continue;
-            }
-            let Ok(place) = track.place_of(index, reference.ssrc) else { continue };
-            let subscriber = &track.subscribers[place];
-            let options = options(&subscriber.preference, &track.layers_for(subscriber));
-            let is_active_speaker = active_speaker.is_some() && track.speech == active_speaker;
-            let current = subscriber.subscription.target().and_then(|target| options.position(target));
-            demands.push(Demand {
-                options,
-                current,
-                was_paused: subscriber.congested,
-                priority: subscriber.preference.priority.max(u32::from(is_active_speaker)),
-                prominent: subscriber.preference.is_screen,
-            });
-            places.push((reference.track, place));
-        }
+        let (demands, places, audio_bps) = self.demands(now, index);
         let allowed = self.peers[index].allow_pause.unwrap_or(self.config.allow_pause);
         let may_pause = allowed && confirmed;
         let is_attempt = may_pause && self.peers[index].resume_attempt.is_running(now);
@@ -120,6 +99,37 @@ impl WorkerCore {
             }
             self.apply_allocation(now, index, (track, place), demand, *choice);
         }
+    }
+
+    /// Returns the demands of a subscriber's videos, their tracks with the positions among the tracks' subscribers, and the bit
+    /// rate of its audio.
+    fn demands(&self, now: Instant, index: usize) -> (Vec<Demand>, Vec<(usize, usize)>, u64) {
+        let references = &self.peers[index].subscriptions;
+        let (mut places, mut audio_bps) = (Vec::new(), 0);
+        for reference in references {
+            let Some(track) = self.tracks.get(reference.track) else { continue };
+            if track.kind == Kind::Audio {
+                audio_bps += track.sources.iter().map(|source| source.rate.bps()).sum::<u64>();
+            } else if let Ok(place) = track.place_of(index, reference.ssrc) {
+                places.push((reference.track, place));
+            }
+        }
+        let videos =
+            || places.iter().map(|&(track, place)| (&self.tracks[track], &self.tracks[track].subscribers[place]));
+        let pinned = pinned_layer(videos().map(|(_, subscriber)| &subscriber.preference));
+        let active_speaker = self.active_speaker(now, references);
+        let demand = |(track, subscriber): (&Track, &Subscriber)| {
+            let options = options(&subscriber.preference, &track.layers_for(subscriber));
+            let is_active_speaker = active_speaker.is_some() && track.speech == active_speaker;
+            Demand {
+                options,
+                current: subscriber.subscription.target().and_then(|target| options.position(target)),
+                was_paused: subscriber.congested,
+                priority: priority(&subscriber.preference, is_active_speaker, pinned),
+                prominent: subscriber.preference.is_screen,
+            }
+        };
+        (videos().map(demand).collect(), places, audio_bps)
     }
 
     /// Stops a layer that is above the new choice. On an overloaded path its packets would only delay the key frame of
@@ -167,6 +177,7 @@ impl WorkerCore {
         // A track without known layers keeps its target. Its first packet triggers a new allocation.
         let unknown = demand.options.is_empty() && subscriber.preference.enabled;
         if !unknown && subscriber.subscription.target() != target {
+            tracing::debug!(?peer, track = ?key, ?target, "target layer has changed");
             subscriber.subscription.set_target(target);
         }
         let is_remote = entry.publisher.is_none();

@@ -3,7 +3,8 @@
 use super::*;
 use crate::codec::Kind;
 use crate::command::{MediaCommand, MediaEvent, Preference};
-use crate::id::TrackKey;
+use crate::id::{ConnectionId, TrackKey};
+use crate::worker::arena::Destination;
 
 fn thin(allow_pause: bool, rate: u64) -> World {
     thin_for(None, allow_pause, rate)
@@ -67,19 +68,79 @@ fn clients_pause_setting_overrides_the_nodes_and_migrates() {
     }
 }
 
-#[test]
-fn screen_share_keeps_its_layer_and_the_camera_gives_way() {
+/// Returns the layers of two videos with these preferences, on a path that carries one low and one medium layer.
+fn layers_with(preferences: [Preference; 2]) -> (u8, u8) {
     let mut world = World::with(32, 1, |_| {});
     world.connected(2);
-    for track in [11, 12] {
+    for (track, preference) in [11, 12].into_iter().zip(preferences) {
         world.publish_video(0, track, &VIDEO_LAYERS);
         world.subscribe(1, track, Kind::Video);
+        let (peer, track) = (world.clients[1].peer, TrackKey(track));
+        world.command(0, MediaCommand::SetPreference { peer, track, preference });
     }
-    let preference = Preference { is_screen: true, ..Preference::default() };
-    let (peer, track) = (world.clients[1].peer, TrackKey(12));
-    world.command(0, MediaCommand::SetPreference { peer, track, preference });
     world.pipes[1].1.rate = Some(900_000);
     world.run(20_000);
     let layer = |track| world.clients[1].of(TrackKey(track)).last().unwrap().layer();
-    assert_eq!((layer(11), layer(12)), (0, 1));
+    (layer(11), layer(12))
+}
+
+#[test]
+fn screen_share_keeps_its_layer_and_the_camera_gives_way() {
+    let camera = Preference::default();
+    assert_eq!(layers_with([camera, Preference { is_screen: true, ..camera }]), (0, 1));
+}
+
+#[test]
+fn track_with_priority_1_goes_before_one_with_priority_2() {
+    assert_eq!(layers_with([2, 1].map(|priority| Preference { priority, ..Preference::default() })), (0, 1));
+}
+
+#[test]
+fn largest_tile_goes_before_a_smaller_one() {
+    assert_eq!(layers_with([1, 2].map(|spatial_max| Preference { spatial_max, ..Preference::default() })), (0, 1));
+}
+
+#[test]
+fn key_frame_on_a_thin_path_waits_in_the_pacer_and_delays_no_audio() {
+    let mut world = thin(false, 800_000);
+    world.publish_audio(0, 10);
+    world.subscribe(1, 10, Kind::Audio);
+    world.prefer(1, 11, 1, true);
+    world.run(20_000);
+    let before = world.clients[1].of(TrackKey(10)).len();
+    world.clients[0].streams.iter_mut().for_each(|stream| stream.key_wanted = true);
+    world.run(1_000);
+    let video = world.clients[1].of(TrackKey(11));
+    let key = video.iter().rfind(|packet| packet.starts_frame() && packet.is_key()).unwrap();
+    let last = video.iter().rfind(|packet| packet.timestamp == key.timestamp).unwrap();
+    let audio = &world.clients[1].of(TrackKey(10))[before..];
+    let gap = audio.windows(2).map(|pair| pair[1].at - pair[0].at).max().unwrap();
+    assert_eq!(key.layer(), 1);
+    assert!(last.at - key.at > gap, "a key frame of {:?} has interrupted audio for {gap:?}", last.at - key.at);
+}
+
+#[test]
+fn tcp_connection_that_is_behind_gets_only_audio_and_then_a_key_frame() {
+    let mut world = World::new(33);
+    world.connected(2);
+    world.publish_video(0, 11, &VIDEO_LAYERS);
+    world.publish_audio(0, 10);
+    world.subscribe(1, 11, Kind::Video);
+    world.subscribe(1, 10, Kind::Audio);
+    world.run(3_000);
+    let connection = ConnectionId(world.clients[1].address.port().into());
+    let (writer, mut queue) = tokio::sync::mpsc::channel(64);
+    while writer.try_send(bytes::Bytes::new()).is_ok() {}
+    let node = &mut world.nodes[0];
+    node.arena.open_connection(connection, writer);
+    let index = node.core.by_id[&world.clients[1].peer];
+    node.core.peer_senders[index].as_mut().unwrap().destination = Destination::Tcp(connection);
+    let counts = |world: &World| [11, 10].map(|track| world.clients[1].of(TrackKey(track)).len());
+    world.run(400);
+    let [video, audio] = counts(&world);
+    world.run(1_000);
+    assert_eq!(counts(&world), [video, audio + 50]);
+    while queue.try_recv().is_ok() {}
+    world.run(1_500);
+    assert!(world.clients[1].of(TrackKey(11))[video].is_key());
 }
