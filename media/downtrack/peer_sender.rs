@@ -16,6 +16,10 @@ const RETRANSMIT_MIN_BYTES_PER_SECOND: f64 = 16_000.0;
 const RETRANSMIT_CONGESTED_BYTES_PER_SECOND: f64 = 4_000.0;
 /// Seconds of the retransmission rate that may be spent at once: enough for a whole lost frame.
 const RETRANSMIT_BURST_SECONDS: f64 = 0.5;
+/// Time for which audio has transport-wide numbers after a connection has opened, and after the last video or loss. Without
+/// numbers a client that only listens sends no feedback, which would cost a fifth of the CPU time for it.
+const FIRST_FEEDBACK_TIME: Duration = Duration::from_secs(5);
+const FEEDBACK_TIME: Duration = Duration::from_secs(30);
 /// Round-trip time assumed until one is measured.
 const RTT_DEFAULT: Duration = Duration::from_millis(100);
 
@@ -34,6 +38,8 @@ pub struct PeerSender<S: EncryptRtp, D> {
     pub bwe: BandwidthEstimator,
     /// Last transport-wide sequence number used.
     transport_sequence: u16,
+    /// Time until which audio has transport-wide numbers too.
+    feedback_until: Instant,
     /// Zero of the abs-send-time.
     opened: Instant,
     rtt: Option<Duration>,
@@ -66,6 +72,7 @@ impl<S: EncryptRtp, D> PeerSender<S, D> {
             reporter_ssrc,
             bwe: BandwidthEstimator::new(now),
             transport_sequence: 0,
+            feedback_until: now + FIRST_FEEDBACK_TIME,
             opened: now,
             rtt: None,
             reference_time: None,
@@ -120,6 +127,16 @@ impl<S: EncryptRtp, D> PeerSender<S, D> {
 
     pub(super) fn rtt_or_default(&self) -> Duration {
         self.rtt().unwrap_or(RTT_DEFAULT)
+    }
+
+    /// Has audio numbered for transport-wide feedback for some time, because the peer receives video or loses packets.
+    pub fn request_feedback(&mut self, now: Instant) {
+        self.feedback_until = now + FEEDBACK_TIME;
+    }
+
+    /// Whether audio gets transport-wide numbers.
+    pub(super) fn numbers_audio(&self, now: Instant) -> bool {
+        now < self.feedback_until
     }
 
     /// Assigns the next transport-wide sequence number to a packet of `size` bytes; `None` if the extension was not

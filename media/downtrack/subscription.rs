@@ -296,7 +296,7 @@ impl Subscription {
             header: self.header(payload_type, packet, &numbers, padding),
             index: numbers.index,
             original_sequence: None,
-            transport_cc: self.payloads.transport_cc,
+            transport_cc: self.payloads.transport_cc && (self.kind == Kind::Video || peer_sender.numbers_audio(now)),
             packet_id: repairable.then_some(PacketId { ssrc: self.ssrc, sequence: numbers.index as u16, copy: 0 }),
             body: if padding { PADDING } else { body },
             picture_ids: (!padding).then_some(PictureIds { codec, picture_id: numbers.picture_id, tl0: numbers.tl0 }),

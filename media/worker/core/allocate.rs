@@ -91,6 +91,9 @@ impl WorkerCore {
         }
         if let Some(peer_sender) = self.peer_senders.get_mut(index).and_then(Option::as_mut) {
             peer_sender.bwe.set_need(allocation.need, now);
+            if demands.iter().any(|demand| !demand.options.is_empty()) {
+                peer_sender.request_feedback(now);
+            }
         }
         self.update_pacing(now, index);
         for (((track, place), demand), choice) in places.into_iter().zip(&demands).zip(&allocation.choices) {

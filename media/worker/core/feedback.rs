@@ -147,6 +147,9 @@ impl WorkerCore {
             peer_sender.set_rtt(rtt);
             self.peers[index].ingress.observe_rtt(rtt);
         }
+        if reported.loss > 0.0 {
+            peer_sender.request_feedback(now);
+        }
         peer_sender.bwe.on_report_loss(f64::from(reported.loss), now);
     }
 
@@ -180,6 +183,7 @@ impl WorkerCore {
         arena: &mut SendArena,
     ) {
         let Some(peer_sender) = self.peer_senders.get_mut(index).and_then(Option::as_mut) else { return };
+        peer_sender.request_feedback(now);
         let track = &mut self.tracks[subscription.track];
         let Ok(place) = track.place_of(index, subscription.ssrc) else { return };
         let (sources, subscriber) = (&track.sources, &mut track.subscribers[place]);

@@ -87,3 +87,28 @@ fn audio_continues_at_ten_percent_loss_in_both_directions() {
     let concealed = call.concealed();
     assert!(concealed < 0.02, "{concealed}");
 }
+
+#[test]
+fn listener_sends_transport_feedback_only_while_it_loses_packets() {
+    let mut world = World::new(62);
+    world.connected(2);
+    world.publish_audio(0, 10);
+    world.subscribe(1, 10, Kind::Audio);
+    world.clients[1].sink.allow_repeated_audio(true);
+    // Datagrams that the node receives in 2 s besides the publisher's 100 packets.
+    let others = |world: &mut World| {
+        let before = world.inspect(0).datagrams_in;
+        world.run(2_000);
+        world.inspect(0).datagrams_in - before - 100
+    };
+    world.run(6_000);
+    let quiet = others(&mut world);
+    assert!(quiet < 12, "{quiet}");
+    world.pipes[1].1.loss = 0.1;
+    world.run(1_000);
+    world.pipes[1].1.loss = 0.0;
+    let lossy = others(&mut world);
+    assert!(lossy > quiet + 12, "{lossy}");
+    world.run(32_000);
+    assert!(others(&mut world) < 12);
+}
