@@ -4,6 +4,7 @@
 use crate::command::{LateDatagram, MediaCommand, MediaEvent, RelayTarget};
 use crate::id::Path;
 use crate::worker::arena::SendArena;
+use crate::worker::coalescing::Coalescing;
 use crate::worker::config::TurnRequest;
 use crate::worker::core::{RelayedDatagram, WorkerCore};
 use crate::worker::socket::{RECEIVE_BATCH, ReceiveBuffers, readable, wait_readable};
@@ -24,12 +25,8 @@ const SLEEP_MAX: Duration = Duration::from_secs(1);
 /// Longest sleep while the core still has events or messages to other workers, because their queue was full.
 const EVENTS_RETRY: Duration = Duration::from_millis(5);
 
-/// Shortest time between the starts of two turns while media are forwarded. The packets that arrive meanwhile share the
-/// system calls of one turn, at the cost of up to this much latency.
-const TURN_INTERVAL: Duration = Duration::from_millis(1);
-/// After more datagrams in one turn, the next turn begins at once: the kernel's receive buffer holds about 90 large
-/// packets if the node may not enlarge it.
-const DATAGRAMS_BEFORE_PAUSE: u64 = 32;
+/// Time for which periodic timers wait for a turn that a packet causes, while media are forwarded.
+const TICK_SLACK: Duration = Duration::from_millis(5);
 
 /// State of one worker thread.
 pub(crate) struct EventLoop {
@@ -63,21 +60,9 @@ impl EventLoop {
         let mut buffers = ReceiveBuffers::new();
         let mut descriptors = self.descriptors();
         let mut stopped = false;
-        let mut began = None;
+        let (mut began, mut coalescing) = (None, Coalescing::default());
         while !stopped {
-            let mut now = Instant::now();
-            let started = began.unwrap_or(now);
-            let traffic = self.core.finish_turn(now.saturating_duration_since(started));
-            if traffic.packets_forwarded > 0 && traffic.datagrams_in <= DATAGRAMS_BEFORE_PAUSE {
-                now = self.await_more_packets(started, now);
-            }
-            let sleep_max =
-                if self.core.has_events() || self.core.has_worker_messages() { EVENTS_RETRY } else { SLEEP_MAX };
-            let due = self.core.poll_timeout();
-            let wait = due.map_or(sleep_max, |due| due.saturating_duration_since(now).min(sleep_max));
-            wait_readable(&mut descriptors, wait);
-            // A turn should begin when input arrives, or at the latest when a timer expires.
-            began = Some(Instant::now().min(now + wait));
+            began = Some(self.await_turn(began, &mut coalescing, &mut descriptors));
             if descriptors[0].revents != 0 {
                 self.waker.reset();
                 self.channels.clear_wake_flag();
@@ -113,16 +98,28 @@ impl EventLoop {
         std::iter::once(readable(self.waker.descriptor())).chain(sockets).collect()
     }
 
-    /// Sleeps until [`TURN_INTERVAL`] has passed since the start of the last turn, or until a timer expires. Returns the
-    /// time.
-    fn await_more_packets(&self, started: Instant, now: Instant) -> Instant {
-        let next_turn = started + TURN_INTERVAL;
-        let until = self.core.poll_timeout().map_or(next_turn, |due| due.min(next_turn));
-        if until <= now {
-            return now;
+    /// Ends the turn that began at `began`, and sleeps until there is input or a timer expires. Returns the time at which
+    /// the next turn should begin.
+    fn await_turn(
+        &mut self,
+        began: Option<Instant>,
+        coalescing: &mut Coalescing,
+        descriptors: &mut [libc::pollfd],
+    ) -> Instant {
+        let mut now = Instant::now();
+        let started = began.unwrap_or(now);
+        let traffic = self.core.finish_turn(now.saturating_duration_since(started));
+        let pause_end = coalescing.finish_turn(started, traffic);
+        let due = self.core.poll_timeout(if coalescing.is_busy(now) { TICK_SLACK } else { Duration::ZERO });
+        if let Some(until) = pause_end.map(|end| due.map_or(end, |due| due.min(end))).filter(|until| *until > now) {
+            std::thread::sleep(until - now);
+            now = Instant::now();
         }
-        std::thread::sleep(until - now);
-        Instant::now()
+        let sleep_max =
+            if self.core.has_events() || self.core.has_worker_messages() { EVENTS_RETRY } else { SLEEP_MAX };
+        let wait = due.map_or(sleep_max, |due| due.saturating_duration_since(now).min(sleep_max));
+        wait_readable(descriptors, wait);
+        Instant::now().min(now + wait)
     }
 
     /// Processes messages and packets from other workers.

@@ -6,6 +6,7 @@
 mod address_updater;
 mod arena;
 mod capture;
+mod coalescing;
 mod config;
 mod control_message;
 mod core;

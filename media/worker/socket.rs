@@ -101,44 +101,71 @@ pub(crate) struct SendOutcome {
     pub(crate) segmentation_refused: bool,
 }
 
-/// Receive buffers of one worker, shared by its sockets.
+/// Receive buffers of one worker, shared by its sockets. The kernel's descriptions of them are written once; writing all 64
+/// for each call took longer than the call.
 pub(crate) struct ReceiveBuffers {
-    bytes: Box<[[u8; DATAGRAM_BYTES_MAX]; RECEIVE_BATCH]>,
-    names: [libc::sockaddr_in6; RECEIVE_BATCH],
-    lengths: [usize; RECEIVE_BATCH],
-    controls: [ControlBuffer; RECEIVE_BATCH],
-    /// Local addresses to which the datagrams were sent, if the socket is bound to all addresses.
-    destinations: [Option<IpAddr>; RECEIVE_BATCH],
+    /// Never resized: `headers` point into the slots.
+    slots: Vec<ReceiveSlot>,
+    headers: Vec<libc::mmsghdr>,
+    /// Number of headers that the last call has changed.
+    used: usize,
+}
+
+// SAFETY: all pointers refer to the heap memory of `slots`, which moves to the other thread with them.
+unsafe impl Send for ReceiveBuffers {}
+
+/// Memory for one received datagram.
+#[derive(Clone, Copy)]
+struct ReceiveSlot {
+    vector: libc::iovec,
+    name: libc::sockaddr_in6,
+    control: ControlBuffer,
+    bytes: [u8; DATAGRAM_BYTES_MAX],
 }
 
 impl ReceiveBuffers {
     pub(crate) fn new() -> Self {
-        let bytes = vec![[0; DATAGRAM_BYTES_MAX]; RECEIVE_BATCH];
-        Self {
-            bytes: bytes.try_into().expect("the vector was made with the batch's length"),
-            // SAFETY: sockaddr_in6 is plain data; all-zero is a valid value.
-            names: unsafe { std::mem::zeroed() },
-            lengths: [0; RECEIVE_BATCH],
-            controls: [[0; 8]; RECEIVE_BATCH],
-            destinations: [None; RECEIVE_BATCH],
+        // SAFETY: both types are plain data; all-zero is a valid value.
+        let (slot, header) = unsafe { (std::mem::zeroed(), std::mem::zeroed()) };
+        Self { slots: vec![slot; RECEIVE_BATCH], headers: vec![header; RECEIVE_BATCH], used: RECEIVE_BATCH }
+    }
+
+    /// Prepares the headers that the last call has used. Only their slots were borrowed since.
+    fn reset(&mut self) {
+        for (index, header) in self.headers.iter_mut().enumerate().take(std::mem::take(&mut self.used)) {
+            let (header, slot) = (&mut header.msg_hdr, self.slots.as_mut_ptr().wrapping_add(index));
+            // SAFETY: there is a slot for each header.
+            unsafe {
+                (*slot).vector = libc::iovec { iov_base: (&raw mut (*slot).bytes).cast(), iov_len: DATAGRAM_BYTES_MAX };
+                header.msg_iov = &raw mut (*slot).vector;
+                header.msg_name = (&raw mut (*slot).name).cast();
+                header.msg_control = (&raw mut (*slot).control).cast();
+            }
+            header.msg_iovlen = 1;
+            header.msg_namelen = size_of::<libc::sockaddr_in6>() as u32;
+            header.msg_controllen = size_of::<ControlBuffer>();
         }
     }
 
     /// Returns the local address to which the datagram at `index` was sent; `None` if it is the socket's own.
     pub(crate) fn destination(&self, index: usize) -> Option<IpAddr> {
-        self.destinations[index]
+        // SAFETY: the header is as `recvmmsg` left it, and its control buffer is part of `self`.
+        unsafe { control_message::destination(&self.headers[..self.used][index].msg_hdr) }
     }
 
     /// Returns the datagram at `index` of the last batch and its source address; `None` for an unknown address family.
     pub(crate) fn datagram(&mut self, index: usize) -> Option<(SocketAddr, &mut [u8])> {
-        let storage = self.names[index];
+        let header = &self.headers[..self.used][index];
+        // SAFETY: there is a slot for each header. Indexing would borrow all slots, and invalidate the headers' pointers.
+        let slot = unsafe { &mut *self.slots.as_mut_ptr().add(index) };
+        let storage = slot.name;
         let length = match i32::from(storage.sin6_family) {
             libc::AF_INET => 16,
             libc::AF_INET6 => 28,
             _ => return None,
         };
         let from = RawAddress { storage, length }.address();
-        Some((from, &mut self.bytes[index][..self.lengths[index]]))
+        Some((from, &mut slot.bytes[..(header.msg_len as usize).min(DATAGRAM_BYTES_MAX)]))
     }
 }
 
@@ -235,40 +262,13 @@ impl BatchSocket {
 
     /// Reads a batch. Returns the number of datagrams.
     pub(crate) fn receive(&self, buffers: &mut ReceiveBuffers) -> usize {
-        let reports_destinations = self.local.ip().is_unspecified();
-        // SAFETY: every pointer below points into `buffers`, which outlives the call and is not touched meanwhile;
-        // lengths given to the kernel are those of the pointed-to arrays.
-        unsafe {
-            let mut vectors: [libc::iovec; RECEIVE_BATCH] = std::mem::zeroed();
-            let mut headers: [libc::mmsghdr; RECEIVE_BATCH] = std::mem::zeroed();
-            for index in 0..RECEIVE_BATCH {
-                vectors[index].iov_base = buffers.bytes[index].as_mut_ptr().cast();
-                vectors[index].iov_len = DATAGRAM_BYTES_MAX;
-                let header = &mut headers[index].msg_hdr;
-                header.msg_iov = &raw mut vectors[index];
-                header.msg_iovlen = 1;
-                header.msg_name = (&raw mut buffers.names[index]).cast();
-                header.msg_namelen = size_of::<libc::sockaddr_in6>() as u32;
-                if reports_destinations {
-                    header.msg_control = (&raw mut buffers.controls[index]).cast();
-                    header.msg_controllen = size_of::<ControlBuffer>();
-                }
-            }
-            let count = libc::recvmmsg(
-                self.descriptor(),
-                headers.as_mut_ptr(),
-                RECEIVE_BATCH as u32,
-                libc::MSG_DONTWAIT,
-                std::ptr::null_mut(),
-            );
-            let count = usize::try_from(count).unwrap_or(0);
-            for (index, header) in headers.iter().enumerate().take(count) {
-                buffers.lengths[index] = (header.msg_len as usize).min(DATAGRAM_BYTES_MAX);
-                buffers.destinations[index] =
-                    if reports_destinations { control_message::destination(&header.msg_hdr) } else { None };
-            }
-            count
-        }
+        buffers.reset();
+        let (headers, count) = (buffers.headers.as_mut_ptr(), RECEIVE_BATCH as u32);
+        // SAFETY: the headers point into `buffers`, which outlives the call, and have the lengths of the pointed-to arrays.
+        let count =
+            unsafe { libc::recvmmsg(self.descriptor(), headers, count, libc::MSG_DONTWAIT, std::ptr::null_mut()) };
+        buffers.used = usize::try_from(count).unwrap_or(0);
+        buffers.used
     }
 
     /// Sends messages whose bytes are in `arena`, at most [`SEND_BATCH`] per system call.
@@ -276,17 +276,16 @@ impl BatchSocket {
         let count = messages.len().min(SEND_BATCH);
         let batch = &mut messages[..count];
         // SAFETY: iovecs point into `arena` at ranges checked by the slice below, names into `batch`, control blocks
-        // into a local array; all outlive the call.
+        // into a local array; all outlive the call. The kernel reads only the headers that are written.
         unsafe {
-            let mut vectors: [libc::iovec; SEND_BATCH] = std::mem::zeroed();
-            let mut headers: [libc::mmsghdr; SEND_BATCH] = std::mem::zeroed();
+            let mut vectors = [const { MaybeUninit::<libc::iovec>::uninit() }; SEND_BATCH];
+            let mut headers = [const { MaybeUninit::<libc::mmsghdr>::uninit() }; SEND_BATCH];
             let mut controls = [const { MaybeUninit::<ControlBuffer>::uninit() }; SEND_BATCH];
             for (index, message) in batch.iter_mut().enumerate() {
                 let bytes = &mut arena[message.offset..message.offset + message.length];
-                vectors[index].iov_base = bytes.as_mut_ptr().cast();
-                vectors[index].iov_len = bytes.len();
-                let header = &mut headers[index].msg_hdr;
-                header.msg_iov = &raw mut vectors[index];
+                let header = &mut headers[index].write(std::mem::zeroed()).msg_hdr;
+                header.msg_iov =
+                    vectors[index].write(libc::iovec { iov_base: bytes.as_mut_ptr().cast(), iov_len: bytes.len() });
                 header.msg_iovlen = 1;
                 header.msg_name = (&raw mut message.to.storage).cast();
                 header.msg_namelen = u32::from(message.to.length);
@@ -297,7 +296,7 @@ impl BatchSocket {
                     header.msg_control = (&raw mut *control).cast();
                 }
             }
-            let sent = libc::sendmmsg(self.descriptor(), headers.as_mut_ptr(), batch.len() as u32, 0);
+            let sent = libc::sendmmsg(self.descriptor(), headers.as_mut_ptr().cast(), batch.len() as u32, 0);
             if sent > 0 {
                 return SendOutcome { sent: sent as usize, ..SendOutcome::default() };
             }

@@ -34,7 +34,7 @@ mod worker_routes;
 
 pub(crate) use cascade::{WorkerMessage, packet_ring};
 pub(crate) use migrated_peers::RelayedDatagram;
-pub(crate) use state::{CoreConfig, WorkerCore};
+pub(crate) use state::{CoreConfig, TurnTraffic, WorkerCore};
 
 use crate::command::{MediaEvent, PeerEnd, RelayTarget};
 use crate::id::{ConnectionId, Path, PeerId};

@@ -176,10 +176,10 @@ impl WorkerCore {
         self.turn_requests.pop_front()
     }
 
-    /// Returns the latest time for the next `handle_timeout`.
-    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
+    /// Returns the latest time for the next `handle_timeout`, if the timers of peers may be late by `slack`.
+    pub(crate) fn poll_timeout(&self, slack: Duration) -> Option<Instant> {
         let forward = self.forwarding.due(self.config.hold);
-        [self.next_tick, forward, self.pacing.due()].into_iter().flatten().min()
+        [self.next_tick.map(|tick| tick + slack), forward, self.pacing.due()].into_iter().flatten().min()
     }
 
     /// Schedules the worker's next wake-up for `due` at the latest.
