@@ -138,7 +138,7 @@ fn mismatch(wanted: &str, offered: &Payload) -> Option<u8> {
     let class = match (want.as_str(), have.as_str()) {
         (a, b) if a == b => 0,
         ("42e0", "4200" | "4d00" | "6400" | "640c") | ("4200", "42e0") => 2,
-        ("4d00", "6400" | "640c") => 2,
+        ("4d00", "6400" | "640c") | ("640c", "6400") => 2,
         _ => 4,
     };
     Some(mode + class)

@@ -275,7 +275,7 @@ fn h264_uses_the_nearest_profile_of_the_subscriber() {
         a.subscribe(SubscribedTrack { codecs: vec![(Codec::H264, fmtp.to_owned())], ..subscribed(1, Kind::Video) });
         let n = a.apply_offer(&local(), &offer(&first_v1())).unwrap().1;
         let pts: Vec<u8> = n.senders[0].payloads.iter().map(|p| p.pt).collect();
-        assert!(pts == [pt] || fmtp.contains("640c"), "{fmtp}: {pts:?}");
+        assert_eq!(pts, [pt], "{fmtp}");
     }
 }
 
