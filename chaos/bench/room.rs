@@ -32,6 +32,12 @@ pub(crate) struct RoomArguments {
     /// Binary of LiveKit's server; it is left out by default.
     #[arg(long)]
     livekit: Option<PathBuf>,
+    /// Binary of another version, which runs in turn with the node.
+    #[arg(long)]
+    baseline: Option<PathBuf>,
+    /// A setting of the baseline, as KEY=VALUE. Without `--baseline`, the node is compared with itself.
+    #[arg(long)]
+    baseline_set: Vec<String>,
     /// Names of the scenarios to run; all by default.
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
@@ -112,6 +118,16 @@ struct Measurement {
     memory_mb: f64,
 }
 
+/// Results of all runs of one scenario.
+#[derive(Debug, Default)]
+struct Runs {
+    starling: Vec<Measurement>,
+    livekit: Vec<Measurement>,
+    baseline: Vec<Measurement>,
+    /// CPU time of the bare loop per datagram, in microseconds.
+    floor: Vec<f64>,
+}
+
 /// Runs the benchmark.
 pub(crate) fn run(arguments: &RoomArguments) -> Result<(), Box<dyn Error>> {
     let is_wanted =
@@ -123,19 +139,10 @@ pub(crate) fn run(arguments: &RoomArguments) -> Result<(), Box<dyn Error>> {
     let length = Duration::from_secs(arguments.seconds);
     let mut table = String::from(
         "\n| CPU per packet that a client receives | Starling | LiveKit | bare `sendmmsg` loop | Starling : loop | Starling : LiveKit | \
-         lost, Starling and LiveKit | memory |\n|---|---|---|---|---|---|---|---|\n",
+         lost, Starling and LiveKit | memory | baseline | Starling : baseline |\n|---|---|---|---|---|---|---|---|---|---|\n",
     );
     for scenario in SCENARIOS.iter().filter(is_wanted) {
-        let (mut starling, mut livekit, mut floor) = (Vec::new(), Vec::new(), Vec::new());
-        for _ in 0..arguments.runs.max(1) {
-            floor.push(room_floor::measure(scenario, length)?);
-            starling.push(measure_starling(&arguments.starling, scenario, length)?);
-            if let Some(binary) = &arguments.livekit {
-                let server = LiveKitServer::start(binary)?;
-                livekit.push(measure(&server.url, server.pid(), scenario, length)?);
-            }
-        }
-        table.push_str(&row(scenario, &starling, &livekit, &floor));
+        table.push_str(&row(scenario, &measure_in_turn(arguments, scenario, length)?));
     }
     write!(table, "\n{}; load average {}.", process_usage::machine(), process_usage::load_average())?;
     println!("{table}");
@@ -146,8 +153,34 @@ pub(crate) fn run(arguments: &RoomArguments) -> Result<(), Box<dyn Error>> {
     Ok(())
 }
 
-fn measure_starling(binary: &Path, scenario: &Scenario, length: Duration) -> Result<Measurement, Box<dyn Error>> {
-    let node = Node::start(binary, &["--set=logging.level=warn"])?;
+/// Measures the servers one after the other, several times. The loop runs before and after the node, because the speed of
+/// a shared machine changes.
+fn measure_in_turn(arguments: &RoomArguments, scenario: &Scenario, length: Duration) -> Result<Runs, Box<dyn Error>> {
+    let mut runs = Runs::default();
+    for _ in 0..arguments.runs.max(1) {
+        let before = room_floor::measure(scenario, length / 2)?;
+        runs.starling.push(measure_starling(&arguments.starling, &[], scenario, length)?);
+        runs.floor.push(before.midpoint(room_floor::measure(scenario, length / 2)?));
+        if arguments.baseline.is_some() || !arguments.baseline_set.is_empty() {
+            let binary = arguments.baseline.as_ref().unwrap_or(&arguments.starling);
+            runs.baseline.push(measure_starling(binary, &arguments.baseline_set, scenario, length)?);
+        }
+        if let Some(binary) = &arguments.livekit {
+            let server = LiveKitServer::start(binary)?;
+            runs.livekit.push(measure(&server.url, server.pid(), scenario, length)?);
+        }
+    }
+    Ok(runs)
+}
+
+fn measure_starling(
+    binary: &Path,
+    settings: &[String],
+    scenario: &Scenario,
+    length: Duration,
+) -> Result<Measurement, Box<dyn Error>> {
+    let settings = settings.iter().flat_map(|setting| ["--set", setting]);
+    let node = Node::start(binary, &settings.chain(["--set=logging.level=warn"]).collect::<Vec<_>>())?;
     measure(&node.url, node.pid(), scenario, length)
 }
 
@@ -185,7 +218,8 @@ fn token(room: &str, identity: &str) -> Result<String, Box<dyn Error>> {
 }
 
 /// A row of the table, with medians. Ratios are those of the single runs, because the speed of a shared machine changes.
-fn row(scenario: &Scenario, starling: &[Measurement], livekit: &[Measurement], floor: &[f64]) -> String {
+fn row(scenario: &Scenario, runs: &Runs) -> String {
+    let Runs { starling, livekit, baseline, floor } = runs;
     let of = |runs: &[Measurement], field: fn(&Measurement) -> f64| median(runs.iter().map(field).collect());
     let ratio = |others: Vec<f64>| median(starling.iter().zip(others).map(|(run, other)| run.cpu_us / other).collect());
     let text = |value: Option<f64>, digits: usize, unit: &str| {
@@ -195,17 +229,19 @@ fn row(scenario: &Scenario, starling: &[Measurement], livekit: &[Measurement], f
     let percent = |runs: &[Measurement]| text(of(runs, |run| run.loss * 100.0), 1, " %");
     let memory = |runs: &[Measurement]| text(of(runs, |run| run.memory_mb), 0, " MB");
     format!(
-        "| {} | {} | {} | {} | {} | {} | {}, {} | {}, {} |\n",
+        "| {} | {} | {} | {} | {} | {} | {}, {} | {}, {} | {} | {} |\n",
         scenario.description,
         us(of(starling, |run| run.cpu_us)),
         us(of(livekit, |run| run.cpu_us)),
-        us(median(floor.to_vec())),
-        text(ratio(floor.to_vec()), 2, " ×"),
+        us(median(floor.clone())),
+        text(ratio(floor.clone()), 2, " ×"),
         text(ratio(livekit.iter().map(|run| run.cpu_us).collect()), 2, " ×"),
         percent(starling),
         percent(livekit),
         memory(starling),
         memory(livekit),
+        us(of(baseline, |run| run.cpu_us)),
+        text(ratio(baseline.iter().map(|run| run.cpu_us).collect()), 2, " ×"),
     )
 }
 
@@ -221,7 +257,8 @@ mod tests {
     #[test]
     fn ratios_compare_runs_and_not_medians() {
         let run = |cpu_us| Measurement { cpu_us, loss: 0.0, memory_mb: 50.0 };
-        let text = row(&SCENARIOS[0], &[run(4.0), run(8.0), run(6.0)], &[], &[2.0, 4.0, 3.0]);
+        let starling = vec![run(4.0), run(8.0), run(6.0)];
+        let text = row(&SCENARIOS[0], &Runs { starling, floor: vec![2.0, 4.0, 3.0], ..Runs::default() });
         assert!(text.contains("| 6.0 µs | – | 3.0 µs | 2.00 × | – | 0.0 %, – | 50 MB, – |"), "{text}");
     }
 }
