@@ -67,7 +67,7 @@ impl Publisher {
         let local = local_address(server)?;
         let socket = UdpSocket::bind(local).await?;
         let (local, now) = (socket.local_addr()?, Instant::now());
-        let config = codec_config(media.codec());
+        let config = codec_config(media.codec(), media.has_red);
         let mut rtc = config.enable_bwe(Some(Bitrate::from(FIRST_ESTIMATE))).build(now);
         rtc.add_local_candidate(Candidate::host(local, "udp")?);
         let video: Vec<_> = sources.iter().map(|source| VideoTrack::new(media.files(*source))).collect();
@@ -231,15 +231,19 @@ impl Publisher {
 
     fn write_audio(&mut self, now: Instant) {
         let number = self.audio_packets;
-        let payload = self.media.audio[number as usize % self.media.audio.len()].clone();
+        let frame = |number: u32| &self.media.audio[number as usize % self.media.audio.len()];
+        let opus = self.payload_types.0;
+        let red = self.rtc.codec_config().find(|params| params.pt() == opus).and_then(|params| params.red());
+        let (payload_type, payload) = match red {
+            Some(red) => (red, red_payload(*opus, frame(number.saturating_sub(1)), frame(number))),
+            None => (opus, frame(number).clone()),
+        };
         let mut direct = self.rtc.direct_api();
         let Some(stream) = direct.stream_tx_by_mid(self.microphone, None) else { return };
         let levels =
             ExtensionValues { audio_level: Some(AUDIO_LEVEL), voice_activity: Some(true), ..Default::default() };
         let time = number.wrapping_mul(AUDIO_TICKS);
-        stream.write_rtp(
-            RtpWrite::new(self.payload_types.0, u64::from(number).into(), time, now, payload).ext_vals(levels),
-        );
+        stream.write_rtp(RtpWrite::new(payload_type, u64::from(number).into(), time, now, payload).ext_vals(levels));
     }
 
     fn write_video(&mut self, mid: Mid, packet: MediaPacket, now: Instant) {
@@ -250,8 +254,14 @@ impl Publisher {
     }
 }
 
-fn codec_config(codec: VideoCodec) -> RtcConfig {
-    let config = Rtc::builder().set_rtp_mode(true).clear_codecs().enable_opus(true, false);
+/// Returns an Opus frame with the one before it (RFC 2198 §3).
+fn red_payload(opus: u8, earlier: &[u8], frame: &[u8]) -> Vec<u8> {
+    let header = u32::from(0x80 | opus) << 24 | AUDIO_TICKS << 10 | earlier.len() as u32;
+    [&header.to_be_bytes()[..], &[opus], earlier, frame].concat()
+}
+
+fn codec_config(codec: VideoCodec, has_red: bool) -> RtcConfig {
+    let config = Rtc::builder().set_rtp_mode(true).clear_codecs().enable_opus(true, has_red);
     match codec {
         VideoCodec::Vp8 => config.enable_vp8(true),
         VideoCodec::Vp9 => config.enable_vp9(true),
@@ -300,7 +310,7 @@ fn join_request(sdp: String, media: &Media, sources: &[proto::TrackSource]) -> p
         name: "microphone".into(),
         r#type: proto::TrackType::Audio as i32,
         source: proto::TrackSource::Microphone as i32,
-        disable_red: true,
+        disable_red: !media.has_red,
         ..Default::default()
     };
     let video = sources.iter().map(|source| add_video_request(media, *source));

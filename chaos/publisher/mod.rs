@@ -41,6 +41,9 @@ pub(crate) struct Publish {
     /// The first participant also shares its screen.
     #[arg(long)]
     screen: bool,
+    /// Each audio packet repeats the one before it (RED), as in Chromium.
+    #[arg(long)]
+    red: bool,
     /// Folder of the files that `tests/quality/prepared_media.py` makes.
     #[arg(long)]
     media: PathBuf,
@@ -51,10 +54,12 @@ struct Media {
     camera: Vec<Arc<VideoFile>>,
     screen: Vec<Arc<VideoFile>>,
     audio: Vec<Vec<u8>>,
+    /// Whether audio is sent with redundancy.
+    has_red: bool,
 }
 
 impl Media {
-    fn read(folder: &Path) -> Result<Self, Failure> {
+    fn read(folder: &Path, has_red: bool) -> Result<Self, Failure> {
         let file = |name: &str| std::fs::read(folder.join(name)).map_err(|error| format!("{name}: {error}"));
         let video = |names: &[&str]| -> Result<Vec<_>, Failure> {
             names.iter().map(|name| Ok(Arc::new(read_ivf(&file(name)?)?))).collect()
@@ -64,7 +69,7 @@ impl Media {
         if camera.iter().chain(&screen).any(|file| file.codec != camera[0].codec) {
             return Err("the files have different codecs".into());
         }
-        Ok(Self { camera, screen, audio: read_opus(&file("voice.ogg")?)? })
+        Ok(Self { camera, screen, audio: read_opus(&file("voice.ogg")?)?, has_red })
     }
 
     fn codec(&self) -> VideoCodec {
@@ -78,7 +83,7 @@ impl Media {
 
 /// Publishes until this process is ended; returns the first error of a participant.
 pub(crate) fn run(arguments: &Publish) -> Result<(), Failure> {
-    let media = Arc::new(Media::read(&arguments.media)?);
+    let media = Arc::new(Media::read(&arguments.media, arguments.red)?);
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     runtime.block_on(async {
         let mut publishers = tokio::task::JoinSet::new();

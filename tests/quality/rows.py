@@ -29,6 +29,7 @@ class Row:
     tile: tuple[int, int]  # size of a camera at the viewer, CSS pixels; applications request the layer that fits
     publisher: Line = Line()  # common line of all publishers
     screen: bool = False
+    red: bool = False  # audio with redundancy, as Chromium sends it; otherwise plain Opus
 
     @property
     def videos(self) -> int:
@@ -48,5 +49,5 @@ ROWS = (
     # Two top layers fill 4 Mbit/s to 96 %; one fits with room to spare.
     Row("dip1", "two people", 1, DIP, LARGE),
     Row("screen", "shared screen and nine cameras, 1.5 Mbit/s", 9, (Phase(Line(1_500)),), SMALL, screen=True),
-    Row("uplink", "two people, the publisher's line has 1 Mbit/s and 5 % loss", 1, (Phase(Line()),), LARGE, publisher=Line(1_000, 5)),
+    Row("uplink", "two people, the publisher's line has 1 Mbit/s and 5 % loss", 1, (Phase(Line()),), LARGE, publisher=Line(1_000, 5), red=True),
 )

@@ -86,7 +86,7 @@ def _assert_publishing(process: subprocess.Popen, log: Path) -> None:
 @contextlib.contextmanager
 def publishers(network: Network, row: Row, files: Path, log: Path) -> Iterator[None]:
     command = [*URGENT, *network.prefix(PUBLISHERS), str(TOOL), "publish", "--server", f"{network.server}:{servers.PORT}", "--room", ROOM]
-    command += ["--cameras", str(row.cameras), "--media", str(files), *(["--screen"] if row.screen else [])]
+    command += ["--cameras", str(row.cameras), "--media", str(files), *(["--screen"] if row.screen else []), *(["--red"] if row.red else [])]
     with log.open("w") as output:
         process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT, start_new_session=True)
         try:
