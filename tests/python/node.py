@@ -97,10 +97,10 @@ class Node:
         self.address = self.port_address("http")
 
     def port_address(self, name: str) -> str:
-        """`host:port` of the first IPv4 socket of this type in the ports file."""
+        """`host:port` of the first IPv4 socket of this type in the ports file, or else of an IPv6 one."""
         value = self.ports[name]
         addresses = [str(each) for each in (value if isinstance(value, list) else [value])]
-        first = next(each for each in addresses if not each.startswith("["))
+        first = min(addresses, key=lambda each: each.startswith("["))
         return first.replace("0.0.0.0", "127.0.0.1") if ":" in first else f"127.0.0.1:{first}"
 
     @property

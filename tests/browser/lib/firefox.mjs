@@ -27,10 +27,11 @@ export class Firefox {
   #pages = new Map();
   #next = 0;
 
-  static async open() {
+  /** Starts Firefox; `preferences` are further ones of about:config. */
+  static async open(preferences = {}) {
     const firefox = new Firefox();
     firefox.#profile = mkdtempSync(path.join(tmpdir(), 'starling-firefox-'));
-    const lines = Object.entries(PREFERENCES).map(([name, value]) => `user_pref("${name}", ${JSON.stringify(value)});\n`);
+    const lines = Object.entries({ ...PREFERENCES, ...preferences }).map(([name, value]) => `user_pref("${name}", ${JSON.stringify(value)});\n`);
     writeFileSync(path.join(firefox.#profile, 'user.js'), lines.join(''));
     const flags = ['--headless', '--no-remote', '--profile', firefox.#profile, '--remote-debugging-port', '0', 'about:blank'];
     firefox.#process = spawn(process.env.FIREFOX ?? 'firefox-esr', flags, { stdio: ['ignore', 'ignore', 'pipe'] });

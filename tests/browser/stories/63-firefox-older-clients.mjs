@@ -7,7 +7,7 @@ import { Interface } from '../lib/interface.mjs';
 import { Node } from '../lib/node.mjs';
 import { PageServer } from '../lib/page_server.mjs';
 
-const VERSIONS = ['1.15.13', '2.15.7', '2.15.16'];
+const VERSIONS = ['1.15.13', '2.15.7', '2.15.16', '2.16.1'];
 const scriptOf = version => `/livekit-client-${version}.js`;
 const FILES = {
   '/subscriber': ['page/subscriber.html', 'text/html'],
