@@ -25,7 +25,8 @@ const SLEEP_MAX: Duration = Duration::from_secs(1);
 /// Longest sleep while the core still has events or messages to other workers, because their queue was full.
 const EVENTS_RETRY: Duration = Duration::from_millis(5);
 
-/// Time for which periodic timers wait for a turn that a packet causes, while media are forwarded.
+/// Time for which the timers of peers, also those of NACKs and key frame requests, wait for a turn that a packet causes,
+/// while media are forwarded.
 const TICK_SLACK: Duration = Duration::from_millis(5);
 
 /// State of one worker thread.
