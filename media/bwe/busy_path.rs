@@ -1,19 +1,28 @@
 //! The bandwidth of a busy path. Packets that each waited behind the one before leave the bottleneck at its rate, so that a few
-//! of them show a sudden fall long before the queue has been long for some time.
+//! of them show a sudden fall sooner than the queue's delay does.
 
 /// Shortest time in microseconds, and fewest packets, for a result.
 const TIME_MIN: i64 = 50_000;
 const PACKETS_MIN: u32 = 5;
+/// The same if packets arrive at less than half the speed at which they were sent. Neither a stall nor a longer route does that.
+const FILLING_TIME_MIN: i64 = 25_000;
+const FILLING_PACKETS_MIN: u32 = 3;
+/// Microseconds that the newest packet must have waited in that case.
+const FILLING_WAIT_MIN: i64 = 30_000;
 /// Time in microseconds after which earlier packets count half.
-const TIME_MAX: i64 = 100_000;
+const HALVING_TIME: i64 = 100_000;
 /// Shorter waits may be jitter.
 const WAIT_MIN: i64 = 3_000;
 
 /// Packets of the present busy period.
 #[derive(Debug, Default)]
 pub(super) struct BusyPath {
-    last_arrival: Option<i64>,
+    /// Send and arrival time of the newest packet, and its wait for the one before.
+    last: Option<(i64, i64)>,
+    wait: i64,
+    /// Time in which the packets arrived, and in which they were sent.
     time: i64,
+    sending_time: i64,
     /// Longest time between two arrivals: a wireless path may have stalled meanwhile.
     longest_gap: i64,
     packets: u32,
@@ -24,28 +33,38 @@ impl BusyPath {
     /// Adds one packet. Times are in microseconds; the clocks need not be synchronized. `shortest_delay` is that of an empty
     /// queue.
     pub(super) fn add(&mut self, sent: i64, arrival: i64, size: u16, shortest_delay: i64) {
-        let before = self.last_arrival.replace(arrival);
-        let Some(before) = before.filter(|before| before - sent - shortest_delay > WAIT_MIN) else {
-            *self = Self { last_arrival: Some(arrival), ..Self::default() };
+        let (sent_before, before) = self.last.replace((sent, arrival)).unwrap_or((sent, sent + shortest_delay));
+        self.wait = before - sent - shortest_delay;
+        if self.wait <= WAIT_MIN {
+            *self = Self { last: self.last, ..Self::default() };
             return;
-        };
-        if self.time > TIME_MAX {
+        }
+        if self.time > HALVING_TIME {
             (self.time, self.longest_gap) = (self.time / 2, self.longest_gap / 2);
-            (self.packets, self.bytes) = (self.packets / 2, self.bytes / 2);
+            (self.sending_time, self.packets, self.bytes) = (self.sending_time / 2, self.packets / 2, self.bytes / 2);
         }
         let gap = (arrival - before).max(0);
         self.time += gap;
+        self.sending_time += (sent - sent_before).max(0);
         self.longest_gap = self.longest_gap.max(gap);
         self.packets += 1;
         self.bytes += u32::from(size);
     }
 
+    /// Whether packets leave the bottleneck far more slowly than they were sent.
+    pub(super) fn is_filling(&self) -> bool {
+        let time = self.time - self.longest_gap;
+        let is_measured = self.packets >= FILLING_PACKETS_MIN && time >= FILLING_TIME_MIN;
+        is_measured && self.wait >= FILLING_WAIT_MIN && self.sending_time * 2 < time
+    }
+
     /// Returns bits per second; `None` if too few packets have waited.
     pub(super) fn bps(&self) -> Option<f64> {
         let time = self.time - self.longest_gap;
-        if self.packets < PACKETS_MIN || time < TIME_MIN {
+        if (self.packets < PACKETS_MIN || time < TIME_MIN) && !self.is_filling() {
             return None;
         }
+        // Without the packet that ended the longest gap.
         let share = f64::from(self.packets - 1) / f64::from(self.packets);
         Some(f64::from(self.bytes) * share * 8e6 / time as f64)
     }
@@ -72,5 +91,21 @@ mod tests {
         let bps = run(8, 16_000, 0).unwrap();
         assert!((450_000.0..550_000.0).contains(&bps), "{bps}");
         assert_eq!(run(8, 500, 100_000), None, "a stall");
+    }
+
+    #[test]
+    fn queue_fills_after_a_fall_but_not_on_a_longer_route() {
+        let run = |delay: fn(i64) -> i64| {
+            let mut path = BusyPath::default();
+            (0..5).for_each(|packet| path.add(packet * 3_000, packet * 3_000 + delay(packet), 1_200, 0));
+            (path.is_filling(), path.bps().map(f64::round))
+        };
+        assert_eq!(run(|packet| packet * 13_000), (true, Some(600_000.0)), "four packets after the fall");
+        assert_eq!(run(|packet| packet.min(1) * 80_000), (false, None), "a longer route");
+        let mut path = BusyPath::default();
+        for (packet, arrival_ms) in (0..).zip([10, 15, 20, 25, 30, 35, 40, 100, 101]) {
+            path.add(packet * 5_000, arrival_ms * 1_000, 1_200, 0);
+        }
+        assert!(!path.is_filling(), "a stall behind a short queue");
     }
 }

@@ -172,7 +172,7 @@ fn line_that_falls_to_600_kbit_and_recovers() {
         let (down, up) = (meeting.report(30, 60), meeting.report(68, 90));
         missed.check(&format!("falls-before-{people}-{seed}"), &meeting, &before, before.switches == 0);
         // The key frames of several videos have to pass the thin line one after the other.
-        let freeze_max = if people == 2 { 400 } else { 650 };
+        let freeze_max = if people == 2 { 400 } else { 600 };
         missed.check(
             &format!("falls-{people}-{seed}"),
             &meeting,
