@@ -294,11 +294,14 @@ pub struct Preference {
     /// Whether the track is a screen share, which gets bandwidth before all cameras.
     #[serde(default)]
     pub is_screen: bool,
+    /// Whether this is only the default of a client with adaptive stream, which is about to send its settings.
+    #[serde(skip)]
+    pub is_provisional: bool,
 }
 
 impl Default for Preference {
     fn default() -> Self {
-        Self { enabled: true, spatial_max: 2, temporal_max: 3, priority: 0, is_screen: false }
+        Self { enabled: true, spatial_max: 2, temporal_max: 3, priority: 0, is_screen: false, is_provisional: false }
     }
 }
 

@@ -53,7 +53,8 @@ pub struct Subscription {
     pub(super) started: Instant,
     /// Time at which the newest timestamp was sent.
     pub(super) last_at: Instant,
-    key_frame_requested_at: Option<Instant>,
+    /// Earliest time of the next key frame request.
+    key_frame_due: Option<Instant>,
     /// Recent packets of a receiver of audio that loses some.
     pub(super) redundancy: Option<Box<Redundancy>>,
     pub(super) sent_audio: Option<Box<SentAudio>>,
@@ -109,7 +110,7 @@ impl Subscription {
             reserved: IndexReservations::default(),
             started: now,
             last_at: now,
-            key_frame_requested_at: None,
+            key_frame_due: None,
             redundancy: None,
             sent_audio: None,
         };
@@ -164,7 +165,7 @@ impl Subscription {
     /// Sets the layers to send. `None` stops; video then needs a new target and a key frame.
     pub fn set_target(&mut self, target: Option<LayerTarget>) {
         if target.map(|it| it.layer) != self.target.map(|it| it.layer) {
-            self.key_frame_requested_at = None;
+            self.key_frame_due = None;
         }
         if target.is_none() {
             self.numbering.end_segment();
@@ -194,7 +195,7 @@ impl Subscription {
     /// Sends nothing before the next key frame of the target layer.
     pub fn stop_until_key_frame(&mut self) {
         self.numbering.end_segment();
-        self.key_frame_requested_at = None;
+        self.key_frame_due = None;
     }
 
     /// Returns the source layer being sent and the source sequence number of its newest packet.
@@ -218,7 +219,7 @@ impl Subscription {
     /// Resumes forwarding; video continues at the next key frame.
     pub fn resume(&mut self) {
         self.paused = false;
-        self.key_frame_requested_at = None;
+        self.key_frame_due = None;
     }
 
     /// Ends the mapping of a source layer whose SSRC and numbering have changed.
@@ -229,18 +230,23 @@ impl Subscription {
         }
     }
 
+    /// Sets the earliest time of the next key frame request for the target layer.
+    pub fn set_key_frame_due(&mut self, due: Instant) {
+        self.key_frame_due = Some(due);
+    }
+
     /// Returns the layer from which a key frame is needed, at most every 500 ms.
     pub fn wants_key_frame(&mut self, now: Instant) -> Option<u8> {
         let target = self.target.filter(|_| self.kind == Kind::Video && !self.paused)?;
         let started = self.numbering.current() == Some(target.layer);
         if started && !self.numbering.needs_higher_spatial_layer(target) {
-            self.key_frame_requested_at = None;
+            self.key_frame_due = None;
             return None;
         }
-        if self.key_frame_requested_at.is_some_and(|at| now.saturating_duration_since(at) < KEY_FRAME_INTERVAL) {
+        if self.key_frame_due.is_some_and(|due| now < due) {
             return None;
         }
-        self.key_frame_requested_at = Some(now);
+        self.key_frame_due = Some(now + KEY_FRAME_INTERVAL);
         Some(target.layer)
     }
 

@@ -21,6 +21,8 @@ pub struct BitRate {
     intervals: u8,
     /// The newest intervals without a packet.
     silent: u8,
+    /// Bit rate after the last interval with packets.
+    before_stop: f64,
 }
 
 impl BitRate {
@@ -28,13 +30,16 @@ impl BitRate {
     pub fn add(&mut self, bps: f64) {
         self.silent = if bps == 0.0 { self.silent + 1 } else { 0 };
         if self.silent >= SILENT_INTERVALS_MAX || bps == 0.0 && self.intervals == 0 {
-            *self = Self::default();
+            *self = Self { before_stop: self.before_stop, ..Self::default() };
             return;
         }
         self.intervals = self.intervals.saturating_add(1);
         let equal = 1.0 / f64::from(self.intervals);
         self.short += (bps - self.short) * equal.max(SHORT_WEIGHT);
         self.long += (bps - self.long) * equal.max(LONG_WEIGHT);
+        if self.silent == 0 {
+            self.before_stop = self.bps();
+        }
     }
 
     /// Returns bits per second; 0 before the first packet.
@@ -42,11 +47,17 @@ impl BitRate {
     pub fn bps(&self) -> f64 {
         self.long.max(self.short * SHORT_SHARE)
     }
+
+    /// Returns [`Self::bps`], or the last bit rate of a layer that has stopped and is not measured again yet.
+    #[must_use]
+    pub fn expected_bps(&self) -> f64 {
+        if self.intervals == 0 { self.before_stop } else { self.bps() }
+    }
 }
 
 impl From<f64> for BitRate {
     fn from(bps: f64) -> Self {
-        Self { short: bps, long: bps, intervals: if bps == 0.0 { 0 } else { u8::MAX }, silent: 0 }
+        Self { short: bps, long: bps, intervals: if bps == 0.0 { 0 } else { u8::MAX }, silent: 0, before_stop: bps }
     }
 }
 
@@ -73,7 +84,7 @@ mod tests {
     fn layer_that_continues_after_a_stop_has_its_full_rate() {
         let mut rate = BitRate::from(1e6);
         (0..300).for_each(|_| rate.add(0.0));
-        assert_eq!(rate.bps(), 0.0);
+        assert_eq!((rate.bps(), rate.expected_bps()), (0.0, 1e6));
         rate.add(1e6);
         assert_eq!(rate.bps(), 1e6);
     }

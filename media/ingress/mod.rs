@@ -282,6 +282,16 @@ impl Ingress {
         }
     }
 
+    /// Withdraws the requests that this packet answers, if it starts a key frame.
+    pub fn answer_key_frame_requests(&mut self, accepted: &Accepted) {
+        if let Some(Some(stream)) = self.streams.get_mut(accepted.stream)
+            && accepted.info.key_frame
+            && accepted.info.frame_start
+        {
+            stream.key_frames.arrived();
+        }
+    }
+
     /// Returns a layer whose video cannot be decoded before its next key frame, because packets were lost for good.
     /// Returns it once for each loss.
     pub fn take_broken_layer(&mut self) -> Option<(TrackKey, u8)> {

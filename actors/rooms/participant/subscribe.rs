@@ -203,8 +203,9 @@ impl ParticipantState {
     fn preference(&self, facts: &TrackFacts) -> Preference {
         let is_screen = facts.info.source == lk::TrackSource::ScreenShare as i32;
         let Some(settings) = self.settings.get(&facts.info.sid) else {
-            let spatial_max = if self.adaptive_stream && facts.kind == Kind::Video { 0 } else { 2 };
-            return Preference { spatial_max, is_screen, ..Preference::default() };
+            let is_provisional = self.adaptive_stream && facts.kind == Kind::Video;
+            let spatial_max = if is_provisional { 0 } else { 2 };
+            return Preference { spatial_max, is_screen, is_provisional, ..Preference::default() };
         };
         let spatial_max = if settings.width > 0 && settings.height > 0 {
             facts.layer_for_size(settings.width, settings.height)
@@ -217,6 +218,7 @@ impl ParticipantState {
             temporal_max: temporal_layer(settings.fps),
             priority: settings.priority,
             is_screen,
+            is_provisional: false,
         }
     }
 }

@@ -2,18 +2,19 @@
 
 use super::peer::PeerSender;
 use super::state::WorkerCore;
-use super::track::{Subscriber, Track};
+use super::track::{LAYER_TIMEOUT, Subscriber, Track};
 use crate::bwe::BandwidthEstimator;
 use crate::codec::Kind;
 use crate::command::MediaEvent;
 use crate::forward::allocation::{Budget, Demand, allocate};
+use crate::forward::bit_rate::BitRate;
 use crate::forward::layer::{SourceLayers, options};
 use crate::forward::priority::{pinned_layer, priority};
 use std::time::{Duration, Instant};
 
-/// A layer counts as stopped if its newest packet is this much older than the track's newest packet. Subscribers see a
-/// frozen picture until then. Encoders may drop some frames of a layer, but not half a second.
-const LAYER_TIMEOUT: Duration = Duration::from_millis(500);
+/// Longest time for which the first key frame request waits for the settings of a client with adaptive stream. They usually
+/// name another layer, and two key frames in a row overload a publisher's thin line.
+const SETTINGS_WAIT: Duration = Duration::from_millis(250);
 
 impl Track {
     /// Returns the layers that flow in the subscriber's codec.
@@ -33,11 +34,11 @@ impl Track {
                 layers.scalable = true;
                 let mut sum = 0.0;
                 for spatial in 0..=usize::from(source.rate.spatial_seen) {
-                    sum += source.rate.rates_bps[spatial].bps();
+                    sum += source.rate.rates_bps[spatial].expected_bps();
                     layers.bitrates[spatial] = Some(sum as u64);
                 }
             } else if let Some(place) = layers.bitrates.get_mut(usize::from(source.layer)) {
-                *place = Some(source.rate.bps());
+                *place = Some(source.rate.rates_bps.iter().map(BitRate::expected_bps).sum::<f64>() as u64);
             }
         }
         layers
@@ -181,7 +182,11 @@ impl WorkerCore {
         let unknown = demand.options.is_empty() && subscriber.preference.enabled;
         if !unknown && subscriber.subscription.target() != target {
             tracing::debug!(?peer, track = ?key, ?target, "target layer has changed");
+            let is_first = subscriber.subscription.target().is_none();
             subscriber.subscription.set_target(target);
+            if is_first && subscriber.preference.is_provisional {
+                subscriber.subscription.set_key_frame_due(now + SETTINGS_WAIT);
+            }
         }
         let is_remote = entry.publisher.is_none();
         let layer = subscriber.subscription.wants_key_frame(now);

@@ -63,7 +63,7 @@ impl WorkerCore {
         }
         let stored = accepted.source(packet);
         let place = &mut entry.sources[source];
-        place.rate.count(now, &stored);
+        let is_resumed = place.rate.count(now, &stored);
         place.history.insert(&stored);
         if accepted.restarted {
             place.numbering_id = self.cascade.next_numbering_id();
@@ -85,6 +85,17 @@ impl WorkerCore {
         }
         if entry.subscribers.is_empty() {
             return;
+        }
+        // If all layers resume, the highest may come first, and would be the only choice of every subscriber.
+        let is_steady_below = |other: &Source| other.layer < accepted.layer && other.rate.is_steady(now);
+        let is_added = is_resumed && entry.sources.iter().any(is_steady_below);
+        if is_added {
+            // Subscribers switch at this key frame. After the next regular allocation they would need another one.
+            self.allocate_track(now, track);
+        }
+        if is_added || known.is_none() {
+            // The allocation has requested a key frame, because this one is not forwarded yet.
+            self.peers[index].ingress.answer_key_frame_requests(accepted);
         }
         let complete = accepted.marker || accepted.recovered || !is_video(accepted);
         self.queue_for_forwarding(now, track, (source as u8, accepted.sequence), complete);

@@ -126,7 +126,11 @@ impl WorkerCore {
             && let Some(entry) = self.tracks.get_mut(track)
         {
             for subscriber in entry.subscribers_of(index) {
-                subscriber.preference = preference;
+                if std::mem::replace(&mut subscriber.preference, preference).is_provisional
+                    && !preference.is_provisional
+                {
+                    subscriber.subscription.set_key_frame_due(now);
+                }
             }
         }
         self.allocate(now, index);

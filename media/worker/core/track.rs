@@ -12,6 +12,9 @@ use std::time::{Duration, Instant};
 /// Bytes of headers and authentication tag that a packet has besides its payload.
 pub(super) const PACKET_OVERHEAD: usize = 40;
 
+/// A layer counts as stopped if its newest packet is this much older than the track's newest packet. Subscribers see a
+/// frozen picture until then. Encoders may drop some frames of a layer, but not half a second.
+pub(super) const LAYER_TIMEOUT: Duration = Duration::from_millis(500);
 /// Longest pause of a whole track during which its layers do not count as stopped. Of a shared screen in which nothing
 /// moves, encoders send one frame per second and layer, not all at once (LiveKit waits 2 s for screen shares).
 const STILL_PICTURE_MAX: Duration = Duration::from_secs(2);
@@ -287,18 +290,30 @@ pub(super) struct SourceRate {
 }
 
 impl SourceRate {
-    /// Counts one packet.
-    pub(super) fn count(&mut self, now: Instant, packet: &SourcePacket<'_>) {
+    /// Counts one packet. Returns whether it starts a key frame with which the layer continues after a stop.
+    pub(super) fn count(&mut self, now: Instant, packet: &SourcePacket<'_>) -> bool {
         let spatial = usize::from(packet.info.spatial).min(LAYERS - 1);
         self.bytes[spatial] += (packet.payload.len() + PACKET_OVERHEAD) as u64;
         self.spatial_seen = self.spatial_seen.max(spatial as u8);
         self.temporal_seen = self.temporal_seen.max(packet.info.temporal);
-        if packet.timestamp != self.frame || self.last_packet.is_none() {
-            self.frame = packet.timestamp;
-            let pause = self.last_packet.map_or(Duration::ZERO, |last| now.saturating_duration_since(last));
-            self.pause = pause.min(STILL_PICTURE_MAX);
+        let last = self.last_packet.replace(now);
+        if packet.timestamp == self.frame && last.is_some() {
+            return false;
         }
-        self.last_packet = Some(now);
+        self.frame = packet.timestamp;
+        self.pause = last.map_or(Duration::ZERO, |last| now.saturating_duration_since(last)).min(STILL_PICTURE_MAX);
+        let is_resumed = self.pause >= LAYER_TIMEOUT && packet.info.key_frame && packet.info.frame_start;
+        if is_resumed && self.bps() == 0 {
+            // The rest of this interval would make the layer seem cheap.
+            self.measured_at = None;
+        }
+        is_resumed
+    }
+
+    /// Whether the last two frames came without a stop.
+    pub(super) fn is_steady(&self, now: Instant) -> bool {
+        let is_recent = |last: Instant| now.saturating_duration_since(last) < LAYER_TIMEOUT;
+        self.pause < LAYER_TIMEOUT && self.last_packet.is_some_and(is_recent)
     }
 
     pub(super) fn refresh(&mut self, now: Instant) {

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::codec::Kind;
-use crate::command::{MediaEvent, Quality};
+use crate::command::{MediaCommand, MediaEvent, Preference, Quality};
 use crate::id::TrackKey;
 use std::time::Duration;
 
@@ -65,6 +65,71 @@ fn stopped_layer_is_replaced_by_a_flowing_one() {
     world.run(4_000);
     assert_eq!(world.clients[1].received.last().unwrap().layer(), 2);
     assert_decodable(&in_order(&world.clients[1].received));
+}
+
+#[test]
+fn key_frame_of_a_resumed_layer_needs_no_second_one() {
+    for delay in [0, 70, 140] {
+        let mut world = simulcast(4);
+        world.clients[0].streams[2].active = false;
+        world.run(2_000 + delay);
+        let stream = &mut world.clients[0].streams[2];
+        (stream.active, stream.key_wanted) = (true, true);
+        let requests = stream.key_requests;
+        world.run(1_500);
+        assert_eq!(world.clients[1].received.last().unwrap().layer(), 2);
+        assert_eq!(world.clients[0].streams[2].key_requests, requests);
+        assert_decodable(&in_order(&world.clients[1].received));
+    }
+}
+
+#[test]
+fn camera_that_resumes_with_its_top_layer_sends_only_the_wanted_one() {
+    let mut world = simulcast(4);
+    world.prefer(1, 11, 0, true);
+    world.run(1_500);
+    world.clients[0].streams.iter_mut().for_each(|stream| stream.active = false);
+    world.run(3_000);
+    let before = world.clients[1].received.len();
+    for layer in [2, 1, 0] {
+        let stream = &mut world.clients[0].streams[layer];
+        (stream.active, stream.key_wanted, stream.next_at) = (true, true, None);
+        world.run(3);
+    }
+    world.run(1_000);
+    let received = &world.clients[1].received[before..];
+    assert!(!received.is_empty() && received.iter().all(|packet| packet.layer() == 0));
+}
+
+/// Returns a world in which a client with adaptive stream has just subscribed to a running camera.
+fn subscribed_without_settings() -> World {
+    let mut world = World::new(9);
+    world.connected(2);
+    world.publish_video(0, 11, &VIDEO_LAYERS);
+    world.run(2_000);
+    let preference = Preference { spatial_max: 0, is_provisional: true, ..Preference::default() };
+    world.command(0, MediaCommand::SetPreference { peer: world.clients[1].peer, track: TrackKey(11), preference });
+    world.subscribe(1, 11, Kind::Video);
+    world
+}
+
+#[test]
+fn first_key_frame_is_requested_for_the_layer_of_the_settings() {
+    for layer in [0, 1] {
+        let mut world = subscribed_without_settings();
+        world.run(80);
+        world.prefer(1, 11, layer, true);
+        world.run(120);
+        assert_eq!(world.clients[1].received.first().unwrap().layer(), layer);
+        assert_eq!(world.clients[0].streams.iter().map(|stream| stream.key_requests).sum::<u32>(), 1);
+    }
+}
+
+#[test]
+fn adaptive_client_without_settings_gets_the_lowest_layer() {
+    let mut world = subscribed_without_settings();
+    world.run(400);
+    assert_eq!(world.clients[1].received.first().unwrap().layer(), 0);
 }
 
 #[test]

@@ -59,7 +59,7 @@ pub(super) struct Stream {
     /// Packet index: rollover counter and sequence number.
     pub(super) index: u64,
     rtx_index: u64,
-    next_at: Option<Instant>,
+    pub(super) next_at: Option<Instant>,
     next_report: Option<Instant>,
     picture: u16,
     timestamp: u32,
