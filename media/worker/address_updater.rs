@@ -100,7 +100,8 @@ impl AddressUpdater {
         }
         let places = self.ports.udp.iter().enumerate();
         let places = places.flat_map(|(worker, ports)| ports.iter().map(move |port| (worker, *port)));
-        let sockets = places.map(|(worker, port)| Ok((worker, BatchSocket::bind(SocketAddr::new(ip, port))?)));
+        let bind = |port| BatchSocket::bind(SocketAddr::new(ip, port)).map(BatchSocket::with_feedback_socket);
+        let sockets = places.map(|(worker, port)| Ok((worker, bind(port)?)));
         let sockets = sockets.collect::<io::Result<Vec<_>>>()?;
         let listener = self.ports.tcp.map(|port| listen_at(SocketAddr::new(ip, port))).transpose()?;
         let gone = gone.map(|place| self.release(place));

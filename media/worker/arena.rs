@@ -5,7 +5,7 @@ use crate::command::Impairment;
 use crate::id::{ConnectionId, Path, PeerId};
 use crate::transport::{DatagramClass, classify};
 use crate::worker::capture::CaptureWriter;
-use crate::worker::socket::{BatchSocket, Message, RawAddress, ReceiveBuffers};
+use crate::worker::socket::{BatchSocket, Inbox, Message, RawAddress, ReceiveBuffers};
 use bytes::Bytes;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -142,14 +142,9 @@ impl SendArena {
         self.own.iter().map(|index| (*index, &self.sockets[usize::from(*index)]))
     }
 
-    /// Returns the index of the own socket at this place of [`Self::own_sockets`].
-    pub(crate) fn own_socket(&self, place: usize) -> Option<u8> {
-        self.own.get(place).copied()
-    }
-
     /// Reads a batch from a socket. Returns the number of datagrams.
-    pub(crate) fn receive(&self, socket: u8, buffers: &mut ReceiveBuffers) -> usize {
-        self.sockets[usize::from(socket)].receive(buffers)
+    pub(crate) fn receive(&self, socket: u8, inbox: Inbox, buffers: &mut ReceiveBuffers) -> usize {
+        self.sockets[usize::from(socket)].receive(inbox, buffers)
     }
 
     /// Adds an own socket or a handle of another worker's. It takes the place of the socket at `replaces`, whose address is
@@ -479,7 +474,7 @@ mod tests {
             client.set_read_timeout(Some(Duration::from_secs(5))).unwrap();
             client.send(b"request").unwrap();
             wait_readable(&mut [readable(arena.sockets[0].descriptor())], Duration::from_secs(5));
-            assert_eq!(arena.receive(0, &mut buffers), 1);
+            assert_eq!(arena.receive(0, Inbox::Media, &mut buffers), 1);
             let socket = arena.socket_for(0, buffers.destination(0));
             assert_eq!(arena.local_of(socket), Some(SocketAddr::new(address.parse().unwrap(), port)));
             let path = Path::Udp { socket, remote: client.local_addr().unwrap() };

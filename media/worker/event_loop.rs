@@ -7,7 +7,9 @@ use crate::worker::arena::SendArena;
 use crate::worker::coalescing::Coalescing;
 use crate::worker::config::TurnRequest;
 use crate::worker::core::{RelayedDatagram, WorkerCore};
-use crate::worker::socket::{RECEIVE_BATCH, ReceiveBuffers, readable, wait_readable};
+use crate::worker::descriptors::Descriptors;
+use crate::worker::feedback_wait::FeedbackWait;
+use crate::worker::socket::{Inbox, RECEIVE_BATCH, ReceiveBuffers};
 use crate::worker::tcp::{ConnectionInput, ConnectionSink};
 use crate::worker::wake::Waker;
 use crate::worker::worker_channels::WorkerChannels;
@@ -24,10 +26,6 @@ const INPUTS_PER_TURN: usize = 256;
 const SLEEP_MAX: Duration = Duration::from_secs(1);
 /// Longest sleep while the core still has events or messages to other workers, because their queue was full.
 const EVENTS_RETRY: Duration = Duration::from_millis(5);
-
-/// Time for which the timers of peers, also those of NACKs and key frame requests, wait for a turn that a packet causes,
-/// while media are forwarded.
-const TICK_SLACK: Duration = Duration::from_millis(5);
 
 /// State of one worker thread.
 pub(crate) struct EventLoop {
@@ -61,21 +59,16 @@ impl EventLoop {
         let mut buffers = ReceiveBuffers::new();
         let mut descriptors = self.descriptors();
         let mut stopped = false;
-        let (mut began, mut coalescing) = (None, Coalescing::default());
+        let (mut began, mut coalescing, mut feedback) = (None, Coalescing::default(), FeedbackWait::default());
         while !stopped {
-            began = Some(self.await_turn(began, &mut coalescing, &mut descriptors));
-            if descriptors[0].revents != 0 {
+            began = Some(self.await_turn(began, &mut coalescing, feedback.deadline(), &mut descriptors));
+            if descriptors.is_woken() {
                 self.waker.reset();
                 self.channels.clear_wake_flag();
             }
             self.receive_from_workers();
-            for (place, descriptor) in descriptors[1..].iter().enumerate() {
-                if descriptor.revents != 0
-                    && let Some(socket) = self.arena.own_socket(place)
-                {
-                    self.read(socket, &mut buffers);
-                }
-            }
+            self.read_ready(&descriptors, Inbox::Media, &mut buffers);
+            self.read_feedback(&mut descriptors, &mut feedback, &mut buffers);
             self.process_connection_input();
             if std::mem::take(&mut self.has_new_sockets) {
                 descriptors = self.descriptors();
@@ -93,25 +86,25 @@ impl EventLoop {
         }
     }
 
-    /// Returns what the worker waits for: the waker, and the arena's own sockets in order.
-    fn descriptors(&self) -> Vec<libc::pollfd> {
-        let sockets = self.arena.own_sockets().map(|(_, socket)| readable(socket.descriptor()));
-        std::iter::once(readable(self.waker.descriptor())).chain(sockets).collect()
+    fn descriptors(&self) -> Descriptors {
+        Descriptors::new(&self.waker, &self.arena)
     }
 
     /// Ends the turn that began at `began`, and sleeps until there is input or a timer expires. Returns the time at which
-    /// the next turn should begin.
+    /// the next turn should begin. Feedback counts as input unless it has a deadline.
     fn await_turn(
         &mut self,
         began: Option<Instant>,
         coalescing: &mut Coalescing,
-        descriptors: &mut [libc::pollfd],
+        feedback_deadline: Option<Instant>,
+        descriptors: &mut Descriptors,
     ) -> Instant {
         let mut now = Instant::now();
         let started = began.unwrap_or(now);
         let traffic = self.core.finish_turn(now.saturating_duration_since(started));
         let pause_end = coalescing.finish_turn(started, traffic);
-        let due = self.core.poll_timeout(if coalescing.is_busy(now) { TICK_SLACK } else { Duration::ZERO });
+        let due = self.core.poll_timeout(coalescing.is_busy(now));
+        let due = due.into_iter().chain(feedback_deadline).min();
         if let Some(until) = pause_end.map(|end| due.map_or(end, |due| due.min(end))).filter(|until| *until > now) {
             std::thread::sleep(until - now);
             now = Instant::now();
@@ -119,7 +112,7 @@ impl EventLoop {
         let sleep_max =
             if self.core.has_events() || self.core.has_worker_messages() { EVENTS_RETRY } else { SLEEP_MAX };
         let wait = due.map_or(sleep_max, |due| due.saturating_duration_since(now).min(sleep_max));
-        wait_readable(descriptors, wait);
+        descriptors.wait(wait, feedback_deadline.is_none());
         Instant::now().min(now + wait)
     }
 
@@ -158,9 +151,26 @@ impl EventLoop {
         }
     }
 
-    fn read(&mut self, own: u8, buffers: &mut ReceiveBuffers) {
+    fn read_feedback(&mut self, descriptors: &mut Descriptors, wait: &mut FeedbackWait, buffers: &mut ReceiveBuffers) {
+        let now = Instant::now();
+        let read = wait.is_due(now).then(|| {
+            if wait.deadline().is_some() {
+                descriptors.poll_feedback();
+            }
+            self.read_ready(descriptors, Inbox::Feedback, buffers)
+        });
+        wait.finish_turn(now, read);
+    }
+
+    /// Reads the sockets that have datagrams in this queue. Returns the number of datagrams.
+    fn read_ready(&mut self, descriptors: &Descriptors, inbox: Inbox, buffers: &mut ReceiveBuffers) -> usize {
+        descriptors.ready(inbox).map(|own| self.read(own, inbox, buffers)).sum()
+    }
+
+    fn read(&mut self, own: u8, inbox: Inbox, buffers: &mut ReceiveBuffers) -> usize {
+        let mut total = 0;
         for _ in 0..BATCHES_PER_TURN {
-            let count = self.arena.receive(own, buffers);
+            let count = self.arena.receive(own, inbox, buffers);
             let now = Instant::now();
             for position in 0..count {
                 let socket = self.arena.socket_for(own, buffers.destination(position));
@@ -172,10 +182,12 @@ impl EventLoop {
             self.core.forward_due(now, &mut self.arena);
             self.arena.flush();
             self.channels.wake_packet_receivers(&mut self.core);
+            total += count;
             if count < RECEIVE_BATCH {
                 break;
             }
         }
+        total
     }
 
     fn process_connection_input(&mut self) {

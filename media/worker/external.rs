@@ -1,7 +1,7 @@
 //! Finds the external addresses of the media sockets by STUN (RFC 8489 binding requests), for all sockets at once.
 
 use crate::transport::stun_client::{binding_request, mapped_address};
-use crate::worker::socket::{BatchSocket, ReceiveBuffers};
+use crate::worker::socket::{BatchSocket, Inbox, ReceiveBuffers};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
 
@@ -53,7 +53,7 @@ impl<'a> SocketQuery<'a> {
 
     /// Processes the received responses; the first valid one counts.
     fn receive(&mut self, buffers: &mut ReceiveBuffers) {
-        for index in 0..self.socket.receive(buffers) {
+        for index in 0..self.socket.receive(Inbox::Media, buffers) {
             let Some((from, datagram)) = buffers.datagram(index) else { continue };
             let asked = self.requests.iter().find(|request| request.server == from);
             if let Some(address) = asked.and_then(|request| mapped_address(datagram, &request.transaction)) {

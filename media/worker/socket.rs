@@ -2,6 +2,7 @@
 #![expect(unsafe_code, reason = "batched datagram calls have no safe wrapper")]
 
 use crate::worker::control_message::{self, ControlBuffer};
+use crate::worker::feedback_socket;
 use std::io;
 use std::mem::MaybeUninit;
 use std::net::{IpAddr, SocketAddr};
@@ -169,10 +170,20 @@ impl ReceiveBuffers {
     }
 }
 
+/// The two receive queues of a [`BatchSocket`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Inbox {
+    /// All datagrams that do not go to the other queue.
+    Media,
+    /// Transport-wide feedback, if there is a feedback socket.
+    Feedback,
+}
+
 /// A bound, non-blocking UDP socket.
 #[derive(Debug)]
 pub(crate) struct BatchSocket {
     socket: socket2::Socket,
+    feedback: Option<socket2::Socket>,
     local: SocketAddr,
     segmentation: bool,
     /// Source address of sent datagrams, if the socket is bound to all addresses; `None` = chosen by the route.
@@ -184,22 +195,19 @@ pub(crate) struct BatchSocket {
 impl BatchSocket {
     /// Binds a socket; port 0 selects any free port.
     pub(crate) fn bind(address: SocketAddr) -> io::Result<Self> {
-        let socket = socket2::Socket::new(
-            socket2::Domain::for_address(address),
-            socket2::Type::DGRAM,
-            Some(socket2::Protocol::UDP),
-        )?;
-        if address.is_ipv6() {
-            socket.set_only_v6(true)?;
-        }
-        socket.set_nonblocking(true)?;
-        enlarge_buffers(socket.as_raw_fd());
+        let socket = open(address)?;
         socket.bind(&address.into())?;
         let local = socket.local_addr()?.as_socket().ok_or(io::ErrorKind::AddrNotAvailable)?;
-        if local.ip().is_unspecified() {
-            control_message::report_destinations(socket.as_raw_fd(), local.is_ipv4())?;
-        }
-        Ok(Self { socket, local, segmentation: true, source: None, is_shared: false })
+        Ok(Self { socket, feedback: None, local, segmentation: true, source: None, is_shared: false })
+    }
+
+    /// Adds a socket for transport-wide feedback. If the kernel refuses it, feedback arrives with the media.
+    pub(crate) fn with_feedback_socket(self) -> Self {
+        let bind = |feedback| feedback_socket::bind_beside(&self.socket, &feedback).map(|()| feedback);
+        let feedback = open(self.local).and_then(bind).inspect_err(|error| {
+            tracing::debug!(address = %self.local, %error, "transport-wide feedback has no socket of its own");
+        });
+        Self { feedback: feedback.ok(), ..self }
     }
 
     /// Returns a second handle of the same socket, with which another worker can send.
@@ -222,9 +230,9 @@ impl BatchSocket {
     }
 
     fn duplicate(&self) -> io::Result<Self> {
-        let Self { socket, local, segmentation, source, is_shared } = self;
+        let Self { socket, local, segmentation, source, is_shared, .. } = self;
         let (socket, local) = (socket.try_clone()?, *local);
-        Ok(Self { socket, local, segmentation: *segmentation, source: *source, is_shared: *is_shared })
+        Ok(Self { socket, feedback: None, local, segmentation: *segmentation, source: *source, is_shared: *is_shared })
     }
 
     /// Whether the socket belongs to another worker.
@@ -238,6 +246,14 @@ impl BatchSocket {
 
     pub(crate) fn descriptor(&self) -> i32 {
         self.socket.as_raw_fd()
+    }
+
+    /// Returns the descriptor of a receive queue; -1, which `ppoll` ignores, if the socket does not have it.
+    pub(crate) fn descriptor_of(&self, inbox: Inbox) -> i32 {
+        match inbox {
+            Inbox::Media => self.descriptor(),
+            Inbox::Feedback => self.feedback.as_ref().map_or(-1, AsRawFd::as_raw_fd),
+        }
     }
 
     pub(crate) fn is_ipv4(&self) -> bool {
@@ -261,12 +277,13 @@ impl BatchSocket {
     }
 
     /// Reads a batch. Returns the number of datagrams.
-    pub(crate) fn receive(&self, buffers: &mut ReceiveBuffers) -> usize {
+    pub(crate) fn receive(&self, inbox: Inbox, buffers: &mut ReceiveBuffers) -> usize {
         buffers.reset();
         let (headers, count) = (buffers.headers.as_mut_ptr(), RECEIVE_BATCH as u32);
         // SAFETY: the headers point into `buffers`, which outlives the call, and have the lengths of the pointed-to arrays.
-        let count =
-            unsafe { libc::recvmmsg(self.descriptor(), headers, count, libc::MSG_DONTWAIT, std::ptr::null_mut()) };
+        let count = unsafe {
+            libc::recvmmsg(self.descriptor_of(inbox), headers, count, libc::MSG_DONTWAIT, std::ptr::null_mut())
+        };
         buffers.used = usize::try_from(count).unwrap_or(0);
         buffers.used
     }
@@ -313,6 +330,21 @@ fn refusal(error: i32, segmented: bool) -> SendOutcome {
     let unknown = matches!(error, libc::EIO | libc::EOPNOTSUPP | libc::ENOPROTOOPT);
     let too_large = matches!(error, libc::EMSGSIZE | libc::EINVAL);
     SendOutcome { sent: 0, split: segmented && (unknown || too_large), segmentation_refused: segmented && unknown }
+}
+
+/// Creates an unbound socket for this local address.
+fn open(address: SocketAddr) -> io::Result<socket2::Socket> {
+    let domain = socket2::Domain::for_address(address);
+    let socket = socket2::Socket::new(domain, socket2::Type::DGRAM, Some(socket2::Protocol::UDP))?;
+    if address.is_ipv6() {
+        socket.set_only_v6(true)?;
+    }
+    socket.set_nonblocking(true)?;
+    enlarge_buffers(socket.as_raw_fd());
+    if address.ip().is_unspecified() {
+        control_message::report_destinations(socket.as_raw_fd(), address.is_ipv4())?;
+    }
+    Ok(socket)
 }
 
 fn enlarge_buffers(descriptor: i32) {
@@ -380,7 +412,7 @@ mod tests {
         assert_eq!(sender.send(&mut arena, &mut messages).sent, 1);
         let mut buffers = ReceiveBuffers::new();
         wait_readable(&mut [readable(receiver.descriptor())], std::time::Duration::from_secs(5));
-        let count = receiver.receive(&mut buffers);
+        let count = receiver.receive(Inbox::Media, &mut buffers);
         let lengths: Vec<usize> = (0..count).map(|index| buffers.datagram(index).unwrap().1.len()).collect();
         assert_eq!(lengths, [100, 100, 50]);
         assert_eq!(buffers.datagram(0).unwrap().0, sender.local());

@@ -131,7 +131,7 @@ fn bind(config: &MediaConfig, port: u16) -> Result<Vec<BatchSocket>, MediaStartE
         {
             socket.prefer_source(*advertised);
         }
-        sockets.push(socket);
+        sockets.push(socket.with_feedback_socket());
     }
     sockets.extend(bind_same_machine(&config.same_machine, port));
     Ok(sockets)

@@ -17,6 +17,11 @@ use slab::Slab;
 use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
+/// Time for which a busy worker may delay the timers of peers, also those of NACKs and key frame requests.
+const URGENT_SLACK: Duration = Duration::from_millis(5);
+/// The same for the allocations and reports of viewers, and for speaker updates. It exceeds the interval of audio packets.
+const ROUTINE_SLACK: Duration = Duration::from_millis(25);
+
 /// Events that one worker keeps while the control plane's queue is full. Beyond it speaker and quality events are
 /// dropped, which later ones replace, and path events, without which a datagram relay lasts longer. Other events are
 /// kept; their number is limited by peers, layers and [`DATA_EVENTS_MAX`].
@@ -95,6 +100,8 @@ pub(crate) struct WorkerCore {
     pub(super) lag: Duration,
     /// Time of the next visits.
     pub(super) next_tick: Option<Instant>,
+    /// The same without the allocations and reports of peers that publish nothing, and without speaker updates.
+    pub(super) next_urgent_tick: Option<Instant>,
     /// Buffer for outgoing RTCP, reused.
     pub(super) rtcp: Vec<u8>,
 }
@@ -125,6 +132,7 @@ impl WorkerCore {
             turn_start: TurnTraffic::default(),
             lag: Duration::ZERO,
             next_tick: None,
+            next_urgent_tick: None,
             rtcp: Vec::with_capacity(1500),
         }
     }
@@ -176,15 +184,18 @@ impl WorkerCore {
         self.turn_requests.pop_front()
     }
 
-    /// Returns the latest time for the next `handle_timeout`, if the timers of peers may be late by `slack`.
-    pub(crate) fn poll_timeout(&self, slack: Duration) -> Option<Instant> {
-        let forward = self.forwarding.due(self.config.hold);
-        [self.next_tick.map(|tick| tick + slack), forward, self.pacing.due()].into_iter().flatten().min()
+    /// Returns the latest time for the next `handle_timeout`. On a busy worker, the timers of peers wait for a turn that a
+    /// packet causes.
+    pub(crate) fn poll_timeout(&self, is_busy: bool) -> Option<Instant> {
+        let late = |tick: Option<Instant>, slack| tick.map(|tick| if is_busy { tick + slack } else { tick });
+        let ticks = [late(self.next_tick, ROUTINE_SLACK), late(self.next_urgent_tick, URGENT_SLACK)];
+        ticks.into_iter().chain([self.forwarding.due(self.config.hold), self.pacing.due()]).flatten().min()
     }
 
     /// Schedules the worker's next wake-up for `due` at the latest.
     pub(super) fn wake_by(&mut self, due: Instant) {
         self.next_tick = Some(self.next_tick.map_or(due, |tick| tick.min(due)));
+        self.next_urgent_tick = Some(self.next_urgent_tick.map_or(due, |tick| tick.min(due)));
     }
 
     /// Queues a data message for the control plane.

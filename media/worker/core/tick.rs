@@ -38,7 +38,7 @@ impl WorkerCore {
             }
         }
         let speakers = self.update_speakers(now);
-        let earliest = self.peers.iter().map(|(_, peer)| peer.due).min();
+        let (earliest, urgent) = self.earliest_visits();
         for path in self.migrated_peers.handle_timeout(now) {
             if let Path::Tcp { connection, .. } = path
                 && connection.is_relayed()
@@ -47,8 +47,18 @@ impl WorkerCore {
             }
         }
         let migrated_peers = self.migrated_peers.poll_timeout();
-        self.next_tick =
-            [earliest, speakers, migrated_peers].into_iter().flatten().min().map(|due| due.max(now + TICK));
+        let next = |times: &[Option<Instant>]| times.iter().flatten().min().map(|due| (now + TICK).max(*due));
+        self.next_tick = next(&[earliest, speakers, migrated_peers]);
+        self.next_urgent_tick = next(&[urgent, migrated_peers]);
+    }
+
+    /// Returns the time of the next visit to a peer, and of the next one that is more than a viewer's allocation.
+    fn earliest_visits(&self) -> (Option<Instant>, Option<Instant>) {
+        let earlier = |known: Option<Instant>, due: Instant| Some(known.map_or(due, |known| known.min(due)));
+        self.peers.iter().fold((None, None), |(any, urgent), (_, peer)| {
+            let is_routine = peer.due == peer.next_allocation && peer.published.is_empty();
+            (earlier(any, peer.due), if is_routine { urgent } else { earlier(urgent, peer.due) })
+        })
     }
 
     /// Returns the peers whose timers have expired, and some whose allocation is due soon.

@@ -414,14 +414,11 @@ impl World {
             }
             core.forward_due(now, arena);
             core.process_backlog(now, arena);
-            if core.poll_timeout(Duration::ZERO).is_some_and(|at| at <= now) {
+            if core.poll_timeout(false).is_some_and(|at| at <= now) {
                 core.handle_timeout(now, ntp, arena);
                 self.wakes += 1;
             }
-            assert!(
-                core.poll_timeout(Duration::ZERO).is_none_or(|at| at > now),
-                "a core that is due again at once spins"
-            );
+            assert!(core.poll_timeout(false).is_none_or(|at| at > now), "a core that is due again at once spins");
             self.collect(index);
         }
         for index in 0..self.clients.len() {
