@@ -19,6 +19,7 @@ pub mod forward;
 pub mod id;
 pub mod ingress;
 pub mod packet;
+mod prefetch;
 pub mod reservation;
 pub mod sdp;
 pub mod transport;

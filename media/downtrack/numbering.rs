@@ -8,6 +8,7 @@ use super::sequence_window::{PositionState, SequenceWindow, WINDOW};
 use super::vp8_picture_ids::{PictureAnchor, PictureState, PictureWindow};
 use crate::codec::Codec;
 use crate::packet::SourcePacket;
+use crate::prefetch::prefetch;
 
 /// Segments kept. NACKs for packets before the last eight layer switches are not answered.
 const SEGMENTS: usize = 8;
@@ -114,6 +115,15 @@ impl Numbering {
             next_rtx: u64::from(first_rtx),
             newest_frame: NewestFrame::default(),
         }
+    }
+
+    /// Starts loading the fields that a stream without layer switches needs for every packet.
+    #[inline]
+    pub(super) fn prefetch(&self) {
+        prefetch(&self.window);
+        prefetch(&self.segments[0]);
+        prefetch(&self.length);
+        prefetch(&self.newest_frame);
     }
 
     pub(super) fn current(&self) -> Option<u8> {

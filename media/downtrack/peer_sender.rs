@@ -4,6 +4,7 @@
 use crate::bwe::{BandwidthEstimator, PacketId};
 use crate::codec::ExtensionIds;
 use crate::packet::{EncryptRtp, rtcp};
+use crate::prefetch::prefetch;
 use std::time::{Duration, Instant};
 
 /// Share of the bandwidth estimate for retransmissions, and its increase with the share of lost packets: on a lossy path
@@ -81,6 +82,16 @@ impl<S: EncryptRtp, D> PeerSender<S, D> {
         }
     }
 
+    /// Starts loading the fields that every packet needs.
+    #[inline]
+    pub(crate) fn prefetch(&self) {
+        prefetch(&self.encryptor);
+        prefetch(&self.destination);
+        prefetch(&self.extensions);
+        prefetch(&self.opened);
+        prefetch(&self.feedback_until);
+    }
+
     /// Returns the state for another worker.
     #[must_use]
     pub fn export(&self) -> PeerSenderState {
@@ -156,7 +167,8 @@ impl<S: EncryptRtp, D> PeerSender<S, D> {
     /// Returns the abs-send-time: seconds as 24-bit 6.18 fixed point.
     pub(super) fn abs_send_time(&self, now: Instant) -> u32 {
         // The field wraps every 64 s; the fraction keeps it below 2²⁴.
-        let micros = now.saturating_duration_since(self.opened).as_micros() % 64_000_000;
+        let elapsed = now.saturating_duration_since(self.opened);
+        let micros = elapsed.as_secs() % 64 * 1_000_000 + u64::from(elapsed.subsec_micros());
         ((micros << 18) / 1_000_000) as u32
     }
 

@@ -16,6 +16,7 @@ use crate::codec::{Codec, Kind, PlayoutDelay, SendSection};
 use crate::command::SubscriptionSnapshot;
 use crate::id::TrackKey;
 use crate::packet::{EncryptRtp, SourcePacket};
+use crate::prefetch::prefetch;
 use std::time::{Duration, Instant};
 
 /// Number of first packets that carry the MID extension. By then the receiver has bound the SSRC to the section.
@@ -248,6 +249,19 @@ impl Subscription {
         }
         self.key_frame_due = Some(now + KEY_FRAME_INTERVAL);
         Some(target.layer)
+    }
+
+    /// Starts loading the fields that [`Self::forward`] needs for every packet.
+    #[inline]
+    pub(crate) fn prefetch(&self) {
+        prefetch(&self.ssrc);
+        prefetch(&self.payloads);
+        prefetch(&self.target);
+        prefetch(&self.counters);
+        prefetch(&self.reserved);
+        prefetch(&self.last_at);
+        prefetch(&self.redundancy);
+        self.numbering.prefetch();
     }
 
     /// Sends a source packet if it belongs to the target layers.

@@ -4,8 +4,6 @@
 //! rtc-srtp is not used, because its packet indices cannot be exported, and because it stores state for packets before
 //! they are authenticated.
 
-use std::sync::Arc;
-
 use super::error::SrtpError;
 use super::limits;
 use super::replay_window::ReplayWindow;
@@ -46,31 +44,28 @@ impl SrtpProfile {
     pub(super) const fn keying_material_length(self) -> usize {
         2 * (16 + self.salt_length())
     }
-
-    /// Length of the authentication tag in bytes.
-    const fn tag_length(self) -> usize {
-        match self {
-            Self::AeadAes128Gcm => 16,
-            Self::Aes128CmSha1_80 => 10,
-        }
-    }
 }
 
-/// Keys of one direction.
-#[derive(Debug)]
+/// Master key and salt of one direction.
 pub(super) struct Keys {
-    rtp: Cipher,
-    rtcp: Cipher,
-    tag: usize,
+    profile: SrtpProfile,
+    key: [u8; 16],
+    salt: Vec<u8>,
+}
+
+impl std::fmt::Debug for Keys {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("Keys").field("profile", &self.profile).finish_non_exhaustive()
+    }
 }
 
 impl Keys {
     fn new(profile: SrtpProfile, key: &[u8; 16], salt: &[u8]) -> Self {
-        Self {
-            rtp: Cipher::derive(profile, key, salt, Purpose::Rtp),
-            rtcp: Cipher::derive(profile, key, salt, Purpose::Rtcp),
-            tag: profile.tag_length(),
-        }
+        Self { profile, key: *key, salt: salt.to_vec() }
+    }
+
+    fn cipher(&self, purpose: Purpose) -> Cipher {
+        Cipher::derive(self.profile, &self.key, &self.salt, purpose)
     }
 
     /// Splits exporter output into the client's and the server's keys (RFC 5764 §4.2).
@@ -85,23 +80,24 @@ impl Keys {
     }
 }
 
-/// Encryptor of outgoing RTP; cloning it shares the keys.
-#[derive(Clone, Debug)]
+/// Encryptor of outgoing RTP. It holds its session keys itself: in a large room, each pointer to follow is a cache miss
+/// for each packet.
+#[derive(Debug)]
 pub struct RtpEncryptor {
-    keys: Arc<Keys>,
+    cipher: Cipher,
 }
 
 impl EncryptRtp for RtpEncryptor {
     fn overhead(&self) -> usize {
-        self.keys.tag
+        self.cipher.tag_length()
     }
 
     fn encrypt(&self, packet: &mut [u8], header_length: usize, index: u64) {
         let ssrc = ssrc_at(packet, 8).expect("the caller passes a complete RTP header");
-        let plain = packet.len().checked_sub(self.keys.tag).expect("the caller leaves room for the tag");
+        let plain = packet.len().checked_sub(self.cipher.tag_length()).expect("the caller leaves room for the tag");
         let (message, tag) = packet.split_at_mut(plain);
         let (header, payload) = message.split_at_mut(header_length);
-        self.keys.rtp.encrypt_rtp(header, payload, tag, ssrc, index);
+        self.cipher.encrypt_rtp(header, payload, tag, ssrc, index);
     }
 }
 
@@ -181,8 +177,10 @@ impl Sources {
 /// SRTP of one transport: keys of both directions and all receive state.
 #[derive(Debug)]
 pub(super) struct Srtp {
-    inbound: Keys,
-    outbound: Arc<Keys>,
+    inbound_rtp: Cipher,
+    inbound_rtcp: Cipher,
+    outbound_rtcp: Cipher,
+    outbound: Keys,
     pub(super) rtp_sources: Sources,
     pub(super) rtcp_sources: Sources,
     /// Index of the next outgoing SRTCP packet; all SSRCs of the server share one counter.
@@ -195,8 +193,10 @@ impl Srtp {
     /// Creates the server's side from the keys of client and server.
     pub(super) fn new((client, server): (Keys, Keys)) -> Self {
         Self {
-            inbound: client,
-            outbound: Arc::new(server),
+            inbound_rtp: client.cipher(Purpose::Rtp),
+            inbound_rtcp: client.cipher(Purpose::Rtcp),
+            outbound_rtcp: server.cipher(Purpose::Rtcp),
+            outbound: server,
             rtp_sources: Sources::default(),
             rtcp_sources: Sources::default(),
             next_rtcp_index: 1,
@@ -205,13 +205,13 @@ impl Srtp {
     }
 
     pub(super) fn encryptor(&self) -> RtpEncryptor {
-        RtpEncryptor { keys: self.outbound.clone() }
+        RtpEncryptor { cipher: self.outbound.cipher(Purpose::Rtp) }
     }
 
     /// Decrypts an RTP packet in place and returns its length without the tag.
     pub(super) fn decrypt_rtp(&mut self, packet: &mut [u8], header_length: usize) -> Result<usize, SrtpError> {
         let length = packet.len();
-        let plain = length.checked_sub(self.inbound.tag).ok_or(SrtpError::TooShort(length))?;
+        let plain = length.checked_sub(self.inbound_rtp.tag_length()).ok_or(SrtpError::TooShort(length))?;
         if header_length < RTP_HEADER || plain < header_length {
             return Err(SrtpError::TooShort(length));
         }
@@ -226,7 +226,7 @@ impl Srtp {
             return Err(SrtpError::Replayed);
         }
         let (header, payload) = packet.split_at_mut(header_length);
-        self.inbound.rtp.decrypt_rtp(header, payload, ssrc, index)?;
+        self.inbound_rtp.decrypt_rtp(header, payload, ssrc, index)?;
         self.rtp_sources.accept(ssrc, index);
         Ok(plain)
     }
@@ -234,11 +234,11 @@ impl Srtp {
     /// Decrypts an RTCP packet in place and returns its length without index and tag.
     pub(super) fn decrypt_rtcp(&mut self, packet: &mut [u8]) -> Result<usize, SrtpError> {
         let length = packet.len();
-        let overhead = RTCP_TRAILER + self.inbound.tag;
+        let overhead = RTCP_TRAILER + self.inbound_rtcp.tag_length();
         let plain =
             length.checked_sub(overhead).filter(|plain| *plain >= RTCP_HEADER).ok_or(SrtpError::TooShort(length))?;
         let ssrc = ssrc_at(packet, 4).ok_or(SrtpError::TooShort(length))?;
-        let trailer = self.inbound.rtcp.rtcp_trailer_offset(length);
+        let trailer = self.inbound_rtcp.rtcp_trailer_offset(length);
         let word = ssrc_at(packet, trailer).ok_or(SrtpError::TooShort(length))?;
         if word & ENCRYPTED == 0 {
             return Err(SrtpError::NotEncrypted);
@@ -250,7 +250,7 @@ impl Srtp {
         if self.rtcp_sources.window(ssrc).is_some_and(|window| !window.is_fresh(index)) {
             return Err(SrtpError::Replayed);
         }
-        self.inbound.rtcp.decrypt_rtcp(packet, plain, ssrc, word)?;
+        self.inbound_rtcp.decrypt_rtcp(packet, plain, ssrc, word)?;
         self.rtcp_sources.accept(ssrc, index);
         Ok(plain)
     }
@@ -264,7 +264,7 @@ impl Srtp {
         }
         let word = ENCRYPTED | self.next_rtcp_index;
         self.next_rtcp_index += 1;
-        self.outbound.rtcp.encrypt_rtcp(packet, ssrc, word);
+        self.outbound_rtcp.encrypt_rtcp(packet, ssrc, word);
         Ok(())
     }
 }

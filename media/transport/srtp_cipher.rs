@@ -1,10 +1,10 @@
 //! The two SRTP ciphers: derivation of session keys, and encryption of single packets with a given
 //! index.
 
-use aws_lc_rs::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 use aws_lc_rs::cipher::{AES_128, EncryptingKey, EncryptionContext, UnboundCipherKey};
 use aws_lc_rs::constant_time;
 use hmac::Mac;
+use ring::aead::{AES_128_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 
 use super::error::SrtpError;
 use super::srtp::SrtpProfile;
@@ -26,7 +26,7 @@ pub(super) enum Purpose {
 
 /// Session keys for one direction and purpose.
 pub(super) enum Cipher {
-    /// AEAD_AES_128_GCM.
+    /// AEAD_AES_128_GCM, by ring: its keys can be prefetched, while aws-lc-rs hides them behind a pointer.
     Gcm { key: LessSafeKey, salt: [u8; 12] },
     /// AES_CM_128_HMAC_SHA1_80.
     Cm { key: EncryptingKey, salt: [u8; 14], authentication: HmacSha1 },
@@ -82,6 +82,14 @@ impl Cipher {
                 let authentication = HmacSha1::new_from_slice(&authentication).expect("HMAC takes keys of any length");
                 Self::Cm { key: counter_mode(&session), salt: session_salt, authentication }
             }
+        }
+    }
+
+    /// Length of the authentication tag in bytes.
+    pub(super) const fn tag_length(&self) -> usize {
+        match self {
+            Self::Gcm { .. } => GCM_TAG,
+            Self::Cm { .. } => SHA1_TAG,
         }
     }
 

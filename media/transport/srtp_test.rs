@@ -149,7 +149,7 @@ fn srtcp_without_encryption_is_refused() {
         let (mut ours, mut theirs) = (server(profile), client(profile));
         let mut control = rtcp(5);
         theirs.encrypt_rtcp(&mut control).unwrap();
-        let at = theirs.outbound.rtcp.rtcp_trailer_offset(control.len());
+        let at = theirs.outbound_rtcp.rtcp_trailer_offset(control.len());
         control[at] &= 0x7f;
         assert_eq!(ours.decrypt_rtcp(&mut control), Err(SrtpError::NotEncrypted));
     }

@@ -1,13 +1,14 @@
 //! The forwarding path: decrypts incoming RTP and sends encrypted RTP to subscribers through the arena.
 
 use super::forwarding_queue::HeldPacket;
-use super::peer::TICK;
+use super::peer::{PeerSender, TICK};
 use super::state::WorkerCore;
-use super::track::{PACKET_OVERHEAD, Source, Track};
+use super::track::{PACKET_OVERHEAD, Source, Subscriber, Track};
 use crate::codec::Kind;
 use crate::command::MediaEvent;
 use crate::ingress::Accepted;
 use crate::packet::{SourcePacket, rtp};
+use crate::prefetch::prefetch;
 use crate::worker::arena::SendArena;
 use std::collections::VecDeque;
 use std::time::Instant;
@@ -232,7 +233,9 @@ impl WorkerCore {
         }
         let packets = || packets[..chunk.len()].iter().flatten();
         let (is_video, mut wanted_layers) = (track.kind == Kind::Video, 0);
-        for subscriber in &mut track.subscribers {
+        let mut subscribers = track.subscribers.iter_mut();
+        while let Some(subscriber) = subscribers.next() {
+            prefetch_next(subscribers.as_slice(), &self.peer_senders);
             let (peer, subscription) = (subscriber.peer, &mut subscriber.subscription);
             let Some(peer_sender) = self.peer_senders[peer].as_mut() else {
                 for (source, sequence) in chunk.iter().filter(|_| subscription.is_sending()) {
@@ -324,6 +327,18 @@ impl WorkerCore {
             let due = self.peers[publisher].wake_now(now);
             self.wake_by(due);
         }
+    }
+}
+
+/// Starts loading the state of the next two subscribers. The second one's record tells where its peer's state is.
+#[inline]
+fn prefetch_next(following: &[Subscriber], peer_senders: &[Option<PeerSender>]) {
+    if let Some(subscriber) = following.get(1) {
+        prefetch(&subscriber.peer);
+        subscriber.subscription.prefetch();
+    }
+    if let Some(peer_sender) = following.first().and_then(|subscriber| peer_senders[subscriber.peer].as_ref()) {
+        peer_sender.prefetch();
     }
 }
 
