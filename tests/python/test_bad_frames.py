@@ -6,6 +6,7 @@ import os
 import random
 import socket
 import struct
+import threading
 import time
 
 import pytest
@@ -14,6 +15,7 @@ from livekit.protocol import rtc as proto
 from node import token
 from signal_client import Session
 from websockets.exceptions import ConnectionClosed
+from websockets.frames import Opcode
 from websockets.sync.client import connect
 
 pytestmark = pytest.mark.gate
@@ -212,6 +214,28 @@ def test_both_types_of_ping_get_a_pong(node, room_name):
         session.send(ping=int(time.time() * 1000))
         assert session.receive("pong").pong > 0
         assert session.answers()
+
+
+def watch_websocket_pings(session: Session) -> threading.Event:
+    """Returns an event that a WebSocket ping of the server sets."""
+    pinged, process = threading.Event(), session.socket.process_event
+
+    def watch(frame) -> None:
+        if frame.opcode == Opcode.PING:
+            pinged.set()
+        process(frame)
+
+    session.socket.process_event = watch
+    return pinged
+
+
+def test_only_a_client_without_own_pings_gets_websocket_pings(node, room_name):
+    with Session(node, token(room_name, "ada")) as talking, Session(node, token(room_name, "bob")) as silent:
+        talking_pinged, silent_pinged = watch_websocket_pings(talking), watch_websocket_pings(silent)
+        # The server's interval is 10 s.
+        assert any(talking.answers() and silent_pinged.wait(1) for _ in range(15))
+        assert talking.answers()
+        assert not talking_pinged.is_set()
 
 
 def raw(node, payload: bytes, seconds: float = 3) -> bytes:

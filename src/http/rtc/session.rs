@@ -12,6 +12,7 @@ use crate::http::state::HttpState;
 use crate::rooms::{AcceptedSession, RoomBackend};
 use futures_util::{FutureExt, SinkExt, StreamExt};
 use starling_protocol::frame::{Encoding, FrameError, decode_binary, decode_text};
+use starling_protocol::livekit::signal_response::Message as ResponseMessage;
 use starling_protocol::livekit::{SignalRequest, SignalResponse};
 use starling_rooms::{SessionError, SessionOutput, Successor};
 use std::time::{Duration, Instant};
@@ -20,7 +21,8 @@ use tokio::time::{MissedTickBehavior, interval, sleep_until, timeout};
 use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::tungstenite::{Error as SocketError, Message};
 
-/// Interval of WebSocket pings to the client, as in LiveKit's server.
+/// Interval of WebSocket pings to the client, as in LiveKit's server. A client that sends LiveKit's own pings more
+/// often gets none.
 const PING_INTERVAL: Duration = Duration::from_secs(10);
 /// Time without any frame after which the client counts as disconnected; its session then waits for a resume.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(45);
@@ -138,7 +140,12 @@ impl<'a> SignalSession<'a> {
                         prompt.schedule(response, settled_at);
                         Ok(())
                     }
-                    Some(SessionOutput::Signal(response)) => self.respond(&response).await,
+                    Some(SessionOutput::Signal(response)) => {
+                        if is_pong(&response) {
+                            pings.reset();
+                        }
+                        self.respond(&response).await
+                    }
                     Some(SessionOutput::HandedOver(_)) if self.must_resume_after_restart() => {
                         // The responses of the detached session end next.
                         prompt.schedule(Box::new(resume_request()), settled_at);
@@ -360,4 +367,8 @@ async fn close(socket: &mut Socket, code: u16, mut reason: String) {
     if timeout(SEND_TIMEOUT, socket.send(Message::Close(Some(frame)))).await.is_ok_and(|sent| sent.is_ok()) {
         let _ = timeout(CLOSE_TIMEOUT, async { while let Some(Ok(_)) = socket.next().await {} }).await;
     }
+}
+
+fn is_pong(response: &SignalResponse) -> bool {
+    matches!(response.message, Some(ResponseMessage::Pong(_) | ResponseMessage::PongResp(_)))
 }
