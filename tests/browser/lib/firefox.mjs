@@ -1,6 +1,6 @@
 // Firefox, driven by WebDriver BiDi (https://www.w3.org/TR/webdriver-bidi/). Playwright needs a Firefox of its own.
 import { spawn } from 'node:child_process';
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
@@ -19,6 +19,17 @@ const PREFERENCES = {
 const CONSOLE_LINES = 200; // kept for each page, for the report of a failed story
 const POLL_MS = 100;
 
+/** Firefox negotiates H264 only if the OpenH264 plugin is installed, but prefers the system's decoder. Writes the plugin's
+ * description without its code, and returns the folder. */
+function announceOpenH264(profile) {
+  const folder = path.join(profile, 'gmp-gmpopenh264', '1.0');
+  mkdirSync(folder, { recursive: true });
+  const lines = ['Name: gmpopenh264', 'Description: none', 'Version: 2.6.0', 'APIs: encode-video[h264], decode-video[h264]'];
+  writeFileSync(path.join(folder, 'gmpopenh264.info'), `${lines.join('\n')}\n`);
+  writeFileSync(path.join(folder, 'libgmpopenh264.so'), '');
+  return folder;
+}
+
 export class Firefox {
   #process;
   #profile;
@@ -27,14 +38,15 @@ export class Firefox {
   #pages = new Map();
   #next = 0;
 
-  /** Starts Firefox; `preferences` are further ones of about:config. */
-  static async open(preferences = {}) {
+  /** Starts Firefox; `preferences` are further ones of about:config. With `h264`, it decodes that codec with the system's FFmpeg. */
+  static async open(preferences = {}, { h264 = false } = {}) {
     const firefox = new Firefox();
     firefox.#profile = mkdtempSync(path.join(tmpdir(), 'starling-firefox-'));
     const lines = Object.entries({ ...PREFERENCES, ...preferences }).map(([name, value]) => `user_pref("${name}", ${JSON.stringify(value)});\n`);
     writeFileSync(path.join(firefox.#profile, 'user.js'), lines.join(''));
     const flags = ['--headless', '--no-remote', '--profile', firefox.#profile, '--remote-debugging-port', '0', 'about:blank'];
-    firefox.#process = spawn(process.env.FIREFOX ?? 'firefox-esr', flags, { stdio: ['ignore', 'ignore', 'pipe'] });
+    const env = h264 ? { ...process.env, MOZ_GMP_PATH: announceOpenH264(firefox.#profile) } : process.env;
+    firefox.#process = spawn(process.env.FIREFOX ?? 'firefox-esr', flags, { env, stdio: ['ignore', 'ignore', 'pipe'] });
     const address = await new Promise((resolve, reject) => {
       firefox.#process.on('error', reject);
       firefox.#process.on('exit', code => reject(new Error(`Firefox ended at start with ${code}`)));

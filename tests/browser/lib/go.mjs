@@ -21,10 +21,10 @@ export class GoParticipant {
   /** Events since the start, see tests/go/participant. */
   events = [];
 
-  /** Starts the program `participant`, which joins and publishes; returns when both are done. */
-  static async join(binary, url, token) {
+  /** Starts a program that joins and publishes, such as `participant`; returns when both are done. */
+  static async join(binary, url, token, ...rest) {
     const participant = new GoParticipant();
-    participant.#child = spawn(binary, [url, token], { stdio: ['pipe', 'pipe', 'ignore'] });
+    participant.#child = spawn(binary, [url, token, ...rest], { stdio: ['pipe', 'pipe', 'ignore'] });
     readline.createInterface({ input: participant.#child.stdout }).on('line', line => participant.events.push(JSON.parse(line)));
     await participant.event('joined');
     return participant;
