@@ -65,7 +65,7 @@ pub(crate) struct Scenario {
     pub(crate) publishes: Publishes,
 }
 
-const SCENARIOS: [Scenario; 5] = [
+const SCENARIOS: [Scenario; 6] = [
     Scenario {
         name: "webinar",
         description: "camera and microphone of one → 59",
@@ -105,6 +105,14 @@ const SCENARIOS: [Scenario; 5] = [
         members: 400,
         publishers: 3,
         publishes: Publishes { camera: false, microphone: true },
+    },
+    Scenario {
+        name: "lecture",
+        description: "camera and microphone of one → 499",
+        rooms: 1,
+        members: 500,
+        publishers: 1,
+        publishes: Publishes { camera: true, microphone: true },
     },
 ];
 
