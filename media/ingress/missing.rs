@@ -16,6 +16,9 @@ pub(super) const AUDIO_AGE_MAX: u64 = 10;
 const REORDER_GRACE_US: i64 = 8_000;
 /// Shortest and longest interval between NACKs for one packet, in microseconds.
 const REPEAT_US: Range<i64> = 20_000..400_000;
+/// Times that the shortest interval doubles. A key frame queues on a thin line for far longer than the usual round trip, and
+/// each NACK meanwhile adds a copy to that queue.
+const DOUBLINGS_MAX: u8 = 2;
 /// Round-trip time assumed until one is measured, in microseconds.
 const RTT_DEFAULT_US: i64 = 100_000;
 
@@ -105,9 +108,9 @@ impl Missing {
         self.earliest_us = None;
         for entry in &mut self.entries {
             if entry.due_us <= at_us && result.requested < limit {
-                entry.tries += 1;
                 entry.requested_us = at_us;
-                entry.due_us = at_us + repeat_us;
+                entry.due_us = at_us + repeat_us.max(REPEAT_US.start << entry.tries.min(DOUBLINGS_MAX));
+                entry.tries += 1;
                 out.push(sequence::low(entry.sequence));
                 result.requested += 1;
             }
@@ -137,6 +140,18 @@ mod tests {
         assert_eq!(missing.due_us(), Some(68_000));
         assert_eq!(due(&mut missing, 67_999, 102), (vec![], 0));
         assert_eq!(due(&mut missing, 68_000, 102), (vec![100, 101], 0));
+    }
+
+    #[test]
+    fn nacks_on_a_short_path_outlast_a_queue_of_half_a_second() {
+        let (mut missing, mut times_ms) = (Missing::default(), Vec::new());
+        missing.add(0, 100..101);
+        for at_ms in 0..500 {
+            let round = missing.take_due(at_ms * 1_000, Some(1_000), (101, VIDEO_AGE_MAX), 10, &mut Vec::new());
+            times_ms.extend((round.requested > 0).then_some(at_ms));
+        }
+        assert_eq!(times_ms, [8, 28, 68, 148, 228, 308, 388, 468]);
+        assert_eq!(missing.len(), 1, "a packet that counts as lost causes a key frame");
     }
 
     #[test]
