@@ -1,4 +1,4 @@
-//! The least that a server can spend on a room: a loop of `sendmmsg` that sends datagrams of the same number, size and time,
+//! The reference for a server's cost of a room: a loop of `sendmmsg` that sends datagrams of the same number, size and time,
 //! without WebRTC. On loopback, its CPU time contains the kernel's work for the receivers, as a server's does.
 #![expect(clippy::disallowed_methods, reason = "the loop sends at real times")]
 
