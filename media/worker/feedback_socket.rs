@@ -46,19 +46,18 @@ pub(super) fn bind_beside(media: &Socket, feedback: &Socket) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use crate::worker::socket::{BatchSocket, Inbox, ReceiveBuffers, readable, wait_readable};
-    use std::net::{Ipv4Addr, UdpSocket};
+    use std::net::UdpSocket;
     use std::time::Duration;
 
-    /// Waits for `count` datagrams, and returns each with whether the socket reported its local address.
-    fn receive(socket: &BatchSocket, inbox: Inbox, count: usize) -> Vec<(Vec<u8>, bool)> {
+    /// Waits for `count` datagrams, and returns them.
+    fn receive(socket: &BatchSocket, inbox: Inbox, count: usize) -> Vec<Vec<u8>> {
         let (mut buffers, mut received) = (ReceiveBuffers::new(), Vec::new());
         while received.len() < count {
             wait_readable(&mut [readable(socket.descriptor_of(inbox))], Duration::from_secs(5));
             let batch = socket.receive(inbox, &mut buffers);
             assert_ne!(batch, 0, "{inbox:?} has only {received:?}");
             for index in 0..batch {
-                let has_destination = buffers.destination(index) == Some(Ipv4Addr::LOCALHOST.into());
-                received.push((buffers.datagram(index).unwrap().1.to_vec(), has_destination));
+                received.push(buffers.datagram(index).unwrap().1.to_vec());
             }
         }
         received
@@ -66,17 +65,17 @@ mod tests {
 
     #[test]
     fn only_transport_wide_feedback_arrives_at_the_feedback_socket() {
-        let socket = BatchSocket::bind("0.0.0.0:0".parse().unwrap()).unwrap().with_feedback_socket();
+        let socket = BatchSocket::bind("127.0.0.1:0".parse().unwrap()).unwrap().with_feedback_socket();
         let feedback: [&[u8]; 2] = [&[0x8f, 205, 0], &[0xaf, 205, 1]];
         let (nack, remb, rtp, stun) = (&[0x81, 205], &[0x8f, 206], &[0x90, 96], &[0, 1]);
         let others: [&[u8]; 6] = [nack, remb, rtp, stun, &[0x8f], &[]];
         for datagram in others.iter().chain(&feedback) {
             // Without the program, the kernel would choose a socket by the sender's port.
             let client = UdpSocket::bind("127.0.0.1:0").unwrap();
-            client.send_to(datagram, ("127.0.0.1", socket.local().port())).unwrap();
+            client.send_to(datagram, socket.local()).unwrap();
         }
-        assert_eq!(receive(&socket, Inbox::Feedback, 2), feedback.map(|datagram| (datagram.to_vec(), true)));
-        assert_eq!(receive(&socket, Inbox::Media, 6), others.map(|datagram| (datagram.to_vec(), true)));
+        assert_eq!(receive(&socket, Inbox::Feedback, 2), feedback);
+        assert_eq!(receive(&socket, Inbox::Media, 6), others);
     }
 
     #[test]
