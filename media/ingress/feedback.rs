@@ -1,7 +1,6 @@
 //! RTCP that ingress sends to the publisher: receiver reports, NACKs, key-frame requests and transport-wide feedback.
 
 use super::Ingress;
-use super::missing::{AUDIO_AGE_MAX, VIDEO_AGE_MAX};
 use crate::codec::Kind;
 use crate::packet::rtcp;
 use std::time::{Duration, Instant};
@@ -101,10 +100,7 @@ impl Ingress {
                 return;
             }
             self.due.clear();
-            let newest = match stream.kind {
-                Kind::Audio => (stream.window.highest(), AUDIO_AGE_MAX),
-                Kind::Video => (stream.window.highest(), VIDEO_AGE_MAX),
-            };
+            let newest = (stream.kind, stream.window.highest());
             let result = stream.missing.take_due(at_us, self.rtt_us, newest, room.min(240), &mut self.due);
             stream.reception.nacked += result.requested as u64;
             self.counters.packets_requested += result.requested as u64;

@@ -1,5 +1,6 @@
 //! Missing packets of one stream and the schedule of their NACKs.
 
+use crate::codec::Kind;
 use crate::packet::sequence;
 use std::collections::VecDeque;
 use std::ops::Range;
@@ -10,15 +11,15 @@ pub(super) const MISSING_MAX: usize = 512;
 const NACKS_MAX: u8 = 10;
 /// A packet further than this behind the highest sequence number counts as lost. Audio of 20 ms packets is played after
 /// 200 ms at the latest.
-pub(super) const VIDEO_AGE_MAX: u64 = 900;
-pub(super) const AUDIO_AGE_MAX: u64 = 10;
+const VIDEO_AGE_MAX: u64 = 900;
+const AUDIO_AGE_MAX: u64 = 10;
 /// Delay of the first NACK in microseconds, for reordered packets.
 const REORDER_GRACE_US: i64 = 8_000;
 /// Shortest and longest interval between NACKs for one packet, in microseconds.
 const REPEAT_US: Range<i64> = 20_000..400_000;
-/// Times that the shortest interval doubles. A key frame queues on a thin line for far longer than the usual round trip, and
-/// each NACK meanwhile adds a copy to that queue.
-const DOUBLINGS_MAX: u8 = 2;
+/// Times that the shortest interval doubles for video. A key frame queues on a thin line for far longer than the usual round
+/// trip, and each NACK meanwhile adds a copy to that queue. Audio packets are small, and useless if they come late.
+const VIDEO_DOUBLINGS_MAX: u8 = 2;
 /// Round-trip time assumed until one is measured, in microseconds.
 const RTT_DEFAULT_US: i64 = 100_000;
 
@@ -92,7 +93,7 @@ impl Missing {
         &mut self,
         at_us: i64,
         rtt_us: Option<i64>,
-        (highest, age_max): (u64, u64),
+        (kind, highest): (Kind, u64),
         limit: usize,
         out: &mut Vec<u16>,
     ) -> NackRound {
@@ -101,6 +102,10 @@ impl Missing {
             return result;
         }
         let repeat_us = (rtt_us.unwrap_or(RTT_DEFAULT_US) * 3 / 2).clamp(REPEAT_US.start, REPEAT_US.end);
+        let (age_max, doublings_max) = match kind {
+            Kind::Audio => (AUDIO_AGE_MAX, 0),
+            Kind::Video => (VIDEO_AGE_MAX, VIDEO_DOUBLINGS_MAX),
+        };
         let before = self.entries.len();
         self.entries
             .retain(|entry| entry.due_us > at_us || (entry.tries < NACKS_MAX && entry.sequence + age_max >= highest));
@@ -109,7 +114,7 @@ impl Missing {
         for entry in &mut self.entries {
             if entry.due_us <= at_us && result.requested < limit {
                 entry.requested_us = at_us;
-                entry.due_us = at_us + repeat_us.max(REPEAT_US.start << entry.tries.min(DOUBLINGS_MAX));
+                entry.due_us = at_us + repeat_us.max(REPEAT_US.start << entry.tries.min(doublings_max));
                 entry.tries += 1;
                 out.push(sequence::low(entry.sequence));
                 result.requested += 1;
@@ -126,7 +131,7 @@ mod tests {
 
     fn due(missing: &mut Missing, at_us: i64, highest: u64) -> (Vec<u16>, usize) {
         let mut out = Vec::new();
-        let result = missing.take_due(at_us, Some(40_000), (highest, VIDEO_AGE_MAX), 1000, &mut out);
+        let result = missing.take_due(at_us, Some(40_000), (Kind::Video, highest), 1000, &mut out);
         assert_eq!(result.requested, out.len());
         (out, result.lost)
     }
@@ -142,16 +147,27 @@ mod tests {
         assert_eq!(due(&mut missing, 68_000, 102), (vec![100, 101], 0));
     }
 
-    #[test]
-    fn nacks_on_a_short_path_outlast_a_queue_of_half_a_second() {
+    /// Returns the times of the NACKs for one packet on a path with a round trip of 1 ms, and the packets still missing.
+    fn nack_times_ms(kind: Kind, until_ms: i64) -> (Vec<i64>, usize) {
         let (mut missing, mut times_ms) = (Missing::default(), Vec::new());
         missing.add(0, 100..101);
-        for at_ms in 0..500 {
-            let round = missing.take_due(at_ms * 1_000, Some(1_000), (101, VIDEO_AGE_MAX), 10, &mut Vec::new());
+        for at_ms in 0..until_ms {
+            let round = missing.take_due(at_ms * 1_000, Some(1_000), (kind, 101), 10, &mut Vec::new());
             times_ms.extend((round.requested > 0).then_some(at_ms));
         }
+        (times_ms, missing.len())
+    }
+
+    #[test]
+    fn video_nacks_on_a_short_path_outlast_a_queue_of_half_a_second() {
+        let (times_ms, still_missing) = nack_times_ms(Kind::Video, 500);
         assert_eq!(times_ms, [8, 28, 68, 148, 228, 308, 388, 468]);
-        assert_eq!(missing.len(), 1, "a packet that counts as lost causes a key frame");
+        assert_eq!(still_missing, 1, "a packet that counts as lost causes a key frame");
+    }
+
+    #[test]
+    fn audio_nacks_on_a_short_path_do_not_slow_down() {
+        assert_eq!(nack_times_ms(Kind::Audio, 100).0, [8, 28, 48, 68, 88]);
     }
 
     #[test]
