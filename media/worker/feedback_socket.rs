@@ -1,7 +1,7 @@
 //! A second socket at the address of a media socket, to which the kernel delivers transport-wide feedback. Each viewer sends
 //! 10 to 20 such datagrams per second. In a socket of their own they can wait until the worker is awake anyway.
-#![expect(unsafe_code, reason = "attaching a program to a group of sockets has no safe wrapper")]
 
+use super::bpf::{attach, instruction};
 use socket2::Socket;
 use std::io;
 use std::os::fd::AsRawFd;
@@ -20,27 +20,15 @@ pub(super) fn bind_beside(media: &Socket, feedback: &Socket) -> io::Result<()> {
     media.set_reuse_port(true)?;
     feedback.set_reuse_port(true)?;
     feedback.bind(&media.local_addr()?)?;
-    let instruction = |code: u32, jf: u8, k: u32| libc::sock_filter { code: code as u16, jt: 0, jf, k };
     // The program reads the UDP payload, and returns the position of a socket in the order of binding.
     let mut program = [
-        instruction(libc::BPF_LD | libc::BPF_H | libc::BPF_ABS, 0, 0),
-        instruction(libc::BPF_ALU | libc::BPF_AND | libc::BPF_K, 0, HEADER_MASK),
-        instruction(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, 1, TRANSPORT_FEEDBACK),
-        instruction(libc::BPF_RET | libc::BPF_K, 0, 1),
-        instruction(libc::BPF_RET | libc::BPF_K, 0, 0),
+        instruction(libc::BPF_LD | libc::BPF_H | libc::BPF_ABS, (0, 0), 0),
+        instruction(libc::BPF_ALU | libc::BPF_AND | libc::BPF_K, (0, 0), HEADER_MASK),
+        instruction(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, (0, 1), TRANSPORT_FEEDBACK),
+        instruction(libc::BPF_RET | libc::BPF_K, (0, 0), 1),
+        instruction(libc::BPF_RET | libc::BPF_K, (0, 0), 0),
     ];
-    let filter = libc::sock_fprog { len: program.len() as u16, filter: program.as_mut_ptr() };
-    // SAFETY: `filter` and its program outlive the call, which copies them.
-    let result = unsafe {
-        libc::setsockopt(
-            media.as_raw_fd(),
-            libc::SOL_SOCKET,
-            libc::SO_ATTACH_REUSEPORT_CBPF,
-            (&raw const filter).cast(),
-            size_of::<libc::sock_fprog>() as u32,
-        )
-    };
-    if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+    attach(media.as_raw_fd(), libc::SO_ATTACH_REUSEPORT_CBPF, &mut program)
 }
 
 #[cfg(test)]

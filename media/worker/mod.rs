@@ -5,6 +5,7 @@
 
 mod address_updater;
 mod arena;
+mod bpf;
 mod capture;
 mod coalescing;
 mod config;

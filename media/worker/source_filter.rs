@@ -1,6 +1,6 @@
 //! A kernel filter for sockets that only programs on this machine may use.
-#![expect(unsafe_code, reason = "attaching a socket filter has no safe wrapper")]
 
+use super::bpf::{attach, instruction};
 use std::io;
 use std::net::Ipv4Addr;
 
@@ -13,27 +13,16 @@ const SOURCE_OFFSET: u32 = 12;
 /// reach the socket: Linux also drops datagrams that arrive from outside with a source address of its own.
 pub(crate) fn accept_only_from(descriptor: i32, sources: &[Ipv4Addr]) -> io::Result<()> {
     let sources = &sources[..sources.len().min(SOURCES_MAX)];
-    let instruction = |code: u32, jt: usize, k: u32| libc::sock_filter { code: code as u16, jt: jt as u8, jf: 0, k };
     let network_header = libc::SKF_NET_OFF as u32;
-    let mut program = vec![instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, 0, network_header + SOURCE_OFFSET)];
+    let mut program =
+        vec![instruction(libc::BPF_LD | libc::BPF_W | libc::BPF_ABS, (0, 0), network_header + SOURCE_OFFSET)];
     program.extend(sources.iter().enumerate().map(|(index, source)| {
         // To the last instruction, over the other comparisons and the refusal.
-        instruction(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, sources.len() - index, source.to_bits())
+        instruction(libc::BPF_JMP | libc::BPF_JEQ | libc::BPF_K, ((sources.len() - index) as u8, 0), source.to_bits())
     }));
-    program.push(instruction(libc::BPF_RET | libc::BPF_K, 0, 0));
-    program.push(instruction(libc::BPF_RET | libc::BPF_K, 0, u32::MAX));
-    let filter = libc::sock_fprog { len: program.len() as u16, filter: program.as_mut_ptr() };
-    // SAFETY: `filter` and its program outlive the call, which copies them.
-    let result = unsafe {
-        libc::setsockopt(
-            descriptor,
-            libc::SOL_SOCKET,
-            libc::SO_ATTACH_FILTER,
-            (&raw const filter).cast(),
-            size_of::<libc::sock_fprog>() as u32,
-        )
-    };
-    if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
+    program.push(instruction(libc::BPF_RET | libc::BPF_K, (0, 0), 0));
+    program.push(instruction(libc::BPF_RET | libc::BPF_K, (0, 0), u32::MAX));
+    attach(descriptor, libc::SO_ATTACH_FILTER, &mut program)
 }
 
 #[cfg(test)]
