@@ -16,9 +16,9 @@ pub(crate) struct Descriptors {
 
 impl Descriptors {
     pub(crate) fn new(waker: &Waker, arena: &SendArena) -> Self {
-        let queues = |inbox| arena.own_sockets().map(move |(_, socket)| socket.descriptor_of(inbox));
+        let queues = |inbox| arena.sockets.own().map(move |(_, socket)| socket.descriptor_of(inbox));
         let all = std::iter::once(waker.descriptor()).chain(queues(Inbox::Media)).chain(queues(Inbox::Feedback));
-        Self { entries: all.map(readable).collect(), sockets: arena.own_sockets().map(|(index, _)| index).collect() }
+        Self { entries: all.map(readable).collect(), sockets: arena.sockets.own().map(|(index, _)| index).collect() }
     }
 
     /// Sleeps until there is input or `wait` has elapsed. Without `with_feedback`, call [`Self::poll_feedback`] before reading it.

@@ -130,7 +130,7 @@ impl EventLoop {
     fn relay(&mut self) {
         while let Some((path, datagram)) = self.core.poll_turn_request() {
             if let (Path::Udp { socket, remote }, Some(requests)) = (path, &self.turn_requests)
-                && let Some(local) = self.arena.local_of(socket)
+                && let Some(local) = self.arena.sockets.local_of(socket)
             {
                 let _ = requests.try_send(TurnRequest { local, remote, datagram: datagram.freeze() });
             }
@@ -138,7 +138,7 @@ impl EventLoop {
         while let Some(RelayedDatagram { peer, to, path, datagram }) = self.core.poll_relayed() {
             match (to, path) {
                 (RelayTarget::Worker(worker), Path::Udp { socket, remote }) => {
-                    if let (Some(sink), Some(local)) = (self.workers.get(worker), self.arena.local_of(socket)) {
+                    if let (Some(sink), Some(local)) = (self.workers.get(worker), self.arena.sockets.local_of(socket)) {
                         sink.try_put(ConnectionInput::Relayed { local, remote, datagram });
                     }
                 }
@@ -170,10 +170,10 @@ impl EventLoop {
     fn read(&mut self, own: u8, inbox: Inbox, buffers: &mut ReceiveBuffers) -> usize {
         let mut total = 0;
         for _ in 0..BATCHES_PER_TURN {
-            let count = self.arena.receive(own, inbox, buffers);
+            let count = self.arena.sockets[own].receive(inbox, buffers);
             let now = Instant::now();
             for position in 0..count {
-                let socket = self.arena.socket_for(own, buffers.destination(position));
+                let socket = self.arena.sockets.socket_for(own, buffers.destination(position));
                 if let Some((remote, datagram)) = buffers.datagram(position) {
                     let path = Path::Udp { socket, remote };
                     self.core.handle_datagram(now, path, datagram, &mut self.arena);
@@ -193,9 +193,9 @@ impl EventLoop {
     fn process_connection_input(&mut self) {
         for _ in 0..INPUTS_PER_TURN {
             match self.connections.try_recv() {
-                Ok(ConnectionInput::Opened { connection, writer }) => self.arena.open_connection(connection, writer),
+                Ok(ConnectionInput::Opened { connection, writer }) => self.arena.connections.open(connection, writer),
                 Ok(ConnectionInput::Closed { connection }) => {
-                    self.arena.close_connection(connection);
+                    self.arena.connections.close(connection);
                     self.core.close_connection(Instant::now(), connection, &mut self.arena);
                 }
                 Ok(ConnectionInput::Datagram { connection, remote, mut datagram }) => {
@@ -203,17 +203,17 @@ impl EventLoop {
                     self.core.handle_datagram(Instant::now(), path, &mut datagram, &mut self.arena);
                 }
                 Ok(ConnectionInput::Socket { socket, replaces }) => {
-                    self.arena.add_socket(socket, replaces);
+                    self.arena.sockets.add(socket, replaces);
                     self.has_new_sockets = true;
                 }
                 Ok(ConnectionInput::Relayed { local, remote, mut datagram }) => {
-                    if let Some(socket) = self.arena.socket_at(local) {
+                    if let Some(socket) = self.arena.sockets.socket_at(local) {
                         let path = Path::Udp { socket, remote };
                         self.core.handle_datagram(Instant::now(), path, &mut datagram, &mut self.arena);
                     }
                 }
                 Ok(ConnectionInput::FromTurnServer { local, remote, datagram }) => {
-                    if let Some(socket) = self.arena.socket_at(local) {
+                    if let Some(socket) = self.arena.sockets.socket_at(local) {
                         self.arena.send(Path::Udp { socket, remote }, &datagram);
                     }
                 }

@@ -238,7 +238,7 @@ fn arenas(worker_sockets: Vec<Vec<BatchSocket>>) -> std::io::Result<Vec<SendAren
     }
     let arenas = worker_sockets.into_iter().zip(borrowed).map(|(own, others)| {
         let mut arena = SendArena::new(own);
-        arena.add_shared_sockets(others);
+        arena.sockets.add_shared(others);
         arena
     });
     Ok(arenas.collect())

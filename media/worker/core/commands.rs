@@ -4,6 +4,7 @@ use super::state::WorkerCore;
 use crate::command::{MediaCommand, MediaEvent};
 use crate::transport::TransportConfig;
 use crate::worker::arena::SendArena;
+use crate::worker::impairer::Impairer;
 use std::time::Instant;
 
 impl WorkerCore {
@@ -54,7 +55,9 @@ impl WorkerCore {
             MediaCommand::Ping { reply } => drop(reply.send(())),
             MediaCommand::Measure { reply } => drop(reply.send(self.load(arena))),
             MediaCommand::Inspect { reply } => drop(reply.send(self.snapshot(arena))),
-            MediaCommand::Impair { impairment } if self.config.test_switches => arena.impair(impairment, 1),
+            MediaCommand::Impair { impairment } if self.config.test_switches => {
+                arena.impairer = Impairer::new(impairment, 1)
+            }
             MediaCommand::Impair { .. } => {}
         }
     }

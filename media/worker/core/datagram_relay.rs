@@ -33,7 +33,7 @@ impl WorkerCore {
 
     /// Ends a relay through the former node.
     pub(super) fn end_relay(&mut self, now: Instant, connection: ConnectionId, arena: &mut SendArena) {
-        arena.close_connection(connection);
+        arena.connections.close(connection);
         self.close_connection(now, connection, arena);
     }
 }

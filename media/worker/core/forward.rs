@@ -243,7 +243,7 @@ impl WorkerCore {
                 }
                 continue;
             };
-            if is_video && arena.is_behind(&peer_sender.destination, now) {
+            if is_video && arena.connections.is_behind(&peer_sender.destination, now) {
                 // The key frame that is requested once the connection has caught up replaces these packets.
                 if subscription.is_sending() {
                     subscription.stop_until_key_frame();

@@ -81,7 +81,7 @@ impl WorkerCore {
             (None, None) => return None,
         };
         let path = match peer.transport.selected_path() {
-            Some(Path::Udp { socket, remote }) => arena.local_of(socket).map(|local| (local, remote)),
+            Some(Path::Udp { socket, remote }) => arena.sockets.local_of(socket).map(|local| (local, remote)),
             Some(path @ Path::Tcp { .. }) => Some((([0, 0, 0, 0], 0).into(), path.remote())),
             None => None,
         };
@@ -220,12 +220,12 @@ impl WorkerCore {
             return;
         }
         if let Some((local, remote)) = before
-            && let Some(socket) = arena.socket_at(local)
+            && let Some(socket) = arena.sockets.socket_at(local)
         {
             transport.use_imported_path(now, Path::Udp { socket, remote });
         }
         let beside = before.map(|(local, _)| local);
-        let requests = transport.redirect_peer(now, |remote| arena.sockets_towards(remote, beside));
+        let requests = transport.redirect_peer(now, |remote| arena.sockets.towards(remote, beside));
         if requests == 0 {
             // An ICE-TCP connection cannot migrate, so the client must reconnect.
             self.events.push_back(MediaEvent::PeerEnded { peer: self.peers[index].id, end: PeerEnd::ConsentExpired });
@@ -254,11 +254,11 @@ impl WorkerCore {
         if let Some((_, remote)) = before
             && let Some(DatagramRelay { connection, out }) = relay
         {
-            arena.open_connection(connection, out);
+            arena.connections.open(connection, out);
             peer.transport.use_imported_path(now, Path::Tcp { connection, remote });
         }
         // Sockets of another machine may have the same addresses as ours, so they must not select a socket.
-        peer.transport.redirect_peer(now, |remote| arena.sockets_towards(remote, None));
+        peer.transport.redirect_peer(now, |remote| arena.sockets.towards(remote, None));
         self.bind_redirect_paths(now, index);
         self.open_peer_sender(now, index);
         self.pump(now, index, arena);
@@ -271,13 +271,13 @@ impl WorkerCore {
             return;
         }
         peer.next_redirect = now + REDIRECT_INTERVAL;
-        let needs_redirect = |path: &Path| arena.is_shared(*path) || path.is_relayed();
+        let needs_redirect = |path: &Path| arena.sockets.is_shared(*path) || path.is_relayed();
         let Some(path) = peer.transport.selected_path().filter(needs_redirect) else { return };
         let beside = match path {
-            Path::Udp { socket, .. } => arena.local_of(socket),
+            Path::Udp { socket, .. } => arena.sockets.local_of(socket),
             Path::Tcp { .. } => None,
         };
-        peer.transport.redirect_peer(now, |remote| arena.sockets_towards(remote, beside));
+        peer.transport.redirect_peer(now, |remote| arena.sockets.towards(remote, beside));
         self.bind_redirect_paths(now, index);
         self.pump(now, index, arena);
     }

@@ -40,6 +40,7 @@ use crate::command::{MediaEvent, PeerEnd, RelayTarget};
 use crate::id::{ConnectionId, Path, PeerId};
 use crate::transport::{DatagramClass, TransportEvent, binding_response, classify, is_for_turn_server, local_ufrag};
 use crate::worker::arena::SendArena;
+use crate::worker::impairer::Direction;
 use std::time::{Duration, Instant};
 
 /// Time after the last authenticated packet during which a path stays with its peer. It covers the clients' interval of
@@ -51,7 +52,7 @@ impl WorkerCore {
     pub(crate) fn handle_datagram(&mut self, now: Instant, path: Path, datagram: &mut [u8], arena: &mut SendArena) {
         self.counters.datagrams_in += 1;
         self.counters.bytes_in += datagram.len() as u64;
-        if arena.drops_incoming(datagram) {
+        if arena.impairer.drops(Direction::In, datagram) {
             return;
         }
         let class = classify(datagram);
@@ -117,7 +118,8 @@ impl WorkerCore {
         }
         let ufrag = if class == DatagramClass::Stun { local_ufrag(datagram) } else { None };
         // A datagram from another worker must not return there.
-        let mut other_worker = || if arena.is_shared(path) { None } else { self.worker_routes.find(now, ufrag, path) };
+        let mut other_worker =
+            || if arena.sockets.is_shared(path) { None } else { self.worker_routes.find(now, ufrag, path) };
         if let Some(peer) = self.migrated_peers.find(ufrag, &path) {
             if !self.migrated_peers.receive(now, peer, path, datagram) {
                 self.counters.datagrams_refused += 1;

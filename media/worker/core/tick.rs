@@ -43,7 +43,7 @@ impl WorkerCore {
             if let Path::Tcp { connection, .. } = path
                 && connection.is_relayed()
             {
-                arena.close_connection(connection);
+                arena.connections.close(connection);
             }
         }
         let migrated_peers = self.migrated_peers.poll_timeout();

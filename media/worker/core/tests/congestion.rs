@@ -132,7 +132,7 @@ fn tcp_connection_that_is_behind_gets_only_audio_and_then_a_key_frame() {
     let (writer, mut queue) = tokio::sync::mpsc::channel(64);
     while writer.try_send(bytes::Bytes::new()).is_ok() {}
     let node = &mut world.nodes[0];
-    node.arena.open_connection(connection, writer);
+    node.arena.connections.open(connection, writer);
     let index = node.core.by_id[&world.clients[1].peer];
     node.core.peer_senders[index].as_mut().unwrap().destination = Destination::Tcp(connection);
     let counts = |world: &World| [11, 10].map(|track| world.clients[1].of(TrackKey(track)).len());
