@@ -94,6 +94,7 @@ fn track_settings_set_the_preference_and_the_wanted_quality() {
         Seen::Room(FromParticipant::RequestQuality { track_sid: "TR_50".into(), codec, quality })
     };
     assert_eq!(client.seen(), [want(Some(0))], "an adaptive stream begins with the lowest layer");
+    assert!(client.state.subscriptions["TR_50"].preference.is_provisional, "the key frame request waits for settings");
     let mut settings = lk::UpdateTrackSettings {
         track_sids: vec!["TR_50".into()],
         quality: lk::VideoQuality::High as i32,
@@ -102,6 +103,7 @@ fn track_settings_set_the_preference_and_the_wanted_quality() {
     };
     assert_eq!(client.ask(Request::TrackSetting(settings.clone())), [want(Some(2))]);
     assert_eq!(client.state.subscriptions["TR_50"].preference.temporal_max, 1);
+    assert!(!client.state.subscriptions["TR_50"].preference.is_provisional);
     settings.disabled = true;
     assert_eq!(client.ask(Request::TrackSetting(settings)), [want(None)]);
 }

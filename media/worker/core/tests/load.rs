@@ -1,5 +1,6 @@
 //! Tests of a worker's cost with many peers, long lists and bursts of work.
 
+use super::super::peer::TICK;
 use super::super::publications::MUTED_MAX;
 use super::super::subscriptions::PREFERENCES_MAX;
 use super::*;
@@ -9,6 +10,7 @@ use crate::id::{PeerId, TrackKey};
 use crate::packet::rtcp::{self, ReportBlock};
 use crate::transport::testing;
 use rand::Rng;
+use std::time::Duration;
 
 #[test]
 fn unconnected_peer_is_visited_about_once_a_second() {
@@ -96,6 +98,30 @@ fn watched(seed: u64) -> (World, u32) {
     let ssrc = world.subscribe(1, 11, Kind::Video);
     world.run(3_000);
     (world, ssrc)
+}
+
+#[test]
+fn busy_worker_delays_a_viewers_timers_until_the_next_audio_packet() {
+    let mut world = World::new(103);
+    world.connected(1);
+    let delays = (0..1_000).map(|_| {
+        world.step();
+        world.nodes[0].core.poll_timeout(true).unwrap() - world.nodes[0].core.poll_timeout(false).unwrap()
+    });
+    assert_eq!(delays.max(), Some(Duration::from_millis(25)));
+}
+
+#[test]
+fn busy_worker_delays_nacks_by_5_ms_at_most() {
+    let (mut world, _) = watched(104);
+    world.pipes[0].0.loss = 0.1;
+    for _ in 0..2_000 {
+        world.step();
+        let core = &world.nodes[0].core;
+        let Some(nack) = core.peers[0].ingress.poll_timeout() else { continue };
+        assert!(core.poll_timeout(true).unwrap() <= nack.max(world.now) + TICK + Duration::from_millis(5));
+    }
+    assert!(world.clients[0].streams[0].retransmitted > 0);
 }
 
 #[test]
