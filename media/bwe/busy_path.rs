@@ -14,12 +14,14 @@ const HALVING_TIME: i64 = 100_000;
 /// Shorter waits may be jitter.
 const WAIT_MIN: i64 = 3_000;
 
-/// Packets of the present busy period.
-#[derive(Debug, Default)]
-pub(super) struct BusyPath {
-    /// Send and arrival time of the newest packet, and its wait for the one before.
-    last: Option<(i64, i64)>,
-    wait: i64,
+/// Packets that arrive this many times more slowly than those before them, for at least this many microseconds, have passed
+/// the bottleneck after its rate fell. The earlier ones then no longer count; a burst's would double the result.
+const SLOWER_FACTOR: f64 = 2.0;
+const SLOWER_TIME_MIN: i64 = 8_000;
+
+/// Consecutive packets that each waited for the one before. Times are in microseconds.
+#[derive(Clone, Copy, Debug, Default)]
+struct Run {
     /// Time in which the packets arrived, and in which they were sent.
     time: i64,
     sending_time: i64,
@@ -27,6 +29,41 @@ pub(super) struct BusyPath {
     longest_gap: i64,
     packets: u32,
     bytes: u32,
+}
+
+impl Run {
+    fn add(&mut self, gap: i64, sending_gap: i64, size: u16) {
+        if self.time > HALVING_TIME {
+            (self.time, self.longest_gap) = (self.time / 2, self.longest_gap / 2);
+            (self.sending_time, self.packets, self.bytes) = (self.sending_time / 2, self.packets / 2, self.bytes / 2);
+        }
+        self.time += gap;
+        self.sending_time += sending_gap;
+        self.longest_gap = self.longest_gap.max(gap);
+        self.packets += 1;
+        self.bytes += u32::from(size);
+    }
+
+    /// Returns the time of the arrivals without a possible stall.
+    fn steady_time(&self) -> i64 {
+        self.time - self.longest_gap
+    }
+
+    /// Whether a packet has arrived far more slowly than those of this run.
+    fn is_slower(&self, gap: i64, size: u16) -> bool {
+        gap as f64 * f64::from(self.bytes) > SLOWER_FACTOR * self.time as f64 * f64::from(size)
+    }
+}
+
+/// Packets of the present busy period.
+#[derive(Debug, Default)]
+pub(super) struct BusyPath {
+    /// Send and arrival time of the newest packet, and its wait for the one before.
+    last: Option<(i64, i64)>,
+    wait: i64,
+    run: Run,
+    /// The newest packets of `run`, if they were slower than the others.
+    slower: Run,
 }
 
 impl BusyPath {
@@ -39,34 +76,34 @@ impl BusyPath {
             *self = Self { last: self.last, ..Self::default() };
             return;
         }
-        if self.time > HALVING_TIME {
-            (self.time, self.longest_gap) = (self.time / 2, self.longest_gap / 2);
-            (self.sending_time, self.packets, self.bytes) = (self.sending_time / 2, self.packets / 2, self.bytes / 2);
+        let (gap, sending_gap) = ((arrival - before).max(0), (sent - sent_before).max(0));
+        if self.run.is_slower(gap, size) {
+            self.slower.add(gap, sending_gap, size);
+        } else {
+            self.slower = Run::default();
         }
-        let gap = (arrival - before).max(0);
-        self.time += gap;
-        self.sending_time += (sent - sent_before).max(0);
-        self.longest_gap = self.longest_gap.max(gap);
-        self.packets += 1;
-        self.bytes += u32::from(size);
+        self.run.add(gap, sending_gap, size);
+        if self.slower.steady_time() >= SLOWER_TIME_MIN {
+            self.run = std::mem::take(&mut self.slower);
+        }
     }
 
     /// Whether packets leave the bottleneck far more slowly than they were sent.
     pub(super) fn is_filling(&self) -> bool {
-        let time = self.time - self.longest_gap;
-        let is_measured = self.packets >= FILLING_PACKETS_MIN && time >= FILLING_TIME_MIN;
-        is_measured && self.wait >= FILLING_WAIT_MIN && self.sending_time * 2 < time
+        let time = self.run.steady_time();
+        let is_measured = self.run.packets >= FILLING_PACKETS_MIN && time >= FILLING_TIME_MIN;
+        is_measured && self.wait >= FILLING_WAIT_MIN && self.run.sending_time * 2 < time
     }
 
     /// Returns bits per second; `None` if too few packets have waited.
     pub(super) fn bps(&self) -> Option<f64> {
-        let time = self.time - self.longest_gap;
-        if (self.packets < PACKETS_MIN || time < TIME_MIN) && !self.is_filling() {
+        let (Run { packets, bytes, .. }, time) = (self.run, self.run.steady_time());
+        if (packets < PACKETS_MIN || time < TIME_MIN) && !self.is_filling() {
             return None;
         }
         // Without the packet that ended the longest gap.
-        let share = f64::from(self.packets - 1) / f64::from(self.packets);
-        Some(f64::from(self.bytes) * share * 8e6 / time as f64)
+        let share = f64::from(packets - 1) / f64::from(packets);
+        Some(f64::from(bytes) * share * 8e6 / time as f64)
     }
 }
 
@@ -91,6 +128,16 @@ mod tests {
         let bps = run(8, 16_000, 0).unwrap();
         assert!((450_000.0..550_000.0).contains(&bps), "{bps}");
         assert_eq!(run(8, 500, 100_000), None, "a stall");
+    }
+
+    #[test]
+    fn packets_of_a_burst_before_the_fall_do_not_count() {
+        let (mut path, mut arrival) = (BusyPath::default(), 0);
+        for gap in [[2_000; 12].as_slice(), &[16_000; 4]].concat() {
+            arrival += gap;
+            path.add(0, arrival, 1_200, 0);
+        }
+        assert_eq!(path.bps().map(f64::round), Some(600_000.0));
     }
 
     #[test]
