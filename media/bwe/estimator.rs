@@ -351,9 +351,12 @@ impl BandwidthEstimator {
         self.schedule.record_congestion(now);
     }
 
-    /// Starts a probe if a higher layer needs more than the estimate.
+    /// Starts a probe if a higher layer needs more than the estimate, or if video without lower layers exceeds it. Otherwise
+    /// such video would stay paced at a limit that the path no longer has.
     fn start_probe(&mut self, now: Instant) {
-        let Some(next) = self.need.next.map(|next| next as f64).filter(|next| *next > self.estimate) else { return };
+        let with_video = (self.need.allocated > self.need.audio).then_some(self.need.allocated);
+        let needed = self.need.next.or(with_video).map(|bps| bps as f64);
+        let Some(next) = needed.filter(|next| *next > self.estimate) else { return };
         let is_idle = self.sent_at.is_none_or(|at| now.saturating_duration_since(at) > IDLE_TIME);
         if self.prober.is_running() || is_idle || self.queue.is_noticeable() || !self.schedule.is_due(now) {
             return;

@@ -6,6 +6,10 @@ use std::time::{Duration, Instant};
 
 /// Interval in which waiting packets are sent.
 pub const PACING_INTERVAL: Duration = Duration::from_millis(5);
+/// Time of the pacing rate that packets may borrow while none waits. Usual frames then leave at once, as one segmented message,
+/// and audio queues behind them on the path. Waiting packets cannot borrow; otherwise a key frame would keep that queue, which
+/// looks like congestion. libwebrtc's pacer allows bursts of 40 ms.
+const OVERDRAFT: Duration = Duration::from_millis(25);
 /// Longest backlog at the pacing rate. A larger one is sent faster than the path's bandwidth.
 const DELAY_MAX: Duration = Duration::from_millis(300);
 /// Longest time for which packets that were sent without waiting hold up others.
@@ -20,12 +24,14 @@ pub struct Pacer<T> {
     bytes: usize,
     /// Bytes that may be sent now; negative after more was sent.
     credit: f64,
+    /// [`OVERDRAFT`] in bytes.
+    overdraft: f64,
     updated: Option<Instant>,
 }
 
 impl<T> Default for Pacer<T> {
     fn default() -> Self {
-        Self { waiting: VecDeque::new(), bytes: 0, credit: 0.0, updated: None }
+        Self { waiting: VecDeque::new(), bytes: 0, credit: 0.0, overdraft: 0.0, updated: None }
     }
 }
 
@@ -34,6 +40,12 @@ impl<T> Pacer<T> {
     #[must_use]
     pub fn is_empty(&self) -> bool {
         self.waiting.is_empty()
+    }
+
+    /// Whether a packet may leave without waiting. The caller then reports it with [`Self::spend`].
+    #[must_use]
+    pub fn is_open(&self) -> bool {
+        self.waiting.is_empty() && self.credit > -self.overdraft
     }
 
     /// Adds a packet of `size` bytes.
@@ -67,6 +79,7 @@ impl<T> Pacer<T> {
         let needed = self.bytes as f64 / DELAY_MAX.as_secs_f64();
         let rate = (rate as f64 / 8.0).max(needed);
         let burst = rate * PACING_INTERVAL.as_secs_f64();
+        self.overdraft = rate * OVERDRAFT.as_secs_f64();
         let owed = -rate * DEBT_MAX.as_secs_f64();
         self.credit = if self.credit.is_finite() { (self.credit.max(owed) + passed * rate).min(burst) } else { burst };
     }
@@ -104,6 +117,24 @@ mod tests {
         pacer.refill(None, now);
         sent.extend(std::iter::from_fn(|| pacer.pop()));
         assert!(sent.is_sorted() && sent.last() == Some(&18) && pacer.is_empty() && pacer.bytes == 0);
+    }
+
+    #[test]
+    fn usual_frame_leaves_at_once_and_a_larger_one_waits() {
+        let (mut pacer, now) = (Pacer::default(), crate::downtrack::testing::start());
+        let is_open_at = |pacer: &mut Pacer<u8>, millis| {
+            pacer.refill(Some(800_000), now + Duration::from_millis(millis));
+            pacer.is_open()
+        };
+        is_open_at(&mut pacer, 0);
+        assert!(is_open_at(&mut pacer, 100));
+        pacer.spend(3_600);
+        assert!(!is_open_at(&mut pacer, 105) && is_open_at(&mut pacer, 107), "the frame takes 36 ms, less the burst");
+        pacer.push(0, 1_000);
+        assert!(!is_open_at(&mut pacer, 130), "the packet would overtake another");
+        assert_eq!(pacer.pop(), None, "the burst is still in the path's queue");
+        is_open_at(&mut pacer, 132);
+        assert_eq!(pacer.pop(), Some(0));
     }
 
     #[test]

@@ -170,18 +170,19 @@ impl Meeting {
                 self.send(Content::Audio, AUDIO_BYTES, None);
             }
         }
-        let is_paced = self.bwe.pacing_bps().is_some() || !self.pacer.is_empty();
+        self.pacer.refill(self.bwe.pacing_bps(), self.instant());
         for index in 0..self.tracks.len() {
             for packet in self.tracks[index].source.advance(self.now, &mut self.random) {
-                if is_paced {
-                    self.queue(packet);
-                } else {
+                if self.pacer.is_open() {
+                    let before = self.next_id;
                     self.forward(packet);
+                    self.pacer.spend(if self.next_id > before { packet.size } else { 0 });
+                } else {
+                    self.queue(packet);
                 }
             }
         }
         if self.now.is_multiple_of(PACING_INTERVAL.as_millis() as u64) {
-            self.pacer.refill(self.bwe.pacing_bps(), self.instant());
             while let Some(packet) = self.pacer.pop() {
                 self.forward(packet);
             }

@@ -251,9 +251,11 @@ impl WorkerCore {
                 }
                 continue;
             }
-            let is_paced = self.pacing.is_paced(peer);
+            if let Some(pacer) = self.pacing.pacer(peer).filter(|_| is_video) {
+                pacer.refill(peer_sender.bwe.pacing_bps(), now);
+            }
             for (source, layer, packet) in packets() {
-                if is_video && is_paced {
+                if is_video && self.pacing.must_wait(peer) {
                     self.pacing.queue(now, subscriber, (index, track.key), (*source, *layer), packet);
                 } else if subscriber.codec.is_none_or(|codec| codec == packet.codec)
                     && subscriber.subscription.forward(now, *layer, packet, peer_sender, arena).sent

@@ -38,6 +38,12 @@ impl Pacers {
         self.pacers.get(peer).is_some_and(Option::is_some)
     }
 
+    /// Whether the next video packet of a peer has to be queued.
+    #[inline]
+    pub(super) fn must_wait(&self, peer: usize) -> bool {
+        matches!(self.pacers.get(peer), Some(Some(pacer)) if !pacer.is_open())
+    }
+
     pub(super) fn pacer(&mut self, peer: usize) -> Option<&mut Pacer<PacedPacket>> {
         self.pacers.get_mut(peer).and_then(Option::as_deref_mut)
     }

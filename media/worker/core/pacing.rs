@@ -10,14 +10,14 @@ use crate::worker::arena::SendArena;
 use std::time::Instant;
 
 impl WorkerCore {
-    /// Starts pacing and probing a peer if its bandwidth estimator needs it.
+    /// Starts or ends pacing of a peer, and starts its probe, as its bandwidth estimator requires.
     pub(super) fn update_pacing(&mut self, now: Instant, index: usize) {
         if !self.config.congestion_control {
             return;
         }
         let Some(peer_sender) = self.peer_senders.get(index).and_then(Option::as_ref) else { return };
         let is_paced = peer_sender.extensions.transport_cc.is_some() && peer_sender.bwe.pacing_bps().is_some();
-        if is_paced && !self.pacing.is_paced(index) || peer_sender.bwe.is_probing() {
+        if is_paced != self.pacing.is_paced(index) || peer_sender.bwe.is_probing() {
             self.pacing.activate(now, index, is_paced);
         }
     }

@@ -120,6 +120,21 @@ fn key_frame_on_a_thin_path_waits_in_the_pacer_and_delays_no_audio() {
 }
 
 #[test]
+fn video_without_layers_loses_its_pacer_once_the_path_has_recovered() {
+    let mut world = World::new(34);
+    world.connected(2);
+    world.publish_video(0, 11, &[]);
+    world.subscribe(1, 11, Kind::Video);
+    world.run(3_000);
+    world.pipes[1].1.rate = Some(100_000);
+    world.run(3_000);
+    assert!(world.nodes[0].core.pacing.is_paced(1));
+    world.pipes[1].1.rate = None;
+    world.run(15_000);
+    assert!(!world.nodes[0].core.pacing.is_paced(1));
+}
+
+#[test]
 fn tcp_connection_that_is_behind_gets_only_audio_and_then_a_key_frame() {
     let mut world = World::new(33);
     world.connected(2);
