@@ -3,7 +3,7 @@
 #![expect(clippy::disallowed_methods, reason = "the benchmark measures real time")]
 
 use crate::node::Node;
-use crate::participant::Participant;
+use crate::participant::{Participant, Receives};
 use crate::participants::{Participants, TICK};
 use crate::process_usage::{self, usage};
 use crate::published_track::Publishes;
@@ -81,7 +81,7 @@ pub(crate) fn run(arguments: &CaptureArguments) -> Result<(), Box<dyn Error>> {
     for room in 0..arguments.rooms {
         for number in 0..arguments.participants {
             let token = token(&format!("capture-{room}"), &format!("person-{number}"))?;
-            let join = Participant::join(&node.url, &token, publishes);
+            let join = Participant::join(&node.url, &token, publishes, Receives::Completely);
             load.add(runtime.block_on(join).map_err(|error| error as Box<dyn Error>)?);
         }
         load.drive(Instant::now() + TICK);

@@ -7,6 +7,7 @@
 mod capture;
 mod compose;
 mod join;
+mod light_receiver;
 mod livekit_server;
 mod load;
 mod load_client;
@@ -21,6 +22,7 @@ mod run;
 mod sfu_starling;
 mod sfu_str0m;
 mod signalling;
+mod srtp_keys;
 mod standby;
 mod table;
 mod udp_batch;

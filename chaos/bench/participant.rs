@@ -2,11 +2,14 @@
 //! tracks and receives those of the others.
 #![expect(clippy::disallowed_methods, reason = "the participant sends packets at real times")]
 
+use crate::light_receiver::LightReceiver;
 use crate::published_track::{
     AUDIO_INTERVAL, AUDIO_TICKS, FRAME_INTERVAL, FRAME_PACKETS, FRAME_TICKS, PublishedTrack, Publishes,
     add_track_requests, opus_payload, vp8_payload,
 };
+use crate::srtp_keys::SrtpKeys;
 use crate::udp_batch::{GsoBatch, ReceiveBatch, enlarge_buffers};
+use rtc::srtp::context::Context;
 use starling_chaos::bot::{SignalConnection, candidate_of};
 use starling_protocol::livekit::{self as proto, signal_request, signal_response};
 use std::error::Error;
@@ -16,7 +19,7 @@ use str0m::change::{SdpAnswer, SdpPendingOffer};
 use str0m::format::Codec;
 use str0m::media::{Direction, MediaKind};
 use str0m::net::{DatagramSend, Protocol, Receive};
-use str0m::rtp::RtpWrite;
+use str0m::rtp::{Extension, ExtensionMap, RtpWrite};
 use str0m::{Candidate, Event, Input, Output, Rtc};
 use tokio::sync::mpsc::{UnboundedReceiver, UnboundedSender, unbounded_channel};
 
@@ -27,9 +30,22 @@ const LATE_MAX: u32 = 10;
 /// Bit of the first byte of an RTP packet that has padding (RFC 3550 §5.1). Media of these benchmarks has none.
 const PADDING: u8 = 0x20;
 
+/// How a participant receives media.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Receives {
+    /// With str0m, which decrypts every packet.
+    Completely,
+    /// With a [`LightReceiver`], behind a simulated line of this many bits per second if one is given.
+    Headers { line_bps: Option<u32> },
+}
+
 /// The participant.
 pub(crate) struct Participant {
     rtc: Rtc,
+    light_receiver: Option<LightReceiver>,
+    keys: SrtpKeys,
+    /// The server's address and the encryption for the light receiver's RTCP, once media has arrived.
+    rtcp_path: Option<(SocketAddr, Box<Context>)>,
     pub(crate) socket: UdpSocket,
     local: SocketAddr,
     out: GsoBatch<DatagramSend>,
@@ -55,12 +71,18 @@ pub(crate) struct Participant {
 
 impl Participant {
     /// Joins a room. The connection is established later, while the caller drives it. The WebSocket runs in a task.
-    pub(crate) async fn join(url: &str, token: &str, publishes: Publishes) -> Result<Self, Failure> {
+    pub(crate) async fn join(
+        url: &str,
+        token: &str,
+        publishes: Publishes,
+        receives: Receives,
+    ) -> Result<Self, Failure> {
         let socket = UdpSocket::bind("127.0.0.1:0")?;
         enlarge_buffers(&socket);
         let (local, now) = (socket.local_addr()?, Instant::now());
-        let mut rtc =
-            Rtc::builder().set_rtp_mode(true).clear_codecs().enable_vp8(true).enable_opus(true, false).build(now);
+        let keys = SrtpKeys::default();
+        let config = Rtc::builder().set_crypto_provider(keys.provider()).set_rtp_mode(true);
+        let mut rtc = config.clear_codecs().enable_vp8(true).enable_opus(true, false).build(now);
         rtc.add_local_candidate(Candidate::host(local, "udp")?);
         let mut changes = rtc.sdp_api();
         let mut add =
@@ -71,16 +93,7 @@ impl Participant {
         let (offer, pending) = changes.apply().ok_or("no change to offer")?;
         let mut signalling =
             SignalConnection::open(url, token, &join_request(offer.to_sdp_string(), publishes)).await?;
-        let mut early = Vec::new();
-        let answer = loop {
-            match signalling.receive().await? {
-                signal_response::Message::Answer(answer) => break answer,
-                signal_response::Message::Leave(leave) => {
-                    return Err(format!("node refused the join: {leave:?}").into());
-                }
-                other => early.push(other),
-            }
-        };
+        let (answer, early) = await_answer(&mut signalling).await?;
         rtc.sdp_api().accept_answer(pending, SdpAnswer::from_sdp_string(&answer.sdp)?)?;
         let pt = |codec| rtc.codec_config().find(|params| params.spec().codec == codec).map(|params| params.pt());
         let track = |mid, codec, interval| -> Result<PublishedTrack, Failure> {
@@ -93,6 +106,9 @@ impl Participant {
         let (requests, responses) = run_signalling(signalling);
         let mut participant = Self {
             rtc,
+            light_receiver: light_receiver(receives, now),
+            keys,
+            rtcp_path: None,
             socket,
             local,
             out: GsoBatch::new(),
@@ -121,12 +137,20 @@ impl Participant {
 
     /// Processes all received datagrams.
     pub(crate) fn receive(&mut self, batch: &mut ReceiveBatch) {
-        let count = batch.receive(&self.socket, usize::MAX);
+        let (count, now) = (batch.receive(&self.socket, usize::MAX), Instant::now());
         for index in 0..count {
             let (datagram, source) = batch.get(index);
             let is_media = matches!(datagram, [first @ 128..=191, kind, ..]
                 if first & PADDING == 0 && self.media_types.contains(&(kind & 0x7f)));
             self.received += u64::from(is_media);
+            let is_rtp = matches!(datagram, [128..=191, ..192 | 224.., ..]);
+            if let Some(receiver) = self.light_receiver.as_mut().filter(|_| is_rtp) {
+                receiver.receive(datagram, now);
+                if self.rtcp_path.is_none() {
+                    self.rtcp_path = self.keys.context().map(|context| (source, Box::new(context)));
+                }
+                continue;
+            }
             let Ok(contents) = datagram.try_into() else { continue };
             let receive = Receive { proto: Protocol::Udp, source, destination: self.local, contents };
             self.handle(Input::Receive(Instant::now(), receive));
@@ -136,6 +160,7 @@ impl Participant {
 
     /// Sends due packets, and handles signalling and expired timers.
     pub(crate) fn elapse(&mut self, now: Instant) {
+        self.send_light_rtcp(now);
         let mut is_due = self.due <= now;
         while let Ok(message) = self.responses.try_recv() {
             self.handle_signal(message);
@@ -158,6 +183,15 @@ impl Participant {
         if is_due {
             self.handle(Input::Timeout(now));
             self.out.flush(&self.socket);
+        }
+    }
+
+    fn send_light_rtcp(&mut self, now: Instant) {
+        if let (Some(receiver), Some((server, context))) = (&mut self.light_receiver, &mut self.rtcp_path)
+            && let Some(Ok(datagram)) = receiver.poll_rtcp(now).map(|packet| context.encrypt_rtcp(&packet))
+        {
+            // Sending on loopback fails only after the server has ended, which shows as loss.
+            let _ = self.socket.send_to(&datagram, *server);
         }
     }
 
@@ -250,6 +284,25 @@ impl Participant {
             let _ = requests.send(signal_request::Message::Offer(offer));
         }
     }
+}
+
+/// Returns the answer to the join's offer, and the messages that preceded it.
+async fn await_answer(
+    signalling: &mut SignalConnection,
+) -> Result<(proto::SessionDescription, Vec<signal_response::Message>), Failure> {
+    let mut early = Vec::new();
+    loop {
+        match signalling.receive().await? {
+            signal_response::Message::Answer(answer) => return Ok((answer, early)),
+            signal_response::Message::Leave(leave) => return Err(format!("node refused the join: {leave:?}").into()),
+            other => early.push(other),
+        }
+    }
+}
+
+fn light_receiver(receives: Receives, now: Instant) -> Option<LightReceiver> {
+    let Receives::Headers { line_bps } = receives else { return None };
+    Some(LightReceiver::new(ExtensionMap::standard().id_of(Extension::TransportSequenceNumber)?, line_bps, now))
 }
 
 /// Writes one packet. Returns the number of packets written.

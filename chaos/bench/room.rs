@@ -4,7 +4,7 @@
 
 use crate::livekit_server::LiveKitServer;
 use crate::node::Node;
-use crate::participant::Participant;
+use crate::participant::{Participant, Receives};
 use crate::participants::{Participants, TICK};
 use crate::process_usage::{self, usage};
 use crate::published_track::Publishes;
@@ -20,6 +20,8 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
 /// Time of sending before each measurement, in which congestion control reaches the full rate.
 const WARM_UP: Duration = Duration::from_secs(6);
+/// By default a node admits rooms for a link of 1 Gbit/s, and the largest scenario sends more over loopback.
+const CAPACITY: &str = "--capacity=8000m,10Gbps";
 /// Validity of the access tokens in seconds.
 const TOKEN_SECONDS: i64 = 3_600;
 
@@ -63,9 +65,11 @@ pub(crate) struct Scenario {
     /// The first members of each room publish.
     pub(crate) publishers: usize,
     pub(crate) publishes: Publishes,
+    /// Reception of the members that do not publish.
+    viewers: Receives,
 }
 
-const SCENARIOS: [Scenario; 6] = [
+const SCENARIOS: [Scenario; 8] = [
     Scenario {
         name: "webinar",
         description: "camera and microphone of one → 59",
@@ -73,6 +77,7 @@ const SCENARIOS: [Scenario; 6] = [
         members: 60,
         publishers: 1,
         publishes: Publishes { camera: true, microphone: true },
+        viewers: Receives::Completely,
     },
     Scenario {
         name: "calls",
@@ -81,6 +86,7 @@ const SCENARIOS: [Scenario; 6] = [
         members: 6,
         publishers: 6,
         publishes: Publishes { camera: false, microphone: true },
+        viewers: Receives::Completely,
     },
     Scenario {
         name: "meetings",
@@ -89,6 +95,7 @@ const SCENARIOS: [Scenario; 6] = [
         members: 5,
         publishers: 5,
         publishes: Publishes { camera: true, microphone: true },
+        viewers: Receives::Completely,
     },
     Scenario {
         name: "small",
@@ -97,6 +104,7 @@ const SCENARIOS: [Scenario; 6] = [
         members: 4,
         publishers: 4,
         publishes: Publishes { camera: true, microphone: true },
+        viewers: Receives::Completely,
     },
     Scenario {
         name: "hall",
@@ -105,6 +113,7 @@ const SCENARIOS: [Scenario; 6] = [
         members: 400,
         publishers: 3,
         publishes: Publishes { camera: false, microphone: true },
+        viewers: Receives::Completely,
     },
     Scenario {
         name: "lecture",
@@ -113,6 +122,25 @@ const SCENARIOS: [Scenario; 6] = [
         members: 500,
         publishers: 1,
         publishes: Publishes { camera: true, microphone: true },
+        viewers: Receives::Completely,
+    },
+    Scenario {
+        name: "core",
+        description: "18 rooms, camera and microphone of one → 59",
+        rooms: 18,
+        members: 60,
+        publishers: 1,
+        publishes: Publishes { camera: true, microphone: true },
+        viewers: Receives::Headers { line_bps: None },
+    },
+    Scenario {
+        name: "paced",
+        description: "10 rooms, camera and microphone of one → 9 on lines of 1.8 Mbit/s",
+        rooms: 10,
+        members: 10,
+        publishers: 1,
+        publishes: Publishes { camera: true, microphone: true },
+        viewers: Receives::Headers { line_bps: Some(1_800_000) },
     },
 ];
 
@@ -124,6 +152,8 @@ struct Measurement {
     /// Share of the packets that did not arrive; negative if repetitions arrived.
     loss: f64,
     memory_mb: f64,
+    /// CPU time per second.
+    cores: f64,
 }
 
 /// Results of all runs of one scenario.
@@ -147,7 +177,7 @@ pub(crate) fn run(arguments: &RoomArguments) -> Result<(), Box<dyn Error>> {
     let length = Duration::from_secs(arguments.seconds);
     let mut table = String::from(
         "\n| CPU per packet that a client receives | Starling | LiveKit | bare `sendmmsg` loop | Starling : loop | Starling : LiveKit | \
-         lost, Starling and LiveKit | memory | baseline | Starling : baseline |\n|---|---|---|---|---|---|---|---|---|---|\n",
+         lost, Starling and LiveKit | memory | cores of Starling | baseline | Starling : baseline |\n|---|---|---|---|---|---|---|---|---|---|---|\n",
     );
     for scenario in SCENARIOS.iter().filter(is_wanted) {
         table.push_str(&row(scenario, &measure_in_turn(arguments, scenario, length)?));
@@ -188,7 +218,7 @@ fn measure_starling(
     length: Duration,
 ) -> Result<Measurement, Box<dyn Error>> {
     let settings = settings.iter().flat_map(|setting| ["--set", setting]);
-    let node = Node::start(binary, &settings.chain(["--set=logging.level=warn"]).collect::<Vec<_>>())?;
+    let node = Node::start(binary, &settings.chain(["--set=logging.level=warn", CAPACITY]).collect::<Vec<_>>())?;
     measure(&node.url, node.pid(), scenario, length)
 }
 
@@ -198,9 +228,13 @@ fn measure(url: &str, pid: u32, scenario: &Scenario, length: Duration) -> Result
     for room in 0..scenario.rooms {
         for member in 0..scenario.members {
             let silent = Publishes { camera: false, microphone: false };
-            let publishes = if member < scenario.publishers { scenario.publishes } else { silent };
+            let (publishes, receives) = if member < scenario.publishers {
+                (scenario.publishes, Receives::Completely)
+            } else {
+                (silent, scenario.viewers)
+            };
             let token = token(&format!("{}-{room}", scenario.name), &format!("person-{member}"))?;
-            let join = Participant::join(url, &token, publishes);
+            let join = Participant::join(url, &token, publishes, receives);
             load.add(runtime.block_on(join).map_err(|error| error as Box<dyn Error>)?);
             load.drive(Instant::now() + TICK);
         }
@@ -214,6 +248,7 @@ fn measure(url: &str, pid: u32, scenario: &Scenario, length: Duration) -> Result
     Ok(Measurement {
         cpu_us: (after.cpu_ns - before.cpu_ns) as f64 / 1_000.0 / received.max(1) as f64,
         loss: 1.0 - received as f64 / expected,
+        cores: (after.cpu_ns - before.cpu_ns) as f64 / length.as_nanos() as f64,
         memory_mb: after.rss_kb as f64 / 1_000.0,
     })
 }
@@ -237,7 +272,7 @@ fn row(scenario: &Scenario, runs: &Runs) -> String {
     let percent = |runs: &[Measurement]| text(of(runs, |run| run.loss * 100.0), 1, " %");
     let memory = |runs: &[Measurement]| text(of(runs, |run| run.memory_mb), 0, " MB");
     format!(
-        "| {} | {} | {} | {} | {} | {} | {}, {} | {}, {} | {} | {} |\n",
+        "| {} | {} | {} | {} | {} | {} | {}, {} | {}, {} | {} | {} | {} |\n",
         scenario.description,
         us(of(starling, |run| run.cpu_us)),
         us(of(livekit, |run| run.cpu_us)),
@@ -248,6 +283,7 @@ fn row(scenario: &Scenario, runs: &Runs) -> String {
         percent(livekit),
         memory(starling),
         memory(livekit),
+        text(of(starling, |run| run.cores), 2, ""),
         us(of(baseline, |run| run.cpu_us)),
         text(ratio(baseline.iter().map(|run| run.cpu_us).collect()), 2, " ×"),
     )
@@ -264,7 +300,7 @@ mod tests {
 
     #[test]
     fn ratios_compare_runs_and_not_medians() {
-        let run = |cpu_us| Measurement { cpu_us, loss: 0.0, memory_mb: 50.0 };
+        let run = |cpu_us| Measurement { cpu_us, loss: 0.0, memory_mb: 50.0, cores: 0.5 };
         let starling = vec![run(4.0), run(8.0), run(6.0)];
         let text = row(&SCENARIOS[0], &Runs { starling, floor: vec![2.0, 4.0, 3.0], ..Runs::default() });
         assert!(text.contains("| 6.0 µs | – | 3.0 µs | 2.00 × | – | 0.0 %, – | 50 MB, – |"), "{text}");
