@@ -192,7 +192,14 @@ impl BandwidthEstimator {
     /// Whether the queue is still long after congestion.
     #[must_use]
     pub fn is_congested(&self, now: Instant) -> bool {
-        self.queue.is_noticeable() && self.congested_at.is_some_and(|at| now.saturating_duration_since(at) < PROBE_CALM)
+        self.queue.is_noticeable() && !self.allows_bursts(now)
+    }
+
+    /// Whether a paced frame may leave at once. After congestion the path's queue may still be full, and would drop a part of
+    /// the key frame of a lower layer.
+    #[must_use]
+    pub fn allows_bursts(&self, now: Instant) -> bool {
+        self.congested_at.is_none_or(|at| now.saturating_duration_since(at) >= PROBE_CALM)
     }
 
     /// Returns the bit rate that media leave for retransmissions, while the path is congested and its queue is long. With
@@ -428,6 +435,15 @@ fn elapsed(from: Instant, to: Instant) -> u128 {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn bursts_pause_after_congestion_even_if_the_queue_seems_short() {
+        let now = crate::downtrack::testing::start();
+        let mut bwe = BandwidthEstimator::new(now);
+        assert!(bwe.allows_bursts(now));
+        bwe.reduce(None, now);
+        assert!(!bwe.allows_bursts(now) && bwe.allows_bursts(now + PROBE_CALM));
+    }
 
     #[test]
     fn a_full_path_leaves_no_room_for_redundancy_and_little_for_retransmissions() {

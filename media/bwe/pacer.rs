@@ -44,8 +44,8 @@ impl<T> Pacer<T> {
 
     /// Whether a packet may leave without waiting. The caller then reports it with [`Self::spend`].
     #[must_use]
-    pub fn is_open(&self) -> bool {
-        self.waiting.is_empty() && self.credit > -self.overdraft
+    pub fn is_open(&self, allows_bursts: bool) -> bool {
+        self.waiting.is_empty() && self.credit > if allows_bursts { -self.overdraft } else { 0.0 }
     }
 
     /// Adds a packet of `size` bytes.
@@ -124,12 +124,13 @@ mod tests {
         let (mut pacer, now) = (Pacer::default(), crate::downtrack::testing::start());
         let is_open_at = |pacer: &mut Pacer<u8>, millis| {
             pacer.refill(Some(800_000), now + Duration::from_millis(millis));
-            pacer.is_open()
+            pacer.is_open(true)
         };
         is_open_at(&mut pacer, 0);
         assert!(is_open_at(&mut pacer, 100));
         pacer.spend(3_600);
         assert!(!is_open_at(&mut pacer, 105) && is_open_at(&mut pacer, 107), "the frame takes 36 ms, less the burst");
+        assert!(!pacer.is_open(false), "after congestion");
         pacer.push(0, 1_000);
         assert!(!is_open_at(&mut pacer, 130), "the packet would overtake another");
         assert_eq!(pacer.pop(), None, "the burst is still in the path's queue");

@@ -173,7 +173,7 @@ impl Meeting {
         self.pacer.refill(self.bwe.pacing_bps(), self.instant());
         for index in 0..self.tracks.len() {
             for packet in self.tracks[index].source.advance(self.now, &mut self.random) {
-                if self.pacer.is_open() {
+                if self.pacer.is_open(self.bwe.allows_bursts(self.instant())) {
                     let before = self.next_id;
                     self.forward(packet);
                     self.pacer.spend(if self.next_id > before { packet.size } else { 0 });

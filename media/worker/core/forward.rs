@@ -255,7 +255,7 @@ impl WorkerCore {
                 pacer.refill(peer_sender.bwe.pacing_bps(), now);
             }
             for (source, layer, packet) in packets() {
-                if is_video && self.pacing.must_wait(peer) {
+                if is_video && self.pacing.must_wait(peer, &peer_sender.bwe, now) {
                     self.pacing.queue(now, subscriber, (index, track.key), (*source, *layer), packet);
                 } else if subscriber.codec.is_none_or(|codec| codec == packet.codec)
                     && subscriber.subscription.forward(now, *layer, packet, peer_sender, arena).sent

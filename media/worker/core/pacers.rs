@@ -1,7 +1,7 @@
 //! Pacers of subscribers on thin paths: video that waits, so that a frame does not fill the path's queue at once.
 
 use super::track::{PACKET_OVERHEAD, Subscriber};
-use crate::bwe::{PACING_INTERVAL, Pacer};
+use crate::bwe::{BandwidthEstimator, PACING_INTERVAL, Pacer};
 use crate::id::TrackKey;
 use crate::packet::SourcePacket;
 use std::time::Instant;
@@ -40,8 +40,8 @@ impl Pacers {
 
     /// Whether the next video packet of a peer has to be queued.
     #[inline]
-    pub(super) fn must_wait(&self, peer: usize) -> bool {
-        matches!(self.pacers.get(peer), Some(Some(pacer)) if !pacer.is_open())
+    pub(super) fn must_wait(&self, peer: usize, bwe: &BandwidthEstimator, now: Instant) -> bool {
+        matches!(self.pacers.get(peer), Some(Some(pacer)) if !pacer.is_open(bwe.allows_bursts(now)))
     }
 
     pub(super) fn pacer(&mut self, peer: usize) -> Option<&mut Pacer<PacedPacket>> {
