@@ -35,6 +35,14 @@ impl TrackFacts {
         self.info.encryption != lk::encryption::Type::None as i32
     }
 
+    /// Codecs in which subscribers can receive the track. A publisher's video section allows every enabled codec, but the publisher
+    /// sends only the track's own and its backup codecs.
+    pub fn sent_codecs(&self) -> Vec<(Codec, String)> {
+        let mimes = || self.info.codecs.iter().map(|codec| &codec.mime_type).chain([&self.info.mime_type]);
+        let is_sent = |codec: Codec| self.kind == Kind::Audio || mimes().any(|mime| Codec::parse(mime) == Some(codec));
+        self.codecs.iter().filter(|(codec, _)| is_sent(*codec)).cloned().collect()
+    }
+
     /// Lower-case codec names in the order of `codecs`, as dynacast uses them.
     pub fn codec_names(&self) -> Vec<String> {
         let name = |mime: &str| mime.rsplit('/').next().unwrap_or(mime).to_ascii_lowercase();

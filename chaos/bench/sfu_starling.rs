@@ -35,7 +35,7 @@ pub(crate) fn run(announce: impl FnOnce(SocketAddr)) -> io::Result<()> {
 }
 
 fn serve(plane: &MediaPlane, index: u32, join: &Join) -> io::Result<Answerer> {
-    let mut answerer = Answerer::new(CodecPolicy { enabled: vec![Codec::Vp8] }, true);
+    let mut answerer = Answerer::new(CodecPolicy { enabled: vec![Codec::Vp8], receive_only: Vec::new() }, true);
     match join.role {
         Role::Publisher => answerer.publish(PublishedTrack {
             track: TRACK,

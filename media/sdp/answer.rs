@@ -200,6 +200,7 @@ impl Answerer {
     /// [`TrackKey`] is replaced and keeps its section and stream id.
     pub fn subscribe(&mut self, mut track: SubscribedTrack) {
         if let Some(known) = self.subscriptions.iter_mut().find(|known| known.track.track == track.track) {
+            known.has_new_codecs |= known.mid.is_some() && known.track.codecs != track.codecs;
             known.track.replace_with(track);
             known.incompatible = false;
         } else if self.subscriptions.len() < MAX_TRACKS {
@@ -207,7 +208,7 @@ impl Answerer {
             if let Some(stream) = self.previous_streams.get(&track.track) {
                 track.keep_stream_id(stream);
             }
-            self.subscriptions.push(Subscription { track, mid, incompatible: false });
+            self.subscriptions.push(Subscription { track, mid, incompatible: false, has_new_codecs: false });
         }
     }
 
@@ -325,7 +326,10 @@ impl Answerer {
         let section = &offer.sections[index];
         let before = before.get(&section.mid);
         let wanted = !section.rejected && section.is_rtp() && offer.bundled(index);
-        let usable = if wanted { codec_selection::usable(section, &self.policy) } else { Vec::new() };
+        let mut usable = if wanted { codec_selection::usable(section, &self.policy) } else { Vec::new() };
+        if section.direction.sends() {
+            usable.retain(|accepted| !self.policy.receive_only.contains(&accepted.payload.codec));
+        }
         let receivable = !codec_selection::for_publisher(usable.clone(), None, None).is_empty();
         let active = section.direction.sends() && receivable;
         let sdp_cid = section.msid_track().to_owned();

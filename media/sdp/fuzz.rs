@@ -11,7 +11,10 @@ fn local() -> LocalTransport {
 }
 
 fn policy() -> CodecPolicy {
-    CodecPolicy { enabled: vec![Codec::Vp8, Codec::H264, Codec::Vp9, Codec::Av1, Codec::Opus, Codec::Red] }
+    CodecPolicy {
+        enabled: vec![Codec::Vp8, Codec::H264, Codec::Vp9, Codec::Av1, Codec::Opus, Codec::Red],
+        receive_only: Vec::new(),
+    }
 }
 
 fn subscription() -> SubscribedTrack {

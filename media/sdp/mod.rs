@@ -57,6 +57,8 @@ pub struct LocalTransport {
 pub struct CodecPolicy {
     /// Enabled codecs, preferred ones first.
     pub enabled: Vec<Codec>,
+    /// Enabled codecs that the client must not publish.
+    pub receive_only: Vec<Codec>,
 }
 
 /// A track that the client has announced with AddTrack.

@@ -30,6 +30,9 @@ pub(super) struct Subscription {
     pub(super) mid: Option<String>,
     /// A section of the same kind is free, but the client supports none of the track's codecs.
     pub(super) incompatible: bool,
+    /// The track's codecs have changed since the last answer.
+    #[serde(default)]
+    pub(super) has_new_codecs: bool,
 }
 
 impl Subscription {
@@ -54,6 +57,7 @@ pub(super) fn assign_sections(
 ) {
     let mut taken: BTreeSet<String> = BTreeSet::new();
     for subscription in subscriptions.iter_mut() {
+        subscription.has_new_codecs = false;
         let has = subscription.mid.take();
         let keeps = |section: &&AnsweredSection| Some(&section.mid) == has.as_ref() && fits(section, subscription);
         subscription.mid = sections.iter().find(keeps).map(|section| section.mid.clone());
@@ -103,5 +107,6 @@ pub(super) fn missing_sections(
     };
     let ((audios, audio_offer), (videos, video_offer)) = (of(Kind::Audio), of(Kind::Video));
     let leaving = sections.iter().any(|section| section.receiving.needs_inactive && !taken.contains(&section.mid));
-    MissingSections { audios, videos, offer: audio_offer || video_offer || leaving }
+    let has_new_codecs = subscriptions.iter().any(|subscription| subscription.has_new_codecs);
+    MissingSections { audios, videos, offer: audio_offer || video_offer || leaving || has_new_codecs }
 }

@@ -37,9 +37,11 @@ pub(crate) async fn read_message(reader: &mut (impl AsyncRead + Unpin)) -> Optio
     Some(message)
 }
 
-/// The channel and the payload of ChannelData; `None` for a STUN message.
+/// The channel and the payload of ChannelData, without the padding that some clients also add to datagrams (RFC 8656 §12.5).
+/// `None` for a STUN message, and for a datagram that is shorter than its length field says.
 pub(crate) fn channel_data(message: &[u8]) -> Option<(u16, &[u8])> {
-    let (head, payload) = message.split_at_checked(CHANNEL_HEADER)?;
+    let (head, rest) = message.split_at_checked(CHANNEL_HEADER)?;
+    let payload = rest.get(..usize::from(u16::from_be_bytes([head[2], head[3]])))?;
     (head[0] >= CHANNELS).then(|| (u16::from_be_bytes([head[0], head[1]]), payload))
 }
 

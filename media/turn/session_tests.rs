@@ -266,3 +266,10 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn channel_data_ends_at_its_length_field() {
+    assert_eq!(channel_data(b"\x40\x01\0\x05hello\0\0\0"), Some((0x4001, &b"hello"[..])));
+    assert_eq!(channel_data(b"\x40\x01\0\x05hello"), Some((0x4001, &b"hello"[..])));
+    assert_eq!(channel_data(b"\x40\x01\0\x06hello"), None);
+}

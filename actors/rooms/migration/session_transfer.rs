@@ -8,7 +8,7 @@ use crate::participant::state::{OwnTrack, ParticipantState, Subscriber, Subscrip
 use crate::signal::Message;
 use starling_media::command::MediaCommand;
 use starling_media::id::{PeerId, TrackKey};
-use starling_media::sdp::{CodecPolicy, SdpError, next_local_preference};
+use starling_media::sdp::{SdpError, next_local_preference};
 use starling_protocol::livekit as lk;
 use starling_runtime::blob::Blob;
 use std::collections::{BTreeMap, BTreeSet};
@@ -72,7 +72,7 @@ impl ParticipantState {
             return Err(SdpError::Mismatch { reason: "the client has negotiated since the checkpoint" });
         }
         let number = |track: TrackKey| tracks.get(&track).copied();
-        let policy = CodecPolicy { enabled: self.config.codecs.clone() };
+        let policy = self.disabled_codecs.policy(&self.config.codecs);
         self.answerer = transfer.answerer.import(policy.clone(), &number)?;
         self.remote_ufrag = transfer.remote_ufrag;
         import_transport(&mut self.publisher, transfer.publisher);

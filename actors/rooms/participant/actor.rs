@@ -9,6 +9,7 @@ use crate::participant::output_commit::OutputCommit;
 use crate::participant::restore::WorkerEndpoint;
 use crate::participant::state::{ParticipantEffect, ParticipantState, Start};
 use crate::replication::ParticipantRecord;
+use crate::room::client_codecs::DisabledCodecs;
 use crate::room::info::negotiates_channels;
 use crate::room::{FromParticipant, Joined, RoomMessage};
 use crate::session::{Join, SessionOutput};
@@ -471,6 +472,7 @@ pub(crate) fn initial_state(
                 sdk: join.parameters.client.sdk,
                 supports_migration: supports_migration(&join.parameters.client),
                 is_safari: is_safari(&join.parameters.client),
+                disabled_codecs: DisabledCodecs::of(&join.parameters.client),
                 negotiates_channels: negotiates_channels(&join.parameters),
                 media: joined.media,
                 ice_lite: config.ice_lite && !join.parameters.disable_ice_lite,

@@ -36,6 +36,23 @@ pub(crate) fn record_section(track: &mut OwnTrack, mid: &str, sdp_cid: &str, cod
     if is_first {
         track.info.mid = mid.into();
         set_rids(legacy::layers_mut(&mut track.info), rids);
+        let is_negotiated = Codec::parse(&track.info.mime_type).is_some_and(|requested| codecs.contains(&requested));
+        if let Some(first) = codecs.first().filter(|_| !is_negotiated && track.layers.is_empty()) {
+            record_codec(track, *first);
+        }
+    }
+}
+
+/// Records the codec in which the client sends, which may differ from the one that it requested.
+pub(crate) fn record_codec(track: &mut OwnTrack, codec: Codec) {
+    let mime = codec.mime();
+    if track.layers.is_empty() {
+        track.info.mime_type.clone_from(&mime);
+    }
+    if let [only] = &mut track.info.codecs[..]
+        && !only.mime_type.eq_ignore_ascii_case(&mime)
+    {
+        only.mime_type = mime;
     }
 }
 

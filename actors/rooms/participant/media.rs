@@ -59,6 +59,7 @@ impl ParticipantState {
             self.extend_deferral(now);
             self.room(FromParticipant::Connected);
         }
+        self.announce_negotiated_tracks(now);
     }
 
     /// The worker has deleted the peer with its DTLS and SRTP state, so the client cannot resume, only rejoin. If the client

@@ -1,13 +1,14 @@
-//! Published tracks: announced by AddTrack, bound to media sections by SDP, and shown to the room when media arrives.
+//! Published tracks: announced by AddTrack, bound to media sections by SDP, and then announced to the room.
 
 use crate::legacy;
 use crate::participant::description::{
-    codecs_of, layer_mode, mime_of, published_track, record_section, set_ssrc, track_info,
+    codecs_of, layer_mode, mime_of, published_track, record_codec, record_section, set_ssrc, track_info,
 };
 use crate::participant::state::client_return::ClientReturn;
 use crate::participant::state::{OwnTrack, ParticipantState};
 use crate::permission;
 use crate::room::FromParticipant;
+use crate::room::client_codecs::replace_disabled_codecs;
 use crate::signal::Message;
 use crate::track::TrackFacts;
 use starling_media::codec::{Codec, Kind};
@@ -28,7 +29,7 @@ pub(crate) const TRACK_NAME_BYTES_MAX: usize = 1_024;
 
 impl ParticipantState {
     /// The client announces a track, or another codec of one.
-    pub(crate) fn add_track(&mut self, request: lk::AddTrackRequest, now: Instant) {
+    pub(crate) fn add_track(&mut self, mut request: lk::AddTrackRequest, now: Instant) {
         if let Some((reason, text)) = self.refusal_of(&request) {
             self.refuse(reason, &text, Some(Request::AddTrack(request)));
             return;
@@ -37,6 +38,7 @@ impl ParticipantState {
             self.add_codec(&request, now);
             return;
         }
+        replace_disabled_codecs(&mut request, &self.disabled_codecs.publishable(&self.config.codecs));
         let known = self.tracks.iter().find(|(_, track)| track.request.cid == request.cid);
         match known {
             // A resumed client repeats its request, because the answer was lost.
@@ -227,19 +229,10 @@ impl ParticipantState {
     /// The first packet of a layer has arrived.
     pub(crate) fn layer_started(&mut self, key: TrackKey, codec: Codec, layer: u8, ssrc: u32, now: Instant) {
         let Some((sid, track)) = self.tracks.iter_mut().find(|(_, track)| track.key == key) else { return };
-        let mime = codec.mime();
-        if track.layers.is_empty() {
-            track.info.mime_type.clone_from(&mime);
-        }
+        let (mime, before) = (codec.mime(), track.announced.then(|| track.info.clone()));
+        record_codec(track, codec);
         track.layers.insert(layer, ssrc);
         track.announced = true;
-        // The client may send another codec than it requested first.
-        let is_listed = track.info.codecs.iter().any(|known| known.mime_type.eq_ignore_ascii_case(&mime));
-        if let [only] = &mut track.info.codecs[..]
-            && !is_listed
-        {
-            only.mime_type.clone_from(&mime);
-        }
         let of_codec = track.info.codecs.iter_mut().find(|known| known.mime_type.eq_ignore_ascii_case(&mime));
         if let Some(known) = of_codec {
             set_ssrc(&mut known.layers, layer, ssrc);
@@ -247,21 +240,32 @@ impl ParticipantState {
         if track.info.mime_type == mime {
             set_ssrc(legacy::layers_mut(&mut track.info), layer, ssrc);
         }
-        let sid = sid.clone();
+        let (sid, has_changed) = (sid.clone(), before.as_ref() != Some(&track.info));
         if self.must_stay_muted(&sid) {
             // Clients ignore the request until they have finished publishing the track.
             self.mute_by_server(&sid, true, now);
         }
-        self.announce_track(&sid, now);
+        if has_changed {
+            self.announce_track(&sid, now);
+        }
     }
 
-    /// Sends the room the track's current description, once the track is announced. A muted track is announced by its section,
-    /// because it may never send a packet.
+    /// Announces the tracks that were negotiated before the publisher's connection was established.
+    pub(crate) fn announce_negotiated_tracks(&mut self, now: Instant) {
+        let waiting: Vec<String> =
+            self.tracks.iter().filter(|(_, track)| !track.announced).map(|(sid, _)| sid.clone()).collect();
+        for sid in waiting {
+            self.announce_track(&sid, now);
+        }
+    }
+
+    /// Sends the room the track's current description, unless the track still waits for its section, its connection or its
+    /// first packet.
     pub(crate) fn announce_track(&mut self, track_sid: &str, now: Instant) {
         let unix_micro = self.calendar.unix_ms(now).saturating_mul(1_000);
         let publisher_sid = self.sid.clone();
         let Some(track) = self.tracks.get_mut(track_sid) else { return };
-        track.announced |= track.info.muted && !track.sections.is_empty();
+        track.announced |= self.publisher.connected && !track.sections.is_empty() && !awaits_packet(track, self.sdk);
         if !track.announced {
             return;
         }
@@ -301,6 +305,14 @@ impl ParticipantState {
             None => self.refuse(Reason::NotFound, "no such track", Some(Request::UpdateVideoTrack(request))),
         }
     }
+}
+
+/// Whether a negotiated track is announced only with its first packet. As in LiveKit, this applies to simulcast, whose streams are
+/// unknown until then, and to video of Go's SDK, which may send any negotiated codec. A muted track may never send a packet.
+fn awaits_packet(track: &OwnTrack, sdk: i32) -> bool {
+    let has_rids = legacy::layers(&track.info).iter().any(|layer| !layer.rid.is_empty());
+    let is_go = sdk == lk::client_info::Sdk::Go as i32;
+    track.published.kind == Kind::Video && !track.info.muted && (has_rids || is_go)
 }
 
 /// Cuts off list entries beyond `TRACK_LIST_MAX`.

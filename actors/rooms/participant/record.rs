@@ -18,6 +18,7 @@ impl ParticipantState {
             sdk: self.sdk,
             supports_migration: self.supports_migration,
             is_safari: self.is_safari,
+            disabled_codecs: self.disabled_codecs.clone(),
             negotiates_channels: self.negotiates_channels,
             media: self.media_settings,
             ice_lite: publisher.ice_lite,

@@ -67,6 +67,7 @@ impl ParticipantState {
             sdk: record.sdk,
             supports_migration: record.supports_migration,
             is_safari: record.is_safari,
+            disabled_codecs: record.disabled_codecs,
             negotiates_channels: record.negotiates_channels,
             media: record.media,
             ice_lite: record.ice_lite,

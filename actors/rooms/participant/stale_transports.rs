@@ -9,7 +9,7 @@ use crate::participant::subscribe::subscribed_track;
 use crate::signal;
 use starling_media::codec::ExtensionIds;
 use starling_media::command::{MediaCommand, Quality};
-use starling_media::sdp::{Answerer, CodecPolicy, Offerer};
+use starling_media::sdp::{Answerer, Offerer};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -82,7 +82,7 @@ impl ParticipantState {
         self.senders.clear();
         self.sections = (ExtensionIds::default(), Vec::new());
         (self.negotiate_at, self.negotiated_at) = (None, None);
-        let policy = CodecPolicy { enabled: self.config.codecs.clone() };
+        let policy = self.disabled_codecs.policy(&self.config.codecs);
         self.answerer = Answerer::new(policy.clone(), self.subscriber.is_none()).avoid_section_reuse(self.is_safari);
         for track in self.tracks.values_mut() {
             track.codecs = codecs_of(track);

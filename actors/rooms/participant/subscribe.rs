@@ -42,7 +42,7 @@ impl ParticipantState {
             self.update_deferred(facts);
             return;
         };
-        let codecs_changed = subscription.facts.codecs != facts.codecs;
+        let codecs_changed = subscription.facts.sent_codecs() != facts.sent_codecs();
         let (ssrc, rtx_ssrc) = subscription.ssrcs;
         subscription.facts = facts;
         subscription.preference = preference;
@@ -230,7 +230,7 @@ pub(crate) fn subscribed_track(facts: &TrackFacts, ssrc: u32, rtx_ssrc: u32, syn
         track_sid: facts.info.sid.clone(),
         stream_id: facts.stream_id(sync_streams),
         kind: facts.kind,
-        codecs: facts.codecs.clone(),
+        codecs: facts.sent_codecs(),
         ssrc,
         rtx_ssrc,
         stereo,

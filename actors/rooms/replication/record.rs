@@ -1,6 +1,7 @@
 //! The room document, its records, and its changes.
 
 use crate::config::MediaSettings;
+use crate::room::client_codecs::DisabledCodecs;
 use crate::webhook::state::PendingWebhook;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use starling_media::codec::{Codec, Kind};
@@ -123,6 +124,7 @@ pub struct ParticipantRecord {
     #[serde(rename = "follows")]
     pub supports_migration: bool,
     pub is_safari: bool,
+    pub disabled_codecs: DisabledCodecs,
     /// Client and server open the data channels without messages.
     pub negotiates_channels: bool,
     pub media: MediaSettings,

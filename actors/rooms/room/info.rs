@@ -2,9 +2,9 @@
 
 use crate::config::{Limits, RoomsConfig, enabled_codecs};
 use crate::participant::ToParticipant;
+use crate::room::client_codecs::DisabledCodecs;
 use crate::room::entry::ENTRY_ATTRIBUTE;
 use crate::room::preset::settings_of;
-use crate::room::publish_codecs::publish_codecs;
 use crate::room::state::RoomState;
 use crate::session::Join;
 use crate::{permission, signal};
@@ -57,13 +57,15 @@ fn ping_times((interval, timeout): (u32, u32), client: &lk::ClientInfo) -> (i32,
 pub(crate) fn join_response(config: &RoomsConfig, parameters: &JoinParameters) -> lk::JoinResponse {
     let client = &parameters.client;
     let (ping_interval, ping_timeout) = ping_times((config.ping_interval_s, config.ping_timeout_s), client);
+    let disabled_codecs = DisabledCodecs::of(client);
     lk::JoinResponse {
         server_version: config.node.version.clone(),
         server_region: config.node.region.clone(),
         server_info: Some(server_info(config, negotiates_channels(parameters))),
         ping_interval,
         ping_timeout,
-        enabled_publish_codecs: enabled_codecs(&publish_codecs(&config.codecs, client)),
+        enabled_publish_codecs: enabled_codecs(&disabled_codecs.publishable(&config.codecs)),
+        client_configuration: disabled_codecs.client_configuration(),
         fast_publish: true,
         ..Default::default()
     }

@@ -8,6 +8,7 @@ use crate::participant::ToParticipant;
 use crate::permission;
 use crate::replication::ParticipantRecord;
 use crate::revocation::Revocation;
+use crate::room::client_codecs::DisabledCodecs;
 use crate::room::info;
 use crate::room::microphones::mark_muted;
 use crate::room::state::{Joined, Member, Resumable, RoomEffect, RoomState};
@@ -320,6 +321,7 @@ pub(crate) fn own_record(
         sdk: join.parameters.client.sdk,
         supports_migration: crate::migration::supports_migration(&join.parameters.client),
         is_safari: crate::migration::is_safari(&join.parameters.client),
+        disabled_codecs: DisabledCodecs::of(&join.parameters.client),
         ice_lite: config.ice_lite && !join.parameters.disable_ice_lite,
         allow_pause: join.parameters.subscriber_allow_pause,
         local_preference: starling_media::sdp::FIRST_LOCAL_PREFERENCE,

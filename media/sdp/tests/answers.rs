@@ -302,7 +302,7 @@ fn plain_opus_may_become_red_unless_it_is_encrypted() {
 
 #[test]
 fn unsupported_sections_are_rejected_in_place() {
-    let mut a = Answerer::new(CodecPolicy { enabled: vec![Codec::Opus] }, false);
+    let mut a = Answerer::new(CodecPolicy { enabled: vec![Codec::Opus], receive_only: Vec::new() }, false);
     let parts = [part("video", "v", "sendonly"), part("audio", "a", "rejected"), part("audio", "b", "sendonly")];
     let text = offer(&parts).replace("a=group:BUNDLE v a b", "a=group:BUNDLE v b");
     let (answer, n) = a.apply_offer(&local(), &text).unwrap();

@@ -140,7 +140,10 @@ pub(super) fn local() -> LocalTransport {
 }
 
 pub(super) fn policy() -> CodecPolicy {
-    CodecPolicy { enabled: vec![Codec::Vp8, Codec::H264, Codec::Vp9, Codec::Av1, Codec::Opus, Codec::Red] }
+    CodecPolicy {
+        enabled: vec![Codec::Vp8, Codec::H264, Codec::Vp9, Codec::Av1, Codec::Opus, Codec::Red],
+        receive_only: Vec::new(),
+    }
 }
 
 pub(super) fn published(track: u64, kind: Kind, cid: &str) -> PublishedTrack {

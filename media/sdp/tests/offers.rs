@@ -136,7 +136,7 @@ fn mismatched_answer_is_refused_and_the_offer_stays_open() {
 
 #[test]
 fn disabled_codec_is_not_offered() {
-    let mut o = Offerer::new(CodecPolicy { enabled: vec![Codec::Opus] });
+    let mut o = Offerer::new(CodecPolicy { enabled: vec![Codec::Opus], receive_only: Vec::new() });
     o.subscribe(subscribed(1, Kind::Video));
     o.request_offer();
     assert_eq!(o.create_offer(&local()).unwrap().matches("\r\nm=").count(), 1);

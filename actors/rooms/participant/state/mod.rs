@@ -12,6 +12,7 @@ use crate::participant::state::deferred_subscriptions::DeferredSubscriptions;
 use crate::participant::state::relayed_peer::RelayedPeer;
 use crate::permission;
 use crate::room::FromParticipant;
+use crate::room::client_codecs::DisabledCodecs;
 use crate::room::entry::is_waiting;
 use crate::signal::{self, Message};
 use crate::track::TrackFacts;
@@ -19,7 +20,7 @@ use starling_media::codec::{Candidate, Channels, Codec, ExtensionIds, IceCredent
 use starling_media::command::{MediaCommand, Preference, Quality};
 use starling_media::id::{PeerId, RoomKey, TrackKey};
 use starling_media::sdp::{
-    Answerer, CodecPolicy, FIRST_LOCAL_PREFERENCE, LocalTransport, Offerer, PublishedTrack, next_local_preference,
+    Answerer, FIRST_LOCAL_PREFERENCE, LocalTransport, Offerer, PublishedTrack, next_local_preference,
 };
 use starling_media::transport::Certificate;
 use starling_protocol::livekit as lk;
@@ -76,6 +77,7 @@ pub(crate) struct Start {
     /// Whether the client's SDK follows its server to another address.
     pub supports_migration: bool,
     pub is_safari: bool,
+    pub disabled_codecs: DisabledCodecs,
     pub negotiates_channels: bool,
     pub media: MediaSettings,
     pub ice_lite: bool,
@@ -202,6 +204,7 @@ pub(crate) struct ParticipantState {
     pub supports_migration: bool,
     /// Whether the client is a page in Safari, or in another browser of an iPhone or iPad.
     pub is_safari: bool,
+    pub disabled_codecs: DisabledCodecs,
     pub negotiates_channels: bool,
     pub media_settings: MediaSettings,
     pub allow_pause: Option<bool>,
@@ -240,7 +243,7 @@ impl ParticipantState {
         seed: u64,
         now: Instant,
     ) -> Self {
-        let policy = CodecPolicy { enabled: config.codecs.clone() };
+        let policy = start.disabled_codecs.policy(&config.codecs);
         let transport = |peer: PeerId, ice: IceCredentials| Transport {
             peer,
             local: LocalTransport {
@@ -301,6 +304,7 @@ impl ParticipantState {
             sdk: start.sdk,
             supports_migration: start.supports_migration,
             is_safari: start.is_safari,
+            disabled_codecs: start.disabled_codecs,
             negotiates_channels: start.negotiates_channels,
             media_settings: start.media,
             allow_pause: start.allow_pause,

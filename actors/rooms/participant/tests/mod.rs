@@ -14,6 +14,7 @@ use super::message::Resume;
 use super::state::{ParticipantEffect, ParticipantState, Start};
 use crate::config::{RoomsConfig, TokenSigner};
 use crate::room::FromParticipant;
+use crate::room::client_codecs::DisabledCodecs;
 use crate::signal::Message;
 use crate::track::TrackFacts;
 use starling_media::codec::{Codec, IceCredentials, Kind};
@@ -91,6 +92,7 @@ impl Client {
         let start = Start {
             supports_migration: true,
             is_safari: false,
+            disabled_codecs: DisabledCodecs::default(),
             negotiates_channels: false,
             media: crate::config::MediaSettings::default(),
             sid: "PA_alice".into(),
@@ -127,6 +129,12 @@ impl Client {
             id: 4,
             ..Default::default()
         }))
+    }
+
+    /// Establishes the publisher's connection.
+    fn connect(&mut self) -> Vec<Seen> {
+        self.state.handle_media(MediaEvent::PeerConnected { peer: PUBLISHER }, self.now);
+        self.seen()
     }
 
     fn pass(&mut self, time: Duration) -> Vec<Seen> {

@@ -3,7 +3,7 @@
 use super::*;
 
 #[test]
-fn a_track_is_published_before_its_answer_and_announced_with_its_first_packet() {
+fn a_negotiated_track_is_announced_once_its_connection_is_up() {
     let mut client = Client::v1();
     let info = client.publish(microphone());
     assert!(info.sid.starts_with("TR_AM") && info.stream == "camera");
@@ -11,18 +11,21 @@ fn a_track_is_published_before_its_answer_and_announced_with_its_first_packet() 
     assert_eq!(seen[..3], [Seen::Media("remote"), Seen::Media("receivers"), Seen::Media("senders")]);
     let Some(Seen::Send(Message::Answer(answer))) = seen.last() else { panic!("{seen:?}") };
     assert_eq!(answer.id, 4);
-    let key = client.state.tracks[&info.sid].key;
-    let event = MediaEvent::LayerStarted { peer: PUBLISHER, track: key, codec: Codec::Opus, layer: 0, ssrc: 9 };
-    client.state.handle_media(event, client.now);
-    let seen = client.seen();
-    let Some(Seen::Room(FromParticipant::TrackChanged(facts))) = seen.first() else { panic!("{seen:?}") };
+    let seen = client.connect();
+    let [Seen::Room(FromParticipant::Connected), Seen::Room(FromParticipant::TrackChanged(facts))] = &seen[..] else {
+        panic!("{seen:?}")
+    };
     assert_eq!((facts.info.mid.as_str(), facts.info.mime_type.as_str()), ("0", "audio/opus"));
     assert!(facts.info.version.is_some());
+    let event = MediaEvent::LayerStarted { peer: PUBLISHER, track: facts.key, codec: Codec::Opus, layer: 0, ssrc: 9 };
+    client.state.handle_media(event, client.now);
+    assert_eq!(client.seen(), [], "the first packet changes nothing");
 }
 
 #[test]
 fn a_muted_track_is_announced_by_its_section() {
     let mut client = Client::v1();
+    client.connect();
     client.publish(lk::AddTrackRequest { muted: true, ..microphone() });
     let seen = client.offer(&offer("aaaa", Some("mic")));
     assert!(seen.contains(&Seen::Media("muted")));
@@ -34,6 +37,7 @@ fn a_muted_track_is_announced_by_its_section() {
 #[test]
 fn a_section_that_ends_unpublishes_its_track_and_admits_the_queued_one() {
     let mut client = Client::v1();
+    client.connect();
     let info = client.publish(lk::AddTrackRequest { muted: true, ..microphone() });
     client.offer(&offer("aaaa", Some("mic")));
     let seen = client.ask(Request::AddTrack(microphone()));
@@ -76,6 +80,7 @@ fn forbidden_and_too_many_tracks_are_refused_with_their_request() {
 #[test]
 fn a_revoked_publish_permission_unpublishes_the_track() {
     let mut client = Client::v1();
+    client.connect();
     let info = client.publish(lk::AddTrackRequest { muted: true, ..microphone() });
     client.offer(&offer("aaaa", Some("mic")));
     let permission = Box::new(lk::ParticipantPermission { can_subscribe: true, ..Default::default() });

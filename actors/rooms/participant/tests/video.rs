@@ -216,3 +216,73 @@ fn refusals_of_tracks_name_the_limit() {
     let refusal = text(client.ask(Request::AddTrack(microphone())));
     assert_eq!(refusal, "20 tracks are published, which is the limit of a participant");
 }
+
+#[test]
+fn only_simulcast_and_video_of_go_wait_for_their_first_packet() {
+    use lk::client_info::Sdk;
+    for (sdk, rids, muted, is_announced) in [
+        (Sdk::Js, &[][..], false, true),
+        (Sdk::Js, &["q", "h", "f"], false, false),
+        (Sdk::Js, &["q", "h", "f"], true, true),
+        (Sdk::Go, &[], false, false),
+    ] {
+        let mut client = Client::v1();
+        client.state.sdk = sdk as i32;
+        client.connect();
+        client.publish(lk::AddTrackRequest { muted, ..camera(&[("vp8", "cam")]) });
+        let seen = client.offer(&video(&[("0", "cam", 96, "VP8", rids)]));
+        let announces = |seen: &Seen| matches!(seen, Seen::Room(FromParticipant::TrackChanged(_)));
+        assert_eq!(seen.iter().any(announces), is_announced, "{sdk:?} {rids:?} {muted}");
+    }
+}
+
+#[test]
+fn a_disabled_codec_is_replaced_in_the_track_and_left_out_of_the_answer() {
+    let mut client = Client::v1();
+    let firefox = lk::ClientInfo { browser: "firefox".into(), os: "linux".into(), ..Default::default() };
+    client.state.disabled_codecs = DisabledCodecs::of(&firefox);
+    let policy = client.state.disabled_codecs.policy(&client.state.config.codecs);
+    client.state.answerer = starling_media::sdp::Answerer::new(policy, true);
+    let info = client.publish(camera(&[("h264", "cam"), ("vp8", "")]));
+    let codecs: Vec<_> = info.codecs.iter().map(|codec| (codec.mime_type.as_str(), codec.cid.as_str())).collect();
+    assert_eq!(codecs, [("video/VP8", "cam")]);
+    let both =
+        video(&[("0", "cam", 96, "VP8", &[])]).replace("SAVPF 96", "SAVPF 102 96") + "a=rtpmap:102 H264/90000\r\n";
+    let seen = client.offer(&both);
+    let Some(Seen::Send(Message::Answer(answer))) = seen.last() else { panic!("{seen:?}") };
+    assert!(answer.sdp.contains("VP8/") && !answer.sdp.contains("H264/"), "{}", answer.sdp);
+}
+
+/// Bob's video in `codec`, in a section that allows VP8 and H.264.
+fn bobs_video(codec: Codec) -> Box<TrackFacts> {
+    let mut facts = bobs(7, Kind::Video);
+    facts.info.mime_type = codec.mime();
+    facts.codecs = vec![(Codec::H264, String::new()), (Codec::Vp8, String::new())];
+    Box::new(facts)
+}
+
+fn receives_vp8() -> String {
+    video(&[("0", "none", 96, "VP8", &[])]).replace("sendonly", "recvonly")
+}
+
+#[test]
+fn a_subscriber_without_the_codec_gets_an_error_and_no_other_codec() {
+    let mut client = Client::v1();
+    client.state.handle_room(ToParticipant::Subscribe(bobs_video(Codec::H264)), client.now);
+    let seen = client.offer(&receives_vp8());
+    let err = lk::SubscriptionError::SeCodecUnsupported as i32;
+    let response = lk::SubscriptionResponse { track_sid: "TR_7".into(), err };
+    assert!(seen.contains(&Seen::Send(Message::SubscriptionResponse(response))), "{seen:?}");
+    assert!(client.state.senders.is_empty());
+}
+
+#[test]
+fn a_subscriber_negotiates_again_if_the_publisher_sends_another_codec() {
+    let mut client = Client::v1();
+    client.state.handle_room(ToParticipant::Subscribe(bobs_video(Codec::Vp8)), client.now);
+    client.offer(&receives_vp8());
+    let asks = |seen: &Seen| matches!(seen, Seen::Send(Message::MediaSectionsRequirement(_)));
+    assert!(!client.pass(Duration::from_secs(1)).iter().any(asks));
+    client.state.handle_room(ToParticipant::TrackChanged(bobs_video(Codec::H264)), client.now);
+    assert!(client.pass(Duration::from_secs(1)).iter().any(asks));
+}
