@@ -3,6 +3,7 @@
 
 #![expect(deprecated, reason = "clients of many ages read and write LiveKit's deprecated fields")]
 
+use starling_media::codec::Channel;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::AudioTrackFeature::{TfNoDtx, TfStereo};
 
@@ -75,9 +76,24 @@ pub(crate) fn sender(user: &lk::UserPacket) -> &str {
     &user.participant_sid
 }
 
-/// Destinations inside a user packet: identities and sids.
-pub(crate) fn destinations(user: &lk::UserPacket) -> (&[String], &[String]) {
-    (&user.destination_identities, &user.destination_sids)
+/// Sets the kind of a packet, by which SDKs report it as reliable or lossy, and has both of its lists of destinations agree.
+pub(crate) fn complete_packet(packet: &mut lk::DataPacket, channel: Channel) {
+    packet.set_kind(if channel == Channel::Lossy {
+        lk::data_packet::Kind::Lossy
+    } else {
+        lk::data_packet::Kind::Reliable
+    });
+    if let Some(lk::data_packet::Value::User(user)) = &mut packet.value {
+        if packet.destination_identities.is_empty() {
+            packet.destination_identities.clone_from(&user.destination_identities);
+        } else {
+            user.destination_identities.clone_from(&packet.destination_identities);
+        }
+    }
+}
+
+pub(crate) fn destination_sids(user: &lk::UserPacket) -> &[String] {
+    &user.destination_sids
 }
 
 /// The message that requests the qualities that subscribers need from a publisher. Old clients read only those of the

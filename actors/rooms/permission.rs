@@ -35,6 +35,8 @@ pub(crate) fn into_grants(permission: &lk::ParticipantPermission, grants: &mut V
         permission.can_publish_sources.iter().filter_map(|source| source_name(*source)).map(Into::into).collect();
     grants.can_update_own_metadata = Some(permission.can_update_metadata);
     grants.hidden = permission.hidden;
+    // `agent` stays as it is: that grant also lets a token register workers for all rooms.
+    grants.recorder = legacy::is_recorder(permission);
     grants.can_subscribe_metrics = Some(permission.can_subscribe_metrics);
     grants.can_manage_agent_session = Some(permission.can_manage_agent_session);
 }

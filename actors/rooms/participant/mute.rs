@@ -5,6 +5,7 @@ use crate::permission::MUTED_ATTRIBUTE;
 use starling_media::codec::Kind;
 use starling_media::command::MediaCommand;
 use starling_protocol::livekit as lk;
+use starling_protocol::livekit::request_response::{Reason, Request};
 use starling_protocol::livekit::signal_response::Message;
 use std::time::Instant;
 
@@ -23,7 +24,10 @@ impl ParticipantState {
     }
 
     pub(crate) fn mute_by_client(&mut self, track_sid: &str, muted: bool, now: Instant) {
-        if !muted && self.must_stay_muted(track_sid) {
+        if !self.tracks.contains_key(track_sid) {
+            let request = Request::Mute(lk::MuteTrackRequest { sid: track_sid.into(), muted });
+            self.refuse(Reason::NotFound, "no such track", Some(request));
+        } else if !muted && self.must_stay_muted(track_sid) {
             // Without an announcement, to which livekit-client could respond with the same request.
             self.send(Message::Mute(lk::MuteTrackRequest { sid: track_sid.into(), muted: true }));
         } else {

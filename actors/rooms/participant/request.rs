@@ -35,7 +35,7 @@ impl ParticipantState {
             Request::Mute(request) => self.mute_by_client(&request.sid, request.muted, now),
             Request::Subscription(request) => self.room(FromParticipant::UpdateSubscription(request)),
             Request::TrackSetting(request) => self.apply_track_settings(&request),
-            Request::Leave(_) => self.end(DisconnectReason::ClientInitiated, None, true),
+            Request::Leave(request) => self.end(leave_reason(&request), None, true),
             #[expect(deprecated, reason = "replaced by UpdateTrackSettings and dynacast")]
             Request::UpdateLayers(_) => {}
             Request::SubscriptionPermission(request) => self.room(FromParticipant::SubscriptionPermission(request)),
@@ -125,6 +125,15 @@ impl ParticipantState {
             self.settings.insert(track_sid.clone(), settings);
             self.update_preference(track_sid);
         }
+    }
+}
+
+/// The reason that others see when a client leaves. A client cannot claim one of the server's reasons, such as a removal.
+fn leave_reason(request: &lk::LeaveRequest) -> DisconnectReason {
+    use DisconnectReason::{AgentError, ClientInitiated, UserRejected, UserUnavailable};
+    match request.reason() {
+        reason @ (UserUnavailable | UserRejected | AgentError) => reason,
+        _ => ClientInitiated,
     }
 }
 

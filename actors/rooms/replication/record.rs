@@ -54,6 +54,9 @@ pub struct RoomRecord {
     pub room: Blob,
     /// Whether the room settings of a token were applied.
     pub is_settled: bool,
+    /// Whether the webhook `room_started` still waits for the request that configures the room.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub start_is_unreported: bool,
     pub sif_trailer: Blob,
     /// Recordings of the room: `lk::EgressInfo` by `EG_…`.
     pub recordings: BTreeMap<String, Blob>,

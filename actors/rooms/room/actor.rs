@@ -118,7 +118,7 @@ impl Actor for RoomActor {
             Some(document) => RoomState::restore(config, key, &name, *document, numbers, calendar, seed),
             None => {
                 let mut state = RoomState::new(config, key, &name, None, numbers, calendar, seed);
-                state.report_start(calendar.at);
+                state.start_is_unreported = true;
                 (state, Vec::new())
             }
         };

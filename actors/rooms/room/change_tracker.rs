@@ -94,6 +94,7 @@ impl RoomState {
         RoomRecord {
             room: Blob::of(&room),
             is_settled: !self.unconfigured,
+            start_is_unreported: self.start_is_unreported,
             sif_trailer: self.sif_trailer.clone().into(),
             recordings: self.recordings.iter().map(|(id, info)| (id.clone(), Blob::of(info))).collect(),
             paused: self.paused.clone(),

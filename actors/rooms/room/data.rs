@@ -12,6 +12,7 @@ use starling_media::command::MediaCommand;
 use starling_media::id::PeerId;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::data_packet::Value;
+use starling_protocol::livekit::data_stream::header::ContentHeader;
 use starling_protocol::livekit::participant_info::Kind;
 use starling_runtime::blob::Blob;
 use starling_runtime::clock::millis;
@@ -114,6 +115,7 @@ impl RoomState {
         // As in LiveKit, messages of a hidden participant do not reveal who it is.
         let identity = if member.visible() { member.info.identity.as_str() } else { "" };
         set_sender(&mut packet, sid, identity, is_agent);
+        legacy::complete_packet(&mut packet, channel);
         if is_new.is_ok() && matches!(packet.value, Some(Value::Metrics(_))) {
             self.changes.add_used_sequence(sid, sequence, nonce);
             self.forward_metrics(sid, channel, &packet);
@@ -278,19 +280,26 @@ fn set_sender(packet: &mut lk::DataPacket, sid: &str, identity: &str, is_agent: 
         packet.participant_identity = identity.into();
     }
     packet.participant_sid = sid.into();
-    if let Some(Value::User(user)) = &mut packet.value {
-        legacy::stamp(user, sid, identity);
+    let speaks_for_other = packet.participant_identity != identity;
+    match &mut packet.value {
+        // SDKs look the sender of a user packet up by this sid.
+        Some(Value::User(user)) => legacy::stamp(user, if identity.is_empty() { "" } else { sid }, identity),
+        Some(Value::ChatMessage(message)) => message.generated |= speaks_for_other,
+        Some(Value::StreamHeader(header)) => {
+            if let Some(ContentHeader::TextHeader(text)) = &mut header.content_header {
+                text.generated |= speaks_for_other;
+            }
+        }
+        _ => {}
     }
 }
 
 fn destinations(packet: &lk::DataPacket) -> Result<Destinations, DropReason> {
-    let mut identities = packet.destination_identities.clone();
-    let mut sids = Vec::new();
-    if let Some(Value::User(user)) = &packet.value {
-        let (more, by_sid) = legacy::destinations(user);
-        identities.extend_from_slice(more);
-        sids.extend_from_slice(by_sid);
-    }
+    let identities = packet.destination_identities.clone();
+    let sids = match &packet.value {
+        Some(Value::User(user)) => legacy::destination_sids(user).to_vec(),
+        _ => Vec::new(),
+    };
     if identities.len() + sids.len() > DATA_DESTINATIONS_MAX {
         return Err(DropReason::TooManyDestinations);
     }

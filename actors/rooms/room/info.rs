@@ -7,7 +7,7 @@ use crate::room::entry::ENTRY_ATTRIBUTE;
 use crate::room::preset::settings_of;
 use crate::room::state::RoomState;
 use crate::session::Join;
-use crate::{permission, signal};
+use crate::{legacy, permission, signal};
 use starling_protocol::join::{Dialect, JoinParameters};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::State;
@@ -18,6 +18,8 @@ use std::time::{Duration, Instant};
 /// Version of LiveKit's protocol for clients without negotiated data channels, and for those with them.
 const PROTOCOL: i32 = 17;
 const PROTOCOL_WITH_NEGOTIATED_CHANNELS: i32 = 18;
+/// Version of the protocol between the server and workers of agents.
+const AGENT_PROTOCOL: i32 = 1;
 
 /// Whether client and server open the data channels without messages: protocol 18, with one peer connection.
 pub(crate) fn negotiates_channels(parameters: &JoinParameters) -> bool {
@@ -32,6 +34,7 @@ pub fn server_info(config: &RoomsConfig, negotiates_channels: bool) -> lk::Serve
         protocol: if negotiates_channels { PROTOCOL_WITH_NEGOTIATED_CHANNELS } else { PROTOCOL },
         region: config.node.region.clone(),
         node_id: config.node.node_id.clone(),
+        agent_protocol: AGENT_PROTOCOL,
         ..Default::default()
     }
 }
@@ -66,7 +69,6 @@ pub(crate) fn join_response(config: &RoomsConfig, parameters: &JoinParameters) -
         ping_timeout,
         enabled_publish_codecs: enabled_codecs(&disabled_codecs.publishable(&config.codecs)),
         client_configuration: disabled_codecs.client_configuration(),
-        fast_publish: true,
         ..Default::default()
     }
 }
@@ -203,15 +205,13 @@ impl RoomState {
         member.info.attributes.retain(|_, value| !value.is_empty());
         let was_visible = member.visible();
         if let Some(permission) = permission {
-            member.permission = permission.clone();
-            member.info.permission = Some(permission.clone());
-            self.to(&sid, ToParticipant::PermissionChanged(Box::new(permission)));
+            self.set_permission(&sid, permission, now);
         }
         self.announce(&sid, false, now);
         self.send_own_info(&sid);
         self.reconcile_subscriber(&sid);
+        self.count_participants(now);
         if enters {
-            self.count_participants(now);
             self.entered(&sid, now);
         }
         let member = self.members.get(&sid)?;
@@ -225,6 +225,25 @@ impl RoomState {
         Some(info)
     }
 
+    /// Replaces a participant's permission, and removes the tracks that it no longer allows.
+    fn set_permission(&mut self, sid: &str, permission: lk::ParticipantPermission, now: Instant) {
+        let Some(member) = self.members.get_mut(sid) else { return };
+        let is_recorder = legacy::is_recorder(&permission);
+        if is_recorder != legacy::is_recorder(&member.permission) && member.forwarded_by.is_none() {
+            member.own.claims.video.recorder = is_recorder;
+            member.dependent = permission::is_dependent(&member.own.claims);
+        }
+        member.permission = permission.clone();
+        member.info.permission = Some(permission.clone());
+        member.info.is_publisher &= permission.can_publish;
+        let is_forbidden = |track: &&lk::TrackInfo| !permission::may_publish(&permission, track.source);
+        let forbidden: Vec<String> =
+            member.info.tracks.iter().filter(is_forbidden).map(|track| track.sid.clone()).collect();
+        self.to(sid, ToParticipant::PermissionChanged(Box::new(permission)));
+        self.unpublish_tracks(sid, &forbidden, now);
+        self.update_closing_time(now);
+    }
+
     /// Changes the room's settings for the server API, where the request has any.
     pub(crate) fn create(&mut self, request: lk::CreateRoomRequest, now: Instant) -> lk::Room {
         let settings = settings_of(&request);
@@ -232,6 +251,7 @@ impl RoomState {
         let before = self.room.clone();
         self.apply_settings(settings);
         self.changes.mark_room();
+        self.report_start(now);
         if self.unconfigured || !agents.is_empty() {
             self.dispatch_configured(agents, now);
         }

@@ -63,6 +63,7 @@ impl RunningRoom {
     ) -> Result<Session, JoinError> {
         let settings = preset::of_token(&join.claims, &self.context.config.room.presets);
         self.state.configure(settings.as_deref(), now);
+        self.state.report_start(now);
         let mut join = join.clone();
         self.state.restore_role(&mut join.claims);
         let joined = self.state.join(&join, now)?;

@@ -50,6 +50,7 @@ impl RoomState {
             state.room = lk::Room { name: name.into(), num_participants: 0, num_publishers: 0, ..known };
             state.sif_trailer = room.sif_trailer.bytes().to_vec();
             state.unconfigured = !room.is_settled;
+            state.start_is_unreported = room.start_is_unreported;
         }
         state.egress = room.egress.read().unwrap_or_default();
         state.media = room.media;
@@ -146,7 +147,7 @@ impl RoomState {
         let tracks = self.tracks_of(sid, &record.own.tracks, keys, now);
         info.version = info.version.saturating_add(RESTORED_VERSION_STEP);
         info.tracks = tracks.values().map(|track| track.facts.info.clone()).collect();
-        info.is_publisher = !tracks.is_empty();
+        info.is_publisher |= !tracks.is_empty();
         let (publisher, subscriber) = self.new_peers(record.own.is_dual);
         let audience = record.audience.read().ok()?;
         Some(Member {

@@ -88,6 +88,7 @@ impl RoomState {
             participant: Some(info),
             other_participants,
             subscriber_primary,
+            fast_publish: join.claims.video.can_publish.unwrap_or(true),
             sif_trailer: self.sif_trailer.clone(),
             ice_servers: self.config.ice_servers_for_client(&sid, self.calendar.unix_ms(now) / 1_000),
             ..info::join_response(&self.config, &join.parameters)
@@ -179,18 +180,23 @@ impl RoomState {
             self.meeting.end();
             self.apply_meeting_effects(now);
         }
-        self.report_finish(now);
         self.terminate_jobs();
         let sids: Vec<String> = self.members.keys().cloned().collect();
-        for sid in sids {
-            self.to(&sid, ToParticipant::Leave { reason, action });
-            self.effects.push_back(RoomEffect::Forget { sid });
+        for sid in &sids {
+            self.flush_reorder_buffer(sid, now);
+            self.to(sid, ToParticipant::Leave { reason, action });
         }
-        self.changes.mark_everything();
-        self.members.clear();
-        self.identities.clear();
-        self.track_owners.clear();
+        // From here on participants receive nothing, so that each departure is not sent to all the others.
         self.closed = true;
+        if self.retired {
+            // The next host continues them.
+            self.forwards.clear();
+        }
+        for sid in &sids {
+            self.remove(sid, reason, now);
+        }
+        self.report_finish(now);
+        self.changes.mark_everything();
         self.closes_at = None;
         self.effects.push_back(RoomEffect::Closed);
     }
@@ -209,7 +215,6 @@ impl RoomState {
         self.flush_reorder_buffer(sid, now);
         let Some(mut member) = self.members.remove(sid) else { return };
         let (info, was_agent) = (member.info.clone(), member.info.kind == Kind::Agent as i32);
-        self.report_departure(info.clone(), now);
         self.forwarding_ended(&member, reason);
         self.changes.mark_session(sid);
         // The same participant has joined again.
@@ -231,21 +236,21 @@ impl RoomState {
         self.expire_server_calls(now);
         self.remove_quality_requests(sid, now);
         self.forget_speaker(sid);
+        let departed = lk::ParticipantInfo {
+            state: State::Disconnected as i32,
+            disconnect_reason: reason as i32,
+            version: info.version + 1,
+            tracks: Vec::new(),
+            data_tracks: Vec::new(),
+            ..info.clone()
+        };
         // Clients that saw a concealed participant on the former host must receive its end.
         if member.visible() || member.concealed {
-            let mut info = member.info;
-            info.state = State::Disconnected as i32;
-            info.disconnect_reason = reason as i32;
-            let was_publisher = std::mem::take(&mut info.is_publisher);
-            info.tracks.clear();
-            info.version += 1;
-            self.broadcast_participant(info, was_publisher, now);
+            self.broadcast_participant(departed.clone(), departed.is_publisher, now);
         }
         self.count_participants(now);
-        if self.is_deserted() {
-            let timeout = Duration::from_secs(self.room.departure_timeout.into());
-            self.closes_at.get_or_insert(now + timeout);
-        }
+        self.report_departure(&info, departed, now);
+        self.update_closing_time(now);
         if was_agent {
             self.agent_left(&info, reason, now);
         }
@@ -253,6 +258,12 @@ impl RoomState {
             self.data.clear();
             self.changes.mark_everything();
         }
+    }
+
+    /// Starts the departure timeout when the last participant who keeps the room open has gone, and stops it when one is back.
+    pub(crate) fn update_closing_time(&mut self, now: Instant) {
+        let timeout = Duration::from_secs(self.room.departure_timeout.into());
+        self.closes_at = self.is_deserted().then(|| self.closes_at.unwrap_or(now + timeout));
     }
 
     /// Number of members that do not wait for a resume. If two nodes host one room, placement prefers the one with more
@@ -266,7 +277,7 @@ impl RoomState {
         let (mut participants, mut publishers) = (0, 0);
         for member in visible {
             participants += u32::from(!member.dependent);
-            publishers += u32::from(!member.tracks.is_empty());
+            publishers += u32::from(member.info.is_publisher);
         }
         if (participants, publishers) != (self.room.num_participants, self.room.num_publishers) {
             (self.room.num_participants, self.room.num_publishers) = (participants, publishers);

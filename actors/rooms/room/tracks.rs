@@ -1,6 +1,7 @@
 //! Published tracks, and muting by the server API.
 
 use crate::participant::ToParticipant;
+use crate::permission;
 use crate::room::state::dynacast::Dynacast;
 use crate::room::state::{RoomState, RoomTrack};
 use crate::track::TrackFacts;
@@ -17,6 +18,10 @@ impl RoomState {
             return;
         }
         let Some(member) = self.members.get_mut(sid) else { return };
+        // The participant's actor sent this before it received the new permission.
+        if member.forwarded_by.is_none() && !permission::may_publish(&member.permission, facts.info.source) {
+            return;
+        }
         self.track_owners.insert(facts.key, (sid.into(), track_sid.clone()));
         let is_new = match member.tracks.get_mut(&track_sid) {
             Some(track) => {
@@ -33,12 +38,12 @@ impl RoomState {
         };
         self.announce(sid, false, now);
         if is_new {
+            self.count_participants(now);
             if let Some(publisher) = self.members.get(sid).map(|member| member.info.clone()) {
                 self.report_track("track_published", &publisher, facts.info, now);
             }
             self.start_auto_egress(sid, &track_sid, now);
             self.create_jobs(Some(sid), now);
-            self.count_participants(now);
             self.reconcile_track(sid, &track_sid);
         } else {
             for subscriber in self.subscribers_of(&track_sid) {
@@ -49,14 +54,22 @@ impl RoomState {
 
     /// Removes a track.
     pub(crate) fn track_unpublished(&mut self, sid: &str, track_sid: &str, now: Instant) {
-        let Some(member) = self.members.get_mut(sid) else { return };
-        let Some(track) = member.tracks.remove(track_sid) else { return };
-        let publisher = member.info.clone();
-        self.report_track("track_unpublished", &publisher, track.facts.info, now);
-        self.track_owners.remove(&track.facts.key);
-        self.drop_subscribers(track_sid);
-        self.announce(sid, false, now);
-        self.count_participants(now);
+        if self.members.get(sid).is_some_and(|member| member.tracks.contains_key(track_sid)) {
+            self.unpublish_tracks(sid, &[track_sid.to_owned()], now);
+            self.announce(sid, false, now);
+        }
+    }
+
+    /// Removes tracks and their subscriptions. The caller announces the participant.
+    pub(crate) fn unpublish_tracks(&mut self, sid: &str, track_sids: &[String], now: Instant) {
+        for track_sid in track_sids {
+            let Some(member) = self.members.get_mut(sid) else { return };
+            let Some(track) = member.tracks.remove(track_sid) else { continue };
+            let publisher = member.info.clone();
+            self.report_track("track_unpublished", &publisher, track.facts.info, now);
+            self.track_owners.remove(&track.facts.key);
+            self.drop_subscribers(track_sid);
+        }
     }
 
     /// Mutes or unmutes a track for the server API. Returns `None` if the track is unknown or remote unmuting is

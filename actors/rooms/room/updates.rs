@@ -20,19 +20,20 @@ impl RoomState {
         self.changes.mark_session(sid);
         self.attendances.mark_stale();
         self.roster_changed = true;
-        let was_publisher = member.info.is_publisher;
+        let had_tracks = !member.info.tracks.is_empty();
         if !is_join {
             member.info.version += 1;
         }
         member.info.tracks = member.tracks.values().map(|track| track.facts.info.clone()).collect();
-        member.info.is_publisher = !member.tracks.is_empty();
+        // As in LiveKit, a participant stays a publisher after its last track, until it loses the permission.
+        member.info.is_publisher |= !member.tracks.is_empty();
         let info = member.info.clone();
         let visible = member.visible();
         if !is_join {
             self.to(sid, ToParticipant::Signal(signal::update(vec![info.clone()])));
         }
         if visible {
-            let urgent = was_publisher || info.is_publisher;
+            let urgent = had_tracks || info.is_publisher;
             self.broadcast_participant(info, urgent, now);
         }
         self.update_forwards(sid);

@@ -13,16 +13,16 @@ const WEBHOOKS_MAX: usize = 1_000;
 const WEBHOOK_BYTES_MAX: usize = 1 << 20;
 
 impl RoomState {
-    /// The room has started, and is not the continuation of one that another node hosted.
+    /// Sends `room_started` for a new room, once. A room starts before the request that configures it arrives, and the event
+    /// has to contain those settings.
     pub(crate) fn report_start(&mut self, now: Instant) {
-        self.add_webhook("room_started", None, None, now);
+        if std::mem::take(&mut self.start_is_unreported) {
+            self.changes.mark_room();
+            self.add_webhook("room_started", None, None, now);
+        }
     }
 
     pub(crate) fn report_finish(&mut self, now: Instant) {
-        let present: Vec<lk::ParticipantInfo> = self.members.values().map(|member| member.info.clone()).collect();
-        for info in present {
-            self.report_departure(info, now);
-        }
         self.add_webhook("room_finished", None, None, now);
     }
 
@@ -32,14 +32,19 @@ impl RoomState {
         }
     }
 
-    /// A participant has left, or its connection was never established.
-    pub(crate) fn report_departure(&mut self, info: lk::ParticipantInfo, now: Instant) {
-        let was_connected = info.state == State::Active as i32;
-        for track in info.tracks.clone() {
-            self.report_track("track_unpublished", &info, track, now);
+    /// A participant has left, or its connection was never established. `before` is its last state in the room.
+    pub(crate) fn report_departure(
+        &mut self,
+        before: &lk::ParticipantInfo,
+        departed: lk::ParticipantInfo,
+        now: Instant,
+    ) {
+        for track in &before.tracks {
+            self.report_track("track_unpublished", before, track.clone(), now);
         }
+        let was_connected = before.state == State::Active as i32;
         let event = if was_connected { "participant_left" } else { "participant_connection_aborted" };
-        self.add_webhook(event, Some(info), None, now);
+        self.add_webhook(event, Some(departed), None, now);
     }
 
     /// A track was published or unpublished.
@@ -62,6 +67,7 @@ impl RoomState {
         track: Option<lk::TrackInfo>,
         now: Instant,
     ) {
+        self.report_start(now);
         if self.config.webhook_urls.get().is_empty() || self.retired {
             return;
         }

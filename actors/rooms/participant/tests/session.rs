@@ -99,6 +99,15 @@ fn a_leave_request_ends_the_session_without_an_answer() {
 }
 
 #[test]
+fn leave_keeps_a_clients_reason_but_not_one_of_the_server() {
+    use lk::DisconnectReason::{ClientInitiated, ParticipantRemoved, UserRejected};
+    for (given, reason) in [(UserRejected, UserRejected), (ParticipantRemoved, ClientInitiated)] {
+        let seen = Client::v1().ask(Request::Leave(lk::LeaveRequest { reason: given as i32, ..Default::default() }));
+        assert_eq!(seen[1], Seen::Room(FromParticipant::Left { reason }));
+    }
+}
+
+#[test]
 fn allow_pause_is_applied_to_all_peers() {
     for (dual, allow_pause) in [(true, Some(true)), (false, Some(false)), (true, None)] {
         let (mut state, _) = Client::state(dual, allow_pause, false);

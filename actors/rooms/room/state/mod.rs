@@ -228,6 +228,8 @@ pub(crate) struct RoomState {
     pub sif_trailer: Vec<u8>,
     /// Whether no participant has joined yet. The first one's token configures the room.
     pub unconfigured: bool,
+    /// Whether the room is new, and `room_started` waits for the request that configures it.
+    pub start_is_unreported: bool,
     /// Time at which a deserted room closes.
     pub closes_at: Option<Instant>,
     pub closed: bool,
@@ -301,6 +303,7 @@ impl RoomState {
             quality_at: now + QUALITY_INTERVAL,
             sif_trailer: ids.bytes(16),
             unconfigured: true,
+            start_is_unreported: false,
             ids,
             numbers,
             calendar,
@@ -460,6 +463,9 @@ impl RoomState {
 
     /// Sends a message to all participants but those who wait to be admitted.
     pub(crate) fn broadcast(&mut self, message: &Message, except: Option<&str>) {
+        if self.closed {
+            return;
+        }
         let receivers = self.members.iter().filter(|(sid, member)| Some(sid.as_str()) != except && !member.waits);
         for sid in receivers.map(|(sid, _)| sid.clone()).collect::<Vec<_>>() {
             self.to(&sid, ToParticipant::Signal(message.clone()));
@@ -467,7 +473,7 @@ impl RoomState {
     }
 
     pub(crate) fn to(&mut self, sid: &str, message: ToParticipant) {
-        if self.retired {
+        if self.retired || self.closed {
             return;
         }
         self.effects.push_back(RoomEffect::To { sid: sid.into(), message: Box::new(message) });

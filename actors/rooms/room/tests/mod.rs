@@ -17,6 +17,7 @@ mod restore;
 mod roster;
 mod subscription;
 mod updates;
+mod webhooks;
 
 use super::state::{RoomEffect, RoomState};
 use super::{FromParticipant, Joined};
