@@ -6,10 +6,11 @@ FUZZ_SECONDS ?= 30
 RUNS ?= 10
 ONLY ?=
 MINUTES ?= 10
+SEQUENCES ?= 2000
 
 UI_SOURCES := $(shell find admin-ui -type f -not -path '*/node_modules/*' -not -path '*/dist/*' 2>/dev/null)
 
-.PHONY: run package cluster test test-all bench failover quality gallery chaos fmt lint ui fuzz
+.PHONY: run package cluster test test-all bench failover quality conformance gallery chaos fmt lint ui fuzz
 
 ## runs a development node with its web pages: make run ARGS="--port 8880"
 run: ui
@@ -59,6 +60,13 @@ quality: $(if $(STARLING_BINARY),,ui)
 	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" STARLING_CHAOS="$(CURDIR)/target/release/starling-chaos" \
 	  tests/.venv/bin/python tests/quality/run.py $(if $(filter command line,$(origin RUNS)),--runs $(RUNS)) $(if $(ONLY),--only $(ONLY)) \
 	  $(if $(LIVEKIT_SERVER),--livekit $(LIVEKIT_SERVER)) $(ARGS)
+
+## compares three nodes with LiveKit's server: make conformance LIVEKIT_SERVER=FILE SEQUENCES=100; STARLING_BINARY=FILE skips the build
+conformance: $(if $(STARLING_BINARY),,ui)
+	$(if $(STARLING_BINARY),,$(CARGO) build --release --bin starling)
+	tests/run --install-only
+	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" tests/.venv/bin/python tests/conformance/run.py \
+	  $(if $(LIVEKIT_SERVER),--livekit $(LIVEKIT_SERVER) --sequences $(SEQUENCES)) $(ARGS)
 
 ## simulates 10,000 clusters, then injects faults into real nodes; results in target/chaos/report.html: make chaos MINUTES=30
 chaos: $(if $(STARLING_BINARY),,ui)

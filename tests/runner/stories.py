@@ -110,18 +110,29 @@ def run_browser(choice: Choice) -> list[Result]:
     """Runs the stories with participants in Chromium."""
     if not install_npm(TESTS / "browser") or not install_python():
         return [Result("packages of the browser stories", Status.FAILED, "they could not be installed")]
-    return _browser([*(["--gate"] if choice.gate else []), *choice.names])
+    return _with_runner("browser", ["node", "run.mjs"], [*(["--gate"] if choice.gate else []), *choice.names])
 
 
-def _browser(chosen: list[str]) -> list[Result]:
-    report = OUTPUT / "browser.json"
+def run_conformance(choice: Choice) -> list[Result]:
+    """Compares three nodes with the stored observations of LiveKit's server."""
+    if time_is_up():
+        return [Result("conformance stories", Status.SKIPPED, TIME_IS_UP)]
+    if not install_npm(TESTS / "browser") or not install_python():
+        return [Result("packages of the conformance stories", Status.FAILED, "they could not be installed")]
+    return _with_runner("conformance", [PYTHON, "run.py"], list(choice.names))
+
+
+def _with_runner(suite: str, command: list[str], chosen: list[str]) -> list[Result]:
+    """Runs the stories of a folder whose runner takes their names, and writes its results as JSON."""
+    report = OUTPUT / f"{suite}.json"
     report.unlink(missing_ok=True)
-    code, _ = stream(["node", "run.mjs", "--json", str(report), *chosen], TESTS / "browser", CHROMIUM=CHROMIUM)
+    code, _ = stream([*command, "--json", str(report), *chosen], TESTS / suite, CHROMIUM=CHROMIUM)
+    run = functools.partial(_with_runner, suite, command)
     if not report.exists():
-        again = alone("browser stories", functools.partial(_browser, chosen))
-        return [Result("browser stories", Status.FAILED, f"their runner ended with {code} before it could report", again)]
+        again = alone(f"{suite} stories", functools.partial(run, chosen))
+        return [Result(f"{suite} stories", Status.FAILED, f"their runner ended with {code} before it could report", again)]
     return [
-        Result(story["name"], Status(story["status"]), story.get("reason") or "", alone(story["name"], functools.partial(_browser, [story["name"]])))
+        Result(story["name"], Status(story["status"]), story.get("reason") or "", alone(story["name"], functools.partial(run, [story["name"]])))
         for story in json.loads(report.read_text())["results"]
     ]
 
