@@ -2,8 +2,11 @@
 
 use serde::{Deserialize, Serialize};
 
-/// Largest signalling frame in either direction, bytes (LiveKit's WebSocket read limit); a larger one ends the session.
-pub const SIGNAL_FRAME_BYTES_MAX: usize = 2 * 1024 * 1024;
+/// Largest signalling frame in either direction, whatever the `limit` settings say, bytes. It fits into one message
+/// between nodes. A larger frame ends the session.
+pub const SIGNAL_FRAME_BYTES_MAX: usize = 7 * 1024 * 1024;
+/// Largest body of a call of the server API, whatever `limit.max_api_request_body_size` says, bytes.
+pub const API_BODY_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Largest `join_request` after decompression, bytes (LiveKit's limit); a larger one is refused with 400.
 pub const JOIN_REQUEST_BYTES_MAX: usize = 1024 * 1024;
 /// Largest access token, bytes. Its attributes and metadata may reach their own limits, and base64 adds a third. A
@@ -39,6 +42,12 @@ pub struct Limits {
     pub max_participant_identity_length: u32,
     /// Bytes of a participant's display name.
     pub max_participant_name_length: u32,
+    /// Bytes of a client's signalling message; a larger one closes its WebSocket.
+    pub signal_message_size_limit: i64,
+    /// Bytes of an agent worker's message; a larger one closes its WebSocket.
+    pub agent_signal_message_size_limit: i64,
+    /// Bytes of the body of a call of the server API.
+    pub max_api_request_body_size: i64,
     /// Tracks that one participant may publish at the same time (no LiveKit counterpart).
     pub max_tracks_per_participant: u32,
     /// Average signalling messages per second of one session; up to ten times as many may arrive at once (no LiveKit
@@ -57,6 +66,9 @@ impl Default for Limits {
             max_room_name_length: 256,
             max_participant_identity_length: 256,
             max_participant_name_length: 256,
+            signal_message_size_limit: 2 * 1024 * 1024,
+            agent_signal_message_size_limit: 2 * 1024 * 1024,
+            max_api_request_body_size: 10 * 1024 * 1024,
             max_tracks_per_participant: 64,
             max_messages_per_second: 100,
         }
@@ -76,6 +88,24 @@ pub struct LimitError {
 }
 
 impl Limits {
+    /// Largest signalling message of a client, bytes.
+    #[must_use]
+    pub fn signal_message_bytes(&self) -> usize {
+        capped(self.signal_message_size_limit, SIGNAL_FRAME_BYTES_MAX)
+    }
+
+    /// Largest message of an agent worker, bytes.
+    #[must_use]
+    pub fn agent_message_bytes(&self) -> usize {
+        capped(self.agent_signal_message_size_limit, SIGNAL_FRAME_BYTES_MAX)
+    }
+
+    /// Largest body of a call of the server API, bytes.
+    #[must_use]
+    pub fn api_body_bytes(&self) -> usize {
+        capped(self.max_api_request_body_size, API_BODY_BYTES_MAX)
+    }
+
     /// Checks a room name.
     ///
     /// # Errors
@@ -119,6 +149,11 @@ impl Limits {
         let length = attributes.into_iter().map(|(key, value)| key.len() + value.len()).sum();
         check("attributes size", length, self.max_attributes_size)
     }
+}
+
+/// A configured size, or the ceiling if the setting is off or above it.
+fn capped(setting: i64, ceiling: usize) -> usize {
+    usize::try_from(setting).ok().filter(|bytes| *bytes > 0).map_or(ceiling, |bytes| bytes.min(ceiling))
 }
 
 fn check(what: &'static str, length: usize, limit: u32) -> Result<(), LimitError> {

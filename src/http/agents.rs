@@ -10,7 +10,6 @@ use axum::response::Response;
 use prost::Message as _;
 use starling_agents::{Agents, Registration};
 use starling_protocol::frame::Encoding;
-use starling_protocol::limits::SIGNAL_FRAME_BYTES_MAX;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::worker_message::Message as FromWorker;
 use starling_protocol::livekit::{JobType, server_message};
@@ -38,7 +37,8 @@ pub(super) async fn connect(
     match admit(&state, &uri, &headers).await {
         Ok((agents, api_key)) => {
             let server_info = lk::ServerInfo { agent_protocol: AGENT_PROTOCOL, ..agents.server_info() };
-            let upgrade = upgrade.max_message_size(SIGNAL_FRAME_BYTES_MAX).max_frame_size(SIGNAL_FRAME_BYTES_MAX);
+            let message_bytes = state.limits.get().agent_message_bytes();
+            let upgrade = upgrade.max_message_size(message_bytes).max_frame_size(message_bytes);
             upgrade.on_upgrade(move |socket| async move {
                 let socket = WorkerSocket { socket, encoding: Encoding::default() };
                 socket.serve(&agents, api_key, server_info).await;

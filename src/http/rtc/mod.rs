@@ -106,7 +106,8 @@ async fn open(mode: PeerMode, state: Arc<HttpState>, remote: SocketAddr, mut par
         }
     };
     let span = span::participant(&participant.0, &participant.1);
-    upgrade.accept(move |socket| {
+    let message_bytes = state.limits.get().signal_message_bytes();
+    upgrade.accept(message_bytes, move |socket| {
         let served = async move {
             let client = Client { participant, resume_by, encoding: Encoding::default() };
             if let Some(rooms) = rooms {

@@ -56,8 +56,8 @@ enum End {
     Rate(#[from] RateError),
     #[error(transparent)]
     Session(#[from] SessionError),
-    #[error("signalling frame is larger than {} bytes", starling_protocol::limits::SIGNAL_FRAME_BYTES_MAX)]
-    TooLarge,
+    #[error("signalling frame is larger than {0} bytes")]
+    TooLarge(usize),
 }
 
 impl End {
@@ -65,7 +65,7 @@ impl End {
     fn code(&self) -> Option<u16> {
         match self {
             Self::Finished | Self::Session(SessionError::Ended) => Some(1000),
-            Self::Frame(FrameError::TooLong { .. }) | Self::TooLarge => Some(1009),
+            Self::Frame(FrameError::TooLong { .. }) | Self::TooLarge(_) => Some(1009),
             Self::Frame(_) => Some(1007),
             Self::Rate(_) | Self::Session(SessionError::Busy) => Some(1008),
             Self::Moved | Self::Handoff(_) => Some(1012),
@@ -223,7 +223,9 @@ impl<'a> SignalSession<'a> {
                 Ok(Some((decode_text(&text)?, text.len())))
             }
             Some(Ok(Message::Ping(_) | Message::Pong(_) | Message::Frame(_))) => Ok(None),
-            Some(Err(SocketError::Capacity(_))) => Err(End::TooLarge),
+            Some(Err(SocketError::Capacity(_))) => {
+                Err(End::TooLarge(self.socket.get_config().max_message_size.unwrap_or_default()))
+            }
             Some(Ok(Message::Close(_)) | Err(_)) | None => Err(End::Disconnected),
         }
     }
@@ -276,11 +278,15 @@ impl<'a> SignalSession<'a> {
                 None => return,
             }
         }
-        if matches!(end, End::Frame(_) | End::Rate(_) | End::TooLarge | End::Session(SessionError::Busy)) {
+        if matches!(end, End::Frame(_) | End::Rate(_) | End::TooLarge(_) | End::Session(SessionError::Busy)) {
             metrics::counter!("starling_http_bad_frames_total").increment(1);
         }
         tracing::debug!(reason = %end, "websocket ended");
         let code = end.code();
+        if matches!(end, End::TooLarge(_)) {
+            drop(self.admitted);
+            return refuse_large_message(self.socket, end.to_string()).await;
+        }
         let Self { mut socket, client, admitted, resumes, .. } = self;
         drop(admitted);
         if code.is_some() && client.resume_by == ResumeBy::LeaveAndHangUp {
@@ -358,6 +364,16 @@ async fn hang_up(mut socket: Socket) {
     // lose the last messages.
     if socket.get_mut().shutdown().await.is_ok() {
         let _ = timeout(CLOSE_TIMEOUT, async { while let Some(Ok(_)) = socket.next().await {} }).await;
+    }
+}
+
+/// Closes a WebSocket in the middle of a message. The rest of it is discarded: with unread bytes the kernel would reset the
+/// connection, and the client could lose the close code.
+async fn refuse_large_message(mut socket: Socket, reason: String) {
+    close(&mut socket, 1009, reason).await;
+    let mut connection = socket.into_inner().into_connection();
+    if connection.shutdown().await.is_ok() {
+        let _ = timeout(CLOSE_TIMEOUT, tokio::io::copy(&mut connection, &mut tokio::io::sink())).await;
     }
 }
 

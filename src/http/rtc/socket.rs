@@ -6,7 +6,6 @@ use axum::extract::Request;
 use axum::response::Response;
 use hyper::upgrade::{OnUpgrade, Parts};
 use hyper_util::rt::TokioIo;
-use starling_protocol::limits::SIGNAL_FRAME_BYTES_MAX;
 use starling_protocol::partial_message::PartialMessage;
 use std::io;
 use std::pin::Pin;
@@ -37,6 +36,11 @@ impl Stream {
     /// Whether another process can continue with the stream. It would lack the keys of a TLS connection.
     pub(super) fn can_be_handed_over(&self) -> bool {
         matches!(self.connection, Either::Left(_))
+    }
+
+    /// The connection, without what was read from it.
+    pub(super) fn into_connection(self) -> Connection {
+        self.connection
     }
 
     /// Splits into the TCP stream and the bytes that the next process has to read before it; `None` if these are longer
@@ -96,16 +100,19 @@ impl Upgrade {
         Some(Self { response, upgraded: hyper::upgrade::on(request) })
     }
 
-    /// Returns the response, and serves the WebSocket in a new task.
+    /// Returns the response, and serves the WebSocket in a new task. Larger messages than `message_bytes` are errors.
     pub(super) fn accept<F: Future<Output = ()> + Send>(
         self,
+        message_bytes: usize,
         serve: impl FnOnce(Socket) -> F + Send + 'static,
     ) -> Response {
         let upgraded = self.upgraded;
         tokio::spawn(async move {
             let upgraded = upgraded.await.map(|upgraded| upgraded.downcast::<TokioIo<Connection>>());
             match upgraded {
-                Ok(Ok(Parts { io, read_buf, .. })) => serve(open(io.into_inner(), read_buf.into()).await).await,
+                Ok(Ok(Parts { io, read_buf, .. })) => {
+                    serve(open(io.into_inner(), read_buf.into(), message_bytes).await).await
+                }
                 Ok(Err(_)) => tracing::error!("websocket is not on a connection of this server"),
                 Err(error) => tracing::debug!(%error, "client disconnected before its WebSocket opened"),
             }
@@ -115,11 +122,11 @@ impl Upgrade {
 }
 
 /// Opens a WebSocket after its handshake; `ahead` has the bytes that were already read.
-pub(super) async fn open(connection: Connection, ahead: Vec<u8>) -> Socket {
+pub(super) async fn open(connection: Connection, ahead: Vec<u8>, message_bytes: usize) -> Socket {
     let stream = Stream { connection, ahead, tail: PartialMessage::default() };
     let config = WebSocketConfig::default()
         .read_buffer_size(READ_BYTES)
-        .max_message_size(Some(SIGNAL_FRAME_BYTES_MAX))
-        .max_frame_size(Some(SIGNAL_FRAME_BYTES_MAX));
+        .max_message_size(Some(message_bytes))
+        .max_frame_size(Some(message_bytes));
     WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await
 }

@@ -1,7 +1,6 @@
 //! WebSockets of clients: encodings, invalid messages, and parameters of a join.
 
 use super::*;
-use starling_protocol::limits::SIGNAL_FRAME_BYTES_MAX;
 
 #[tokio::test]
 async fn responses_have_the_encoding_of_the_last_request() {
@@ -21,7 +20,7 @@ async fn responses_have_the_encoding_of_the_last_request() {
 #[tokio::test]
 async fn invalid_large_and_too_many_messages_close_the_websocket() {
     let server = server(|config| config.limit.max_messages_per_second = 1).await;
-    let large = vec![0_u8; SIGNAL_FRAME_BYTES_MAX + 1];
+    let large = vec![0_u8; 2 * 1024 * 1024 + 1];
     let cases = [
         (
             vec![Message::Binary(vec![0xff; 64].into())],

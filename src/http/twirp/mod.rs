@@ -23,15 +23,9 @@ use error::{Code, TwirpError};
 use starling_protocol::token::Claims;
 use std::sync::Arc;
 
-/// Largest body: LiveKit's limit.
-const BODY_BYTES_MAX: usize = 10 << 20;
-
 /// Routes of the server API, with `start` before each path.
 pub(super) fn router(start: &str) -> Router<Arc<HttpState>> {
-    Router::new()
-        .route(&format!("{start}/twirp/{{*call}}"), any(call))
-        .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
-        .layer(from_fn(open_to_pages))
+    Router::new().route(&format!("{start}/twirp/{{*call}}"), any(call)).layer(from_fn(open_to_pages))
 }
 
 async fn call(State(state): State<Arc<HttpState>>, Path(call): Path<String>, request: Request) -> Response {
@@ -44,11 +38,17 @@ async fn call(State(state): State<Arc<HttpState>>, Path(call): Path<String>, req
 }
 
 /// Answers a call. Reads the body only if the token is valid.
-async fn answer(state: &Arc<HttpState>, service: &str, method: &str, request: Request) -> Result<Response, Response> {
+async fn answer(
+    state: &Arc<HttpState>,
+    service: &str,
+    method: &str,
+    mut request: Request,
+) -> Result<Response, Response> {
     let refuse = |refusal: Refusal| refusal.response();
     let query = access::query(request.uri());
     let claims = access::claims(request.headers(), &query, &state.keys.get(), clock::now_s()).map_err(refuse)?;
     let headers = request.headers().clone();
+    DefaultBodyLimit::max(state.limits.get().api_body_bytes()).apply(&mut request);
     let body = Bytes::from_request(request, state).await.map_err(IntoResponse::into_response)?;
     let rooms = &*state.services_after_start().await.map_err(refuse)?.rooms;
     // Without a token, the methods refuse for want of a grant.
