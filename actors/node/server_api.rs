@@ -11,9 +11,7 @@ use ractor::{ActorRef, RpcReplyPort};
 use starling_media::codec::Channel;
 use starling_placement::RoomHints;
 use starling_protocol::livekit as lk;
-use starling_rooms::{
-    CHANNELS, JoinError, Revocation, RoomCommand, RoomMessage, TooManyLinks, merge_settings, settings_of,
-};
+use starling_rooms::{CHANNELS, JoinError, Revocation, RoomCommand, RoomMessage, TooManyLinks, with_preset};
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::{CALL_TIMEOUT, ask, ask_within};
 
@@ -40,7 +38,7 @@ impl Rooms {
     /// [`JoinError`] if no node can host the room.
     pub async fn create_room(&self, mut request: lk::CreateRoomRequest) -> Result<lk::Room, JoinError> {
         if let Some(preset) = self.preset(&request.room_preset)? {
-            apply_preset(&mut request, *preset);
+            request = with_preset(request, *preset);
         }
         let (name, blob) = (request.name.as_str(), Blob::of(&request));
         let hints = RoomHints { max_participants: request.max_participants, region: self.region() };
@@ -172,21 +170,6 @@ impl Rooms {
             self.actors().revoke(revocations).await;
         }
     }
-}
-
-/// Sets the settings of a preset that the request does not have.
-fn apply_preset(request: &mut lk::CreateRoomRequest, preset: lk::RoomConfiguration) {
-    let merged = merge_settings(preset, settings_of(request));
-    request.empty_timeout = merged.empty_timeout;
-    request.departure_timeout = merged.departure_timeout;
-    request.max_participants = merged.max_participants;
-    request.min_playout_delay = merged.min_playout_delay;
-    request.max_playout_delay = merged.max_playout_delay;
-    request.metadata = merged.metadata;
-    request.sync_streams = merged.sync_streams;
-    request.egress = merged.egress;
-    request.agents = merged.agents;
-    request.room_preset.clear();
 }
 
 /// Passes a call to the room actor. An unreadable message is answered like an unknown room.

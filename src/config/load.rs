@@ -84,7 +84,8 @@ struct Merge<'a> {
 
 impl Merge<'_> {
     fn add_environment(&mut self, environment: &BTreeMap<String, String>) {
-        for (path, default) in key::leaves(self.known).into_iter().filter(|(_, default)| !default.is_object()) {
+        // `LIVEKIT_KEYS` has a format of its own.
+        for (path, default) in key::leaves(self.known).into_iter().filter(|(path, _)| path != "keys") {
             let found = variables(&path).into_iter().find_map(|name| Some((environment.get(&name)?, name)));
             // Compose files pass variables without a value as empty ones.
             let Some((text, name)) = found.filter(|(text, _)| !text.is_empty()) else { continue };

@@ -58,7 +58,8 @@ fn api_keys_come_from_flag_then_file_then_environment() {
 
 #[test]
 fn keys_and_secrets_are_the_texts_as_written() {
-    let texts = ["1e10", "0x1f", "12345678901234567890123456789012", "007", "1_000", "yes", "null", "~", "1.50", "+1"];
+    let texts =
+        ["1e10", "0x1f", "12345678901234567890123456789012", "007", "1_000", "yes", "true", "null", "~", "1.50", "+1"];
     for text in texts {
         let line = format!("{text}: {text}");
         let expected = [format!("{text}={text}")];

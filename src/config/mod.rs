@@ -10,6 +10,7 @@ mod key;
 mod load;
 mod load_error;
 mod meetings;
+mod presets;
 mod section;
 mod text;
 mod tls;

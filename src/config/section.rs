@@ -286,6 +286,7 @@ pub struct Room {
     /// Delay with which clients play videos.
     pub playout_delay: PlayoutDelay,
     /// Settings that tokens (`roomPreset`) and `CreateRoom` select by name, with the fields of LiveKit's `RoomConfiguration`.
+    #[serde(deserialize_with = "super::presets::deserialize")]
     pub room_configurations: BTreeMap<String, serde_json::Value>,
 }
 

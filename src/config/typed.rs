@@ -103,6 +103,9 @@ impl<'de> Deserializer<'de> for &'de Node {
             Value::List(_) => self.deserialize_seq(visitor),
             Value::Quoted(text) => visitor.visit_str(text),
             Value::Plain(_) if self.is_null() => visitor.visit_unit(),
+            Value::Plain(text) if ["true", "false"].contains(&&*text.to_ascii_lowercase()) => {
+                self.deserialize_bool(visitor)
+            }
             Value::Plain(text) => match (integer(text), text.parse::<f64>()) {
                 (Some(number), _) => visitor.visit_i64(number),
                 (None, Ok(number)) => visitor.visit_f64(number),

@@ -47,7 +47,7 @@ pub(crate) use actor::{RoomActor, RoomArguments};
 pub use forward::{ForwardMessage, ForwardedParticipant};
 pub use info::{attributes_bytes, initial_metadata, server_info};
 pub use message::{CheckpointStep, FromParticipant, MergeSource, RoomCommand, RoomMessage};
-pub use preset::{merge as merge_settings, preset, settings_of};
+pub use preset::{merge as merge_settings, preset, settings_of, with_preset};
 #[cfg(test)]
 pub(crate) use roster::own_record;
 pub(crate) use state::Joined;

@@ -1,4 +1,6 @@
-//! Room settings in the token that creates a room: LiveKit's `roomConfig`.
+//! Room settings from presets, from `CreateRoom`, and from `roomConfig` in the token that creates a room.
+//!
+//! The conversions name every field, so that a new field of the protocol does not compile until it is handled.
 
 use serde::de::DeserializeOwned;
 use serde_json::Value;
@@ -29,7 +31,28 @@ pub fn settings_of(request: &lk::CreateRoomRequest) -> lk::RoomConfiguration {
         egress: request.egress.clone(),
         agents: request.agents.clone(),
         tags: request.tags.clone(),
-        ..Default::default()
+        name: String::new(),
+    }
+}
+
+/// Completes a `CreateRoom` request with the settings of its preset that it does not have.
+pub fn with_preset(request: lk::CreateRoomRequest, preset: lk::RoomConfiguration) -> lk::CreateRoomRequest {
+    let merged = merge(preset, settings_of(&request));
+    lk::CreateRoomRequest {
+        name: request.name,
+        node_id: request.node_id,
+        replay_enabled: request.replay_enabled,
+        room_preset: String::new(),
+        empty_timeout: merged.empty_timeout,
+        departure_timeout: merged.departure_timeout,
+        max_participants: merged.max_participants,
+        min_playout_delay: merged.min_playout_delay,
+        max_playout_delay: merged.max_playout_delay,
+        metadata: merged.metadata,
+        sync_streams: merged.sync_streams,
+        egress: merged.egress,
+        agents: merged.agents,
+        tags: merged.tags,
     }
 }
 
@@ -47,7 +70,7 @@ pub fn merge(named: lk::RoomConfiguration, own: lk::RoomConfiguration) -> lk::Ro
         egress: own.egress.or(named.egress),
         agents: if own.agents.is_empty() { named.agents } else { own.agents },
         tags: named.tags.into_iter().chain(own.tags).collect(),
-        ..named
+        name: named.name,
     }
 }
 
@@ -77,7 +100,7 @@ pub fn preset(value: &Value) -> Option<Box<lk::RoomConfiguration>> {
             .and_then(Value::as_array)
             .map(|agents| agent_dispatches(agents))
             .unwrap_or_default(),
-        ..Default::default()
+        name: String::new(),
     }))
 }
 
