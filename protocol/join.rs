@@ -36,6 +36,8 @@ pub struct JoinParameters {
     pub client: lk::ClientInfo,
     /// Subscribe to all tracks automatically.
     pub auto_subscribe: bool,
+    /// Subscribe to all data tracks automatically.
+    pub auto_subscribe_data_track: bool,
     /// The client reports the sizes of its video elements.
     pub adaptive_stream: bool,
     /// True if congestion control may pause the client's subscriptions; `None` = not specified.
@@ -114,6 +116,7 @@ impl JoinParameters {
             dialect: Dialect::DualPeer,
             client: client_info(query),
             auto_subscribe: flag("auto_subscribe").unwrap_or(true),
+            auto_subscribe_data_track: flag("auto_subscribe_data_track").unwrap_or(false),
             adaptive_stream: flag("adaptive_stream").unwrap_or(false),
             subscriber_allow_pause: flag("subscriber_allow_pause"),
             disable_ice_lite: flag("disable_ice_lite").unwrap_or(false),
@@ -180,6 +183,7 @@ impl JoinParameters {
             dialect,
             client: request.client_info.unwrap_or_default(),
             auto_subscribe: settings.auto_subscribe,
+            auto_subscribe_data_track: settings.auto_subscribe_data_track.unwrap_or(false),
             adaptive_stream: settings.adaptive_stream,
             subscriber_allow_pause: settings.subscriber_allow_pause,
             disable_ice_lite: settings.disable_ice_lite,
@@ -303,6 +307,7 @@ mod tests {
         let attributes = UNPADDED.encode(r#"{"a":"1"}"#);
         let parameters = JoinParameters::from_query(&query(&[
             ("auto_subscribe", "0"),
+            ("auto_subscribe_data_track", "true"),
             ("adaptive_stream", "1"),
             ("subscriber_allow_pause", "false"),
             ("disable_ice_lite", "true"),
@@ -326,7 +331,7 @@ mod tests {
         .expect("query");
         assert!(!parameters.auto_subscribe && parameters.adaptive_stream && parameters.disable_ice_lite);
         assert_eq!(parameters.subscriber_allow_pause, Some(false));
-        assert!(parameters.reconnect);
+        assert!(parameters.reconnect && parameters.auto_subscribe_data_track);
         assert_eq!((parameters.reconnect_reason, parameters.participant_sid.as_str()), (2, "PA_abc"));
         assert_eq!(parameters.attributes.get("a").map(String::as_str), Some("1"));
         let client = parameters.client;

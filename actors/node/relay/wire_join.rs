@@ -92,7 +92,7 @@ fn request(parameters: &JoinParameters) -> lk::JoinRequest {
             adaptive_stream: parameters.adaptive_stream,
             subscriber_allow_pause: parameters.subscriber_allow_pause,
             disable_ice_lite: parameters.disable_ice_lite,
-            ..Default::default()
+            auto_subscribe_data_track: parameters.auto_subscribe_data_track.then_some(true),
         }),
         metadata: parameters.metadata,
         participant_attributes: parameters.attributes,
@@ -117,6 +117,7 @@ mod tests {
         join.claims.room_config = Some(serde_json::json!({ "maxParticipants": 3 }));
         join.parameters.dialect = Dialect::SinglePeer;
         join.parameters.adaptive_stream = true;
+        join.parameters.auto_subscribe_data_track = true;
         join.parameters.subscriber_allow_pause = Some(true);
         join.parameters.disable_ice_lite = true;
         join.parameters.metadata = "m".into();

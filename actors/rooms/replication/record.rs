@@ -109,6 +109,12 @@ pub struct DataRecord {
     pub handles: BTreeMap<u16, u16>,
     /// Sids of the data tracks that the participant receives.
     pub subscriptions: BTreeSet<String>,
+    /// Whether the participant subscribes to every data track that it has not unsubscribed from.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub auto_subscribe: bool,
+    /// Data tracks that the client explicitly subscribed to or unsubscribed from.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub choices: BTreeMap<String, bool>,
     /// `lk::DataBlob`.
     pub blobs: Vec<Blob>,
 }

@@ -5,16 +5,20 @@
 //! receive packets under a handle that is unique in the room.
 
 use crate::participant::ToParticipant;
+use crate::replication::DataRecord;
 use crate::room::data::DropReason;
 use crate::room::state::{Member, RoomEffect, RoomState};
+use crate::room::subscription::is_allowed;
 use crate::signal::{self, Message};
 use bytes::{Bytes, BytesMut};
 use starling_media::codec::Channel;
 use starling_media::command::MediaCommand;
+use starling_protocol::join::JoinParameters;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::data_track_subscriber_handles::PublishedDataTrack;
 use starling_protocol::livekit::request_response::{Reason, Request};
 use starling_runtime::blob::Blob;
+use std::collections::BTreeSet;
 use std::time::Instant;
 
 /// Length of a packet's fixed header.
@@ -29,6 +33,11 @@ const DATA_TRACKS_MAX: usize = 256;
 const BLOB_BYTES_MAX: usize = 50_000;
 /// Size of all data blobs of one participant.
 const BLOBS_BYTES_MAX: usize = 250_000;
+
+/// The data tracks and subscriptions of a participant who joins: none yet.
+pub(crate) fn initial_record(parameters: &JoinParameters) -> DataRecord {
+    DataRecord { auto_subscribe: parameters.auto_subscribe_data_track, ..DataRecord::default() }
+}
 
 impl RoomState {
     /// Handles a client's request to publish a data track.
@@ -50,6 +59,7 @@ impl RoomState {
         self.to(sid, ToParticipant::Signal(Message::PublishDataTrackResponse(response)));
         self.add_data_track(sid, info);
         self.announce(sid, false, now);
+        self.reconcile_data_tracks();
     }
 
     fn add_data_track(&mut self, sid: &str, info: lk::DataTrackInfo) {
@@ -73,6 +83,7 @@ impl RoomState {
         if !missing.is_empty() {
             missing.into_iter().for_each(|info| self.add_data_track(sid, info));
             self.announce(sid, false, now);
+            self.reconcile_data_tracks();
         }
     }
 
@@ -82,7 +93,7 @@ impl RoomState {
         let tracks = &mut member.info.data_tracks;
         let Some(at) = tracks.iter().position(|info| info.pub_handle == request.pub_handle) else {
             let request = Some(Request::UnpublishDataTrack(request));
-            let response = signal::answer_request(0, Reason::InvalidHandle, "no data track has this handle", request);
+            let response = signal::answer_request(0, Reason::NotFound, "no data track has this handle", request);
             return self.to(sid, ToParticipant::Signal(response));
         };
         let info = tracks.remove(at);
@@ -93,12 +104,24 @@ impl RoomState {
         self.announce(sid, false, now);
     }
 
+    /// Ends the data tracks of a participant that may not publish data any more. The caller announces the change.
+    pub(crate) fn enforce_data_permission(&mut self, sid: &str) {
+        let Some(member) = self.members.get_mut(sid).filter(|member| !member.permission.can_publish_data) else {
+            return;
+        };
+        member.data.handles.clear();
+        let ended = std::mem::take(&mut member.info.data_tracks);
+        self.drop_data_subscribers(&ended);
+    }
+
     /// Ends the subscriptions of data tracks that do not exist any more.
     pub(crate) fn drop_data_subscribers(&mut self, ended: &[lk::DataTrackInfo]) {
         let mut changed = Vec::new();
         for (sid, member) in &mut self.members {
             let before = member.data.subscriptions.len();
-            member.data.subscriptions.retain(|track| ended.iter().all(|info| info.sid != *track));
+            let remains = |track: &String| ended.iter().all(|info| info.sid != *track);
+            member.data.subscriptions.retain(remains);
+            member.data.choices.retain(|track, _| remains(track));
             if member.data.subscriptions.len() < before {
                 changed.push(sid.clone());
             }
@@ -108,20 +131,54 @@ impl RoomState {
 
     /// Subscribes a client to data tracks, or unsubscribes it.
     pub(crate) fn update_data_subscription(&mut self, sid: &str, request: lk::UpdateDataSubscription) {
-        let Some(member) = self.members.get(sid) else { return };
-        let mut subscriptions = member.data.subscriptions.clone();
-        for update in request.updates {
-            let exists = || self.data_track(&update.track_sid).is_some_and(|(publisher, _)| publisher.visible());
-            if update.subscribe && member.permission.can_subscribe && exists() {
-                subscriptions.insert(update.track_sid);
-            } else if !update.subscribe {
-                subscriptions.remove(&update.track_sid);
+        let mut updates = request.updates;
+        updates.retain(|update| self.data_track(&update.track_sid).is_some());
+        let Some(member) = self.members.get_mut(sid) else { return };
+        member.data.choices.extend(updates.into_iter().map(|update| (update.track_sid, update.subscribe)));
+        if !self.set_data_subscriptions(sid, &self.data_publishers()) {
+            // Clients wait for the handles after each request.
+            self.send_data_handles(sid);
+        }
+    }
+
+    /// Updates the data subscriptions of one participant.
+    pub(crate) fn reconcile_data_subscriber(&mut self, sid: &str) {
+        self.set_data_subscriptions(sid, &self.data_publishers());
+    }
+
+    /// Updates the data subscriptions of all participants.
+    pub(crate) fn reconcile_data_tracks(&mut self) {
+        let publishers = self.data_publishers();
+        if !publishers.is_empty() {
+            for sid in self.members.keys().cloned().collect::<Vec<_>>() {
+                self.set_data_subscriptions(&sid, &publishers);
             }
         }
-        if let Some(member) = self.members.get_mut(sid) {
-            member.data.subscriptions = subscriptions;
+    }
+
+    /// Sids of the visible participants with data tracks.
+    fn data_publishers(&self) -> Vec<String> {
+        let publishers =
+            self.members.iter().filter(|(_, member)| member.visible() && !member.info.data_tracks.is_empty());
+        publishers.map(|(sid, _)| sid.clone()).collect()
+    }
+
+    /// Subscribes a participant to the data tracks that it wants and may receive, and to no others. Returns whether this
+    /// changed its subscriptions, whose handles it then receives.
+    fn set_data_subscriptions(&mut self, sid: &str, publishers: &[String]) -> bool {
+        let Some(member) = self.members.get(sid) else { return false };
+        let mut subscriptions = BTreeSet::new();
+        for publisher in publishers.iter().filter_map(|sid| self.members.get(sid)) {
+            let tracks = publisher.info.data_tracks.iter().map(|info| &info.sid);
+            let received = |track: &&String| wants(member, publisher, track) && is_allowed(publisher, member, track);
+            subscriptions.extend(tracks.filter(received).cloned());
         }
+        let Some(member) = self.members.get_mut(sid).filter(|member| member.data.subscriptions != subscriptions) else {
+            return false;
+        };
+        member.data.subscriptions = subscriptions;
         self.send_data_handles(sid);
+        true
     }
 
     /// Sends a subscriber the handles of all data tracks that it receives.
@@ -184,7 +241,7 @@ impl RoomState {
             Some((Reason::NotAllowed, "does not have permission to publish data"))
         } else if blob.key.as_ref().is_none_or(|key| key.key.is_none()) {
             Some((Reason::InvalidRequest, "the data blob has no key"))
-        } else if blob.contents.len() > BLOB_BYTES_MAX || size + blob.contents.len() > BLOBS_BYTES_MAX {
+        } else if blob.contents.len() > BLOB_BYTES_MAX || size + prost::Message::encoded_len(&blob) > BLOBS_BYTES_MAX {
             Some((Reason::LimitExceeded, "a data blob can have 50,000 bytes, all of a participant 250,000"))
         } else {
             None
@@ -212,6 +269,13 @@ impl RoomState {
         };
         self.to(sid, ToParticipant::Signal(response));
     }
+}
+
+fn wants(member: &Member, publisher: &Member, track_sid: &str) -> bool {
+    let DataRecord { auto_subscribe, choices, subscriptions, .. } = &member.data;
+    // Records of older nodes have subscriptions without choices.
+    let by_default = subscriptions.contains(track_sid) || (*auto_subscribe && publisher.info.sid != member.info.sid);
+    member.permission.can_subscribe && choices.get(track_sid).copied().unwrap_or(by_default)
 }
 
 fn key_of(blob: &Blob) -> Option<lk::DataBlobKey> {

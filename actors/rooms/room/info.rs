@@ -207,6 +207,7 @@ impl RoomState {
         if let Some(permission) = permission {
             self.set_permission(&sid, permission, now);
         }
+        self.enforce_data_permission(&sid);
         self.announce(&sid, false, now);
         self.send_own_info(&sid);
         self.reconcile_subscriber(&sid);

@@ -4,6 +4,7 @@
 use crate::participant::message::Restored;
 use crate::permission;
 use crate::replication::{DataRecord, Document, SessionRecord, TrackRecord};
+use crate::room::data_tracks;
 use crate::room::info;
 use crate::room::microphones::mark_muted;
 use crate::room::roster::{own_record, subscriber_is_primary};
@@ -221,6 +222,7 @@ impl RoomState {
             dependent: permission::is_dependent(&join.claims),
             protocol: join.parameters.client.protocol,
             auto_subscribe: join.parameters.auto_subscribe,
+            data: data_tracks::initial_record(&join.parameters),
             awaits_resume: true,
             restored_at: Some(now),
             concealed: true,

@@ -9,6 +9,7 @@ use crate::permission;
 use crate::replication::ParticipantRecord;
 use crate::revocation::Revocation;
 use crate::room::client_codecs::DisabledCodecs;
+use crate::room::data_tracks;
 use crate::room::info;
 use crate::room::microphones::mark_muted;
 use crate::room::state::{Joined, Member, Resumable, RoomEffect, RoomState};
@@ -62,6 +63,7 @@ impl RoomState {
             dependent: permission::is_dependent(&join.claims),
             protocol: join.parameters.client.protocol,
             auto_subscribe: join.parameters.auto_subscribe,
+            data: data_tracks::initial_record(&join.parameters),
             ..Member::new(
                 info.clone(),
                 publisher,

@@ -1,6 +1,7 @@
 //! Subscriptions: requests of subscribers, restrictions of publishers, and requested tracks that do not exist yet.
 
 use crate::config::Limits;
+use crate::legacy;
 use crate::participant::ToParticipant;
 use crate::participant::request::TRACK_CHOICES_MAX;
 use crate::room::state::{Member, RoomState, Subscribed};
@@ -54,6 +55,7 @@ impl RoomState {
         for track_sid in tracks {
             self.reconcile_track(sid, &track_sid);
         }
+        self.reconcile_data_tracks();
     }
 
     /// Updates all subscriptions of one participant.
@@ -66,6 +68,7 @@ impl RoomState {
         for (owner, track_sid) in tracks {
             self.reconcile(sid, &owner, &track_sid);
         }
+        self.reconcile_data_subscriber(sid);
     }
 
     /// Updates all subscriptions to one track.
@@ -85,7 +88,7 @@ impl RoomState {
         let Some(track) = publisher.tracks.get(track_sid) else { return };
         let kind = track.facts.kind;
         let Some(subscriber) = self.members.get(sid) else { return };
-        let allowed = is_allowed(&publisher.audience, sid, &subscriber.info.identity, track_sid);
+        let allowed = is_allowed(publisher, subscriber, track_sid);
         let limits = self.config.limits.get();
         let Some(member) = self.members.get_mut(sid) else { return };
         member.awaited.remove(track_sid);
@@ -210,10 +213,13 @@ fn wants(member: &Member, track_sid: &str) -> bool {
     member.permission.can_subscribe && member.choices.get(track_sid).copied().unwrap_or(member.auto_subscribe)
 }
 
-fn is_allowed(audience: &lk::SubscriptionPermission, sid: &str, identity: &str, track_sid: &str) -> bool {
+/// Whether a publisher lets a participant subscribe to one of its tracks or data tracks. As in LiveKit, recorders always may.
+pub(super) fn is_allowed(publisher: &Member, subscriber: &Member, track_sid: &str) -> bool {
+    let (audience, lk::ParticipantInfo { sid, identity, .. }) = (&publisher.audience, &subscriber.info);
     audience.all_participants
+        || legacy::is_recorder(&subscriber.permission)
         || audience.track_permissions.iter().any(|permission| {
-            let names = permission.participant_sid == sid || permission.participant_identity == identity;
+            let names = permission.participant_sid == *sid || permission.participant_identity == *identity;
             names && (permission.all_tracks || permission.track_sids.iter().any(|track| track == track_sid))
         })
 }

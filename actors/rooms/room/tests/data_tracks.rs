@@ -114,3 +114,53 @@ fn blobs_are_stored_by_key_up_to_a_limit() {
     assert_eq!(found.blob.unwrap().contents.len(), 50_000);
     assert!(matches!(get("x"), Message::RequestResponse(refusal) if refusal.reason() == Reason::NotFound));
 }
+
+impl Room {
+    fn data_subscriptions(&self, sid: &str) -> Vec<String> {
+        self.state.members[sid].data.subscriptions.iter().cloned().collect()
+    }
+
+    fn join_with_all_data(&mut self, identity: &str) -> String {
+        self.try_join(identity, |join| join.parameters.auto_subscribe_data_track = true).unwrap().sid
+    }
+
+    fn permit(&mut self, identity: &str, can_subscribe: bool, can_publish_data: bool) {
+        let permission = lk::ParticipantPermission { can_subscribe, can_publish_data, ..Default::default() };
+        self.state.update_participant(identity, None, None, Vec::new(), Some(permission), self.now);
+    }
+}
+
+#[test]
+fn auto_subscriber_receives_earlier_and_later_data_tracks_of_others() {
+    let mut room = Room::new();
+    let (ada, bob) = (room.join("ada"), room.join("bob"));
+    let earlier = room.publish_data(&ada, 1, "earlier").unwrap();
+    let cy = room.join_with_all_data("cy");
+    room.effects();
+    assert_eq!(room.data_subscriptions(&cy), [earlier.as_str()]);
+    assert!(room.subscribe_data(&cy, &earlier, false).is_empty());
+    room.publish_data(&cy, 1, "own").unwrap();
+    let later = room.publish_data(&ada, 2, "later").unwrap();
+    assert_eq!(room.data_subscriptions(&cy), [later], "neither its own track nor the one it unsubscribed from");
+    assert!(room.data_subscriptions(&bob).is_empty());
+}
+
+#[test]
+fn data_tracks_follow_the_permissions_of_both_sides() {
+    let mut room = Room::new();
+    let (ada, bob) = (room.join("ada"), room.join("bob"));
+    let track = room.publish_data(&ada, 1, "place").unwrap();
+    room.subscribe_data(&bob, &track, true);
+    room.permit("bob", false, true);
+    assert!(room.data_subscriptions(&bob).is_empty());
+    room.permit("bob", true, true);
+    assert_eq!(room.data_subscriptions(&bob), [track.as_str()]);
+
+    let recorder = room.try_join("recorder", |join| join.claims.video.recorder = true).unwrap().sid;
+    room.handle(&ada, FromParticipant::SubscriptionPermission(lk::SubscriptionPermission::default()));
+    assert!(room.data_subscriptions(&bob).is_empty());
+    assert_eq!(room.subscribe_data(&recorder, &track, true).len(), 1, "publishers cannot exclude recorders");
+
+    room.permit("ada", true, false);
+    assert!(room.state.members[&ada].info.data_tracks.is_empty() && room.data_subscriptions(&recorder).is_empty());
+}

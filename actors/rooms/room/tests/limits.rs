@@ -121,6 +121,28 @@ fn settings_of_a_token_replace_those_of_its_preset() {
 }
 
 #[test]
+fn create_room_gets_every_setting_of_its_preset() {
+    let preset = lk::RoomConfiguration {
+        name: String::new(),
+        empty_timeout: 1,
+        departure_timeout: 2,
+        max_participants: 3,
+        min_playout_delay: 4,
+        max_playout_delay: 5,
+        metadata: "m".into(),
+        sync_streams: true,
+        egress: Some(lk::RoomEgress::default()),
+        agents: vec![lk::RoomAgentDispatch::default()],
+        tags: [("starling.entry".to_owned(), "waiting".to_owned())].into(),
+    };
+    let request = lk::CreateRoomRequest { name: "room".into(), ..Default::default() };
+    assert_eq!(crate::settings_of(&crate::with_preset(request.clone(), preset.clone())), preset);
+    let own = lk::CreateRoomRequest { max_participants: 9, tags: [("a".to_owned(), "b".to_owned())].into(), ..request };
+    let merged = crate::with_preset(own, preset);
+    assert_eq!((merged.name.as_str(), merged.max_participants, merged.tags.len()), ("room", 9, 2));
+}
+
+#[test]
 fn client_metadata_needs_permission_of_token() {
     let mut room = Room::new();
     let with_metadata = |join: &mut Join| {
