@@ -7,7 +7,7 @@
 
 # HTTP and WebSocket port; 0 = chosen by the system.
 port: 7880
-# IP addresses on which HTTP and WebSocket listen; empty = all. Media has rtc.interfaces, rtc.ips and rtc.node_ip.
+# IP addresses on which HTTP and WebSocket listen; [] or [""] = all. Media has rtc.interfaces, rtc.ips and rtc.node_ip.
 bind_addresses: []
 # Proxies in front of this node, as addresses or blocks such as 10.0.0.0/8. They name the client to which limits apply, such as
 # that of wrong passwords: with the X-Forwarded-For header, or by the PROXY protocol before the first byte of a connection.
@@ -118,7 +118,7 @@ rtc:
     # - host: turn.example.org
     #   port: 443
     #   protocol: tls  # or udp, tcp
-    #   secret: a-long-secret
+    #   secret: a-long-secret  # or secret_file
   # Whether session descriptions have a=ice-lite.
   use_ice_lite: false
   # Network interfaces for media, by name, and local addresses for media, by CIDR. With includes, only these are used;
@@ -149,6 +149,24 @@ rtc:
   workers: 0
   # Peers of a room on its first media worker before further ones go to other workers; 0 = a room uses one worker.
   spread_peers: 100
+
+# Ports of the built-in TURN server besides the HTTPS port, which serves TURN without these settings.
+turn:
+  enabled: false
+  # Port of TURN over UDP, such as 3478; 0 = off. It needs no certificate.
+  udp_port: 0
+  # Port of TURN over TLS on a node without HTTPS, such as 5349; 0 = off. Clients connect to port 443 of `domain`, which has to
+  # lead here.
+  tls_port: 0
+  domain: ""
+  # Whether a proxy ends TLS in front of tls_port; otherwise the certificate of `domain` and its key, as in the section tls.
+  external_tls: false
+  cert_file: ""
+  key_file: ""
+  # IP addresses on which these ports listen; empty = all.
+  bind_addresses: []
+  # Relays reach only the media ports of the cluster, and none in these blocks, such as [10.0.0.0/8].
+  deny_peer_cidrs: []
 
 room:
   # Whether a join creates a missing room.
@@ -183,6 +201,7 @@ room:
     # webinar:
     #   empty_timeout: 600
     #   max_participants: 500
+    #   tags: {starling.entry: waiting}
 
 # In this section, 0 = no limit.
 limit:
@@ -199,6 +218,10 @@ limit:
   max_room_name_length: 256
   max_participant_identity_length: 256
   max_participant_name_length: 256
+  # Bytes of a client's and of an agent worker's message, at most 7 MiB, and of a call of the server API, at most 64 MiB.
+  signal_message_size_limit: 2097152
+  agent_signal_message_size_limit: 2097152
+  max_api_request_body_size: 10485760
   # Tracks that one participant may publish at the same time.
   max_tracks_per_participant: 64
   # Average signalling messages per second of one session; up to ten times as many may arrive at once.

@@ -81,7 +81,7 @@ impl ClusterAddresses {
 fn bind_address(config: &Config) -> Option<IpAddr> {
     let named = [config.cluster.bind.as_str()].into_iter().find_map(|address| address.parse().ok());
     let in_development = || {
-        let first = config.bind_addresses.first().and_then(|address| address.parse::<IpAddr>().ok());
+        let first = config.bind_ips().first().copied();
         match (config.development, first) {
             (true, Some(address)) => (!address.is_unspecified()).then_some(address),
             (true, None) => Some(Ipv4Addr::LOCALHOST.into()),

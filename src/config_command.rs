@@ -101,6 +101,12 @@ pub(crate) fn print_ports(config: &Config) {
     }
     let range = if udp.first == udp.last { udp.first.to_string() } else { format!("{}-{}", udp.first, udp.last) };
     println!("UDP {range:<12} media");
+    if let Some(port) = config.turn_udp_port() {
+        println!("UDP {port:<12} TURN");
+    }
+    if let Some(port) = config.turn_tls_port() {
+        println!("TCP {port:<12} TURN over TLS");
+    }
     if let Some(port) = config.metrics_port() {
         println!("TCP {port:<12} metrics");
     }

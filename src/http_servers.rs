@@ -1,10 +1,11 @@
 //! The HTTP servers of a node, and their ports.
 
-use crate::config::Config;
+use crate::config::{Config, ListenAddresses};
 use crate::http::listen::{ConnectionLimits, ServerPhase, Service, TcpMedia, serve};
 use crate::http::{HttpState, metrics_router, redirect, router};
 use starling_certificates::Certificates;
-use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use starling_turn::TurnServer;
+use std::net::{Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::os::fd::{AsFd, OwnedFd};
 use std::sync::Arc;
 use std::time::Duration;
@@ -59,28 +60,35 @@ impl ListenError {
 }
 
 /// Open ports of all HTTP servers.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct HttpPorts {
     http: Vec<TcpListener>,
     https: Vec<TcpListener>,
     redirect: Vec<TcpListener>,
     metrics: Vec<TcpListener>,
+    /// The port of TURN over TLS on a node without HTTPS.
+    turn: Vec<TcpListener>,
+    turn_is_behind_tls_proxy: bool,
 }
 
 impl HttpPorts {
     /// Opens all configured ports, with the inherited sockets if there are any.
     pub(crate) async fn open(config: &Config, inherited: &mut Vec<std::net::TcpListener>) -> Result<Self, ListenError> {
         let (tls, metrics) = (&config.tls, config.metrics_port());
-        let mut ports = Self { http: Vec::new(), https: Vec::new(), redirect: Vec::new(), metrics: Vec::new() };
-        ports.http = bind(config, "port", config.port, inherited).await?;
+        let (addresses, mut ports) = (config.http_listen_addresses(), Self::default());
+        ports.http = bind(&addresses, "port", config.port, inherited).await?;
         if tls.is_on() {
-            ports.https = bind(config, "tls.port", tls.port, inherited).await?;
+            ports.https = bind(&addresses, "tls.port", tls.port, inherited).await?;
         }
         if tls.is_on() && tls.redirect_port != 0 {
-            ports.redirect = bind(config, "tls.redirect_port", tls.redirect_port, inherited).await?;
+            ports.redirect = bind(&addresses, "tls.redirect_port", tls.redirect_port, inherited).await?;
         }
         if let Some(port) = metrics {
-            ports.metrics = bind(config, "prometheus.port", port, inherited).await?;
+            ports.metrics = bind(&addresses, "prometheus.port", port, inherited).await?;
+        }
+        if let Some(port) = config.turn_tls_port() {
+            ports.turn = bind(&config.turn_listen_addresses(), "turn.tls_port", port, inherited).await?;
+            ports.turn_is_behind_tls_proxy = config.turn.external_tls;
         }
         Ok(ports)
     }
@@ -91,7 +99,8 @@ impl HttpPorts {
     }
 
     fn sockets(&self) -> Vec<OwnedFd> {
-        let listeners = self.http.iter().chain(&self.https).chain(&self.redirect).chain(&self.metrics);
+        let listeners =
+            self.http.iter().chain(&self.https).chain(&self.redirect).chain(&self.metrics).chain(&self.turn);
         // The next process opens a port again if its socket cannot be duplicated.
         listeners.filter_map(|listener| listener.as_fd().try_clone_to_owned().ok()).collect()
     }
@@ -100,21 +109,14 @@ impl HttpPorts {
 /// Listens on every configured address, with the inherited socket if there is one. Port 0 becomes the same port on all
 /// of them.
 async fn bind(
-    config: &Config,
+    addresses: &ListenAddresses,
     setting: &'static str,
     port: u16,
     inherited: &mut Vec<std::net::TcpListener>,
 ) -> Result<Vec<TcpListener>, ListenError> {
-    let named: Vec<IpAddr> = config.bind_addresses.iter().filter_map(|address| address.parse().ok()).collect();
-    // Without configured addresses, an address family that the machine lacks is skipped.
-    let (addresses, all_needed) = match (named.is_empty(), config.development) {
-        (false, _) => (named, true),
-        (true, true) => (vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()], false),
-        (true, false) => (vec![Ipv6Addr::UNSPECIFIED.into(), Ipv4Addr::UNSPECIFIED.into()], false),
-    };
     let mut port = port;
     let mut listeners: Vec<TcpListener> = Vec::new();
-    for ip in addresses {
+    for &ip in &addresses.ips {
         let address = SocketAddr::new(ip, port);
         let open = inherited.iter().position(|listener| listener.local_addr().is_ok_and(|own| own == address));
         let bound = match open.map(|place| inherited.swap_remove(place)) {
@@ -130,7 +132,7 @@ async fn bind(
                     break;
                 }
             }
-            Err(source) if all_needed || is_about_port(&source) => {
+            Err(source) if addresses.are_named || is_about_port(&source) => {
                 return Err(ListenError::new(setting, address, source));
             }
             Err(error) => tracing::debug!(%address, %error, "address skipped"),
@@ -140,7 +142,7 @@ async fn bind(
 }
 
 /// Whether the port is the cause, and not an address family that the machine lacks.
-fn is_about_port(error: &std::io::Error) -> bool {
+pub(crate) fn is_about_port(error: &std::io::Error) -> bool {
     matches!(error.kind(), std::io::ErrorKind::AddrInUse | std::io::ErrorKind::PermissionDenied)
 }
 
@@ -166,6 +168,7 @@ impl HttpServers {
         ports: HttpPorts,
         certificates: &Certificates,
         media: Option<TcpMedia>,
+        turn: Option<TurnServer>,
         keeps_sockets: bool,
     ) -> Self {
         let mut servers = Self {
@@ -182,6 +185,10 @@ impl HttpServers {
         let (phase, tasks, proxies) = (&servers.clients, &mut servers.client_servers, &state.trusted_proxies);
         servers.http_addresses = start(ports.http, &Service::http(routes.clone()).behind(proxies), phase, tasks);
         let tls = Arc::new(certificates.server_config());
+        if let Some(turn) = turn {
+            let tls = (!ports.turn_is_behind_tls_proxy).then(|| Arc::clone(&tls).into());
+            start(ports.turn, &Service::turn(turn, tls).behind(proxies), phase, tasks);
+        }
         let https = Service::https(routes, tls.into(), media).behind(proxies);
         servers.https_addresses = start(ports.https, &https, phase, tasks);
         if let Some(https) = servers.https_addresses.first() {

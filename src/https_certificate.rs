@@ -1,4 +1,4 @@
-//! Source of the certificate for the HTTPS port: files, or the certificate authority of `tls.acme_url`.
+//! Source of the certificate for the HTTPS port, or else for `turn.tls_port`: files, or the certificate authority of `tls.acme_url`.
 
 use crate::cluster::data_dir;
 use crate::config::Config;
@@ -23,9 +23,15 @@ impl HttpsCertificate {
     /// # Errors
     /// [`FileError`] if the configured files cannot be used.
     pub(crate) fn load(config: &Config, node_id: &NodeId) -> Result<Self, FileError> {
-        let (certificates, files) = (Certificates::default(), config.tls.files());
+        let (certificates, mut files) = (Certificates::default(), config.tls.files());
         if let Some(files) = &files {
             certificates.set(files.load()?);
+        } else if let Some(of_turn) = config.turn_certificate_files()
+            && let Ok(certificate) = of_turn.load()
+        {
+            // Unusable files of TURN are among the warnings of the start.
+            certificates.set(certificate);
+            files = Some(of_turn);
         }
         let tls = &config.tls;
         // The certificate authority does not reach a port that the system chooses.

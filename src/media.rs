@@ -69,9 +69,7 @@ impl MediaConfig {
         let rtc = &config.rtc;
         let workers = if rtc.workers == 0 { cores } else { usize::from(rtc.workers) };
         Self {
-            development_addresses: config
-                .development
-                .then(|| config.bind_addresses.iter().filter_map(|address| address.parse().ok()).collect()),
+            development_addresses: config.development.then(|| config.bind_ips()),
             udp_ports: rtc.udp_ports(),
             tcp_port: match (rtc.allow_tcp_fallback, config.any_tcp_port, rtc.tcp_port) {
                 (false, ..) | (true, false, 0) => None,

@@ -13,7 +13,8 @@ use crate::media::{self, MediaConfig};
 use crate::reload::{ChangedSettings, adopt};
 use crate::rooms::{BoxFuture, rooms_config, set_limits, webhook_urls};
 use crate::telemetry::LevelError;
-use crate::turn::{BuiltInTurn, media_addresses};
+use crate::turn::{BuiltInTurn, media_addresses, urls_by_name};
+use crate::turn_port::TurnPort;
 use crate::{VERSION, audit, load, machine, member_events, restart, telemetry, watchdog, webhook};
 use starling_certificates::FileError;
 use starling_cluster::identity::{Identity, IdentityError};
@@ -30,7 +31,7 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 use tokio::sync::mpsc;
-use tokio::task::JoinHandle;
+use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::timeout;
 
 /// Datagrams of TURN clients that may wait. Beyond it they are lost.
@@ -97,6 +98,8 @@ pub struct Node {
     audit: JoinHandle<()>,
     /// Task that renews the certificate.
     certificate: Option<JoinHandle<()>>,
+    /// Tasks that serve `turn.udp_port`.
+    turn_tasks: JoinSet<()>,
     drain: DrainPlan,
     /// Receivers of webhooks.
     webhook: LiveSetting<config::Webhook>,
@@ -141,13 +144,14 @@ impl Node {
         let inherited_websockets = restart::inherited_websockets(inherited);
 
         let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-        // LiveKit's setting covers both ICE-TCP and TURN over TLS.
-        let turn = (config.tls.is_on() && config.rtc.allow_tcp_fallback).then(|| BuiltInTurn::new(&config.keys));
-        let https = if turn.is_some() { ports.https_addresses() } else { Vec::new() };
+        let turn = config.has_turn().then(|| BuiltInTurn::new(&config));
+        let turn_port = TurnPort::open(&config).await?;
+        let turn_on_https = turn.as_ref().filter(|_| config.has_turn_on_https());
+        let https = if turn_on_https.is_some() { ports.https_addresses() } else { Vec::new() };
         // Firewalls that let HTTP/3 pass let media on this port pass too.
         let common_udp_port = ports.https_addresses().first().map(SocketAddr::port);
         let (requests, turn_requests) = mpsc::channel(TURN_REQUESTS_MAX);
-        let requests = turn.is_some().then_some(requests);
+        let requests = turn_on_https.is_some().then_some(requests);
         let media_config = MediaConfig::new(&config, cores);
         let media_config = MediaConfig { https, common_udp_port, turn_requests: requests, ..media_config };
         let media = media::start(&media_config).await?;
@@ -156,8 +160,9 @@ impl Node {
         let (state, sessions_gone) = HttpState::new(&config, media.plane.clone(), metrics);
         let mut rooms_config = rooms_config(&config, state.keys.clone(), &metadata)?;
         state.has_handoff.store(inherited_websockets.len() > 0, Ordering::Release);
-        let tcp_media = turn.as_ref().map(|turn| TcpMedia { ice: media.plane.clone(), turn: turn.server.clone() });
-        let http_servers = HttpServers::start(&state, ports, &certificate.certificates, tcp_media, store.is_some());
+        let tcp_media = turn_on_https.map(|turn| TcpMedia { ice: media.plane.clone(), turn: turn.server.clone() });
+        let (certificates, turn_server) = (&certificate.certificates, turn.as_ref().map(|turn| turn.server.clone()));
+        let http_servers = HttpServers::start(&state, ports, certificates, tcp_media, turn_server, store.is_some());
 
         let addresses = ClusterAddresses::choose(&config).await?;
         let advertised = cluster_keys.is_some().then(|| addresses.advertise.ip());
@@ -171,12 +176,14 @@ impl Node {
                 .await?;
         let connection = ClusterConnection { cluster: Arc::new(cluster.clone()), inbox: inbound };
         rooms_config.issuer = certificate.issuer.clone();
+        let mut turn_tasks = JoinSet::new();
         if let Some(turn) = turn {
             turn.set_view(cluster.view());
             turn.serve_datagrams(turn_requests, media.plane.clone());
-            let (https, udp_port) = (http_servers.https_addresses.first(), media.plane.common_udp_port());
-            let servers = turn.for_clients(&config.tls.domain, &certificate.certificates, https, udp_port);
-            rooms_config.rooms.turn_servers.extend(servers);
+            let https = http_servers.https_addresses.first().map(|https| (https.port(), media.plane.common_udp_port()));
+            let urls = turn_port.urls(&metadata.media).into_iter().chain(urls_by_name(&config, certificates, https));
+            rooms_config.rooms.turn_servers.extend(urls.map(|url| turn.for_clients(url)));
+            turn_tasks = turn_port.serve(&turn.server);
         }
         let rooms = Rooms::start(rooms_config, media.plane.clone(), media.events, connection).await?;
         let webhook = webhook::start(config.webhook.clone(), state.keys.clone(), Arc::clone(rooms.context()));
@@ -201,6 +208,7 @@ impl Node {
             load,
             audit,
             certificate,
+            turn_tasks,
             drain: drain_plan(&config, store.is_some()),
             webhook,
             store,
@@ -317,6 +325,7 @@ impl Node {
         self.certificate.iter().for_each(JoinHandle::abort);
         self.cluster.leave().await;
         self.http_servers.stop().await;
+        self.turn_tasks.shutdown().await;
         tracing::info!(node = %self.metadata.member, "node stopped");
     }
 }

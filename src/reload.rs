@@ -22,7 +22,7 @@ pub struct ChangedSettings {
 pub fn adopt(running: &mut Config, new: &Config) -> ChangedSettings {
     let (adopted, mut need_restart): (BTreeSet<_>, BTreeSet<_>) =
         differences(running, new).into_iter().partition(|setting| is_adopted(setting));
-    if running.tls.is_on() && running.keys.first() != new.keys.first() {
+    if running.has_turn() && running.keys.first() != new.keys.first() {
         need_restart.insert("keys, for the passwords of the TURN server".to_owned());
     }
     running.keys = new.keys.clone();

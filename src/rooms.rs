@@ -409,7 +409,7 @@ fn storage_directory(config: &Config) -> Option<PathBuf> {
 }
 
 fn turn_server(server: &config::TurnServer) -> TurnServer {
-    let config::TurnServer { host, port, protocol, username, credential, secret, ttl } = server.clone();
+    let config::TurnServer { host, port, protocol, username, credential, secret, ttl, secret_file: _ } = server.clone();
     let (scheme, transport) = match protocol.as_str() {
         "tls" => ("turns", "tcp"),
         "tcp" => ("turn", "tcp"),
@@ -420,7 +420,7 @@ fn turn_server(server: &config::TurnServer) -> TurnServer {
     let credentials = if secret.is_empty() {
         TurnCredentials::Static { username, credential }
     } else {
-        TurnCredentials::Shared { secret, ttl_s: ttl }
+        TurnCredentials::Shared { secret, ttl_s: if ttl == 0 { config::TurnServer::default().ttl } else { ttl } }
     };
     TurnServer { url: format!("{scheme}:{host}:{port}?transport={transport}"), credentials }
 }

@@ -66,6 +66,13 @@ pub fn start_warnings(config: &Config) -> Vec<Warning> {
             "this node composes no recordings, because ffmpeg is not installed; install it, or leave out transcode";
         warnings.push(warning("roles", text.to_owned()));
     }
+    warnings.extend(turn_warning(config));
+    for (name, preset) in &config.room.room_configurations {
+        let egress = starling_rooms::preset(preset).and_then(|preset| preset.egress);
+        let error = egress.and_then(|egress| starling_rooms::check_auto_egress(&egress).err());
+        let setting = format!("room.room_configurations.{name}.egress");
+        warnings.extend(error.map(|error| warning(&setting, format!("a recording will not start, because {error}"))));
+    }
     let interfaces = interfaces();
     let missing = config.rtc.interfaces.includes.iter().filter(|name| !interfaces.contains(*name));
     warnings.extend(missing.map(|name| {
@@ -102,6 +109,29 @@ fn data_dir_error(config: &Config) -> Option<IdentityError> {
     Identity::check(&folder, node_id).err()
 }
 
+/// Why the node serves less TURN than the section `turn` asks for.
+fn turn_warning(config: &Config) -> Option<Warning> {
+    let turn = Some(&config.turn).filter(|turn| turn.enabled)?;
+    let (setting, consequence) = if turn.tls_port != 0 && config.tls.is_on() {
+        let is_replaced = config.has_turn_on_https();
+        let why = if is_replaced { "the HTTPS port serves TURN over TLS" } else { "rtc.allow_tcp_fallback is off" };
+        ("turn.tls_port", format!("not opened, because {why}"))
+    } else if turn.tls_port != 0 && config.turn_tls_port().is_none() {
+        (
+            "turn.tls_port",
+            "not opened, because it needs turn.domain, and turn.cert_file or turn.external_tls".to_owned(),
+        )
+    } else if let Some(error) = config.turn_certificate_files().and_then(|files| files.load().err()) {
+        let error = error.to_string().replacen("tls.cert_file ", "turn.cert_file ", 1);
+        ("turn.tls_port", format!("no TURN over TLS: {}", error.replacen("tls.key_file ", "turn.key_file ", 1)))
+    } else if !config.has_turn() {
+        ("turn.enabled", "no TURN, because it needs turn.udp_port, turn.tls_port or HTTPS".to_owned())
+    } else {
+        return None;
+    };
+    Some(Warning { setting: setting.to_owned(), consequence })
+}
+
 /// Errors of addresses that this machine does not have.
 fn address_errors(config: &Config) -> Vec<StartError> {
     let http = config.bind_addresses.iter().map(|address| ("port", address, config.port));
@@ -123,6 +153,8 @@ fn port_errors(config: &Config) -> Vec<StartError> {
     if config.tls.is_on() {
         ports.extend([("tls.port", config.tls.port), ("tls.redirect_port", config.tls.redirect_port)]);
     }
+    ports.extend(config.turn_udp_port().map(|port| ("turn.udp_port", port)));
+    ports.extend(config.turn_tls_port().map(|port| ("turn.tls_port", port)));
     // Inherited sockets need no permission.
     let is_inherited = std::env::var_os("LISTEN_FDS").is_some();
     let privileged = ports.into_iter().filter(|(_, port)| !is_inherited && (1..1024).contains(port));

@@ -1,7 +1,8 @@
 //! The built-in TURN server: its credentials, its URL for clients, and the media addresses that its relays reach.
 
+use crate::config::Config;
 use crate::derived_keys::derive;
-use crate::local_address::machine_addresses;
+use crate::local_address::{contains, machine_addresses};
 use bytes::Bytes;
 use futures_util::stream::poll_fn;
 use starling_certificates::Certificates;
@@ -28,10 +29,11 @@ pub(crate) struct BuiltInTurn {
 
 impl BuiltInTurn {
     /// A server without peers until [`BuiltInTurn::set_view`].
-    pub(crate) fn new(keys: &KeyRing) -> Self {
-        let secret = shared_secret(keys);
+    pub(crate) fn new(config: &Config) -> Self {
+        let secret = shared_secret(&config.keys);
         let machine = machine_addresses().into_iter().map(|(_, ip)| ip).collect();
-        let peers = Arc::new(ClusterPeers { machine, view: OnceLock::new() });
+        let peers =
+            Arc::new(ClusterPeers { machine, denied: config.turn.deny_peer_cidrs.clone(), view: OnceLock::new() });
         let server = TurnServer::new(Credentials::new(secret.reveal()), Arc::clone(&peers) as Arc<dyn Peers>);
         Self { server, secret, peers }
     }
@@ -57,22 +59,30 @@ impl BuiltInTurn {
         tokio::spawn(async move { server.serve_datagrams(datagrams, Arc::new(send)).await });
     }
 
-    /// The server for join responses, over UDP and TLS; empty without a name that the certificate covers.
-    pub(crate) fn for_clients(
-        &self,
-        domains: &[String],
-        certificates: &Certificates,
-        https: Option<&SocketAddr>,
-        udp_port: Option<u16>,
-    ) -> Vec<ClientServer> {
-        let covered = || certificates.current()?.domains().iter().find(|name| !name.contains('*')).cloned();
-        let Some(name) = domains.first().cloned().or_else(covered) else { return Vec::new() };
-        let udp = udp_port.map(|port| format!("turn:{name}:{port}?transport=udp"));
-        let tls = https.map(|address| format!("turns:{name}:{}?transport=tcp", address.port()));
+    /// The server at one of its URLs, for join responses.
+    pub(crate) fn for_clients(&self, url: String) -> ClientServer {
         let credentials = TurnCredentials::PerParticipant { secret: self.secret.clone(), ttl_s: CREDENTIALS_TTL_S };
-        let server = |url| ClientServer { url, credentials: credentials.clone() };
-        udp.into_iter().chain(tls).map(server).collect()
+        ClientServer { url, credentials }
     }
+}
+
+/// URLs with a name that the certificate covers: those of the HTTPS port, given by its TCP and UDP port, or else that of
+/// `turn.tls_port`.
+pub(crate) fn urls_by_name(
+    config: &Config,
+    certificates: &Certificates,
+    https: Option<(u16, Option<u16>)>,
+) -> Vec<String> {
+    let Some((tls_port, udp_port)) = https.filter(|_| config.has_turn_on_https()) else {
+        let is_served =
+            config.turn_tls_port().is_some() && (config.turn.external_tls || certificates.current().is_some());
+        // As with LiveKit, clients use port 443, which a load balancer leads to `turn.tls_port`.
+        return is_served.then(|| format!("turns:{}:443?transport=tcp", config.turn.domain)).into_iter().collect();
+    };
+    let covered = || certificates.current()?.domains().iter().find(|name| !name.contains('*')).cloned();
+    let Some(name) = config.tls.domain.first().cloned().or_else(covered) else { return Vec::new() };
+    let udp = udp_port.map(|port| format!("turn:{name}:{port}?transport=udp"));
+    udp.into_iter().chain([format!("turns:{name}:{tls_port}?transport=tcp")]).collect()
 }
 
 /// A secret that all nodes derive from the first API key, so that each accepts the credentials of the others.
@@ -91,6 +101,8 @@ pub(crate) fn media_addresses(media: &MediaPlane) -> Vec<MediaAddresses> {
 struct ClusterPeers {
     /// Addresses of this machine's network interfaces.
     machine: Vec<IpAddr>,
+    /// `turn.deny_peer_cidrs`.
+    denied: Vec<String>,
     view: OnceLock<watch::Receiver<Arc<View>>>,
 }
 
@@ -107,6 +119,10 @@ impl ClusterPeers {
         addresses(own).iter().find(|addresses| check(addresses)).map(|addresses| addresses.ip)
     }
 
+    fn is_denied(&self, ip: IpAddr) -> bool {
+        self.denied.iter().any(|block| contains(block, ip))
+    }
+
     /// Whether clients reach this node at an address of a NAT in front of it.
     fn is_mapped(&self, ip: IpAddr) -> bool {
         !ip.is_loopback() && !self.machine.contains(&ip)
@@ -119,11 +135,11 @@ fn addresses(member: &Member) -> &[MediaAddresses] {
 
 impl Peers for ClusterPeers {
     fn has_ip(&self, ip: IpAddr) -> bool {
-        self.any(|addresses| addresses.ip == ip)
+        !self.is_denied(ip) && self.any(|addresses| addresses.ip == ip)
     }
 
     fn has_address(&self, address: SocketAddr) -> bool {
-        self.any(|addresses| addresses.contains(address))
+        !self.is_denied(address.ip()) && self.any(|addresses| addresses.contains(address))
     }
 
     fn route(&self, peer: SocketAddr) -> SocketAddr {
@@ -184,7 +200,7 @@ mod tests {
         });
         let view = OnceLock::new();
         view.set(alone.view()).expect("the first view");
-        ClusterPeers { machine: vec![address("10.0.0.1:0").ip()], view }
+        ClusterPeers { machine: vec![address("10.0.0.1:0").ip()], denied: Vec::new(), view }
     }
 
     #[test]
@@ -198,6 +214,13 @@ mod tests {
         assert!(peers.has_ip(address("10.0.0.1:1").ip()) && !peers.has_ip(address("127.0.0.1:1").ip()));
         assert_eq!(peers.relay_ip(), Some(address("10.0.0.1:1").ip()));
         assert_eq!(peers.route(address("10.0.0.1:7882")), address("10.0.0.1:7882"));
+    }
+
+    #[test]
+    fn relays_do_not_reach_denied_blocks() {
+        let peers = ClusterPeers { denied: vec!["10.0.0.0/8".into()], ..peers(&["10.0.0.1:7882", "192.0.2.7:7882"]) };
+        assert!(!peers.has_address(address("10.0.0.1:7882")) && !peers.has_ip(address("10.0.0.1:1").ip()));
+        assert!(peers.has_address(address("192.0.2.7:7882")));
     }
 
     #[test]

@@ -155,7 +155,7 @@ fn livekit_configuration_starts_a_node_with_a_warning_for_each_setting_without_e
     node.kill().and_then(|()| node.wait()).expect("the node ends");
     let log = fs::read_to_string(log).expect("the log");
     assert!(started, "{log}");
-    for expected in ["turn.enabled: clients without UDP", "redis: not needed"] {
+    for expected in ["turn.enabled: no TURN", "redis: not needed"] {
         assert!(log.lines().any(|line| line.contains("WARN") && line.contains(expected)), "{log}");
     }
     assert!(!log.contains('\u{1b}') && !log.contains(SECRET), "no colours, no secrets: {log:?}");

@@ -58,7 +58,8 @@ pub use replication::wire::CHANNELS;
 pub use revocation::{Revocation, TooManyLinks};
 pub use room::{
     CheckpointStep, ForwardMessage, ForwardedParticipant, FromParticipant, MergeSource, RoomCommand, RoomMessage,
-    attributes_bytes, initial_metadata, merge_settings, preset, refused_resume, server_info, settings_of, with_preset,
+    attributes_bytes, check_auto_egress, initial_metadata, merge_settings, preset, refused_resume, server_info,
+    settings_of, with_preset,
 };
 pub use session::{
     Admission, Join, SESSION_REQUESTS_MAX, SESSION_RESPONSES_MAX, Session, SessionError, SessionInput, SessionOutput,

@@ -192,7 +192,7 @@ impl Session {
     }
 
     /// Returns the user name and the key of a request with valid credentials (RFC 8489 §9.2.4). Those of an allocation stay
-    /// valid beyond their expiry.
+    /// valid beyond their expiry. As with LiveKit, wrong credentials get 400: another challenge would not help the client.
     fn authenticate(&self, message: &mut Message, unix_s: u64) -> Result<(String, Vec<u8>), Refusal> {
         if !message.contains(ATTR_MESSAGE_INTEGRITY) {
             return Err(UNAUTHENTICATED);
@@ -207,12 +207,12 @@ impl Session {
             Some(allocation) if allocation.username == username => allocation.key.clone(),
             Some(_) => return Err(WRONG_CREDENTIALS),
             None => {
-                let password = self.credentials.password(&username, unix_s).ok_or(UNAUTHENTICATED)?;
+                let password = self.credentials.password(&username, unix_s).ok_or(BAD_REQUEST)?;
                 MessageIntegrity::long_term_integrity_key(username.clone(), realm, password, crypto)
-                    .map_err(|_| UNAUTHENTICATED)?
+                    .map_err(|_| BAD_REQUEST)?
             }
         };
-        MessageIntegrity::check(message, &key, crypto).map_err(|_| UNAUTHENTICATED)?;
+        MessageIntegrity::check(message, &key, crypto).map_err(|_| BAD_REQUEST)?;
         Ok((username, key))
     }
 

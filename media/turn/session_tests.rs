@@ -179,9 +179,9 @@ fn refused_allocations_have_the_code_of_the_rfc() {
 fn requests_without_valid_credentials_are_refused() {
     let provider = rtc_crypto::default_provider().unwrap();
     let cases = [
-        ("expired", "999:PA_ada", "nonce", 401),
-        ("wrong key", "3000:PA_ada", "nonce", 401),
-        ("malformed", "ada", "nonce", 401),
+        ("expired", "999:PA_ada", "nonce", 400),
+        ("wrong key", "3000:PA_ada", "nonce", 400),
+        ("malformed", "ada", "nonce", 400),
         ("other nonce", USERNAME, "other", 438),
     ];
     for (name, username, nonce, code) in cases {

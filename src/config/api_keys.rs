@@ -1,4 +1,4 @@
-//! The API keys of flags, variables and the key file, and the secret for the OpenID Connect provider.
+//! The API keys of flags, variables and the key file, and the secrets for TURN servers and the OpenID Connect provider.
 
 use super::Config;
 use super::load::Sources;
@@ -44,6 +44,18 @@ pub(super) fn read_client_secret(sources: &Sources, config: &mut Config) -> Resu
         let file = expand(&openid.client_secret_file, &sources.environment);
         openid.client_secret = Secret::new(read_key_file(&file)?.trim());
         openid.client_secret_file.clear();
+    }
+    Ok(())
+}
+
+/// Reads the files of `rtc.turn_servers[].secret_file`. As in LiveKit, a `secret` beside the file counts instead.
+///
+/// # Errors
+/// [`LoadError`] naming the file.
+pub(super) fn read_turn_secrets(sources: &Sources, config: &mut Config) -> Result<(), LoadError> {
+    let servers = config.rtc.turn_servers.iter_mut();
+    for server in servers.filter(|server| !server.secret_file.is_empty() && server.secret.is_empty()) {
+        server.secret = Secret::new(read_key_file(&expand(&server.secret_file, &sources.environment))?.trim());
     }
     Ok(())
 }

@@ -75,7 +75,7 @@ impl KeyCheck {
     fn visit(&mut self, file: &mut Section, known: &Map<String, Json>, all: &Map<String, Json>, path: &str) {
         file.retain(|name, node| {
             let full = join(path, name);
-            if without_effect::find(&full).is_some() {
+            if !known.contains_key(name) && without_effect::row_of(&full).is_some() {
                 self.warnings.extend(without_effect::warnings(&full, node));
                 return false;
             }

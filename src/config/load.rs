@@ -1,13 +1,13 @@
 //! Merges command-line flags, the YAML file and environment variables into one [`Config`]. Flags override the file, and
 //! the file overrides variables.
 
-use super::api_keys::{add_keys, read_client_secret};
+use super::api_keys::{add_keys, read_client_secret, read_turn_secrets};
 use super::key::{self, KeyError, OLDER_KEYS, set};
 use super::load_error::LoadError;
 use super::typed;
 use super::without_effect::{self, WITHOUT_EFFECT, Warning};
 use super::yaml::{self, Node, Place, Section, Value};
-use super::{CodecSpec, Config, MeetingUser, User};
+use super::{CodecSpec, Config, MeetingUser, TurnServer, User};
 use serde_json::{Map, Value as Json};
 use std::collections::BTreeMap;
 
@@ -58,6 +58,7 @@ pub fn load(sources: &Sources) -> Loaded {
     }
     add_keys(sources, &mut config, &mut errors);
     errors.extend(read_client_secret(sources, &mut config).err());
+    errors.extend(read_turn_secrets(sources, &mut config).err());
     errors.sort_by_key(LoadError::line);
     Loaded { config, warnings, errors }
 }
@@ -67,6 +68,7 @@ pub(super) fn known_settings() -> Map<String, Json> {
     let mut config = Config::default();
     config.admin.users.push(User::default());
     config.meetings.users.push(MeetingUser::default());
+    config.rtc.turn_servers.push(TurnServer::default());
     config.room.enabled_codecs = vec![CodecSpec { mime: "video/VP8".to_owned(), fmtp_line: "a=b".to_owned() }];
     match serde_json::to_value(config) {
         Ok(Json::Object(known)) => known,
@@ -203,12 +205,17 @@ fn has_cluster_key(file: &Section) -> bool {
     }
 }
 
-/// Environment variables of a setting; the first one that is set counts. `rtc.tcp_port` is `LIVEKIT_RTC_TCP_PORT`. Two
+/// Environment variables of a setting; the first one that is set counts. `rtc.tcp_port` is `LIVEKIT_RTC_TCP_PORT`. Four
 /// settings also have older names from LiveKit. Settings that LiveKit lacks also have names such as
 /// `STARLING_CLUSTER_KEY`, which come first.
 #[must_use]
 pub fn variables(path: &str) -> Vec<String> {
-    let older = [("rtc.node_ip", "NODE_IP"), ("rtc.udp_port", "UDP_PORT")];
+    let older = [
+        ("rtc.node_ip", "NODE_IP"),
+        ("rtc.udp_port", "UDP_PORT"),
+        ("turn.cert_file", "LIVEKIT_TURN_CERT"),
+        ("turn.key_file", "LIVEKIT_TURN_KEY"),
+    ];
     let name = livekit_variable(path);
     let is_ours = ["cluster.", "tls.", "meetings."].iter().any(|section| path.starts_with(section))
         || ["node_id", "data_dir", "storage", "roles", "capacity", "region"].contains(&path);

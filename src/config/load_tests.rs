@@ -128,7 +128,6 @@ fn livekit_configuration_loads_and_each_setting_without_effect_is_explained() {
         "redis",
         "rtc.packet_buffer_size",
         "signal_relay",
-        "turn.enabled",
         "room.enabled_codecs.fmtp_line",
     ];
     assert_eq!(settings, expected);
@@ -137,11 +136,10 @@ fn livekit_configuration_loads_and_each_setting_without_effect_is_explained() {
 #[test]
 fn warning_depends_on_the_value() {
     let cases = [
-        (
-            "turn: {enabled: true, tls_port: 5349}",
-            "turn.enabled: clients without UDP use TURN and ICE-TCP on the HTTPS port",
-        ),
-        ("turn: {enabled: false, udp_port: 3478}", ""),
+        ("turn: {enabled: true, udp_port: 3478, secretName: tls, loadBalancerAnnotations: {a: b}}", ""),
+        ("turn: {udp_prot: 3478}", "turn.udp_prot: no effect"),
+        ("enable_data_tracks: true", ""),
+        ("enable_data_tracks: false", "enable_data_tracks: participants"),
         ("audio: {active_level: 30, update_interval: 500}", ""),
         ("audio: {update_interval: 100}", "audio.update_interval: clients receive speaker updates every 500 ms"),
         ("redis: {address: \"redis:6379\"}", "redis: not needed"),
@@ -157,7 +155,7 @@ fn warning_depends_on_the_value() {
         assert_eq!(texts.len(), usize::from(!expected.is_empty()), "{file}: {texts:?}");
         assert!(texts.iter().all(|text| text.starts_with(expected)), "{texts:?}");
     }
-    let environment = [("LIVEKIT_TURN_ENABLED".to_owned(), "true".to_owned())].into();
+    let environment = [("LIVEKIT_TURN_TTL_SECONDS".to_owned(), "300".to_owned())].into();
     let warnings = load(&Sources { environment, ..Sources::default() }).warnings;
     assert_eq!(warnings.len(), 1, "{warnings:?}");
 }
@@ -245,4 +243,59 @@ fn key_file_adds_and_replaces_keys_and_others_must_not_read_it() {
     std::fs::remove_file(&path).expect("the temporary file");
     assert!(refused.len() == 1 && refused[0].contains("mode 644"), "{refused:?}");
     assert_eq!(accepted, ["both=new", "file=1e10", "here=a #b"]);
+}
+
+#[test]
+fn turn_server_has_its_secret_in_a_file() {
+    use std::os::unix::fs::PermissionsExt;
+    let path = std::env::temp_dir().join(format!("starling-turn-secret-{}", std::process::id()));
+    std::fs::write(&path, "north\n").expect("a temporary file");
+    std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o600)).expect("permissions");
+    let sources = yaml(&format!("rtc: {{turn_servers: [{{host: t, secret: \"\", secret_file: {}}}]}}", path.display()));
+    let servers = config(&sources).rtc.turn_servers;
+    std::fs::remove_file(&path).expect("the temporary file");
+    assert_eq!(servers[0].secret.reveal(), "north");
+    assert!(messages(&sources)[0].starts_with("cannot read "));
+}
+
+#[test]
+fn presets_have_the_fields_and_types_of_room_configuration() {
+    let file = "room:
+  room_configurations:
+    bare:
+    webinar:
+      name: webinar
+      empty_timeout: 600
+      maxParticipants: 1_000
+      sync_streams: true
+      metadata: 007
+      tags: {starling.entry: waiting, floor: 3}
+      agents: [{agent_name: notes, restart_policy: JRP_NEVER}]
+      egress: {room: {audio_only: true, advanced: {key_frame_interval: 2}, file_outputs: [{file_type: MP4}]}}";
+    let presets = config(&yaml(file)).room.room_configurations;
+    assert_eq!(starling_rooms::preset(&presets["bare"]), Some(Box::default()));
+    let webinar = starling_rooms::preset(&presets["webinar"]).expect("a preset");
+    assert_eq!((webinar.empty_timeout, webinar.max_participants, webinar.sync_streams), (600, 1_000, true));
+    assert_eq!(
+        (&*webinar.metadata, &*webinar.tags["starling.entry"], &*webinar.tags["floor"]),
+        ("007", "waiting", "3")
+    );
+    assert_eq!(
+        (&*webinar.agents[0].agent_name, webinar.agents[0].restart_policy().as_str_name()),
+        ("notes", "JRP_NEVER")
+    );
+    assert!(webinar.egress.and_then(|egress| egress.room).is_some_and(|room| room.audio_only));
+
+    let environment = [("LIVEKIT_ROOM_ROOM_CONFIGURATIONS".to_owned(), "{a: {empty_timeout: 1}}".to_owned())].into();
+    assert_eq!(config(&Sources { environment, ..Sources::default() }).room.room_configurations.len(), 1);
+}
+
+#[test]
+fn wrong_field_of_a_preset_is_an_error_that_names_it() {
+    for (field, name) in [("empty_timout: 1", "empty_timout"), ("sync_streams: 3", "sync_streams")] {
+        let messages = messages(&yaml(&format!("room:\n  room_configurations:\n    webinar:\n      {field}")));
+        let is_named =
+            |message: &String| message.contains("room.room_configurations.webinar") && message.contains(name);
+        assert!(messages.len() == 1 && is_named(&messages[0]), "{messages:?}");
+    }
 }

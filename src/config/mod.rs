@@ -7,6 +7,7 @@ pub mod cluster;
 pub mod duration;
 mod error;
 mod key;
+mod listen;
 mod load;
 mod load_error;
 mod meetings;
@@ -14,6 +15,7 @@ mod presets;
 mod section;
 mod text;
 mod tls;
+mod turn;
 mod typed;
 mod users;
 mod without_effect;
@@ -23,6 +25,7 @@ pub use admin::{Admin, AdminRole, User};
 pub use cluster::{Cluster, ConfiguredCapacity};
 pub use error::ConfigError;
 pub use key::{KeyError, OLDER_KEYS};
+pub use listen::ListenAddresses;
 pub use load::{Loaded, Sources, load, variables};
 pub use load_error::LoadError;
 pub use meetings::{MeetingAccess, MeetingUser, Meetings, OpenId};
@@ -33,6 +36,7 @@ pub use section::{
 };
 pub use text::read_file;
 pub use tls::Tls;
+pub use turn::Turn;
 pub use typed::ValueError;
 pub use without_effect::{WITHOUT_EFFECT, Warning, WithoutEffect};
 pub use yaml::{Place, SyntaxError};
@@ -41,7 +45,6 @@ use serde::{Deserialize, Serialize};
 use starling_cluster::member::Role;
 use starling_protocol::keys::KeyRing;
 use starling_protocol::limits::Limits;
-use std::net::IpAddr;
 
 /// The configuration of one node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -49,7 +52,7 @@ use std::net::IpAddr;
 pub struct Config {
     /// HTTP and WebSocket port; 0 = chosen by the system.
     pub port: u16,
-    /// IP addresses on which HTTP listens; empty = all.
+    /// IP addresses on which HTTP listens; none, or an empty one = all.
     pub bind_addresses: Vec<String>,
     /// Proxies that name their clients in `X-Forwarded-For` or by the PROXY protocol, as addresses or blocks of them.
     pub trusted_proxies: Vec<String>,
@@ -71,6 +74,8 @@ pub struct Config {
     pub logging: Logging,
     /// Media transport.
     pub rtc: Rtc,
+    /// Ports of the built-in TURN server besides the HTTPS port.
+    pub turn: Turn,
     /// API keys and their secrets.
     pub keys: KeyRing,
     /// File with more `key: secret` lines; other users must have no access to it.
@@ -132,6 +137,7 @@ impl Default for Config {
             log_level: String::new(),
             logging: Logging::default(),
             rtc: Rtc::default(),
+            turn: Turn::default(),
             keys: KeyRing::default(),
             key_file: String::new(),
             room: Room::default(),
@@ -196,7 +202,6 @@ impl Config {
             errors.push(ConfigError::Ping { interval, timeout });
         }
         let quoted = |text: &String| format!("{text:?}");
-        let is_no_address = |address: &&String| address.parse::<IpAddr>().is_err();
         let wrong = [
             (interval == 0).then(|| ("signal.ping_interval", "0".into(), "at least 1 s, because clients crash on 0")),
             (!self.storage.is_empty() && !self.storage.starts_with("s3://"))
@@ -208,10 +213,11 @@ impl Config {
                 ("rtc.node_ip", quoted(&self.rtc.node_ip), rule)
             }),
         ];
-        let addresses = self.bind_addresses.iter().filter(is_no_address);
-        let addresses = addresses.map(|address| ("bind_addresses", quoted(address), "an IP address"));
         let bounds = |(name, value, bounds)| ConfigError::Bounds { name, value, bounds };
-        errors.extend(wrong.into_iter().flatten().chain(addresses).map(bounds));
+        errors.extend(wrong.into_iter().flatten().map(bounds));
+        errors.extend(listen::errors("bind_addresses", &self.bind_addresses));
+        errors.extend(listen::errors("turn.bind_addresses", &self.turn.bind_addresses));
+        errors.extend(cidr_errors("turn.deny_peer_cidrs", &self.turn.deny_peer_cidrs));
         errors.extend(self.rtc.ips.cidr_errors());
         errors.extend(cidr_errors("trusted_proxies", &self.trusted_proxies));
         let wrong = self.rtc.turn_servers.iter().find(|server| !server.is_valid());
@@ -238,6 +244,7 @@ impl Config {
         if cluster != 0 && (media.first..=media.last).contains(&cluster) {
             errors.push(ConfigError::SamePort { first: "rtc.udp_port", second: "cluster.port", port: cluster });
         }
+        let (turn_udp, turn_tls) = (self.turn_udp_port().unwrap_or(0), self.turn_tls_port().unwrap_or(0));
         let pairs = [
             ("port", self.port, "cluster.port", cluster),
             ("rtc.tcp_port", rtc.tcp_port, "cluster.port", cluster),
@@ -246,6 +253,9 @@ impl Config {
             ("port", self.port, "prometheus_port", metrics),
             ("rtc.tcp_port", rtc.tcp_port, "prometheus_port", metrics),
             ("tls.port", https, "tls.redirect_port", redirect),
+            ("turn.tls_port", turn_tls, "port", self.port),
+            ("turn.tls_port", turn_tls, "rtc.tcp_port", rtc.tcp_port),
+            ("turn.udp_port", turn_udp, "rtc.udp_port", media.first),
         ];
         let others = [
             ("port", self.port),

@@ -177,7 +177,9 @@ pub struct TurnServer {
     pub credential: Secret,
     /// Secret from which clients get credentials that expire (coturn's `static-auth-secret`).
     pub secret: Secret,
-    /// Seconds until these credentials expire.
+    /// File with `secret`; other users must have no access to it.
+    pub secret_file: String,
+    /// Seconds until these credentials expire; 0 = four hours.
     pub ttl: u32,
 }
 
@@ -198,6 +200,7 @@ impl Default for TurnServer {
             username: String::new(),
             credential: Secret::default(),
             secret: Secret::default(),
+            secret_file: String::new(),
             ttl: 14_400,
         }
     }

@@ -7,7 +7,7 @@ use super::yaml::{Node, Section, Value};
 pub struct WithoutEffect {
     /// Dotted path of the setting.
     pub setting: &'static str,
-    /// Values that describe what Starling does anyway, besides 0, `false` and nothing.
+    /// Values that describe what Starling does anyway, besides 0, nothing, and `false` unless `true` is among them.
     same: &'static [&'static str],
     /// What follows from other values; empty = nothing.
     consequence: &'static str,
@@ -57,21 +57,18 @@ pub const WITHOUT_EFFECT: &[WithoutEffect] = &[
     row("audio.update_interval", &["500"], "clients receive speaker updates every 500 ms"),
     row("debug_handler", &[], "there is no port for profiles; /debug/rooms is on the HTTP port"),
     row("debug_handler_port", &[], "there is no port for profiles; /debug/rooms is on the HTTP port"),
-    row("enable_data_tracks", &["true"], ""),
+    row("enable_data_tracks", &["true"], "participants who may publish data may publish data tracks too"),
     row("enable_participant_data_blob", &["true"], ""),
     row("environment", &[], "no effect, because nothing in Starling depends on it"),
     row("ingress", &[], "streams cannot enter rooms over RTMP or WHIP, because Starling has no ingress"),
-    row("limit.agent_signal_message_size_limit", &[], ""),
     row(
         "limit.bytes_per_sec",
         &["1_000_000_000", "1000000000"],
         "set capacity; nodes without free bandwidth receive no further rooms",
     ),
-    row("limit.max_api_request_body_size", &["10485760"], "API requests may have up to 10 MiB"),
-    row("limit.max_data_blob_key_length", &[], ""),
-    row("limit.max_data_blobs_size", &[], ""),
-    row("limit.max_data_track_custom_encoding_length", &[], ""),
-    row("limit.signal_message_size_limit", &["2097152"], "signalling messages may have up to 2 MiB"),
+    row("limit.max_data_blob_key_length", &[], "keys of data blobs count only towards the size of all blobs"),
+    row("limit.max_data_blobs_size", &["250000"], "the data blobs of a participant may have 250,000 bytes"),
+    row("limit.max_data_track_custom_encoding_length", &[], "the names of custom encodings have no limit of their own"),
     row(
         "logging.component_levels",
         &[],
@@ -136,7 +133,7 @@ pub const WITHOUT_EFFECT: &[WithoutEffect] = &[
     row("rtc.congestion_control.use_send_side_bwe", &[], OWN_BANDWIDTH_ESTIMATION),
     row("rtc.congestion_control.use_send_side_bwe_interceptor", &[], OWN_BANDWIDTH_ESTIMATION),
     row("rtc.data_channel_max_buffered_amount", &[], OWN_DATA_BUFFERS),
-    row("rtc.datachannel_data_track_target_latency", &[], ""),
+    row("rtc.datachannel_data_track_target_latency", &["100ms"], OWN_DATA_BUFFERS),
     row("rtc.datachannel_lossy_target_latency", &[], OWN_DATA_BUFFERS),
     row("rtc.datachannel_max_buffered_amount", &[], OWN_DATA_BUFFERS),
     row("rtc.datachannel_slow_threshold", &[], OWN_DATA_BUFFERS),
@@ -181,12 +178,20 @@ pub const WITHOUT_EFFECT: &[WithoutEffect] = &[
     row("signal_relay", &[], DIRECT_LINKS),
     row("sip", &[], "telephones cannot join rooms, because Starling has no SIP"),
     row("trace", &[], "no traces are sent to Jaeger"),
-    row("turn", &[], ""),
+    row("turn", &[], "no effect, because it is no setting of LiveKit's TURN server"),
     row(
-        "turn.enabled",
+        "turn.allow_restricted_peer_cidrs",
         &[],
-        "clients without UDP use TURN and ICE-TCP on the HTTPS port, which needs tls.domain or tls.cert_file",
+        "not needed, because relays reach the media ports of the cluster and nothing else",
     ),
+    // LiveKit's Helm chart writes three values of its own into the section.
+    row("turn.loadBalancerAnnotations", &[], ""),
+    row("turn.per_user_relay_allocation_limit", &["16"], "a participant may have 16 relays"),
+    row("turn.relay_range_end", &[], ""),
+    row("turn.relay_range_start", &[], "relays use ports that the system chooses; only nodes send to them"),
+    row("turn.secretName", &[], ""),
+    row("turn.serviceType", &[], ""),
+    row("turn.ttl_seconds", &["86400"], "clients can open relays with their credentials for 24 hours"),
     row("video.codec_regression_threshold", &["5"], "no effect, because Starling has its own rules for backup codecs"),
     row("video.stream_tracker", &[], "inactive layers are detected by Starling's own rules"),
     row("video.stream_tracker_manager", &[], "inactive layers are detected by Starling's own rules"),
@@ -194,27 +199,28 @@ pub const WITHOUT_EFFECT: &[WithoutEffect] = &[
     row("webhook.url_notifier", &["10", "100"], OWN_WEBHOOK_QUEUES),
 ];
 
-/// The row for exactly this path.
-pub(super) fn find(path: &str) -> Option<&'static WithoutEffect> {
-    WITHOUT_EFFECT.iter().find(|row| row.setting == path)
-}
-
 /// The row to which a path belongs: the one with the longest path that is equal or above.
 pub(super) fn row_of(path: &str) -> Option<&'static WithoutEffect> {
-    let is_above = |row: &&WithoutEffect| {
-        path.strip_prefix(row.setting).is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
-    };
+    let is_above = |row: &&WithoutEffect| path == row.setting || is_below(path, row.setting);
     WITHOUT_EFFECT.iter().filter(is_above).max_by_key(|row| row.setting.len())
 }
 
+fn is_below(path: &str, section: &str) -> bool {
+    path.strip_prefix(section).is_some_and(|rest| rest.starts_with('.'))
+}
+
 /// Warnings about a setting without effect: one for each row to which its values belong.
-pub(super) fn warnings(path: &str, node: &Node) -> Vec<Warning> {
+pub(super) fn warnings(start: &str, node: &Node) -> Vec<Warning> {
     let mut found: Vec<Warning> = Vec::new();
-    for_each_value(path, node, &mut |path, text| {
+    for_each_value(start, node, &mut |path, text| {
         let Some(row) = row_of(path) else { return };
-        let is_known = found.iter().any(|warning| warning.setting == row.setting);
-        if !is_known && !row.consequence.is_empty() && !is_nothing(text) && !row.same.contains(&text) {
-            found.push(Warning { setting: row.setting.to_owned(), consequence: row.consequence.to_owned() });
+        // In a section that has settings with an effect, the warning names the key.
+        let setting = if is_below(start, row.setting) { start } else { row.setting };
+        let is_known = found.iter().any(|warning| warning.setting == setting);
+        let is_same =
+            row.same.contains(&text) || (is_nothing(text) && !(text == "false" && row.same.contains(&"true")));
+        if !is_known && !row.consequence.is_empty() && !is_same {
+            found.push(Warning { setting: setting.to_owned(), consequence: row.consequence.to_owned() });
         }
     });
     found

@@ -87,6 +87,8 @@ pub(crate) struct Service {
     routes: Router,
     tls: Option<TlsAcceptor>,
     media: Option<TcpMedia>,
+    /// The server of a port that has only TURN.
+    turn: Option<TurnServer>,
     /// Proxies whose PROXY header names the client.
     trusted_proxies: Arc<[String]>,
 }
@@ -101,14 +103,14 @@ pub(crate) struct TcpMedia {
 /// A new connection, whose first bytes show the protocol.
 enum Opened {
     Http(Connection),
-    Turn(Box<TlsStream<TcpStream>>, TurnServer),
+    Turn(Connection, TurnServer),
     /// The media plane serves the connection.
     IceTcp,
 }
 
 impl Service {
     pub(crate) fn http(routes: Router) -> Self {
-        Self { routes, tls: None, media: None, trusted_proxies: Arc::default() }
+        Self { routes, tls: None, media: None, turn: None, trusted_proxies: Arc::default() }
     }
 
     pub(crate) fn https(routes: Router, tls: TlsAcceptor, media: Option<TcpMedia>) -> Self {
@@ -118,6 +120,11 @@ impl Service {
             request
         });
         Self { tls: Some(tls), media, ..Self::http(routes.layer(is_secure)) }
+    }
+
+    /// A port with only TURN; without `tls`, a proxy in front of it ends TLS.
+    pub(crate) fn turn(turn: TurnServer, tls: Option<TlsAcceptor>) -> Self {
+        Self { tls, turn: Some(turn), ..Self::http(Router::new()) }
     }
 
     /// Accepts the PROXY protocol from these proxies.
@@ -132,6 +139,14 @@ impl Service {
 
     /// Finds the protocol of a new connection. On an HTTPS port, this includes the TLS handshake.
     async fn open(&self, stream: TcpStream, remote: SocketAddr) -> std::io::Result<Opened> {
+        if let Some(turn) = &self.turn {
+            let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX);
+            let connection = match &self.tls {
+                Some(tls) => Either::Right(Box::new(tls.accept(stream).await?)),
+                None => Either::Left(stream),
+            };
+            return Ok(Opened::Turn(connection, turn.clone()));
+        }
         let Some(tls) = &self.tls else { return Ok(Opened::Http(Either::Left(stream))) };
         let Some(media) = &self.media else {
             return Ok(Opened::Http(Either::Right(Box::new(tls.accept(stream).await?))));
@@ -145,7 +160,7 @@ impl Service {
         if stream.fill_buf().await?.first().is_some_and(|first| *first <= STUN_REQUEST_MAX) {
             // Without this option video only arrives later.
             let _ = socket2::SockRef::from(stream.get_ref().0).set_tcp_notsent_lowat(UNSENT_BYTES_MAX);
-            return Ok(Opened::Turn(stream, media.turn.clone()));
+            return Ok(Opened::Turn(Either::Right(stream), media.turn.clone()));
         }
         Ok(Opened::Http(Either::Right(stream)))
     }

@@ -13,10 +13,11 @@ pub(crate) enum Firewall {
 pub(crate) fn ports(config: &Config) -> Vec<(PortRange, &'static str)> {
     let tls = &config.tls;
     let http = if tls.is_on() { vec![tls.port, tls.redirect_port] } else { vec![config.port] };
-    let tcp = http.into_iter().chain([config.rtc.tcp_port, config.cluster.port]);
+    let tcp = http.into_iter().chain([config.rtc.tcp_port, config.cluster.port]).chain(config.turn_tls_port());
     let one = |port: u16| PortRange { first: port, last: port };
     let tcp = tcp.map(|port| (one(port), "tcp"));
     let udp = [config.rtc.udp_ports(), one(if tls.is_on() { tls.port } else { 0 }), one(config.cluster.port)];
+    let udp = udp.into_iter().chain(config.turn_udp_port().map(one));
     tcp.chain(udp.map(|port| (port, "udp"))).filter(|(port, _)| port.first != 0).collect()
 }
 

@@ -1,6 +1,7 @@
 //! Automatic egress of single participants and tracks, as configured by the token that created the room. Each recording
 //! ends with its participant or track.
 
+use crate::recording::{Plan, PlanError};
 use crate::room::state::RoomState;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
@@ -53,6 +54,21 @@ impl RoomState {
             self.stop_recording(&id, now);
         }
     }
+}
+
+/// Checks that the automatic recordings of a room can start.
+///
+/// # Errors
+/// [`PlanError`] for the first option that would keep one of them from starting.
+pub fn check_auto_egress(egress: &lk::RoomEgress) -> Result<(), PlanError> {
+    let any = || "any".to_owned();
+    let lk::RoomEgress { room, participant, tracks } = egress.clone();
+    let requests = [
+        room.map(|request| Request::RoomComposite(lk::RoomCompositeEgressRequest { room_name: any(), ..request })),
+        participant.map(|template| participant_request(template, any(), any())),
+        tracks.map(|template| track_request(template, any(), any())),
+    ];
+    requests.iter().flatten().try_for_each(|request| Plan::of_request(Some(request)).map(drop))
 }
 
 fn participant_request(template: lk::AutoParticipantEgress, room_name: String, identity: String) -> Request {

@@ -44,6 +44,7 @@ pub(crate) use crate::migration::stage::merge_into;
 pub use crate::room::join::refused_resume;
 
 pub(crate) use actor::{RoomActor, RoomArguments};
+pub use auto_egress::check_auto_egress;
 pub use forward::{ForwardMessage, ForwardedParticipant};
 pub use info::{attributes_bytes, initial_metadata, server_info};
 pub use message::{CheckpointStep, FromParticipant, MergeSource, RoomCommand, RoomMessage};
