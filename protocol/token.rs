@@ -43,6 +43,9 @@ pub struct Claims {
     pub metadata: String,
     /// Participant attributes.
     pub attributes: BTreeMap<String, String>,
+    /// Whether this refresh token lacks metadata or attributes that were too large for a URL. The room has them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub omits_values: bool,
     /// Named room preset.
     pub room_preset: String,
     /// Settings for a room that this join creates (`RoomConfiguration` as protojson).

@@ -33,6 +33,7 @@ mod snapshot;
 mod supervisor;
 #[cfg(test)]
 mod tests;
+mod token_values;
 mod track;
 mod turn;
 mod webhook;

@@ -1,6 +1,8 @@
 //! Estimated size of documents and changes, in memory and on links.
 
-use crate::replication::{Change, Document, ParticipantRecord, ReliableMessage, SessionRecord};
+use crate::replication::{
+    Change, Document, OmittedValues, ParticipantRecord, ReliableMessage, RoomRecord, SessionRecord,
+};
 use starling_meeting::Record;
 
 /// Bytes of a session besides its texts and blobs: tables, tokens, allocations.
@@ -16,7 +18,7 @@ impl Document {
         let said: usize = self.reliable_messages.iter().map(estimated_message_bytes).sum();
         let attendances = self.attendances.len() * ATTENDANCE_BYTES;
         let meeting: usize = self.meeting.iter().map(|(key, record)| estimated_record_bytes(key, Some(record))).sum();
-        self.room.room.len() + self.room.sif_trailer.len() + sessions + said + attendances + meeting
+        estimated_room_bytes(&self.room) + sessions + said + attendances + meeting
     }
 
     /// Drops the older half of the reliable messages. Returns whether there was any.
@@ -30,7 +32,7 @@ impl Document {
 
 pub(crate) fn estimated_change_bytes(change: &Change) -> usize {
     match change {
-        Change::Room(room) => ENTRY_BYTES + room.room.len() + room.sif_trailer.len(),
+        Change::Room(room) => ENTRY_BYTES + estimated_room_bytes(room),
         Change::Session { record, .. } => estimated_session_bytes(record),
         Change::SessionEnded { .. } => ENTRY_BYTES,
         Change::ReliableMessage(said) => estimated_message_bytes(said),
@@ -41,6 +43,10 @@ pub(crate) fn estimated_change_bytes(change: &Change) -> usize {
         }
         Change::Document(document) => document.estimated_bytes(),
     }
+}
+
+fn estimated_room_bytes(room: &RoomRecord) -> usize {
+    room.room.len() + room.sif_trailer.len() + room.omitted_values.iter().map(OmittedValues::bytes).sum::<usize>()
 }
 
 fn estimated_record_bytes(key: &str, record: Option<&Record>) -> usize {

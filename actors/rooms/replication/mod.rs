@@ -18,8 +18,8 @@ pub(crate) mod wire;
 
 pub(crate) use crate::replication::message::ReplicaStoreMessage;
 pub(crate) use crate::replication::record::{
-    Change, DataRecord, Document, ParticipantRecord, ReliableMessage, ReliableMessageBody, RoomRecord, SessionRecord,
-    TrackRecord, record_nonce, retain,
+    Change, DataRecord, Document, OmittedValues, ParticipantRecord, ReliableMessage, ReliableMessageBody, RoomRecord,
+    SessionRecord, TrackRecord, record_nonce, retain,
 };
 pub(crate) use crate::replication::replica_search::{SearchResult, age, merge_late_replicas, search};
 pub(crate) use crate::replication::replica_store::{ReplicaStoreActor, ReplicaStoreArguments};

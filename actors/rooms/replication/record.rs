@@ -71,6 +71,26 @@ pub struct RoomRecord {
     pub forwards: BTreeMap<String, BTreeSet<String>>,
     /// Dispatches of agents with their jobs: `lk::AgentDispatch` by `AD_…`.
     pub dispatches: BTreeMap<String, Blob>,
+    /// Values of participants who have left with a token that lacks them, oldest first.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub omitted_values: Vec<OmittedValues>,
+}
+
+/// Metadata and attributes of a participant who may join again with a token that lacks some of them.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct OmittedValues {
+    pub identity: String,
+    pub metadata: String,
+    pub attributes: BTreeMap<String, String>,
+    /// Unix time at which they are dropped.
+    pub until_ms: i64,
+}
+
+impl OmittedValues {
+    pub(crate) fn bytes(&self) -> usize {
+        self.identity.len() + self.metadata.len() + crate::room::attributes_bytes(&self.attributes)
+    }
 }
 
 /// One participant of the room.

@@ -101,6 +101,7 @@ impl RoomState {
             egress: Blob::of(&self.egress),
             webhooks: self.webhooks.clone(),
             media: self.media,
+            omitted_values: self.omitted_values.clone(),
             forwards: self.forwards.clone(),
             dispatches: self.agents.dispatches.iter().map(|(id, it)| (id.clone(), Blob::of(it))).collect(),
         }

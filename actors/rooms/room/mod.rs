@@ -21,6 +21,7 @@ pub(crate) mod meeting;
 pub(crate) mod merge;
 pub(crate) mod message;
 pub(crate) mod microphones;
+mod omitted_values;
 pub mod preset;
 pub(crate) mod quality;
 pub(crate) mod recording;

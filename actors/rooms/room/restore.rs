@@ -55,6 +55,7 @@ impl RoomState {
         }
         state.egress = room.egress.read().unwrap_or_default();
         state.media = room.media;
+        state.omitted_values = room.omitted_values;
         state.forwards = room.forwards;
         state.webhooks = room.webhooks;
         state.resend_webhooks();

@@ -55,6 +55,7 @@ impl RoomState {
         let subscriber_primary = subscriber_is_primary(join);
         let (publisher, subscriber) = self.new_peers(dual);
         let mut info = info::participant(&sid, join, &permission, &self.config, self.calendar.unix_ms(now));
+        self.restore_omitted_values(&join.claims, &mut info);
         self.mark_waiting(&mut info, waits);
         mark_muted(&self.meeting, &join.claims, &mut info);
         let member = Member {
@@ -218,6 +219,7 @@ impl RoomState {
         let Some(mut member) = self.members.remove(sid) else { return };
         let (info, was_agent) = (member.info.clone(), member.info.kind == Kind::Agent as i32);
         self.forwarding_ended(&member, reason);
+        self.keep_omitted_values(&member, now);
         self.changes.mark_session(sid);
         // The same participant has joined again.
         if reason != DisconnectReason::DuplicateIdentity {

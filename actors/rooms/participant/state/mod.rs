@@ -15,6 +15,7 @@ use crate::room::FromParticipant;
 use crate::room::client_codecs::DisabledCodecs;
 use crate::room::entry::is_waiting;
 use crate::signal::{self, Message};
+use crate::token_values::TokenValues;
 use crate::track::TrackFacts;
 use starling_media::codec::{Candidate, Channels, Codec, ExtensionIds, IceCredentials, SendSection};
 use starling_media::command::{MediaCommand, Preference, Quality};
@@ -471,9 +472,10 @@ impl ParticipantState {
         let mut claims = self.claims.clone();
         claims.prolong(now_s + TOKEN_VALIDITY_MIN_S);
         claims.name.clone_from(&self.info.name);
-        claims.metadata.clone_from(&self.info.metadata);
+        let TokenValues { metadata, attributes, omits_values } = TokenValues::of(&self.info, &self.claims);
+        (claims.metadata, claims.omits_values) = (metadata, omits_values);
         if !is_waiting(&self.info, &self.permission) {
-            claims.attributes = self.info.attributes.clone().into_iter().collect();
+            claims.attributes = attributes;
             permission::into_grants(&self.permission, &mut claims.video);
         }
         claims

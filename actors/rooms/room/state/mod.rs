@@ -16,7 +16,7 @@ use crate::agents::AgentCommand;
 use crate::config::{MediaSettings, RoomsConfig};
 use crate::participant::ToParticipant;
 use crate::recording::{RecordingControl, Roster};
-use crate::replication::{DataRecord, ParticipantRecord};
+use crate::replication::{DataRecord, OmittedValues, ParticipantRecord};
 use crate::room::forward::{ForwardMessage, ForwardedParticipant};
 use crate::room::message::FromParticipant;
 use crate::room::state::agents::Agents;
@@ -218,6 +218,8 @@ pub(crate) struct RoomState {
     pub media: MediaSettings,
     /// Rooms to which participants are forwarded, by identity.
     pub forwards: BTreeMap<String, BTreeSet<String>>,
+    /// Values of participants who have left with a token that lacks them, oldest first.
+    pub omitted_values: Vec<OmittedValues>,
     pub speakers: Speakers,
     pub updates: Updates,
     pub quality_at: Instant,
@@ -298,6 +300,7 @@ impl RoomState {
             meeting: Meeting::default(),
             media: config.room.media,
             forwards: BTreeMap::new(),
+            omitted_values: Vec::new(),
             speakers: Speakers::default(),
             updates: Updates::default(),
             quality_at: now + QUALITY_INTERVAL,
@@ -386,9 +389,10 @@ impl RoomState {
         let agents = self.agents.next_deadline();
         let meeting = self.next_meeting_deadline();
         let single = [self.closes_at, self.room_update_at, quality, speakers, updates, agents, meeting];
+        let single = single.into_iter().chain([self.omitted_values_deadline()]);
         let reorder_buffer = self.members.values().filter_map(|member| member.reorder_buffer.deadline);
         let server_calls = self.server_calls.values().map(ServerCall::deadline);
-        awaited.chain(reorder_buffer).chain(server_calls).chain(dynacast).chain(single.into_iter().flatten()).min()
+        awaited.chain(reorder_buffer).chain(server_calls).chain(dynacast).chain(single.flatten()).min()
     }
 
     /// Handles all deadlines that have passed.
@@ -406,6 +410,7 @@ impl RoomState {
         self.send_due_batch(now);
         self.expire_reorder_buffers(now);
         self.expire_awaited_tracks(now);
+        self.expire_omitted_values(now);
         self.expire_server_calls(now);
         self.restart_due_jobs(now);
         self.update_meeting(now);

@@ -11,6 +11,7 @@ mod limits;
 mod meeting;
 mod merge;
 mod microphones;
+mod omitted_values;
 mod quality;
 mod recording;
 mod restore;
