@@ -1,7 +1,7 @@
 // Runs before the scripts of every page: records its peer connections and rewrites the server's candidates. Without
 // `window.candidatePolicy = { only: 'tcp' | 'udp' | 'udp4' | 'udp6', udpPort, tcpPorts, relay }` nothing is rewritten. With
 // `tcpPorts`, TCP candidates with other ports are removed; with `relay: 'udp' | 'tcp'`, the client uses only TURN servers with
-// this transport.
+// this transport, and with `relayPort` it reaches port 443 of these servers there, as through a load balancer.
 (() => {
   const Native = window.RTCPeerConnection;
   const connections = [];
@@ -27,7 +27,9 @@
 
   function onlyRelays(configuration, transport) {
     const fits = server => [server.urls].flat().every(url => url.endsWith(`?transport=${transport}`));
-    return { ...configuration, iceTransportPolicy: 'relay', iceServers: (configuration.iceServers ?? []).filter(fits) };
+    const port = window.candidatePolicy.relayPort ?? 443;
+    const balanced = server => ({ ...server, urls: [server.urls].flat().map(url => url.replace(':443?', `:${port}?`)) });
+    return { ...configuration, iceTransportPolicy: 'relay', iceServers: (configuration.iceServers ?? []).filter(fits).map(balanced) };
   }
 
   window.peerConnections = connections;

@@ -1,0 +1,42 @@
+// A node without HTTPS serves TURN on the ports of LiveKit's section `turn`.
+import assert from 'node:assert/strict';
+import { createServer } from 'node:net';
+import { Browser } from '../lib/browser.mjs';
+import { Node } from '../lib/node.mjs';
+import { Certificate } from '../lib/tls.mjs';
+
+async function freePort() {
+  const server = createServer();
+  await new Promise(resolve => server.listen(0, '127.0.0.1', resolve));
+  const { port } = server.address();
+  await new Promise(resolve => server.close(resolve));
+  return port;
+}
+
+export default {
+  name: 'clients that use only relays meet over turn.udp_port and turn.tls_port',
+  modes: ['v1'],
+  gate: ['v1'],
+  async run(stage) {
+    const certificate = new Certificate();
+    const port = await freePort();
+    const settings = { enabled: true, udp_port: port, tls_port: port, domain: 'localhost', cert_file: certificate.file, key_file: certificate.keyFile };
+    const node = await Node.start(Object.entries(settings).flatMap(([name, value]) => ['--set', `turn.${name}=${value}`]));
+    const browser = await Browser.open([certificate.flag]);
+    try {
+      const ada = await stage.join('ada', { url: node.ws, browser, policy: { relay: 'udp' } });
+      const bob = await stage.join('bob', { url: node.ws, browser, policy: { relay: 'tcp', relayPort: port } });
+      for (const participant of [ada, bob]) await participant.do(me => me.publishTone(440, 0.3));
+      await bob.hears('ada');
+      await ada.hears('bob');
+      for (const participant of [ada, bob]) {
+        const { paths } = await participant.do(me => me.stats());
+        assert.ok(paths.length && paths.every(path => path.localType === 'relay'), JSON.stringify(paths));
+      }
+    } finally {
+      await browser.close();
+      await node.stop();
+      certificate.remove();
+    }
+  },
+};
