@@ -289,10 +289,10 @@ log_level: ""
 admin:
   # Users who may log in at /admin with a password. Tokens of an API key with the claim admin (viewer or operator)
   # need no user. `starling password-hash` prints the hash; the role is viewer or operator.
-  # - name: ada
-  #   password_hash: $argon2id$v=19$...
-  #   role: operator
   users: []
+    # - name: ada
+    #   password_hash: $argon2id$v=19$...
+    #   role: operator
   # Validity of a login, seconds; at most 30 days.
   session: 43200
   # URL that browsers use for this node, such as https://n1.example.org, if it is behind TLS, a proxy or a NAT; empty
@@ -306,9 +306,9 @@ meetings:
   # link: guests need a link, and users log in. login: everybody logs in.
   access: off
   # Users who may log in with a password. `starling password-hash` prints the hash.
-  # - name: ada
-  #   password_hash: $argon2id$v=19$...
   users: []
+    # - name: ada
+    #   password_hash: $argon2id$v=19$...
   # Validity of a login, seconds; at most 30 days.
   session: 604800
   # Login at an OpenID Connect provider, such as Keycloak, Entra ID or Google. Its redirect URI is

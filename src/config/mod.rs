@@ -6,6 +6,8 @@ mod api_keys;
 pub mod cluster;
 pub mod duration;
 mod error;
+#[cfg(test)]
+mod example_tests;
 mod key;
 mod listen;
 mod load;
