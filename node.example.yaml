@@ -189,6 +189,8 @@ room:
     - mime: video/H265
   # Whether the server API may unmute tracks.
   enable_remote_unmute: false
+  # Whether webhooks about tracks have the whole room, and not only its name and sid.
+  enable_full_room_in_webhooks: false
   # All tracks of one publisher have the same stream id, by which clients synchronise them.
   sync_streams: false
   # Delay in milliseconds with which clients play videos.

@@ -11,7 +11,7 @@ pub mod partial_message;
 pub mod text_file;
 pub mod token;
 
-/// Definitions of LiveKit's server API, a `google.protobuf.FileDescriptorSet`: services, field names and types, for JSON. The
+/// Definitions of LiveKit's server API and signalling, a `google.protobuf.FileDescriptorSet`: services, field names and types, for JSON. The
 /// development manual has the command that made the file from the definitions in the crate livekit-protocol.
 pub const SERVER_API: &[u8] = include_bytes!("server_api.binpb");
 

@@ -348,6 +348,7 @@ pub fn rooms_config(
         departure_timeout_s: config.room.departure_timeout,
         max_participants: config.room.max_participants,
         enable_remote_unmute: config.room.enable_remote_unmute,
+        full_room_in_webhooks: config.room.enable_full_room_in_webhooks,
         media: MediaSettings { sync_streams: config.room.sync_streams, playout_delay: playout_delay(&config.room) },
         presets: config.room.room_configurations.clone(),
         ..RoomSettings::default()

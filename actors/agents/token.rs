@@ -2,8 +2,8 @@
 
 use crate::api::Registration;
 use starling_protocol::livekit as lk;
-use starling_protocol::livekit::TrackSource;
 use starling_protocol::token::{Claims, VideoGrants};
+use starling_rooms::source_name;
 use std::collections::BTreeMap;
 
 /// Time in which an agent can join with its token, in seconds. Its client gets new tokens after that.
@@ -19,13 +19,6 @@ pub(crate) fn agent_claims(
     now_s: i64,
 ) -> Claims {
     let permission = &worker.permission;
-    let source = |source: &i32| match TrackSource::try_from(*source) {
-        Ok(TrackSource::Camera) => Some("camera"),
-        Ok(TrackSource::Microphone) => Some("microphone"),
-        Ok(TrackSource::ScreenShare) => Some("screen_share"),
-        Ok(TrackSource::ScreenShareAudio) => Some("screen_share_audio"),
-        Ok(TrackSource::Unknown) | Err(_) => None,
-    };
     let mut attributes: BTreeMap<String, String> = response.participant_attributes.clone().into_iter().collect();
     attributes.insert(NAME_ATTRIBUTE.into(), worker.kind.name.clone());
     Claims {
@@ -46,7 +39,12 @@ pub(crate) fn agent_claims(
             can_publish_data: Some(permission.can_publish_data),
             can_update_own_metadata: Some(permission.can_update_metadata),
             can_subscribe_metrics: Some(permission.can_subscribe_metrics),
-            can_publish_sources: permission.can_publish_sources.iter().filter_map(source).map(str::to_owned).collect(),
+            can_publish_sources: permission
+                .can_publish_sources
+                .iter()
+                .map(|source| source_name(*source).into())
+                .collect(),
+            can_manage_agent_session: Some(permission.can_manage_agent_session),
             hidden: permission.hidden,
             ..Default::default()
         },

@@ -111,6 +111,8 @@ pub struct RoomSettings {
     pub max_participants: u32,
     /// Whether the server API may unmute a track.
     pub enable_remote_unmute: bool,
+    /// Whether webhooks about tracks have the whole room.
+    pub full_room_in_webhooks: bool,
     /// Metadata of new rooms.
     pub metadata: String,
     /// Media settings of new rooms.
@@ -137,6 +139,7 @@ impl Default for RoomSettings {
             departure_timeout_s: 20,
             max_participants: 0,
             enable_remote_unmute: false,
+            full_room_in_webhooks: false,
             metadata: String::new(),
             media: MediaSettings::default(),
             presets: BTreeMap::new(),

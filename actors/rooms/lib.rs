@@ -47,6 +47,7 @@ pub use journal::{EventFacts, EventKind, Journal, JournalEntry};
 pub use migration::session_migration::DETACHED_MAX;
 pub use migration::supports_migration;
 pub use node_context::{BreakoutCommand, Failures, NodeContext, ParticipantEntry, PeerEntry, RoomEntry, WantedRoom};
+pub use permission::source_name;
 pub use placement::PlacementMessage;
 pub use placement::actor::PLACEMENT_TIMEOUT;
 pub use recording::{

@@ -15,7 +15,7 @@ pub(crate) fn from_grants(grants: &VideoGrants) -> lk::ParticipantPermission {
         can_subscribe: grants.can_subscribe.unwrap_or(true),
         can_publish,
         can_publish_data: grants.can_publish_data.unwrap_or(can_publish),
-        can_publish_sources: grants.can_publish_sources.iter().filter_map(|name| source(name)).collect(),
+        can_publish_sources: grants.can_publish_sources.iter().map(|name| source(name) as i32).collect(),
         hidden: grants.hidden,
         can_update_metadata: grants.can_update_own_metadata.unwrap_or(false),
         can_subscribe_metrics: grants.can_subscribe_metrics.unwrap_or(false),
@@ -32,7 +32,7 @@ pub(crate) fn into_grants(permission: &lk::ParticipantPermission, grants: &mut V
     grants.can_publish = Some(permission.can_publish);
     grants.can_publish_data = Some(permission.can_publish_data);
     grants.can_publish_sources =
-        permission.can_publish_sources.iter().filter_map(|source| source_name(*source)).map(Into::into).collect();
+        permission.can_publish_sources.iter().map(|source| source_name(*source).into()).collect();
     grants.can_update_own_metadata = Some(permission.can_update_metadata);
     grants.hidden = permission.hidden;
     // `agent` stays as it is: that grant also lets a token register workers for all rooms.
@@ -73,24 +73,25 @@ pub(crate) fn kind_details(claims: &Claims) -> Vec<i32> {
     claims.kind_details.iter().filter_map(detail).collect()
 }
 
-fn source(name: &str) -> Option<i32> {
-    let source = match name.to_ascii_lowercase().as_str() {
+/// Other names stay in the list as the unknown source, because an empty list would allow every source.
+fn source(name: &str) -> lk::TrackSource {
+    match name.to_ascii_lowercase().as_str() {
         "camera" => lk::TrackSource::Camera,
         "microphone" => lk::TrackSource::Microphone,
         "screen_share" => lk::TrackSource::ScreenShare,
         "screen_share_audio" => lk::TrackSource::ScreenShareAudio,
-        _ => return None,
-    };
-    Some(source as i32)
+        _ => lk::TrackSource::Unknown,
+    }
 }
 
-fn source_name(source: i32) -> Option<&'static str> {
-    match lk::TrackSource::try_from(source).ok()? {
-        lk::TrackSource::Camera => Some("camera"),
-        lk::TrackSource::Microphone => Some("microphone"),
-        lk::TrackSource::ScreenShare => Some("screen_share"),
-        lk::TrackSource::ScreenShareAudio => Some("screen_share_audio"),
-        lk::TrackSource::Unknown => None,
+/// The name of a track source in the grant `canPublishSources`.
+pub fn source_name(source: i32) -> &'static str {
+    match lk::TrackSource::try_from(source).unwrap_or_default() {
+        lk::TrackSource::Camera => "camera",
+        lk::TrackSource::Microphone => "microphone",
+        lk::TrackSource::ScreenShare => "screen_share",
+        lk::TrackSource::ScreenShareAudio => "screen_share_audio",
+        lk::TrackSource::Unknown => "unknown",
     }
 }
 
@@ -105,6 +106,17 @@ mod tests {
         assert!(!permission.can_update_metadata);
         let mute = from_grants(&VideoGrants { can_publish: Some(false), ..Default::default() });
         assert!(!mute.can_publish_data, "without a grant for data, the grant to publish decides");
+    }
+
+    #[test]
+    fn unknown_source_does_not_lift_the_restriction() {
+        for name in ["unknown", "mikrophone"] {
+            let mut grants = VideoGrants { can_publish_sources: vec![name.into()], ..Default::default() };
+            let permission = from_grants(&grants);
+            assert!(!may_publish(&permission, lk::TrackSource::Camera as i32));
+            into_grants(&permission, &mut grants);
+            assert_eq!(grants.can_publish_sources, ["unknown"]);
+        }
     }
 
     #[test]

@@ -284,6 +284,8 @@ pub struct Room {
     pub enabled_codecs: Vec<CodecSpec>,
     /// Whether the server API may unmute tracks.
     pub enable_remote_unmute: bool,
+    /// Whether webhooks about tracks have the whole room, and not only its name and sid.
+    pub enable_full_room_in_webhooks: bool,
     /// Whether all tracks of one publisher have the same stream id.
     pub sync_streams: bool,
     /// Delay with which clients play videos.
@@ -327,6 +329,7 @@ impl Default for Room {
             .map(codec)
             .to_vec(),
             enable_remote_unmute: false,
+            enable_full_room_in_webhooks: false,
             sync_streams: false,
             playout_delay: PlayoutDelay::default(),
             room_configurations: BTreeMap::new(),

@@ -98,7 +98,6 @@ pub const WITHOUT_EFFECT: &[WithoutEffect] = &[
     row("room.create_room_attempts", &["3"], "rooms are placed within Starling's own time limits"),
     row("room.create_room_enabled", &["true"], "only the grants of a token decide who may create rooms"),
     row("room.create_room_timeout", &["10s"], "rooms are placed within Starling's own time limits"),
-    row("room.enable_full_room_in_webhooks", &[], "webhooks about tracks have only the name and sid of the room"),
     row("room.participant_disconnect_timeout", &[], "participants leave after Starling's own time limits"),
     row(
         "room.update_batch_target_size",

@@ -27,6 +27,9 @@ pub(crate) enum Refusal {
     /// The request has no token, or the token lacks the grant.
     #[error("permissions denied")]
     Permission,
+    /// The join has metadata or attributes, which its token does not permit.
+    #[error("permissions denied: metadata and attributes of a join need the grant canUpdateOwnMetadata")]
+    OwnMetadata,
     /// The token names no room.
     #[error("no room name")]
     NoRoom,
@@ -99,7 +102,9 @@ impl Refusal {
     /// HTTP status of the response. Where LiveKit refuses the same request, it is LiveKit's.
     pub(crate) fn status(&self) -> StatusCode {
         match self {
-            Self::Header | Self::Token(_) | Self::Permission | Self::Login => StatusCode::UNAUTHORIZED,
+            Self::Header | Self::Token(_) | Self::Permission | Self::OwnMetadata | Self::Login => {
+                StatusCode::UNAUTHORIZED
+            }
             Self::NoRoom | Self::NoIdentity | Self::Limit(_) | Self::Parameters(_) => StatusCode::BAD_REQUEST,
             Self::Room(error) => StatusCode::from_u16(error.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
             Self::Grant { .. } | Self::ReadOnly => StatusCode::FORBIDDEN,

@@ -5,6 +5,7 @@ mod admin_changes;
 mod development;
 mod egress;
 mod fake_rooms;
+mod fields;
 mod files;
 mod meetings;
 mod proxies;

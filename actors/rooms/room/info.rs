@@ -104,13 +104,14 @@ pub(crate) fn participant(
 }
 
 /// Metadata and attributes of a new participant: those of the token, overridden by the client's if the token permits
-/// it.
+/// it. An empty value of the client deletes nothing.
 pub fn initial_metadata(join: &Join) -> (String, HashMap<String, String>) {
     let (claims, told) = (&join.claims, &join.parameters);
     let mut attributes: HashMap<String, String> = claims.attributes.clone().into_iter().collect();
     let mut metadata = claims.metadata.clone();
     if claims.video.can_update_own_metadata == Some(true) {
-        attributes.extend(told.attributes.clone().into_iter().filter(|(key, _)| !is_for_hosts(key)));
+        attributes
+            .extend(told.attributes.clone().into_iter().filter(|(key, value)| !is_for_hosts(key) && !value.is_empty()));
         if !told.metadata.is_empty() {
             metadata.clone_from(&told.metadata);
         }

@@ -73,7 +73,8 @@ impl RoomState {
         }
         let lk::Room { sid, name, .. } = self.room.clone();
         // As in LiveKit, events of tracks only name their room.
-        let room = if track.is_some() { lk::Room { sid, name, ..Default::default() } } else { self.room.clone() };
+        let is_short = track.is_some() && !self.config.room.full_room_in_webhooks;
+        let room = if is_short { lk::Room { sid, name, ..Default::default() } } else { self.room.clone() };
         let id = self.ids.sid("EV_");
         let event = lk::WebhookEvent {
             event: event.into(),

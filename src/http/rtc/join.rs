@@ -52,6 +52,10 @@ pub(crate) fn join(
         PeerMode::DualPeer => JoinParameters::from_query(&query)?,
         PeerMode::SinglePeer => JoinParameters::from_single_peer_query(&query)?,
     };
+    let has_own_values = !parameters.metadata.is_empty() || !parameters.attributes.is_empty();
+    if has_own_values && !parameters.reconnect && claims.video.can_update_own_metadata != Some(true) {
+        return Err(Refusal::OwnMetadata);
+    }
     limits.check_metadata(&parameters.metadata)?;
     limits.check_attributes(&parameters.attributes)?;
     parameters.client.address = remote.ip().to_string();

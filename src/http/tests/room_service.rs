@@ -53,6 +53,20 @@ async fn room_service_needs_the_grant_of_each_method() {
 }
 
 #[tokio::test]
+async fn create_room_refuses_recordings_and_agents_that_cannot_start() {
+    let server = server(|_| {}).await;
+    for (body, text) in [
+        (json!({"name": "r", "egress": {"tracks": {"s3": {}}}}), "egress: an upload to a cloud is not supported"),
+        (json!({"name": "r", "agents": [{"metadata": "x".repeat(600_000)}]}), "agent's metadata size exceeds limits"),
+    ] {
+        let (status, error) = call(&server, "CreateRoom", &administrator(), &body).await;
+        assert!(status == 400 && error["msg"].as_str().is_some_and(|message| message.starts_with(text)), "{error}");
+    }
+    let local = json!({"name": "r", "egress": {"room": {}, "participant": {}, "tracks": {}}});
+    assert_eq!(call(&server, "CreateRoom", &administrator(), &local).await.0, 200);
+}
+
+#[tokio::test]
 async fn refused_calls_have_livekits_codes_and_texts() {
     let server = server(|_| {}).await;
     let may = administrator();

@@ -61,6 +61,18 @@ async fn refusals_have_livekits_status_and_text() {
 }
 
 #[tokio::test]
+async fn attributes_of_a_join_need_the_grant() {
+    let server = server(|_| {}).await;
+    for (is_granted, expected) in [(true, 200), (false, 401)] {
+        let token = changed(|claims| claims.video.can_update_own_metadata = Some(is_granted));
+        // {"a":"b"}
+        let (status, text) =
+            server.get(&format!("/rtc/validate?access_token={token}&attributes=eyJhIjoiYiJ9"), "").await;
+        assert_eq!((status, text.contains("canUpdateOwnMetadata")), (expected, !is_granted));
+    }
+}
+
+#[tokio::test]
 async fn authorization_header_needs_the_scheme_bearer() {
     let server = server(|_| {}).await;
     let good = format!("Authorization: Bearer {}\r\n", token(&good()));

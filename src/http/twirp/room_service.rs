@@ -83,6 +83,13 @@ impl RoomService<'_> {
         }
         check_length("room name length", request.name.len(), self.limits.max_room_name_length)?;
         check_length("metadata size", request.metadata.len(), self.limits.max_metadata_size)?;
+        for agent in &request.agents {
+            let attributes_size = starling_rooms::attributes_bytes(&agent.attributes);
+            check_length("agent's metadata size", agent.metadata.len(), self.limits.max_metadata_size)?;
+            check_length("agent's attribute size", attributes_size, self.limits.max_attributes_size)?;
+        }
+        let egress = request.egress.as_ref().map_or(Ok(()), starling_rooms::check_auto_egress);
+        egress.map_err(|error| TwirpError::new(Code::InvalidArgument, format!("egress: {error}")))?;
         Ok(self.rooms.create_room(request).await?)
     }
 

@@ -159,6 +159,11 @@ fn client_metadata_needs_permission_of_token() {
     let info = room.try_join("alice", allowed).unwrap().response.participant.unwrap();
     assert_eq!((info.attributes["role"].as_str(), info.metadata.as_str()), ("king", "mine"));
     assert_eq!(info.attributes.len(), 1, "an empty value is no attribute");
+    let emptied = |join: &mut Join| {
+        allowed(join);
+        join.parameters.attributes = [("role".to_owned(), String::new())].into();
+    };
+    assert_eq!(room.try_join("alice", emptied).unwrap().response.participant.unwrap().attributes["role"], "host");
 }
 
 #[test]
