@@ -199,6 +199,9 @@ pub struct SendSection {
     /// Delay with which the client plays the video; `None` leaves it to the client.
     #[serde(default)]
     pub playout_delay: Option<PlayoutDelay>,
+    /// Whether LiveKit's packet trailers are removed, because the client would pass them to its decoder.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub strips_trailers: bool,
 }
 
 /// Shortest and longest delay between the reception of a video and its playback.

@@ -23,13 +23,20 @@ pub(super) struct PayloadTable {
     pub(super) transport_cc: bool,
     /// Whether plain Opus may be sent as RED.
     pub(super) may_build_red: bool,
+    pub(super) strips_trailers: bool,
 }
 
 impl PayloadTable {
     pub(super) fn new(section: &SendSection) -> Self {
         let transport_cc = section.payloads.iter().any(|payload| payload.transport_cc);
         let (media, rtx) = ([NOT_NEGOTIATED; CODECS], [NOT_NEGOTIATED; CODECS]);
-        let mut table = Self { media, rtx, transport_cc, may_build_red: section.may_build_red };
+        let mut table = Self {
+            media,
+            rtx,
+            transport_cc,
+            may_build_red: section.may_build_red,
+            strips_trailers: section.strips_trailers,
+        };
         // In reverse order, so that the first payload type of a codec wins.
         for payload in section.payloads.iter().rev() {
             table.media[payload.codec as usize] = payload.pt & 0x7f;
@@ -95,12 +102,20 @@ impl PictureIds {
 }
 
 /// Returns the payload to send, or `None` if the packet's RED payload is invalid.
-pub(super) fn body<'a>(packet: &SourcePacket<'a>, outgoing: Codec) -> Option<&'a [u8]> {
+pub(super) fn body<'a>(packet: &SourcePacket<'a>, outgoing: Codec, strips_trailers: bool) -> Option<&'a [u8]> {
     if packet.codec == Codec::Red && outgoing == Codec::Opus && !packet.payload.is_empty() {
         red::primary(packet.payload).ok()
+    } else if strips_trailers && packet.marker {
+        Some(without_trailer(packet.payload))
     } else {
         Some(packet.payload)
     }
+}
+
+/// Removes LiveKit's packet trailer from the last packet of a frame. It ends with its whole length, inverted, and `LKTS`.
+fn without_trailer(payload: &[u8]) -> &[u8] {
+    let [.., inverted @ 0..=0xfa, b'L', b'K', b'T', b'S'] = payload else { return payload };
+    payload.len().checked_sub(usize::from(!inverted)).map_or(payload, |length| &payload[..length])
 }
 
 /// Writes, encrypts and commits a packet. Returns its transport-wide sequence number.
@@ -137,4 +152,24 @@ pub(super) fn write_packet<S: EncryptRtp, K: PacketSink>(
     }
     sink.commit(&peer_sender.destination, total);
     header.transport_cc
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn trailer_is_removed_from_the_end_of_a_frame_on_request() {
+        let sent = |payload: &'static [u8], marker, strips_trailers| {
+            let (codec, info) = (Codec::Vp8, crate::packet::PayloadInfo::default());
+            let packet = SourcePacket { sequence: 1, timestamp: 1, marker, codec, info, payload, extension_bytes: &[] };
+            body(&packet, codec, strips_trailers).unwrap()
+        };
+        let whole = b"frame12\xf8LKTS";
+        assert_eq!(sent(whole, true, true), b"frame");
+        assert_eq!([sent(whole, false, true), sent(whole, true, false)], [whole; 2]);
+        for other in [&b"frame\x00LKTS"[..], b"frame\xfbLKTS", b"LKTS", b"frame"] {
+            assert_eq!(sent(other, true, true), other);
+        }
+    }
 }

@@ -174,7 +174,7 @@ impl Subscription {
         let packet = history(origin.segment.layer, origin.source)?;
         let codec = self.payloads.outgoing(packet.codec)?;
         let payload_type = self.payloads.rtx(codec)?;
-        let mut body = body(&packet, codec)?;
+        let mut body = body(&packet, codec, self.payloads.strips_trailers)?;
         let mut ids = None;
         if origin.state == PositionState::Padded {
             body = &[];

@@ -280,7 +280,7 @@ impl Subscription {
             return nothing;
         }
         let Some(codec) = self.payloads.outgoing(packet.codec) else { return nothing };
-        let Some(body) = body(packet, codec) else { return nothing };
+        let Some(body) = body(packet, codec, self.payloads.strips_trailers) else { return nothing };
         if self.numbering.current() != Some(layer) || self.changes_codec(packet, codec) {
             if layer != target.layer || !self.can_start(packet) {
                 return nothing;

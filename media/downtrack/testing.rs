@@ -45,6 +45,7 @@ pub(crate) fn section(kind: Kind) -> SendSection {
         },
         may_build_red: true,
         playout_delay: None,
+        strips_trailers: false,
     }
 }
 

@@ -268,7 +268,17 @@ impl Answerer {
         let subscription = self.subscriptions.iter().find(|s| s.mid.as_ref() == Some(&section.mid))?;
         let SubscribedTrack { track, kind, ssrc, rtx_ssrc, may_build_red, .. } = subscription.track;
         let (mid, payloads) = (section.mid.clone(), section.payloads.clone());
-        Some(SendSection { mid, track, kind, ssrc, rtx_ssrc, payloads, may_build_red, playout_delay: None })
+        Some(SendSection {
+            mid,
+            track,
+            kind,
+            ssrc,
+            rtx_ssrc,
+            payloads,
+            may_build_red,
+            playout_delay: None,
+            strips_trailers: false,
+        })
     }
 
     /// Answers an offer.

@@ -370,6 +370,7 @@ fn sender(section: &OfferedSection, track: &SubscribedTrack) -> SendSection {
         payloads: section.accepted.clone(),
         may_build_red: track.may_build_red,
         playout_delay: None,
+        strips_trailers: false,
     }
 }
 

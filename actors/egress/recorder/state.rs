@@ -239,6 +239,7 @@ impl Track {
             payloads: payloads.map(payload).collect(),
             may_build_red: false,
             playout_delay: None,
+            strips_trailers: false,
         }
     }
 }

@@ -122,6 +122,7 @@ impl ParticipantState {
         let mut sections: Vec<SendSection> = sections.into_iter().filter(live).collect();
         for section in sections.iter_mut().filter(|section| section.kind == Kind::Video) {
             section.playout_delay = self.media_settings.playout_delay;
+            section.strips_trailers = self.must_strip_trailers(section.track);
         }
         self.sections = (extensions, sections.clone());
         self.media(MediaCommand::SetSenders { peer, extensions, sections: sections.clone() });
@@ -147,6 +148,14 @@ impl ParticipantState {
             self.room(FromParticipant::Subscribed { track_sid: track_sid.clone() });
             self.update_preference(&track_sid);
         }
+    }
+
+    /// Whether a subscribed track has packet trailers that this client cannot read.
+    fn must_strip_trailers(&self, track: TrackKey) -> bool {
+        let has_trailers =
+            |it: &Subscription| it.facts.key == track && !it.facts.info.packet_trailer_features.is_empty();
+        let reads_trailers = self.info.capabilities.contains(&(lk::client_info::Capability::CapPacketTrailer as i32));
+        !reads_trailers && self.subscriptions.values().any(has_trailers)
     }
 
     /// Marks tracks whose codecs the client does not support.

@@ -149,7 +149,8 @@ fn refusal(name: &str, message: &DynamicMessage) -> Option<PlanError> {
             Request::Track(lk::TrackEgressRequest { output, ..typed(&with_field("TrackEgressRequest", "room_name")) })
         }
         "AutoParticipantEgress" => {
-            return check_auto_egress(&lk::RoomEgress { participant: Some(typed(message)), ..Default::default() }).err();
+            return check_auto_egress(&lk::RoomEgress { participant: Some(typed(message)), ..Default::default() })
+                .err();
         }
         "AutoTrackEgress" => {
             return check_auto_egress(&lk::RoomEgress { tracks: Some(typed(message)), ..Default::default() }).err();

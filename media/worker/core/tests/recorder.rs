@@ -34,6 +34,7 @@ fn record(world: &mut World, tracks: &[(u64, Kind)]) -> Capture {
         payloads: payloads(*kind),
         may_build_red: false,
         playout_delay: None,
+        strips_trailers: false,
     };
     let sections = tracks.iter().enumerate().map(section).collect();
     world.command(0, MediaCommand::SetSenders { peer: RECORDER, extensions: ExtensionIds::default(), sections });

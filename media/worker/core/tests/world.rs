@@ -249,6 +249,7 @@ impl World {
             payloads: payloads(kind),
             may_build_red: true,
             playout_delay: None,
+            strips_trailers: false,
         };
         self.clients[client].senders.push(section);
         self.send_senders(client);
