@@ -268,13 +268,14 @@ signal:
   ping_interval: 2
   ping_timeout: 5
 
-# Accepted and ignored: detection of active speakers.
-# audio:
-#   active_level: 30
-#   min_percentile: 40
-#   update_interval: 500
-#   smooth_intervals: 4
-#   active_red_encoding: false
+audio:
+  # Quietest level that counts as speech, from 0 (loudest) to 127, and percentage of the time in which a speaker reaches it.
+  active_level: 30
+  min_percentile: 40
+  # Accepted and ignored: the pace of speaker updates, and redundant audio for all subscribers.
+  # update_interval: 500
+  # smooth_intervals: 4
+  # active_red_encoding: false
 
 video:
   # Time for which a simulcast layer is still requested from its publisher after its last subscriber left.

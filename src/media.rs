@@ -4,6 +4,7 @@ use crate::config::{Config, Filter, PortRange};
 use crate::local_address::{LocalAddresses, machine_addresses};
 use futures_util::future::join_all;
 use starling_media::command::MediaEvent;
+use starling_media::forward::speaker::SpeechThreshold;
 use starling_media::worker::{self, AddressUpdater, MediaPlane, MediaStartError, NodeAddresses, TurnRequest};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;
@@ -58,6 +59,8 @@ pub struct MediaConfig {
     pub congestion_control: bool,
     /// Whether videos pause that do not fit.
     pub allow_pause: bool,
+    /// What counts as speech.
+    pub speech: SpeechThreshold,
     /// Whether workers accept commands that break things on purpose.
     pub test_switches: bool,
 }
@@ -92,6 +95,10 @@ impl MediaConfig {
             workers: workers.clamp(1, 62),
             congestion_control: rtc.congestion_control.enabled,
             allow_pause: rtc.congestion_control.allow_pause,
+            speech: SpeechThreshold {
+                active_level: config.audio.active_level,
+                min_percentile: config.audio.min_percentile,
+            },
             test_switches: config.test_switches,
         }
     }
@@ -200,6 +207,7 @@ pub async fn start(config: &MediaConfig) -> Result<Media, MediaStartError> {
         use_external_ip: asks_stun,
         stun_servers: stun_servers.clone(),
         allow_pause: config.allow_pause,
+        speech: config.speech,
         congestion_control: config.congestion_control,
         test_switches: config.test_switches,
         ..worker::MediaConfig::default()

@@ -7,10 +7,6 @@ use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// Levels of at most this many −dBov count as speech.
-const ACTIVE_LEVEL: u8 = 30;
-/// Percentage of an interval that must be speech.
-const MIN_PERCENTILE: u32 = 40;
 /// Length of a measurement interval, and interval of the reports.
 pub const UPDATE_INTERVAL: Duration = Duration::from_millis(500);
 /// Intervals covered by the exponential smoothing.
@@ -22,9 +18,25 @@ const SILENCE: u8 = 127;
 /// Longest audio in one packet in milliseconds (RFC 7587 §4.2).
 const PACKET_MILLIS_MAX: u32 = 120;
 
+/// What counts as speech.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SpeechThreshold {
+    /// Levels of at most this many −dBov count as speech.
+    pub active_level: u8,
+    /// Percentage of an interval that must be speech.
+    pub min_percentile: u8,
+}
+
+impl Default for SpeechThreshold {
+    fn default() -> Self {
+        Self { active_level: 30, min_percentile: 40 }
+    }
+}
+
 /// Audio level of one track.
 #[derive(Clone, Copy, Debug)]
 pub struct SpeakerMeter {
+    threshold: SpeechThreshold,
     /// Loudest level of the current interval, its duration of speech, and its duration so far.
     loudest: u8,
     active_millis: u32,
@@ -38,7 +50,13 @@ impl SpeakerMeter {
     /// Starts silent.
     #[must_use]
     pub fn new(now: Instant) -> Self {
-        Self { loudest: SILENCE, active_millis: 0, observed_millis: 0, smoothed: 0.0, observed_at: now }
+        Self::with_threshold(SpeechThreshold::default(), now)
+    }
+
+    /// Starts silent, with another threshold than the default one.
+    #[must_use]
+    pub fn with_threshold(threshold: SpeechThreshold, now: Instant) -> Self {
+        Self { threshold, loudest: SILENCE, active_millis: 0, observed_millis: 0, smoothed: 0.0, observed_at: now }
     }
 
     /// Records the level of one packet (−dBov: 0 loudest, 127 silent) and its duration in milliseconds.
@@ -51,7 +69,7 @@ impl SpeakerMeter {
             self.advance(gap);
         }
         let millis = millis.min(PACKET_MILLIS_MAX);
-        if level <= ACTIVE_LEVEL {
+        if level <= self.threshold.active_level {
             self.active_millis += millis;
             self.loudest = self.loudest.min(level);
         }
@@ -65,7 +83,7 @@ impl SpeakerMeter {
         if self.observed_millis < interval {
             return;
         }
-        let linear = if self.active_millis >= interval * MIN_PERCENTILE / 100 {
+        let linear = if self.active_millis >= (interval * u32::from(self.threshold.min_percentile) / 100).max(1) {
             let weight = 20.0 * (f64::from(self.active_millis) / f64::from(interval)).log10();
             linear(f64::from(self.loudest) - weight)
         } else {
@@ -78,7 +96,7 @@ impl SpeakerMeter {
     /// Returns the smoothed level if the track is speaking.
     #[must_use]
     pub fn speaking(&self) -> Option<f64> {
-        (self.smoothed >= linear(f64::from(ACTIVE_LEVEL))).then_some(self.smoothed)
+        (self.smoothed >= linear(f64::from(self.threshold.active_level))).then_some(self.smoothed)
     }
 
     /// Lowers the level if no packet arrives: a muted track sends no levels.
@@ -191,6 +209,16 @@ mod tests {
             meter.observe(level, 20, from + Duration::from_millis(20 * packet));
         }
         from + Duration::from_millis(20 * packets)
+    }
+
+    #[test]
+    fn threshold_decides_whether_a_quiet_voice_is_speech() {
+        let start = crate::downtrack::testing::start();
+        for (active_level, speaks) in [(30, false), (45, true)] {
+            let mut meter = SpeakerMeter::with_threshold(SpeechThreshold { active_level, min_percentile: 40 }, start);
+            speak(&mut meter, 38, 200, start);
+            assert_eq!(meter.speaking().is_some(), speaks);
+        }
     }
 
     #[test]

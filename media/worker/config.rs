@@ -1,5 +1,6 @@
 //! Configuration and start-up errors of the media workers.
 
+use crate::forward::speaker::SpeechThreshold;
 use crate::transport::CertificateError;
 use crate::worker::worker_addresses::NodeAddresses;
 use bytes::Bytes;
@@ -52,6 +53,8 @@ pub struct MediaConfig {
     pub hold: Duration,
     /// Whether congestion may pause a subscription (`rtc.congestion_control.allow_pause`).
     pub allow_pause: bool,
+    /// What counts as speech (`audio.*`).
+    pub speech: SpeechThreshold,
     /// Whether the bandwidth estimate limits the layers (`rtc.congestion_control.enabled`).
     pub congestion_control: bool,
     /// Whether to prefer AEAD_AES_128_GCM; `false` allows only AES_CM_128_HMAC_SHA1_80.
@@ -87,6 +90,7 @@ impl Default for MediaConfig {
             stun_servers: Vec::new(),
             hold: Duration::from_micros(1500),
             allow_pause: false,
+            speech: SpeechThreshold::default(),
             congestion_control: true,
             gcm: true,
             test_switches: false,

@@ -250,6 +250,7 @@ fn core_config(config: &MediaConfig, worker: (usize, usize)) -> CoreConfig {
         has_turn_server: config.turn_requests.is_some(),
         hold: config.hold,
         allow_pause: config.allow_pause,
+        speech: config.speech,
         congestion_control: config.congestion_control,
         gcm: config.gcm,
         test_switches: config.test_switches,

@@ -113,14 +113,13 @@ fn errors_never_contain_a_secret() {
 fn livekit_configuration_loads_and_each_setting_without_effect_is_explained() {
     let Loaded { config, warnings, errors } = load(&yaml(include_str!("livekit_config_test.yaml")));
     assert!(errors.is_empty() && config.validate().is_ok(), "{errors:?}");
-    assert_eq!(config.keys.len(), 2);
+    assert_eq!((config.keys.len(), config.audio.active_level), (2, 35));
     assert_eq!(config.rtc.udp_ports(), crate::config::PortRange { first: 50_000, last: 60_000 });
     assert_eq!(config.rtc.node_ips().map(|ips| ips.len()), Some(2));
     assert_eq!(config.room.enabled_codecs.len(), 2);
     assert_eq!(config.limit.max_metadata_size, 70_000, "room.max_metadata_size is its older name");
     let settings: Vec<&str> = warnings.iter().map(|warning| warning.setting.as_str()).collect();
     let expected = [
-        "audio.active_level",
         "debug_handler",
         "ingress",
         "node_selector",

@@ -33,8 +33,8 @@ pub use load_error::LoadError;
 pub use meetings::{MeetingAccess, MeetingUser, Meetings, OpenId};
 use section::cidr_errors;
 pub use section::{
-    CodecSpec, CongestionControl, Filter, Logging, PlayoutDelay, PortRange, Prometheus, Recording, Report, Room, Rtc,
-    Signal, TurnServer, Upload, Video, Webhook, WebhookFilter,
+    Audio, CodecSpec, CongestionControl, Filter, Logging, PlayoutDelay, PortRange, Prometheus, Recording, Report, Room,
+    Rtc, Signal, TurnServer, Upload, Video, Webhook, WebhookFilter,
 };
 pub use text::read_file;
 pub use tls::Tls;
@@ -99,6 +99,8 @@ pub struct Config {
     pub capacity: ConfiguredCapacity,
     /// Connections to other nodes.
     pub cluster: Cluster,
+    /// Detection of active speakers.
+    pub audio: Audio,
     /// Video layers.
     pub video: Video,
     /// Signalling.
@@ -150,6 +152,7 @@ impl Default for Config {
             roles: cluster::every_role(),
             capacity: ConfiguredCapacity::default(),
             cluster: Cluster::default(),
+            audio: Audio::default(),
             video: Video::default(),
             signal: Signal::default(),
             storage: String::new(),

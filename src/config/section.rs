@@ -4,6 +4,7 @@ use super::duration;
 use super::error::ConfigError;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use starling_media::codec::Codec;
+use starling_media::forward::speaker::SpeechThreshold;
 use starling_protocol::keys::Secret;
 use std::collections::BTreeMap;
 use std::net::IpAddr;
@@ -334,6 +335,23 @@ impl Default for Room {
             playout_delay: PlayoutDelay::default(),
             room_configurations: BTreeMap::new(),
         }
+    }
+}
+
+/// Detection of active speakers.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Audio {
+    /// Quietest level that counts as speech, in −dBov: 0 is the loudest level, 127 silence.
+    pub active_level: u8,
+    /// Percentage of the time in which a speaker reaches that level.
+    pub min_percentile: u8,
+}
+
+impl Default for Audio {
+    fn default() -> Self {
+        let SpeechThreshold { active_level, min_percentile } = SpeechThreshold::default();
+        Self { active_level, min_percentile }
     }
 }
 

@@ -45,14 +45,12 @@ const DIRECT_LINKS: &str = "not needed, because nodes are connected directly";
 pub const WITHOUT_EFFECT: &[WithoutEffect] = &[
     row("agents", &["0.7"], "agent workers receive jobs until they report that they are full"),
     row("api", &["2s", "100ms", "300s", "5m", "5m0s"], "API requests have Starling's own time limits"),
-    row("audio", &[], "active speakers are detected with the defaults of LiveKit's sample configuration"),
-    row("audio.active_level", &["30"], "participants count as speakers from -30 dB"),
+    row("audio", &[], "no effect, because Starling has its own handling of audio"),
     row(
         "audio.active_red_encoding",
         &[],
         "subscribers receive redundant audio only while their connection loses packets",
     ),
-    row("audio.min_percentile", &["40"], "participants count as speakers if they speak 40 % of the time"),
     row("audio.smooth_intervals", &["4"], "speaker levels are averaged over 4 intervals"),
     row("audio.update_interval", &["500"], "clients receive speaker updates every 500 ms"),
     row("debug_handler", &[], "there is no port for profiles; /debug/rooms is on the HTTP port"),

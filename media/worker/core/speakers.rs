@@ -23,7 +23,8 @@ impl WorkerCore {
             audio
         });
         if audio.meters.len() < METERS_MAX || audio.meters.contains_key(&track) {
-            audio.meters.entry(track).or_insert_with(|| SpeakerMeter::new(now)).observe(level, AUDIO_PACKET_MS, now);
+            let meter = || SpeakerMeter::with_threshold(self.config.speech, now);
+            audio.meters.entry(track).or_insert_with(meter).observe(level, AUDIO_PACKET_MS, now);
         }
         if let Some(due) = due {
             self.wake_by(due);

@@ -11,6 +11,7 @@ use super::track::Track;
 use super::worker_routes::WorkerRoutes;
 use crate::codec::Channel;
 use crate::command::{FeedbackCounts, MediaEvent, PeerEnd};
+use crate::forward::speaker::SpeechThreshold;
 use crate::id::{Path, PeerId, RoomKey, TrackKey};
 use bytes::{Bytes, BytesMut};
 use slab::Slab;
@@ -34,6 +35,7 @@ const DATA_EVENTS_MAX: usize = 16_384;
 pub(crate) struct CoreConfig {
     pub(crate) hold: Duration,
     pub(crate) allow_pause: bool,
+    pub(crate) speech: SpeechThreshold,
     pub(crate) congestion_control: bool,
     pub(crate) gcm: bool,
     pub(crate) test_switches: bool,
