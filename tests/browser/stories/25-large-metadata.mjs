@@ -17,7 +17,12 @@ export default {
       await me.room.localParticipant.setMetadata('m'.repeat(bytes));
       await me.room.localParticipant.setAttributes({ notes: 'n'.repeat(bytes), role: 'host' });
     }, BYTES);
-    await ada.until('a refreshed token', (me, first) => me.room.engine.token !== first && atob(me.room.engine.token.split('.')[1].replace(/-/g, '+').replace(/_/g, '/')).includes('"role"'), first);
+    await ada.until(
+      'a refreshed token',
+      (me, first) =>
+        me.room.engine.token !== first && atob(me.room.engine.token.split('.')[1].replace(/-/g, '+').replace(/_/g, '/')).includes('"role"'),
+      first,
+    );
 
     proxy.cut();
     await ada.event('reconnected');

@@ -20,7 +20,14 @@ export default {
   async run(stage) {
     const certificate = new Certificate();
     const port = await freePort();
-    const settings = { enabled: true, udp_port: port, tls_port: port, domain: 'localhost', cert_file: certificate.file, key_file: certificate.keyFile };
+    const settings = {
+      enabled: true,
+      udp_port: port,
+      tls_port: port,
+      domain: 'localhost',
+      cert_file: certificate.file,
+      key_file: certificate.keyFile,
+    };
     const node = await Node.start(Object.entries(settings).flatMap(([name, value]) => ['--set', `turn.${name}=${value}`]));
     const browser = await Browser.open([certificate.flag]);
     try {

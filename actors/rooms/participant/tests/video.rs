@@ -286,3 +286,21 @@ fn a_subscriber_negotiates_again_if_the_publisher_sends_another_codec() {
     client.state.handle_room(ToParticipant::TrackChanged(bobs_video(Codec::H264)), client.now);
     assert!(client.pass(Duration::from_secs(1)).iter().any(asks));
 }
+
+#[test]
+fn trailers_are_stripped_only_for_a_client_that_cannot_read_them() {
+    for (has_trailers, reads_trailers, expected) in [(true, false, true), (true, true, false), (false, false, false)] {
+        let mut client = Client::v1();
+        client
+            .state
+            .info
+            .capabilities
+            .extend(reads_trailers.then_some(lk::client_info::Capability::CapPacketTrailer as i32));
+        let mut facts = bobs(7, Kind::Video);
+        facts.info.packet_trailer_features.extend(has_trailers.then_some(0));
+        client.state.subscribe(facts, client.now);
+        client.offer(&video(&[("0", "none", 96, "VP8", &[])]).replace("a=sendonly\r\na=msid:- none", "a=recvonly"));
+        let strips: Vec<bool> = client.state.sections.1.iter().map(|section| section.strips_trailers).collect();
+        assert_eq!(strips, [expected]);
+    }
+}

@@ -182,3 +182,18 @@ fn spotlight_is_set_only_by_token_and_server_api() {
     room.state.update_participant("alice", None, None, vec![(key(), "1".to_owned())], None, room.now);
     assert_eq!(room.state.members[&alice].info.attributes[&key()], "1");
 }
+
+#[test]
+fn webhook_of_a_track_has_the_whole_room_if_configured() {
+    for is_full in [false, true] {
+        let mut room = Room::with(|config| {
+            config.webhook_urls.set(vec!["http://receiver.invalid".into()]);
+            (config.room.metadata, config.room.full_room_in_webhooks) = ("about".into(), is_full);
+        });
+        let ada = room.join("ada");
+        room.publish(&ada, 1, Kind::Audio);
+        let mut events = room.state.webhooks.iter().map(|pending| pending.event.read::<lk::WebhookEvent>().unwrap());
+        let event = events.find(|event| event.track.is_some()).unwrap();
+        assert_eq!(event.room.unwrap().metadata == "about", is_full);
+    }
+}
