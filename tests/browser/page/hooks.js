@@ -40,6 +40,11 @@
       connections.push(this);
     }
 
+    setConfiguration(configuration) {
+      const transport = window.candidatePolicy?.relay;
+      super.setConfiguration(transport ? onlyRelays(configuration, transport) : configuration);
+    }
+
     setRemoteDescription(description) {
       return super.setRemoteDescription({ type: description.type, sdp: rewrittenSdp(description.sdp ?? '') });
     }
