@@ -27,8 +27,8 @@ fn parse(text: &str) -> Option<Duration> {
     const SECONDS_MAX: f64 = 315_360_000.0;
     let mut rest = text.trim();
     let mut seconds = 0.0;
-    if rest.is_empty() {
-        return None;
+    if rest.is_empty() || rest == "0" {
+        return (rest == "0").then_some(Duration::ZERO);
     }
     while !rest.is_empty() {
         let number_end = rest.find(|character: char| !character.is_ascii_digit() && character != '.')?;
@@ -67,6 +67,7 @@ mod tests {
     #[test]
     fn go_notation_is_parsed() {
         let cases = [
+            ("0", 0),
             ("500ms", 500),
             ("5s", 5_000),
             ("1m30s", 90_000),
