@@ -8,6 +8,7 @@ use starling_media::codec::PlayoutDelay;
 use starling_media::worker::Relocation;
 use starling_node::{
     MovedRoom, NodeAnswer, NodeCall, NodeConfig, OperatorError, ParticipantQuality, RoomAnswer, RoomCall, Rooms,
+    Transfer, TransferError, Unavailable,
 };
 use starling_protocol::keys::KeyRing;
 use starling_protocol::livekit as lk;
@@ -79,8 +80,10 @@ pub trait RoomBackend: std::fmt::Debug + Send + Sync {
     fn reattach_session<'a>(&'a self, successor: &'a Successor) -> BoxFuture<'a, Option<AcceptedSession>>;
     /// State of this node, as JSON.
     fn node_snapshot(&self) -> BoxFuture<'_, serde_json::Value>;
-    /// Rooms of the whole cluster.
+    /// Rooms of the whole cluster at this moment, for a view that is refreshed.
     fn cluster_rooms(&self) -> BoxFuture<'_, RoomsSnapshot>;
+    /// Rooms of the whole cluster, after waiting for those that are moving or have lost their host.
+    fn complete_rooms(&self) -> BoxFuture<'_, Result<RoomsSnapshot, Unavailable>>;
     /// Makes the actor of a room panic, if test switches are on.
     fn crash_room<'a>(&'a self, room: &'a str) -> BoxFuture<'a, ()>;
     /// Sends a request of an operator to any node of the cluster.
@@ -88,17 +91,28 @@ pub trait RoomBackend: std::fmt::Debug + Send + Sync {
     /// Moves a room to the given node, or to the best one.
     fn move_room<'a>(&'a self, room: &'a str, to: Option<&'a str>) -> BoxFuture<'a, Result<MovedRoom, OperatorError>>;
     /// Media quality of the participants of a room.
-    fn room_quality<'a>(&'a self, room: &'a str) -> BoxFuture<'a, Option<Vec<ParticipantQuality>>>;
+    fn room_quality<'a>(&'a self, room: &'a str)
+    -> BoxFuture<'a, Result<Option<Vec<ParticipantQuality>>, Unavailable>>;
     /// Closes a room; returns whether it existed.
-    fn close_room<'a>(&'a self, room: &'a str) -> BoxFuture<'a, bool>;
+    fn close_room<'a>(&'a self, room: &'a str) -> BoxFuture<'a, Result<bool, Unavailable>>;
     /// Removes a participant from a room; returns whether the participant was there.
-    fn remove_participant<'a>(&'a self, room: &'a str, identity: &'a str) -> BoxFuture<'a, bool>;
+    fn remove_participant<'a>(&'a self, room: &'a str, identity: &'a str) -> BoxFuture<'a, Result<bool, Unavailable>>;
     /// Creates a room, or changes the settings of an existing one.
     fn create_room(&self, request: lk::CreateRoomRequest) -> BoxFuture<'_, Result<lk::Room, JoinError>>;
     /// Rooms of the cluster with these names, or all.
-    fn list_rooms(&self, names: Vec<String>) -> BoxFuture<'_, Vec<lk::Room>>;
+    fn list_rooms(&self, names: Vec<String>) -> BoxFuture<'_, Result<Vec<lk::Room>, Unavailable>>;
     /// Makes a call of the server API at the host of a room.
-    fn call_room<'a>(&'a self, room: &'a str, call: RoomCall) -> BoxFuture<'a, RoomAnswer>;
+    fn call_room<'a>(&'a self, room: &'a str, call: RoomCall) -> BoxFuture<'a, Result<RoomAnswer, Unavailable>>;
+    /// Moves or forwards a participant to another room.
+    fn transfer<'a>(
+        &'a self,
+        from: &'a str,
+        identity: &'a str,
+        to: &'a str,
+        how: Transfer,
+    ) -> BoxFuture<'a, Result<(), TransferError>>;
+    /// Revokes tokens on every node.
+    fn revoke_tokens(&self, tokens: Revocation) -> BoxFuture<'_, ()>;
     /// The agent service of this node.
     fn agents(&self) -> Option<Agents>;
     /// Starts a recording.
@@ -116,19 +130,19 @@ pub trait RoomBackend: std::fmt::Debug + Send + Sync {
     /// Deletes a finished recording.
     fn delete_recording<'a>(&'a self, id: &'a str) -> BoxFuture<'a, Result<(), EgressError>>;
     /// Recordings of the cluster.
-    fn recordings(&self, filter: EgressFilter) -> BoxFuture<'_, Vec<lk::EgressInfo>>;
+    fn recordings(&self, filter: EgressFilter) -> BoxFuture<'_, Result<Vec<lk::EgressInfo>, Unavailable>>;
     /// Part of the file of a recording, from an offset on.
     fn read_recording<'a>(&'a self, id: &'a str, from: u64) -> BoxFuture<'a, Option<ObjectPart>>;
     /// Stores a chat file for a room.
     fn store_file<'a>(&'a self, new: NewFile, body: &'a mut FileBody) -> BoxFuture<'a, Result<ChatFile, FileError>>;
     /// Finds a chat file of a room.
-    fn find_file<'a>(&'a self, room: &'a str, id: &'a str) -> BoxFuture<'a, Option<ChatFile>>;
+    fn find_file<'a>(&'a self, room: &'a str, id: &'a str) -> BoxFuture<'a, Result<Option<ChatFile>, Unavailable>>;
     /// Part of a chat file, from an offset on.
     fn read_file<'a>(&'a self, file: &'a ChatFile, from: u64) -> BoxFuture<'a, Option<ObjectPart>>;
     /// Reports of the rooms that ended last.
-    fn reports(&self) -> BoxFuture<'_, Vec<Report>>;
+    fn reports(&self) -> BoxFuture<'_, Result<Vec<Report>, Unavailable>>;
     /// Report of one room.
-    fn report<'a>(&'a self, sid: &'a str) -> BoxFuture<'a, Option<Report>>;
+    fn report<'a>(&'a self, sid: &'a str) -> BoxFuture<'a, Result<Option<Report>, Unavailable>>;
     /// Whether a meeting link was withdrawn: this one, or those of its room that were created by that time.
     fn is_link_withdrawn(&self, room: &str, link: &str, created_at: i64) -> bool;
     /// Unix time up to which the meeting links of a room are withdrawn; 0 = none.
@@ -178,15 +192,23 @@ impl RoomBackend for Rooms {
         Box::pin(Self::move_room(self, room, to))
     }
 
-    fn room_quality<'a>(&'a self, room: &'a str) -> BoxFuture<'a, Option<Vec<ParticipantQuality>>> {
-        Box::pin(Self::room_quality(self, room))
+    fn room_quality<'a>(
+        &'a self,
+        room: &'a str,
+    ) -> BoxFuture<'a, Result<Option<Vec<ParticipantQuality>>, Unavailable>> {
+        Box::pin(async move {
+            Ok(match self.call(room, RoomCall::Quality).await? {
+                RoomAnswer::Quality(participants) => Some(participants),
+                _ => None,
+            })
+        })
     }
 
-    fn close_room<'a>(&'a self, room: &'a str) -> BoxFuture<'a, bool> {
+    fn close_room<'a>(&'a self, room: &'a str) -> BoxFuture<'a, Result<bool, Unavailable>> {
         Box::pin(Self::delete_room(self, room))
     }
 
-    fn remove_participant<'a>(&'a self, room: &'a str, identity: &'a str) -> BoxFuture<'a, bool> {
+    fn remove_participant<'a>(&'a self, room: &'a str, identity: &'a str) -> BoxFuture<'a, Result<bool, Unavailable>> {
         Box::pin(Self::remove_participant(self, room, identity))
     }
 
@@ -194,12 +216,30 @@ impl RoomBackend for Rooms {
         Box::pin(Self::create_room(self, request))
     }
 
-    fn list_rooms(&self, names: Vec<String>) -> BoxFuture<'_, Vec<lk::Room>> {
+    fn list_rooms(&self, names: Vec<String>) -> BoxFuture<'_, Result<Vec<lk::Room>, Unavailable>> {
         Box::pin(Self::list_rooms(self, names))
     }
 
-    fn call_room<'a>(&'a self, room: &'a str, call: RoomCall) -> BoxFuture<'a, RoomAnswer> {
+    fn call_room<'a>(&'a self, room: &'a str, call: RoomCall) -> BoxFuture<'a, Result<RoomAnswer, Unavailable>> {
         Box::pin(self.call(room, call))
+    }
+
+    fn transfer<'a>(
+        &'a self,
+        from: &'a str,
+        identity: &'a str,
+        to: &'a str,
+        how: Transfer,
+    ) -> BoxFuture<'a, Result<(), TransferError>> {
+        Box::pin(Self::transfer(self, from, identity, to, how))
+    }
+
+    fn revoke_tokens(&self, tokens: Revocation) -> BoxFuture<'_, ()> {
+        Box::pin(self.actors().revoke(vec![tokens]))
+    }
+
+    fn complete_rooms(&self) -> BoxFuture<'_, Result<RoomsSnapshot, Unavailable>> {
+        Box::pin(Self::complete_rooms(self))
     }
 
     fn agents(&self) -> Option<Agents> {
@@ -230,8 +270,8 @@ impl RoomBackend for Rooms {
         Box::pin(self.egress().delete_recording(id))
     }
 
-    fn recordings(&self, filter: EgressFilter) -> BoxFuture<'_, Vec<lk::EgressInfo>> {
-        Box::pin(async move { self.egress().recordings(&filter).await })
+    fn recordings(&self, filter: EgressFilter) -> BoxFuture<'_, Result<Vec<lk::EgressInfo>, Unavailable>> {
+        Box::pin(async move { Self::recordings(self, &filter).await })
     }
 
     fn read_recording<'a>(&'a self, id: &'a str, from: u64) -> BoxFuture<'a, Option<ObjectPart>> {
@@ -242,7 +282,7 @@ impl RoomBackend for Rooms {
         Box::pin(Self::store_file(self, new, body))
     }
 
-    fn find_file<'a>(&'a self, room: &'a str, id: &'a str) -> BoxFuture<'a, Option<ChatFile>> {
+    fn find_file<'a>(&'a self, room: &'a str, id: &'a str) -> BoxFuture<'a, Result<Option<ChatFile>, Unavailable>> {
         Box::pin(self.storage().find_file(room, id))
     }
 
@@ -250,11 +290,11 @@ impl RoomBackend for Rooms {
         Box::pin(self.storage().read_file(file, from))
     }
 
-    fn reports(&self) -> BoxFuture<'_, Vec<Report>> {
+    fn reports(&self) -> BoxFuture<'_, Result<Vec<Report>, Unavailable>> {
         Box::pin(self.storage().reports())
     }
 
-    fn report<'a>(&'a self, sid: &'a str) -> BoxFuture<'a, Option<Report>> {
+    fn report<'a>(&'a self, sid: &'a str) -> BoxFuture<'a, Result<Option<Report>, Unavailable>> {
         Box::pin(self.storage().report(sid))
     }
 

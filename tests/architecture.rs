@@ -134,7 +134,10 @@ const EFFECTS: &[&str] = &[
 ];
 
 /// State machines in files that are not called `state.rs`.
-const STATE_MACHINES: [&str; 8] = [
+const STATE_MACHINES: [&str; 11] = [
+    "calls/call_log.rs",
+    "calls/route.rs",
+    "calls/survey.rs",
     "relay/frame_batcher.rs",
     "relay/join_route.rs",
     "relay/retry_queue.rs",

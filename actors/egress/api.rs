@@ -4,17 +4,17 @@ use crate::actor::{EgressActor, EgressArguments};
 use crate::config::EgressConfig;
 use crate::disk_store::DiskStore;
 use crate::message::{EgressMessage, EgressQuery};
-use crate::node_calls::call_node;
+use crate::node_calls::{call_living_node, call_node, try_call_node};
 use crate::progress::RecordingWork;
 use crate::recorder::RecorderMessage;
 use crate::shared_store::read_result;
 use crate::wire::{EgressAnswer, EgressCall};
-use futures_util::future::join_all;
+use futures_util::future::{join_all, try_join_all};
 use ractor::{Actor, ActorRef, SpawnErr};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use starling_rooms::{NodeContext, PlanError};
-use starling_runtime::calls::{ask, ask_within};
+use starling_runtime::calls::{Unavailable, ask, ask_within};
 use starling_runtime::inspection::{ACTOR_ANSWER_TIMEOUT, InspectedActor};
 use starling_runtime::node_calls::other_nodes;
 use starling_storage::ObjectPart;
@@ -58,6 +58,12 @@ pub enum EgressError {
     /// The recording has not ended.
     #[error("egress with status {0} cannot be deleted")]
     Running(&'static str),
+    /// The room has too many recordings.
+    #[error("the room has too many recordings")]
+    TooMany,
+    /// The room or a node did not answer.
+    #[error(transparent)]
+    Unavailable(#[from] Unavailable),
 }
 
 /// The egress service of this node, and the recordings of all nodes. Cheap to clone.
@@ -106,22 +112,25 @@ impl Egress {
     /// # Errors
     /// [`EgressError::Unknown`] if no composition with this id has failed.
     pub async fn retry_recording(&self, id: &str) -> Result<(), EgressError> {
-        match self.first_answer(EgressCall::Retry { id: id.into() }).await {
+        match self.first_answer(EgressCall::Retry { id: id.into() }).await? {
             EgressAnswer::Done => Ok(()),
             _ => Err(EgressError::Unknown),
         }
     }
 
     /// Sends a request to this node, then to one node after the other, until one can answer it.
-    async fn first_answer(&self, call: EgressCall) -> EgressAnswer {
-        let mut answer = self.answer_call(&self.shared.me, call.clone()).await;
+    async fn first_answer(&self, call: EgressCall) -> Result<EgressAnswer, Unavailable> {
+        let (mut answer, mut silent) = (self.answer_call(&self.shared.me, call.clone()).await, None);
         for member in other_nodes(&*self.shared.cluster) {
             if answer != EgressAnswer::Nothing {
                 break;
             }
-            answer = call_node(&self.shared, &member, call.clone()).await;
+            match try_call_node(&self.shared, &member, call.clone()).await {
+                Ok(other) => answer = other,
+                Err(error) => silent = Some(error),
+            }
         }
-        answer
+        silent.filter(|_| answer == EgressAnswer::Nothing).map_or(Ok(answer), Err)
     }
 
     /// Deletes a recording that has ended, on all living nodes. Others receive a tombstone once they return.
@@ -130,7 +139,7 @@ impl Egress {
     /// [`EgressError`] for an unknown recording and one that has not ended.
     pub async fn delete_recording(&self, id: &str) -> Result<(), EgressError> {
         let filter = EgressFilter { id: id.into(), ..EgressFilter::default() };
-        let info = self.recordings(&filter).await.pop().ok_or(EgressError::Unknown)?;
+        let info = self.recordings(&filter).await?.pop().ok_or(EgressError::Unknown)?;
         if info.status() < EgressStatus::EgressComplete {
             return Err(EgressError::Running(info.status().as_str_name()));
         }
@@ -142,11 +151,14 @@ impl Egress {
     }
 
     /// Recordings of the whole cluster, the newest first. If several nodes have a recording, the latest status is returned.
-    pub async fn recordings(&self, filter: &EgressFilter) -> Vec<lk::EgressInfo> {
+    ///
+    /// # Errors
+    /// [`Unavailable`] if a living node does not answer.
+    pub async fn recordings(&self, filter: &EgressFilter) -> Result<Vec<lk::EgressInfo>, Unavailable> {
         let mut found = self.local_recordings().await;
         let others = other_nodes(&*self.shared.cluster);
-        let calls = others.iter().map(|member| call_node(&self.shared, member, EgressCall::List));
-        for answer in join_all(calls).await {
+        let calls = others.iter().map(|member| call_living_node(&self.shared, member, EgressCall::List));
+        for answer in try_join_all(calls).await? {
             if let EgressAnswer::List(infos) = answer {
                 found.extend(infos.iter().filter_map(|info| info.read::<lk::EgressInfo>().ok()));
             }
@@ -160,7 +172,7 @@ impl Egress {
         }
         let mut matching: Vec<_> = latest.into_values().filter(|info| filter.matches(info)).collect();
         matching.sort_by_key(|info| std::cmp::Reverse(info.started_at));
-        matching
+        Ok(matching)
     }
 
     /// Reads a part of a composed file, beginning at byte `from`, from the shared store or the node that has it.
@@ -169,7 +181,7 @@ impl Egress {
             return Some(part);
         }
         match self.first_answer(EgressCall::ResultFile { id: id.into(), from }).await {
-            EgressAnswer::Part { bytes, length } => Some(ObjectPart { bytes: bytes.bytes(), length }),
+            Ok(EgressAnswer::Part { bytes, length }) => Some(ObjectPart { bytes: bytes.bytes(), length }),
             _ => None,
         }
     }

@@ -4,13 +4,33 @@ use crate::wire::{EgressAnswer, EgressCall, NodeCall};
 use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;
 use starling_rooms::NodeContext;
+use starling_runtime::calls::Unavailable;
 use starling_runtime::node_calls::{self, other_nodes};
 use starling_storage::NODE_CALL_TIMEOUT;
 
 /// Sends a request to another node; [`EgressAnswer::Nothing`] if it does not answer in time.
 pub(crate) async fn call_node(shared: &NodeContext, member: &MemberId, call: EgressCall) -> EgressAnswer {
-    let call = NodeCall::Archive { call };
-    node_calls::call_node(&*shared.cluster, member, &call, NODE_CALL_TIMEOUT).await.unwrap_or(EgressAnswer::Nothing)
+    try_call_node(shared, member, call).await.unwrap_or(EgressAnswer::Nothing)
+}
+
+/// Sends a request to another node, and fails if it does not answer in time.
+pub(crate) async fn try_call_node(
+    shared: &NodeContext,
+    member: &MemberId,
+    call: EgressCall,
+) -> Result<EgressAnswer, Unavailable> {
+    let answer = node_calls::call_node(&*shared.cluster, member, &NodeCall::Archive { call }, NODE_CALL_TIMEOUT).await;
+    answer.ok_or_else(|| node_calls::silent(member))
+}
+
+/// Repeats a request until the node answers; [`EgressAnswer::Nothing`] once it is dead.
+pub(crate) async fn call_living_node(
+    shared: &NodeContext,
+    member: &MemberId,
+    call: EgressCall,
+) -> Result<EgressAnswer, Unavailable> {
+    let answer = node_calls::call_living_node(&*shared.cluster, member, &NodeCall::Archive { call }).await?;
+    Ok(answer.unwrap_or(EgressAnswer::Nothing))
 }
 
 /// The latest status of a recording on the other nodes.

@@ -1,7 +1,7 @@
 //! Files that participants send to the chat of their room.
 
-use crate::relay::RoomCall;
 use crate::rooms::Rooms;
+use starling_rooms::RoomCall;
 use starling_storage::{ChatFile, FileBody, FileError, NewFile, Storage};
 
 impl Rooms {
@@ -17,7 +17,7 @@ impl Rooms {
     /// [`FileError`]. Nothing of the file is stored then.
     pub async fn store_file(&self, new: NewFile, body: &mut FileBody) -> Result<ChatFile, FileError> {
         let (room, identity) = (new.room.clone(), new.identity.clone());
-        let is_permitted = async { self.call(&room, RoomCall::MayWrite { identity }).await.is_done() };
+        let is_permitted = async { Ok(self.call(&room, RoomCall::MayWrite { identity }).await?.is_done()) };
         self.storage().store_file(new, body, is_permitted).await
     }
 }

@@ -8,6 +8,8 @@ use std::time::Duration;
 
 /// Pause before a request asks the directory node again, multiplied by the number of attempts.
 pub(crate) const JOIN_RETRY_PAUSE: Duration = Duration::from_millis(20);
+/// Pause before the directory node is asked again for a room that may exist without its entry.
+const UNLISTED_ROOM_PAUSE: Duration = Duration::from_millis(100);
 
 /// Nodes that one request has tried, and the next step.
 #[derive(Debug)]
@@ -42,7 +44,16 @@ impl HostSearch {
             JoinStep::Locate { failed_host } => {
                 // No pause before the second attempt: the obstacle is usually gone by then.
                 tokio::time::sleep(JOIN_RETRY_PAUSE * self.route.attempts().saturating_sub(1)).await;
-                rooms.locate_room(room, hints.clone(), create, failed_host.clone()).await
+                loop {
+                    let located = rooms.locate_room(room, hints.clone(), create, failed_host.clone()).await;
+                    // A new directory node has no entry for a room whose host has just failed.
+                    if located != Err(JoinError::RoomNotFound)
+                        || rooms.survey(Some(room)).await.is_some_and(|survey| survey.is_absent(room))
+                    {
+                        return located;
+                    }
+                    tokio::time::sleep(UNLISTED_ROOM_PAUSE).await;
+                }
             }
         }
     }

@@ -1,7 +1,7 @@
 //! Media quality of a room's participants, for operators. The media workers of the room's host measure it.
 
-use crate::node_report::ParticipantQuality;
 use crate::rooms::Rooms;
+use starling_rooms::ParticipantQuality;
 use std::collections::BTreeMap;
 
 impl Rooms {

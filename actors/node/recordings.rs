@@ -1,12 +1,14 @@
 //! Requests of the server API and of operators that a recorded room decides on.
 
-use crate::relay::{RoomAnswer, RoomCall};
+use crate::room_lists::in_time;
 use crate::rooms::Rooms;
 use starling_egress::{EgressError, EgressFilter, PAUSED};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
-use starling_rooms::{Plan, RecordingControl, set_layout};
+use starling_rooms::{Plan, RecordingControl, RoomAnswer, RoomCall, set_layout};
 use starling_runtime::blob::Blob;
+use starling_runtime::calls::Unavailable;
+use starling_runtime::node_calls::other_nodes;
 
 impl Rooms {
     /// Starts a recording of a room.
@@ -19,9 +21,33 @@ impl Rooms {
             return Err(error.into());
         }
         let info = lk::EgressInfo { room_name: plan.room.clone(), request: Some(request), ..Default::default() };
-        let recorded = self.call(&plan.room, RoomCall::Record { info: Blob::of(&info) }).await;
+        let recorded = self.call(&plan.room, RoomCall::Record { info: Blob::of(&info) }).await?;
+        if matches!(recorded, RoomAnswer::Refused(_)) {
+            return Err(EgressError::TooMany);
+        }
         let info: lk::EgressInfo = recorded.message().ok_or(EgressError::NoRoom)?;
         if info.status() == EgressStatus::EgressFailed { Err(EgressError::Encrypted(info.error)) } else { Ok(info) }
+    }
+
+    /// Recordings of the whole cluster, the newest first. Waits for rooms that have lost their host, because only the room
+    /// may know of its running recordings.
+    ///
+    /// # Errors
+    /// [`Unavailable`] if a living node or a room does not answer.
+    pub async fn recordings(&self, filter: &EgressFilter) -> Result<Vec<lk::EgressInfo>, Unavailable> {
+        in_time(async {
+            loop {
+                let nodes = other_nodes(&*self.context().cluster);
+                let mut unsettled = self.complete_survey().await.unsettled();
+                unsettled.retain(|room| filter.room.is_empty() || *room == filter.room);
+                self.read_rooms(Vec::from_iter(unsettled)).await?;
+                let recordings = self.egress().recordings(filter).await?;
+                if nodes == other_nodes(&*self.context().cluster) {
+                    return Ok(recordings);
+                }
+            }
+        })
+        .await
     }
 
     /// Changes a running recording on any node.
@@ -30,7 +56,7 @@ impl Rooms {
     /// [`EgressError`] for an unknown recording, one that has ended, and an unknown layout.
     pub async fn control_recording(&self, id: &str, control: RecordingControl) -> Result<lk::EgressInfo, EgressError> {
         let filter = EgressFilter { id: id.into(), ..EgressFilter::default() };
-        let mut info = self.egress().recordings(&filter).await.pop().ok_or(EgressError::Unknown)?;
+        let mut info = self.recordings(&filter).await?.pop().ok_or(EgressError::Unknown)?;
         if !matches!(info.status(), EgressStatus::EgressStarting | EgressStatus::EgressActive) {
             return Err(EgressError::Over { status: info.status().as_str_name(), action: participle(&control) });
         }
@@ -40,7 +66,7 @@ impl Rooms {
             RecordingControl::Resume => info.details.clear(),
             RecordingControl::UpdateLayout { layout } => set_layout(&mut info, layout)?,
         }
-        match self.call(&info.room_name, RoomCall::OrderRecording { id: id.into(), order: control }).await {
+        match self.call(&info.room_name, RoomCall::OrderRecording { id: id.into(), order: control }).await? {
             RoomAnswer::Nothing => Err(EgressError::Unknown),
             _ => Ok(info),
         }

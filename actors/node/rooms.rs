@@ -18,7 +18,7 @@ use starling_cluster::member::MemberId;
 use starling_egress::Egress;
 use starling_media::command::MediaEvent;
 use starling_media::worker::{MediaPlane, Relocation};
-use starling_placement::{AttachRefusal, Epoch, LocateError, Located, RoomHints};
+use starling_placement::{AttachRefusal, Epoch, LocateError, Located, RoomHints, obstacle};
 use starling_protocol::id::NodeId;
 use starling_protocol::livekit as lk;
 use starling_rooms::{
@@ -26,6 +26,7 @@ use starling_rooms::{
     RoomsSnapshot, Session, StartError, SupervisorMessage, attributes_bytes, initial_metadata, preset, refused_resume,
 };
 use starling_runtime::calls::{ask, ask_within};
+use starling_runtime::clock;
 use starling_storage::{RunningRooms, Storage};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -113,11 +114,37 @@ impl Rooms {
     /// [`JoinError`] as [`Rooms::join`] would return it.
     pub async fn validate(&self, join: &Join) -> Result<(), JoinError> {
         self.check(join)?;
-        match self.locate_room(&join.claims.video.room, self.hints(join), false, None).await {
-            Ok(located) if located.host == self.actors.context.me => self.validate_here(join).await,
-            Ok(located) => relay::validate_remote(&self.relay, &located.host, join).await,
-            Err(JoinError::RoomNotFound) if self.may_create(join) => Ok(()),
-            Err(error) => Err(error),
+        let late = Err(JoinError::Unavailable { reason: "the join took too long".into() });
+        tokio::time::timeout(JOIN_TIMEOUT, self.validate_at_host(join)).await.unwrap_or(late)
+    }
+
+    /// Asks the node that a join would reach, without creating the room.
+    async fn validate_at_host(&self, join: &Join) -> Result<(), JoinError> {
+        let (hints, mut search) = (self.hints(join), HostSearch::default());
+        loop {
+            let located = match search.next(self, &join.claims.video.room, &hints, false).await {
+                Err(JoinError::RoomNotFound) if self.may_create(join) => return self.check_capacity(join),
+                // A resume is answered over its WebSocket.
+                Err(JoinError::RoomNotFound) if join.parameters.reconnect => return Ok(()),
+                located => located?,
+            };
+            if located.host == self.actors.context.me {
+                return self.validate_here(join).await;
+            }
+            match relay::validate_remote(&self.relay, &located.host, join).await {
+                Ok(()) => return Ok(()),
+                Err(OpenError::Join(error)) => return Err(error),
+                Err(OpenError::Retry(why)) => search.retry(&located, why),
+            }
+        }
+    }
+
+    /// Checks whether a node would accept a new room.
+    fn check_capacity(&self, join: &Join) -> Result<(), JoinError> {
+        let (view, full) = (Arc::clone(&self.view().borrow()), self.actors.context.full());
+        match obstacle(&view, &join.claims.video.room, &self.hints(join), clock::now()) {
+            Some(why) => Err(full.unwrap_or(JoinError::NoCapacity { why })),
+            None => full.filter(|_| !self.others_take_rooms()).map_or(Ok(()), Err),
         }
     }
 
@@ -197,9 +224,11 @@ impl Rooms {
     /// Checks a join into a room of this node.
     pub async fn validate_here(&self, join: &Join) -> Result<(), JoinError> {
         self.check_revocations(join)?;
-        if !join.parameters.reconnect
-            && let Some(full) = self.actors.context.full()
-        {
+        // A resume is answered over its WebSocket, also in a full room.
+        if join.parameters.reconnect {
+            return Ok(());
+        }
+        if let Some(full) = self.actors.context.full() {
             return Err(full);
         }
         let Some(room) = self.room(&join.claims.video.room).await else { return Ok(()) };
@@ -354,14 +383,6 @@ impl Rooms {
         &self.actors.placement
     }
 
-    /// Finds the host of a room; `None` if this node hosts it, or no node does.
-    pub async fn host_of(&self, room: &str) -> Option<MemberId> {
-        let (room, hints) = (room.to_owned(), RoomHints::default());
-        let locate = |reply| PlacementMessage::Locate { room, create: false, hints, failed_host: None, reply };
-        let located = ask_within(&self.actors.placement, PLACEMENT_TIMEOUT, locate).await?.ok()?;
-        (located.host != self.actors.context.me).then_some(located.host)
-    }
-
     /// Actor that starts and supervises the rooms.
     pub fn supervisor(&self) -> &ActorRef<SupervisorMessage> {
         &self.actors.supervisor
@@ -455,7 +476,7 @@ async fn maintain_storage(rooms: Rooms) {
     let running_rooms: RunningRooms = Box::new(move || {
         let rooms = rooms.clone();
         Box::pin(async move {
-            let overview = rooms.cluster_rooms().await;
+            let overview = rooms.complete_rooms().await.ok()?;
             overview.missing.is_empty().then(|| overview.rooms.into_iter().map(|room| room.name).collect())
         })
     });

@@ -43,7 +43,7 @@ pub use crate::message::{
     BODY_VERSION, DirectoryRefusal, FreezeRefusal, Locate, Message, MessageError, MoveRequest, PrepareRefusal,
     Registration,
 };
-pub use crate::preview::preview;
+pub use crate::preview::{obstacle, preview};
 pub use crate::snapshot::{DirectoryEntry, HostedRoom, MovingRoom, PlacementSnapshot};
 pub use crate::standby::{ranked, standby, witness};
 

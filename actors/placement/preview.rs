@@ -1,4 +1,4 @@
-//! A preview of a drain: for each room of a node, the host that placement would select now.
+//! Previews of placement: the hosts that it would select now for the rooms of a draining node, or for a new room.
 
 use crate::epoch::RoomHints;
 use crate::host_selector::HostSelector;
@@ -28,4 +28,12 @@ pub fn preview<'a>(
         planned.push(selector.choose(room, &RoomHints::default(), |member| member == node, &cluster, now));
     }
     planned
+}
+
+/// The reason why no node would accept this new room now, in words; `None` if one would.
+#[must_use]
+pub fn obstacle(view: &Arc<View>, room: &str, hints: &RoomHints, now: Instant) -> Option<String> {
+    let mut cluster = Membership::default();
+    cluster.update(Arc::clone(view));
+    HostSelector::new(SEED).choose(room, hints, |_| false, &cluster, now).err()
 }

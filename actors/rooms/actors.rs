@@ -1,5 +1,6 @@
 //! The actors that run while a node has rooms or may get some.
 
+use crate::calls::survey::HeldRoom;
 use crate::checkpoint::{self, Checkpoints};
 use crate::config::RoomsConfig;
 use crate::error::StartError;
@@ -26,9 +27,11 @@ use starling_cluster::messaging::ClusterHandle;
 use starling_media::command::MediaEvent;
 use starling_media::worker::MediaPlane;
 use starling_placement::PlacementSettings;
+use starling_runtime::calls::ask;
 use starling_runtime::ids::Numbers;
 use starling_runtime::inspection::InspectedActor;
 use starling_storage::Storage;
+use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
 use tokio::sync::{broadcast, mpsc, watch};
@@ -138,6 +141,16 @@ impl RoomActors {
     /// Actor with the replicas of other nodes' rooms.
     pub(crate) fn replica_store(&self) -> &ActorRef<ReplicaStoreMessage> {
         &self.replica_store
+    }
+
+    /// The rooms and replicas of this node, sorted by name, or those with this name; `None` if an actor does not answer.
+    pub async fn held_rooms(&self, name: Option<String>) -> Option<Vec<HeldRoom>> {
+        // Replicas first: a room is starting before it takes its replica.
+        let replicas =
+            ask(&self.replica_store, |reply| ReplicaStoreMessage::Held { name: name.clone(), reply }).await?;
+        let rooms = ask(&self.supervisor, |reply| SupervisorMessage::Held { name, reply }).await?;
+        let by_name: BTreeMap<_, _> = replicas.into_iter().chain(rooms).map(|room| (room.name.clone(), room)).collect();
+        Some(by_name.into_values().collect())
     }
 
     /// Revokes tokens on every node.

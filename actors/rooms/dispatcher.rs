@@ -26,6 +26,9 @@ const PLACEMENT_WAITING_MAX: usize = 8_192;
 /// notices the gap.
 const REPLICATION_WAITING_MAX: usize = 4_096;
 
+/// Reason with which nodes of all versions refuse a call beyond their limit. The caller may send it again.
+pub const OVERLOADED: &str = "too many calls wait";
+
 /// Receives the answer to a call.
 pub type Reply = oneshot::Sender<Result<Bytes, Unreadable>>;
 
@@ -72,7 +75,7 @@ impl Dispatcher {
     pub fn admit_call(&self, reply: Reply) -> Option<(Reply, Admission)> {
         let Some(admission) = Admission::take(&self.calls, CALLS_MAX) else {
             count_dropped("overload");
-            answer(Some(reply), Err(Unreadable { why: "too many calls wait".into() }));
+            answer(Some(reply), Err(Unreadable { why: OVERLOADED.into() }));
             return None;
         };
         Some((reply, admission))

@@ -7,6 +7,7 @@
 
 mod actors;
 mod agents;
+mod calls;
 mod checkpoint;
 mod config;
 mod dispatcher;
@@ -40,8 +41,11 @@ mod webhook;
 
 pub use actors::{InspectedRoomActor, RoomActors};
 pub use agents::{AgentCommand, AgentEvent, AgentKind, JobReport};
+pub use calls::route::{CallEvent, CallRoute, CallStep};
+pub use calls::survey::{HeldRoom, Survey};
+pub use calls::wire::{Attempt, CallRefusal, HostReply, RoomAnswer, RoomCall};
 pub use config::{Limits, MediaSettings, NodeIdentity, RoomSettings, RoomsConfig, TokenSigner};
-pub use dispatcher::{Dispatcher, Reply, answer, count_dropped};
+pub use dispatcher::{Dispatcher, OVERLOADED, Reply, answer, count_dropped};
 pub use error::{JoinError, RelocateError, StartError};
 pub use journal::{EventFacts, EventKind, Journal, JournalEntry};
 pub use migration::session_migration::DETACHED_MAX;
@@ -67,7 +71,7 @@ pub use session::{
     Admission, Join, SESSION_REQUESTS_MAX, SESSION_RESPONSES_MAX, Session, SessionError, SessionInput, SessionOutput,
     Successor, SuccessorAnswer,
 };
-pub use snapshot::{ParticipantSnapshot, RoomSnapshot, RoomsSnapshot};
+pub use snapshot::{ParticipantQuality, ParticipantSnapshot, RoomSnapshot, RoomsSnapshot};
 pub use supervisor::SupervisorMessage;
 pub use track::TrackFacts;
 pub use turn::{TurnCredentials, TurnServer};

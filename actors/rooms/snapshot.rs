@@ -1,7 +1,9 @@
 //! Summaries of rooms for operators and tests.
 
 use serde::{Deserialize, Serialize};
+use starling_media::command::PeerSnapshot;
 use starling_protocol::id::NodeId;
+use std::collections::BTreeMap;
 
 /// Rooms of one node or of a cluster, by name.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -59,4 +61,53 @@ pub struct ParticipantSnapshot {
     pub subscriptions: Vec<String>,
     /// Time of the join, Unix milliseconds.
     pub joined_at_ms: i64,
+}
+
+/// Media quality of one participant. Counters start when its peers connect to this node.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct ParticipantQuality {
+    /// Sid of the participant, `PA_…`.
+    pub sid: String,
+    /// Whether a WebRTC connection is up.
+    pub connected: bool,
+    /// Round-trip time in milliseconds, if measured.
+    pub rtt_ms: Option<f32>,
+    /// Estimated bandwidth towards the participant, in bits per second.
+    pub estimate_bps: u64,
+    /// Bitrate that arrives from the participant, in bits per second.
+    pub received_bps: u64,
+    /// Packets received from the participant.
+    pub packets: u64,
+    /// Packets from the participant that were lost and not recovered.
+    pub missing: u64,
+    /// Bitrate of each layer that arrives, in bits per second: one list per track, lowest layer first.
+    pub layers: Vec<Vec<u64>>,
+    /// Tracks that are being sent to the participant.
+    pub sending: usize,
+    /// Subscribed tracks that are not being sent.
+    pub paused: usize,
+    /// Packets that the participant requested again by NACK.
+    pub nacks: u64,
+}
+
+impl ParticipantQuality {
+    /// Adds the figures of one of the participant's peers.
+    pub fn add(&mut self, peer: &PeerSnapshot) {
+        self.connected |= peer.connected;
+        self.rtt_ms = self.rtt_ms.or(peer.rtt_ms);
+        self.estimate_bps = self.estimate_bps.max(peer.bandwidth_bps);
+        let mut tracks: BTreeMap<_, BTreeMap<u8, u64>> = BTreeMap::new();
+        for layer in &peer.layers {
+            self.received_bps += layer.bitrate_bps;
+            self.packets += layer.packets;
+            self.missing += layer.missing;
+            *tracks.entry(layer.track).or_default().entry(layer.layer).or_default() += layer.bitrate_bps;
+        }
+        self.layers.extend(tracks.into_values().map(|layers| layers.into_values().collect()));
+        let sending = peer.subscriptions.iter().filter(|subscription| subscription.layer.is_some()).count();
+        self.sending += sending;
+        self.paused += peer.subscriptions.len() - sending;
+        self.nacks += peer.subscriptions.iter().map(|subscription| subscription.nacks).sum::<u64>();
+    }
 }

@@ -1,5 +1,6 @@
 //! Calls from a service of this node to the same service of another node.
 
+use crate::calls::{CALL_TIMEOUT, REQUEST_WAIT_MAX, Unavailable};
 use crate::encoding;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
@@ -10,6 +11,9 @@ use std::time::Duration;
 
 /// Topic of all calls between services, and of relayed sessions. `relay::wire::Call` in `actors/node` lists the calls.
 pub const RELAY: Topic = Topic(0x0200);
+
+/// Pause before a call that has failed is sent again.
+const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// All other living nodes.
 pub fn other_nodes(cluster: &dyn ClusterHandle) -> Vec<MemberId> {
@@ -28,4 +32,37 @@ pub async fn call_node<A: DeserializeOwned>(
     let answer = cluster.call(node, RELAY, body, timeout).await;
     let answer = answer.inspect_err(|error| tracing::debug!(%node, %error, "a call to another node failed")).ok()?;
     encoding::decode(&answer).ok()
+}
+
+/// Repeats a call that changes nothing until the node answers; `None` once the node is dead.
+///
+/// # Errors
+/// [`Unavailable`] if the node stays alive and silent for [`REQUEST_WAIT_MAX`].
+pub async fn call_living_node<A: DeserializeOwned>(
+    cluster: &dyn ClusterHandle,
+    node: &MemberId,
+    call: &(impl Serialize + Sync),
+) -> Result<Option<A>, Unavailable> {
+    let answered = async {
+        loop {
+            if let Some(answer) = call_node(cluster, node, call, CALL_TIMEOUT).await {
+                return answer;
+            }
+            tokio::time::sleep(RETRY_PAUSE).await;
+        }
+    };
+    let mut view = cluster.view();
+    let died = async { view.wait_for(|view| view.alive(node).is_none()).await.is_ok() };
+    tokio::select! {
+        biased;
+        answer = answered => Ok(Some(answer)),
+        true = died => Ok(None),
+        () = tokio::time::sleep(REQUEST_WAIT_MAX) => Err(silent(node)),
+    }
+}
+
+/// The error of a request that needs a node which does not answer.
+#[must_use]
+pub fn silent(node: &MemberId) -> Unavailable {
+    Unavailable::new(format!("node {} does not answer", node.node_id))
 }

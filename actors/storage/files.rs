@@ -8,6 +8,7 @@ use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
 use object_store::buffered::BufWriter;
 use sha2::{Digest, Sha256};
+use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_runtime::ids::{Ids, is_sid};
 use std::fmt::Write;
@@ -124,6 +125,9 @@ pub enum FileError {
     /// The storage has failed.
     #[error("the file could not be stored")]
     Storage,
+    /// The room, or a node with its files, did not answer.
+    #[error(transparent)]
+    Unavailable(#[from] Unavailable),
 }
 
 impl Storage {
@@ -136,7 +140,7 @@ impl Storage {
         &self,
         new: NewFile,
         body: &mut FileBody,
-        is_permitted: impl Future<Output = bool> + Send,
+        is_permitted: impl Future<Output = Result<bool, Unavailable>> + Send,
     ) -> Result<ChatFile, FileError> {
         let stored = self.receive_file(new, body, is_permitted).await;
         let result = if stored.is_ok() { "kept" } else { "refused" };
@@ -149,16 +153,16 @@ impl Storage {
         &self,
         new: NewFile,
         body: &mut FileBody,
-        is_permitted: impl Future<Output = bool> + Send,
+        is_permitted: impl Future<Output = Result<bool, Unavailable>> + Send,
     ) -> Result<ChatFile, FileError> {
         let limits = &self.uploads;
         let name = limits.check(&new)?;
         let store = self.store.as_ref().ok_or(FileError::NoStorage)?;
-        if !is_permitted.await {
+        if !is_permitted.await? {
             return Err(FileError::NotPermitted);
         }
         let folder = room_folder(&new.room);
-        let files = self.list_objects(&folder).await;
+        let files = self.list_objects(&folder).await.objects;
         if files.len() >= FILES_MAX {
             return Err(FileError::TooMany { limit: FILES_MAX });
         }
@@ -199,11 +203,19 @@ impl Storage {
     }
 
     /// Finds a file of a room by its id.
-    pub async fn find_file(&self, room: &str, id: &str) -> Option<ChatFile> {
-        let folder = is_sid(id, ID_PREFIX).then(|| format!("{}/{id}", room_folder(room)))?;
-        let (key, ObjectInfo { bytes, .. }) = self.list_objects(&folder).await.pop_first()?;
+    ///
+    /// # Errors
+    /// [`Unavailable`] if the file may be in a store or on a node that does not answer.
+    pub async fn find_file(&self, room: &str, id: &str) -> Result<Option<ChatFile>, Unavailable> {
+        if !is_sid(id, ID_PREFIX) {
+            return Ok(None);
+        }
+        let mut listing = self.list_objects(&format!("{}/{id}", room_folder(room))).await;
+        let Some((key, ObjectInfo { bytes, .. })) = listing.objects.pop_first() else {
+            return listing.failure.map_or(Ok(None), Err);
+        };
         let name = key.rsplit('/').next().unwrap_or_default().to_owned();
-        Some(ChatFile { id: id.into(), name, bytes, key })
+        Ok(Some(ChatFile { id: id.into(), name, bytes, key }))
     }
 
     /// Reads a part of a file, beginning at byte `from`, from any node.

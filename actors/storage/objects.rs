@@ -8,7 +8,8 @@ use futures_util::future::join_all;
 use starling_cluster::member::MemberId;
 use starling_placement::standby;
 use starling_runtime::blob::Blob;
-use starling_runtime::node_calls::{call_node, other_nodes};
+use starling_runtime::calls::Unavailable;
+use starling_runtime::node_calls::{call_living_node, call_node, other_nodes};
 use std::collections::BTreeMap;
 use std::io;
 use std::time::Duration;
@@ -26,23 +27,40 @@ pub(crate) const OBJECTS_LISTED_MAX: usize = 20_000;
 /// Longest object that [`Storage::read_whole_object`] returns.
 const WHOLE_OBJECT_BYTES_MAX: u64 = 16 << 20;
 
+/// The objects of a folder on all living nodes.
+#[derive(Debug)]
+pub(crate) struct Listing {
+    /// The objects by key.
+    pub objects: BTreeMap<String, ObjectInfo>,
+    /// The reason why objects may be missing.
+    pub failure: Option<Unavailable>,
+}
+
 impl Storage {
-    /// Lists the objects in a folder, by key. An object on several nodes appears once.
-    pub(crate) async fn list_objects(&self, folder: &str) -> BTreeMap<String, ObjectInfo> {
-        let mut found = match self.store.as_ref() {
-            Some(store) => list_or_log(store, folder).await,
-            None => Vec::new(),
-        };
-        if !self.is_shared {
-            let others = other_nodes(&*self.cluster);
-            let list = || StorageCall::List { folder: folder.into() };
-            for answer in join_all(others.iter().map(|member| self.call_storage(member, list()))).await {
-                if let StorageAnswer::Objects(theirs) = answer {
-                    found.extend(theirs);
+    /// Lists the objects in a folder. An object on several nodes appears once.
+    pub(crate) async fn list_objects(&self, folder: &str) -> Listing {
+        let (mut found, mut failure) = (Vec::new(), None);
+        if let Some(store) = self.store.as_ref() {
+            match store.list(folder, OBJECTS_LISTED_MAX).await {
+                Ok(own) => found = own,
+                Err(error) => {
+                    log_failure("list", folder, &error);
+                    failure = Some(Unavailable::new("the storage does not answer"));
                 }
             }
         }
-        found.into_iter().map(|found| (found.key.clone(), found)).collect()
+        if !self.is_shared {
+            let (others, list) = (other_nodes(&*self.cluster), StorageCall::List { folder: folder.into() });
+            let list = NodeCall::Storage { call: list };
+            for answer in join_all(others.iter().map(|member| call_living_node(&*self.cluster, member, &list))).await {
+                match answer {
+                    Ok(Some(StorageAnswer::Objects(theirs))) => found.extend(theirs),
+                    Ok(_) => {}
+                    Err(error) => failure = Some(error),
+                }
+            }
+        }
+        Listing { objects: found.into_iter().map(|found| (found.key.clone(), found)).collect(), failure }
     }
 
     /// Reads a part of an object, beginning at byte `from`, from any node.

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use futures_util::{StreamExt, stream};
 use object_store::Error;
 use starling_cluster::member::MemberId;
+use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_runtime::node_calls::other_nodes;
 use std::cmp::Reverse;
@@ -29,20 +30,33 @@ const ATTEMPTS_MAX: u32 = 24;
 
 impl Storage {
     /// Reports of the rooms that ended last, the newest first.
-    pub async fn reports(&self) -> Vec<Report> {
-        let mut found: Vec<_> = self.list_objects(REPORTS).await.into_values().collect();
+    ///
+    /// # Errors
+    /// [`Unavailable`] if the store or a living node does not answer.
+    pub async fn reports(&self) -> Result<Vec<Report>, Unavailable> {
+        let listing = self.list_objects(REPORTS).await;
+        listing.failure.map_or(Ok(()), Err)?;
+        let mut found: Vec<_> = listing.objects.into_values().collect();
         found.sort_by_key(|found| Reverse(found.written_ms));
         let reading = found.into_iter().take(LISTED_MAX).map(|found| async move { self.read_report(&found.key).await });
         let read: Vec<Option<Report>> = stream::iter(reading).buffered(PARALLEL_READS).collect().await;
         let mut reports: Vec<Report> = read.into_iter().flatten().collect();
         reports.sort_by_key(|report| Reverse(report.ended_ms));
-        reports
+        Ok(reports)
     }
 
     /// The report of one room.
-    pub async fn report(&self, sid: &str) -> Option<Report> {
-        let key = starling_runtime::ids::is_sid(sid, "RM_").then(|| report_key(sid))?;
-        self.read_report(&key).await
+    ///
+    /// # Errors
+    /// [`Unavailable`] if the report may be in a store or on a node that does not answer.
+    pub async fn report(&self, sid: &str) -> Result<Option<Report>, Unavailable> {
+        if !starling_runtime::ids::is_sid(sid, "RM_") {
+            return Ok(None);
+        }
+        match self.read_report(&report_key(sid)).await {
+            None => self.list_objects(REPORTS).await.failure.map_or(Ok(None), Err),
+            report => Ok(report),
+        }
     }
 
     async fn read_report(&self, key: &str) -> Option<Report> {

@@ -8,7 +8,7 @@ use super::state::HttpState;
 use super::twirp::call::Call;
 use super::twirp::error::{Code, TwirpError};
 use super::twirp::grants::{may_record, may_record_room};
-use super::watch::has_link;
+use super::watch::{find, has_link};
 use super::{access, clock};
 use crate::rooms::RoomBackend;
 use crate::webhook::check_webhooks;
@@ -19,6 +19,7 @@ use axum::middleware::from_fn;
 use axum::response::Response;
 use axum::routing::get;
 use starling_egress::{EgressFilter, requested_webhooks};
+use starling_node::Unavailable;
 use starling_protocol::keys::KeyRing;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
@@ -80,7 +81,7 @@ pub(super) async fn serve(
         "ListEgress" => {
             let lk::ListEgressRequest { room_name: room, egress_id: id, active, .. } = call.read()?;
             may_record_room(&claims.video, &room)?;
-            let items = rooms.recordings(EgressFilter { room, id, active }).await;
+            let items = rooms.recordings(EgressFilter { room, id, active }).await?;
             return Ok(call.answer(&lk::ListEgressResponse { items, next_page_token: None }));
         }
         _ => return Err(TwirpError::new(Code::Unimplemented, format!("{method} is not supported"))),
@@ -112,7 +113,7 @@ async fn check_recording(rooms: &dyn RoomBackend, grants: &VideoGrants, id: &str
     if !grants.only_room {
         return Ok(());
     }
-    let found = rooms.recordings(EgressFilter { id: id.to_owned(), ..EgressFilter::default() }).await;
+    let found = rooms.recordings(EgressFilter { id: id.to_owned(), ..EgressFilter::default() }).await?;
     may_record_room(grants, found.first().map_or("", |info| &info.room_name))
 }
 
@@ -138,16 +139,21 @@ async fn download(
         Ok(services) => Arc::clone(&services.rooms),
         Err(refusal) => return refusal.response(),
     };
-    if let Some(grants) = grants
-        && check_recording(&*rooms, &grants, &id).await.is_err()
-    {
+    let info = match find(&*rooms, &id).await {
+        Ok(info) => info.unwrap_or_default(),
+        Err(refusal) => return refusal.response(),
+    };
+    if grants.is_some_and(|grants| may_record_room(&grants, &info.room_name).is_err()) {
         return Refusal::Unknown("recording").response();
     }
     let Some(ObjectPart { length, bytes }) = rooms.read_recording(&id, 0).await else {
-        return Refusal::Unknown("recording").response();
+        return match info.status() {
+            lk::EgressStatus::EgressComplete => Refusal::from(Unavailable::new("no node with the file answers")),
+            _ => Refusal::Unknown("recording"),
+        }
+        .response();
     };
-    let info = rooms.recordings(EgressFilter { id: id.clone(), ..EgressFilter::default() }).await.pop();
-    let name = info.and_then(|info| info.file_results.into_iter().next()).map(|file| file.filename).unwrap_or_default();
+    let name = info.file_results.into_iter().next().map(|file| file.filename).unwrap_or_default();
     let file = Download { name: &name, length, content_type: content_type(&bytes), is_shown: true };
     file.answer(&method, &headers, move |at| {
         let (rooms, id) = (Arc::clone(&rooms), id.clone());

@@ -70,7 +70,7 @@ async fn download(
     let found = async {
         let (room, _) = participant(&state, &uri, &headers)?;
         let rooms = Arc::clone(&state.services()?.rooms);
-        let file = rooms.find_file(&room, &id).await.ok_or(Refusal::Unknown("file"))?;
+        let file = rooms.find_file(&room, &id).await?.ok_or(Refusal::Unknown("file"))?;
         Ok::<_, Refusal>((rooms, Arc::new(file)))
     };
     let (rooms, file) = match found.await {

@@ -4,7 +4,7 @@ use super::response::text;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
 use starling_egress::EgressError;
-use starling_node::OperatorError;
+use starling_node::{OperatorError, Unavailable};
 use starling_placement::MoveRefusal;
 use starling_protocol::join::JoinParseError;
 use starling_protocol::limits::LimitError;
@@ -84,6 +84,9 @@ pub(crate) enum Refusal {
     /// Too many links to meetings are withdrawn.
     #[error(transparent)]
     Links(#[from] TooManyLinks),
+    /// A room or node did not answer.
+    #[error(transparent)]
+    Unavailable(#[from] Unavailable),
     /// The named thing does not exist.
     #[error("no such {0}")]
     Unknown(&'static str),
@@ -108,11 +111,13 @@ impl Refusal {
             Self::NoRoom | Self::NoIdentity | Self::Limit(_) | Self::Parameters(_) => StatusCode::BAD_REQUEST,
             Self::Room(error) => StatusCode::from_u16(error.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
             Self::Grant { .. } | Self::ReadOnly => StatusCode::FORBIDDEN,
-            Self::TooManyAttempts => StatusCode::TOO_MANY_REQUESTS,
+            Self::TooManyAttempts | Self::Egress(EgressError::TooMany) => StatusCode::TOO_MANY_REQUESTS,
             Self::Unknown(_) => StatusCode::NOT_FOUND,
             Self::Unreadable => StatusCode::BAD_GATEWAY,
             Self::WebSocket => StatusCode::UPGRADE_REQUIRED,
-            Self::Starting | Self::ShuttingDown => StatusCode::SERVICE_UNAVAILABLE,
+            Self::Starting | Self::ShuttingDown | Self::Unavailable(_) | Self::Egress(EgressError::Unavailable(_)) => {
+                StatusCode::SERVICE_UNAVAILABLE
+            }
             // HAProxy's `http-check disable-on-404` takes this as "no new connections", and keeps the existing ones.
             Self::Draining => StatusCode::NOT_FOUND,
             Self::ContentType => StatusCode::UNSUPPORTED_MEDIA_TYPE,
@@ -147,7 +152,7 @@ fn file_status(error: &FileError) -> StatusCode {
         FileError::TooLarge { .. } | FileError::RoomFull { .. } | FileError::TooMany { .. } => {
             StatusCode::PAYLOAD_TOO_LARGE
         }
-        FileError::NoStorage | FileError::Storage => StatusCode::SERVICE_UNAVAILABLE,
+        FileError::NoStorage | FileError::Storage | FileError::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
     }
 }
 

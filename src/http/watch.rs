@@ -69,7 +69,8 @@ async fn create(
         return Err(refused(Refusal::Grant { grant: "roomRecord" }));
     }
     let rooms = Arc::clone(&state.services().map_err(refused)?.rooms);
-    let recording = find(&*rooms, &id).await.filter(|info| may_record_room(&grants, &info.room_name).is_ok());
+    let recording =
+        find(&*rooms, &id).await.map_err(refused)?.filter(|info| may_record_room(&grants, &info.room_name).is_ok());
     let recording = recording.ok_or_else(|| refused(Refusal::Unknown("recording")))?;
     let validity_s = expires_s.unwrap_or(VALIDITY_S);
     if !(1..=VALIDITY_MAX_S).contains(&validity_s) {
@@ -94,7 +95,10 @@ async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri
         Ok(services) => Arc::clone(&services.rooms),
         Err(refusal) => return refusal.response(),
     };
-    let Some(info) = find(&*rooms, &id).await else { return Refusal::Unknown("recording").response() };
+    let info = match find(&*rooms, &id).await.and_then(|found| found.ok_or(Refusal::Unknown("recording"))) {
+        Ok(info) => info,
+        Err(refusal) => return refusal.response(),
+    };
     let work = match info.status() {
         EgressStatus::EgressEnding => rooms.recording_work().await.remove(&id).unwrap_or_default(),
         _ => Vec::new(),
@@ -116,6 +120,7 @@ async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri
     json(StatusCode::OK, &answer)
 }
 
-async fn find(rooms: &dyn RoomBackend, id: &str) -> Option<lk::EgressInfo> {
-    rooms.recordings(EgressFilter { id: id.to_owned(), ..EgressFilter::default() }).await.pop()
+/// The recording with this id.
+pub(super) async fn find(rooms: &dyn RoomBackend, id: &str) -> Result<Option<lk::EgressInfo>, Refusal> {
+    Ok(rooms.recordings(EgressFilter { id: id.to_owned(), ..EgressFilter::default() }).await?.pop())
 }

@@ -1,9 +1,9 @@
 //! Rooms of the whole cluster, collected from all living members in pages.
 
-use crate::relay::wire::{self, Call, RoomsPage};
+use crate::relay::wire::{self, Call, HeldQuery, RoomsPage};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::ClusterHandle;
-use starling_rooms::{RoomSnapshot, RoomsSnapshot};
+use starling_rooms::{HeldRoom, RoomSnapshot, RoomsSnapshot};
 use starling_runtime::encoding;
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,6 +15,8 @@ pub(crate) const ROOMS_PAGE_TIMEOUT: Duration = Duration::from_secs(1);
 pub(crate) const PAGE_ROOMS_MAX: usize = 200;
 /// Participants at which a page takes no further room: about 1 MiB.
 pub(crate) const PAGE_PARTICIPANTS_MAX: usize = 2_000;
+/// Names in one page of rooms and replicas: 4 MiB with the longest names.
+pub(crate) const PAGE_NAMES_MAX: usize = 1_000;
 /// Pages that are read from one member, 51,200 rooms at most. A member with more pages counts as missing.
 pub(crate) const PAGES_MAX: usize = 256;
 
@@ -33,6 +35,15 @@ pub(crate) fn page(rooms: Vec<RoomSnapshot>, after: Option<&str>) -> RoomsPage {
     page
 }
 
+/// One page of the rooms and replicas whose names follow `after`. `held` must be sorted by name.
+pub(crate) fn page_of_names(mut held: Vec<HeldRoom>, after: Option<&str>) -> RoomsPage {
+    held.retain(|room| after.is_none_or(|after| room.name.as_str() > after));
+    let is_last = held.len() <= PAGE_NAMES_MAX;
+    held.truncate(PAGE_NAMES_MAX);
+    let next = held.last().filter(|_| !is_last).map(|last| last.name.clone());
+    RoomsPage { rooms: Vec::new(), held, next }
+}
+
 /// Adds the rooms of all other living members to the rooms of this node.
 pub(crate) async fn cluster_rooms(cluster: Arc<dyn ClusterHandle>, mut all: RoomsSnapshot) -> RoomsSnapshot {
     let view = Arc::clone(&cluster.view().borrow());
@@ -40,7 +51,7 @@ pub(crate) async fn cluster_rooms(cluster: Arc<dyn ClusterHandle>, mut all: Room
     for member in view.living().filter(|member| member.id != view.me) {
         let (cluster, id) = (Arc::clone(&cluster), member.id.clone());
         calls.spawn(async move {
-            let rooms = all_pages(&*cluster, &id).await;
+            let rooms = all_pages(&*cluster, &id, None).await.map(|all| all.rooms);
             (id.node_id, rooms)
         });
     }
@@ -56,19 +67,31 @@ pub(crate) async fn cluster_rooms(cluster: Arc<dyn ClusterHandle>, mut all: Room
     all
 }
 
-async fn all_pages(cluster: &dyn ClusterHandle, member: &MemberId) -> Option<Vec<RoomSnapshot>> {
-    let mut rooms = Vec::new();
-    let mut after = None;
+/// The rooms and replicas of another member, or those with this name; `None` if it does not answer.
+pub(crate) async fn held_rooms(
+    cluster: &dyn ClusterHandle,
+    member: &MemberId,
+    name: Option<String>,
+) -> Option<Vec<HeldRoom>> {
+    let RoomsPage { rooms, held, .. } = all_pages(cluster, member, Some(HeldQuery { name })).await?;
+    // Nodes of earlier versions list their running rooms.
+    let running = rooms.into_iter().map(|room| HeldRoom { name: room.name, ..HeldRoom::default() });
+    Some(running.chain(held).collect())
+}
+
+async fn all_pages(cluster: &dyn ClusterHandle, member: &MemberId, held: Option<HeldQuery>) -> Option<RoomsPage> {
+    let mut all = RoomsPage::default();
     for _ in 0..PAGES_MAX {
-        let body = encoding::encode(&Call::Rooms { after }).ok()?;
+        let body = encoding::encode(&Call::Rooms { after: all.next.take(), held: held.clone() }).ok()?;
         let answer = cluster.call(member, wire::RELAY, body, ROOMS_PAGE_TIMEOUT).await;
         let answer =
             answer.inspect_err(|error| tracing::debug!(%member, %error, "cannot read the rooms of a node")).ok()?;
         let page: RoomsPage = encoding::decode(&answer).ok()?;
-        rooms.extend(page.rooms);
-        after = page.next;
-        if after.is_none() {
-            return Some(rooms);
+        all.rooms.extend(page.rooms);
+        all.held.extend(page.held);
+        all.next = page.next;
+        if all.next.is_none() {
+            return Some(all);
         }
     }
     None

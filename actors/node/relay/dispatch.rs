@@ -123,8 +123,17 @@ async fn serve(rooms: &Rooms, from: MemberId, call: Call, reply: Reply) {
             };
             respond(reply, &valid);
         }
-        Call::Rooms { after } => respond(reply, &cluster_rooms::page(rooms.snapshot().await.rooms, after.as_deref())),
-        Call::Room { room, call } => respond(reply, &rooms.perform_room_call(&room, call).await),
+        Call::Rooms { after, held: None } => {
+            respond(reply, &cluster_rooms::page(rooms.snapshot().await.rooms, after.as_deref()));
+        }
+        Call::Rooms { after, held: Some(query) } => match rooms.actors().held_rooms(query.name).await {
+            Some(held) => respond(reply, &cluster_rooms::page_of_names(held, after.as_deref())),
+            None => answer(Some(reply), Err(Unreadable { why: "the node's rooms do not answer".into() })),
+        },
+        Call::Room { room, call, attempt: Some(attempt) } | Call::RepeatRoom { room, call, attempt } => {
+            respond(reply, &rooms.perform_attempt(&room, call, attempt).await);
+        }
+        Call::Room { room, call, attempt: None } => respond(reply, &rooms.call_for_older_node(&room, call).await),
         Call::Archive { call } => respond(reply, &rooms.egress().answer_call(&from, call).await),
         Call::Agents { call } => respond(reply, &rooms.agents().answer_call(&from, call).await),
         Call::Certificates { call } => {

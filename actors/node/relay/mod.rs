@@ -24,11 +24,11 @@ pub(crate) mod silent_hosts;
 pub(crate) mod wire;
 pub(crate) mod wire_join;
 
-pub(crate) use cluster_rooms::cluster_rooms;
+pub(crate) use cluster_rooms::{cluster_rooms, held_rooms};
 pub(crate) use join_route::{JoinRoute, JoinStep, RetryReason};
 pub(crate) use node_call::call_node;
-pub(crate) use room_call::{RoomAnswer, RoomCall};
-pub(crate) use signal_node::{attach_remote, call_room, join_remote, validate_remote};
+pub(crate) use room_call::send_attempt;
+pub(crate) use signal_node::{attach_remote, join_remote, validate_remote};
 
 use retry_queue::RetryQueue;
 use session_table::SessionTable;

@@ -2,12 +2,11 @@
 //! the body of a message that this version wrote. The current code must decode all of them, and keep all their fields
 //! when it encodes them again.
 
-use crate::relay::RoomAnswer;
 use crate::relay::operator_call::NodeAnswer;
 use crate::relay::wire::{Call, Cast, OpenAnswer, RoomsPage};
 use comparison::{Check, assert_read_and_written_whole, lost};
 use starling_egress::EgressAnswer;
-use starling_rooms::SuccessorAnswer;
+use starling_rooms::{RoomAnswer, SuccessorAnswer};
 use starling_storage::StorageAnswer;
 use std::collections::BTreeMap;
 

@@ -2,7 +2,6 @@
 
 use crate::relay::join_route::RetryReason;
 use crate::relay::pump::{PumpEnd, QueueItem, pump};
-use crate::relay::room_call::{RoomAnswer, RoomCall};
 use crate::relay::session_table::Arrival;
 use crate::relay::wire::{self, Call, Cast, HostCloseReason, OpenAnswer};
 use crate::relay::wire_join::WireJoin;
@@ -85,34 +84,20 @@ pub(crate) async fn attach_remote(relay: &Arc<Relay>, successor: &Successor) -> 
     Ok(Session { first: Box::new(first), requests: opened.forward_requests(host), responses })
 }
 
-/// Asks the host whether it would refuse a join. Without an answer the join counts as valid: joining checks it again.
-pub(crate) async fn validate_remote(relay: &Relay, host: &MemberId, join: &Join) -> Result<(), JoinError> {
-    let Ok(join) = WireJoin::new(join) else { return Ok(()) };
-    let answer: Result<Result<(), JoinError>, OpenError> = ask(relay, host, &Call::Validate { join }).await;
-    answer.unwrap_or(Ok(()))
-}
-
-/// Calls a room on another node for the server API; an unreachable host counts as an unknown room.
-pub(crate) async fn call_room(relay: &Relay, host: &MemberId, room: &str, call: RoomCall) -> RoomAnswer {
-    let limit = RELAY_OPEN_TIMEOUT + call.duration();
-    let call = Call::Room { room: room.to_owned(), call };
-    let answer: Result<RoomAnswer, OpenError> = ask_within(relay, host, &call, limit).await;
-    answer.unwrap_or(RoomAnswer::Nothing)
+/// Asks the host whether it would refuse a join.
+///
+/// # Errors
+/// [`OpenError`] if the host would refuse the join, or does not answer.
+pub(crate) async fn validate_remote(relay: &Relay, host: &MemberId, join: &Join) -> Result<(), OpenError> {
+    let join = WireJoin::new(join).map_err(|error| unavailable(error.to_string()))?;
+    let answer: Result<(), JoinError> = ask(relay, host, &Call::Validate { join }).await?;
+    answer.map_err(OpenError::Join)
 }
 
 /// Calls another node. [`OpenError::Retry`] means that another node may be able to answer.
 pub(crate) async fn ask<T: DeserializeOwned>(relay: &Relay, host: &MemberId, call: &Call) -> Result<T, OpenError> {
-    ask_within(relay, host, call, RELAY_OPEN_TIMEOUT).await
-}
-
-async fn ask_within<T: DeserializeOwned>(
-    relay: &Relay,
-    host: &MemberId,
-    call: &Call,
-    limit: Duration,
-) -> Result<T, OpenError> {
     let body = encoding::encode(call).map_err(|error| unavailable(error.to_string()))?;
-    let answer = relay.cluster.call(host, wire::RELAY, body, limit).await;
+    let answer = relay.cluster.call(host, wire::RELAY, body, RELAY_OPEN_TIMEOUT).await;
     let answer = answer.map_err(|error| match error {
         CallError::Cast(CastError::Congested(_)) => OpenError::Retry(RetryReason::Congested),
         CallError::Cast(CastError::NoLink(_)) | CallError::Timeout { .. } | CallError::LinkLost(_) => {

@@ -2,7 +2,6 @@
 //! `serde(rename)`, here and in the types of the fields, are those of released versions (`released_tests.rs`).
 
 use crate::relay::operator_call::NodeCall;
-use crate::relay::room_call::RoomCall;
 use crate::relay::wire_join::WireJoin;
 use serde::{Deserialize, Serialize};
 use starling_agents::AgentCall;
@@ -10,7 +9,7 @@ use starling_certificates::CertificateCall;
 use starling_cluster::member::MemberId;
 use starling_egress::EgressCall;
 use starling_placement::Epoch;
-use starling_rooms::{JoinError, RoomSnapshot, Successor};
+use starling_rooms::{Attempt, HeldRoom, JoinError, RoomCall, RoomSnapshot, Successor};
 use starling_runtime::blob::Blob;
 pub(crate) use starling_runtime::node_calls::RELAY;
 use starling_storage::StorageCall;
@@ -54,10 +53,23 @@ pub(crate) enum Call {
     Open { session: u64, epoch: Epoch, join: WireJoin },
     /// Checks a join without opening a session; answered by `Result<(), JoinError>`.
     Validate { join: WireJoin },
-    /// Lists the host's rooms whose names follow `after`; answered by [`RoomsPage`].
-    Rooms { after: Option<String> },
-    /// Call of the server API for a room; answered by [`RoomAnswer`](crate::relay::RoomAnswer).
-    Room { room: String, call: RoomCall },
+    /// Lists the host's rooms whose names follow `after`; answered by [`RoomsPage`]. With `held`, the answer has only names,
+    /// also of replicas; nodes of earlier versions skip that field.
+    Rooms {
+        after: Option<String>,
+        #[serde(default)]
+        held: Option<HeldQuery>,
+    },
+    /// Call of the server API for a room; answered by [`HostReply`](starling_rooms::HostReply). Nodes of earlier versions
+    /// neither send nor read `attempt`; without it, the answer is a [`RoomAnswer`](starling_rooms::RoomAnswer).
+    Room {
+        room: String,
+        call: RoomCall,
+        #[serde(default)]
+        attempt: Option<Attempt>,
+    },
+    /// Like `Room`, for a call that may have been applied. Nodes of earlier versions would apply it again, and refuse this variant.
+    RepeatRoom { room: String, call: RoomCall, attempt: Attempt },
     /// Attaches a WebSocket to a migrated or detached session; answered by [`OpenAnswer`], whose `first` is empty.
     Attach { session: u64, room: String, sid: String, ticket: u64 },
     /// Asks where a session continues whose host is lost; answered by
@@ -89,11 +101,21 @@ pub(crate) enum OpenAnswer {
     NotHere,
 }
 
+/// Selection of the rooms and replicas that a node holds.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub(crate) struct HeldQuery {
+    /// Only this room; `None` for all.
+    pub name: Option<String>,
+}
+
 /// Part of a node's rooms, sorted by name.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct RoomsPage {
     /// Rooms of this page.
     pub rooms: Vec<RoomSnapshot>,
+    /// Rooms and replicas of this page, if they were requested instead.
+    #[serde(default)]
+    pub held: Vec<HeldRoom>,
     /// Name to continue after; `None` on the last page.
     pub next: Option<String>,
 }

@@ -1,5 +1,6 @@
 //! Sessions whose WebSocket and room are on different nodes of a cluster, in virtual time.
 
+mod calls;
 mod drain;
 mod failover;
 mod faults;
@@ -228,16 +229,24 @@ async fn server_api_reaches_a_room_of_another_node() {
     let cluster = Cluster::start(|_| {}).await;
     let (name, mut keeper) = cluster.room_at(1).await;
     let rooms = &cluster.nodes[0].rooms;
-    let change = crate::ParticipantChange { name: Some("New".into()), ..Default::default() };
-    let info = rooms.update_participant(&name, "keeper", change).await.expect("a participant");
+    let (identity, new) = ("keeper".to_owned(), Some("New".to_owned()));
+    let change = crate::RoomCall::UpdateParticipant {
+        identity,
+        name: new,
+        metadata: None,
+        attributes: Vec::new(),
+        permission: None,
+    };
+    let info: lk::ParticipantInfo = rooms.call(&name, change).await.unwrap().message().expect("a participant");
     assert_eq!((info.identity.as_str(), info.name.as_str()), ("keeper", "New"));
-    assert_eq!(rooms.update_room_metadata(&name, "m".into()).await.expect("a room").metadata, "m");
-    assert!(!rooms.remove_participant(&name, "nobody").await);
-    assert!(rooms.remove_participant(&name, "keeper").await);
+    let room = rooms.call(&name, crate::RoomCall::UpdateMetadata { metadata: "m".into() }).await.unwrap();
+    assert_eq!(room.message::<lk::Room>().expect("a room").metadata, "m");
+    assert!(!rooms.remove_participant(&name, "nobody").await.unwrap());
+    assert!(rooms.remove_participant(&name, "keeper").await.unwrap());
     assert_eq!(expect_leave(&mut keeper).await, (DisconnectReason::ParticipantRemoved, Action::Disconnect));
-    assert!(rooms.delete_room(&name).await);
+    assert!(rooms.delete_room(&name).await.unwrap());
     settle().await;
-    assert!(!rooms.delete_room("nowhere").await);
+    assert!(!rooms.delete_room("nowhere").await.unwrap());
     assert!(cluster.nodes[1].rooms.snapshot().await.rooms.iter().all(|room| room.name != name));
 }
 

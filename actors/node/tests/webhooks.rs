@@ -26,7 +26,7 @@ async fn recording_events_sent_while_the_room_closes_are_all_delivered() {
         context.send_recording_webhook(&event, BTreeSet::new(), Some(room));
         closed
     });
-    assert!(closed.await);
+    assert!(closed.await.unwrap());
     settle().await;
 
     assert!(context.rooms.is_empty());

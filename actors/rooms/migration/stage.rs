@@ -1,6 +1,7 @@
 //! Source of a migration, room actor: freezes the room, sends its clients away and forwards what arrives late. Steps 3, 4 and
 //! 10 of the list in `mod.rs`. A host that loses a conflict starts at step 4.
 
+use crate::calls::wire::HostReply;
 use crate::node_context::NodeContext;
 use crate::participant::{ParticipantMessage, ToParticipant};
 use crate::placement::PlacementMessage;
@@ -10,7 +11,7 @@ use crate::replication::wire::CHANNELS;
 use crate::replication::wire::{Call, LateMessage, Message, REPLICATION};
 use crate::replication::{Document, ReplicaStoreMessage};
 use crate::room::actor::RunningRoom;
-use crate::room::message::RoomMessage;
+use crate::room::message::{RoomCommand, RoomMessage};
 use crate::room::replica::encode_within_limit;
 use crate::webhook::WebhookMessage;
 use bytes::Bytes;
@@ -21,6 +22,7 @@ use starling_placement::Epoch;
 use starling_placement::limits::FREEZE_TIMEOUT;
 use starling_protocol::livekit::DisconnectReason;
 use starling_runtime::blob::Blob;
+use starling_runtime::calls::respond;
 use starling_runtime::clock;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -85,9 +87,12 @@ impl RunningRoom {
                     self.send_late([(sid, channel, payload)]);
                     None
                 }
+                RoomMessage::Api(command) => {
+                    refuse_call(*command);
+                    None
+                }
                 // Clients and callers repeat these at the new host.
                 RoomMessage::Join { .. }
-                | RoomMessage::Api(_)
                 | RoomMessage::Agent(_)
                 | RoomMessage::Forward(_)
                 | RoomMessage::Merge { .. } => None,
@@ -208,6 +213,10 @@ impl RunningRoom {
                 self.context.keep_recording_webhook(&recording, None, *event);
                 None
             }
+            RoomMessage::Api(command) => {
+                refuse_call(*command);
+                None
+            }
             // Callers repeat their requests at the new host.
             _ => None,
         });
@@ -230,6 +239,13 @@ impl RunningRoom {
                 metrics::counter!("starling_rooms_late_messages_lost_total").increment(count);
             }
         }
+    }
+}
+
+/// Replies that a call was not applied. Its caller repeats it at the new host.
+fn refuse_call(command: RoomCommand) {
+    if let RoomCommand::Call { reply, .. } = command {
+        respond(reply, HostReply::NotHere);
     }
 }
 

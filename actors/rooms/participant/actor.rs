@@ -231,6 +231,9 @@ impl RunningParticipant {
                 let _ = reply.send(());
             }
             ParticipantMessage::Relocated { worker } => self.relocated(worker),
+            ParticipantMessage::Barrier { reply } => {
+                let _ = reply.send(());
+            }
             ParticipantMessage::Describe { reply } => {
                 let _ = reply.send(self.describe());
             }

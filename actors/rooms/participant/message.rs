@@ -70,6 +70,8 @@ pub enum ParticipantMessage {
     Ticket { reply: RpcReplyPort<Option<(u64, u64)>> },
     /// The former host, which relayed the datagrams of this peer, is gone.
     RelayLost { peer: PeerId },
+    /// Replies after the participant has handled all earlier messages, and sent the room the changes that they caused.
+    Barrier { reply: RpcReplyPort<()> },
     /// Returns the state for operators.
     Describe { reply: RpcReplyPort<serde_json::Value> },
     /// A deadline may have passed.

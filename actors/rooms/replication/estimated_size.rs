@@ -18,7 +18,8 @@ impl Document {
         let said: usize = self.reliable_messages.iter().map(estimated_message_bytes).sum();
         let attendances = self.attendances.len() * ATTENDANCE_BYTES;
         let meeting: usize = self.meeting.iter().map(|(key, record)| estimated_record_bytes(key, Some(record))).sum();
-        estimated_room_bytes(&self.room) + sessions + said + attendances + meeting
+        let calls = self.calls.calls().len() * ENTRY_BYTES + self.calls.answer_bytes();
+        estimated_room_bytes(&self.room) + sessions + said + attendances + meeting + calls
     }
 
     /// Drops the older half of the reliable messages. Returns whether there was any.
@@ -36,7 +37,9 @@ pub(crate) fn estimated_change_bytes(change: &Change) -> usize {
         Change::Session { record, .. } => estimated_session_bytes(record),
         Change::SessionEnded { .. } => ENTRY_BYTES,
         Change::ReliableMessage(said) => estimated_message_bytes(said),
-        Change::SequenceUsed { nonce, .. } => ENTRY_BYTES + nonce.len(),
+        Change::SequenceUsed { nonce, call, .. } => {
+            ENTRY_BYTES + nonce.len() + call.as_ref().map_or(0, |call| call.answer.len())
+        }
         Change::Attendances(people) => people.len() * ATTENDANCE_BYTES,
         Change::Meeting(records) => {
             records.iter().map(|(key, record)| estimated_record_bytes(key, record.as_ref())).sum()

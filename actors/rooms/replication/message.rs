@@ -1,5 +1,6 @@
 //! Messages of the replica store.
 
+use crate::calls::survey::HeldRoom;
 use crate::replication::Document;
 use crate::session::Admission;
 use bytes::Bytes;
@@ -33,6 +34,8 @@ pub enum ReplicaStoreMessage {
     TakeReplica { room: String, is_rescued: bool, reply: RpcReplyPort<Option<(Epoch, Document)>> },
     /// The room runs on this node: deliver the messages that arrived early.
     RoomStarted { room: String },
+    /// Lists the replica of one room, or of all.
+    Held { name: Option<String>, reply: RpcReplyPort<Vec<HeldRoom>> },
     /// Returns the replicas for operators.
     Describe { reply: RpcReplyPort<serde_json::Value> },
     /// The cluster changed.

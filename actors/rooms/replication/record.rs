@@ -1,5 +1,6 @@
 //! The room document, its records, and its changes.
 
+use crate::calls::call_log::{CallLog, LoggedCall};
 use crate::config::MediaSettings;
 use crate::room::client_codecs::DisabledCodecs;
 use crate::webhook::state::PendingWebhook;
@@ -42,6 +43,8 @@ pub struct Document {
     pub attendances: BTreeMap<String, Attendance>,
     /// Records of the meeting page's features, by key.
     pub meeting: BTreeMap<String, Record>,
+    /// Recent changes of the server API.
+    pub calls: CallLog,
     /// In a replica: the host's version of the document. Of two replicas with the same epoch the later version counts.
     pub version: u64,
 }
@@ -71,6 +74,10 @@ pub struct RoomRecord {
     pub forwards: BTreeMap<String, BTreeSet<String>>,
     /// Dispatches of agents with their jobs: `lk::AgentDispatch` by `AD_…`.
     pub dispatches: BTreeMap<String, Blob>,
+    /// Identities that are being moved or forwarded here, and whether each takes one of the room's places.
+    pub reservations: BTreeMap<String, bool>,
+    /// Whether the document's `calls` are complete. Nodes of earlier versions drop both fields.
+    pub logs_calls: bool,
     /// Values of participants who have left with a token that lacks them, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub omitted_values: Vec<OmittedValues>,
@@ -221,9 +228,16 @@ pub enum Change {
     /// A reliable message was accepted. Its sequence and nonce are recorded for its sender.
     #[serde(rename = "Said")]
     ReliableMessage(Box<ReliableMessage>),
-    /// A message was accepted that is never replayed: only its sequence and nonce are recorded.
+    /// A message was accepted that is never replayed: only its sequence and nonce are recorded. For a change of the server API,
+    /// `sid` is empty and `call` is logged; nodes of earlier versions skip it, whereas they would refuse another variant.
     #[serde(rename = "Heard")]
-    SequenceUsed { sid: String, sequence: u32, nonce: Blob },
+    SequenceUsed {
+        sid: String,
+        sequence: u32,
+        nonce: Blob,
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        call: Option<Box<LoggedCall>>,
+    },
     /// Entries for the room's report, which replace earlier ones of the same identities.
     #[serde(rename = "Attended")]
     Attendances(Vec<Attendance>),
@@ -256,7 +270,8 @@ impl Document {
                 let mut bytes = self.reliable_messages.iter().map(|kept| kept.payload.len()).sum();
                 retain(&mut self.reliable_messages, &mut bytes, *message);
             }
-            Change::SequenceUsed { sid, sequence, nonce } => {
+            Change::SequenceUsed { call: Some(call), .. } => self.calls.push(*call),
+            Change::SequenceUsed { sid, sequence, nonce, call: None } => {
                 if let Some(session) = self.sessions.get_mut(&sid) {
                     session.record_message(sequence, &nonce);
                 }

@@ -116,6 +116,12 @@ pub(crate) fn age((epoch, document): &Replica) -> (Epoch, u64) {
     (epoch.clone(), document.version)
 }
 
+/// Waits until a node has handled the request to drop its replica: the link keeps the order. A node that does not answer in time
+/// handles the request when it continues.
+pub(crate) async fn await_drop(context: &NodeContext, node: &MemberId, room: &str) {
+    fetch(context, node, (room, None), FETCH_TIMEOUT).await;
+}
+
 /// Fetches another node's replica of a room. Returns `None` if the node does not answer, and `Some(None)` if it has no replica.
 async fn fetch(
     context: &NodeContext,

@@ -110,6 +110,9 @@ impl Actor for ReplicaStoreActor {
                     replica_store.pass_on(&room, from, message);
                 }
             }
+            ReplicaStoreMessage::Held { name, reply } => {
+                let _ = reply.send(replica_store.replicas.held(name.as_deref(), now));
+            }
             ReplicaStoreMessage::Describe { reply } => {
                 let _ = reply.send(replica_store.replicas.describe(now));
             }

@@ -3,6 +3,7 @@
 #[cfg(test)]
 mod tests;
 
+use crate::calls::survey::HeldRoom;
 use crate::replication::estimated_size::estimated_change_bytes;
 use crate::replication::late_replicas::LATE_REPLICA_SEARCH;
 use crate::replication::replicator::follower::REPLICA_KEEPALIVE;
@@ -128,6 +129,21 @@ impl Replicas {
     /// Number and estimated bytes of the replicas.
     pub(crate) fn size(&self) -> (usize, usize) {
         (self.replicas.len(), self.bytes)
+    }
+
+    /// The replica of one room or of all, except those whose host was lost so long ago that placement will not use them.
+    pub(crate) fn held(&self, name: Option<&str>, now: Instant) -> Vec<HeldRoom> {
+        let usable = self.replicas.iter().filter(|(room, copy)| {
+            name.is_none_or(|name| name == *room)
+                && copy.orphaned_at.is_none_or(|at| now < at + ORPHANED_REPLICA_YIELDS)
+        });
+        usable
+            .map(|(room, copy)| HeldRoom {
+                name: room.clone(),
+                replica_of: Some(copy.host.clone()),
+                is_starting: false,
+            })
+            .collect()
     }
 
     /// The replicas for operators, without their content.

@@ -110,6 +110,24 @@ impl Replicator {
         self.released
     }
 
+    /// The latest version that would survive this host. Unlike [`Replicator::released`], it does not advance with time. It is the
+    /// latest version of all if no node can replicate the room.
+    pub(crate) fn replicated(&self) -> u64 {
+        let standby = self.standby.as_ref().and_then(|standby| self.followers.get(standby));
+        if standby.is_none_or(|standby| standby.is_over_limit) {
+            return self.version;
+        }
+        let keepers = self.followers.values().filter(|follower| follower.is_standby || follower.leaves);
+        keepers.map(|follower| follower.has).max().unwrap_or(0)
+    }
+
+    /// A node cannot store the document, because of its size or the node's limits.
+    pub(crate) fn exceeds_limits(&mut self, member: &MemberId) {
+        if let Some(follower) = self.followers.get_mut(member) {
+            follower.is_over_limit = true;
+        }
+    }
+
     pub(crate) fn standby(&self) -> Option<&MemberId> {
         self.standby.as_ref()
     }
@@ -258,6 +276,7 @@ impl Replicator {
     /// A message could not be sent.
     pub(crate) fn send_failed(&mut self, to: &MemberId, failure: Failure, now: Instant) {
         let Some(follower) = self.followers.get_mut(to) else { return };
+        follower.is_over_limit |= failure == Failure::TooLarge;
         follower.progress = match failure {
             Failure::Congested => Progress::Due { at: now + REPLICA_RETRY },
             Failure::NoLink => Progress::Away { again_at: now + REPLICA_AWAY },

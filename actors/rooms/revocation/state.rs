@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 
-/// Revocations of tokens that a node stores, and as many of links, about 500 bytes each. Beyond the limit, those that
-/// expire first are dropped and counted.
+/// Revocations of tokens that a node stores, and as many of links, about 500 bytes each. Beyond the limit, the
+/// oldest are dropped and counted.
 pub(crate) const REVOCATIONS_MAX: usize = 10_000;
 /// Links of one room that can be withdrawn one by one, so that the host of a room cannot displace the revocations of
 /// others.
@@ -39,6 +39,8 @@ pub struct Revocation {
     /// Refuses meeting links of the room that were created up to this Unix time. Older nodes skip this field; for them the
     /// revocation refuses nothing.
     pub links_until: i64,
+    /// Refuses tokens whose `nbf` is before this Unix time. Older nodes skip this field, and go by `issued_until`.
+    pub valid_from: i64,
 }
 
 impl Revocation {
@@ -65,6 +67,13 @@ impl Revocation {
         }
     }
 
+    /// Refuses all tokens of a participant whose `nbf` is before `valid_from`. Their lifetimes are unknown, so the revocation
+    /// does not expire.
+    pub fn of_tokens_before(room: &str, identity: &str, valid_from: i64) -> Self {
+        let (room, identity, issued_until) = (room.into(), identity.into(), valid_from.saturating_sub(1));
+        Self { room, identity, issued_until, valid_from, ends_at: i64::MAX, ..Self::default() }
+    }
+
     /// Withdraws one meeting link, which expires at `ends_at`.
     pub fn of_link(room: &str, link: &str, ends_at: i64) -> Self {
         Self { room: room.into(), link: link.into(), ends_at, ..Self::default() }
@@ -83,8 +92,11 @@ impl Revocation {
 
     /// Whether the revocation applies to this token, which has the same room and identity.
     pub fn refuses(&self, claims: &Claims) -> bool {
+        if self.valid_from > 0 && claims.nbf.or(claims.iat).unwrap_or_default() < self.valid_from {
+            return true;
+        }
         match claims.issued_at() {
-            Some(at) => at <= self.issued_until,
+            Some(at) => at <= self.issued_until && self.issued_until >= self.valid_from,
             None => claims.original_exp() <= self.expires_until,
         }
     }
@@ -99,6 +111,7 @@ impl Revocation {
         self.expires_until = self.expires_until.max(other.expires_until);
         self.ends_at = self.ends_at.max(other.ends_at);
         self.links_until = self.links_until.max(other.links_until);
+        self.valid_from = self.valid_from.max(other.valid_from);
     }
 }
 
@@ -193,12 +206,13 @@ impl RevocationState {
         self.drop_excess(true);
     }
 
-    /// Drops the revocations of tokens, or of links, that expire first.
+    /// Drops the revocations of the oldest tokens, or of the links that expire first.
     fn drop_excess(&mut self, of_links: bool) {
         let of_kind = self.revocations.iter().filter(|(_, it)| it.withdraws_links() == of_links);
         let excess = of_kind.clone().count().saturating_sub(REVOCATIONS_MAX);
         if excess > 0 {
-            let mut by_end: Vec<(i64, Key)> = of_kind.map(|(key, it)| (it.ends_at, key.clone())).collect();
+            let end = |it: &Revocation| if of_links { it.ends_at } else { it.issued_until };
+            let mut by_end: Vec<(i64, Key)> = of_kind.map(|(key, it)| (end(it), key.clone())).collect();
             by_end.sort_unstable();
             for (_, key) in by_end.into_iter().take(excess) {
                 self.revocations.remove(&key);
@@ -277,6 +291,17 @@ mod tests {
                 assert!(!state.refuses(&token(-1)) && !state.refuses(&token(0)), "{age}");
             }
         }
+    }
+
+    #[test]
+    fn revocation_with_a_time_refuses_exactly_the_tokens_with_an_earlier_nbf() {
+        let mut state = RevocationState::default();
+        state.revoke(vec![Revocation::of_tokens_before("room", "ada", NOW)], NOW);
+        state.merge(Vec::new(), NOW + 400 * REVOCATION_KEPT_MIN_S);
+        assert!(state.refuses(&dated(1)) && state.refuses(&dated(5)) && state.refuses(&undated(0)));
+        assert!(!state.refuses(&dated(0)) && !state.refuses(&Claims { sub: "bob".into(), ..dated(5) }));
+        assert!(state.refuses(&Claims { iat: Some(NOW), ..dated(5) }));
+        assert!(!state.refuses(&Claims { iat: Some(NOW - 5), ..dated(0) }));
     }
 
     #[test]

@@ -1,6 +1,7 @@
 //! The room actor: feeds messages to [`RoomState`] and executes its effects.
 
 use crate::agents::{AgentCommand, AgentEvent};
+use crate::calls::wire::{HostReply, RoomAnswer};
 use crate::error::JoinError;
 use crate::migration::migrate_out::OutgoingMigration;
 use crate::node_context::{BreakoutCommand, NodeContext, RoomEntry, WantedRoom};
@@ -20,7 +21,6 @@ use ractor::{Actor, ActorCell, ActorProcessingErr, ActorRef, RpcReplyPort};
 use starling_media::id::RoomKey;
 use starling_placement::Epoch;
 use starling_protocol::id::NodeId;
-use starling_protocol::livekit as lk;
 use starling_runtime::alarm::Alarm;
 use starling_runtime::calls::respond;
 use starling_runtime::ids::Ids;
@@ -80,7 +80,7 @@ pub(crate) struct RunningRoom {
     pub outgoing: Option<OutgoingMigration>,
     pub connections: Connections,
     /// Callers of the server API that wait for a participant's response, by the call's id.
-    pub rpc_replies: BTreeMap<String, RpcReplyPort<Option<lk::RpcResponse>>>,
+    pub rpc_replies: BTreeMap<String, RpcReplyPort<HostReply>>,
     /// Number of tracks, shared with [`NodeContext`] for the node's limit.
     tracks: Arc<AtomicUsize>,
     alarm: Alarm,
@@ -221,7 +221,7 @@ impl RunningRoom {
             }
             RoomMessage::ChannelOpened { sid, channel } => self.state.channel_opened(&sid, channel, now),
             RoomMessage::Speakers { levels } => self.state.speakers(&levels),
-            RoomMessage::Api(command) => self.command(*command, now),
+            RoomMessage::Api(command) => self.command(*command, myself, now),
             RoomMessage::Relocate { worker, reply } => respond(reply, self.relocate(worker).await),
             RoomMessage::Document { from, message, admission } => {
                 drop(admission);
@@ -376,9 +376,9 @@ impl RunningRoom {
                 }
                 RoomEffect::ToForwardingRoom { source, message } => self.send_to_room(source, message),
                 RoomEffect::Agent(command) => self.context.send_to_agents(command),
-                RoomEffect::RpcFinished(response) => {
-                    if let Some(reply) = self.rpc_replies.remove(&response.request_id) {
-                        respond(reply, Some(response));
+                RoomEffect::RpcFinished { call, response } => {
+                    if let Some(reply) = self.rpc_replies.remove(&call) {
+                        respond(reply, HostReply::Answered(RoomAnswer::of(Some(response))));
                     }
                 }
                 RoomEffect::Webhook(event) => {

@@ -19,6 +19,7 @@ impl RoomState {
             reliable_messages: self.data.messages().clone(),
             attendances: self.attendances.participants.clone(),
             meeting: self.meeting.records().clone(),
+            calls: self.calls.clone(),
             version: 0,
         }
     }
@@ -103,6 +104,8 @@ impl RoomState {
             media: self.media,
             omitted_values: self.omitted_values.clone(),
             forwards: self.forwards.clone(),
+            reservations: self.reservations.record(),
+            logs_calls: true,
             dispatches: self.agents.dispatches.iter().map(|(id, it)| (id.clone(), Blob::of(it))).collect(),
         }
     }

@@ -1,107 +1,85 @@
 //! Commands of the server API and of operators.
 
+use crate::calls::wire::{Attempt, CallRefusal, HostReply, RoomAnswer, RoomCall};
 use crate::error::RelocateError;
 use crate::node_context::PeerEntry;
 use crate::participant::ParticipantMessage;
 use crate::room::actor::RunningRoom;
-use crate::room::message::RoomCommand;
+use crate::room::message::{RoomCommand, RoomMessage};
+use crate::room::server_api::CallProgress;
 use crate::room::worker_assignment;
+use ractor::{ActorRef, RpcReplyPort};
 use starling_media::command::MediaCommand;
 use starling_media::worker::Relocation;
-use starling_protocol::livekit::DisconnectReason;
-use starling_protocol::livekit::leave_request::Action;
+use starling_protocol::livekit as lk;
 use starling_runtime::calls::{ask, respond};
 use std::collections::BTreeMap;
 use std::time::Instant;
 
 impl RunningRoom {
-    pub(crate) fn command(&mut self, command: RoomCommand, now: Instant) {
+    pub(crate) fn command(&mut self, command: RoomCommand, myself: &ActorRef<RoomMessage>, now: Instant) {
         match command {
-            RoomCommand::UpdateParticipant { identity, name, metadata, attributes, permission, reply } => {
-                let permission = permission.map(|permission| *permission);
-                let changed = self.state.update_participant(&identity, name, metadata, attributes, permission, now);
-                self.answer(reply, changed);
-            }
-            RoomCommand::MuteTrack { identity, track_sid, muted, reply } => {
-                let muted = self.state.mute_track(&identity, &track_sid, muted);
-                self.answer(reply, muted);
+            RoomCommand::Call { attempt, call, reply } => self.call(attempt, call, reply, myself, now),
+            RoomCommand::Applied { id, answer, reply } => {
+                self.state.log_call(id, &answer, now);
+                self.acknowledge_call(reply, answer);
             }
             RoomCommand::Revocations { identity, reply } => {
-                let _ = reply.send(self.state.revocations(identity.as_deref(), now));
-            }
-            RoomCommand::RemoveParticipant { identity, reply } => {
-                let sid = self.state.identities.get(&identity).cloned();
-                if let Some(sid) = &sid {
-                    self.state.disconnect(sid, DisconnectReason::ParticipantRemoved, Action::Disconnect, now);
-                }
-                self.answer(reply, sid.is_some());
-            }
-            RoomCommand::MoveParticipant { identity, room, reply } => {
-                let is_there = self.state.move_participant(&identity, *room, now);
-                self.answer(reply, is_there);
-            }
-            RoomCommand::ForwardParticipant { identity, room, reply } => {
-                let is_there = self.state.forward_participant(&identity, room);
-                self.answer(reply, is_there);
-            }
-            RoomCommand::Create { request, reply } => {
-                let room = self.state.create(*request, now);
-                self.answer(reply, room);
-            }
-            RoomCommand::Room { reply } => {
-                let _ = reply.send(self.state.room.clone());
-            }
-            RoomCommand::Participants { identity, reply } => {
-                let _ = reply.send(self.state.participants(identity.as_deref()));
-            }
-            RoomCommand::UpdateMetadata { metadata, reply } => {
-                let changed = self.state.update_room_metadata(metadata);
-                self.answer(reply, changed);
-            }
-            RoomCommand::UpdateSubscriptions { identity, request, reply } => {
-                let sid = self.state.identities.get(&identity).cloned();
-                if let Some(sid) = &sid {
-                    self.state.update_subscription(sid, &request, now);
-                }
-                self.answer(reply, sid.is_some());
-            }
-            RoomCommand::SendData { packet, channel } => {
-                self.state.observe_server_message(&packet, channel, now);
-                self.state.send_data(&packet, channel, now);
-            }
-            RoomCommand::PerformRpc { request, reply } => match self.state.perform_rpc(*request, now) {
-                Some(id) => drop(self.rpc_replies.insert(id, reply)),
-                None => respond(reply, None),
-            },
-            RoomCommand::Record { info, reply } => {
-                let info = self.state.request_recording(*info, now);
-                self.answer(reply, info);
-            }
-            RoomCommand::OrderRecording { id, order, reply } => {
-                let is_there = self.state.order_recording(&id, order, now);
-                self.answer(reply, is_there);
-            }
-            RoomCommand::CreateDispatch { request, reply } => {
-                let dispatch = self.state.create_dispatch(*request, now);
-                self.answer(reply, dispatch);
-            }
-            RoomCommand::DeleteDispatch { id, reply } => {
-                let dispatch = self.state.delete_dispatch(&id, now);
-                self.answer(reply, dispatch);
-            }
-            RoomCommand::Dispatches { id, reply } => {
-                let _ = reply.send(self.state.dispatches(&id));
-            }
-            RoomCommand::MayWrite { identity, reply } => {
-                let member = self.state.identities.get(&identity).and_then(|sid| self.state.members.get(sid));
-                let _ = reply.send(member.is_some_and(|member| member.permission.can_publish_data));
-            }
-            RoomCommand::Meeting { from, path, body, reply } => {
-                let answer = self.state.meeting_request(&from, &path, &body.bytes(), now);
-                self.answer(reply, answer);
+                respond(reply, self.state.revocations(identity.as_deref(), now));
             }
             RoomCommand::Close { reason, action } => self.state.close(reason, action, now),
             RoomCommand::Leave { reason } => self.state.resume_elsewhere(reason),
+        }
+    }
+
+    fn call(
+        &mut self,
+        attempt: Attempt,
+        call: RoomCall,
+        reply: RpcReplyPort<HostReply>,
+        myself: &ActorRef<RoomMessage>,
+        now: Instant,
+    ) {
+        if let Some(refusal) = self.refusal_by_node(&call).filter(|_| self.state.calls.find(&attempt.id).is_none()) {
+            return respond(reply, HostReply::Answered(RoomAnswer::Refused(refusal)));
+        }
+        if self.holds_too_many_outputs() && !call.only_reads() {
+            return respond(reply, HostReply::NotHere);
+        }
+        let sends_data = matches!(call, RoomCall::SendData { .. } | RoomCall::PerformRpc { .. });
+        let progress = self.state.handle_call(&attempt, call, now);
+        if sends_data {
+            self.hold_data();
+        }
+        match progress {
+            CallProgress::Read(answer) => respond(reply, answer),
+            CallProgress::Changed(answer) => self.acknowledge_call(reply, answer),
+            CallProgress::AwaitsClient => drop(self.rpc_replies.insert(attempt.id, reply)),
+            CallProgress::AwaitsParticipant { sid, answer } => {
+                self.perform(myself);
+                let (actor, myself) =
+                    (self.participants.get(&sid).map(|present| present.actor.clone()), myself.clone());
+                tokio::spawn(async move {
+                    // Without an answer the reply is dropped, and the caller repeats the call.
+                    if let Some(actor) = actor {
+                        ask(&actor, |reply| ParticipantMessage::Barrier { reply }).await?;
+                    }
+                    myself.cast(RoomMessage::Api(Box::new(RoomCommand::Applied { id: attempt.id, answer, reply }))).ok()
+                });
+            }
+        }
+    }
+
+    /// The reason why a participant that the call moves could not join its new room, as far as it is outside the room's state.
+    fn refusal_by_node(&self, call: &RoomCall) -> Option<CallRefusal> {
+        match call {
+            RoomCall::Reserve { takes_place: true, .. } => self.context.full().map(|_| CallRefusal::Full),
+            RoomCall::MoveParticipant { identity, room } => {
+                let mut claims = self.state.members.get(self.state.identities.get(identity)?)?.own.claims.clone();
+                claims.video.room = room.read::<lk::Room>().ok()?.name;
+                self.context.revocations.refuses(&claims).then_some(CallRefusal::TokenRevoked)
+            }
+            _ => None,
         }
     }
 

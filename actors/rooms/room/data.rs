@@ -101,7 +101,7 @@ impl RoomState {
             }
             member.reliable_sequence = sequence;
         }
-        if self.answers_server(sid, &packet) {
+        if self.answers_server(sid, &packet, now) {
             self.changes.add_used_sequence(sid, sequence, Blob::default());
             return Ok(());
         }

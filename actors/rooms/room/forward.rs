@@ -55,7 +55,7 @@ pub enum ForwardMessage {
 }
 
 impl RoomState {
-    /// Starts to forward a participant to another room. Returns `false` for an unknown identity.
+    /// Starts to forward a participant to another room. Returns `false` for an unknown identity, and beyond the limit.
     pub(crate) fn forward_participant(&mut self, identity: &str, room: String) -> bool {
         let Some(sid) = self.identities.get(identity).cloned() else { return false };
         if self.forwards.values().map(BTreeSet::len).sum::<usize>() >= FORWARDS_MAX {
@@ -160,6 +160,7 @@ impl RoomState {
         }
         let is_new = !self.members.contains_key(&sid);
         if is_new {
+            self.end_reservation(&info.identity);
             let (publisher, _) = self.new_peers(false);
             let member = Member {
                 dependent: true,

@@ -34,11 +34,12 @@ impl RoomState {
     /// permissions. Sessions that are connected here stay as they are. Start actors for the returned sessions before
     /// executing the effects. Repeating the merge changes nothing.
     pub(crate) fn merge(&mut self, document: Document, now: Instant) -> Vec<Restored> {
-        let Document { room, sessions, reliable_messages, attendances, meeting, .. } = document;
+        let Document { room, sessions, reliable_messages, attendances, meeting, calls, .. } = document;
         self.unconfigured &= !room.is_settled;
         self.merge_webhooks(room.webhooks);
         self.merge_attendances_of(attendances, now);
         self.meeting.merge(meeting);
+        self.calls.merge(calls, self.calendar.unix_ms(now));
         let mut theirs = BTreeMap::new();
         for (sid, record) in sessions {
             if self.members.contains_key(&sid) {

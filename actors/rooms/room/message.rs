@@ -1,11 +1,11 @@
 //! Messages of the room actor.
 
 use crate::agents::AgentEvent;
+use crate::calls::wire::{Attempt, HostReply, RoomAnswer, RoomCall};
 use crate::checkpoint::RevokeOutcome;
 use crate::checkpoint::wire::SessionCheckpoint;
 use crate::error::{JoinError, RelocateError};
 use crate::migration::wire::TransferBatch;
-use crate::recording::RecordingControl;
 use crate::replication::{Document, ParticipantRecord, wire};
 use crate::revocation::Revocation;
 use crate::room::forward::ForwardMessage;
@@ -21,11 +21,9 @@ use starling_media::codec::Channel;
 use starling_media::command::{Quality, SpeakerLevel};
 use starling_media::id::{PeerId, TrackKey};
 use starling_media::worker::Relocation;
-use starling_meeting::{Caller, Reply};
 use starling_placement::Epoch;
 use starling_protocol::id::NodeId;
 use starling_protocol::livekit as lk;
-use starling_runtime::blob::Blob;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -122,53 +120,12 @@ pub enum MigrationStep {
 #[derive(Debug)]
 #[expect(missing_docs, reason = "the documentation of a variant explains its fields")]
 pub enum RoomCommand {
-    /// Changes a participant. `None` keeps a value.
-    UpdateParticipant {
-        identity: String,
-        name: Option<String>,
-        metadata: Option<String>,
-        attributes: Vec<(String, String)>,
-        permission: Option<Box<lk::ParticipantPermission>>,
-        reply: RpcReplyPort<Option<lk::ParticipantInfo>>,
-    },
-    /// Mutes or unmutes a published track.
-    MuteTrack { identity: String, track_sid: String, muted: bool, reply: RpcReplyPort<Option<lk::TrackInfo>> },
+    /// Performs a call.
+    Call { attempt: Attempt, call: RoomCall, reply: RpcReplyPort<HostReply> },
+    /// A participant's actor has applied the change of a call, and sent the room its new record.
+    Applied { id: String, answer: RoomAnswer, reply: RpcReplyPort<HostReply> },
     /// Lists the tokens to revoke before a participant is removed, or before the room is closed.
     Revocations { identity: Option<String>, reply: RpcReplyPort<Vec<Revocation>> },
-    /// Removes a participant.
-    RemoveParticipant { identity: String, reply: RpcReplyPort<bool> },
-    /// Sends a participant to another room. Replies whether the participant exists.
-    MoveParticipant { identity: String, room: Box<lk::Room>, reply: RpcReplyPort<bool> },
-    /// Forwards a participant to another room. Replies whether the participant exists.
-    ForwardParticipant { identity: String, room: String, reply: RpcReplyPort<bool> },
-    /// Changes the room's settings where the request has any.
-    Create { request: Box<lk::CreateRoomRequest>, reply: RpcReplyPort<lk::Room> },
-    /// Reads the room's information.
-    Room { reply: RpcReplyPort<lk::Room> },
-    /// Reads the information of all participants, or of the one with this identity.
-    Participants { identity: Option<String>, reply: RpcReplyPort<Vec<lk::ParticipantInfo>> },
-    /// Changes the room's metadata.
-    UpdateMetadata { metadata: String, reply: RpcReplyPort<lk::Room> },
-    /// Changes the subscriptions of a participant.
-    UpdateSubscriptions { identity: String, request: lk::UpdateSubscription, reply: RpcReplyPort<bool> },
-    /// Sends a data message of the server.
-    SendData { packet: Box<lk::DataPacket>, channel: Channel },
-    /// Calls a method of a participant's client. Replies `None` for an unknown identity.
-    PerformRpc { request: Box<lk::PerformRpcRequest>, reply: RpcReplyPort<Option<lk::RpcResponse>> },
-    /// Starts a recording. Replies `None` if the room has too many.
-    Record { info: Box<lk::EgressInfo>, reply: RpcReplyPort<Option<lk::EgressInfo>> },
-    /// Controls a recording. Replies whether it exists.
-    OrderRecording { id: String, order: RecordingControl, reply: RpcReplyPort<bool> },
-    /// Dispatches agents. Replies `None` if the room has too many dispatches.
-    CreateDispatch { request: Box<lk::CreateAgentDispatchRequest>, reply: RpcReplyPort<Option<lk::AgentDispatch>> },
-    /// Deletes a dispatch and ends its jobs.
-    DeleteDispatch { id: String, reply: RpcReplyPort<Option<lk::AgentDispatch>> },
-    /// Reads the dispatch with this id, or all.
-    Dispatches { id: String, reply: RpcReplyPort<Vec<lk::AgentDispatch>> },
-    /// Whether a participant exists that may publish data.
-    MayWrite { identity: String, reply: RpcReplyPort<bool> },
-    /// Performs a request of a meeting page. Replies `None` if its sender is not in the room.
-    Meeting { from: Caller, path: String, body: Blob, reply: RpcReplyPort<Option<Reply>> },
     /// Closes the room. Clients receive the reason and the action to take.
     Close { reason: lk::DisconnectReason, action: lk::leave_request::Action },
     /// The node is shutting down. Clients resume at the room's next host.

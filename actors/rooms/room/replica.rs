@@ -9,6 +9,7 @@ use crate::replication::replicator::{Failure, Replicator, ReplicatorEffect};
 use crate::replication::wire::CHANNELS;
 use crate::replication::wire::{LateMessage, Message, REPLICATION};
 use crate::room::actor::RunningRoom;
+use crate::room::call_commit::CallOutputs;
 use crate::room::message::RoomMessage;
 use bytes::Bytes;
 use ractor::{ActorRef, RpcReplyPort};
@@ -41,6 +42,8 @@ pub(crate) struct Replica {
     held: VecDeque<(u64, Answer)>,
     /// Replies to the current message. They get their version when its changes are replicated.
     answers: Vec<Answer>,
+    /// Outputs of calls of the server API that wait for the standby.
+    pub call_outputs: CallOutputs,
     pub stage: MigrationStage,
     replicates: Arc<AtomicBool>,
 }
@@ -56,7 +59,14 @@ impl fmt::Debug for Replica {
 impl Replica {
     pub(crate) fn new(epoch: Epoch, replicates: Arc<AtomicBool>) -> Self {
         let (held, answers) = (VecDeque::new(), Vec::new());
-        Self { replicator: Replicator::new(epoch), held, answers, stage: MigrationStage::Serving, replicates }
+        Self {
+            replicator: Replicator::new(epoch),
+            held,
+            answers,
+            call_outputs: CallOutputs::default(),
+            stage: MigrationStage::Serving,
+            replicates,
+        }
     }
 
     pub(crate) fn is_serving(&self) -> bool {
@@ -124,6 +134,9 @@ impl RunningRoom {
             Message::Refused { known, epoch, .. } => {
                 tracing::debug!(room = %self.state.room.name, keeper = %from, ?known, %epoch, "replica refused");
                 replicator.refused(from, now);
+                if known.is_none() {
+                    replicator.exceeds_limits(from);
+                }
             }
             Message::LateData { messages, .. } => {
                 for LateMessage { sid, channel, payload } in messages {
@@ -196,6 +209,7 @@ impl RunningRoom {
                 answer();
             }
         }
+        self.release_call_outputs();
         self.replica.replicates.store(self.replica.replicator.replicates(), Ordering::Release);
     }
 

@@ -46,7 +46,7 @@ impl RoomState {
     ) -> (Self, Vec<Restored>) {
         let mut state = Self::new(config, key, name, None, numbers, calendar, seed);
         let now = calendar.at;
-        let Document { room, sessions, reliable_messages, attendances, meeting, .. } = document;
+        let Document { room, sessions, reliable_messages, attendances, meeting, calls, .. } = document;
         if let Some(known) = room.room.read::<lk::Room>().ok().filter(|known| !known.sid.is_empty()) {
             state.room = lk::Room { name: name.into(), num_participants: 0, num_publishers: 0, ..known };
             state.sif_trailer = room.sif_trailer.bytes().to_vec();
@@ -57,6 +57,8 @@ impl RoomState {
         state.media = room.media;
         state.omitted_values = room.omitted_values;
         state.forwards = room.forwards;
+        state.reservations.restore(room.reservations, now);
+        state.restore_calls(calls, room.logs_calls, now);
         state.webhooks = room.webhooks;
         state.resend_webhooks();
         state.restore_dispatches(&room.dispatches);

@@ -35,9 +35,7 @@ impl RoomState {
             return Ok(());
         }
         let limit = self.room.max_participants;
-        let independent = self.members.values().filter(|member| !member.dependent && !member.waits);
-        let others = independent.filter(|member| member.info.identity != join.claims.sub).count();
-        if limit > 0 && !permission::is_dependent(&join.claims) && others >= limit as usize {
+        if !permission::is_dependent(&join.claims) && self.is_full_for(&join.claims.sub) {
             return Err(JoinError::RoomFull { limit });
         }
         Ok(())
@@ -46,6 +44,7 @@ impl RoomState {
     /// Adds a participant. An older session of the same identity ends first.
     pub(crate) fn join(&mut self, join: &Join, now: Instant) -> Result<Joined, JoinError> {
         self.validate(join)?;
+        self.end_reservation(&join.claims.sub);
         if let Some(old) = self.identities.get(&join.claims.sub).cloned() {
             self.disconnect(&old, DisconnectReason::DuplicateIdentity, Action::Disconnect, now);
         }

@@ -1,5 +1,7 @@
 //! Remote procedure calls of the server API: the room calls a method of a participant's client through its data channel.
 
+use crate::calls::call_log::LoggedCall;
+use crate::calls::wire::RoomAnswer;
 use crate::replication::{ReliableMessage, ReliableMessageBody};
 use crate::room::state::server_calls::{RPC_ACK_TIMEOUT, SERVER_CALLS_MAX, ServerCall};
 use crate::room::state::{RoomEffect, RoomState};
@@ -13,6 +15,8 @@ use std::time::{Duration, Instant};
 
 /// Version of the RPC messages.
 const RPC_VERSION: u32 = 1;
+/// Start of the id that a client receives; the id of the call follows.
+const RPC_PREFIX: &str = "RPC_";
 
 /// Errors of LiveKit's SDKs, by code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -37,16 +41,18 @@ impl RpcFailure {
 }
 
 impl RoomState {
-    /// Calls a method of a participant. Returns the call's id, or `None` for an unknown identity. The response follows as
-    /// [`RoomEffect::RpcFinished`].
-    pub(crate) fn perform_rpc(&mut self, request: lk::PerformRpcRequest, now: Instant) -> Option<String> {
+    /// Calls a method of a participant for the call with this id. Returns `false` for an unknown identity. The response
+    /// follows as [`RoomEffect::RpcFinished`].
+    pub(crate) fn perform_rpc(&mut self, call: &str, request: lk::PerformRpcRequest, now: Instant) -> bool {
         let lk::PerformRpcRequest { destination_identity, method, payload, response_timeout_ms, .. } = request;
-        let sid = self.identities.get(&destination_identity)?.clone();
-        let id = self.ids.sid("RPC_");
+        let Some(sid) = self.identities.get(&destination_identity).cloned() else { return false };
+        let id = rpc_id(call);
         if self.server_calls.len() >= SERVER_CALLS_MAX {
-            self.finish_rpc(RpcFailure::SendFailed.response(&id));
-            return Some(id);
+            self.finish_rpc(RpcFailure::SendFailed.response(&id), now);
+            return true;
         }
+        let (at_ms, awaits) = (self.calendar.unix_ms(now), Some((sid.clone(), response_timeout_ms)));
+        self.log(LoggedCall { id: call.into(), at_ms, answer: Blob::default(), awaits });
         let request = lk::RpcRequest {
             id: id.clone(),
             method,
@@ -70,12 +76,26 @@ impl RoomState {
         self.deliver(&message, Channel::Reliable, |_| true);
         let respond_by = now + Duration::from_millis(response_timeout_ms.into());
         let call = ServerCall { sid, acknowledge_by: Some(now + RPC_ACK_TIMEOUT), respond_by };
-        self.server_calls.insert(id.clone(), call);
-        Some(id)
+        self.server_calls.insert(id, call);
+        true
+    }
+
+    /// Whether the call with this id waits for a client's response.
+    pub(crate) fn awaits_client(&self, call: &str) -> bool {
+        self.server_calls.contains_key(&rpc_id(call))
+    }
+
+    /// Waits for the responses to the previous host's calls. That host may have received their acknowledgements.
+    pub(crate) fn restore_server_calls(&mut self, now: Instant) {
+        for call in self.calls.calls() {
+            let Some((sid, timeout_ms)) = call.awaits.clone() else { continue };
+            let respond_by = now + Duration::from_millis(timeout_ms.into());
+            self.server_calls.insert(rpc_id(&call.id), ServerCall { sid, acknowledge_by: None, respond_by });
+        }
     }
 
     /// Handles a participant's acknowledgement of, or response to a call of the server. Returns whether the packet was one.
-    pub(crate) fn answers_server(&mut self, sid: &str, packet: &lk::DataPacket) -> bool {
+    pub(crate) fn answers_server(&mut self, sid: &str, packet: &lk::DataPacket, now: Instant) -> bool {
         let id = match &packet.value {
             Some(Value::RpcAck(ack)) => &ack.request_id,
             Some(Value::RpcResponse(response)) => &response.request_id,
@@ -83,7 +103,7 @@ impl RoomState {
         };
         let Some(call) = self.server_calls.get_mut(id).filter(|call| call.sid == sid) else { return false };
         match &packet.value {
-            Some(Value::RpcResponse(response)) => self.finish_rpc(response.clone()),
+            Some(Value::RpcResponse(response)) => self.finish_rpc(response.clone(), now),
             _ => call.acknowledge_by = None,
         }
         true
@@ -101,12 +121,18 @@ impl RoomState {
             Some(failure.response(id))
         });
         for response in failures.collect::<Vec<_>>() {
-            self.finish_rpc(response);
+            self.finish_rpc(response, now);
         }
     }
 
-    fn finish_rpc(&mut self, response: lk::RpcResponse) {
+    fn finish_rpc(&mut self, response: lk::RpcResponse, now: Instant) {
         self.server_calls.remove(&response.request_id);
-        self.effects.push_back(RoomEffect::RpcFinished(response));
+        let call = response.request_id.strip_prefix(RPC_PREFIX).unwrap_or_default().to_owned();
+        self.log_call(call.clone(), &RoomAnswer::Is(Blob::of(&response)), now);
+        self.effects.push_back(RoomEffect::RpcFinished { call, response });
     }
+}
+
+fn rpc_id(call: &str) -> String {
+    format!("{RPC_PREFIX}{call}")
 }

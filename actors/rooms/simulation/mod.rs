@@ -2,6 +2,7 @@
 //! of `room` and `replication`, and return what the actors would send. The feature `simulation` enables this module;
 //! nodes do not use it.
 
+mod calls;
 mod fact;
 mod fencing;
 mod outputs;
@@ -11,6 +12,7 @@ mod serve;
 mod stage;
 
 pub use crate::replication::late_replicas::LateReplicas;
+pub use calls::{numbered_message, room_sid};
 pub use fact::Fact;
 pub use fencing::{Connections, FencingBug, FencingMessage};
 pub use outputs::{Answer, Links, Output};

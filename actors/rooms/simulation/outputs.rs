@@ -1,6 +1,7 @@
 //! The outputs of a simulated room, and its links.
 
 use super::{Replica, ReplicationMessage};
+use crate::calls::wire::HostReply;
 use starling_cluster::member::MemberId;
 use starling_placement::Epoch;
 
@@ -31,6 +32,13 @@ pub enum Output {
         answer: Answer,
         /// Whether the standby has acknowledged the underlying change.
         is_acknowledged: bool,
+    },
+    /// The reply to a call of the server API.
+    CallReply {
+        /// The number of the request.
+        number: u64,
+        /// The reply.
+        reply: HostReply,
     },
     /// Send a reliable message to a client.
     Data {

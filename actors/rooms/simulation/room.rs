@@ -5,6 +5,7 @@ use super::outputs::{Answer, Links, Output};
 use super::serve::RoomRequest;
 use super::stage::Stage;
 use super::{Replica, ReplicationMessage};
+use crate::calls::wire::RoomAnswer;
 use crate::config::{RoomsConfig, TokenSigner};
 use crate::participant::{OutputCommit, ToParticipant};
 use crate::replication::ParticipantRecord;
@@ -98,6 +99,8 @@ pub struct Room {
     pub(super) replicator: Replicator,
     held: VecDeque<Waiting>,
     pub(super) answers: Vec<Held>,
+    /// Answers to calls of the server API that wait for the standby, with their version and number.
+    pub(super) calls: VecDeque<(Option<u64>, u64, RoomAnswer)>,
     pub(super) stage: Stage,
     pub(super) present: BTreeMap<String, Present>,
     participants: usize,
@@ -136,6 +139,7 @@ impl Room {
             replicator: Replicator::new(epoch),
             held: VecDeque::new(),
             answers: Vec::new(),
+            calls: VecDeque::new(),
             stage: Stage::Serving,
             present: BTreeMap::new(),
             participants: 0,
@@ -320,7 +324,7 @@ impl Room {
                 | RoomEffect::Forward { .. }
                 | RoomEffect::Breakout(_)
                 | RoomEffect::ToForwardingRoom { .. }
-                | RoomEffect::RpcFinished(_)
+                | RoomEffect::RpcFinished { .. }
                 | RoomEffect::Webhook(_) => {}
             }
         }
@@ -340,6 +344,7 @@ impl Room {
             self.send_out(out, now);
         }
         self.release(self.replicator.released());
+        self.release_calls();
     }
 
     fn release(&mut self, released: u64) {

@@ -3,6 +3,7 @@
 use super::Replica;
 use super::outputs::{Answer, Output};
 use super::room::{Held, Present, Room};
+use crate::calls::wire::{Attempt, RoomCall};
 use crate::participant::OutputCommit;
 use crate::participant::message::Restored;
 use crate::replication::TrackRecord;
@@ -69,6 +70,15 @@ pub enum RoomRequest {
         /// The new metadata.
         metadata: u64,
         /// Number for the answer.
+        number: u64,
+    },
+    /// An attempt to deliver a call of the server API.
+    Call {
+        /// The attempt.
+        attempt: Attempt,
+        /// The call.
+        call: RoomCall,
+        /// Number for the reply.
         number: u64,
     },
     /// A participant sends a reliable message.
@@ -141,6 +151,7 @@ impl Room {
                 self.state.update_room_metadata(metadata.to_string());
                 self.answers.push(Held::Answer(number, Answer::Done));
             }
+            RoomRequest::Call { attempt, call, number } => self.call(&attempt, call, number, now),
             RoomRequest::SendMessage { sid, sequence } => {
                 self.state.data_from(&sid, Channel::Reliable, &Bytes::from(reliable_message(sequence)), now);
             }

@@ -3,6 +3,7 @@
 use super::outputs::Output;
 use super::room::Room;
 use super::serve::{RoomRequest, reliable_message};
+use crate::calls::wire::HostReply;
 use crate::migration::stage::LINGER;
 use crate::replication::wire::CHANNELS;
 use crate::replication::wire::{LateMessage, Message};
@@ -189,6 +190,10 @@ impl Room {
         let message = |request| match request {
             RoomRequest::SendMessage { sid, sequence } => {
                 Some(LateMessage { sid, channel, payload: Blob::from(reliable_message(sequence)) })
+            }
+            RoomRequest::Call { number, .. } => {
+                self.outputs.push(Output::CallReply { number, reply: HostReply::NotHere });
+                None
             }
             _ => None,
         };

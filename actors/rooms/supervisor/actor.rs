@@ -88,6 +88,9 @@ impl Actor for SupervisorActor {
                 let rooms = supervisor.state.rooms.iter().map(|(name, slot)| (name.clone(), slot.actor.clone()));
                 let _ = reply.send(rooms.collect());
             }
+            SupervisorMessage::Held { name, reply } => {
+                let _ = reply.send(supervisor.state.held(name.as_deref()));
+            }
             SupervisorMessage::Describe { reply } => {
                 let _ = reply.send(supervisor.state.describe());
             }

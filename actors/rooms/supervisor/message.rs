@@ -1,5 +1,6 @@
 //! Messages of the supervisor, besides the ends of its child actors.
 
+use crate::calls::survey::HeldRoom;
 use crate::replication::Document;
 use crate::replication::late_replicas::LateReplicas;
 use crate::room::RoomMessage;
@@ -30,6 +31,8 @@ pub enum SupervisorMessage {
     Room { name: String, reply: RpcReplyPort<Option<ActorRef<RoomMessage>>> },
     /// Lists all rooms by name.
     Rooms { reply: RpcReplyPort<Vec<(String, ActorRef<RoomMessage>)>> },
+    /// Lists one room, or all, including those that are starting.
+    Held { name: Option<String>, reply: RpcReplyPort<Vec<HeldRoom>> },
     /// Returns the state for operators.
     Describe { reply: RpcReplyPort<serde_json::Value> },
     /// Ends all rooms and refuses new ones.

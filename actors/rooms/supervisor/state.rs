@@ -6,6 +6,7 @@ use starling_cluster::member::MemberId;
 use starling_media::id::RoomKey;
 use std::collections::BTreeMap;
 
+use crate::calls::survey::HeldRoom;
 use crate::room::RoomMessage;
 use starling_placement::Epoch;
 
@@ -42,6 +43,13 @@ impl SupervisorState {
     pub(crate) fn key_of(&self, id: ActorId) -> Option<RoomKey> {
         let running = self.rooms.values().find(|slot| slot.actor.get_id() == id).map(|slot| slot.key);
         running.or_else(|| self.retired.get(&id).copied())
+    }
+
+    /// The running or starting room with this name, or all of them.
+    pub(crate) fn held(&self, name: Option<&str>) -> Vec<HeldRoom> {
+        let rooms = self.rooms.keys().map(|room| (room, false)).chain(self.starting.keys().map(|room| (room, true)));
+        let wanted = rooms.filter(|(room, _)| name.is_none_or(|name| name == *room));
+        wanted.map(|(room, is_starting)| HeldRoom { name: room.clone(), replica_of: None, is_starting }).collect()
     }
 
     /// State for operators.

@@ -127,7 +127,7 @@ pub(super) async fn move_room(change: ChangeRequest<MoveRequest>) -> Response {
     responses((status = 200, body = Done), (status = "default", description = COMMON)))]
 pub(super) async fn close_room(change: ChangeRequest<Empty>) -> Response {
     let result = async {
-        if !change.state.services()?.rooms.close_room(&change.target).await {
+        if !change.state.services()?.rooms.close_room(&change.target).await? {
             return Err(Refusal::Unknown("room"));
         }
         change.record("close room", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
@@ -143,7 +143,7 @@ pub(super) async fn close_room(change: ChangeRequest<Empty>) -> Response {
 pub(super) async fn remove_participant(change: ChangeRequest<Empty, (String, String)>) -> Response {
     let result = async {
         let (room, identity) = change.target.clone();
-        if !change.state.services()?.rooms.remove_participant(&room, &identity).await {
+        if !change.state.services()?.rooms.remove_participant(&room, &identity).await? {
             return Err(Refusal::Unknown("participant"));
         }
         let facts = EventFacts { room: Some(room), why: Some(identity), ..EventFacts::default() };
@@ -168,7 +168,7 @@ pub(super) async fn record(change: ChangeRequest<Empty>) -> Response {
         let is_same = |info: &lk::EgressInfo| {
             info.request.as_ref() == Some(&request) && info.status() < lk::EgressStatus::EgressEnding
         };
-        if let Some(same) = rooms.recordings(of_room).await.into_iter().find(is_same) {
+        if let Some(same) = rooms.recordings(of_room).await?.into_iter().find(is_same) {
             return Ok(RecordingBody::of(same));
         }
         let info = rooms.record(request).await?;

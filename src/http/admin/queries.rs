@@ -16,7 +16,7 @@ use axum::response::Response;
 use serde_json::Value;
 use starling_cluster::View;
 use starling_egress::EgressFilter;
-use starling_node::{NodeAnswer, NodeCall};
+use starling_node::{NodeAnswer, NodeCall, RoomCall, Unavailable};
 use starling_protocol::livekit as lk;
 use starling_rooms::{EventKind, JournalEntry};
 use std::collections::BTreeMap;
@@ -24,6 +24,8 @@ use std::sync::Arc;
 
 /// Most events in one response.
 const EVENTS_MAX: usize = 1_000;
+/// Times that the nodes are asked for a room which exists but is in none of their lists.
+const ROOM_LOOKUPS_MAX: usize = 3;
 
 /// All members of the cluster, as this node sees them.
 #[utoipa::path(get, path = "/cluster", tag = "look",
@@ -37,7 +39,7 @@ pub(super) async fn cluster(_: Viewer, State(state): State<Arc<HttpState>>) -> R
     responses((status = 200, body = RoomsBody), (status = "default", description = COMMON)))]
 pub(super) async fn rooms(_: Viewer, State(state): State<Arc<HttpState>>) -> Response {
     let result = async {
-        let overview = state.services()?.rooms.cluster_rooms().await;
+        let overview = state.services()?.rooms.complete_rooms().await?;
         let missing = overview.missing.iter().map(ToString::to_string).collect();
         Ok(RoomsBody { rooms: overview.rooms.iter().map(RoomBody::of).collect(), missing })
     };
@@ -49,10 +51,20 @@ pub(super) async fn rooms(_: Viewer, State(state): State<Arc<HttpState>>) -> Res
     responses((status = 200, body = RoomBody), (status = "default", description = COMMON)))]
 pub(super) async fn room(_: Viewer, State(state): State<Arc<HttpState>>, Path(room): Path<String>) -> Response {
     let result = async {
-        let overview = state.services()?.rooms.cluster_rooms().await;
-        // After a partition a room may have two hosts: return the later placement.
-        let found = overview.rooms.iter().filter(|other| other.name == room).max_by_key(|other| other.epoch);
-        found.map(RoomBody::of).ok_or(Refusal::Unknown("room"))
+        let rooms = &state.services()?.rooms;
+        for _ in 0..ROOM_LOOKUPS_MAX {
+            let overview = rooms.cluster_rooms().await;
+            // After a partition a room may have two hosts: return the later placement.
+            let found = overview.rooms.iter().filter(|other| other.name == room).max_by_key(|other| other.epoch);
+            if let Some(found) = found {
+                return Ok(RoomBody::of(found));
+            }
+            // The call waits for a room that is moving or has lost its host.
+            if !rooms.call_room(&room, RoomCall::Room).await?.is_done() {
+                return Err(Refusal::Unknown("room"));
+            }
+        }
+        Err(Unavailable::new("the room is moving").into())
     };
     answer(result.await)
 }
@@ -62,7 +74,7 @@ pub(super) async fn room(_: Viewer, State(state): State<Arc<HttpState>>, Path(ro
     responses((status = 200, body = QualityBody), (status = "default", description = COMMON)))]
 pub(super) async fn quality(_: Viewer, State(state): State<Arc<HttpState>>, Path(room): Path<String>) -> Response {
     let result = async {
-        let qualities = state.services()?.rooms.room_quality(&room).await.ok_or(Refusal::Unknown("room"))?;
+        let qualities = state.services()?.rooms.room_quality(&room).await?.ok_or(Refusal::Unknown("room"))?;
         Ok(QualityBody { room, participants: qualities.into_iter().map(PersonQuality::of).collect() })
     };
     answer(result.await)
@@ -74,7 +86,7 @@ pub(super) async fn quality(_: Viewer, State(state): State<Arc<HttpState>>, Path
 pub(super) async fn recordings(_: Viewer, State(state): State<Arc<HttpState>>) -> Response {
     let result = async {
         let rooms = &state.services()?.rooms;
-        let (infos, work) = (rooms.recordings(EgressFilter::default()).await, rooms.recording_work().await);
+        let (infos, work) = (rooms.recordings(EgressFilter::default()).await?, rooms.recording_work().await);
         let body = |info: lk::EgressInfo| {
             let work = work.get(&info.egress_id).map(Vec::as_slice).unwrap_or_default();
             RecordingBody::with(info, work)
@@ -89,7 +101,7 @@ pub(super) async fn recordings(_: Viewer, State(state): State<Arc<HttpState>>) -
     responses((status = 200, body = ReportsBody), (status = "default", description = COMMON)))]
 pub(super) async fn reports(_: Viewer, State(state): State<Arc<HttpState>>) -> Response {
     let result = async {
-        let reports = state.services()?.rooms.reports().await;
+        let reports = state.services()?.rooms.reports().await?;
         Ok(ReportsBody { reports: reports.into_iter().map(ReportSummary::of).collect() })
     };
     answer(result.await)
@@ -100,7 +112,7 @@ pub(super) async fn reports(_: Viewer, State(state): State<Arc<HttpState>>) -> R
     responses((status = 200, body = ReportBody), (status = "default", description = COMMON)))]
 pub(super) async fn report(_: Viewer, State(state): State<Arc<HttpState>>, Path(sid): Path<String>) -> Response {
     let result =
-        async { state.services()?.rooms.report(&sid).await.map(ReportBody::of).ok_or(Refusal::Unknown("report")) };
+        async { state.services()?.rooms.report(&sid).await?.map(ReportBody::of).ok_or(Refusal::Unknown("report")) };
     answer(result.await)
 }
 

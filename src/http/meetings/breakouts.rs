@@ -3,15 +3,14 @@
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use starling_meeting::{Caller, Reply};
-use starling_node::{RoomAnswer, RoomCall};
-use starling_protocol::livekit as lk;
+use starling_node::{RoomAnswer, RoomCall, Transfer, TransferError};
 use starling_runtime::blob::Blob;
 
 /// Whether participants of a main room may be in breakout rooms.
 pub(super) async fn are_open(state: &HttpState, main: &str) -> Result<bool, Refusal> {
     let from = Caller { is_host: true, ..Caller::default() };
     let call = RoomCall::Meeting { from, path: "breakouts/state".into(), body: b"{}".to_vec().into() };
-    let RoomAnswer::Meeting(reply) = state.services()?.rooms.call_room(main, call).await else { return Ok(false) };
+    let RoomAnswer::Meeting(reply) = state.services()?.rooms.call_room(main, call).await? else { return Ok(false) };
     let plan: serde_json::Value = serde_json::from_slice(&reply.body.bytes()).unwrap_or_default();
     Ok(plan["open"] == true)
 }
@@ -28,14 +27,16 @@ pub(super) async fn forward(
     let rooms = &state.services()?.rooms;
     // The main room knows whether the participant is a host there.
     let from = Caller { identity: identity.into(), ..Caller::default() };
-    if let RoomAnswer::Meeting(reply) = rooms.call_room(main, RoomCall::Meeting { from, path, body }).await {
+    if let RoomAnswer::Meeting(reply) = rooms.call_room(main, RoomCall::Meeting { from, path, body }).await? {
         return Ok(reply);
     }
-    let request = lk::CreateRoomRequest { name: main.into(), ..Default::default() };
-    let destination = rooms.create_room(request).await.map_err(|_| Refusal::Starting)?;
-    let call = RoomCall::MoveParticipant { identity: identity.into(), room: Blob::of(&destination) };
-    match rooms.call_room(room, call).await.is_done() {
-        true => Ok(Reply { status: 200, body: br#"{"open":false,"rooms":[],"room":0}"#.to_vec().into() }),
-        false => Err(Refusal::Unknown("participant in the room")),
+    match rooms.transfer(room, identity, main, Transfer::MoveInMeeting).await {
+        Ok(()) => Ok(Reply { status: 200, body: br#"{"open":false,"rooms":[],"room":0}"#.to_vec().into() }),
+        Err(TransferError::NoParticipant) => Err(Refusal::Unknown("participant in the room")),
+        Err(TransferError::Refused(refusal)) => {
+            Ok(Reply { status: 409, body: refusal.to_string().into_bytes().into() })
+        }
+        Err(TransferError::Destination(error)) => Err(error.into()),
+        Err(TransferError::Unavailable(error)) => Err(error.into()),
     }
 }

@@ -111,7 +111,7 @@ async fn role(state: &HttpState, room: &str, entitlement: Entitlement) -> Result
 
 /// The first participant of a meeting is its host. A meeting whose participants are in breakout rooms has begun before.
 async fn role_in(state: &HttpState, room: &str) -> Result<Role, Refusal> {
-    let rooms = state.services()?.rooms.list_rooms(vec![room.to_owned()]).await;
+    let rooms = state.services()?.rooms.list_rooms(vec![room.to_owned()]).await?;
     let has_begun = rooms.iter().any(|room| room.num_participants > 0)
         || (!rooms.is_empty() && breakouts::are_open(state, room).await?);
     Ok(if has_begun { Role::Guest } else { Role::Host })

@@ -57,7 +57,7 @@ async fn forward(state: &HttpState, path: &str, headers: &HeaderMap, body: Bytes
     }
     let from = Caller { identity: identity.to_owned(), is_host: claims.video.room_admin, ..Caller::default() };
     let call = RoomCall::Meeting { from, path: path.to_owned(), body: body.into() };
-    match state.services()?.rooms.call_room(&claims.video.room, call).await {
+    match state.services()?.rooms.call_room(&claims.video.room, call).await? {
         RoomAnswer::Meeting(reply) => Ok(reply),
         _ => Err(Refusal::Unknown("participant in the room")),
     }

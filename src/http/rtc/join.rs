@@ -2,7 +2,8 @@
 
 use crate::http::access::{claims, query};
 use crate::http::refusal::Refusal;
-use axum::http::{HeaderMap, Uri, header};
+use axum::http::{HeaderMap, StatusCode, Uri, header};
+use axum::response::Response;
 use starling_protocol::join::JoinParameters;
 use starling_protocol::keys::KeyRing;
 use starling_protocol::limits::Limits;
@@ -67,6 +68,19 @@ pub(crate) fn join(
         parameters.client.os = operating_system(headers).into();
     }
     Ok(Join { claims, parameters, remote, rejoins: false })
+}
+
+/// The response to a refused join or its `validate`. livekit-client shows the application the reason only for the statuses 401
+/// and 403, and then stops trying. It gets 403 for every refusal that a repetition would not change.
+pub(crate) fn refusal_response(refusal: &Refusal, uri: &Uri, headers: &HeaderMap) -> Response {
+    let (mut response, query) = (refusal.response(), query(uri));
+    let is_sdk = query.contains_key("sdk") || query.contains_key("join_request");
+    let is_livekit_client =
+        (is_sdk && !browser(headers).is_empty()) || query.get("sdk").is_some_and(|sdk| sdk == "reactnative");
+    if is_livekit_client && matches!(response.status(), StatusCode::BAD_REQUEST | StatusCode::TOO_MANY_REQUESTS) {
+        *response.status_mut() = StatusCode::FORBIDDEN;
+    }
+    response
 }
 
 fn user_agent(headers: &HeaderMap) -> &str {

@@ -102,7 +102,7 @@ async fn open(mode: PeerMode, state: Arc<HttpState>, remote: SocketAddr, mut par
             let failure = if is_valid { "signal_failed" } else { "signal_validation_failed" };
             metrics::counter!("livekit_participant_join_total", "state" => failure).increment(1);
             tracing::debug!(%remote, status = refusal.status().as_u16(), reason = %refusal, "join refused");
-            return refusal.response();
+            return join::refusal_response(&refusal, &parts.uri, &parts.headers);
         }
     };
     let span = span::participant(&participant.0, &participant.1);
@@ -134,7 +134,7 @@ async fn validate(
     } else {
         match checked(mode, state, remote, uri, headers).await {
             Ok(()) => text(StatusCode::OK, "success"),
-            Err(refusal) => refusal.response(),
+            Err(refusal) => join::refusal_response(&refusal, uri, headers),
         }
     };
     // Pages of other sites request this route; without these headers they could not read the status.

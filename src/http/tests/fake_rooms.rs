@@ -10,7 +10,7 @@ use starling_media::id::PeerId;
 use starling_media::worker::Relocation;
 use starling_node::{
     ActorEntry, DrainProgress, DrainStage, ForgetOutcome, MovedRoom, NodeAnswer, NodeCall, OperatorError,
-    ParticipantQuality, PlannedMove, RemainingRoom, RoomAnswer, RoomCall,
+    ParticipantQuality, PlannedMove, RemainingRoom, RoomAnswer, RoomCall, Transfer, TransferError, Unavailable,
 };
 use starling_placement::MoveRefusal;
 use starling_protocol::id::NodeId;
@@ -86,6 +86,11 @@ fn check_join(join: &Join) -> Result<(), JoinError> {
         "full" => Err(JoinError::RoomFull { limit: 2 }),
         _ => Ok(()),
     }
+}
+
+/// The host of the room `silent` does not answer.
+fn answers(room: &str) -> Result<(), Unavailable> {
+    if room == "silent" { Err(Unavailable::new("the node does not answer")) } else { Ok(()) }
 }
 
 impl RoomBackend for FakeRooms {
@@ -194,16 +199,19 @@ impl RoomBackend for FakeRooms {
         })
     }
 
-    fn room_quality<'a>(&'a self, room: &'a str) -> BoxFuture<'a, Option<Vec<ParticipantQuality>>> {
-        Box::pin(async move { (room == "r").then(Vec::new) })
+    fn room_quality<'a>(
+        &'a self,
+        room: &'a str,
+    ) -> BoxFuture<'a, Result<Option<Vec<ParticipantQuality>>, Unavailable>> {
+        Box::pin(async move { Ok((room == "r").then(Vec::new)) })
     }
 
-    fn close_room<'a>(&'a self, room: &'a str) -> BoxFuture<'a, bool> {
-        Box::pin(async move { room == "a b" })
+    fn close_room<'a>(&'a self, room: &'a str) -> BoxFuture<'a, Result<bool, Unavailable>> {
+        Box::pin(async move { answers(room).map(|()| room == "a b") })
     }
 
-    fn remove_participant<'a>(&'a self, _: &'a str, identity: &'a str) -> BoxFuture<'a, bool> {
-        Box::pin(async move { identity == "ada" })
+    fn remove_participant<'a>(&'a self, _: &'a str, identity: &'a str) -> BoxFuture<'a, Result<bool, Unavailable>> {
+        Box::pin(async move { Ok(identity == "ada") })
     }
 
     fn create_room(&self, request: lk::CreateRoomRequest) -> BoxFuture<'_, Result<lk::Room, JoinError>> {
@@ -216,24 +224,44 @@ impl RoomBackend for FakeRooms {
         })
     }
 
-    fn list_rooms(&self, names: Vec<String>) -> BoxFuture<'_, Vec<lk::Room>> {
+    fn list_rooms(&self, names: Vec<String>) -> BoxFuture<'_, Result<Vec<lk::Room>, Unavailable>> {
         let room = |name: String| lk::Room { num_participants: u32::from(name == "busy"), name, ..Default::default() };
-        Box::pin(async move { names.into_iter().map(room).collect() })
+        Box::pin(async move { names.into_iter().map(|name| answers(&name).map(|()| room(name))).collect() })
+    }
+
+    fn transfer<'a>(
+        &'a self,
+        from: &'a str,
+        _: &'a str,
+        _: &'a str,
+        _: Transfer,
+    ) -> BoxFuture<'a, Result<(), TransferError>> {
+        Box::pin(async move { Ok(answers(from)?) })
+    }
+
+    fn revoke_tokens(&self, tokens: Revocation) -> BoxFuture<'_, ()> {
+        self.withdrawn.lock().expect("revocations").push(tokens);
+        Box::pin(async {})
+    }
+
+    fn complete_rooms(&self) -> BoxFuture<'_, Result<RoomsSnapshot, Unavailable>> {
+        Box::pin(async { Ok(self.cluster_rooms().await) })
     }
 
     fn agents(&self) -> Option<starling_agents::Agents> {
         None
     }
 
-    fn call_room<'a>(&'a self, room: &'a str, call: RoomCall) -> BoxFuture<'a, RoomAnswer> {
+    fn call_room<'a>(&'a self, room: &'a str, call: RoomCall) -> BoxFuture<'a, Result<RoomAnswer, Unavailable>> {
         Box::pin(async move {
             self.room_calls.lock().expect("calls").push(call.clone());
-            match (room, call) {
+            answers(room)?;
+            Ok(match (room, call) {
                 ("r", RoomCall::MuteTrack { track_sid, .. }) if track_sid == "TR_x" => RoomAnswer::Nothing,
                 ("r", RoomCall::Participant { identity }) if identity != "ada" => RoomAnswer::Nothing,
                 ("r", _) => RoomAnswer::Is(Blob::from(Vec::new())),
                 _ => RoomAnswer::Nothing,
-            }
+            })
         })
     }
 
@@ -285,7 +313,7 @@ impl RoomBackend for FakeRooms {
         })
     }
 
-    fn recordings(&self, filter: EgressFilter) -> BoxFuture<'_, Vec<lk::EgressInfo>> {
+    fn recordings(&self, filter: EgressFilter) -> BoxFuture<'_, Result<Vec<lk::EgressInfo>, Unavailable>> {
         let room_name = if filter.room.is_empty() && !filter.id.is_empty() { "r".into() } else { filter.room };
         let status = if room_name == "ended" { lk::EgressStatus::EgressEnding } else { lk::EgressStatus::EgressActive };
         let request = matches!(room_name.as_str(), "recorded" | "ended").then(|| {
@@ -299,7 +327,7 @@ impl RoomBackend for FakeRooms {
             status: status.into(),
             ..Default::default()
         };
-        Box::pin(async move { vec![info] })
+        Box::pin(async move { answers(&info.room_name).map(|()| vec![info]) })
     }
 
     fn read_recording<'a>(&'a self, id: &'a str, from: u64) -> BoxFuture<'a, Option<ObjectPart>> {
@@ -319,20 +347,20 @@ impl RoomBackend for FakeRooms {
         })
     }
 
-    fn find_file<'a>(&'a self, room: &'a str, id: &'a str) -> BoxFuture<'a, Option<ChatFile>> {
-        Box::pin(async move { (room == "r" && id == "FI_a").then(|| chat_file("Übung.html", FILE.len() as u64)) })
+    fn find_file<'a>(&'a self, room: &'a str, id: &'a str) -> BoxFuture<'a, Result<Option<ChatFile>, Unavailable>> {
+        Box::pin(async move { Ok((room == "r" && id == "FI_a").then(|| chat_file("Übung.html", FILE.len() as u64))) })
     }
 
     fn read_file<'a>(&'a self, _: &'a ChatFile, from: u64) -> BoxFuture<'a, Option<ObjectPart>> {
         self.read_recording("EG_old", from)
     }
 
-    fn reports(&self) -> BoxFuture<'_, Vec<Report>> {
-        Box::pin(async { vec![Report::default()] })
+    fn reports(&self) -> BoxFuture<'_, Result<Vec<Report>, Unavailable>> {
+        Box::pin(async { Ok(vec![Report::default()]) })
     }
 
-    fn report<'a>(&'a self, sid: &'a str) -> BoxFuture<'a, Option<Report>> {
-        Box::pin(async move { (sid == "RM_a").then(Report::default) })
+    fn report<'a>(&'a self, sid: &'a str) -> BoxFuture<'a, Result<Option<Report>, Unavailable>> {
+        Box::pin(async move { Ok((sid == "RM_a").then(Report::default)) })
     }
 
     fn is_link_withdrawn(&self, room: &str, link: &str, created_at: i64) -> bool {

@@ -100,6 +100,13 @@ async fn refused_calls_have_livekits_codes_and_texts() {
             "invalid_argument",
             "metadata size exceeds limits",
         ),
+        (
+            "RemoveParticipant",
+            json!({"room": "r", "identity": "ada", "revoke_token_ts": 1_800_000_000_000_i64}),
+            400,
+            "invalid_argument",
+            "revoke_token_ts",
+        ),
         ("SendData", json!({"room": "r", "nonce": "AAAA"}), 400, "invalid_argument", "nonce should be 16-bytes"),
         (
             "MoveParticipant",
@@ -122,6 +129,32 @@ async fn refused_calls_have_livekits_codes_and_texts() {
     assert_eq!((status, body.as_str()), (200, "{\"rooms\":[]}"));
     let (status, _, body) = server.ask("POST", "/twirp/livekit", &may, "").await;
     assert!(status == 404 && body.contains("bad_route"), "{body}");
+}
+
+#[tokio::test]
+async fn room_that_does_not_answer_is_unavailable_on_every_route() {
+    let server = server(|_| {}).await;
+    let (room, destination_room) = ("silent".to_owned(), "other".to_owned());
+    let all = VideoGrants {
+        room_admin: true,
+        room_create: true,
+        room_list: true,
+        room_record: true,
+        ..VideoGrants::default()
+    };
+    let headers = format!("{}{JSON}", authorization(VideoGrants { room, destination_room, ..all }));
+    let body = json!({"room": "silent", "room_name": "silent", "names": ["silent"], "identity": "ada", "muted": true,
+        "destination_identity": "ada", "destination_room": "other"});
+    let room_service = "ListRooms DeleteRoom ListParticipants GetParticipant RemoveParticipant MoveParticipant ForwardParticipant \
+        MutePublishedTrack UpdateParticipant UpdateSubscriptions SendData PerformRpc UpdateRoomMetadata";
+    let paths = room_service.split(' ').map(|method| format!("/twirp/livekit.RoomService/{method}"));
+    let dispatches =
+        ["Create", "Delete", "List"].map(|verb| format!("/twirp/livekit.AgentDispatchService/{verb}Dispatch"));
+    let others = ["/twirp/livekit.Egress/ListEgress", "/meet/room/polls/list"].map(str::to_owned);
+    for path in paths.chain(dispatches).chain(others) {
+        let (status, _, answer) = server.ask("POST", &path, &headers, &body.to_string()).await;
+        assert!(status == 503 && answer.contains("does not answer"), "{path}: {status} {answer}");
+    }
 }
 
 #[tokio::test]

@@ -3,7 +3,7 @@
 use super::call::Call;
 use super::error::{Code, TwirpError};
 use super::grants::may_administer;
-use super::room_service::check_length;
+use super::room_service::{call_room, check_length};
 use crate::http::state::HttpState;
 use crate::rooms::RoomBackend;
 use axum::response::Response;
@@ -30,13 +30,14 @@ pub(super) async fn serve(
         "DeleteDispatch" => {
             let lk::DeleteAgentDispatchRequest { dispatch_id: id, room } = call.read()?;
             may_administer(&claims.video, &room)?;
-            let deleted = rooms.call_room(&room, RoomCall::DeleteDispatch { id }).await.message::<lk::AgentDispatch>();
+            let deleted =
+                call_room(rooms, &room, RoomCall::DeleteDispatch { id }).await?.message::<lk::AgentDispatch>();
             Ok(call.answer(&deleted.ok_or_else(|| TwirpError::new(Code::NotFound, "agent dispatch does not exist"))?))
         }
         "ListDispatch" => {
             let lk::ListAgentDispatchRequest { dispatch_id: id, room } = call.read()?;
             may_administer(&claims.video, &room)?;
-            let found = rooms.call_room(&room, RoomCall::Dispatches { id }).await;
+            let found = call_room(rooms, &room, RoomCall::Dispatches { id }).await?;
             Ok(call.answer(&found.message::<lk::ListAgentDispatchResponse>().unwrap_or_default()))
         }
         _ => Err(TwirpError::new(Code::Unimplemented, format!("{method} is not supported"))),
@@ -50,10 +51,10 @@ async fn create(
 ) -> Result<lk::AgentDispatch, TwirpError> {
     let name = request.room.clone();
     let call = RoomCall::CreateDispatch { request: Blob::of(&request) };
-    if let Some(dispatch) = rooms.call_room(&name, call.clone()).await.message() {
+    if let Some(dispatch) = call_room(rooms, &name, call.clone()).await?.message() {
         return Ok(dispatch);
     }
     rooms.create_room(lk::CreateRoomRequest { name: name.clone(), ..Default::default() }).await?;
-    let too_many = || TwirpError::new(Code::ResourceExhausted, "the room has too many agent dispatches");
-    rooms.call_room(&name, call).await.message().ok_or_else(too_many)
+    let ended = || TwirpError::new(Code::Unavailable, "the room has just ended, try again");
+    call_room(rooms, &name, call).await?.message().ok_or_else(ended)
 }

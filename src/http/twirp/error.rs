@@ -6,6 +6,7 @@ use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
 use starling_egress::EgressError;
+use starling_node::{CallRefusal, TransferError, Unavailable};
 use starling_rooms::JoinError;
 
 /// Twirp's error codes.
@@ -75,10 +76,41 @@ impl From<EgressError> for TwirpError {
     fn from(error: EgressError) -> Self {
         let code = match error {
             EgressError::Plan(_) => Code::InvalidArgument,
+            EgressError::TooMany => Code::ResourceExhausted,
+            EgressError::Unavailable(_) => Code::Unavailable,
             EgressError::NoRoom | EgressError::Unknown => Code::NotFound,
             EgressError::Encrypted(_) | EgressError::Over { .. } | EgressError::Running(_) => Code::FailedPrecondition,
         };
         Self::new(code, error.to_string())
+    }
+}
+
+impl From<Unavailable> for TwirpError {
+    fn from(error: Unavailable) -> Self {
+        Self::new(Code::Unavailable, error.to_string())
+    }
+}
+
+impl From<CallRefusal> for TwirpError {
+    fn from(refusal: CallRefusal) -> Self {
+        let code = match refusal {
+            CallRefusal::Full | CallRefusal::TooMany => Code::ResourceExhausted,
+            CallRefusal::IdentityTaken => Code::AlreadyExists,
+            CallRefusal::TokenRevoked => Code::FailedPrecondition,
+            CallRefusal::Unreadable => Code::Internal,
+        };
+        Self::new(code, refusal.to_string())
+    }
+}
+
+impl From<TransferError> for TwirpError {
+    fn from(error: TransferError) -> Self {
+        match error {
+            TransferError::NoParticipant => Self::new(Code::NotFound, error.to_string()),
+            TransferError::Destination(error) => error.into(),
+            TransferError::Refused(refusal) => refusal.into(),
+            TransferError::Unavailable(error) => error.into(),
+        }
     }
 }
 

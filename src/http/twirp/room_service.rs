@@ -7,11 +7,12 @@ use crate::http::state::HttpState;
 use crate::rooms::RoomBackend;
 use axum::response::Response;
 use prost::Message;
-use starling_node::RoomCall;
+use starling_node::{RoomAnswer, RoomCall, Transfer};
 use starling_protocol::limits::Limits;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::rpc_response;
 use starling_protocol::token::Claims;
+use starling_rooms::Revocation;
 use starling_runtime::blob::Blob;
 
 /// Length of a nonce, if there is one: a UUID.
@@ -21,6 +22,8 @@ const RPC_PAYLOAD_BYTES_MAX: usize = 15_360;
 /// Time for the response to a remote procedure call if the request has none, in milliseconds.
 const RPC_TIMEOUT_MS: u32 = 10_000;
 const RPC_TIMEOUT_MAX_MS: u32 = 600_000;
+/// Larger values of `revoke_token_ts` are milliseconds, and would revoke all future tokens as well.
+const REVOKE_TOKEN_TS_MAX: i64 = 100_000_000_000;
 
 /// Carries out a call. The token's grants are checked first.
 pub(super) async fn serve(
@@ -75,6 +78,17 @@ pub(super) fn check_length(what: &str, bytes: usize, limit: u32) -> Result<(), T
     Err(TwirpError::new(Code::InvalidArgument, format!("{what} exceeds limits: {bytes} bytes, at most {limit}")))
 }
 
+/// Makes a call for a room.
+///
+/// # Errors
+/// The room does not answer, or refuses the call.
+pub(super) async fn call_room(rooms: &dyn RoomBackend, room: &str, call: RoomCall) -> Result<RoomAnswer, TwirpError> {
+    match rooms.call_room(room, call).await? {
+        RoomAnswer::Refused(refusal) => Err(refusal.into()),
+        answer => Ok(answer),
+    }
+}
+
 impl RoomService<'_> {
     async fn create_room(&self, request: lk::CreateRoomRequest) -> Result<lk::Room, TwirpError> {
         may_create(&self.claims.video)?;
@@ -95,7 +109,7 @@ impl RoomService<'_> {
 
     async fn list_rooms(&self, request: lk::ListRoomsRequest) -> Result<lk::ListRoomsResponse, TwirpError> {
         may_list(&self.claims.video)?;
-        Ok(lk::ListRoomsResponse { rooms: self.rooms.list_rooms(request.names).await })
+        Ok(lk::ListRoomsResponse { rooms: self.rooms.list_rooms(request.names).await? })
     }
 
     async fn delete_room(&self, request: &lk::DeleteRoomRequest) -> Result<lk::DeleteRoomResponse, TwirpError> {
@@ -109,7 +123,7 @@ impl RoomService<'_> {
         request: &lk::ListParticipantsRequest,
     ) -> Result<lk::ListParticipantsResponse, TwirpError> {
         may_administer(&self.claims.video, &request.room)?;
-        Ok(self.rooms.call_room(&request.room, RoomCall::Participants).await.message().unwrap_or_default())
+        Ok(call_room(self.rooms, &request.room, RoomCall::Participants).await?.message().unwrap_or_default())
     }
 
     async fn get_participant(&self, request: lk::RoomParticipantIdentity) -> Result<lk::ParticipantInfo, TwirpError> {
@@ -122,12 +136,17 @@ impl RoomService<'_> {
         request: lk::RoomParticipantIdentity,
     ) -> Result<lk::RemoveParticipantResponse, TwirpError> {
         may_administer(&self.claims.video, &request.room)?;
-        let call = match request.revoke_token_ts {
-            // As with LiveKit, the participant may join again with the same token.
-            0 => RoomCall::Disconnect { identity: request.identity },
-            _ => RoomCall::RemoveParticipant { identity: request.identity },
-        };
-        self.change(&request.room, call, no_participant).await?;
+        let lk::RoomParticipantIdentity { room, identity, revoke_token_ts } = request;
+        if !(0..REVOKE_TOKEN_TS_MAX).contains(&revoke_token_ts) {
+            let text = format!("revoke_token_ts is {revoke_token_ts}, but must be a Unix time in seconds");
+            return Err(TwirpError::new(Code::InvalidArgument, text));
+        }
+        // Without a time the participant may join again with the same token, as with LiveKit's server. A revocation without an
+        // identity would be for everybody.
+        if revoke_token_ts > 0 && !identity.is_empty() {
+            self.rooms.revoke_tokens(Revocation::of_tokens_before(&room, &identity, revoke_token_ts)).await;
+        }
+        self.change(&room, RoomCall::Disconnect { identity }, no_participant).await?;
         Ok(lk::RemoveParticipantResponse {})
     }
 
@@ -136,8 +155,7 @@ impl RoomService<'_> {
         request: lk::ForwardParticipantRequest,
     ) -> Result<lk::ForwardParticipantResponse, TwirpError> {
         let lk::ForwardParticipantRequest { room, identity, destination_room } = request;
-        let destination = self.destination(&room, destination_room, &identity).await?.name;
-        self.change(&room, RoomCall::ForwardParticipant { identity, room: destination }, no_participant).await?;
+        self.transfer(&room, &identity, &destination_room, Transfer::Forward).await?;
         Ok(lk::ForwardParticipantResponse {})
     }
 
@@ -146,31 +164,17 @@ impl RoomService<'_> {
         request: lk::MoveParticipantRequest,
     ) -> Result<lk::MoveParticipantResponse, TwirpError> {
         let lk::MoveParticipantRequest { room, identity, destination_room } = request;
-        let destination = self.destination(&room, destination_room, &identity).await?;
-        let call = RoomCall::MoveParticipant { identity, room: Blob::of(&destination) };
-        self.change(&room, call, no_participant).await?;
+        self.transfer(&room, &identity, &destination_room, Transfer::Move).await?;
         Ok(lk::MoveParticipantResponse {})
     }
 
-    /// The room into which a participant of `room` can be moved or forwarded. It is created if it does not exist. A full
-    /// room and one with the same identity are refused.
-    async fn destination(&self, room: &str, name: String, identity: &str) -> Result<lk::Room, TwirpError> {
-        may_move(&self.claims.video, room, &name)?;
-        if room == name {
+    async fn transfer(&self, room: &str, identity: &str, destination: &str, how: Transfer) -> Result<(), TwirpError> {
+        may_move(&self.claims.video, room, destination)?;
+        if room == destination {
             return Err(TwirpError::new(Code::InvalidArgument, "the destination room is the participant's room"));
         }
-        let known = RoomCall::Participant { identity: identity.into() };
-        self.ask::<lk::ParticipantInfo>(room, known.clone(), no_participant).await?;
-        check_length("room name length", name.len(), self.limits.max_room_name_length)?;
-        let room = self.rooms.create_room(lk::CreateRoomRequest { name, ..Default::default() }).await?;
-        if room.max_participants > 0 && room.num_participants >= room.max_participants {
-            return Err(TwirpError::new(Code::ResourceExhausted, "the destination room is full"));
-        }
-        if self.rooms.call_room(&room.name, known).await.is_done() {
-            let text = "a participant with this identity is in the destination room";
-            return Err(TwirpError::new(Code::AlreadyExists, text));
-        }
-        Ok(room)
+        check_length("room name length", destination.len(), self.limits.max_room_name_length)?;
+        Ok(self.rooms.transfer(room, identity, destination, how).await?)
     }
 
     async fn mute_published_track(
@@ -273,11 +277,11 @@ impl RoomService<'_> {
         call: RoomCall,
         missing: fn() -> TwirpError,
     ) -> Result<M, TwirpError> {
-        self.rooms.call_room(room, call).await.message().ok_or_else(missing)
+        call_room(self.rooms, room, call).await?.message().ok_or_else(missing)
     }
 
     async fn change(&self, room: &str, call: RoomCall, missing: fn() -> TwirpError) -> Result<(), TwirpError> {
-        if self.rooms.call_room(room, call).await.is_done() { Ok(()) } else { Err(missing()) }
+        if call_room(self.rooms, room, call).await?.is_done() { Ok(()) } else { Err(missing()) }
     }
 }
 

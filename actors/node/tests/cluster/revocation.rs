@@ -32,7 +32,7 @@ async fn participant_removed_while_disconnected_needs_a_new_token() {
     let old = issued(v1_join(&name, "alice"), 600);
     drop(cluster.nodes[0].rooms.join(old.clone()).await.unwrap());
     settle().await;
-    assert!(cluster.nodes[2].rooms.remove_participant(&name, "alice").await);
+    assert!(cluster.nodes[2].rooms.remove_participant(&name, "alice").await.unwrap());
     cluster.refuses(&[0, 1, 2], &old).await;
     cluster.nodes[0].rooms.join(issued(v1_join(&name, "bob"), 600)).await.unwrap();
     let new = cluster.nodes[0].rooms.join(issued(v1_join(&name, "alice"), 0)).await.unwrap();
@@ -46,7 +46,7 @@ async fn closed_room_reopens_only_with_a_new_token() {
     // Carol has just joined; Alice left long ago.
     let [alice, carol] = [("alice", 600), ("carol", 1)].map(|(who, age)| issued(v1_join(&name, who), age));
     drop(cluster.nodes[0].rooms.join(carol.clone()).await.unwrap());
-    assert!(cluster.nodes[0].rooms.delete_room(&name).await);
+    assert!(cluster.nodes[0].rooms.delete_room(&name).await.unwrap());
     settle().await;
     for join in [&alice, &carol] {
         cluster.refuses(&[0, 1, 2], join).await;
@@ -65,7 +65,7 @@ async fn disconnected_node_receives_revocations_later() {
     drop(cluster.nodes[0].rooms.join(old.clone()).await.unwrap());
     settle().await;
     cluster.cut(1, 2);
-    assert!(cluster.nodes[0].rooms.remove_participant(&name, "alice").await);
+    assert!(cluster.nodes[0].rooms.remove_participant(&name, "alice").await.unwrap());
     cluster.restore(1, 2);
     tokio::time::sleep(Duration::from_secs(2)).await;
     cluster.kill(1);

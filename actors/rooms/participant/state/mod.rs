@@ -462,6 +462,8 @@ impl ParticipantState {
         claims.room_config = None;
         let participant = Some(self.info.clone());
         let moved = Box::new(lk::RoomMovedResponse { room: Some(room), participant, ..Default::default() });
+        // SDKs that join again take their token from this message, not from `RoomMoved`.
+        self.effects.push_back(ParticipantEffect::SendToken(Box::new(claims.clone())));
         self.effects.push_back(ParticipantEffect::SendRoomMoved { claims: Box::new(claims), moved });
         self.end(DisconnectReason::Migration, Some(Action::Reconnect), false);
     }

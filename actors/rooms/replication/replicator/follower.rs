@@ -30,6 +30,8 @@ pub(crate) struct Follower {
     /// The version of the last snapshot. Earlier acknowledgements belong to an earlier replica.
     begun_at: u64,
     pub progress: Progress,
+    /// The document exceeds the limits of the link or of the node, so waiting for the node would not end.
+    pub is_over_limit: bool,
     /// No snapshot is sent before this time.
     rests_until: Instant,
 }
@@ -69,6 +71,7 @@ impl Follower {
             was_sent: 0,
             begun_at: 0,
             progress,
+            is_over_limit: false,
             rests_until: now,
         }
     }
@@ -138,6 +141,7 @@ impl Follower {
         }
         flight.at = now;
         self.has = self.has.max(version);
+        self.is_over_limit = false;
         self.drained(now);
     }
 

@@ -1,5 +1,6 @@
 //! Records of the room document that may have changed since they were last replicated.
 
+use crate::calls::call_log::LoggedCall;
 use crate::replication::record::{DOCUMENT_SESSIONS_MAX, RELIABLE_CACHE_BYTES};
 use crate::replication::{Change, ReliableMessage, RoomRecord, SessionRecord};
 use starling_runtime::blob::Blob;
@@ -62,13 +63,21 @@ impl ChangeTracker {
     /// Adds the sequence number and nonce of a message that is not stored for replay.
     pub(crate) fn add_used_sequence(&mut self, sid: &str, sequence: u32, nonce: Blob) {
         if sequence > 0 || !nonce.is_empty() {
-            self.push(Change::SequenceUsed { sid: sid.into(), sequence, nonce });
+            self.push(Change::SequenceUsed { sid: sid.into(), sequence, nonce, call: None });
         }
+    }
+
+    /// Adds a change of the server API.
+    pub(crate) fn add_call(&mut self, call: LoggedCall) {
+        let call = Some(Box::new(call));
+        self.push(Change::SequenceUsed { sid: String::new(), sequence: 0, nonce: Blob::default(), call });
     }
 
     pub(crate) fn push(&mut self, change: Change) {
         if let Change::ReliableMessage(message) = &change {
             self.bytes += message.payload.len();
+        } else if let Change::SequenceUsed { call: Some(call), .. } = &change {
+            self.bytes += call.answer.len();
         }
         if self.messages.len() >= TRACKED_MESSAGES_MAX || self.bytes > RELIABLE_CACHE_BYTES {
             self.mark_everything();
@@ -92,7 +101,7 @@ impl ChangeTracker {
     pub(crate) fn apply_to_sent(&mut self, change: &Change) {
         let (sid, sequence, nonce) = match change {
             Change::ReliableMessage(message) => (&message.sender, message.sequence, &message.nonce),
-            Change::SequenceUsed { sid, sequence, nonce } => (sid, *sequence, nonce),
+            Change::SequenceUsed { sid, sequence, nonce, .. } => (sid, *sequence, nonce),
             _ => return,
         };
         if let Some(sent) = self.sent.get_mut(sid) {

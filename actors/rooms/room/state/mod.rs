@@ -8,11 +8,13 @@ pub(crate) mod change_tracker;
 pub(crate) mod dynacast;
 pub(crate) mod recent_messages;
 pub(crate) mod reorder_buffer;
+pub(crate) mod reservations;
 pub(crate) mod server_calls;
 mod speakers;
 pub(crate) mod updates;
 
 use crate::agents::AgentCommand;
+use crate::calls::call_log::CallLog;
 use crate::config::{MediaSettings, RoomsConfig};
 use crate::participant::ToParticipant;
 use crate::recording::{RecordingControl, Roster};
@@ -26,6 +28,7 @@ use crate::room::state::change_tracker::ChangeTracker;
 use crate::room::state::dynacast::Dynacast;
 use crate::room::state::recent_messages::RecentMessages;
 use crate::room::state::reorder_buffer::ReorderBuffer;
+use crate::room::state::reservations::Reservations;
 use crate::room::state::server_calls::{ServerCall, ServerCalls};
 use crate::room::state::speakers::Speakers;
 use crate::room::state::updates::Updates;
@@ -79,7 +82,7 @@ pub(crate) enum RoomEffect {
     /// Send a command to the agent service.
     Agent(AgentCommand),
     /// A call of the server API to a participant's client has ended.
-    RpcFinished(lk::RpcResponse),
+    RpcFinished { call: String, response: lk::RpcResponse },
     /// Send a webhook event.
     Webhook(Arc<PendingWebhook>),
     /// End the room.
@@ -208,6 +211,9 @@ pub(crate) struct RoomState {
     pub track_owners: BTreeMap<TrackKey, (String, String)>,
     pub data: RecentMessages,
     pub server_calls: ServerCalls,
+    /// Recent changes of the server API.
+    pub calls: CallLog,
+    pub reservations: Reservations,
     /// Handle of the data track that was published last.
     pub last_data_handle: u16,
     /// Undelivered webhook events, oldest first.
@@ -294,6 +300,8 @@ impl RoomState {
             track_owners: BTreeMap::new(),
             data: RecentMessages::default(),
             server_calls: ServerCalls::new(),
+            calls: CallLog::default(),
+            reservations: Reservations::default(),
             last_data_handle: 0,
             webhooks: Vec::new(),
             agents: Agents::default(),
@@ -392,7 +400,13 @@ impl RoomState {
         let single = single.into_iter().chain([self.omitted_values_deadline()]);
         let reorder_buffer = self.members.values().filter_map(|member| member.reorder_buffer.deadline);
         let server_calls = self.server_calls.values().map(ServerCall::deadline);
-        awaited.chain(reorder_buffer).chain(server_calls).chain(dynacast).chain(single.flatten()).min()
+        awaited
+            .chain(reorder_buffer)
+            .chain(server_calls)
+            .chain(self.reservations.next_deadline())
+            .chain(dynacast)
+            .chain(single.flatten())
+            .min()
     }
 
     /// Handles all deadlines that have passed.
@@ -412,6 +426,7 @@ impl RoomState {
         self.expire_awaited_tracks(now);
         self.expire_omitted_values(now);
         self.expire_server_calls(now);
+        self.expire_reservations(now);
         self.restart_due_jobs(now);
         self.update_meeting(now);
         self.update_dynacast(now);

@@ -16,6 +16,7 @@ mod quality;
 mod recording;
 mod restore;
 mod roster;
+mod server_api;
 mod subscription;
 mod updates;
 mod webhooks;

@@ -1,0 +1,90 @@
+//! Moves and forwards participants to other rooms. The destination reserves identity and place first, so that a participant
+//! never leaves its room for one that refuses it.
+
+use crate::room_calls::CallFailure;
+use crate::rooms::Rooms;
+use starling_placement::RoomHints;
+use starling_protocol::livekit as lk;
+use starling_protocol::livekit::participant_info::Kind;
+use starling_rooms::{CallRefusal, JoinError, RoomAnswer, RoomCall};
+use starling_runtime::blob::Blob;
+use starling_runtime::calls::Unavailable;
+
+/// The way in which a participant enters another room.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Transfer {
+    /// The participant leaves its room and joins the other one.
+    Move,
+    /// Like `Move`, between the rooms of one meeting: a session of the same identity there is the participant's former one.
+    MoveInMeeting,
+    /// The participant stays, and its tracks can be subscribed in the other room as well.
+    Forward,
+}
+
+/// Reason why a participant was not moved or forwarded.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum TransferError {
+    /// The participant is not in the room.
+    #[error("participant does not exist")]
+    NoParticipant,
+    /// The destination could not be created.
+    #[error(transparent)]
+    Destination(#[from] JoinError),
+    /// One of the rooms refused.
+    #[error(transparent)]
+    Refused(#[from] CallRefusal),
+    /// One of the rooms did not answer.
+    #[error(transparent)]
+    Unavailable(#[from] Unavailable),
+}
+
+impl Rooms {
+    /// Moves or forwards a participant to another room, which is created if it does not exist.
+    ///
+    /// # Errors
+    /// [`TransferError`]. The participant stays where it is, unless its room did not answer.
+    pub async fn transfer(&self, from: &str, identity: &str, to: &str, how: Transfer) -> Result<(), TransferError> {
+        let identity = identity.to_owned();
+        let found = self.call(from, RoomCall::Participant { identity: identity.clone() }).await?;
+        let participant: lk::ParticipantInfo = found.message().ok_or(TransferError::NoParticipant)?;
+        let destination = self.create_room(lk::CreateRoomRequest { name: to.into(), ..Default::default() }).await?;
+        let takes_place = how != Transfer::Forward && !matches!(participant.kind(), Kind::Agent | Kind::Egress);
+        let is_reserved = match self.reserve(&destination, &identity, takes_place).await {
+            Err(TransferError::Refused(CallRefusal::IdentityTaken)) if how == Transfer::MoveInMeeting => false,
+            reserved => reserved?,
+        };
+        let call = match how {
+            Transfer::Forward => RoomCall::ForwardParticipant { identity: identity.clone(), room: destination.name },
+            _ => RoomCall::MoveParticipant { identity: identity.clone(), room: Blob::of(&destination) },
+        };
+        // Without an answer the participant may be on its way, so the reservation stays until it expires.
+        let error = match self.call(from, call).await? {
+            RoomAnswer::Nothing => TransferError::NoParticipant,
+            RoomAnswer::Refused(refusal) => refusal.into(),
+            _ => return Ok(()),
+        };
+        if is_reserved {
+            // If this fails, the reservation expires.
+            let _ = self.call(to, RoomCall::CancelReservation { identity }).await;
+        }
+        Err(error)
+    }
+
+    /// Returns whether the room has made a reservation. At a host of an earlier version, the room is only checked.
+    async fn reserve(&self, room: &lk::Room, identity: &str, takes_place: bool) -> Result<bool, TransferError> {
+        let reserve = RoomCall::Reserve { identity: identity.into(), takes_place };
+        match self.route_call(&room.name, reserve, &RoomHints::default()).await {
+            Ok(RoomAnswer::Refused(refusal)) => Err(refusal.into()),
+            Ok(RoomAnswer::Nothing) => Err(Unavailable::new("the destination room has just ended").into()),
+            Ok(_) => Ok(true),
+            Err(CallFailure::Unreadable(_)) => {
+                if room.max_participants > 0 && room.num_participants >= room.max_participants {
+                    return Err(CallRefusal::Full.into());
+                }
+                let known = self.call(&room.name, RoomCall::Participant { identity: identity.into() }).await?;
+                if known.is_done() { Err(CallRefusal::IdentityTaken.into()) } else { Ok(false) }
+            }
+            Err(failure) => Err(Unavailable::from(failure).into()),
+        }
+    }
+}

@@ -1,0 +1,141 @@
+//! Calls for a room on any node: the shell of [`CallRoute`] at the calling node, and the entry at the host.
+
+use crate::relay::{self, RetryReason};
+use crate::rooms::Rooms;
+use starling_cluster::member::MemberId;
+use starling_placement::{Located, RoomHints};
+use starling_rooms::{
+    Attempt, CallEvent, CallRoute, CallStep, HostReply, JoinError, RoomAnswer, RoomCall, RoomCommand, RoomMessage,
+};
+use starling_runtime::calls::{REQUEST_WAIT_MAX, Unavailable, ask, ask_within};
+use starling_runtime::clock;
+use starling_runtime::ids::Ids;
+use tokio::time::{sleep, timeout_at};
+
+/// Reason why a call has no answer.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum CallFailure {
+    /// Placement has found no host.
+    #[error(transparent)]
+    Placement(JoinError),
+    /// The host runs another version, or the message is too large.
+    #[error("the room's node cannot read the request: {0}")]
+    Unreadable(String),
+    #[error(transparent)]
+    Unavailable(Unavailable),
+}
+
+impl From<CallFailure> for Unavailable {
+    fn from(failure: CallFailure) -> Self {
+        match failure {
+            CallFailure::Unavailable(unavailable) => unavailable,
+            CallFailure::Placement(JoinError::Unavailable { reason }) => Self::new(reason),
+            other => Self::new(other.to_string()),
+        }
+    }
+}
+
+impl Rooms {
+    /// Performs a call at the node that hosts the room, once. It waits while the room moves or gets a new host.
+    /// [`RoomAnswer::Nothing`] means that the room, or the named part of it, does not exist.
+    ///
+    /// # Errors
+    /// [`Unavailable`] if the room does not answer within [`REQUEST_WAIT_MAX`].
+    pub async fn call(&self, room: &str, call: RoomCall) -> Result<RoomAnswer, Unavailable> {
+        Ok(self.route_call(room, call, &RoomHints::default()).await?)
+    }
+
+    /// Like [`Rooms::call`]. Placement uses `hints` if the call creates the room.
+    pub(crate) async fn route_call(
+        &self,
+        room: &str,
+        call: RoomCall,
+        hints: &RoomHints,
+    ) -> Result<RoomAnswer, CallFailure> {
+        let mut route = CallRoute::new(Ids::random().sid(""), &call, clock::now());
+        let deadline = route.deadline().into();
+        let is_here = self.context().served.contains_key(room);
+        let mut step = route.start(is_here.then(|| self.context().me.clone()), clock::now());
+        let steps = async {
+            loop {
+                let event = match step {
+                    CallStep::Locate { pause, create, failed_host } => {
+                        if !pause.is_zero() {
+                            sleep(pause).await;
+                        }
+                        match self.locate_room(room, hints.clone(), create, failed_host).await {
+                            Ok(located) => CallEvent::Located(located),
+                            Err(JoinError::RoomNotFound) => CallEvent::NotFound,
+                            Err(error) => return Err(CallFailure::Placement(error)),
+                        }
+                    }
+                    CallStep::Send { host, attempt } => self.send(&host, room, call.clone(), attempt).await?,
+                    CallStep::Survey => {
+                        let survey = self.survey(Some(room)).await;
+                        CallEvent::Surveyed { is_absent: survey.is_some_and(|survey| survey.is_absent(room)) }
+                    }
+                    CallStep::Finish(result) => return result.map_err(CallFailure::Unavailable),
+                };
+                step = route.handle(event, clock::now());
+            }
+        };
+        let result = timeout_at(deadline, steps).await;
+        let result = result.unwrap_or_else(|_| Err(CallFailure::Unavailable(CallRoute::timed_out())));
+        result.inspect_err(|error| tracing::info!(room, %error, "a call for a room has no answer"))
+    }
+
+    async fn send(
+        &self,
+        host: &MemberId,
+        room: &str,
+        mut call: RoomCall,
+        attempt: Attempt,
+    ) -> Result<CallEvent, CallFailure> {
+        if *host == self.context().me {
+            return Ok(CallEvent::Replied(self.perform_attempt(room, call, attempt).await));
+        }
+        // Hosts of earlier versions read the epoch from the call.
+        if let (RoomCall::Create { epoch, .. }, Some(current)) = (&mut call, &attempt.epoch) {
+            epoch.clone_from(current);
+        }
+        relay::send_attempt(self.relay(), host, (room, call), attempt).await.map_err(CallFailure::Unreadable)
+    }
+
+    /// Performs a call for a room of this node. Like a join, it waits while the room starts or is frozen, and after a stall of
+    /// this process until the node knows whether it is still the host.
+    pub(crate) async fn perform_attempt(&self, room: &str, call: RoomCall, attempt: Attempt) -> HostReply {
+        let actor = match self.hosted_room(room, attempt.epoch.clone()).await {
+            Ok(actor) => actor,
+            Err(RetryReason::Moved(Located { host, epoch })) => return HostReply::Moved { host, epoch },
+            Err(_) => return HostReply::NotHere,
+        };
+        let revoked = match &call {
+            RoomCall::Quality => {
+                let quality = self.local_room_quality(room).await;
+                return quality.map_or(HostReply::NotHere, |quality| HostReply::Answered(RoomAnswer::Quality(quality)));
+            }
+            RoomCall::RemoveParticipant { identity } => Some(Some(identity.clone())),
+            RoomCall::Delete => Some(None),
+            _ => None,
+        };
+        // Tokens are revoked first, because a removed client may join again at once, through any node.
+        if let Some(identity) = revoked {
+            let list = |reply| RoomMessage::Api(Box::new(RoomCommand::Revocations { identity, reply }));
+            let Some(revocations) = ask(&actor, list).await else { return HostReply::NotHere };
+            if !revocations.is_empty() {
+                self.actors().revoke(revocations).await;
+            }
+        }
+        let limit = REQUEST_WAIT_MAX + call.duration();
+        let perform = |reply| RoomMessage::Api(Box::new(RoomCommand::Call { attempt, call, reply }));
+        ask_within(&actor, limit, perform).await.unwrap_or(HostReply::Interrupted)
+    }
+
+    /// Performs the call of a node that neither repeats calls nor reads other failures than `Nothing`.
+    pub(crate) async fn call_for_older_node(&self, room: &str, call: RoomCall) -> RoomAnswer {
+        match self.call(room, call).await {
+            Ok(RoomAnswer::Refused(_)) | Err(_) => RoomAnswer::Nothing,
+            Ok(answer) => answer,
+        }
+    }
+}

@@ -1,0 +1,97 @@
+//! Lists of the cluster's rooms that include those which are moving or have just lost their host.
+
+use crate::relay;
+use crate::rooms::Rooms;
+use futures_util::future::join_all;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use starling_cluster::member::LinkState;
+use starling_protocol::livekit as lk;
+use starling_rooms::{RoomCall, RoomsSnapshot, Survey};
+use starling_runtime::calls::{REQUEST_WAIT_MAX, Unavailable};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::{sleep, timeout};
+
+/// Rooms that are read at the same time.
+const ROOMS_READ_AT_ONCE: usize = 64;
+/// Pause before the nodes are asked again.
+const SURVEY_PAUSE: Duration = Duration::from_millis(100);
+
+impl Rooms {
+    /// Rooms of the cluster with these names; without names, all.
+    ///
+    /// # Errors
+    /// [`Unavailable`] if a room could be missing from the list.
+    pub async fn list_rooms(&self, names: Vec<String>) -> Result<Vec<lk::Room>, Unavailable> {
+        in_time(async {
+            let names = if names.is_empty() { Vec::from_iter(self.complete_survey().await.names()) } else { names };
+            self.read_rooms(names).await
+        })
+        .await
+    }
+
+    /// Rooms of the whole cluster with their participants. Every room is listed, unless `missing` names a node.
+    ///
+    /// # Errors
+    /// [`Unavailable`] if a room does not answer.
+    pub async fn complete_rooms(&self) -> Result<RoomsSnapshot, Unavailable> {
+        in_time(async {
+            loop {
+                let (survey, snapshot) = (self.survey(None).await, self.cluster_rooms().await);
+                if !snapshot.missing.is_empty() {
+                    return Ok(snapshot);
+                }
+                if let Some(mut unlisted) = survey.map(|survey| survey.names()) {
+                    for room in &snapshot.rooms {
+                        unlisted.remove(&room.name);
+                    }
+                    if self.read_rooms(Vec::from_iter(unlisted)).await?.is_empty() {
+                        return Ok(snapshot);
+                    }
+                }
+                sleep(SURVEY_PAUSE).await;
+            }
+        })
+        .await
+    }
+
+    /// Reads those of the rooms that exist. Each of them is running when it has answered.
+    pub(crate) async fn read_rooms(&self, names: Vec<String>) -> Result<Vec<lk::Room>, Unavailable> {
+        let read = stream::iter(names).map(|name| async move { self.call(&name, RoomCall::Room).await });
+        read.buffered(ROOMS_READ_AT_ONCE)
+            .try_filter_map(|answer| std::future::ready(Ok(answer.message())))
+            .try_collect()
+            .await
+    }
+
+    /// Asks for all rooms until enough nodes answer.
+    pub(crate) async fn complete_survey(&self) -> Survey {
+        loop {
+            if let Some(survey) = self.survey(None).await {
+                return survey;
+            }
+            sleep(SURVEY_PAUSE).await;
+        }
+    }
+
+    /// Asks all living nodes for one room or for all; `None` if too few answer.
+    pub(crate) async fn survey(&self, name: Option<&str>) -> Option<Survey> {
+        let view = Arc::clone(&self.view().borrow());
+        let asked = view.living().map(|member| async move {
+            let name = name.map(str::to_owned);
+            let held = match member.link {
+                LinkState::Own => self.actors().held_rooms(name).await,
+                LinkState::Up => relay::held_rooms(&*self.context().cluster, &member.id, name).await,
+                LinkState::Down | LinkState::Closed | LinkState::Silent => None,
+            };
+            Some((member.id.clone(), held?))
+        });
+        Survey::of(&view, join_all(asked).await.into_iter().flatten().collect())
+    }
+}
+
+/// Limits a request that asks several rooms or nodes.
+pub(crate) async fn in_time<T>(request: impl Future<Output = Result<T, Unavailable>>) -> Result<T, Unavailable> {
+    let late = |_| Err(Unavailable::new("a node of the cluster does not answer"));
+    timeout(REQUEST_WAIT_MAX, request).await.unwrap_or_else(late)
+}

@@ -1,0 +1,135 @@
+//! Calls of the server API while their room moves, or its host or standby fails.
+
+use super::*;
+use crate::{CallRefusal, RoomAnswer, RoomCall, Transfer, TransferError};
+use starling_rooms::JoinError;
+use tokio::time::timeout;
+
+fn set_metadata() -> RoomCall {
+    RoomCall::UpdateMetadata { metadata: "new".into() }
+}
+
+impl Cluster {
+    async fn standby_of(&self, name: &str) -> usize {
+        let standby = self.room(name).await.standby.expect("a standby");
+        self.nodes.iter().position(|node| node.id.node_id == standby).unwrap()
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn calls_wait_for_a_room_whose_host_has_died() {
+    let cluster = Cluster::start(|_| {}).await;
+    let (name, _keeper) = cluster.room_at(1).await;
+    settle().await;
+    cluster.kill(1);
+    let rooms = &cluster.nodes[0].rooms;
+    let (all, named, keeper) = tokio::join!(
+        rooms.list_rooms(Vec::new()),
+        rooms.list_rooms(vec![name.clone()]),
+        rooms.call(&name, RoomCall::Participant { identity: "keeper".into() })
+    );
+    assert!(all.unwrap().iter().any(|room| room.name == name));
+    assert_eq!(named.unwrap().len(), 1);
+    assert!(keeper.unwrap().is_done());
+    assert_eq!(rooms.call("nowhere", RoomCall::Room).await, Ok(RoomAnswer::Nothing));
+}
+
+#[tokio::test(start_paused = true)]
+async fn unreachable_host_is_unavailable_and_not_missing() {
+    let cluster = Cluster::start(|_| {}).await;
+    let (name, _keeper) = cluster.room_at(1).await;
+    cluster.set_full(0, 1, true);
+    let rooms = &cluster.nodes[0].rooms;
+    assert!(rooms.call(&name, RoomCall::Participants).await.is_err());
+    assert!(rooms.list_rooms(Vec::new()).await.is_err());
+    assert!(rooms.recordings(&starling_egress::EgressFilter::default()).await.is_err());
+    assert!(matches!(rooms.validate(&v1_join(&name, "bob")).await, Err(JoinError::Unavailable { .. })));
+}
+
+#[tokio::test(start_paused = true)]
+async fn change_is_acknowledged_only_when_the_standby_has_it() {
+    let cluster = Cluster::start(|_| {}).await;
+    let (name, _keeper) = cluster.room_at(1).await;
+    let standby = cluster.standby_of(&name).await;
+    cluster.set_full(1, standby, true);
+    let mut change = std::pin::pin!(cluster.nodes[1].rooms.call(&name, set_metadata()));
+    assert!(timeout(Duration::from_secs(3), &mut change).await.is_err());
+    cluster.set_full(1, standby, false);
+    assert!(change.await.unwrap().is_done());
+    cluster.kill(1);
+    assert_eq!(cluster.nodes[0].rooms.list_rooms(vec![name.clone()]).await.unwrap()[0].metadata, "new");
+}
+
+#[tokio::test(start_paused = true)]
+async fn data_reach_clients_only_when_the_standby_has_logged_the_call() {
+    let mut cluster = Cluster::start(|_| {}).await;
+    let (name, keeper) = cluster.room_at(1).await;
+    let room = cluster.nodes[1].rooms.room(&name).await.unwrap();
+    let channel = starling_media::codec::Channel::Reliable;
+    room.cast(starling_rooms::RoomMessage::ChannelOpened { sid: sid(&keeper), channel }).unwrap();
+    let standby = cluster.standby_of(&name).await;
+    let (rooms, mut commands) = (cluster.nodes[1].rooms.clone(), cluster.nodes[1].commands.remove(0));
+    let mut sent = || {
+        let commands = std::iter::from_fn(|| commands.try_recv().ok());
+        commands.filter(|command| matches!(command, MediaCommand::SendData { .. })).count()
+    };
+    sent();
+    let user = lk::UserPacket { nonce: vec![7; 16], ..Default::default() };
+    let packet = lk::DataPacket { value: Some(lk::data_packet::Value::User(user)), ..Default::default() };
+    let message = RoomCall::SendData { packet: starling_runtime::blob::Blob::of(&packet), channel: 0 };
+
+    cluster.set_full(1, standby, true);
+    assert!(rooms.call(&name, message.clone()).await.is_err());
+    assert_eq!(sent(), 0);
+    cluster.set_full(1, standby, false);
+    assert_eq!(rooms.call(&name, message).await, Ok(RoomAnswer::Done));
+    assert_eq!(sent(), 1, "the nonce makes the second call a repetition");
+}
+
+#[tokio::test(start_paused = true)]
+async fn validate_has_the_refusal_of_the_join() {
+    let cluster = Cluster::start(|config| config.room.max_participants = 1).await;
+    let (name, _keeper) = cluster.room_at(1).await;
+    let rooms = &cluster.nodes[0].rooms;
+    assert_eq!(rooms.validate(&resuming_join(&name, "bob", "PA_unknown")).await, Ok(()), "a resume gets a WebSocket");
+    cluster.nodes.iter().for_each(|node| node.rooms.context().cluster.set_roles(BTreeSet::new()));
+    for room in [name.as_str(), "new room"] {
+        let refusal = rooms.join(v1_join(room, "bob")).await.expect_err("a refusal");
+        assert_eq!(rooms.validate(&v1_join(room, "bob")).await, Err(refusal));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_one_of_two_moves_gets_the_last_place() {
+    let cluster = Cluster::start(|_| {}).await;
+    let (_ada, _bob) = (cluster.join(0, "lobby", "ada").await, cluster.join(1, "lobby", "bob").await);
+    let request = lk::CreateRoomRequest { name: "booth".into(), max_participants: 1, ..Default::default() };
+    cluster.nodes[2].rooms.create_room(request).await.unwrap();
+    let transfer =
+        |node: usize, identity| cluster.nodes[node].rooms.transfer("lobby", identity, "booth", Transfer::Move);
+    let results: [_; 2] = tokio::join!(transfer(0, "ada"), transfer(1, "bob")).into();
+    assert!(results.contains(&Ok(())) && results.contains(&Err(CallRefusal::Full.into())), "{results:?}");
+    assert_eq!(cluster.room("lobby").await.participants.len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn only_one_of_two_forwards_gets_an_identity() {
+    let cluster = Cluster::start(|_| {}).await;
+    let (_one, _other) = (cluster.join(0, "one", "ada").await, cluster.join(1, "other", "ada").await);
+    let transfer = |node: usize, from| cluster.nodes[node].rooms.transfer(from, "ada", "stage", Transfer::Forward);
+    let results: [_; 2] = tokio::join!(transfer(0, "one"), transfer(1, "other")).into();
+    assert!(results.contains(&Ok(())) && results.contains(&Err(CallRefusal::IdentityTaken.into())), "{results:?}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn participant_whose_token_the_destination_refuses_stays() {
+    let cluster = Cluster::start(|_| {}).await;
+    let _ada = cluster.join(0, "lobby", "ada").await;
+    let rooms = &cluster.nodes[0].rooms;
+    rooms.actors().revoke(vec![starling_rooms::Revocation::of_tokens_before("booth", "ada", 1)]).await;
+    for _ in 0..2 {
+        let result = rooms.transfer("lobby", "ada", "booth", Transfer::Move).await;
+        assert_eq!(result, Err(TransferError::Refused(CallRefusal::TokenRevoked)), "the reservation was cancelled");
+    }
+    assert_eq!(cluster.room("lobby").await.participants.len(), 1);
+}
