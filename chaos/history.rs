@@ -161,6 +161,34 @@ pub struct RecordedPeriods {
     pub periods: Vec<(u64, u64)>,
 }
 
+/// An answer of the server API without a room or participant that was requested.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct MissingAnswer {
+    /// Method of `livekit.RoomService`.
+    pub method: String,
+    /// Name of the node that answered.
+    pub node: String,
+    /// Room name.
+    pub room: String,
+    /// A bot that has joined the room before the first fault.
+    pub identity: String,
+    /// Time of the request.
+    pub from_ms: u64,
+    /// Time of the answer.
+    pub to_ms: u64,
+}
+
+/// Answers of the server API during a run.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ApiAnswers {
+    /// Answers with the requested room or participant.
+    pub found: u64,
+    /// Requests that ended with `unavailable`, or at a node that was down.
+    pub unavailable: u64,
+    /// All other answers.
+    pub missing: Vec<MissingAnswer>,
+}
+
 /// History of one run.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct History {
@@ -219,6 +247,9 @@ pub struct History {
     /// Recorded periods.
     #[serde(default)]
     pub recordings: Vec<RecordedPeriods>,
+    /// Answers of the server API.
+    #[serde(default)]
+    pub api: ApiAnswers,
 }
 
 impl History {

@@ -2,10 +2,10 @@
 //! cluster has to recover. Returns the history for the invariants.
 
 use crate::fault::Fault;
-use crate::history::{History, ResourceUsage, UsageChange};
+use crate::history::{ApiAnswers, History, ResourceUsage, UsageChange};
 use crate::plan::{Size, Step, initial_bots, recorded_rooms};
 use crate::scenario::Scenario;
-use crate::testbed::{Testbed, TestbedError, TestbedOptions};
+use crate::testbed::{ApiPoller, Testbed, TestbedError, TestbedOptions};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
@@ -94,8 +94,14 @@ pub async fn run(options: &RunOptions, print: impl Fn(&str)) -> Result<History, 
         faults_start_ms,
         ..History::default()
     };
+    let nodes = testbed.nodes.iter().map(|node| (node.name.clone(), node.http())).collect();
+    let participants = initial_bots(*size).into_iter().map(|bot| (bot.room, bot.identity)).collect();
+    let poller = ApiPoller::start(testbed.clock, nodes, participants);
     inject_faults(&mut testbed, &mut history, &steps, &print).await?;
     recover(&mut testbed, &mut history, &print).await;
+    history.api = poller.stop();
+    let ApiAnswers { found, unavailable, missing } = &history.api;
+    print(&format!("server API: {found} found, {} missing, {unavailable} without an answer", missing.len()));
     history.resource_usage = usage_changes(&testbed.baseline, &testbed.resource_usage().await);
     finish(testbed, &mut history).await;
     Ok(history)

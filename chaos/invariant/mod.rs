@@ -2,6 +2,7 @@
 //! invariant with a valid history into which they put one violation.
 
 mod admission;
+mod api_answers;
 mod chat;
 mod fault_isolation;
 mod identity;
@@ -96,6 +97,11 @@ pub const INVARIANTS: &[Invariant] = &[
         name: "admission",
         promise: "a join succeeds or is refused with a time for the next attempt",
         judge: admission::judge,
+    },
+    Invariant {
+        name: "answers",
+        promise: "the server API reports no existing room or participant as missing, even if any one node fails",
+        judge: api_answers::judge,
     },
 ];
 

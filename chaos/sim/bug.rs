@@ -23,11 +23,15 @@ pub enum Bug {
     NeverAnswers,
     /// A host drops some reliable messages.
     SwallowsMessages,
+    /// A caller of the server API reports a room as missing if its host does not answer.
+    SilenceMeansMissing,
+    /// A caller of the server API repeats a change as a new call.
+    RepeatsChanges,
 }
 
 impl Bug {
     /// All deliberate bugs.
-    pub const ALL: [Self; 9] = [
+    pub const ALL: [Self; 11] = [
         Self::KeepsServing,
         Self::LosesAcknowledged,
         Self::KeepsGhosts,
@@ -37,6 +41,8 @@ impl Bug {
         Self::DiesWithOthers,
         Self::NeverAnswers,
         Self::SwallowsMessages,
+        Self::SilenceMeansMissing,
+        Self::RepeatsChanges,
     ];
 
     /// The name of the invariant that detects the bug.
@@ -52,6 +58,8 @@ impl Bug {
             Self::DiesWithOthers => "rooms outlive others",
             Self::NeverAnswers => "bounded",
             Self::SwallowsMessages => "messages arrive",
+            Self::SilenceMeansMissing => "true answers",
+            Self::RepeatsChanges => "applied once",
         }
     }
 }

@@ -1,5 +1,6 @@
 //! Performs the effects of placement cores in the simulated world.
 
+use crate::applications::API_REQUESTS;
 use crate::bug::Bug;
 use crate::event::Phase;
 use crate::migration::{RoomOrigin, record_target};
@@ -21,6 +22,10 @@ impl World {
         self.trace(format_args!("node {node} {effect:?}"));
         match effect {
             Effect::Send { to, message, urgency } => self.send(node, &to, message, urgency),
+            Effect::Located { request, result } if request >= API_REQUESTS => self.call_located(request, result),
+            Effect::Attached { request, result } if request >= API_REQUESTS => {
+                self.call_attached(node, request, result)
+            }
             Effect::Located { request, result } => self.located(node, request, result),
             Effect::StartRoom { room, epoch, replica_at } => {
                 self.start_room(node, room, epoch, replica_at.as_ref(), false);

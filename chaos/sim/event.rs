@@ -109,6 +109,10 @@ pub(crate) enum Event {
     ClientTick {
         client: usize,
     },
+    /// An application starts a call, or checks the pending one.
+    ApplicationTick {
+        application: usize,
+    },
     /// A client receives the new host of its room.
     ClientRedirected {
         client: usize,

@@ -58,6 +58,7 @@ impl World {
             }
             Event::Boot { node } => self.boot(node),
             Event::ClientTick { client } => self.client_tick(client),
+            Event::ApplicationTick { application } => self.application_tick(application),
             Event::ClientRedirected { client, host, winner, epoch } => {
                 let there = matches!(self.clients[client].stage, Stage::Connected { host: at, .. } if at == host);
                 if there {

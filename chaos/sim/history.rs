@@ -26,6 +26,7 @@ impl World {
             return self.run_balanced();
         }
         self.schedule_faults(come);
+        self.start_applications(come);
         // Keep at least two clients per room.
         let first = self.plan.clients.saturating_sub(VANISHING_CLIENTS).max(2 * self.plan.rooms);
         for client in first..self.plan.clients {

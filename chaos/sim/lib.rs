@@ -1,4 +1,4 @@
-//! Simulation of whole clusters in virtual time: placement cores, rooms with their replicas, and clients, under late
+//! Simulation of whole clusters in virtual time: placement cores, rooms with their replicas, clients and applications, under late
 //! views, delays, broken links, lost acknowledgements, crashes, pauses, partitions, duplicate nodes, drains, moves and
 //! load balancing. A seed determines the whole history. After the faults the cluster heals, and the invariants are
 //! checked.
@@ -6,6 +6,7 @@
 //! The simulation contains no sockets, foca, chitchat or media. `membership` creates the nodes' views with measured
 //! delays.
 
+mod applications;
 mod balanced_run;
 mod bug;
 mod campaign;

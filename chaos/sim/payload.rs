@@ -3,6 +3,7 @@
 use starling_cluster::member::MemberId;
 use starling_placement::{Epoch, Input};
 use starling_rooms::simulation::{Replica, ReplicationMessage, RoomRequest};
+use starling_rooms::{Attempt, HostReply, RoomCall};
 
 /// A payload between two nodes, or of a node to itself.
 #[derive(Debug)]
@@ -13,6 +14,10 @@ pub(crate) enum Payload {
     Replication { from: MemberId, message: ReplicationMessage },
     /// A client's request to its room, forwarded by the signal node.
     Request { room: String, request: RoomRequest },
+    /// An attempt to deliver a call of the server API.
+    Call { request: u64, room: String, attempt: Attempt, call: RoomCall },
+    /// The reply to [`Payload::Call`].
+    CallReply { request: u64, reply: HostReply },
     /// Requests the replica of a room.
     Fetch { from: MemberId, room: String, epoch: Epoch },
     /// The answer to [`Payload::Fetch`].

@@ -30,6 +30,8 @@ pub struct Plan {
     pub crowded: bool,
     /// Loads become uneven, and rooms move for balance. Such a history is long and has no drains or operators' moves.
     pub balanced: bool,
+    /// Applications use the server API.
+    pub applications: bool,
     /// A deliberate bug of all nodes.
     pub bug: Option<Bug>,
     /// Numbers of the faults and moves that are left out.
@@ -55,6 +57,7 @@ impl Default for Plan {
             calm_ms: 3_000,
             crowded: false,
             balanced: false,
+            applications: false,
             bug: None,
             skipped: BTreeSet::new(),
             story: false,
@@ -138,6 +141,10 @@ pub struct Report {
     pub waiting: u64,
     /// Moves for balance.
     pub balanced: u64,
+    /// Calls of the server API with an answer.
+    pub calls_answered: u64,
+    /// Calls of the server API without one, or whose node failed.
+    pub calls_unavailable: u64,
 }
 
 impl Plan {
@@ -148,14 +155,21 @@ impl Plan {
         Self { nodes, ..Self::default() }
     }
 
-    /// The plan of a seed in a campaign: one in 50 has a crowded cluster, one in 100 a balanced one.
+    /// The plan of a seed in a campaign: one in 50 has a crowded cluster, one in 100 a balanced one, and one in 10 applications.
     #[must_use]
     pub fn mixed(seed: u64) -> Self {
         match seed % 100 {
             99 => Self::balanced(seed),
             24 | 74 => Self::crowded(seed),
+            2 | 10 | 21 | 31 | 43 | 50 | 62 | 73 | 84 | 94 => Self::with_applications(seed),
             _ => Self::of_seed(seed),
         }
+    }
+
+    /// The usual plan of a seed, with applications that use the server API.
+    #[must_use]
+    pub fn with_applications(seed: u64) -> Self {
+        Self { applications: true, ..Self::of_seed(seed) }
     }
 
     /// The plan of a seed for a cluster that balances its loads.
@@ -179,7 +193,7 @@ impl Report {
         self.migration_fault_hits.iter_mut().zip(other.migration_fault_hits).for_each(|(sum, of)| *sum += of);
         self.faults.iter_mut().zip(other.faults).for_each(|(sum, of)| *sum += of);
         self.waiting = self.waiting.max(other.waiting);
-        let sums: [(&mut u64, u64); 28] = [
+        let sums: [(&mut u64, u64); 30] = [
             (&mut self.messages, other.messages),
             (&mut self.placed, other.placed),
             (&mut self.replaced, other.replaced),
@@ -207,6 +221,8 @@ impl Report {
             (&mut self.duplicates, other.duplicates),
             (&mut self.missed, other.missed),
             (&mut self.balanced, other.balanced),
+            (&mut self.calls_answered, other.calls_answered),
+            (&mut self.calls_unavailable, other.calls_unavailable),
             (&mut self.relieved_ms, other.relieved_ms),
         ];
         for (sum, of) in sums {

@@ -81,6 +81,7 @@ impl World {
                         self.schedule(at, Event::ClientRedirected { client: *client, host: node, winner, epoch });
                     }
                 }
+                Output::CallReply { number, reply } => self.send_call_reply(node, number, reply),
                 Output::Closed => goes_on = false,
                 Output::Answer { number, answer, .. } if number < MERGE_CALLS => {
                     self.send_response(node, &room, number, answer, false);

@@ -96,6 +96,7 @@ impl World {
                     self.send_response(node, room, number, answer, is_acknowledged);
                 }
             }
+            Output::CallReply { number, reply } => self.send_call_reply(node, number, reply),
             Output::Data { to, sender, sequence } => self.receive_data(node, room, &to, &sender, sequence),
             Output::Load(participants) => self.input(node, Input::RoomLoad { room: room.to_owned(), participants }),
             Output::Ended { sid } => self.session_ended(node, room, &sid),

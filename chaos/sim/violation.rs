@@ -33,6 +33,10 @@ pub enum BrokenInvariant {
     Unbounded(String),
     /// A room moved for balance before it had rested.
     PingPong(String),
+    /// The server API reported an existing room as missing.
+    FalseAnswer(String),
+    /// A change of the server API was applied more than once.
+    AppliedTwice(String),
 }
 
 impl BrokenInvariant {
@@ -55,6 +59,8 @@ impl BrokenInvariant {
             Self::MessageLost(_) => "messages arrive",
             Self::Unbounded(_) => "bounded",
             Self::PingPong(_) => "no ping-pong",
+            Self::FalseAnswer(_) => "true answers",
+            Self::AppliedTwice(_) => "applied once",
         }
     }
 }

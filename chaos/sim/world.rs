@@ -1,5 +1,6 @@
 //! The simulated world: nodes, links, clients, scheduled events, one clock and one source of random numbers.
 
+use crate::applications::Application;
 use crate::client::Client;
 use crate::event::{Due, MigrationFault};
 use crate::fingerprint::Fingerprint;
@@ -11,7 +12,7 @@ use rand::SeedableRng;
 use rand::rngs::SmallRng;
 use starling_cluster::member::{MemberId, NodeId};
 use starling_placement::Epoch;
-use starling_rooms::simulation::{Fact, Replica, RoomKind};
+use starling_rooms::simulation::{Fact, Replica, RoomKind, RoomRequest};
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::time::Instant;
 
@@ -52,6 +53,9 @@ pub(crate) struct World {
     pub(crate) network: Network,
     pub(crate) nodes: Vec<Node>,
     pub(crate) clients: Vec<Client>,
+    pub(crate) applications: Vec<Application>,
+    /// Calls that wait at their hosts for placement, with their rooms, by request.
+    pub(crate) attaching_calls: BTreeMap<u64, (String, RoomRequest)>,
     /// The host of each room and epoch, for the whole history.
     pub(crate) serving: BTreeMap<(String, Epoch), MemberId>,
     /// The target of each room and epoch of a migration, for the whole history.
@@ -117,6 +121,8 @@ impl World {
             network: Network::new(plan.nodes),
             nodes,
             clients: Vec::new(),
+            applications: Vec::new(),
+            attaching_calls: BTreeMap::new(),
             serving: BTreeMap::new(),
             migration_targets: BTreeMap::new(),
             migration_nodes: BTreeMap::new(),

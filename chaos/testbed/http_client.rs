@@ -64,8 +64,23 @@ pub async fn post_admin(address: &str, part: &str, body: &Value, timeout: Durati
     Ok(serde_json::from_str(&request(address, &format!("/admin/api/v1/{part}"), Some(body), timeout).await?)?)
 }
 
+/// Calls a method of `livekit.RoomService`.
+///
+/// # Errors
+/// [`HttpError`] as for [`request`], or if the response is not JSON.
+pub async fn call_room_service(
+    address: &str,
+    method: &str,
+    body: &Value,
+    timeout: Duration,
+) -> Result<Value, HttpError> {
+    let path = format!("/twirp/livekit.RoomService/{method}");
+    Ok(serde_json::from_str(&request(address, &path, Some(body), timeout).await?)?)
+}
+
 async fn exchange(address: &str, path: &str, body: Option<&Value>) -> std::io::Result<String> {
-    let video = VideoGrants { room_record: true, ..VideoGrants::default() };
+    let room = body.and_then(|body| body["room"].as_str()).unwrap_or_default().to_owned();
+    let video = VideoGrants { room_record: true, room_list: true, room_admin: true, room, ..VideoGrants::default() };
     let claims =
         Claims { sub: "chaos".into(), exp: TOKEN_EXPIRY, admin: "operator".into(), video, ..Claims::default() };
     let (key, secret) = crate::bot::KEY;

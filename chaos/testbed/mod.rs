@@ -1,6 +1,7 @@
 //! Testbed: a cluster of real node processes with their network, a load balancer and bots. Faults and invariants are
 //! elsewhere.
 
+mod api_poller;
 mod delay;
 mod fd_store;
 pub mod http_client;
@@ -9,6 +10,7 @@ mod node;
 mod recordings;
 mod reports;
 
+pub use api_poller::ApiPoller;
 pub use delay::LinkDelay;
 pub use namespaces::{DropRule, Namespaces};
 pub use node::{Node, Signal};

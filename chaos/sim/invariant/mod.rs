@@ -2,6 +2,7 @@
 //! those of crowded clusters in `crowded_run`.
 
 pub(crate) mod acknowledged;
+mod api_answers;
 mod balance;
 mod bounds;
 mod ghosts;

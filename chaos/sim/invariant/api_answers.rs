@@ -1,0 +1,72 @@
+//! The server API gives true answers: a room that exists is not reported as missing, and an acknowledged change was applied once
+//! and is at another node.
+
+use crate::violation::BrokenInvariant;
+use crate::world::World;
+use starling_rooms::RoomAnswer;
+use starling_rooms::simulation::room_sid;
+
+/// Time after the start of a node in which an acknowledgement of its former process may still count, milliseconds.
+const RESTART_MS: u64 = 2_000;
+
+impl World {
+    /// A room that has the same sid before and after it was reported as missing has existed all the time.
+    pub(crate) fn judge_answer(&mut self, application: usize, answer: RoomAnswer) {
+        self.report.calls_answered += 1;
+        let Some(caller) = self.applications[application].call.as_ref().map(|call| call.node) else { return };
+        let room = self.applications[application].room.clone();
+        if answer == RoomAnswer::Nothing {
+            self.narrate(format_args!("node {caller} answers that {room} does not exist"));
+            if self.could_find(caller, &room) {
+                self.applications[application].missing_at.get_or_insert(self.now);
+            }
+        } else if let Some(sid) = room_sid(answer) {
+            let known = &mut self.applications[application];
+            let is_same = known.sid.replace(sid.clone()) == Some(sid);
+            if let Some(at) = known.missing_at.take().filter(|_| is_same) {
+                self.report_violation(BrokenInvariant::FalseAnswer(format!("{room} was reported missing at {at} ms")));
+            }
+        }
+    }
+
+    /// Whether at most one node is out of the caller's reach, and another one has the room or its replica.
+    fn could_find(&self, caller: usize, room: &str) -> bool {
+        let is_near = |peer: &usize| {
+            let seen = &self.nodes[caller].peers[*peer];
+            *peer == caller || (self.reaches(caller, *peer) && seen.linked && seen.boot == Some(self.nodes[*peer].boot))
+        };
+        let near: Vec<usize> = (0..self.nodes.len()).filter(is_near).collect();
+        let has_room = |peer: &usize| {
+            let node = &self.nodes[*peer];
+            node.rooms.contains_key(room) || !node.replica_store.held(room, self.instant()).is_empty()
+        };
+        near.len() + 1 >= self.nodes.len() && near.iter().any(has_room)
+    }
+
+    /// A host acknowledges an application's message.
+    pub(crate) fn judge_change(&mut self, application: usize, host: usize) {
+        let known = &self.applications[application];
+        let (Some(call), Some(actor)) = (&known.call, self.nodes[host].rooms.get(&known.room)) else { return };
+        let (room, number) = (&known.room, call.number);
+        // Two hosts of one room may both apply a call.
+        let had_two_hosts = self.conflicts_at.get(room).is_some_and(|at| *at >= call.started_at);
+        let times = actor.core.document().count_message(number);
+        let is_calm = self.nodes.iter().all(|node| node.up && node.ready_at + RESTART_MS < self.now);
+        let others = (0..self.nodes.len()).filter(|other| *other != host);
+        let is_replicated =
+            || others.flat_map(|other| self.documents_at(other, room)).any(|it| it.has_call(&number.to_string()));
+        let is_contested = self.nodes.iter().filter(|node| node.rooms.contains_key(room)).count() > 1;
+        if times > 1 && !had_two_hosts {
+            self.report_violation(BrokenInvariant::AppliedTwice(format!("{room} has message {number} {times} times")));
+        } else if is_calm
+            && !is_contested
+            && self.plan.bug.is_none()
+            && actor.core.standby().is_some()
+            && !is_replicated()
+        {
+            self.report_violation(BrokenInvariant::AcknowledgedLost(format!(
+                "message {number} to {room} is only at its host"
+            )));
+        }
+    }
+}
