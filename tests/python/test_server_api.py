@@ -9,10 +9,10 @@ import time
 import pytest
 from livekit import api
 from livekit.protocol.models import DataPacket, ParticipantPermission, TrackSource
-from node import sign
+from node import sign, token
 from test_clients import participants, until
 
-from cluster import cluster_of, get, rooms
+from cluster import cluster_of, get, operate, rooms
 
 KEY = ("devkey", "secret")
 REMOTE_UNMUTE = "--set=room.enable_remote_unmute=true"
@@ -114,6 +114,28 @@ async def test_room_settings_survive_their_host_before_the_first_join(room_name)
             async with service(living) as room:
                 (listed,) = (await room.list_rooms(api.ListRoomsRequest(names=[room_name]))).rooms
             assert (listed.max_participants, listed.empty_timeout, listed.num_participants) == (2, 600, 1)
+
+
+@pytest.mark.gate
+async def test_removal_revokes_every_token_before_its_time(node, room_name):
+    now = int(time.time())
+    async with service(node) as room, participants(node, room_name, True, "ada"):
+        await room.remove_participant(api.RoomParticipantIdentity(room=room_name, identity="ada", revoke_token_ts=now))
+    tokens = [token(room_name, "ada", nbf=now - age) for age in (3600, 5, 1, 0)] + [token(room_name, "bob")]
+    assert [get(node, "/rtc/validate", each)[0] for each in tokens] == [401, 401, 401, 200, 200]
+
+
+async def test_acknowledged_mute_survives_the_host(room_name):
+    with cluster_of("one", "two", "three") as cluster:
+        entry = cluster.nodes["one"]
+        async with service(entry) as room, participants(entry, room_name, True, "ada") as (ada,):
+            sid = await ada.publish_audio()
+            await until("the track is announced", lambda: rooms(entry)[room_name]["participants"][0]["tracks"])
+            operate(entry, f"rooms/{room_name}/move", to="two")
+            who = api.RoomParticipantIdentity(room=room_name, identity="ada")
+            await room.mute_published_track(api.MuteRoomTrackRequest(room=room_name, identity="ada", track_sid=sid, muted=True))
+            cluster.nodes["two"].kill()
+            assert [track.muted for track in (await room.get_participant(who)).tracks] == [True]
 
 
 def test_unknown_methods_are_answered_in_json(node):

@@ -1,0 +1,29 @@
+"""The server API gives the true answer or `unavailable` while rooms move and their hosts are killed or frozen."""
+
+import pytest
+from api_polling import poll_during_faults
+from node import BINARY
+from released import FOLDER, Release
+
+# The last release that reported a room which it could not reach as missing.
+FAULTY_RELEASE = FOLDER / "9894c0e"
+
+
+@pytest.mark.gate("short")
+@pytest.mark.parametrize(
+    ("moves", "kills", "freezes"), [pytest.param(5, 1, 0, id="short"), pytest.param(50, 10, 10, id="full", marks=pytest.mark.timeout(1200))]
+)
+async def test_api_gives_no_false_answer(moves, kills, freezes, say):
+    counts = await poll_during_faults(BINARY, moves, kills, freezes)
+    say(f"{moves} moves, {kills} kills, {freezes} freezes: {counts}")
+    for reason, times in counts.unavailable.items():
+        say(f"{times} unavailable in {reason}")
+    assert not counts.false, "\n".join(counts.false)
+    assert counts.unavailable.total() * 20 < counts.answers, "calls wait for their rooms"
+
+
+@pytest.mark.skipif(not FAULTY_RELEASE.exists(), reason=f"needs {FAULTY_RELEASE}")
+async def test_polling_finds_the_false_answers_of_a_faulty_release(say):
+    counts = await poll_during_faults(Release(FAULTY_RELEASE).binary(), moves=5, kills=1, freezes=1)
+    say(f"{FAULTY_RELEASE.name}, 5 moves, 1 kill, 1 freeze: {counts}")
+    assert counts.false
