@@ -17,6 +17,9 @@ trusted_proxies: []
 path_prefix: ""
 # Region of this node; clients and other nodes receive it.
 region: ""
+# Whether participants may store data blobs for others to fetch.
+enable_participant_data_blob: true
+
 # Development mode (--dev): HTTP and media listen on loopback unless bind_addresses is set, the key devkey with the
 # secret `secret` is accepted if no keys are set, and /meet gets its tokens from the node. Never use it in production.
 development: false
@@ -145,6 +148,9 @@ rtc:
     enabled: true
     # Whether videos pause when even their lowest layers exceed the bandwidth.
     allow_pause: false
+  # A client that reads reliable data messages slowly slows their senders. Below this rate, in bit/s, it loses messages instead.
+  # 0 = it loses none, and has to reconnect if it stays below 32 kbit/s while 4 MiB wait for it.
+  datachannel_slow_threshold: 0
   # Media worker threads, at most 62, and not more than UDP ports; 0 = one per core.
   workers: 0
   # Peers of a room on its first media worker before further ones go to other workers; 0 = a room uses one worker.

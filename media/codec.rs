@@ -273,7 +273,7 @@ pub struct Candidate {
     pub reflexive: bool,
 }
 
-/// LiveKit's data channels, by label.
+/// Data channels, by label.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub enum Channel {
     /// `_reliable`: ordered, reliable.
@@ -282,10 +282,12 @@ pub enum Channel {
     Lossy,
     /// `_data_track`: unordered, no retransmission.
     DataTrack,
+    /// Any other label. The server only receives on such channels, and their messages are an application's own bytes.
+    Custom,
 }
 
 impl Channel {
-    /// All channels, in the order in which the server opens them.
+    /// LiveKit's channels, in the order in which the server opens them.
     pub const ALL: [Self; 3] = [Self::Reliable, Self::Lossy, Self::DataTrack];
 
     /// The channel's label.
@@ -295,6 +297,7 @@ impl Channel {
             Self::Reliable => "_reliable",
             Self::Lossy => "_lossy",
             Self::DataTrack => "_data_track",
+            Self::Custom => "",
         }
     }
 

@@ -1,8 +1,11 @@
 //! Messages between the control plane and the media workers: `MediaCommand` to a worker, `MediaEvent` from it.
 
+mod credit;
 mod event;
 mod snapshot;
 
+pub use credit::Credit;
+pub(crate) use credit::SenderWindow;
 pub use event::{MediaEvent, PeerEnd, Quality, SpeakerLevel};
 pub use snapshot::{
     FeedbackCounts, KindCounts, LayerSnapshot, PeerSnapshot, SubscriptionSnapshot, WorkerLoad, WorkerSnapshot,
@@ -99,7 +102,7 @@ pub enum MediaCommand {
         peers: Vec<PeerId>,
         /// Channel.
         channel: Channel,
-        /// Message.
+        /// Message. With [`Credit::attach`], a slow receiver slows the message's sender.
         payload: Bytes,
     },
     /// Sets the data channels that the client opened before this peer existed, as [`Channels::Existing`] does, when the

@@ -57,6 +57,8 @@ pub struct MediaConfig {
     pub workers: usize,
     /// Whether clients with little bandwidth receive lower layers.
     pub congestion_control: bool,
+    /// Rate in bit/s below which a client loses reliable messages; 0 = none.
+    pub slow_reader_threshold: u64,
     /// Whether videos pause that do not fit.
     pub allow_pause: bool,
     /// What counts as speech.
@@ -94,6 +96,7 @@ impl MediaConfig {
             // The first character of an ICE username, one of 62 letters and digits, identifies the worker.
             workers: workers.clamp(1, 62),
             congestion_control: rtc.congestion_control.enabled,
+            slow_reader_threshold: rtc.datachannel_slow_threshold,
             allow_pause: rtc.congestion_control.allow_pause,
             speech: SpeechThreshold {
                 active_level: config.audio.active_level,
@@ -209,6 +212,7 @@ pub async fn start(config: &MediaConfig) -> Result<Media, MediaStartError> {
         allow_pause: config.allow_pause,
         speech: config.speech,
         congestion_control: config.congestion_control,
+        slow_reader_threshold: config.slow_reader_threshold,
         test_switches: config.test_switches,
         ..worker::MediaConfig::default()
     };

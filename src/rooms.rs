@@ -399,6 +399,7 @@ pub fn rooms_config(
     rooms.ping_timeout_s = config.signal.ping_timeout;
     rooms.dynacast_pause_delay = config.video.dynacast_pause_delay;
     rooms.ice_lite = config.rtc.use_ice_lite;
+    rooms.data_blobs = config.enable_participant_data_blob;
     rooms.spread_peers = match config.rtc.spread_peers {
         0 => usize::MAX,
         peers => limit(peers),

@@ -3,6 +3,7 @@
 use crate::node_context::NodeContext;
 use crate::participant::ParticipantMessage;
 use crate::room::RoomMessage;
+use crate::room::data::as_data_packet;
 use crate::session::Admission;
 use starling_media::command::MediaEvent;
 use starling_media::id::PeerId;
@@ -11,6 +12,8 @@ use tokio::sync::mpsc;
 
 /// Data messages that may wait in a room's mailbox; further ones are dropped and counted.
 pub(crate) const ROOM_DATA_WAITING_MAX: usize = 8_192;
+/// The same for reliable messages, whose senders are slowed long before: the windows of 32 senders.
+const ROOM_RELIABLE_WAITING_MAX: usize = 65_536;
 
 /// Runs until the media workers end.
 pub(crate) async fn run(context: Arc<NodeContext>, mut events: mpsc::Receiver<MediaEvent>) {
@@ -32,14 +35,16 @@ fn route(context: &NodeContext, event: MediaEvent) {
                 let _ = entry.actor.cast(RoomMessage::ExportBarrier);
             }
         }
-        MediaEvent::Data { peer, channel, payload } => {
+        MediaEvent::Data { peer, channel, payload, credit } => {
             let Some(owner) = context.peers.get(&peer).map(|entry| entry.clone()) else { return };
             let Some(room) = context.rooms.get(&owner.room) else { return };
-            let Some(admission) = Admission::take(&room.data_waiting, ROOM_DATA_WAITING_MAX) else {
+            let limit = if credit.is_some() { ROOM_RELIABLE_WAITING_MAX } else { ROOM_DATA_WAITING_MAX };
+            let Some(admission) = Admission::take(&room.data_waiting, limit) else {
                 metrics::counter!("starling_actors_data_dropped_total", "reason" => "overload").increment(1);
                 return;
             };
-            let _ = room.actor.cast(RoomMessage::Data { sid: owner.sid, channel, payload, admission });
+            let (channel, payload) = as_data_packet(channel, payload);
+            let _ = room.actor.cast(RoomMessage::Data { sid: owner.sid, channel, payload, credit, admission });
         }
         MediaEvent::PeerConnected { peer }
         | MediaEvent::PathChanged { peer, .. }

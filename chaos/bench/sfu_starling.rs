@@ -55,6 +55,7 @@ fn serve(plane: &MediaPlane, index: u32, join: &Join) -> io::Result<Answerer> {
             ssrc: FIRST_SSRC + 2 * index,
             rtx_ssrc: FIRST_SSRC + 2 * index + 1,
             stereo: false,
+            other_codecs: Vec::new(),
             may_build_red: false,
         }),
     }

@@ -1,5 +1,6 @@
 //! Events that a media worker reports to the control plane.
 
+use super::Credit;
 use crate::codec::{Channel, Codec};
 use crate::id::{PeerId, RoomKey, TrackKey};
 use bytes::Bytes;
@@ -14,8 +15,8 @@ pub enum PeerEnd {
     /// No authenticated ICE message arrived within the consent time (RFC 7675), the connection was not established in
     /// time, or an ICE-TCP client could not follow its peer to another worker.
     ConsentExpired,
-    /// The peer cannot continue: a protocol library or the worker panicked, the worker has too many peers, or the peer
-    /// was exported while it was still connecting.
+    /// The peer cannot continue: a protocol library or the worker panicked, the worker has too many peers, the peer
+    /// was exported while it was still connecting, or its client does not read its reliable messages.
     Fault,
 }
 
@@ -78,6 +79,8 @@ pub enum MediaEvent {
         channel: Channel,
         /// The message.
         payload: Bytes,
+        /// Its part of the sender's window, if the channel is reliable.
+        credit: Option<Credit>,
     },
     /// The first packet of a layer of a published track arrived.
     LayerStarted {

@@ -267,7 +267,7 @@ impl Answerer {
     fn sender(&self, section: &AnsweredSection) -> Option<SendSection> {
         let subscription = self.subscriptions.iter().find(|s| s.mid.as_ref() == Some(&section.mid))?;
         let SubscribedTrack { track, kind, ssrc, rtx_ssrc, may_build_red, .. } = subscription.track;
-        let (mid, payloads) = (section.mid.clone(), section.payloads.clone());
+        let (mid, payloads) = (section.mid.clone(), section.sent_payloads(&subscription.track));
         Some(SendSection {
             mid,
             track,
@@ -350,11 +350,13 @@ impl Answerer {
             retired: same.is_some_and(|b| b.publishing.retired),
             sdp_cid,
         };
+        // `addTrack` takes over a receiving section, which then carries its subscription and the new track.
+        let is_shared = section.direction == Direction::SendRecv && before.is_some_and(|b| b.receiving.needs_inactive);
         AnsweredSection {
             mid: section.mid.clone(),
             kind: section.media.kind().filter(|_| receivable),
             receiving: Receiving {
-                available: self.single && receivable && section.direction == Direction::RecvOnly,
+                available: self.single && receivable && (section.direction == Direction::RecvOnly || is_shared),
                 needs_inactive: before.is_some_and(|b| b.receiving.needs_inactive),
                 was_used: before.is_some_and(|b| b.receiving.was_used),
             },
@@ -396,7 +398,8 @@ impl Answerer {
         let binding = answered.publishing.binding.clone();
         let track = binding.as_ref().and_then(|b| self.tracks.iter().find(|known| known.track.track == b.track));
         let track = track.map(|announced| &announced.track);
-        let list = match subscription {
+        let publishes = answered.publishing.active && !answered.publishing.retired;
+        let list = match subscription.filter(|_| !publishes) {
             Some(subscription) => codec_selection::for_subscriber(&answered.usable, subscription),
             None => codec_selection::for_publisher(
                 answered.usable.clone(),
@@ -404,9 +407,9 @@ impl Answerer {
                 binding.and_then(|binding| binding.codec),
             ),
         };
-        let publishes = answered.publishing.active && !answered.publishing.retired;
         let direction = match (subscription, publishes) {
-            (Some(_), _) => Direction::SendOnly,
+            (Some(_), true) => Direction::SendRecv,
+            (Some(_), false) => Direction::SendOnly,
             (None, true) => Direction::RecvOnly,
             (None, false) => Direction::Inactive,
         };
@@ -422,7 +425,7 @@ impl Answerer {
             direction,
             payloads: list
                 .into_iter()
-                .map(|accepted| local_payload(kind, accepted, track, subscription, single))
+                .map(|accepted| local_payload(kind, accepted, track, subscription.filter(|_| !publishes), single))
                 .collect(),
             flexfec_pt: answered.flexfec.map(|flexfec| flexfec.pt),
             extensions: extensions::answered(offered, ids),

@@ -1,11 +1,11 @@
 //! State of one section on a peer connection on which the client makes the offers.
 
 use crate::codec::{Codec, FlexFec, Kind, Payload, ReceiveSection};
-use crate::sdp::PublishedSection;
-use crate::sdp::codec_selection::UsablePayload;
+use crate::sdp::codec_selection::{self, UsablePayload};
 use crate::sdp::published_tracks::Publishing;
 use crate::sdp::remote_description::Section;
 use crate::sdp::subscribed_tracks::Receiving;
+use crate::sdp::{PublishedSection, SubscribedTrack};
 
 /// One section of the client's last offer and of its answer.
 #[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
@@ -57,6 +57,16 @@ impl AnsweredSection {
             ssrcs: self.ssrcs.clone(),
             flexfec: self.flexfec,
         })
+    }
+
+    /// Payload types of a subscription here. If the client also publishes here, the answer has more than one for each codec.
+    pub(super) fn sent_payloads(&self, track: &SubscribedTrack) -> Vec<Payload> {
+        if !self.publishing.active {
+            return self.payloads.clone();
+        }
+        let answered: Vec<UsablePayload> =
+            self.usable.iter().filter(|usable| self.payloads.contains(&usable.payload)).cloned().collect();
+        codec_selection::for_subscriber(&answered, track).into_iter().map(|chosen| chosen.payload).collect()
     }
 
     pub(super) fn published(&self) -> Option<PublishedSection> {

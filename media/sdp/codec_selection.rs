@@ -148,7 +148,7 @@ fn mismatch(wanted: &str, offered: &Payload) -> Option<u8> {
 /// none of them.
 pub(super) fn for_subscriber(list: &[UsablePayload], track: &SubscribedTrack) -> Vec<UsablePayload> {
     let mut chosen: Vec<UsablePayload> = Vec::new();
-    let mut wanted = track.codecs.clone();
+    let mut wanted = track.listed_codecs();
     if wanted.iter().any(|(codec, _)| *codec == Codec::Red) && !wanted.iter().any(|(codec, _)| *codec == Codec::Opus) {
         // RED contains Opus, which is sent to subscribers without RED.
         wanted.push((Codec::Opus, String::new()));
@@ -167,7 +167,7 @@ pub(super) fn for_subscriber(list: &[UsablePayload], track: &SubscribedTrack) ->
             .min_by_key(|(mismatch, _)| *mismatch);
         chosen.extend(best.map(|(_, accepted)| accepted.clone()));
     }
-    chosen
+    if track.is_receivable(chosen.iter().map(|accepted| accepted.payload.codec)) { chosen } else { Vec::new() }
 }
 
 /// Returns the offered feedback messages that the answer accepts.

@@ -27,6 +27,7 @@ fn subscription() -> SubscribedTrack {
         ssrc: 1,
         rtx_ssrc: 2,
         stereo: false,
+        other_codecs: Vec::new(),
         may_build_red: true,
     }
 }

@@ -94,6 +94,10 @@ pub struct SubscribedTrack {
     pub kind: Kind,
     /// Codecs of the publisher, preferred ones first, each with its `a=fmtp` parameters (H264 profile).
     pub codecs: Vec<(Codec, String)>,
+    /// Codecs that the section lists after the track's own, although they are not sent: pion accepts in later sections only
+    /// the codecs of its first video section.
+    #[serde(default)]
+    pub other_codecs: Vec<Codec>,
     /// SSRC of the media.
     pub ssrc: u32,
     /// SSRC of the retransmissions.
@@ -106,6 +110,16 @@ pub struct SubscribedTrack {
 }
 
 impl SubscribedTrack {
+    /// The track's own codecs, and then the other ones.
+    fn listed_codecs(&self) -> Vec<(Codec, String)> {
+        self.codecs.iter().cloned().chain(self.other_codecs.iter().map(|codec| (*codec, String::new()))).collect()
+    }
+
+    /// Whether a client with these codecs can receive the track.
+    fn is_receivable(&self, mut codecs: impl Iterator<Item = Codec>) -> bool {
+        codecs.any(|codec| !self.other_codecs.contains(&codec))
+    }
+
     /// Takes the values of the same track in another state. A new stream id would end the browser's track, so the old one
     /// stays. Earlier versions of this server used `PA_…|camera`.
     fn replace_with(&mut self, track: Self) {

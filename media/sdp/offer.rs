@@ -325,7 +325,9 @@ impl Offerer {
                 }
             }
         }
-        if ours.accepted.is_empty() {
+        let accepted = ours.accepted.iter().map(|payload| payload.codec);
+        if !ours.track.as_ref().is_some_and(|track| track.is_receivable(accepted)) {
+            ours.accepted.clear();
             // The client cannot decode the track, or has rejected it: do not offer it again.
             self.refused.extend(ours.track.take());
             ours.offered_track = false;

@@ -54,7 +54,8 @@ const H264_FORMATS: [&str; 3] = [
 /// Returns the payload types that a section offers for a track: the publisher's codecs with retransmissions, and RED
 /// for audio.
 pub(super) fn for_track(track: &SubscribedTrack, policy: &CodecPolicy) -> Vec<LocalPayload> {
-    of_codecs(track.kind, track.codecs.clone(), track.stereo, policy)
+    let payloads = of_codecs(track.kind, track.listed_codecs(), track.stereo, policy);
+    if track.is_receivable(payloads.iter().map(|payload| payload.codec)) { payloads } else { Vec::new() }
 }
 
 /// Returns the payload types that a section of an earlier offer contained.

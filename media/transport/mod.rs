@@ -262,6 +262,16 @@ impl Transport {
         result
     }
 
+    /// Bytes of a data channel that the client has not acknowledged; `None` if the channel is not open.
+    pub fn buffered_amount(&mut self, channel: Channel) -> Option<usize> {
+        self.sctp.buffered_amount(channel).filter(|_| !self.ended)
+    }
+
+    /// Limits the SCTP receive window that the client is sent from now on. With `None`, its messages are not accepted at all.
+    pub fn limit_receive_window(&mut self, bytes: Option<usize>) {
+        self.sctp.receive_window = bytes;
+    }
+
     /// Restores data channels that the client opened on an earlier connection, with their SCTP streams. They need no
     /// DCEP handshake. Unless an association is up, a new INIT restarts the client's association after the DTLS
     /// handshake (RFC 9260 §5.2).

@@ -3,6 +3,7 @@
 
 mod channels;
 mod pending_init;
+mod receive_window;
 mod restart;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -57,10 +58,20 @@ impl ChannelStart {
 /// State of one data channel; its key is the SCTP stream.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(super) struct ChannelState {
-    /// `None` for a label that LiveKit does not define: the channel is accepted, its data is dropped.
+    /// `None` for a label that LiveKit does not define, and for a second channel with the same label.
     pub(super) channel: Option<Channel>,
+    /// The label is not one of LiveKit's. Older nodes could not read [`Channel::Custom`] in `channel`.
+    #[serde(default)]
+    pub(super) is_custom: bool,
     pub(super) reliability: Reliability,
     pub(super) open: bool,
+}
+
+impl ChannelState {
+    /// One of LiveKit's channels.
+    fn of(channel: Channel, open: bool) -> Self {
+        Self { channel: Some(channel), is_custom: false, reliability: Reliability::of(channel), open }
+    }
 }
 
 /// The SCTP part of a transport.
@@ -90,6 +101,10 @@ pub(super) struct Sctp {
     /// Messages sent during a restart, with their streams.
     queued: VecDeque<(u16, Bytes)>,
     queued_bytes: usize,
+    /// Limit of the receive window in bytes; `None` while the client's DATA chunks are refused.
+    pub(super) receive_window: Option<usize>,
+    /// The client's latest SACK has a small window.
+    has_small_window: bool,
     events: VecDeque<SctpEvent>,
     /// Number of ignored packets and messages.
     pub(super) dropped: u64,
@@ -138,6 +153,8 @@ impl Sctp {
             readable: BTreeSet::new(),
             queued: VecDeque::new(),
             queued_bytes: 0,
+            receive_window: Some(usize::MAX),
+            has_small_window: false,
             events: VecDeque::new(),
             dropped: 0,
         }
@@ -159,8 +176,12 @@ impl Sctp {
     }
 
     /// Handles one SCTP packet.
-    pub(super) fn handle(&mut self, now: Instant, packet: Vec<u8>) {
+    pub(super) fn handle(&mut self, now: Instant, mut packet: Vec<u8>) {
         if self.receive_from_previous(now, &packet) {
+            return;
+        }
+        if self.receive_window.is_none() && previous_association::has_data(&packet) {
+            // Without an acknowledgement, the client retransmits it.
             return;
         }
         let verdict = self.filter.check(&packet);
@@ -190,7 +211,9 @@ impl Sctp {
                 self.association = None;
                 self.readable.clear();
             }
-            Verdict::Pass => {}
+            Verdict::Pass => {
+                self.has_small_window = receive_window::halve_if_small(&mut packet).unwrap_or(self.has_small_window);
+            }
         }
         self.catch_panics(|sctp| {
             match sctp.endpoint.handle(now, VIRTUAL_PEER, None, Bytes::from(packet)) {
@@ -299,7 +322,7 @@ impl Sctp {
                 let open = Message::Open { reliability, label: channel.label().as_bytes() };
                 self.write(now, id, &Bytes::from(open.write()), Protocol::Dcep);
             }
-            self.channels.insert(id, ChannelState { channel: Some(channel), reliability, open: is_negotiated });
+            self.channels.insert(id, ChannelState::of(channel, is_negotiated));
         }
     }
 
@@ -335,6 +358,17 @@ impl Sctp {
         }
     }
 
+    /// Bytes of a channel that the client has not acknowledged; `None` if the channel is not open.
+    pub(super) fn buffered_amount(&mut self, channel: Channel) -> Option<usize> {
+        let (id, _) = self.stream_of(channel).filter(|(_, state)| state.open)?;
+        match &mut self.association {
+            Some((_, association)) if self.up => {
+                association.stream(id).and_then(|stream| stream.buffered_amount()).ok()
+            }
+            _ => Some(self.queued_bytes),
+        }
+    }
+
     /// Sends one binary message.
     pub(super) fn send(&mut self, now: Instant, channel: Channel, payload: &[u8]) -> Result<(), SendDataError> {
         if payload.len() > limits::MAX_MESSAGE {
@@ -344,11 +378,7 @@ impl Sctp {
             self.stream_of(channel).filter(|(_, state)| state.open).ok_or(SendDataError::NotOpen(channel))?;
         let reliable = state.reliability == Reliability::RELIABLE;
         let limit = if reliable { limits::RELIABLE_BUFFER } else { limits::LOSSY_BUFFER };
-        let waiting = match &mut self.association {
-            Some((_, association)) if self.up => association.stream(id).and_then(|stream| stream.buffered_amount()),
-            _ => Ok(self.queued_bytes),
-        };
-        let waiting = waiting.map_err(|_| SendDataError::NotOpen(channel))?;
+        let waiting = self.buffered_amount(channel).ok_or(SendDataError::NotOpen(channel))?;
         if waiting + payload.len() > limit {
             return Err(SendDataError::Full { channel, limit });
         }
@@ -374,8 +404,12 @@ impl Sctp {
             let Some((_, association)) = &mut sctp.association else { return };
             while let Some(transmit) = association.poll_transmit(now) {
                 if let Payload::RawEncode(packets) = transmit.message {
-                    out.extend(packets);
+                    let window = sctp.receive_window.unwrap_or(0);
+                    out.extend(packets.into_iter().map(|packet| receive_window::limit(packet, window)));
                 }
+            }
+            if sctp.has_small_window {
+                receive_window::request_sack(out);
             }
             if let Some(pending_init) = &mut sctp.pending_init {
                 pending_init.resend_init_ack(out);
@@ -410,9 +444,7 @@ mod tests {
     #[test]
     fn panic_in_rtc_sctp_is_reported_as_a_fault() {
         let mut sctp = Sctp::new(&Channels::OpenedByClient);
-        let reliable =
-            ChannelState { channel: Some(Channel::Reliable), reliability: Reliability::RELIABLE, open: true };
-        sctp.channels.insert(0, reliable);
+        sctp.channels.insert(0, ChannelState::of(Channel::Reliable, true));
         sctp.catch_panics(|_| panic!("a panic like one in rtc-sctp"));
         assert_eq!(sctp.poll_event(), Some(SctpEvent::Closed(Channel::Reliable)));
         assert_eq!(sctp.poll_event(), Some(SctpEvent::Fault));

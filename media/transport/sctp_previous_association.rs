@@ -8,8 +8,8 @@ use super::limits;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-const COMMON_HEADER: usize = 12;
-const DATA: u8 = 0;
+pub(super) const COMMON_HEADER: usize = 12;
+pub(super) const DATA: u8 = 0;
 /// Header of a DATA chunk (RFC 9260 §3.3.1).
 const DATA_HEADER: usize = 16;
 /// Flag of the first chunk of a message.
@@ -314,7 +314,7 @@ pub(super) fn has_data(packet: &[u8]) -> bool {
 }
 
 /// Iterates over the chunks of a packet as `(type, flags, chunk)`.
-fn chunks(packet: &[u8]) -> impl Iterator<Item = (u8, u8, &[u8])> {
+pub(super) fn chunks(packet: &[u8]) -> impl Iterator<Item = (u8, u8, &[u8])> {
     let mut rest = packet.get(COMMON_HEADER..).unwrap_or_default();
     std::iter::from_fn(move || {
         let (kind, flags, length) = header(rest)?;

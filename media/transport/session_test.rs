@@ -256,7 +256,7 @@ fn unconnected_and_silent_transports_time_out() {
 }
 
 #[test]
-fn unknown_and_excess_channels_are_limited_and_ignored() {
+fn custom_channels_carry_data_and_excess_channels_are_ignored() {
     let mut net = connected();
     net.client.open(net.now, 0, "chat", Reliability::RELIABLE);
     net.client.write(net.now, 0, b"x", Protocol::String);
@@ -268,6 +268,7 @@ fn unknown_and_excess_channels_are_limited_and_ignored() {
     net.run(1, |_| false);
     let acks = net.client.messages.iter().filter(|(_, _, bytes)| bytes[..] == [2]).count();
     assert_eq!(acks, limits::MAX_CHANNELS);
+    assert_eq!(net.received(Channel::Custom), [b"x"]);
     assert!(net.server.drops().sctp >= 1);
     let opened = net.events.iter().filter(|event| matches!(event, TransportEvent::ChannelOpen(_))).count();
     assert_eq!(opened, 1);

@@ -57,6 +57,8 @@ pub struct MediaConfig {
     pub speech: SpeechThreshold,
     /// Whether the bandwidth estimate limits the layers (`rtc.congestion_control.enabled`).
     pub congestion_control: bool,
+    /// Rate in bit/s below which a client loses reliable messages (`rtc.datachannel_slow_threshold`); 0 = none.
+    pub slow_reader_threshold: u64,
     /// Whether to prefer AEAD_AES_128_GCM; `false` allows only AES_CM_128_HMAC_SHA1_80.
     pub gcm: bool,
     /// Whether [`crate::command::MediaCommand::Impair`] is accepted (for tests and chaos runs).
@@ -92,6 +94,7 @@ impl Default for MediaConfig {
             allow_pause: false,
             speech: SpeechThreshold::default(),
             congestion_control: true,
+            slow_reader_threshold: 0,
             gcm: true,
             test_switches: false,
         }

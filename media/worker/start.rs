@@ -252,6 +252,7 @@ fn core_config(config: &MediaConfig, worker: (usize, usize)) -> CoreConfig {
         allow_pause: config.allow_pause,
         speech: config.speech,
         congestion_control: config.congestion_control,
+        slow_reader_threshold: config.slow_reader_threshold,
         gcm: config.gcm,
         test_switches: config.test_switches,
     }

@@ -115,6 +115,8 @@ pub struct Config {
     pub report: Report,
     /// Webhooks.
     pub webhook: Webhook,
+    /// Whether participants may store data blobs for others to fetch.
+    pub enable_participant_data_blob: bool,
     /// Development mode: HTTP and media listen on loopback unless `bind_addresses` is set, the key `devkey` with the
     /// secret `secret` is accepted, and the meeting page gets its tokens from the node.
     pub development: bool,
@@ -160,6 +162,7 @@ impl Default for Config {
             upload: Upload::default(),
             report: Report::default(),
             webhook: Webhook::default(),
+            enable_participant_data_blob: true,
             development: false,
             test_switches: false,
             any_tcp_port: false,

@@ -130,6 +130,8 @@ pub struct Rtc {
     pub enable_loopback_candidate: bool,
     /// Adaptation to clients with little bandwidth.
     pub congestion_control: CongestionControl,
+    /// Rate in bit/s below which a client loses reliable messages instead of slowing their senders; 0 = none.
+    pub datachannel_slow_threshold: u64,
     /// Whether clients receive TCP candidates.
     pub allow_tcp_fallback: bool,
     /// Media worker threads; 0 = one per core. No counterpart in LiveKit.
@@ -155,6 +157,7 @@ impl Default for Rtc {
             ips: Filter::default(),
             enable_loopback_candidate: false,
             congestion_control: CongestionControl::default(),
+            datachannel_slow_threshold: 0,
             allow_tcp_fallback: true,
             workers: 0,
             spread_peers: 100,

@@ -56,7 +56,6 @@ pub const WITHOUT_EFFECT: &[WithoutEffect] = &[
     row("debug_handler", &[], "there is no port for profiles; /debug/rooms is on the HTTP port"),
     row("debug_handler_port", &[], "there is no port for profiles; /debug/rooms is on the HTTP port"),
     row("enable_data_tracks", &["true"], "participants who may publish data may publish data tracks too"),
-    row("enable_participant_data_blob", &["true"], ""),
     row("environment", &[], "no effect, because nothing in Starling depends on it"),
     row("ingress", &[], "streams cannot enter rooms over RTMP or WHIP, because Starling has no ingress"),
     row(
@@ -133,7 +132,6 @@ pub const WITHOUT_EFFECT: &[WithoutEffect] = &[
     row("rtc.datachannel_data_track_target_latency", &["100ms"], OWN_DATA_BUFFERS),
     row("rtc.datachannel_lossy_target_latency", &[], OWN_DATA_BUFFERS),
     row("rtc.datachannel_max_buffered_amount", &[], OWN_DATA_BUFFERS),
-    row("rtc.datachannel_slow_threshold", &[], OWN_DATA_BUFFERS),
     row("rtc.datachannel_slow_tracker_window", &[], OWN_DATA_BUFFERS),
     row(
         "rtc.enable_rtp_stream_restart_detection",

@@ -48,7 +48,7 @@ pub fn router(state: Arc<HttpState>) -> Router {
         .route("/admin/{*path}", get(assets::admin))
         .layer(axum::middleware::map_response(admin::protected));
     let mut router = Router::new()
-        .route("/", get(monitoring::health))
+        .route("/", get(monitoring::health).layer(axum::middleware::from_fn(response::open_to_pages)))
         .route("/live", get(monitoring::live))
         .route("/livez", get(monitoring::live))
         .route("/ready", get(monitoring::ready))

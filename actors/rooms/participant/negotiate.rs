@@ -5,7 +5,7 @@ use crate::participant::state::{ParticipantState, Subscriber, Transport, WebSock
 use crate::signal::Message;
 use starling_media::codec::IceCredentials;
 use starling_media::command::MediaCommand;
-use starling_media::sdp::{SdpError, next_local_preference};
+use starling_media::sdp::{CodecPolicy, Offerer, SdpError, next_local_preference};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -154,6 +154,12 @@ impl ParticipantState {
         let ids = &mut self.ids;
         next_generation(&mut self.publisher, || ids.sid(""));
     }
+}
+
+/// The negotiation of a subscriber connection. Like Safari, Go's SDK loses tracks in sections that are used again: pion closes
+/// the receiver of a section for good once the section is inactive in two offers.
+pub(crate) fn new_offerer(policy: CodecPolicy, is_safari: bool, sdk: i32) -> Offerer {
+    Offerer::new(policy).avoid_section_reuse(is_safari || sdk == lk::client_info::Sdk::Go as i32)
 }
 
 /// Begins a new ICE generation: credentials that start with the worker's character, and candidates with a higher priority than

@@ -2,14 +2,14 @@
 //! node may use the same keys. New transports begin like those of a restored session.
 
 use crate::participant::description::codecs_of;
-use crate::participant::negotiate::{next_generation, ufrag_of};
+use crate::participant::negotiate::{new_offerer, next_generation, ufrag_of};
 use crate::participant::state::client_return::ClientReturn;
 use crate::participant::state::{ParticipantEffect, ParticipantState, Transport, WebSocketState};
 use crate::participant::subscribe::subscribed_track;
 use crate::signal;
 use starling_media::codec::ExtensionIds;
 use starling_media::command::{MediaCommand, Quality};
-use starling_media::sdp::{Answerer, Offerer};
+use starling_media::sdp::Answerer;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -91,7 +91,7 @@ impl ParticipantState {
             self.answerer.publish(track.published.clone());
         }
         if let Some(subscriber) = &mut self.subscriber {
-            subscriber.offerer = Offerer::new(policy).avoid_section_reuse(self.is_safari);
+            subscriber.offerer = new_offerer(policy, self.is_safari, self.sdk);
             subscriber.offered_at = None;
         }
         let (mut wanted, syncs_streams) = (Vec::new(), self.syncs_streams());

@@ -6,7 +6,7 @@ use crate::room::FromParticipant;
 use crate::room::preset::sync_streams;
 use crate::signal::Message;
 use crate::track::{TrackFacts, temporal_layer};
-use starling_media::codec::{ExtensionIds, Kind, SendSection};
+use starling_media::codec::{Codec, ExtensionIds, Kind, SendSection};
 use starling_media::command::{MediaCommand, Preference};
 use starling_media::id::{PeerId, TrackKey};
 use starling_media::sdp::SubscribedTrack;
@@ -233,13 +233,17 @@ impl ParticipantState {
 }
 
 pub(crate) fn subscribed_track(facts: &TrackFacts, ssrc: u32, rtx_ssrc: u32, sync_streams: bool) -> SubscribedTrack {
-    let stereo = legacy::is_stereo(&facts.info);
+    let (stereo, codecs) = (legacy::is_stereo(&facts.info), facts.sent_codecs());
+    let is_other = |other: &Codec| facts.kind == Kind::Video && codecs.iter().all(|(codec, _)| codec != other);
+    let other_codecs =
+        [Codec::Vp8, Codec::H264, Codec::Vp9, Codec::Av1, Codec::H265].into_iter().filter(is_other).collect();
     SubscribedTrack {
         track: facts.key,
         track_sid: facts.info.sid.clone(),
         stream_id: facts.stream_id(sync_streams),
         kind: facts.kind,
-        codecs: facts.sent_codecs(),
+        codecs,
+        other_codecs,
         ssrc,
         rtx_ssrc,
         stereo,

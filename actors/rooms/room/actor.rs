@@ -215,9 +215,10 @@ impl RunningRoom {
             }
             RoomMessage::Validate { join, reply } => respond(reply, self.state.validate(&join)),
             RoomMessage::From { sid, message } => self.handle_participant(&sid, *message, now),
-            RoomMessage::Data { sid, channel, payload, admission } => {
+            RoomMessage::Data { sid, channel, payload, credit, admission } => {
                 drop(admission);
                 self.state.data_from(&sid, channel, &payload, now);
+                self.state.attach_credit(credit);
             }
             RoomMessage::ChannelOpened { sid, channel } => self.state.channel_opened(&sid, channel, now),
             RoomMessage::Speakers { levels } => self.state.speakers(&levels),

@@ -8,7 +8,7 @@ use crate::{legacy, replication};
 use bytes::Bytes;
 use prost::Message as _;
 use starling_media::codec::Channel;
-use starling_media::command::MediaCommand;
+use starling_media::command::{Credit, MediaCommand};
 use starling_media::id::PeerId;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::data_packet::Value;
@@ -64,6 +64,16 @@ impl RoomState {
     pub(crate) fn data_from(&mut self, sid: &str, channel: Channel, payload: &Bytes, now: Instant) {
         DropReason::count(self.route(sid, channel, payload, now));
         self.forward_reordered(sid, now);
+    }
+
+    /// Has the deliveries that a message has caused hold its credit, so that slow receivers slow its sender.
+    pub(crate) fn attach_credit(&mut self, credit: Option<Credit>) {
+        let Some(credit) = credit else { return };
+        for effect in &mut self.effects {
+            if let RoomEffect::Media(MediaCommand::SendData { payload, .. }) = effect {
+                *payload = credit.attach(std::mem::take(payload));
+            }
+        }
     }
 
     fn route(&mut self, sid: &str, channel: Channel, payload: &Bytes, now: Instant) -> Result<(), DropReason> {
@@ -250,6 +260,16 @@ impl RoomState {
             }));
         }
     }
+}
+
+/// Turns the bytes of a channel with a custom label into a reliable user packet for all participants, as LiveKit does.
+pub(crate) fn as_data_packet(channel: Channel, payload: Bytes) -> (Channel, Bytes) {
+    if channel != Channel::Custom {
+        return (channel, payload);
+    }
+    let user = lk::UserPacket { payload: payload.into(), ..Default::default() };
+    let packet = lk::DataPacket { value: Some(Value::User(user)), ..Default::default() };
+    (Channel::Reliable, packet.encode_to_vec().into())
 }
 
 /// Reason to drop a message because of its kind.

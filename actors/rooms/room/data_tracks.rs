@@ -237,7 +237,9 @@ impl RoomState {
             list.push(known.clone());
             (list, size + known.len())
         });
-        let refusal = if !member.permission.can_publish_data {
+        let refusal = if !self.config.data_blobs {
+            Some((Reason::NotAllowed, "data blobs are disabled"))
+        } else if !member.permission.can_publish_data {
             Some((Reason::NotAllowed, "does not have permission to publish data"))
         } else if blob.key.as_ref().is_none_or(|key| key.key.is_none()) {
             Some((Reason::InvalidRequest, "the data blob has no key"))

@@ -18,6 +18,7 @@ use ractor::RpcReplyPort;
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
 use starling_media::codec::Channel;
+use starling_media::command::Credit;
 use starling_media::command::{Quality, SpeakerLevel};
 use starling_media::id::{PeerId, TrackKey};
 use starling_media::worker::Relocation;
@@ -38,7 +39,7 @@ pub enum RoomMessage {
     /// A message of one of the room's participants.
     From { sid: String, message: Box<FromParticipant> },
     /// A data message of a participant.
-    Data { sid: String, channel: Channel, payload: Bytes, admission: Admission },
+    Data { sid: String, channel: Channel, payload: Bytes, credit: Option<Credit>, admission: Admission },
     /// A data channel to a participant is open.
     ChannelOpened { sid: String, channel: Channel },
     /// Current speakers, from the media plane.

@@ -379,3 +379,19 @@ fn captured_chromium_offer_is_answered() {
     assert_eq!((n.extensions.mid, n.extensions.rid, n.receivers[1].ssrcs.len()), (Some(4), Some(10), 1));
     assert!(n.published[0].codecs.starts_with(&[Codec::Vp8, Codec::H264]) && n.data && n.unplaced == (0, 0));
 }
+
+#[test]
+fn subscription_keeps_its_section_when_the_client_publishes_there() {
+    let mut a = answerer(true);
+    a.subscribe(subscribed(1, Kind::Audio));
+    a.apply_offer(&local(), &offer(&[part("audio", 0, "recvonly")])).unwrap();
+    a.publish(published(7, Kind::Audio, "mic"));
+    let shared = offer(&[part("audio", 0, "sendrecv").with("a=msid:- mic")]);
+    let (text, n) = a.apply_offer(&local(), &shared).unwrap();
+    assert!(has(&text, "0", "a=sendrecv") && has(&text, "0", "a=msid:PA_x|s1 TR_1"));
+    assert_eq!((n.senders[0].track, n.receivers[0].track), (TrackKey(1), TrackKey(7)));
+    assert_eq!(n.senders[0].payloads[0].codec, Codec::Opus);
+    assert_eq!(a.sections_requirement(), None);
+    a.unsubscribe(TrackKey(1));
+    assert!(has(&a.apply_offer(&local(), &shared).unwrap().0, "0", "a=recvonly"));
+}

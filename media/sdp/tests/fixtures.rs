@@ -170,6 +170,7 @@ pub(super) fn subscribed(track: u64, kind: Kind) -> SubscribedTrack {
         ssrc: ssrc + 1,
         rtx_ssrc: ssrc + 2,
         stereo: false,
+        other_codecs: Vec::new(),
         may_build_red: false,
     }
 }

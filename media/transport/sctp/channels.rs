@@ -36,7 +36,7 @@ impl Sctp {
                 continue;
             }
             let reliability = Reliability::of(*channel);
-            self.channels.insert(*id, ChannelState { channel: Some(*channel), reliability, open: true });
+            self.channels.insert(*id, ChannelState::of(*channel, true));
             if self.up {
                 self.open_stream(*id, reliability);
             }
@@ -80,11 +80,12 @@ impl Sctp {
                     }
                     return;
                 }
+                let is_custom = channel.is_none();
                 // Ignore data on a second channel with the same label; the first one stays in use.
                 let channel = channel.filter(|channel| self.stream_of(*channel).is_none());
                 self.open_stream(id, reliability);
                 self.write(now, id, &Bytes::from(Message::Ack.write()), Protocol::Dcep);
-                self.channels.insert(id, ChannelState { channel, reliability, open: false });
+                self.channels.insert(id, ChannelState { channel, is_custom, reliability, open: false });
                 self.mark_open(id);
             }
             _ => self.dropped += 1,
@@ -100,7 +101,8 @@ impl Sctp {
     }
 
     pub(super) fn receive_data(&mut self, id: u16, payload: Bytes, protocol: Protocol) {
-        let Some(channel) = self.channels.get(&id).and_then(|state| state.channel) else {
+        let channel_of = |state: &ChannelState| state.channel.or(state.is_custom.then_some(Channel::Custom));
+        let Some(channel) = self.channels.get(&id).and_then(channel_of) else {
             self.dropped += 1;
             return;
         };

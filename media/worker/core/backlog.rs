@@ -5,8 +5,8 @@ use crate::id::{Path, PeerId};
 use bytes::Bytes;
 use std::collections::VecDeque;
 
-/// Messages that may wait, as many as commands; further ones are dropped and counted.
-const MESSAGES_MAX: usize = 16_384;
+/// Messages that may wait: the windows of 32 senders. Further ones are dropped and counted.
+const MESSAGES_MAX: usize = 65_536;
 /// Bytes of waiting messages and their receiver lists: 256 messages of the largest size. Further ones are dropped and
 /// counted.
 const MESSAGE_BYTES_MAX: usize = 64 << 20;

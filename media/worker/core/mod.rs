@@ -23,6 +23,7 @@ mod peer_lifecycle;
 mod process_backlog;
 mod publications;
 mod recorder;
+mod reliable_queue;
 mod room_audio;
 mod snapshot;
 mod speakers;
@@ -134,7 +135,7 @@ impl WorkerCore {
 
     /// Sends the transport's datagrams and processes its events.
     fn pump(&mut self, now: Instant, index: usize, arena: &mut SendArena) {
-        let (mut ended, mut eventful) = (None, false);
+        let (mut ended, mut eventful) = (self.send_reliable(now, index), false);
         while let Some((path, datagram)) = self.peers[index].transport.poll_transmit() {
             arena.send(path, &datagram);
         }
@@ -146,6 +147,7 @@ impl WorkerCore {
             Some(end) => self.end_peer(index, Some(end)),
             None => {
                 let peer = &mut self.peers[index];
+                peer.transport.limit_receive_window(peer.window.free());
                 let due = if eventful { peer.wake_now(now) } else { peer.wake_for_transport(now) };
                 self.wake_by(due);
             }
@@ -211,7 +213,7 @@ impl WorkerCore {
             }
             TransportEvent::ChannelOpen(channel) => self.events.push_back(MediaEvent::ChannelOpen { peer, channel }),
             TransportEvent::ChannelClosed(_) => {}
-            TransportEvent::Data { channel, payload } => self.push_data(peer, channel, payload),
+            TransportEvent::Data { channel, payload } => self.push_data(index, channel, payload),
             TransportEvent::Closed(end) => return Some(end),
         }
         None

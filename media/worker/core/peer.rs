@@ -1,7 +1,8 @@
 //! State of one peer (a WebRTC connection).
 
+use super::reliable_queue::ReliableQueue;
 use crate::codec::{ExtensionIds, SendSection};
-use crate::command::Preference;
+use crate::command::{Preference, SenderWindow};
 use crate::downtrack::PeerSenderState;
 use crate::forward::quality::QualityMonitor;
 use crate::id::{PeerId, RoomKey, TrackKey};
@@ -66,6 +67,10 @@ pub(super) struct Peer {
     pub(super) room: RoomKey,
     pub(super) transport: Transport,
     pub(super) ingress: Ingress,
+    /// Flow control of the client's reliable messages.
+    pub(super) window: SenderWindow,
+    /// Reliable messages for the client, from the first one on.
+    pub(super) reliable: Option<Box<ReliableQueue>>,
     /// Track index and source index, by ingress stream.
     pub(super) sources: Vec<Option<(usize, usize)>>,
     /// Local ufrags by which ICE checks find this peer.
@@ -107,6 +112,8 @@ impl Peer {
             room,
             transport,
             ingress: Ingress::new(now),
+            window: SenderWindow::default(),
+            reliable: None,
             sources: Vec::new(),
             ufrags,
             send_extensions: ExtensionIds::default(),

@@ -1,9 +1,12 @@
 //! Work that may wait while media flows: data messages to many peers, and handshakes. Each turn does a limited part of
 //! it.
 
-use super::state::WorkerCore;
+use super::reliable_queue::ReliableQueue;
+use super::state::{WorkerCore, count_dropped_data};
 use crate::codec::Channel;
+use crate::command::PeerEnd;
 use crate::id::{Path, PeerId};
+use crate::transport::Transport;
 use crate::worker::arena::SendArena;
 use bytes::Bytes;
 use std::time::Instant;
@@ -28,7 +31,7 @@ impl WorkerCore {
         while packets < PACKETS_PER_TURN {
             let Some((peer, channel, payload)) = self.backlog.next_delivery() else { break };
             packets += payload.len().div_ceil(PACKET_BYTES).max(1);
-            self.send_data(now, peer, channel, &payload, arena);
+            self.send_data(now, peer, channel, payload, arena);
             arena.flush_if_full();
         }
         let mut handshakes = 0;
@@ -47,17 +50,44 @@ impl WorkerCore {
 
     /// Queues a message for each of `peers`.
     pub(super) fn queue_data(&mut self, peers: Vec<PeerId>, channel: Channel, payload: Bytes) {
-        let count = peers.len() as u64;
+        let count = peers.len();
         if !self.backlog.push_message(peers, channel, payload) {
-            self.counters.data_dropped += count;
+            count_dropped_data("overload", count);
         }
     }
 
     /// Sends the messages that wait for a peer, before the peer is exported.
     pub(super) fn send_queued_data(&mut self, now: Instant, peer: PeerId, arena: &mut SendArena) {
         for (channel, payload) in self.backlog.take_messages_for(peer) {
-            self.send_data(now, peer, channel, &payload, arena);
+            self.send_data(now, peer, channel, payload, arena);
         }
+        let Some(&index) = self.by_id.get(&peer) else { return };
+        let peer = &mut self.peers[index];
+        for message in peer.reliable.as_mut().map(|queue| queue.take_all()).unwrap_or_default() {
+            write(&mut peer.transport, now, Channel::Reliable, &message);
+        }
+        self.pump(now, index, arena);
+    }
+
+    /// Passes waiting reliable messages to a peer's transport. Returns the end of a peer whose queue has overflowed.
+    pub(super) fn send_reliable(&mut self, now: Instant, index: usize) -> Option<PeerEnd> {
+        let peer = &mut self.peers[index];
+        let queue = peer.reliable.as_mut().filter(|queue| !queue.is_idle())?;
+        let Some(buffered) = peer.transport.buffered_amount(Channel::Reliable) else {
+            count_dropped_data("not_sent", queue.take_all().len());
+            return None;
+        };
+        queue.set_buffered(buffered, now);
+        while let Some(message) = queue.poll_message() {
+            write(&mut peer.transport, now, Channel::Reliable, &message);
+        }
+        count_dropped_data("slow_reader", queue.judge_rate(now));
+        if !queue.has_overflowed() {
+            return None;
+        }
+        tracing::info!(peer = peer.id.0, "closing connection: the client does not read its reliable messages");
+        count_dropped_data("slow_reader", queue.take_all().len());
+        Some(PeerEnd::Fault)
     }
 
     /// Queues a DTLS datagram of a peer that is still connecting.
@@ -81,11 +111,20 @@ impl WorkerCore {
     }
 
     /// Sends one data message to one peer, if the peer still exists.
-    fn send_data(&mut self, now: Instant, peer: PeerId, channel: Channel, payload: &[u8], arena: &mut SendArena) {
+    fn send_data(&mut self, now: Instant, peer: PeerId, channel: Channel, payload: Bytes, arena: &mut SendArena) {
         let Some(&index) = self.by_id.get(&peer) else { return };
-        if self.peers[index].transport.send_data(now, channel, payload).is_err() {
-            self.counters.data_dropped += 1;
+        let (peer, threshold) = (&mut self.peers[index], self.config.slow_reader_threshold);
+        if channel == Channel::Reliable {
+            peer.reliable.get_or_insert_with(|| Box::new(ReliableQueue::new(threshold, now))).push(payload);
+        } else {
+            write(&mut peer.transport, now, channel, &payload);
         }
         self.pump(now, index, arena);
+    }
+}
+
+fn write(transport: &mut Transport, now: Instant, channel: Channel, message: &[u8]) {
+    if transport.send_data(now, channel, message).is_err() {
+        count_dropped_data("not_sent", 1);
     }
 }

@@ -27,8 +27,8 @@ const ROUTINE_SLACK: Duration = Duration::from_millis(25);
 /// dropped, which later ones replace, and path events, without which a datagram relay lasts longer. Other events are
 /// kept; their number is limited by peers, layers and [`DATA_EVENTS_MAX`].
 const EVENTS_SOFT_MAX: usize = 65_536;
-/// Data messages that may wait for the control plane. Further ones are dropped and counted.
-const DATA_EVENTS_MAX: usize = 16_384;
+/// Data messages that may wait for the control plane: the windows of 32 senders. Further ones are dropped and counted.
+const DATA_EVENTS_MAX: usize = 65_536;
 
 /// Configuration of one core.
 #[derive(Clone, Debug)]
@@ -37,6 +37,7 @@ pub(crate) struct CoreConfig {
     pub(crate) allow_pause: bool,
     pub(crate) speech: SpeechThreshold,
     pub(crate) congestion_control: bool,
+    pub(crate) slow_reader_threshold: u64,
     pub(crate) gcm: bool,
     pub(crate) test_switches: bool,
     /// Whether a TURN server gets the datagrams of its clients.
@@ -59,7 +60,6 @@ pub(super) struct Counters {
     pub(super) datagrams_refused: u64,
     pub(super) packets_forwarded: u64,
     pub(super) retransmissions: u64,
-    pub(super) data_dropped: u64,
     pub(super) handshakes_dropped: u64,
 }
 
@@ -201,13 +201,14 @@ impl WorkerCore {
     }
 
     /// Queues a data message for the control plane.
-    pub(super) fn push_data(&mut self, peer: PeerId, channel: Channel, payload: Bytes) {
+    pub(super) fn push_data(&mut self, index: usize, channel: Channel, payload: Bytes) {
         if self.data_events >= DATA_EVENTS_MAX {
-            self.counters.data_dropped += 1;
-        } else {
-            self.data_events += 1;
-            self.events.push_back(MediaEvent::Data { peer, channel, payload });
+            return count_dropped_data("overload", 1);
         }
+        let peer = &self.peers[index];
+        let credit = matches!(channel, Channel::Reliable | Channel::Custom).then(|| peer.window.take(payload.len()));
+        self.data_events += 1;
+        self.events.push_back(MediaEvent::Data { peer: peer.id, channel, payload, credit });
     }
 
     /// Queues an event that the control plane can do without. Drops it beyond [`EVENTS_SOFT_MAX`].
@@ -215,5 +216,12 @@ impl WorkerCore {
         if self.events.len() < EVENTS_SOFT_MAX {
             self.events.push_back(event);
         }
+    }
+}
+
+/// Counts data messages that a receiver does not get.
+pub(super) fn count_dropped_data(reason: &'static str, messages: usize) {
+    if messages > 0 {
+        metrics::counter!("starling_actors_data_dropped_total", "reason" => reason).increment(messages as u64);
     }
 }

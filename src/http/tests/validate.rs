@@ -142,8 +142,10 @@ async fn root_returns_ok_or_a_page_for_browsers() {
     let server = server(|_| {}).await;
     assert_eq!(server.get("/", "").await, (200, "OK".into()));
     assert_eq!(server.ask("HEAD", "/", "", "").await.0, 200);
-    let (_, head, _) = server.ask("GET", "/", "Origin: https://app.example.org\r\n", "").await;
-    assert!(head.contains("access-control-allow-origin: *"), "{head}");
+    for method in ["GET", "POST"] {
+        let (_, head, _) = server.ask(method, "/", "Origin: https://app.example.org\r\n", "").await;
+        assert!(head.contains("access-control-allow-origin: https://app.example.org"), "{head}");
+    }
     let (_, page) = server.get("/", "Accept: text/html,*/*\r\n").await;
     assert!(page.contains("href=\"/meet\"") && page.contains("href=\"/admin\""));
     server.state.stop();

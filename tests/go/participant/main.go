@@ -1,5 +1,5 @@
 // Participant of LiveKit's Go SDK with one peer connection, which publishes silence. It prints an event per line as JSON, and
-// leaves when its standard input ends. usage: participant URL TOKEN
+// leaves when its standard input ends. usage: participant URL TOKEN [relay]
 package main
 
 import (
@@ -41,7 +41,11 @@ func main() {
 	callback.OnReconnected = func() { events <- event{Event: "reconnected"} }
 	callback.OnDisconnected = func() { events <- event{Event: "disconnected"} }
 
-	room, err := lksdk.ConnectToRoomWithToken(os.Args[1], os.Args[2], callback, lksdk.WithSinglePeerConnection())
+	options := []lksdk.ConnectOption{lksdk.WithSinglePeerConnection()}
+	if len(os.Args) > 3 && os.Args[3] == "relay" {
+		options = append(options, lksdk.WithICETransportPolicy(webrtc.ICETransportPolicyRelay))
+	}
+	room, err := lksdk.ConnectToRoomWithToken(os.Args[1], os.Args[2], callback, options...)
 	if err != nil {
 		fail(err)
 	}

@@ -7,6 +7,7 @@ pub(crate) mod relayed_peer;
 
 use crate::config::{MediaSettings, RoomsConfig};
 use crate::participant::message::{Resume, ToParticipant};
+use crate::participant::negotiate::new_offerer;
 use crate::participant::state::client_return::ClientReturn;
 use crate::participant::state::deferred_subscriptions::DeferredSubscriptions;
 use crate::participant::state::relayed_peer::RelayedPeer;
@@ -264,7 +265,7 @@ impl ParticipantState {
         let publisher = transport(start.publisher, start.publisher_ice.clone());
         let subscriber = start.subscriber.map(|peer| Subscriber {
             transport: transport(peer, start.subscriber_ice.clone()),
-            offerer: Offerer::new(policy.clone()).avoid_section_reuse(start.is_safari),
+            offerer: new_offerer(policy.clone(), start.is_safari, start.sdk),
             offer_id: 0,
             offered_at: None,
         });

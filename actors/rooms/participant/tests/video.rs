@@ -304,3 +304,13 @@ fn trailers_are_stripped_only_for_a_client_that_cannot_read_them() {
         assert_eq!(strips, [expected]);
     }
 }
+
+#[test]
+fn offers_list_all_video_codecs_with_the_tracks_own_first() {
+    let mut client = Client::v0();
+    client.state.handle_room(ToParticipant::Subscribe(bobs_video(Codec::H264)), client.now);
+    let seen = client.pass(Duration::from_secs(1));
+    let Some(Seen::Send(Message::Offer(offer))) = seen.last() else { panic!("{seen:?}") };
+    let position = |codec: &str| offer.sdp.find(codec).unwrap();
+    assert!(position("H264/") < position("VP8/") && position("H264/") < position("VP9/"));
+}

@@ -108,3 +108,15 @@ fn joining_client_gets_reliable_messages_of_last_two_seconds() {
     assert_eq!(sequences, [3]);
     assert_eq!(room.state.resume(&crate::tests::join("room", "alice"), room.now).unwrap().response.last_message_seq, 3);
 }
+
+#[test]
+fn bytes_of_a_custom_channel_reach_the_others_as_a_user_packet() {
+    let mut room = Room::new();
+    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    room.open(&bob);
+    let (channel, payload) = crate::room::data::as_data_packet(Channel::Custom, Bytes::from_static(b"raw"));
+    room.state.data_from(&alice, channel, &payload, room.now);
+    let [(1, packet)] = &room.sent()[..] else { panic!("one message for bob") };
+    let Some(lk::data_packet::Value::User(user)) = &packet.value else { panic!("a user packet") };
+    assert_eq!((packet.participant_identity.as_str(), &user.payload[..]), ("alice", &b"raw"[..]));
+}

@@ -164,3 +164,13 @@ fn data_tracks_follow_the_permissions_of_both_sides() {
     room.permit("ada", true, false);
     assert!(room.state.members[&ada].info.data_tracks.is_empty() && room.data_subscriptions(&recorder).is_empty());
 }
+
+#[test]
+fn blobs_are_refused_if_they_are_disabled() {
+    let mut room = Room::with(|config| config.data_blobs = false);
+    let ada = room.join("ada");
+    let key = Some(lk::DataBlobKey { key: Some(lk::data_blob_key::Key::Generic("a".into())) });
+    let request = lk::StoreDataBlobRequest { request_id: 3, blob: Some(lk::DataBlob { key, contents: vec![1] }) };
+    let answer = room.ask(&ada, FromParticipant::StoreDataBlob(request));
+    assert!(matches!(&answer[..], [Message::RequestResponse(refusal)] if refusal.reason() == Reason::NotAllowed));
+}

@@ -75,6 +75,7 @@ impl World {
                 hold: Duration::from_micros(1_500),
                 allow_pause: false,
                 congestion_control: true,
+                slow_reader_threshold: 0,
                 gcm: true,
                 test_switches: true,
                 has_turn_server: false,

@@ -1,0 +1,116 @@
+//! Reliable messages that wait for one client's SCTP association.
+//!
+//! Waiting messages hold their senders' [`Credit`](crate::command::Credit), so that senders follow the pace of the client. A client
+//! below the minimum rate is *slow* and holds up no sender. With `rtc.datachannel_slow_threshold` it loses messages, as in LiveKit.
+//! Otherwise its messages wait up to a limit, at which its connection ends.
+
+use crate::transport::limits::RELIABLE_BUFFER;
+use bytes::Bytes;
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+/// Time over which a client's rate is compared with the configured threshold. In LiveKit's 2 s, two retransmission timeouts in a
+/// row would make a fast client slow.
+const THRESHOLD_PERIOD: Duration = Duration::from_secs(5);
+/// Minimum rate in bit/s without a configured threshold, and its period, which outlasts several retransmission timeouts.
+const DEFAULT_MINIMUM: (u64, Duration) = (32_000, Duration::from_secs(10));
+/// Bytes that may wait for a client that is not slow: the windows of 32 senders. Messages of the server API have no window.
+const WAITING_MAX: usize = 16 << 20;
+/// Bytes that a waiting message costs besides its payload.
+const MESSAGE_OVERHEAD: usize = 64;
+/// The association gets as many bytes as the client has acknowledged in this time, which exceeds usual round trips.
+const SEND_AHEAD: Duration = Duration::from_millis(500);
+/// Least and most bytes in the association. Messages that it has taken can no longer be dropped.
+const SEND_AHEAD_BYTES: (usize, usize) = (16 << 10, 1 << 20);
+
+/// Bytes that the client has acknowledged since a time.
+#[derive(Clone, Copy, Debug)]
+struct Progress {
+    since: Instant,
+    bytes: usize,
+}
+
+/// The waiting messages of one client.
+#[derive(Debug)]
+pub(super) struct ReliableQueue {
+    /// `rtc.datachannel_slow_threshold` in bit/s; 0 = none.
+    threshold: u64,
+    messages: VecDeque<Bytes>,
+    bytes: usize,
+    /// Unacknowledged bytes in the association.
+    buffered: usize,
+    /// Progress in the current [`SEND_AHEAD`], and the bytes of the previous one.
+    recent: (Progress, usize),
+    /// Progress in the current period, while messages wait or the client is slow.
+    period: Option<Progress>,
+    is_slow: bool,
+}
+
+impl ReliableQueue {
+    pub(super) fn new(threshold: u64, now: Instant) -> Self {
+        let recent = (Progress { since: now, bytes: 0 }, 0);
+        Self { threshold, messages: VecDeque::new(), bytes: 0, buffered: 0, recent, period: None, is_slow: false }
+    }
+
+    /// Whether there is nothing to send or to measure.
+    pub(super) fn is_idle(&self) -> bool {
+        self.messages.is_empty() && self.period.is_none()
+    }
+
+    pub(super) fn push(&mut self, message: Bytes) {
+        self.bytes += message.len() + MESSAGE_OVERHEAD;
+        // A copy has no credit.
+        self.messages.push_back(if self.is_slow { Bytes::copy_from_slice(&message) } else { message });
+    }
+
+    /// Records the number of bytes that the association still holds.
+    pub(super) fn set_buffered(&mut self, buffered: usize, now: Instant) {
+        let acknowledged = std::mem::replace(&mut self.buffered, buffered).saturating_sub(buffered);
+        if now >= self.recent.0.since + SEND_AHEAD {
+            self.recent = (Progress { since: now, bytes: 0 }, self.recent.0.bytes);
+        }
+        self.recent.0.bytes += acknowledged;
+        if let Some(period) = &mut self.period {
+            period.bytes += acknowledged;
+        }
+    }
+
+    /// Returns the next message if the association may take it.
+    pub(super) fn poll_message(&mut self) -> Option<Bytes> {
+        let allowed = self.recent.0.bytes.max(self.recent.1).clamp(SEND_AHEAD_BYTES.0, SEND_AHEAD_BYTES.1);
+        let message = self.messages.pop_front_if(|_| self.buffered < allowed)?;
+        self.bytes -= message.len() + MESSAGE_OVERHEAD;
+        self.buffered += message.len();
+        Some(message)
+    }
+
+    /// Judges the client's rate, after the association has taken what it may. Returns the number of dropped messages.
+    pub(super) fn judge_rate(&mut self, now: Instant) -> usize {
+        if self.messages.is_empty() && (!self.is_slow || self.buffered == 0) {
+            (self.period, self.is_slow) = (None, false);
+            return 0;
+        }
+        let (minimum, length) = if self.threshold > 0 { (self.threshold, THRESHOLD_PERIOD) } else { DEFAULT_MINIMUM };
+        let period = self.period.get_or_insert(Progress { since: now, bytes: 0 });
+        let elapsed = now.saturating_duration_since(period.since);
+        if elapsed >= length {
+            let is_slow = (period.bytes as u128) * 8_000 < u128::from(minimum) * elapsed.as_millis();
+            *period = Progress { since: now, bytes: 0 };
+            if is_slow && !self.is_slow {
+                self.messages.iter_mut().for_each(|message| *message = Bytes::copy_from_slice(message));
+            }
+            self.is_slow = is_slow;
+        }
+        if self.is_slow && self.threshold > 0 { self.take_all().len() } else { 0 }
+    }
+
+    /// Whether more messages wait than the node keeps for a client.
+    pub(super) fn has_overflowed(&self) -> bool {
+        self.bytes > if self.is_slow { RELIABLE_BUFFER } else { WAITING_MAX }
+    }
+
+    pub(super) fn take_all(&mut self) -> VecDeque<Bytes> {
+        (self.bytes, self.period) = (0, self.period.filter(|_| self.is_slow));
+        std::mem::take(&mut self.messages)
+    }
+}
