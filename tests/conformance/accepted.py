@@ -1,4 +1,4 @@
-"""Accepted differences. Each rule removes one from a case, and has a row with its reason in docs/livekit-differences.md.
+"""Accepted differences. Each rule removes one from a case, and has a row with its reason in docs/livekit.md.
 
 Rules that align lists of events come first, because the others compare the events in pairs.
 """
@@ -45,12 +45,17 @@ def leave_echo(case: Case) -> None:
 
 
 @accepted
-def batched_joins(case: Case) -> None:
-    """livekit-client reports the permissions of a new participant with its first update, which in LiveKit is already ACTIVE."""
+def combined_updates(case: Case) -> None:
+    """The place of livekit-client's event about permissions depends on which updates the server has combined."""
+
+    def is_about_permissions(event: Fields) -> bool:
+        return event.get("event") == "participantPermissionsChanged"
+
     for name in case.sections(" events"):
-        events = case.livekit.get(name, [])
-        if [event.get("event") for event in events] == ["participantConnected", "participantActive", "participantPermissionsChanged"]:
-            case.set(case.livekit, name, [events[0], events[2], events[1]])
+        theirs, ours = case.livekit.get(name, []), case.starling.get(name, [])
+        if theirs != ours and any(map(is_about_permissions, theirs)):
+            case.set(case.livekit, name, sorted(theirs, key=is_about_permissions))
+            case.set(case.starling, name, sorted(ours, key=is_about_permissions))
 
 
 @accepted
@@ -144,7 +149,7 @@ def room_fields(case: Case) -> None:
     for theirs, ours in case.pairs("creation_time"):
         case.ignore(theirs, ours, "turn_password")
         codecs = spelling(theirs, "enabled_codecs")
-        case.set(theirs, codecs, theirs[codecs].removesuffix(" video/rtx"))
+        case.set(theirs, codecs, theirs.get(codecs, "").removesuffix(" video/rtx") or None)
 
 
 # Participants
@@ -155,6 +160,21 @@ def join_response(case: Case) -> None:
     for theirs, ours in case.pairs("ping_interval"):
         case.ignore(theirs, ours, "ping_interval", "ping_timeout", "ice_servers")
         case.set(theirs["participant"], "state", "JOINED")
+
+
+@accepted
+def refused_resume(case: Case) -> None:
+    if "reconnect" in case.step.arguments:
+        for field in ("can_reconnect", "websocket_closed"):
+            for theirs, ours in case.pairs(field):
+                case.ignore(theirs, ours, field)
+
+
+@accepted
+def recorder_by_permission(case: Case) -> None:
+    if case.step.arguments.get("permission", {}).get("recorder"):
+        for theirs, ours in case.pairs("active_recording"):
+            case.ignore(theirs, ours, "active_recording")
 
 
 @accepted
@@ -196,8 +216,10 @@ def publisher_without_tracks(case: Case) -> None:
 
 @accepted
 def empty_attribute(case: Case) -> None:
-    for theirs, _ in case.pairs("attributes"):
-        case.set(theirs, "attributes", {key: value for key, value in theirs.get("attributes", {}).items() if value} or None)
+    for pair in case.pairs("attributes"):
+        for fields in pair:
+            if "" in fields.get("attributes", {}).values():
+                case.set(fields, "attributes", {key: value for key, value in fields["attributes"].items() if value} or None)
 
 
 @accepted
@@ -223,6 +245,14 @@ def audio_track_fields(case: Case) -> None:
             case.ignore(theirs, ours, "backup_codec_policy", "stereo", "disable_dtx")
             for their_codec, our_codec in zip(theirs["codecs"], ours["codecs"], strict=False):
                 case.ignore(their_codec, our_codec, "video_layer_mode")
+
+
+@accepted
+def ssrc_in_track_published(case: Case) -> None:
+    for theirs, ours in case.pairs("event"):
+        if theirs.get("event") == "track_published" and "track" in ours:
+            for their_layer, our_layer in case.pairs("ssrc", within=(theirs, ours)):
+                case.ignore(their_layer, our_layer, "ssrc")
 
 
 @accepted

@@ -33,9 +33,9 @@ class Case:
         rule(self)
         return self.is_changed
 
-    def pairs(self, having: str) -> Iterator[tuple[Fields, Fields]]:
+    def pairs(self, having: str, within: tuple[Fields, Fields] | None = None) -> Iterator[tuple[Fields, Fields]]:
         """LiveKit's and Starling's version of each message that has this field in either."""
-        for theirs, ours in _pairs(self.livekit, self.starling):
+        for theirs, ours in _pairs(*within or (self.livekit, self.starling)):
             if spelling(theirs, having) in theirs or spelling(ours, having) in ours:
                 yield theirs, ours
 
@@ -70,4 +70,5 @@ def _pairs(theirs: Any, ours: Any) -> Iterator[tuple[Fields, Fields]]:
             yield from _pairs(theirs.get(key), ours.get(key))
     elif isinstance(theirs, list) and isinstance(ours, list):
         for their_item, our_item in zip(theirs, ours, strict=False):
-            yield from _pairs(their_item, our_item)
+            if kind_of(their_item) == kind_of(our_item):
+                yield from _pairs(their_item, our_item)

@@ -123,7 +123,7 @@ async def conform(options: argparse.Namespace) -> int:
 
 def report(scenarios: list[Verdict], sequences: list[Verdict], skipped: dict[str, str], file: Path | None) -> None:
     occurred = Counter(name for verdict in scenarios + sequences for step in verdict.comparisons for name in step.accepted)
-    print("\nAccepted differences (docs/livekit-differences.md), and the steps in which they occurred:")
+    print("\nAccepted differences (docs/livekit.md), and the steps in which they occurred:")
     for name in ACCEPTED:
         print(f"  {name:<34}{occurred[name]:>7}")
     for name, reason in skipped.items():

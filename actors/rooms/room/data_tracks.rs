@@ -59,6 +59,7 @@ impl RoomState {
         self.to(sid, ToParticipant::Signal(Message::PublishDataTrackResponse(response)));
         self.add_data_track(sid, info);
         self.announce(sid, false, now);
+        self.count_participants(now);
         self.reconcile_data_tracks();
     }
 
@@ -72,6 +73,7 @@ impl RoomState {
         if let (Some(member), Ok(published)) = (self.members.get_mut(sid), u16::try_from(info.pub_handle)) {
             member.data.handles.insert(published, handle);
             member.info.data_tracks.push(info);
+            member.info.is_publisher = true;
         }
     }
 
