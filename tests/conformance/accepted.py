@@ -3,6 +3,7 @@
 Rules that align lists of events come first, because the others compare the events in pairs.
 """
 
+import itertools
 from collections.abc import Callable
 
 from case import Case, Fields, spelling
@@ -56,6 +57,23 @@ def combined_updates(case: Case) -> None:
         if theirs != ours and any(map(is_about_permissions, theirs)):
             case.set(case.livekit, name, sorted(theirs, key=is_about_permissions))
             case.set(case.starling, name, sorted(ours, key=is_about_permissions))
+
+
+@accepted
+def order_at_closing(case: Case) -> None:
+    """Both servers end the participants of a room, the tracks of a participant and their jobs in any order."""
+
+    def place(event: Fields) -> tuple[bool, str, bool, str]:
+        sid = event.get("participant", {}).get("sid", "")
+        return event["event"] == "room_finished", sid, "track" not in event, event.get("track", {}).get("sid", "")
+
+    for observation in (case.livekit, case.starling):
+        events = observation.get("webhooks events", [])
+        # Only the order of equals may vary: tracks end before their participant, and participants before the room.
+        ends = [event for event in events if event["event"] in ("track_unpublished", "participant_left", "room_finished")]
+        in_order = all(place(a)[:1] <= place(b)[:1] and (place(a)[1] != place(b)[1] or "track" in a) for a, b in itertools.pairwise(ends))
+        if len(ends) > 1 and in_order and events[: len(ends)] == ends:
+            case.set(observation, "webhooks events", sorted(ends, key=place) + events[len(ends) :])
 
 
 @accepted
@@ -233,6 +251,21 @@ def token_claims(case: Case) -> None:
             implied = {"identity": None, "iat": None, "jti": None, "kind": claims["kind"].removeprefix("standard")}
             for name, value in (claims | implied | {"video": {grant: value for grant, value in video.items() if value}}).items():
                 case.set(claims, name, value or None)
+
+
+# Agents
+
+
+@accepted
+def job_before_acceptance(case: Case) -> None:
+    """A job is listed as pending from its dispatch on. LiveKit lists it once it runs, and offers it as running."""
+    for theirs, ours in case.pairs("availability"):
+        if "availability" in theirs and "availability" in ours:
+            case.ignore(theirs["availability"]["job"]["state"], ours["availability"]["job"]["state"], "status", "started_at", "worker_id")
+    for theirs, ours in case.pairs("jobs"):
+        pending = [job for job in ours.get("jobs", []) if "status" not in job.get("state", {})]
+        if "jobs" not in theirs and len(pending) == len(ours["jobs"]):
+            case.ignore(theirs, ours, "jobs")
 
 
 # Tracks and data

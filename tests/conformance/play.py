@@ -23,7 +23,7 @@ SETTLE_S = 6.5
 MATCH_S = 12
 # An observation counts once no message has arrived for this long.
 QUIET_S = 0.1
-POLL_S = 0.5
+POLL_S = 0.2
 
 
 class Play:
@@ -130,16 +130,23 @@ async def replay(server: Server, scenario: Scenario, expected: list[Observation]
     async with Play(server) as play:
         for number, step in enumerate(scenario.steps):
             await play.perform(step)
-            end = time.monotonic() + MATCH_S
-            while True:
-                await play.quiet()
-                comparison = compare(scenario.steps[: number + 1], expected[number], await play.observe())
-                if not comparison.unexplained or time.monotonic() > end:
-                    break
-                with contextlib.suppress(TimeoutError):
-                    await asyncio.wait_for(play.changed.wait(), POLL_S)
+            comparison = await _await_match(play, scenario.steps[: number + 1], expected[number])
             play.end_step()
             comparisons.append(comparison)
             if comparison.unexplained and stops:
                 break
     return comparisons
+
+
+async def _await_match(play: Play, steps: tuple[Step, ...], expected: Observation) -> Comparison:
+    end, pause = time.monotonic() + MATCH_S, POLL_S
+    while True:
+        await play.quiet()
+        comparison = compare(steps, expected, await play.observe())
+        if not comparison.unexplained or time.monotonic() > end:
+            return comparison
+        # Most differences end with a message. Those of the API's lists need polling, which has to leave the processor to the others.
+        needs_polling = all(difference.path.startswith("api lists") for difference in comparison.unexplained)
+        with contextlib.suppress(TimeoutError):
+            await asyncio.wait_for(play.changed.wait(), pause if needs_polling else end - time.monotonic())
+        pause *= 2

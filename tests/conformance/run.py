@@ -8,6 +8,7 @@ import argparse
 import asyncio
 import contextlib
 import json
+import logging
 import sys
 import warnings
 from collections import Counter
@@ -153,6 +154,8 @@ def main() -> int:
         parser.error("--sequences and --store need --livekit")
     if options.livekit and not options.livekit.is_file():
         parser.error(f"--livekit: {options.livekit} is not a file")
+    # aiortc leaves tasks behind when a server closes a connection, and asyncio would print each.
+    logging.getLogger("asyncio").setLevel(logging.CRITICAL)
     warnings.filterwarnings("ignore", message="The HMAC key is")
     return asyncio.run(conform(options))
 

@@ -16,7 +16,7 @@ from aiortc.sdp import candidate_from_sdp
 # aioice leaves loopback out, and would use every other interface.
 aioice.ice.get_host_addresses = lambda use_ipv4, use_ipv6: ["127.0.0.1"]
 
-PACKET_INTERVAL_S = 0.5
+PACKET_INTERVAL_S = 1
 CLOSE_S = 2
 # Payload type, encoding, clock rate and a payload: silence in Opus, and the start of a VP8 key frame of 320 × 180.
 CODECS = {

@@ -18,7 +18,7 @@ from .observer import Observer, fields
 from .peer import Peer, Section, sent_tracks
 
 PROTOCOL = 16
-PING_S = 2
+PING_S = 5
 # These depend on the media and on the moment; the stories about media test them.
 NOT_COMPARED = {"pong", "pong_resp", "speakers_changed", "connection_quality", "stream_state_update", "subscribed_quality_update"}
 
