@@ -268,6 +268,24 @@ def job_before_acceptance(case: Case) -> None:
             case.ignore(theirs, ours, "jobs")
 
 
+@accepted
+def ended_jobs(case: Case) -> None:
+    for theirs, ours in case.pairs("ended_at"):
+        if theirs.get("status") == "JS_RUNNING" and "ended_at" in ours:
+            case.ignore(theirs, ours, "ended_at", "status", "error")
+    if case.step.action == "DeleteDispatch":
+        for theirs, ours in case.pairs("deleted_at"):
+            case.ignore(theirs, ours, "deleted_at")
+
+
+@accepted
+def participant_of_listed_job(case: Case) -> None:
+    listed = (case.livekit.get("api lists dispatches", {}), case.starling.get("api lists dispatches", {}))
+    for theirs, ours in case.pairs("participant", within=listed):
+        if theirs.get("participant", {}).get("sid") == ours.get("participant", {}).get("sid"):
+            case.ignore(theirs, ours, "participant")
+
+
 # Tracks and data
 
 
