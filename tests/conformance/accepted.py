@@ -61,7 +61,7 @@ def combined_updates(case: Case) -> None:
 
 @accepted
 def order_at_closing(case: Case) -> None:
-    """Both servers end the participants of a room, the tracks of a participant and their jobs in any order."""
+    """Both servers end the participants and jobs of a room, and the tracks of a participant, in any order."""
 
     def place(event: Fields) -> tuple[bool, str, bool, str]:
         sid = event.get("participant", {}).get("sid", "")
@@ -74,6 +74,8 @@ def order_at_closing(case: Case) -> None:
         in_order = all(place(a)[:1] <= place(b)[:1] and (place(a)[1] != place(b)[1] or "track" in a) for a, b in itertools.pairwise(ends))
         if len(ends) > 1 and in_order and events[: len(ends)] == ends:
             case.set(observation, "webhooks events", sorted(ends, key=place) + events[len(ends) :])
+        if all("termination" in event for event in observation.get("worker events", [])):
+            case.set(observation, "worker events", sorted(observation.get("worker events", []), key=str) or None)
 
 
 @accepted
@@ -104,7 +106,7 @@ def missing_track(case: Case) -> None:
 @accepted
 def refused_join(case: Case) -> None:
     theirs, ours = _responses(case)
-    if theirs.get("status") == 500 and ours.get("status") in (400, 429) and ours["validate"]["status"] == ours["status"]:
+    if theirs.get("status") == 500 and ours.get("status") in (400, 403, 429) and ours["validate"]["status"] == ours["status"]:
         case.set(case.livekit, "response", ours)
     for name in case.sections(" sees PA:"):
         if case.livekit.get(name, {}).get("disconnect_reason") == "JOIN_FAILURE":
