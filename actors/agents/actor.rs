@@ -10,8 +10,8 @@ use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::server_message::Message as ToWorker;
 use starling_protocol::livekit::worker_message::Message as FromWorker;
-use starling_protocol::livekit::{JobState, JobStatus, JobType};
-use starling_rooms::{AgentEvent, AgentKind, NodeContext, RoomMessage};
+use starling_protocol::livekit::{JobStatus, JobType};
+use starling_rooms::{AgentCommand, AgentEvent, AgentKind, NodeContext, RoomMessage};
 use starling_runtime::alarm::Alarm;
 use starling_runtime::calls::respond;
 use starling_runtime::clock;
@@ -99,16 +99,18 @@ impl AgentService {
                 respond(reply, self.assign(&worker_id, *job, &response));
             }
             AgentMessage::Searched { job_id, is_settled } => self.state.searched(&job_id, is_settled, now),
-            AgentMessage::Kinds { from, kinds } => self.state.set_kinds(from, kinds),
+            AgentMessage::Kinds { from, kinds, version } => self.state.set_kinds(from, kinds, version, now),
             AgentMessage::Available { kind } => self.state.available(&kind, now),
             AgentMessage::Report(report) => self.state.reported(report),
-            AgentMessage::Terminate { worker_id, job_id } => self.state.terminate(&worker_id, job_id),
+            AgentMessage::Terminate { worker_id, job_id, any_of, reply } => {
+                respond(reply, self.state.terminate(&worker_id, &job_id, any_of.as_ref()));
+            }
             AgentMessage::View(view) => {
                 self.state.set_members(&view.living().map(|member| member.id.clone()).collect());
             }
             AgentMessage::Wake => {
                 self.alarm.clear();
-                self.state.search_due(now);
+                self.state.handle_timeout(now);
             }
             AgentMessage::Describe { reply } => respond(reply, self.state.describe()),
         }
@@ -138,15 +140,10 @@ impl AgentService {
         let unix_ms = clock::calendar().unix_ms;
         let token =
             self.context.config.token_signer.sign(&agent_claims(&worker.registration, &job, response, unix_ms / 1_000));
-        let unix_ns = unix_ms.saturating_mul(1_000_000);
-        job.state = Some(JobState {
-            status: JobStatus::JsRunning as i32,
-            started_at: unix_ns,
-            updated_at: unix_ns,
-            participant_identity: response.participant_identity.clone(),
-            worker_id: worker_id.into(),
-            ..Default::default()
-        });
+        let state = job.state.get_or_insert_default();
+        state.participant_identity.clone_from(&response.participant_identity);
+        // Older hosts offer a job as pending.
+        (state.status, state.worker_id) = (JobStatus::JsRunning as i32, worker_id.into());
         metrics::counter!("starling_agents_jobs_assigned_total").increment(1);
         self.state.send(worker_id, ToWorker::Assignment(lk::JobAssignment { job: Some(job), url: None, token }));
         true
@@ -163,8 +160,12 @@ impl AgentService {
                 AgentEffect::Call { to, call } => self.call(myself, to, call),
                 AgentEffect::Search { room, job, nodes } => match self.context.rooms.get(&room) {
                     Some(room) => drop(tokio::spawn(self.agents(myself).search(room.actor.clone(), job, nodes))),
-                    None => self.state.searched(&job.id, true, clock::now()),
+                    None => {
+                        self.state.command(AgentCommand::RoomClosed { room }, clock::now());
+                        self.state.searched(&job.id, true, clock::now());
+                    }
                 },
+                AgentEffect::Terminate(termination) => drop(tokio::spawn(self.agents(myself).terminate(termination))),
                 AgentEffect::Simulate { worker_id, kind, request } => {
                     let job = self.simulated_job(kind, request);
                     tokio::spawn(self.agents(myself).simulate(worker_id, job));

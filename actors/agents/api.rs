@@ -108,10 +108,14 @@ impl Agents {
                 let is_assigned = ask(&self.service, assign).await.unwrap_or(false);
                 return if is_assigned { AgentAnswer::Done } else { AgentAnswer::Nothing };
             }
-            AgentCall::Kinds { kinds } => AgentMessage::Kinds { from: from.clone(), kinds },
+            AgentCall::Terminate { worker_id, job_id, any_of } => {
+                let terminate = |reply| AgentMessage::Terminate { worker_id, job_id, any_of, reply };
+                let is_sent = ask(&self.service, terminate).await.unwrap_or(false);
+                return if is_sent { AgentAnswer::Done } else { AgentAnswer::Nothing };
+            }
+            AgentCall::Kinds { kinds, version } => AgentMessage::Kinds { from: from.clone(), kinds, version },
             AgentCall::Available { kind } => AgentMessage::Available { kind },
             AgentCall::Report { report } => AgentMessage::Report(report),
-            AgentCall::Terminate { worker_id, job_id } => AgentMessage::Terminate { worker_id, job_id },
         };
         // The service runs as long as the rooms.
         let _ = self.service.cast(message);

@@ -1,17 +1,21 @@
-//! Search for the worker of a job: the least loaded one that accepts it, on any node.
+//! Search for the worker of a job: the least loaded one that accepts it, on any node. Also finds the worker of a job that
+//! has to end.
 
 use crate::api::Agents;
 use crate::message::AgentMessage;
-use crate::state::kind_of;
+use crate::state::JOB_LOAD;
 use crate::wire::{AgentAnswer, AgentCall, WorkerOffer};
 use futures_util::future::join_all;
 use ractor::ActorRef;
 use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::JobStatus;
-use starling_rooms::{AgentEvent, JobReport, RoomMessage};
+use starling_rooms::{AgentEvent, AgentKind, JobReport, RoomMessage, Termination};
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::ask;
+use starling_runtime::clock;
+use starling_runtime::node_calls::other_nodes;
+use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Result of [`Agents::ask_worker`].
 enum Answer {
@@ -31,12 +35,13 @@ impl Agents {
     /// Returns whether the search is over: a worker has the job, or it has ended.
     async fn assign(&self, room: &ActorRef<RoomMessage>, job: &lk::Job, nodes: &[MemberId]) -> bool {
         for (node, worker_id) in self.offers(job, nodes).await {
+            let job = &offered(job, &worker_id);
             let response = match self.ask_worker(&node, &worker_id, job).await {
                 Answer::Accepted(response) => response,
                 Answer::Declined => continue,
                 Answer::Ended => {
                     let (job_id, status) = (job.id.clone(), JobStatus::JsSuccess as i32);
-                    let report = JobReport::Status { worker_id, job_id, status, error: "declined".into() };
+                    let report = JobReport::Status { worker_id, job_id, status, error: String::new() };
                     let _ = room.cast(RoomMessage::Agent(AgentEvent::Report(report)));
                     return true;
                 }
@@ -45,22 +50,24 @@ impl Agents {
                 let (job_id, identity) = (job.id.clone(), response.participant_identity.clone());
                 RoomMessage::Agent(AgentEvent::Accepted { job_id, worker_id: worker_id.clone(), identity, reply })
             };
-            // The room is closed, has moved, or does not need the agent any more.
-            if ask(room, accepted).await != Some(true) {
+            let is_wanted = ask(room, accepted).await;
+            // The room does not need the agent any more.
+            if is_wanted == Some(false) {
                 return true;
             }
-            if !self.give_job(&node, &worker_id, job, &response).await {
+            // A room that has not answered may still record the worker, which never gets the job.
+            if is_wanted.is_none() || !self.give_job(&node, &worker_id, job, &response).await {
                 let report = JobReport::WorkerLost { worker_id, job_id: job.id.clone() };
                 let _ = room.cast(RoomMessage::Agent(AgentEvent::Report(report)));
             }
-            return true;
+            return is_wanted.is_some();
         }
         false
     }
 
     /// Workers that can take the job, the least loaded first.
     async fn offers(&self, job: &lk::Job, nodes: &[MemberId]) -> Vec<(MemberId, String)> {
-        let kind = kind_of(job);
+        let kind = AgentKind::of(job);
         let calls = nodes.iter().map(|node| async {
             match self.call(node, AgentCall::Offers { kind: kind.clone() }).await {
                 AgentAnswer::Offers(offers) => offers.into_iter().map(|offer| (node.clone(), offer)).collect(),
@@ -68,7 +75,7 @@ impl Agents {
             }
         });
         let mut offers: Vec<(MemberId, WorkerOffer)> = join_all(calls).await.into_iter().flatten().collect();
-        offers.sort_by(|(_, one), (_, other)| one.load.total_cmp(&other.load));
+        offers.sort_by(|(_, one), (_, other)| rank(one, &job.id).total_cmp(&rank(other, &job.id)));
         offers.into_iter().map(|(node, offer)| (node, offer.worker_id)).collect()
     }
 
@@ -101,11 +108,45 @@ impl Agents {
         self.call(node, AgentCall::Assign { worker_id: worker_id.into(), job, response }).await == AgentAnswer::Done
     }
 
+    /// Has a worker that is not connected to this node end a job. If no node has it, it may have reconnected under another
+    /// id: then all workers of its kind get the termination. Workers ignore terminations of jobs that they do not run.
+    pub(crate) async fn terminate(self, Termination { job_id, worker_id, kind }: Termination) {
+        let mut nodes = other_nodes(&*self.context.cluster);
+        nodes.push(self.context.me.clone());
+        for any_of in [None, Some(kind)] {
+            let call = AgentCall::Terminate { worker_id: worker_id.clone(), job_id: job_id.clone(), any_of };
+            if join_all(nodes.iter().map(|node| self.call(node, call.clone()))).await.contains(&AgentAnswer::Done) {
+                return;
+            }
+        }
+    }
+
     /// Gives a worker of this node a job without a dispatch.
     pub(crate) async fn simulate(self, worker_id: String, job: lk::Job) {
-        let me = self.context.me.clone();
+        let (me, job) = (self.context.me.clone(), offered(&job, &worker_id));
         if let Answer::Accepted(response) = self.ask_worker(&me, &worker_id, &job).await {
             self.give_job(&me, &worker_id, &job, &response).await;
         }
     }
+}
+
+/// The job as a worker is offered it. As in LiveKit, it has the state in which it would run there.
+fn offered(job: &lk::Job, worker_id: &str) -> lk::Job {
+    let unix_ns = clock::calendar().unix_ms.saturating_mul(1_000_000);
+    let state = lk::JobState {
+        status: JobStatus::JsRunning as i32,
+        started_at: unix_ns,
+        updated_at: unix_ns,
+        worker_id: worker_id.into(),
+        ..Default::default()
+    };
+    lk::Job { state: Some(state), ..job.clone() }
+}
+
+/// A worker's load, plus a part of one job's load that differs from job to job. Jobs that start at the same moment see the
+/// same loads, and would otherwise all choose the same worker.
+pub(crate) fn rank(offer: &WorkerOffer, job_id: &str) -> f32 {
+    let mut hasher = DefaultHasher::new();
+    (job_id, &offer.worker_id).hash(&mut hasher);
+    offer.load + JOB_LOAD * f32::from(hasher.finish().to_le_bytes()[0]) / 256.0
 }

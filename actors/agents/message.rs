@@ -31,13 +31,13 @@ pub(crate) enum AgentMessage {
     /// The search for a worker has ended.
     Searched { job_id: String, is_settled: bool },
     /// Kinds of agents for which another node has workers.
-    Kinds { from: MemberId, kinds: BTreeSet<AgentKind> },
+    Kinds { from: MemberId, kinds: BTreeSet<AgentKind>, version: u64 },
     /// A worker on any node can take jobs of this kind again.
     Available { kind: AgentKind },
     /// A worker on any node reports on a job.
     Report(JobReport),
-    /// Has a worker end a job, if it is connected to this node.
-    Terminate { worker_id: String, job_id: String },
+    /// Has a worker of this node end a job, and all workers of the kind `any_of`. Replies whether there is such a worker.
+    Terminate { worker_id: String, job_id: String, any_of: Option<AgentKind>, reply: RpcReplyPort<bool> },
     /// The members of the cluster have changed.
     View(Arc<View>),
     /// A deadline of the state may have passed.

@@ -7,16 +7,20 @@ use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::worker_message::Message as FromWorker;
 use starling_protocol::livekit::{JobStatus, WorkerStatus};
-use starling_rooms::{AgentCommand, AgentKind, JobReport};
+use starling_rooms::{AgentCommand, AgentKind, JobReport, Termination};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// Share of a worker's capacity that a new job is assumed to take until the worker reports its load again. It spreads
 /// jobs that start at the same time.
-const JOB_LOAD: f32 = 0.1;
+pub(crate) const JOB_LOAD: f32 = 0.1;
 /// First and longest pause before a job without a worker is offered again. Workers that become available get it at once.
 const SEARCH_PAUSES: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(60));
+/// Interval at which the other nodes get this node's kinds of agents again, in case a call has failed.
+const KINDS_INTERVAL: Duration = Duration::from_secs(5);
+/// Jobs that a worker can claim after it has reconnected.
+const CLAIMED_JOBS_MAX: usize = 10_000;
 
 /// Work for the actor.
 #[derive(Debug)]
@@ -29,6 +33,8 @@ pub(crate) enum AgentEffect {
     Call { to: MemberId, call: AgentCall },
     /// Find a worker for a job; [`AgentsState::searched`] gets the result.
     Search { room: RoomKey, job: Box<lk::Job>, nodes: Vec<MemberId> },
+    /// Have a worker that is not connected to this node end a job.
+    Terminate(Termination),
     /// Give a worker a job that no dispatch created, as the worker asks.
     Simulate { worker_id: String, kind: AgentKind, request: lk::SimulateJobRequest },
     /// Pass a report to the room of the job.
@@ -66,16 +72,28 @@ struct Search {
     is_outdated: bool,
 }
 
+/// Kinds of agents for which one node has workers.
+#[derive(Debug, Default)]
+struct NodeKinds {
+    kinds: BTreeSet<AgentKind>,
+    /// Rises with each change.
+    version: u64,
+}
+
 /// State of the agent service.
 #[derive(Debug)]
 pub(crate) struct AgentsState {
     me: MemberId,
     workers: BTreeMap<String, Worker>,
     /// Kinds of agents of the other living nodes.
-    others: BTreeMap<MemberId, BTreeSet<AgentKind>>,
+    others: BTreeMap<MemberId, NodeKinds>,
     jobs: BTreeMap<String, RoomJob>,
-    /// Kinds of agents of this node, as the others know them.
-    own_kinds: BTreeSet<AgentKind>,
+    /// Jobs with a running search, and the termination that follows it: it must not overtake the assignment.
+    searching: BTreeMap<String, Option<Termination>>,
+    /// Kinds of agents of this node.
+    own: NodeKinds,
+    /// Time at which the other nodes get them again; `None` before the first worker.
+    repeat_kinds_at: Option<Instant>,
     published: Arc<BTreeSet<AgentKind>>,
     effects: VecDeque<AgentEffect>,
 }
@@ -87,7 +105,9 @@ impl AgentsState {
             workers: BTreeMap::new(),
             others: BTreeMap::new(),
             jobs: BTreeMap::new(),
-            own_kinds: BTreeSet::new(),
+            searching: BTreeMap::new(),
+            own: NodeKinds::default(),
+            repeat_kinds_at: None,
             published: Arc::default(),
             effects: VecDeque::new(),
         }
@@ -98,7 +118,15 @@ impl AgentsState {
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
-        self.jobs.values().filter_map(|job| job.search.as_ref()?.at).min()
+        self.jobs.values().filter_map(|job| job.search.as_ref()?.at).chain(self.repeat_kinds_at).min()
+    }
+
+    pub(crate) fn handle_timeout(&mut self, now: Instant) {
+        if self.repeat_kinds_at.is_some_and(|at| at <= now) {
+            self.repeat_kinds_at = Some(now + KINDS_INTERVAL);
+            self.effects.push_back(AgentEffect::CallOthers(self.own.call()));
+        }
+        self.search_due(now);
     }
 
     /// Adds a worker.
@@ -107,6 +135,7 @@ impl AgentsState {
         let worker = Worker { registration, is_available: true, load: 0.0, new_jobs: 0, jobs: BTreeSet::new() };
         self.workers.insert(worker_id, worker);
         self.update_kinds();
+        self.repeat_kinds_at.get_or_insert(now + KINDS_INTERVAL);
         self.announce_available(kind, now);
     }
 
@@ -125,7 +154,8 @@ impl AgentsState {
         match message {
             FromWorker::UpdateWorker(update) => {
                 let was_available = worker.is_available;
-                worker.is_available = update.status() == WorkerStatus::WsAvailable && !update.draining;
+                let is_available = update.status.map_or(was_available, |it| it == WorkerStatus::WsAvailable as i32);
+                worker.is_available = is_available && !update.draining;
                 (worker.load, worker.new_jobs) = (update.load, 0);
                 if worker.is_available && !was_available {
                     let kind = worker.registration.kind.clone();
@@ -139,11 +169,11 @@ impl AgentsState {
                 self.report(JobReport::Status { worker_id: worker_id.into(), job_id, status, error });
             }
             FromWorker::MigrateJob(request) => {
-                for job_id in request.job_ids {
-                    worker.jobs.insert(job_id.clone());
-                    let report = JobReport::WorkerReturned { worker_id: worker_id.into(), job_id };
-                    self.effects.push_back(AgentEffect::CallOthers(AgentCall::Report { report: report.clone() }));
-                    pass_on(&self.jobs, &mut self.effects, report);
+                let space = CLAIMED_JOBS_MAX.saturating_sub(worker.jobs.len());
+                let claimed: Vec<String> = request.job_ids.into_iter().take(space).collect();
+                worker.jobs.extend(claimed.iter().cloned());
+                for job_id in claimed {
+                    self.report(JobReport::WorkerReturned { worker_id: worker_id.into(), job_id });
                 }
             }
             FromWorker::Ping(ping) => {
@@ -196,32 +226,47 @@ impl AgentsState {
             AgentCommand::Watch { room, job_id } => {
                 self.jobs.insert(job_id, RoomJob { room, search: None });
             }
-            AgentCommand::Terminate { job_id, worker_id } => {
-                if self.has_worker(&worker_id) {
-                    self.terminate(&worker_id, job_id);
-                } else {
-                    self.effects.push_back(AgentEffect::CallOthers(AgentCall::Terminate { worker_id, job_id }));
-                }
-            }
+            AgentCommand::Terminate(termination) => match self.searching.get_mut(&termination.job_id) {
+                Some(deferred) => *deferred = Some(termination),
+                None => self.terminate_anywhere(termination),
+            },
+            AgentCommand::Forget { job_id } => drop(self.jobs.remove(&job_id)),
             AgentCommand::RoomClosed { room } => self.jobs.retain(|_, job| job.room != room),
         }
     }
 
-    /// Has a worker of this node end a job.
-    pub(crate) fn terminate(&mut self, worker_id: &str, job_id: String) {
-        if let Some(worker) = self.workers.get_mut(worker_id) {
-            worker.jobs.remove(&job_id);
-            self.send(worker_id, lk::server_message::Message::Termination(lk::JobTermination { job_id }));
+    fn terminate_anywhere(&mut self, termination: Termination) {
+        if !self.terminate(&termination.worker_id, &termination.job_id, None) {
+            self.effects.push_back(AgentEffect::Terminate(termination));
         }
+    }
+
+    /// Has a worker of this node end a job, and all workers of the kind `any_of`. Returns whether there is such a worker.
+    pub(crate) fn terminate(&mut self, worker_id: &str, job_id: &str, any_of: Option<&AgentKind>) -> bool {
+        let mut is_sent = false;
+        for (id, worker) in &mut self.workers {
+            if id == worker_id || any_of == Some(&worker.registration.kind) {
+                worker.jobs.remove(job_id);
+                let message = lk::server_message::Message::Termination(lk::JobTermination { job_id: job_id.into() });
+                self.effects.push_back(AgentEffect::Send { worker_id: id.clone(), message });
+                is_sent = true;
+            }
+        }
+        is_sent
     }
 
     /// Passes a report of any node to the job's room, if it is on this node.
     pub(crate) fn reported(&mut self, report: JobReport) {
-        pass_on(&self.jobs, &mut self.effects, report);
+        if let Some(job) = self.jobs.get(report.job_id()) {
+            self.effects.push_back(AgentEffect::Report { room: job.room, report });
+        }
     }
 
     /// The search for a job's worker has ended. If it is not settled, another search follows.
     pub(crate) fn searched(&mut self, job_id: &str, is_settled: bool, now: Instant) {
+        if let Some(termination) = self.searching.remove(job_id).flatten() {
+            self.terminate_anywhere(termination);
+        }
         let Some(job) = self.jobs.get_mut(job_id) else { return };
         let Some(search) = job.search.as_mut().filter(|_| !is_settled) else {
             job.search = None;
@@ -234,15 +279,16 @@ impl AgentsState {
     }
 
     /// Starts the searches whose time has come.
-    pub(crate) fn search_due(&mut self, now: Instant) {
+    fn search_due(&mut self, now: Instant) {
         for job in self.jobs.values_mut() {
             let Some(search) = job.search.as_mut().filter(|search| search.at.is_some_and(|at| at <= now)) else {
                 continue;
             };
             search.at = None;
-            let kind = kind_of(&search.job);
-            let others = self.others.iter().filter(|(_, kinds)| kinds.contains(&kind)).map(|(member, _)| member);
-            let own = self.own_kinds.contains(&kind).then_some(&self.me);
+            self.searching.entry(search.job.id.clone()).or_default();
+            let kind = AgentKind::of(&search.job);
+            let others = self.others.iter().filter(|(_, node)| node.kinds.contains(&kind)).map(|(member, _)| member);
+            let own = self.own.kinds.contains(&kind).then_some(&self.me);
             let nodes = own.into_iter().chain(others).cloned().collect();
             self.effects.push_back(AgentEffect::Search { room: job.room, job: search.job.clone(), nodes });
         }
@@ -251,7 +297,7 @@ impl AgentsState {
     /// A worker on any node can take jobs of this kind.
     pub(crate) fn available(&mut self, kind: &AgentKind, now: Instant) {
         for search in self.jobs.values_mut().filter_map(|job| job.search.as_mut()) {
-            if kind_of(&search.job) == *kind {
+            if AgentKind::of(&search.job) == *kind {
                 search.pause = SEARCH_PAUSES.0;
                 search.is_outdated = search.at.is_none();
                 search.at = search.at.map(|_| now);
@@ -261,9 +307,16 @@ impl AgentsState {
     }
 
     /// Sets the kinds of agents for which another node has workers.
-    pub(crate) fn set_kinds(&mut self, from: MemberId, kinds: BTreeSet<AgentKind>) {
-        self.others.insert(from, kinds);
+    pub(crate) fn set_kinds(&mut self, from: MemberId, kinds: BTreeSet<AgentKind>, version: u64, now: Instant) {
+        let known = self.others.entry(from).or_default();
+        if version < known.version {
+            return;
+        }
+        let added: Vec<AgentKind> = kinds.difference(&known.kinds).cloned().collect();
+        *known = NodeKinds { kinds, version };
         self.publish_kinds();
+        // The node's `Available` may have arrived first.
+        added.iter().for_each(|kind| self.available(kind, now));
     }
 
     /// Forgets nodes that have ended, and informs new ones.
@@ -271,10 +324,9 @@ impl AgentsState {
         self.others.retain(|member, _| members.contains(member));
         for member in members {
             if *member != self.me && !self.others.contains_key(member) {
-                self.others.insert(member.clone(), BTreeSet::new());
-                if !self.own_kinds.is_empty() {
-                    let call = AgentCall::Kinds { kinds: self.own_kinds.clone() };
-                    self.effects.push_back(AgentEffect::Call { to: member.clone(), call });
+                self.others.insert(member.clone(), NodeKinds::default());
+                if !self.own.kinds.is_empty() {
+                    self.effects.push_back(AgentEffect::Call { to: member.clone(), call: self.own.call() });
                 }
             }
         }
@@ -298,7 +350,7 @@ impl AgentsState {
 
     fn report(&mut self, report: JobReport) {
         self.effects.push_back(AgentEffect::CallOthers(AgentCall::Report { report: report.clone() }));
-        pass_on(&self.jobs, &mut self.effects, report);
+        self.reported(report);
     }
 
     fn announce_available(&mut self, kind: AgentKind, now: Instant) {
@@ -308,16 +360,16 @@ impl AgentsState {
 
     fn update_kinds(&mut self) {
         let kinds = self.workers.values().map(|worker| worker.registration.kind.clone()).collect();
-        if self.own_kinds != kinds {
-            self.own_kinds = kinds;
-            let call = AgentCall::Kinds { kinds: self.own_kinds.clone() };
-            self.effects.push_back(AgentEffect::CallOthers(call));
+        if self.own.kinds != kinds {
+            self.own = NodeKinds { kinds, version: self.own.version + 1 };
+            self.effects.push_back(AgentEffect::CallOthers(self.own.call()));
             self.publish_kinds();
         }
     }
 
     fn publish_kinds(&mut self) {
-        let kinds: BTreeSet<AgentKind> = self.others.values().chain([&self.own_kinds]).flatten().cloned().collect();
+        let nodes = self.others.values().chain([&self.own]);
+        let kinds: BTreeSet<AgentKind> = nodes.flat_map(|node| &node.kinds).cloned().collect();
         if *self.published != kinds {
             self.published = Arc::new(kinds);
             self.effects.push_back(AgentEffect::PublishKinds(Arc::clone(&self.published)));
@@ -325,20 +377,8 @@ impl AgentsState {
     }
 }
 
-/// Passes a report to the room of its job, if the room is on this node.
-fn pass_on(jobs: &BTreeMap<String, RoomJob>, effects: &mut VecDeque<AgentEffect>, report: JobReport) {
-    if let Some(job) = jobs.get(report.job_id()) {
-        effects.push_back(AgentEffect::Report { room: job.room, report });
-    }
-}
-
-/// The kind of agent that a job needs.
-#[expect(deprecated, reason = "older workers select jobs by namespace")]
-pub(crate) fn kind_of(job: &lk::Job) -> AgentKind {
-    AgentKind {
-        job_type: job.r#type,
-        name: job.agent_name.clone(),
-        namespace: job.namespace.clone(),
-        deployment: job.deployment.clone(),
+impl NodeKinds {
+    fn call(&self) -> AgentCall {
+        AgentCall::Kinds { kinds: self.kinds.clone(), version: self.version }
     }
 }

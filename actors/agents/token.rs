@@ -29,6 +29,7 @@ pub(crate) fn agent_claims(
         attributes,
         kind: "agent".into(),
         nbf: Some(now_s),
+        iat: Some(now_s),
         exp: now_s + VALID_S,
         video: VideoGrants {
             room_join: true,

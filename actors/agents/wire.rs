@@ -9,8 +9,13 @@ use std::collections::BTreeSet;
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 #[expect(missing_docs, reason = "the documentation of a variant explains its fields")]
 pub enum AgentCall {
-    /// Kinds of agents for which the sender has workers. They replace the earlier ones.
-    Kinds { kinds: BTreeSet<AgentKind> },
+    /// Kinds of agents for which the sender has workers. They replace those with a lower `version`, because calls can
+    /// overtake each other. Older nodes send no version.
+    Kinds {
+        kinds: BTreeSet<AgentKind>,
+        #[serde(default)]
+        version: u64,
+    },
     /// A worker of the sender can take jobs of this kind again.
     Available { kind: AgentKind },
     /// List the workers that can take a job of this kind.
@@ -21,8 +26,8 @@ pub enum AgentCall {
     Assign { worker_id: String, job: Blob, response: Blob },
     /// A worker of the sender reports on a job.
     Report { report: JobReport },
-    /// Have a worker end a job.
-    Terminate { worker_id: String, job_id: String },
+    /// Have a worker end a job, and all workers of the kind `any_of`. Answered with `Nothing` if there is no such worker.
+    Terminate { worker_id: String, job_id: String, any_of: Option<AgentKind> },
 }
 
 /// Answer to an [`AgentCall`].

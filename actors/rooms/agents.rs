@@ -8,6 +8,9 @@ use starling_protocol::livekit as lk;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+/// Longest name of a deployment, in bytes: LiveKit's limit.
+const DEPLOYMENT_BYTES_MAX: usize = 64;
+
 /// Jobs that a worker can take. A dispatch selects workers by name and deployment.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 pub struct AgentKind {
@@ -19,6 +22,45 @@ pub struct AgentKind {
     pub namespace: String,
     /// Deployment; empty = production.
     pub deployment: String,
+}
+
+impl AgentKind {
+    /// The kind of agent that a job needs.
+    #[must_use]
+    #[expect(deprecated, reason = "older workers select jobs by namespace")]
+    pub fn of(job: &lk::Job) -> Self {
+        Self {
+            job_type: job.r#type,
+            name: job.agent_name.clone(),
+            namespace: job.namespace.clone(),
+            deployment: job.deployment.clone(),
+        }
+    }
+}
+
+/// The name of a deployment is not one that LiveKit accepts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("deployment must have at most {DEPLOYMENT_BYTES_MAX} bytes, and no underscore, space or control character")]
+pub struct InvalidDeployment;
+
+/// Checks the deployment of a worker or a dispatch.
+///
+/// # Errors
+/// [`InvalidDeployment`] states the rule.
+pub fn check_deployment(name: &str) -> Result<(), InvalidDeployment> {
+    let is_allowed = |byte: u8| !byte.is_ascii_control() && !b"_ ".contains(&byte);
+    (name.len() <= DEPLOYMENT_BYTES_MAX && name.bytes().all(is_allowed)).then_some(()).ok_or(InvalidDeployment)
+}
+
+/// A job that its worker has to end.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Termination {
+    /// The job's id.
+    pub job_id: String,
+    /// The job's worker. It has another id if it has reconnected without claiming its jobs.
+    pub worker_id: String,
+    /// Kind of the job's worker.
+    pub kind: AgentKind,
 }
 
 /// Command of a room to the agent service of its node.
@@ -39,11 +81,11 @@ pub enum AgentCommand {
         job_id: String,
     },
     /// Have the worker end a job.
-    Terminate {
+    Terminate(Termination),
+    /// The room no longer has this job: it needs neither a worker nor reports.
+    Forget {
         /// The job's id.
         job_id: String,
-        /// The job's worker.
-        worker_id: String,
     },
     /// The room has closed on this node, or was moved.
     RoomClosed {

@@ -40,7 +40,7 @@ mod turn;
 mod webhook;
 
 pub use actors::{InspectedRoomActor, RoomActors};
-pub use agents::{AgentCommand, AgentEvent, AgentKind, JobReport};
+pub use agents::{AgentCommand, AgentEvent, AgentKind, InvalidDeployment, JobReport, Termination, check_deployment};
 pub use calls::route::{CallEvent, CallRoute, CallStep};
 pub use calls::survey::{HeldRoom, Survey};
 pub use calls::wire::{Attempt, CallRefusal, HostReply, RoomAnswer, RoomCall};

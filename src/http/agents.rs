@@ -13,8 +13,8 @@ use starling_protocol::frame::Encoding;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::worker_message::Message as FromWorker;
 use starling_protocol::livekit::{JobType, server_message};
-use starling_rooms::AgentKind;
-use starling_runtime::clock::now;
+use starling_rooms::{AgentKind, check_deployment};
+use starling_runtime::clock::{calendar, now};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{interval, timeout};
@@ -66,10 +66,15 @@ struct WorkerSocket {
 impl WorkerSocket {
     /// Registers the worker and exchanges messages until either side closes the connection.
     async fn serve(mut self, agents: &Agents, api_key: String, server_info: lk::ServerInfo) {
-        let request = match timeout(REGISTER_TIMEOUT, self.receive()).await {
-            Ok(Some(FromWorker::Register(request))) if JobType::try_from(request.r#type).is_ok() => request,
-            _ => return tracing::debug!("an agent worker did not register"),
+        let Ok(Some(request)) = timeout(REGISTER_TIMEOUT, self.receive_registration()).await else {
+            return tracing::debug!("an agent worker did not register");
         };
+        if let Err(error) = JobType::try_from(request.r#type) {
+            return tracing::warn!(agent = request.agent_name, %error, "refused an agent worker with an unknown job type");
+        }
+        if let Err(error) = check_deployment(&request.deployment) {
+            return tracing::warn!(agent = request.agent_name, %error, "refused an agent worker");
+        }
         let Some(mut session) = agents.register(registration(request, api_key)).await else { return };
         let worker_id = session.worker_id.clone();
         let response = lk::RegisterWorkerResponse { worker_id, server_info: Some(server_info), ..Default::default() };
@@ -93,18 +98,25 @@ impl WorkerSocket {
                     }
                 }
                 _ = ping.tick() => {
-                    now().duration_since(heard_at) < SILENCE_MAX && self.socket.send(Message::Ping(Vec::new().into())).await.is_ok()
+                    now().duration_since(heard_at) < SILENCE_MAX && self.send_frame(Message::Ping(Vec::new().into())).await
                 }
             };
         }
     }
 
-    /// The worker's next message; `None` after the connection has ended, or an unreadable message.
-    async fn receive(&mut self) -> Option<FromWorker> {
+    /// Answers pings until the worker registers. `None` after the connection has ended, or after any other message.
+    async fn receive_registration(&mut self) -> Option<lk::RegisterWorkerRequest> {
         loop {
             let frame = self.socket.recv().await?.ok()?;
-            if let Some(message) = self.decode(&frame).ok()? {
-                return message.message;
+            let Some(message) = self.decode(&frame).ok()? else { continue };
+            match message.message? {
+                FromWorker::Register(request) => return Some(request),
+                FromWorker::Ping(ping) => {
+                    let pong = lk::WorkerPong { last_timestamp: ping.timestamp, timestamp: calendar().unix_ms };
+                    let pong = lk::ServerMessage { message: Some(server_message::Message::Pong(pong)) };
+                    self.send(&pong).await.then_some(())?;
+                }
+                _ => return None,
             }
         }
     }
@@ -136,7 +148,12 @@ impl WorkerSocket {
                 Err(_) => return false,
             },
         };
-        self.socket.send(frame).await.is_ok()
+        self.send_frame(frame).await
+    }
+
+    /// A worker that does not read counts as lost, like one that is silent.
+    async fn send_frame(&mut self, frame: Message) -> bool {
+        timeout(SILENCE_MAX, self.socket.send(frame)).await.is_ok_and(|sent| sent.is_ok())
     }
 }
 

@@ -46,6 +46,8 @@ pub struct HttpState {
     pub(crate) limits: LiveSetting<Limits>,
     /// `room.enable_remote_unmute`.
     pub(crate) may_unmute: bool,
+    /// `room.auto_create`.
+    pub(crate) auto_create: bool,
     pub(crate) upload: Upload,
     /// Time limit of a drain whose request has none.
     pub(crate) drain_deadline: Duration,
@@ -91,6 +93,7 @@ impl HttpState {
             keys: LiveSetting::new(config.keys.clone()),
             limits: LiveSetting::new(config.limit.clone()),
             may_unmute: config.room.enable_remote_unmute,
+            auto_create: config.room.auto_create,
             upload: config.upload.clone(),
             drain_deadline: config.cluster.drain_deadline,
             trusted_proxies: config.trusted_proxies.clone(),

@@ -1,27 +1,34 @@
 """Workers of LiveKit Agents get the jobs of a cluster's rooms, and replace each other."""
 
+import asyncio
 import contextlib
 import os
 import signal
+import socket
 import subprocess
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from livekit import api
+from node import free_port
 from test_clients import participants, until
 from test_webhooks import move
 
-from cluster import cluster_of, rooms
+from cluster import cluster_of, metric, rooms
 
 KEY = ("devkey", "secret")
 AGENTS = Path(__file__).parent.parent / "agents"
 LOUD = 0.05
 START_S = 30
+PYTHON_WORKER = (AGENTS / ".venv/bin/python", AGENTS / "echo.py", "start")
+NODE_WORKER = ("node", AGENTS / "leave.mjs", "start")
+RESTART_S = 6  # after this time, the job of a lost worker would have started again
 
 
 @contextlib.contextmanager
-def worker(node, name: str, agent: str = ""):
-    """A worker process of the echo agent. It and its job processes are a process group."""
+def worker(node, name: str, agent: str = "", command: tuple = PYTHON_WORKER):
+    """A worker process. It and its job processes are a process group."""
     environment = {
         **os.environ,
         "LIVEKIT_URL": f"ws://{node.address}",
@@ -29,8 +36,8 @@ def worker(node, name: str, agent: str = ""):
         "LIVEKIT_API_SECRET": KEY[1],
         "WORKER": name,
         "AGENT": agent,
+        "HEALTH_PORT": str(free_port(socket.SOCK_STREAM)),
     }
-    command = [AGENTS / ".venv/bin/python", AGENTS / "echo.py", "start"]
     process = subprocess.Popen(command, env=environment, start_new_session=True, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     try:
         yield process
@@ -74,7 +81,7 @@ async def test_agent_survives_the_rooms_host_and_is_replaced_after_its_worker(ro
             await hears_echo(ada)
             assert agents(ada) == {identity: first}, "the agent continues"
             kill(workers[first])
-            await until("another worker's agent joins", lambda: agents(ada).get(identity) not in (None, first), START_S)
+            await until("another worker's agent joins", lambda: set(agents(ada).values()) - {first}, START_S)
             await hears_echo(ada)
             assert len(agents(ada)) == 1
 
@@ -97,3 +104,50 @@ async def test_named_agents_join_by_request(room_name):
             await dispatches.delete_dispatch(created.id, room_name)
             await until("the agent leaves", lambda: not agents(ada), START_S)
             assert created.id not in {each.id for each in await dispatches.list_dispatch(room_name)}
+
+
+@contextlib.asynccontextmanager
+async def proxy(node):
+    """Forwards connections to a node. `workers` has those to `/agent`, so that a test can close them."""
+    workers: list[asyncio.StreamWriter] = []
+
+    async def copy(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with contextlib.suppress(ConnectionError), contextlib.closing(writer):
+            while data := await reader.read(65_536):
+                writer.write(data)
+
+    async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        request = await reader.readline()
+        if request.startswith(b"GET /agent"):
+            workers.append(writer)
+        from_node, to_node = await asyncio.open_connection(*node.address.rsplit(":", 1))
+        to_node.write(request)
+        await asyncio.gather(copy(reader, to_node), copy(from_node, writer))
+
+    with contextlib.closing(await asyncio.start_server(serve, "127.0.0.1", 0)) as server:
+        yield SimpleNamespace(address=f"127.0.0.1:{server.sockets[0].getsockname()[1]}", workers=workers)
+
+
+@pytest.mark.gate
+async def test_worker_for_node_keeps_its_jobs_over_a_reconnect(node, room_name):
+    """This SDK neither claims its jobs after a reconnect nor reports their end."""
+    async with (
+        proxy(node) as path,
+        participants(node, room_name, True, "ada") as (ada,),
+        api.LiveKitAPI(f"http://{node.address}", *KEY) as livekit,
+    ):
+        with worker(path, "node", room_name, NODE_WORKER):
+            dispatches, request = livekit.agent_dispatch, api.CreateAgentDispatchRequest(agent_name=room_name, room=room_name)
+            ids = [(await dispatches.create_dispatch(request)).id for _ in range(2)]
+            await until("both agents join", lambda: len(agents(ada)) == 2, 4 * START_S)
+            jobs = {each.id: each.state.jobs for each in await dispatches.list_dispatch(room_name)}
+            leaving, deleted = (jobs[each][0].state.participant_identity for each in ids)
+            path.workers[0].close()
+            await until("the worker reconnects", lambda: len(path.workers) == 2 and metric(node, "starling_agents_workers"), START_S)
+            assigned = metric(node, "starling_agents_jobs_assigned_total")
+            await ada.room.local_participant.publish_data("leave", destination_identities=[leaving])
+            await until("one agent leaves", lambda: set(agents(ada)) == {deleted}, START_S)
+            await dispatches.delete_dispatch(ids[1], room_name)
+            await until("the other agent leaves", lambda: not agents(ada), START_S)
+            await asyncio.sleep(RESTART_S)
+            assert metric(node, "starling_agents_jobs_assigned_total") == assigned, "no agent is dispatched again"

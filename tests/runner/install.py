@@ -60,8 +60,8 @@ def install_python(environment: Path = VENV, requirements: Path = TESTS / "pytho
 
 
 def install_agents() -> bool:
-    """Installs LiveKit Agents, which needs an older version of the Python SDK than the other stories."""
-    return install_python(TESTS / "agents/.venv", TESTS / "agents/requirements.txt")
+    """Installs LiveKit Agents for Node and for Python, which needs an older version of the Python SDK than the other stories."""
+    return install_npm(TESTS / "agents") and install_python(TESTS / "agents/.venv", TESTS / "agents/requirements.txt")
 
 
 def install_all() -> bool:

@@ -74,6 +74,8 @@ pub struct RoomRecord {
     pub forwards: BTreeMap<String, BTreeSet<String>>,
     /// Dispatches of agents with their jobs: `lk::AgentDispatch` by `AD_…`.
     pub dispatches: BTreeMap<String, Blob>,
+    /// Sids of agents that have to leave, because their dispatch was deleted.
+    pub dismissed_agents: BTreeSet<String>,
     /// Identities that are being moved or forwarded here, and whether each takes one of the room's places.
     pub reservations: BTreeMap<String, bool>,
     /// Whether the document's `calls` are complete. Nodes of earlier versions drop both fields.

@@ -1,12 +1,11 @@
 //! Dispatches of agents. A dispatch creates a job for the room, for each participant, or for each publisher, depending on the
 //! kinds of agents for which the cluster has workers.
 
-use crate::agents::{AgentCommand, AgentKind, JobReport};
-use crate::room::state::agents::{AGENT_RETURN_TIME, DISPATCHES_MAX, jobs_of};
+use crate::agents::{AgentCommand, AgentKind, check_deployment};
+use crate::room::state::agents::{DISPATCHES_MAX, jobs_of, state_of};
 use crate::room::state::{Member, RoomEffect, RoomState};
 use starling_protocol::livekit as lk;
-use starling_protocol::livekit::leave_request::Action;
-use starling_protocol::livekit::{DisconnectReason, JobRestartPolicy, JobStatus, JobType};
+use starling_protocol::livekit::{JobStatus, JobType};
 use starling_runtime::blob::Blob;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -15,21 +14,22 @@ use std::time::Instant;
 impl RoomState {
     /// Creates the dispatches of the room's configuration. Without any, agents without a name join, as in LiveKit.
     pub(crate) fn dispatch_configured(&mut self, agents: Vec<lk::RoomAgentDispatch>, now: Instant) {
-        let is_default = agents.is_empty() && self.agents.dispatches.is_empty();
-        let agents = if is_default { vec![lk::RoomAgentDispatch::default()] } else { agents };
-        for agent in agents {
+        let is_first = !std::mem::replace(&mut self.agents.is_configured, true) && self.agents.dispatches.is_empty();
+        let agents = if is_first && agents.is_empty() { vec![lk::RoomAgentDispatch::default()] } else { agents };
+        // A repeated configuration adds nothing, but one configuration may name an agent twice.
+        let known: BTreeSet<String> = self.agents.dispatches.values().map(|known| known.agent_name.clone()).collect();
+        for agent in agents.into_iter().filter(|agent| !known.contains(&agent.agent_name)) {
             let lk::RoomAgentDispatch { agent_name, metadata, restart_policy, deployment, attributes } = agent;
-            if self.agents.dispatches.values().all(|known| known.agent_name != agent_name) {
-                let room = self.room.name.clone();
-                let request = lk::CreateAgentDispatchRequest {
-                    agent_name,
-                    room,
-                    metadata,
-                    restart_policy,
-                    deployment,
-                    attributes,
-                };
-                self.create_dispatch(request, now);
+            if let Err(error) = check_deployment(&deployment) {
+                tracing::warn!(agent = agent_name, %error, "an agent of the room's configuration is not dispatched");
+                continue;
+            }
+            let room = self.room.name.clone();
+            let request =
+                lk::CreateAgentDispatchRequest { agent_name, room, metadata, restart_policy, deployment, attributes };
+            if self.create_dispatch(request, now).is_none() {
+                tracing::warn!("the room's configuration names more than {DISPATCHES_MAX} agents");
+                break;
             }
         }
     }
@@ -62,11 +62,9 @@ impl RoomState {
 
     /// Deletes a dispatch and ends its jobs.
     pub(crate) fn delete_dispatch(&mut self, id: &str, now: Instant) -> Option<lk::AgentDispatch> {
+        let jobs = jobs_of(self.agents.dispatches.get(id)?).to_vec();
         let mut deleted = self.dispatches(id).pop()?;
-        for job in jobs_of(&deleted) {
-            self.terminate_job(job);
-            self.agents.forget(&job.id);
-        }
+        jobs.iter().for_each(|job| self.cancel_job(job, now));
         self.agents.dispatches.remove(id);
         self.changes.mark_room();
         if let Some(state) = &mut deleted.state {
@@ -75,12 +73,14 @@ impl RoomState {
         Some(deleted)
     }
 
-    /// The dispatch with this id, or all.
+    /// The dispatch with this id, or all. As in LiveKit, a job is listed once it has a worker.
     pub(crate) fn dispatches(&self, id: &str) -> Vec<lk::AgentDispatch> {
         let found = self.agents.dispatches.values().filter(|dispatch| id.is_empty() || dispatch.id == id);
         let complete = found.cloned().map(|mut dispatch| {
-            let jobs = dispatch.state.iter_mut().flat_map(|state| &mut state.jobs);
-            jobs.for_each(|job| *job = self.complete_job(job.clone()));
+            if let Some(state) = &mut dispatch.state {
+                let assigned = state.jobs.drain(..).filter(|job| state_of(job).status() != JobStatus::JsPending);
+                state.jobs = assigned.map(|job| self.complete_job(job)).collect();
+            }
             dispatch
         });
         complete.collect()
@@ -99,16 +99,23 @@ impl RoomState {
         }
         let missing: Vec<lk::Job> =
             self.agents.dispatches.values().flat_map(|dispatch| self.missing_jobs(dispatch, sid)).collect();
-        for mut job in missing {
-            job.id = self.ids.sid("AJ_");
-            job.state = Some(lk::JobState { updated_at: self.unix_ns(now), ..Default::default() });
-            let dispatch = self.agents.dispatches.get_mut(&job.dispatch_id);
-            if let Some(state) = dispatch.and_then(|dispatch| dispatch.state.as_mut()) {
-                state.jobs.push(job.clone());
-            }
-            self.start_job(job);
-            self.changes.mark_room();
+        for job in missing {
+            self.add_job(job, now);
         }
+    }
+
+    /// Adds a job to its dispatch under a new id, which is returned, and starts it.
+    pub(crate) fn add_job(&mut self, mut job: lk::Job, now: Instant) -> String {
+        let id = self.ids.sid("AJ_");
+        job.id.clone_from(&id);
+        job.state = Some(lk::JobState { updated_at: self.unix_ns(now), ..Default::default() });
+        let dispatch = self.agents.dispatches.get_mut(&job.dispatch_id);
+        if let Some(state) = dispatch.and_then(|dispatch| dispatch.state.as_mut()) {
+            state.jobs.push(job.clone());
+        }
+        self.start_job(job);
+        self.changes.mark_room();
+        id
     }
 
     fn missing_jobs(&self, dispatch: &lk::AgentDispatch, sid: Option<&str>) -> Vec<lk::Job> {
@@ -146,174 +153,30 @@ impl RoomState {
         lk::Job { room: Some(self.room.clone()), participant, ..job }
     }
 
-    fn terminate_job(&mut self, job: &lk::Job) {
-        let state = job.state.clone().unwrap_or_default();
-        if state.status() == JobStatus::JsRunning {
-            let (job_id, worker_id) = (job.id.clone(), state.worker_id);
-            self.effects.push_back(RoomEffect::Agent(AgentCommand::Terminate { job_id, worker_id }));
-        }
-    }
-
-    /// Ends all jobs, because the room closes.
-    pub(crate) fn terminate_jobs(&mut self) {
-        for job in self.agents.jobs().cloned().collect::<Vec<_>>() {
-            self.terminate_job(&job);
-        }
-    }
-
-    /// Assigns a job to a worker that accepts it. Returns `false` if the job has one or has ended.
-    pub(crate) fn job_accepted(&mut self, job_id: &str, worker_id: String, identity: String, now: Instant) -> bool {
-        let unix_ns = self.unix_ns(now);
-        let job = self.agents.job_mut(job_id);
-        let state = job.and_then(|job| job.state.as_mut()).filter(|state| state.status() == JobStatus::JsPending);
-        let Some(state) = state else { return false };
-        *state = lk::JobState {
-            status: JobStatus::JsRunning as i32,
-            started_at: unix_ns,
-            updated_at: unix_ns,
-            participant_identity: identity,
-            worker_id,
-            ..Default::default()
-        };
-        self.changes.mark_room();
-        true
-    }
-
-    pub(crate) fn job_reported(&mut self, report: JobReport, now: Instant) {
-        let state = self.agents.job_mut(report.job_id()).and_then(|job| job.state.as_mut());
-        let Some(state) = state else { return };
-        let is_its = |worker_id: &str| state.status() == JobStatus::JsRunning && state.worker_id == worker_id;
-        match report {
-            JobReport::Status { worker_id, job_id, status, error } if is_its(&worker_id) => {
-                match JobStatus::try_from(status) {
-                    Ok(JobStatus::JsSuccess) => self.end_job(&job_id, JobStatus::JsSuccess, error, now),
-                    Ok(JobStatus::JsFailed) => self.job_failed(&job_id, error, now),
-                    Ok(JobStatus::JsPending | JobStatus::JsRunning) | Err(_) => {}
-                }
-            }
-            // The agent declined the job for all workers.
-            JobReport::Status { job_id, status, error, .. }
-                if state.status() == JobStatus::JsPending && status == JobStatus::JsSuccess as i32 =>
-            {
-                self.end_job(&job_id, JobStatus::JsSuccess, error, now);
-            }
-            JobReport::WorkerLost { worker_id, job_id } if is_its(&worker_id) => {
-                if self.agents.left.remove(&job_id).is_some() {
-                    self.restart_job(&job_id, now);
-                } else {
-                    self.agents.lost.insert(job_id, now + AGENT_RETURN_TIME);
-                }
-            }
-            JobReport::WorkerReturned { worker_id, job_id } if state.status() == JobStatus::JsRunning => {
-                state.worker_id = worker_id;
-                self.agents.lost.remove(&job_id);
-                self.changes.mark_room();
-            }
-            JobReport::WorkerReturned { worker_id, job_id } => {
-                self.effects.push_back(RoomEffect::Agent(AgentCommand::Terminate { job_id, worker_id }));
-            }
-            JobReport::Status { .. } | JobReport::WorkerLost { .. } => {}
-        }
-    }
-
-    fn end_job(&mut self, job_id: &str, status: JobStatus, error: String, now: Instant) {
-        let unix_ns = self.unix_ns(now);
-        self.agents.forget(job_id);
-        if let Some(state) = self.agents.job_mut(job_id).and_then(|job| job.state.as_mut()) {
-            (state.status, state.error) = (status as i32, error);
-            (state.updated_at, state.ended_at) = (unix_ns, unix_ns);
-            self.changes.mark_room();
-        }
-    }
-
-    /// Starts a failed job again after a pause, unless its dispatch forbids that.
-    fn job_failed(&mut self, job_id: &str, error: String, now: Instant) {
-        let has_job = |dispatch: &&lk::AgentDispatch| jobs_of(dispatch).iter().any(|job| job.id == job_id);
-        let dispatch = self.agents.dispatches.values().find(has_job);
-        if dispatch.is_some_and(|dispatch| dispatch.restart_policy() == JobRestartPolicy::JrpNever) {
-            return self.end_job(job_id, JobStatus::JsFailed, error, now);
-        }
-        tracing::warn!(job = job_id, %error, "an agent's job failed and will start again");
-        self.agents.restart_later(job_id, now);
-    }
-
-    /// Gives a job to another worker. An agent of the lost worker that is still in the room is removed.
-    fn restart_job(&mut self, job_id: &str, now: Instant) {
-        self.agents.lost.remove(job_id);
-        self.agents.failed.remove(job_id);
-        let updated_at = self.unix_ns(now);
-        let Some(job) = self.agents.job_mut(job_id) else { return };
-        let previous = job.state.replace(lk::JobState { updated_at, ..Default::default() }).unwrap_or_default();
-        let job = job.clone();
-        self.changes.mark_room();
-        metrics::counter!("starling_agents_jobs_restarted_total").increment(1);
-        if let Some(sid) = self.identities.get(&previous.participant_identity).cloned() {
-            self.disconnect(&sid, DisconnectReason::ConnectionTimeout, Action::Disconnect, now);
-        }
-        self.start_job(job);
-    }
-
-    /// Ends the job of an agent that has left on purpose. After a lost connection, another worker gets the job.
-    pub(crate) fn agent_left(&mut self, info: &lk::ParticipantInfo, reason: DisconnectReason, now: Instant) {
-        let Some(job) = self.agents.job_of_agent(&info.identity).cloned() else { return };
-        match reason {
-            // The job's next agent has joined.
-            DisconnectReason::DuplicateIdentity => {}
-            // If the worker ends now as well, it was stopped, and another one continues.
-            DisconnectReason::ClientInitiated if !self.agents.lost.contains_key(&job.id) => {
-                self.agents.left.insert(job.id, now + AGENT_RETURN_TIME);
-            }
-            DisconnectReason::ParticipantRemoved => {
-                self.terminate_job(&job);
-                self.end_job(&job.id, JobStatus::JsSuccess, "the agent was removed".into(), now);
-            }
-            // An operator has moved the agent to another room.
-            DisconnectReason::Migration => self.end_job(&job.id, JobStatus::JsSuccess, String::new(), now),
-            _ => self.restart_job(&job.id, now),
-        }
-    }
-
-    /// Starts jobs again that have failed or lost their worker.
-    pub(crate) fn restart_due_jobs(&mut self, now: Instant) {
-        let due = |jobs: &BTreeMap<String, Instant>| -> Vec<String> {
-            jobs.iter().filter(|(_, at)| **at <= now).map(|(id, _)| id.clone()).collect()
-        };
-        for job_id in due(&self.agents.failed) {
-            self.restart_job(&job_id, now);
-        }
-        for job_id in due(&self.agents.left) {
-            self.end_job(&job_id, JobStatus::JsSuccess, String::new(), now);
-        }
-        for job_id in due(&self.agents.lost) {
-            let identity = self.agents.job_mut(&job_id).and_then(|job| job.state.clone()).unwrap_or_default();
-            let sid = self.identities.get(&identity.participant_identity);
-            let agent = sid.and_then(|sid| self.members.get(sid));
-            if agent.is_some_and(|agent| !agent.websocket_closed && !agent.awaits_resume) {
-                // The agent still works; its worker may return.
-                self.agents.lost.insert(job_id, now + AGENT_RETURN_TIME);
-            } else {
-                self.restart_job(&job_id, now);
-            }
-        }
-    }
-
-    /// Continues the jobs of a room that another node hosted.
-    pub(crate) fn restore_dispatches(&mut self, dispatches: &BTreeMap<String, Blob>) {
+    /// Continues the jobs of a room that another node hosted. Call it after the sessions are restored.
+    pub(crate) fn restore_dispatches(
+        &mut self,
+        dispatches: &BTreeMap<String, Blob>,
+        dismissed: BTreeSet<String>,
+        now: Instant,
+    ) {
         let known = dispatches.iter().filter_map(|(id, dispatch)| Some((id.clone(), dispatch.read().ok()?)));
         self.agents.dispatches = known.collect();
+        dismissed.into_iter().for_each(|sid| self.dismiss_agent(sid, now));
         for job in self.agents.jobs().cloned().collect::<Vec<_>>() {
-            match job.state.clone().unwrap_or_default().status() {
+            match state_of(&job).status() {
                 JobStatus::JsPending => self.start_job(job),
                 JobStatus::JsRunning => {
                     let watch = AgentCommand::Watch { room: self.key, job_id: job.id };
                     self.effects.push_back(RoomEffect::Agent(watch));
                 }
+                JobStatus::JsFailed if self.may_restart(&job) => self.agents.restart_later(&job.id, now),
                 JobStatus::JsSuccess | JobStatus::JsFailed => {}
             }
         }
     }
 
-    fn unix_ns(&self, now: Instant) -> i64 {
+    pub(crate) fn unix_ns(&self, now: Instant) -> i64 {
         self.calendar.unix_ms(now).saturating_mul(1_000_000)
     }
 }

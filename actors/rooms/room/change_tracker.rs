@@ -107,6 +107,7 @@ impl RoomState {
             reservations: self.reservations.record(),
             logs_calls: true,
             dispatches: self.agents.dispatches.iter().map(|(id, it)| (id.clone(), Blob::of(it))).collect(),
+            dismissed_agents: self.agents.dismissed.keys().cloned().collect(),
         }
     }
 }

@@ -3,6 +3,7 @@
 //! The participant actor owns a session and its published tracks; the room stores what has been announced.
 
 pub(crate) mod actor;
+pub(crate) mod agent_jobs;
 pub(crate) mod agents;
 pub(crate) mod attendance;
 pub(crate) mod auto_egress;

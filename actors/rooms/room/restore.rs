@@ -61,12 +61,12 @@ impl RoomState {
         state.restore_calls(calls, room.logs_calls, now);
         state.webhooks = room.webhooks;
         state.resend_webhooks();
-        state.restore_dispatches(&room.dispatches);
         state.restore_recordings(&room.recordings, room.paused);
         state.merge_attendances_of(attendances, now);
         state.meeting = Meeting::restore(meeting);
         state.data = RecentMessages::restore(reliable_messages, calendar.unix_ms(now));
         let restored = state.restore_sessions(sessions, now);
+        state.restore_dispatches(&room.dispatches, room.dismissed_agents, now);
         state.repeat_recent_messages();
         for restored in &restored {
             state.reconcile_subscriber(&restored.sid);

@@ -216,7 +216,7 @@ impl RoomState {
     pub(crate) fn remove(&mut self, sid: &str, reason: DisconnectReason, now: Instant) {
         self.flush_reorder_buffer(sid, now);
         let Some(mut member) = self.members.remove(sid) else { return };
-        let (info, was_agent) = (member.info.clone(), member.info.kind == Kind::Agent as i32);
+        let info = member.info.clone();
         self.forwarding_ended(&member, reason);
         self.keep_omitted_values(&member, now);
         self.changes.mark_session(sid);
@@ -254,9 +254,7 @@ impl RoomState {
         self.count_participants(now);
         self.report_departure(&info, departed, now);
         self.update_closing_time(now);
-        if was_agent {
-            self.agent_left(&info, reason, now);
-        }
+        self.update_jobs_after_leave(&info, reason, now);
         if self.members.is_empty() {
             self.data.clear();
             self.changes.mark_everything();

@@ -8,9 +8,12 @@ use crate::http::state::HttpState;
 use crate::rooms::RoomBackend;
 use axum::response::Response;
 use starling_node::RoomCall;
+use starling_protocol::limits::Limits;
 use starling_protocol::livekit as lk;
 use starling_protocol::token::Claims;
+use starling_rooms::check_deployment;
 use starling_runtime::blob::Blob;
+use std::collections::HashMap;
 
 /// Carries out a call. The token's grants are checked first.
 pub(super) async fn serve(
@@ -24,8 +27,8 @@ pub(super) async fn serve(
         "CreateDispatch" => {
             let request: lk::CreateAgentDispatchRequest = call.read()?;
             may_administer(&claims.video, &request.room)?;
-            check_length("metadata size", request.metadata.len(), state.limits.get().max_metadata_size)?;
-            Ok(call.answer(&create(rooms, request).await?))
+            check_agent(&request.metadata, &request.attributes, &request.deployment, &state.limits.get())?;
+            Ok(call.answer(&create(rooms, request, state.auto_create).await?))
         }
         "DeleteDispatch" => {
             let lk::DeleteAgentDispatchRequest { dispatch_id: id, room } = call.read()?;
@@ -44,15 +47,31 @@ pub(super) async fn serve(
     }
 }
 
-/// Dispatches agents to a room, which is created if it does not exist.
+/// Checks the fields of a dispatch.
+pub(super) fn check_agent(
+    metadata: &str,
+    attributes: &HashMap<String, String>,
+    deployment: &str,
+    limits: &Limits,
+) -> Result<(), TwirpError> {
+    check_length("metadata size", metadata.len(), limits.max_metadata_size)?;
+    check_length("attribute size", starling_rooms::attributes_bytes(attributes), limits.max_attributes_size)?;
+    check_deployment(deployment).map_err(|error| TwirpError::new(Code::InvalidArgument, error.to_string()))
+}
+
+/// Dispatches agents to a room. With `auto_create`, a missing room is created.
 async fn create(
     rooms: &dyn RoomBackend,
     request: lk::CreateAgentDispatchRequest,
+    auto_create: bool,
 ) -> Result<lk::AgentDispatch, TwirpError> {
     let name = request.room.clone();
     let call = RoomCall::CreateDispatch { request: Blob::of(&request) };
     if let Some(dispatch) = call_room(rooms, &name, call.clone()).await?.message() {
         return Ok(dispatch);
+    }
+    if !auto_create && rooms.list_rooms(vec![name.clone()]).await.is_empty() {
+        return Err(TwirpError::new(Code::NotFound, "requested room does not exist"));
     }
     rooms.create_room(lk::CreateRoomRequest { name: name.clone(), ..Default::default() }).await?;
     let ended = || TwirpError::new(Code::Unavailable, "the room has just ended, try again");

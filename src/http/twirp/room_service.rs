@@ -1,5 +1,6 @@
 //! `livekit.RoomService`: rooms, participants and their tracks.
 
+use super::agent_dispatch::check_agent;
 use super::call::Call;
 use super::error::{Code, TwirpError};
 use super::grants::{may_administer, may_close, may_create, may_list, may_move};
@@ -98,9 +99,7 @@ impl RoomService<'_> {
         check_length("room name length", request.name.len(), self.limits.max_room_name_length)?;
         check_length("metadata size", request.metadata.len(), self.limits.max_metadata_size)?;
         for agent in &request.agents {
-            let attributes_size = starling_rooms::attributes_bytes(&agent.attributes);
-            check_length("agent's metadata size", agent.metadata.len(), self.limits.max_metadata_size)?;
-            check_length("agent's attribute size", attributes_size, self.limits.max_attributes_size)?;
+            check_agent(&agent.metadata, &agent.attributes, &agent.deployment, self.limits)?;
         }
         let egress = request.egress.as_ref().map_or(Ok(()), starling_rooms::check_auto_egress);
         egress.map_err(|error| TwirpError::new(Code::InvalidArgument, format!("egress: {error}")))?;

@@ -24,12 +24,18 @@ pub(crate) struct Agents {
     /// Jobs without a connection to their worker, with the time at which another worker gets the job if the agent is not
     /// in the room.
     pub lost: BTreeMap<String, Instant>,
-    /// Jobs whose agent has left the room, with the time at which they count as done.
+    /// Jobs whose agent has left the room, with the time until which their worker can still report a failure.
     pub left: BTreeMap<String, Instant>,
     /// Failed jobs, with the time at which they start again.
     pub failed: BTreeMap<String, Instant>,
     /// Number of failures of each job.
     pub failures: BTreeMap<String, u32>,
+    /// Jobs that their worker has reported as running.
+    pub reported: BTreeSet<String>,
+    /// Sids of agents whose dispatch was deleted, with the time at which they are removed.
+    pub dismissed: BTreeMap<String, Instant>,
+    /// Whether the room has had the dispatches of a configuration, or the default one.
+    pub is_configured: bool,
 }
 
 impl Agents {
@@ -37,9 +43,21 @@ impl Agents {
         self.dispatches.values().flat_map(jobs_of)
     }
 
-    pub(crate) fn job_mut(&mut self, id: &str) -> Option<&mut lk::Job> {
+    pub(crate) fn job(&self, id: &str) -> Option<&lk::Job> {
+        self.jobs().find(|job| job.id == id)
+    }
+
+    pub(crate) fn state_mut(&mut self, job_id: &str) -> Option<&mut lk::JobState> {
         let states = self.dispatches.values_mut().filter_map(|dispatch| dispatch.state.as_mut());
-        states.flat_map(|state| state.jobs.iter_mut()).find(|job| job.id == id)
+        states.flat_map(|state| state.jobs.iter_mut()).find(|job| job.id == job_id)?.state.as_mut()
+    }
+
+    pub(crate) fn remove_job(&mut self, job: &lk::Job) {
+        self.forget(&job.id);
+        self.failures.remove(&job.id);
+        if let Some(state) = self.dispatches.get_mut(&job.dispatch_id).and_then(|dispatch| dispatch.state.as_mut()) {
+            state.jobs.retain(|known| known.id != job.id);
+        }
     }
 
     /// The running job whose agent has this identity.
@@ -61,17 +79,27 @@ impl Agents {
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
-        [&self.lost, &self.left, &self.failed].into_iter().flat_map(BTreeMap::values).min().copied()
+        [&self.lost, &self.left, &self.failed, &self.dismissed].into_iter().flat_map(BTreeMap::values).min().copied()
     }
 
+    /// Removes the timers of a job.
     pub(crate) fn forget(&mut self, job_id: &str) {
         self.lost.remove(job_id);
         self.left.remove(job_id);
         self.failed.remove(job_id);
-        self.failures.remove(job_id);
+        self.reported.remove(job_id);
     }
 }
 
 pub(crate) fn jobs_of(dispatch: &lk::AgentDispatch) -> &[lk::Job] {
     dispatch.state.as_ref().map_or(&[], |state| &state.jobs)
+}
+
+pub(crate) fn state_of(job: &lk::Job) -> lk::JobState {
+    job.state.clone().unwrap_or_default()
+}
+
+/// Removes and returns the keys whose time has come.
+pub(crate) fn due(timers: &mut BTreeMap<String, Instant>, now: Instant) -> Vec<String> {
+    timers.extract_if(.., |_, at| *at <= now).map(|(key, _)| key).collect()
 }

@@ -346,9 +346,10 @@ impl RoomState {
             return;
         }
         self.changes.mark_room();
-        self.dispatch_configured(preset.map(|preset| preset.agents.clone()).unwrap_or_default(), now);
-        let Some(preset) = preset else { return };
+        let Some(preset) = preset else { return self.dispatch_configured(Vec::new(), now) };
         self.apply_settings(preset.clone());
+        // Jobs describe the room with these settings.
+        self.dispatch_configured(preset.agents.clone(), now);
         let empty_until = self.calendar.at + Duration::from_secs(self.room.empty_timeout.into());
         self.closes_at = self.closes_at.map(|_| empty_until);
     }
@@ -427,7 +428,7 @@ impl RoomState {
         self.expire_omitted_values(now);
         self.expire_server_calls(now);
         self.expire_reservations(now);
-        self.restart_due_jobs(now);
+        self.handle_agent_timeouts(now);
         self.update_meeting(now);
         self.update_dynacast(now);
         self.end_simulated_speakers(now);

@@ -24,7 +24,7 @@ impl Room {
         for effect in self.effects() {
             match effect {
                 RoomEffect::Agent(AgentCommand::Start { job, .. }) => started.push(*job),
-                RoomEffect::Agent(AgentCommand::Terminate { job_id, .. }) => terminated.push(job_id),
+                RoomEffect::Agent(AgentCommand::Terminate(termination)) => terminated.push(termination.job_id),
                 _ => {}
             }
         }
@@ -52,6 +52,16 @@ impl Room {
     fn report(&mut self, report: JobReport) -> (Vec<lk::Job>, Vec<String>) {
         self.state.job_reported(report, self.now);
         self.jobs()
+    }
+
+    fn leave(&mut self, sid: &str, reason: DisconnectReason) -> (Vec<lk::Job>, Vec<String>) {
+        self.state.remove(sid, reason, self.now);
+        self.jobs()
+    }
+
+    fn delete_dispatch(&mut self) {
+        let dispatch = self.state.dispatches("").pop().unwrap().id;
+        self.state.delete_dispatch(&dispatch, self.now).unwrap();
     }
 
     fn status(&self, job: &str) -> JobStatus {
@@ -116,7 +126,9 @@ fn job_moves_to_another_worker_after_its_worker_and_agent_are_lost() {
     assert!(room.jobs().0.is_empty(), "the agent is still connected");
     room.state.websocket_closed(&sid, 0);
     room.pass(RETURN_TIME);
-    assert_eq!(room.jobs().0.iter().map(|job| &job.id).collect::<Vec<_>>(), [&job]);
+    let (started, terminated) = room.jobs();
+    assert!(started.len() == 1 && started[0].id != job);
+    assert_eq!(terminated, [job]);
     assert!(!room.state.members.contains_key(&sid), "the lost agent is removed");
 }
 
@@ -128,33 +140,137 @@ fn worker_that_returns_keeps_its_job() {
     room.report(JobReport::WorkerReturned { worker_id: "AW_2".into(), job_id: job.clone() });
     room.pass(RETURN_TIME * 2);
     assert!(room.jobs().0.is_empty());
-    assert_eq!(room.report(ended(&job, JobStatus::JsFailed)).0.len(), 0, "a late report of the old connection");
+    room.report(lost(&job));
+    room.pass(RETURN_TIME * 2);
+    assert!(room.jobs().0.is_empty(), "a late report about the old connection");
     assert_eq!(room.status(&job), JobStatus::JsRunning);
 }
 
 #[test]
-fn agent_that_leaves_is_replaced_only_if_its_worker_stops() {
-    for worker_stops in [true, false] {
+fn agent_that_leaves_ends_its_job_and_its_worker_is_told() {
+    let (mut room, job, sid) = Room::with_agent();
+    assert_eq!(room.leave(&sid, DisconnectReason::ClientInitiated), (vec![], vec![job.clone()]));
+    // A draining worker ends with its last job.
+    room.report(lost(&job));
+    room.pass(RETURN_TIME * 2);
+    assert_eq!((room.jobs(), room.status(&job)), (Default::default(), JobStatus::JsSuccess));
+}
+
+#[test]
+fn agent_of_a_lost_worker_is_replaced_only_if_the_worker_reports() {
+    for worker_reports in [true, false] {
         let (mut room, job, sid) = Room::with_agent();
-        room.handle(&sid, FromParticipant::Left { reason: DisconnectReason::ClientInitiated });
-        let restarted = if worker_stops { room.report(lost(&job)).0.len() } else { 0 };
-        assert_eq!(restarted, usize::from(worker_stops));
+        if worker_reports {
+            room.report(ended(&job, JobStatus::JsRunning));
+        }
+        room.report(lost(&job));
+        room.leave(&sid, DisconnectReason::ClientInitiated);
         room.pass(RETURN_TIME * 2);
-        assert_eq!(room.status(&job), if worker_stops { JobStatus::JsPending } else { JobStatus::JsSuccess });
+        assert_eq!(room.jobs().0.len(), usize::from(worker_reports));
     }
 }
 
 #[test]
 fn failed_job_starts_again_with_growing_pauses() {
-    let (mut room, job, _) = Room::with_agent();
-    for pause in [1, 2, 4] {
+    let (mut room, mut job, _) = Room::with_agent();
+    for pause in [1, 2, 4, 8] {
+        let sid = room.agent_joins();
+        room.leave(&sid, DisconnectReason::ClientInitiated);
         room.report(ended(&job, JobStatus::JsFailed));
         room.pass(Duration::from_millis(pause * 1_000 - 1));
         assert!(room.jobs().0.is_empty());
         room.pass(Duration::from_millis(1));
-        assert_eq!(room.jobs().0.len(), 1, "after {pause} s");
+        job = room.jobs().0.pop().unwrap().id;
         assert!(room.state.job_accepted(&job, "AW_1".into(), "agent".into(), room.now));
     }
+    assert_eq!(room.state.agents.jobs().count(), 1);
+}
+
+#[test]
+fn lost_agent_is_not_replaced_if_its_dispatch_forbids_it() {
+    let (mut room, job, sid) = Room::with_agent();
+    let never = lk::JobRestartPolicy::JrpNever as i32;
+    room.state.agents.dispatches.values_mut().for_each(|dispatch| dispatch.restart_policy = never);
+    assert_eq!(room.leave(&sid, DisconnectReason::ConnectionTimeout), (vec![], vec![job.clone()]));
+    assert_eq!(room.status(&job), JobStatus::JsFailed);
+}
+
+#[test]
+fn hung_agent_is_removed_3_s_after_its_dispatch_also_on_a_new_host() {
+    for moves in [false, true] {
+        let (mut room, _, sid) = Room::with_agent();
+        room.delete_dispatch();
+        if moves {
+            let (config, calendar) = (Arc::clone(&room.state.config), Calendar { at: room.now, unix_ms: 2_000_000 });
+            let document = room.state.document();
+            room.state = RoomState::restore(config, RoomKey(2), "room", document, Numbers::default(), calendar, 8).0;
+        }
+        room.pass(Duration::from_millis(2_999));
+        assert!(room.state.members.contains_key(&sid));
+        room.pass(Duration::from_millis(1));
+        let is_removal = |(to, message): &(String, ToParticipant)| {
+            *to == sid && matches!(message, ToParticipant::Leave { reason: DisconnectReason::ParticipantRemoved, .. })
+        };
+        assert!(room.messages().iter().any(is_removal) && !room.state.members.contains_key(&sid));
+    }
+}
+
+#[test]
+fn dismissed_agent_does_not_end_a_later_job_with_its_identity() {
+    let (mut room, _, sid) = Room::with_agent();
+    room.delete_dispatch();
+    room.state.create_dispatch(lk::CreateAgentDispatchRequest::default(), room.now);
+    let job = room.jobs().0.remove(0).id;
+    assert!(room.state.job_accepted(&job, "AW_1".into(), "agent".into(), room.now));
+    assert_eq!(room.leave(&sid, DisconnectReason::ClientInitiated), Default::default());
+    let next = room.agent_joins();
+    room.pass(RETURN_TIME);
+    assert!(room.state.members.contains_key(&next) && room.status(&job) == JobStatus::JsRunning);
+}
+
+#[test]
+fn job_for_a_participant_who_has_left_neither_starts_nor_restarts() {
+    let mut room = Room::new();
+    room.state.configure(None, room.now);
+    room.state.set_agent_kinds(kinds(&[(JobType::JtParticipant, "")]), room.now);
+    let mut visit = |identity: &str, is_assigned: bool| {
+        let sid = room.try_join(identity, |_| {}).unwrap().sid;
+        let job = room.jobs().0.remove(0).id;
+        assert!(!is_assigned || room.state.job_accepted(&job, "AW_1".into(), "agent".into(), room.now));
+        room.leave(&sid, DisconnectReason::ClientInitiated);
+        job
+    };
+    let waiting = visit("ada", false);
+    let running = (0..150).map(|_| visit("bob", true)).collect::<Vec<_>>().pop().unwrap();
+    assert!(!room.state.job_accepted(&waiting, "AW_1".into(), "agent".into(), room.now));
+    assert_eq!(room.state.agents.jobs().count(), 100, "the list of past jobs is limited");
+    room.report(ended(&running, JobStatus::JsFailed));
+    room.pass(RETURN_TIME);
+    assert_eq!((room.jobs().0.len(), room.status(&running)), (0, JobStatus::JsFailed));
+}
+
+#[test]
+fn jobs_of_a_configuration_have_its_settings_and_each_of_its_agents() {
+    let mut room = Room::new();
+    room.state.set_agent_kinds(kinds(&[(JobType::JtRoom, "x")]), room.now);
+    let agent = |metadata: &str| lk::RoomAgentDispatch {
+        agent_name: "x".into(),
+        metadata: metadata.into(),
+        ..Default::default()
+    };
+    let (metadata, agents) = ("topic".into(), vec![agent("de"), agent("fr")]);
+    room.state.configure(Some(&lk::RoomConfiguration { metadata, agents, ..Default::default() }), room.now);
+    let jobs: Vec<_> = room.jobs().0.into_iter().map(|job| (job.metadata, job.room.unwrap().metadata)).collect();
+    assert_eq!(jobs, [("de".into(), "topic".into()), ("fr".into(), "topic".into())]);
+}
+
+#[test]
+fn deleted_default_dispatch_does_not_return_with_the_first_token() {
+    let mut room = Room::new();
+    room.state.create(lk::CreateRoomRequest::default(), room.now);
+    room.delete_dispatch();
+    room.state.configure(None, room.now);
+    assert!(room.state.dispatches("").is_empty());
 }
 
 #[test]
