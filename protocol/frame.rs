@@ -1,6 +1,7 @@
 //! Conversion between WebSocket messages and signalling messages: protobuf in binary messages, protojson (camelCase) in
 //! text messages.
 
+use crate::json;
 use crate::limits::SIGNAL_FRAME_BYTES_MAX;
 use crate::livekit::{SignalRequest, SignalResponse};
 use prost::Message;
@@ -57,7 +58,7 @@ pub fn decode_binary(bytes: &[u8]) -> Result<SignalRequest, FrameError> {
 /// [`FrameError`] for frames too long or not protojson.
 pub fn decode_text(text: &str) -> Result<SignalRequest, FrameError> {
     check_length(text.len())?;
-    Ok(serde_json::from_str(text)?)
+    Ok(json::from_str(text)?)
 }
 
 /// Encodes a response for a client.
@@ -68,7 +69,7 @@ pub fn decode_text(text: &str) -> Result<SignalRequest, FrameError> {
 pub fn encode(response: &SignalResponse, encoding: Encoding) -> Result<Frame, FrameError> {
     let frame = match encoding {
         Encoding::Binary => Frame::Binary(response.encode_to_vec()),
-        Encoding::Text => Frame::Text(serde_json::to_string(response)?),
+        Encoding::Text => Frame::Text(json::to_string(response)?),
     };
     check_length(match &frame {
         Frame::Binary(bytes) => bytes.len(),

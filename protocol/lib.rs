@@ -5,6 +5,7 @@ pub mod frame;
 pub mod fuzz;
 pub mod id;
 pub mod join;
+pub mod json;
 pub mod keys;
 pub mod limits;
 pub mod partial_message;

@@ -3,7 +3,7 @@
 
 use crate::capacity::capacity;
 use crate::cluster::{self, AdvertiseError, ClusterAddresses};
-use crate::config::{self, Config, ConfigError};
+use crate::config::{Config, ConfigError};
 use crate::fd_store::{FdStore, Inherited};
 use crate::http::HttpState;
 use crate::http::listen::TcpMedia;
@@ -24,7 +24,6 @@ use starling_cluster::messaging::ClusterHandle;
 use starling_cluster::{Cluster, JoinError};
 use starling_media::worker::MediaStartError;
 use starling_node::{ClusterConnection, DrainPlan, Rooms};
-use starling_runtime::live_setting::LiveSetting;
 use starling_storage::StorageError;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -40,6 +39,8 @@ const TURN_REQUESTS_MAX: usize = 4_096;
 const ROOMS_STOP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time limit for WebSockets to send the last messages and close.
 const SESSIONS_STOP_TIMEOUT: Duration = Duration::from_secs(3);
+/// Time for the receivers of webhooks to take the last events.
+const WEBHOOKS_STOP_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Reason why a node does not start.
 #[derive(Debug, thiserror::Error)]
@@ -101,8 +102,7 @@ pub struct Node {
     /// Tasks that serve `turn.udp_port`.
     turn_tasks: JoinSet<()>,
     drain: DrainPlan,
-    /// Receivers of webhooks.
-    webhook: LiveSetting<config::Webhook>,
+    webhook: Arc<webhook::WebhookSender>,
     /// Store for the sockets that the next process continues with.
     store: Option<FdStore>,
     /// Lock that keeps other processes from using the data directory.
@@ -276,7 +276,7 @@ impl Node {
         let rooms = &self.rooms.context().config;
         rooms.limits.change(|limits| set_limits(limits, &running.limit));
         rooms.webhook_urls.set(webhook_urls(running));
-        self.webhook.set(running.webhook.clone());
+        self.webhook.config.set(running.webhook.clone());
         // The caller has checked the filter.
         if let Err(error) = telemetry::set_log_filter(running.log_filter()) {
             tracing::warn!(%error, "log filter not changed");
@@ -311,7 +311,9 @@ impl Node {
         }
         self.state.stop();
         self.cluster.set_draining(true);
-        if self.rooms.others_take_rooms() {
+        // Otherwise, other nodes send the remaining events.
+        let sends_last_webhooks = !self.rooms.others_take_rooms();
+        if !sends_last_webhooks {
             self.cluster.leave().await;
         }
         if timeout(ROOMS_STOP_TIMEOUT, self.rooms.shutdown()).await.is_err() {
@@ -319,6 +321,9 @@ impl Node {
         }
         if timeout(SESSIONS_STOP_TIMEOUT, self.sessions_gone.recv()).await.is_err() {
             tracing::warn!(limit = ?SESSIONS_STOP_TIMEOUT, "websockets did not close in time");
+        }
+        if sends_last_webhooks && timeout(WEBHOOKS_STOP_TIMEOUT, self.webhook.flush()).await.is_err() {
+            tracing::warn!(limit = ?WEBHOOKS_STOP_TIMEOUT, "webhooks were not delivered in time");
         }
         self.load.abort();
         self.audit.abort();

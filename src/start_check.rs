@@ -55,6 +55,8 @@ pub fn start_warnings(config: &Config) -> Vec<Warning> {
         warnings
             .push(warning("webhook.api_key", "no webhooks are sent, because it is not one of the API keys".to_owned()));
     }
+    let problems = config.webhook.urls.iter().filter_map(|url| crate::webhook::url_problem(url));
+    warnings.extend(problems.map(|problem| warning("webhook.urls", problem.to_owned())));
     if !config.tls.domain.is_empty() && config.data_dir.is_empty() {
         let text =
             "without data_dir, each start orders a new certificate, and Let's Encrypt issues at most five per week";

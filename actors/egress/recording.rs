@@ -1,8 +1,10 @@
 //! State of one recording on this node.
 
-use serde::{Deserialize, Serialize};
+use serde::de::Error;
+use serde::{Deserialize, Deserializer, Serialize};
 use starling_cluster::member::MemberId;
 use starling_media::id::RoomKey;
+use starling_protocol::json;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use std::collections::BTreeSet;
@@ -64,6 +66,7 @@ pub(crate) struct Recording {
     #[serde(default)]
     pub attempts: u32,
     /// The recording's request, status and result, as the server API returns them.
+    #[serde(serialize_with = "json::serialize", deserialize_with = "read_egress")]
     pub egress: lk::EgressInfo,
     /// The node whose recording this replica is, or whose recorder writes the log that is stored here.
     #[serde(default, rename = "keeper", skip_serializing_if = "Option::is_none")]
@@ -115,6 +118,13 @@ pub(crate) struct Recording {
     /// The state that the latest webhook reported.
     #[serde(skip)]
     pub announced: Option<AnnouncedState>,
+}
+
+/// Reads a stored `EgressInfo`. Its request may have unknown enum values, but an unknown status is an error.
+pub(crate) fn read_egress<'de, D: Deserializer<'de>>(deserializer: D) -> Result<lk::EgressInfo, D::Error> {
+    let value = serde_json::Value::deserialize(deserializer)?;
+    value.get("status").map(EgressStatus::deserialize).transpose().map_err(Error::custom)?;
+    json::from_value(&value).map_err(Error::custom)
 }
 
 impl Recording {
@@ -190,5 +200,21 @@ impl Recording {
             size: composed.bytes,
             location: format!("/recordings/{}", self.egress.egress_id),
         }];
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn request_with_an_unknown_enum_value_is_stored_and_read() {
+        let request = lk::RoomCompositeEgressRequest { audio_mixing: 9, ..Default::default() };
+        let request = Some(lk::egress_info::Request::RoomComposite(request));
+        let recording = Recording::new(Stage::Done, lk::EgressInfo { request, ..Default::default() });
+        let mut stored = serde_json::to_value(&recording).unwrap();
+        assert_eq!(Recording::deserialize(&stored).unwrap().egress, recording.egress);
+        stored["egress"]["status"] = "EGRESS_NEWER".into();
+        assert!(Recording::deserialize(&stored).is_err());
     }
 }

@@ -27,6 +27,7 @@ const CLAIMS_MAX: u32 = 100;
 /// Content of `egress.json` in the shared store.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub struct StoredRecording {
+    #[serde(serialize_with = "starling_protocol::json::serialize", deserialize_with = "crate::recording::read_egress")]
     pub egress: lk::EgressInfo,
     /// The node that wrote the file last.
     #[serde(rename = "keeper")]

@@ -61,6 +61,7 @@ impl Dispatcher {
             (CHECKPOINT, reply) => answer(reply, checkpoint::serve(context, &from, &body)),
             (REVOCATION, reply) => answer(reply, revocation::serve(context, &body)),
             (WEBHOOK, None) => webhook::receive(context, &from, &body),
+            (WEBHOOK, Some(reply)) => drop(tokio::spawn(webhook::order::serve(context, &body, reply))),
             (MIGRATION, None) => migration::receive(context, &from, &body),
             (MIGRATION, Some(reply)) => self.migration_call(from, body, reply),
             (topic, reply) => {

@@ -75,4 +75,4 @@ pub use snapshot::{ParticipantQuality, ParticipantSnapshot, RoomSnapshot, RoomsS
 pub use supervisor::SupervisorMessage;
 pub use track::TrackFacts;
 pub use turn::{TurnCredentials, TurnServer};
-pub use webhook::{PendingWebhook, WebhookMessage};
+pub use webhook::{EarlierEvents, OrderQuery, PendingWebhook, WebhookMessage, webhook_room_name};

@@ -10,6 +10,7 @@ use axum::response::Response;
 use prost::Message as _;
 use starling_agents::{Agents, Registration};
 use starling_protocol::frame::Encoding;
+use starling_protocol::json;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::worker_message::Message as FromWorker;
 use starling_protocol::livekit::{JobType, server_message};
@@ -132,7 +133,7 @@ impl WorkerSocket {
             }
             Message::Text(text) => {
                 self.encoding = Encoding::Text;
-                serde_json::from_str(text).map(Some).map_err(|error| unreadable(&error))
+                json::from_str(text).map(Some).map_err(|error| unreadable(&error))
             }
             Message::Ping(_) | Message::Pong(_) => Ok(None),
             Message::Close(_) => Err(()),
@@ -143,7 +144,7 @@ impl WorkerSocket {
     async fn send(&mut self, message: &lk::ServerMessage) -> bool {
         let frame = match self.encoding {
             Encoding::Binary => Message::Binary(message.encode_to_vec().into()),
-            Encoding::Text => match serde_json::to_string(message) {
+            Encoding::Text => match json::to_string(message) {
                 Ok(text) => Message::Text(text.into()),
                 Err(_) => return false,
             },

@@ -1,46 +1,28 @@
-//! Delivery of one event to one URL, repeated until the receiver accepts it.
+//! One attempt to deliver an event to a URL.
 
+use super::queue::Failure;
 use super::receiver::Receiver;
 use super::signature::authorization;
 use crate::config::Webhook;
-use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, USER_AGENT};
-use reqwest::{Client, StatusCode};
+use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, LOCATION, RETRY_AFTER, USER_AGENT};
+use reqwest::redirect::Policy;
+use reqwest::{Client, Response, StatusCode, Url};
 use starling_protocol::keys::KeyRing;
-use starling_protocol::livekit as lk;
 use starling_runtime::clock;
 use starling_runtime::live_setting::LiveSetting;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
-/// Time limit of one attempt.
-const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(10);
-/// Pause after the first failed attempt. It doubles up to [`PAUSE_MAX`].
-const PAUSE_MIN: Duration = Duration::from_millis(500);
-const PAUSE_MAX: Duration = Duration::from_secs(15);
-/// Age at which an event is given up, in seconds.
-const AGE_MAX_S: i64 = 3_600;
-/// Requests to one URL at a time, so that many rooms do not overload it.
-const REQUESTS_MAX: usize = 32;
-
-/// An event as it is sent.
-#[derive(Debug)]
-pub(super) struct Delivery {
-    /// `EV_…`.
-    pub(super) id: String,
-    created_at: i64,
-    body: Vec<u8>,
-    /// All URLs that receive the event.
-    pub(super) urls: BTreeSet<String>,
-}
-
-impl Delivery {
-    pub(super) fn new(event: &lk::WebhookEvent, urls: BTreeSet<String>) -> Self {
-        let body = serde_json::to_vec(event).unwrap_or_default();
-        Self { id: event.id.clone(), created_at: event.created_at, body, urls }
-    }
-}
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// Time for a handler to respond. LiveKit has no limit, and a shorter one would send a slow handler its events twice.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(300);
+/// Longest pause that a receiver can request with `Retry-After`.
+const RETRY_AFTER_MAX: Duration = Duration::from_secs(300);
+/// Requests to one URL at a time. A handler that takes 10 s still gets 25 events per second.
+const REQUESTS_MAX: usize = 256;
+const REDIRECTS_MAX: usize = 10;
 
 /// HTTP client with the keys that sign the events.
 #[derive(Debug)]
@@ -52,20 +34,21 @@ pub(super) struct DeliveryClient {
     permits: Mutex<BTreeMap<String, Arc<Semaphore>>>,
 }
 
-/// Result of one attempt.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Attempt {
+/// Result of one attempt. The texts are reasons for the log.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) enum Attempt {
     Accepted,
-    /// The receiver does not want the event: repeating it would not help.
-    Refused(StatusCode),
-    /// This node does not have the API key.
-    NoKey,
-    Failed,
+    /// Repeating the event would not help.
+    Refused(String),
+    Failed(Failure, String),
 }
 
 impl DeliveryClient {
     pub(super) fn new(config: LiveSetting<Webhook>, keys: LiveSetting<KeyRing>) -> Self {
-        Self { client: Client::new(), keys, config, permits: Mutex::default() }
+        // Header names are written as LiveKit writes them: some receivers look them up by exact name.
+        let client = Client::builder().connect_timeout(CONNECT_TIMEOUT).timeout(RESPONSE_TIMEOUT);
+        let client = client.redirect(Policy::none()).http1_title_case_headers().build().unwrap_or_default();
+        Self { client, keys, config, permits: Mutex::default() }
     }
 
     /// Limits the requests to a configured URL. Those that requests name are too many for a list.
@@ -78,71 +61,90 @@ impl DeliveryClient {
         is_configured.then(|| Arc::clone(permits.entry(url.to_owned()).or_insert_with(new)))
     }
 
-    /// Sends an event until it is accepted or refused, `is_wanted` is false, or the event is too old.
-    pub(super) async fn deliver(&self, receiver: &Receiver, delivery: &Delivery, is_wanted: impl Fn() -> bool) {
-        let (url, mut pause) = (&receiver.url, PAUSE_MIN);
-        while is_wanted() {
-            match self.attempt(receiver, delivery).await {
-                Attempt::Accepted => return count("delivered"),
-                Attempt::Refused(status) => {
-                    tracing::warn!(url, id = delivery.id, %status, "the receiver refused a webhook");
-                    return count("refused");
-                }
-                Attempt::NoKey => {
-                    tracing::warn!(
-                        url,
-                        api_key = receiver.api_key,
-                        "a webhook cannot be signed: the API key is unknown"
-                    );
-                    return count("refused");
-                }
-                Attempt::Failed => {}
-            }
-            if now_s() - delivery.created_at > AGE_MAX_S {
-                tracing::warn!(url, id = delivery.id, "a webhook was not delivered within an hour");
-                return count("expired");
-            }
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(PAUSE_MAX);
-        }
-    }
-
-    async fn attempt(&self, Receiver { url, api_key }: &Receiver, delivery: &Delivery) -> Attempt {
-        let keys = self.keys.get();
-        let Some(secret) = keys.secret(api_key) else { return Attempt::NoKey };
-        let Some(authorization) = authorization(&delivery.body, api_key, secret, now_s()) else {
-            return Attempt::Failed;
-        };
+    pub(super) async fn attempt(&self, Receiver { url, api_key }: &Receiver, body: &[u8]) -> Attempt {
         let _permit = match self.permits(url) {
             Some(permits) => permits.acquire_owned().await.ok(),
             None => None,
         };
-        let request = self.client.post(url).timeout(ATTEMPT_TIMEOUT).body(delivery.body.clone());
-        let request = request.header(AUTHORIZATION, authorization).header(USER_AGENT, "LiveKit");
-        match request.header(CONTENT_TYPE, "application/webhook+json").send().await {
-            Ok(response) => judge(response.status()),
-            Err(error) => {
-                tracing::debug!(url, id = delivery.id, %error, "webhook not delivered");
-                Attempt::Failed
+        let token = self.keys.get().secret(api_key).and_then(|secret| authorization(body, api_key, secret, now_s()));
+        let Some(token) = token else { return Attempt::Refused(format!("this node has no API key {api_key:?}")) };
+        let Ok(first) = Url::parse(url) else { return Attempt::Refused("the URL is invalid".into()) };
+        let mut target = first.clone();
+        for _ in 0..=REDIRECTS_MAX {
+            let request = self.client.post(without_credentials(target.clone())).body(body.to_vec());
+            let request = request.header(CONTENT_TYPE, "application/webhook+json").header(USER_AGENT, "LiveKit");
+            let request = if gets_token(&first, &target) { request.header(AUTHORIZATION, &token) } else { request };
+            let response = match request.send().await {
+                Ok(response) => response,
+                Err(error) => return judge_error(error),
+            };
+            match redirect(&response) {
+                Some(next) => target = next,
+                None => return judge(response.status(), retry_after(&response)),
             }
         }
+        Attempt::Refused(format!("more than {REDIRECTS_MAX} redirects"))
     }
 }
 
-fn judge(status: StatusCode) -> Attempt {
-    match status {
-        status if status.is_success() => Attempt::Accepted,
-        StatusCode::REQUEST_TIMEOUT | StatusCode::TOO_MANY_REQUESTS => Attempt::Failed,
-        status if status.is_client_error() => Attempt::Refused(status),
-        _ => Attempt::Failed,
+/// The signature occupies the Authorization header, to which the HTTP client would add a second one.
+fn without_credentials(mut url: Url) -> Url {
+    // Both fail only for URLs that cannot have credentials.
+    let _ = (url.set_username(""), url.set_password(None));
+    url
+}
+
+/// A URL for the log: without credentials and query, which may hold secrets.
+pub(super) fn loggable(url: &str) -> String {
+    let Ok(mut url) = Url::parse(url).map(without_credentials) else { return "(invalid)".into() };
+    url.set_query(None);
+    url.into()
+}
+
+/// Target of a redirect that asks for the same request. After 302 and 303, a POST would reach a login page or a result page.
+fn redirect(response: &Response) -> Option<Url> {
+    let location =
+        response.headers().get(LOCATION).filter(|_| matches!(response.status().as_u16(), 301 | 307 | 308))?;
+    response.url().join(location.to_str().ok()?).ok()
+}
+
+/// As in LiveKit, the signature follows redirects to the same host and its subdomains. It never goes from HTTPS to HTTP.
+fn gets_token(first: &Url, target: &Url) -> bool {
+    let prefix = target.host_str().zip(first.host_str()).and_then(|(target, first)| target.strip_suffix(first));
+    prefix.is_some_and(|prefix| prefix.is_empty() || prefix.ends_with('.'))
+        && (first.scheme() == "http" || target.scheme() == "https")
+}
+
+fn retry_after(response: &Response) -> Option<Duration> {
+    let seconds = response.headers().get(RETRY_AFTER)?.to_str().ok()?.parse().ok()?;
+    Some(Duration::from_secs(seconds).min(RETRY_AFTER_MAX))
+}
+
+fn judge(status: StatusCode, retry_after: Option<Duration>) -> Attempt {
+    let reason = format!("status {status}");
+    match status.as_u16() {
+        200..300 => Attempt::Accepted,
+        429 | 503 => Attempt::Failed(Failure::Unavailable(retry_after), reason),
+        408 | 500.. => Attempt::Failed(Failure::Error, reason),
+        _ => Attempt::Refused(reason),
     }
 }
 
-fn count(result: &'static str) {
-    metrics::counter!("starling_webhooks_sent_total", "result" => result).increment(1);
+fn judge_error(error: reqwest::Error) -> Attempt {
+    let error = error.without_url();
+    let causes = std::iter::successors(Some(&error as &dyn std::error::Error), |error| error.source());
+    let reason = causes.map(ToString::to_string).collect::<Vec<_>>().join(": ");
+    if error.is_builder() {
+        Attempt::Refused(reason)
+    } else if error.is_connect() {
+        Attempt::Failed(Failure::Unavailable(None), reason)
+    } else {
+        Attempt::Failed(if error.is_timeout() { Failure::Timeout } else { Failure::Error }, reason)
+    }
 }
 
-fn now_s() -> i64 {
+/// Seconds since the epoch.
+pub(super) fn now_s() -> i64 {
     clock::calendar().unix_ms / 1_000
 }
 
@@ -152,19 +154,30 @@ mod tests {
 
     #[test]
     fn only_errors_of_the_request_end_the_attempts() {
-        let judged =
-            [200, 204, 400, 401, 404, 408, 429, 500, 503].map(|status| judge(StatusCode::from_u16(status).unwrap()));
-        let refused = |status| Attempt::Refused(StatusCode::from_u16(status).unwrap());
-        let (accepted, failed) = (Attempt::Accepted, Attempt::Failed);
-        let expected = [accepted, accepted, refused(400), refused(401), refused(404), failed, failed, failed, failed];
-        assert_eq!(judged, expected);
+        let statuses = |is_wanted: fn(&Attempt) -> bool| -> Vec<u16> {
+            let all = [200, 204, 302, 400, 401, 404, 408, 413, 429, 500, 502, 503].into_iter();
+            all.filter(|status| is_wanted(&judge(StatusCode::from_u16(*status).unwrap(), None))).collect()
+        };
+        assert_eq!(statuses(|it| *it == Attempt::Accepted), [200, 204]);
+        assert_eq!(statuses(|it| matches!(it, Attempt::Refused(_))), [302, 400, 401, 404, 413]);
+        assert_eq!(statuses(|it| matches!(it, Attempt::Failed(Failure::Error, _))), [408, 500, 502]);
+        assert_eq!(statuses(|it| matches!(it, Attempt::Failed(Failure::Unavailable(_), _))), [429, 503]);
     }
 
     #[test]
-    fn body_has_livekits_names() {
-        let event =
-            lk::WebhookEvent { event: "room_started".into(), id: "EV_1".into(), created_at: 7, ..Default::default() };
-        let body: serde_json::Value = serde_json::from_slice(&Delivery::new(&event, BTreeSet::new()).body).unwrap();
-        assert_eq!(body, serde_json::json!({"event": "room_started", "id": "EV_1", "createdAt": "7"}));
+    fn signature_follows_redirects_within_the_domain() {
+        for (first, target, expected) in [
+            ("http://a.example/x", "https://a.example/x/", true),
+            ("https://a.example", "https://www.a.example", true),
+            ("https://a.example", "https://nota.example", false),
+            ("https://a.example", "http://a.example", false),
+        ] {
+            assert_eq!(gets_token(&first.parse().unwrap(), &target.parse().unwrap()), expected, "{target}");
+        }
+    }
+
+    #[test]
+    fn log_has_no_secrets_of_the_url() {
+        assert_eq!(loggable("https://user:secret@a.example/x?key=secret"), "https://a.example/x");
     }
 }

@@ -48,6 +48,17 @@ pub(crate) fn check_webhooks(request: &Request, keys: &KeyRing) -> Result<(), We
     Ok(())
 }
 
+/// The reason why a configured URL does not work as it is written.
+pub(crate) fn url_problem(url: &str) -> Option<&'static str> {
+    match Url::parse(url).ok().filter(|url| matches!(url.scheme(), "http" | "https")) {
+        None => Some("an entry is not a URL with http or https, and receives no events"),
+        Some(url) if !url.username().is_empty() || url.password().is_some() => {
+            Some("user name and password of a URL are not sent, because the Authorization header has the signature")
+        }
+        Some(_) => None,
+    }
+}
+
 /// The receivers of the configuration.
 pub(super) fn configured(config: &Webhook) -> Vec<Receiver> {
     config.urls.iter().map(|url| Receiver { url: url.clone(), api_key: config.api_key.clone() }).collect()

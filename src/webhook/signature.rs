@@ -13,6 +13,7 @@ const VALID_S: i64 = 300;
 #[derive(Serialize)]
 struct BodyClaims<'a> {
     iss: &'a str,
+    iat: i64,
     nbf: i64,
     exp: i64,
     sha256: String,
@@ -21,5 +22,5 @@ struct BodyClaims<'a> {
 /// Value of the Authorization header, without a scheme.
 pub(super) fn authorization(body: &[u8], key: &str, secret: &Secret, now_s: i64) -> Option<String> {
     let sha256 = STANDARD.encode(Sha256::digest(body));
-    sign_claims(&BodyClaims { iss: key, nbf: now_s, exp: now_s + VALID_S, sha256 }, key, secret).ok()
+    sign_claims(&BodyClaims { iss: key, iat: now_s, nbf: now_s, exp: now_s + VALID_S, sha256 }, key, secret).ok()
 }

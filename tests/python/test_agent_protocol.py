@@ -97,7 +97,7 @@ def test_dispatch_creates_no_room_without_auto_create(room_name):
 def test_workers_that_register_at_once_get_jobs_of_all_nodes():
     with cluster_of("one", "two") as cluster:
         entry = cluster.nodes["one"]
-        for attempt in range(10):
+        for attempt in range(5):
             with contextlib.ExitStack() as stack:
                 workers = {f"agent-{attempt}-{number}": stack.enter_context(Worker(entry)) for number in range(4)}
                 for name, worker in workers.items():

@@ -19,23 +19,30 @@ KEY = ("devkey", "secret")
 
 
 class Receiver:
-    """Verifies events with LiveKit's SDK. While `is_down`, it answers every request with status 503."""
+    """Verifies events with LiveKit's SDK. While `is_down`, it answers every request with status 503. `handler` returns the status
+    for any other event."""
 
     def __init__(self) -> None:
         self.events: list = []
         self.is_down = False
         self.refused = 0
+        self.handler = lambda _event: 200
+        self.location = "/"
         verifier = api.WebhookReceiver(api.TokenVerifier(*KEY))
         receiver = self
 
         class Handler(BaseHTTPRequestHandler):
             def do_POST(self) -> None:
                 body = self.rfile.read(int(self.headers["Content-Length"])).decode()
-                if receiver.is_down:
-                    receiver.refused += 1
+                (token,) = self.headers.get_all("Authorization")
+                event = verifier.receive(body, token)
+                status = 503 if receiver.is_down else receiver.handler(event)
+                if status == 200:
+                    receiver.events.append(event)
                 else:
-                    receiver.events.append(verifier.receive(body, self.headers["Authorization"]))
-                self.send_response(503 if receiver.is_down else 200)
+                    receiver.refused += 1
+                self.send_response(status)
+                self.send_header("Location", receiver.location)
                 self.end_headers()
 
             def log_message(self, *_) -> None:

@@ -13,7 +13,6 @@ use crate::replication::{Document, ReplicaStoreMessage};
 use crate::room::actor::RunningRoom;
 use crate::room::message::{RoomCommand, RoomMessage};
 use crate::room::replica::encode_within_limit;
-use crate::webhook::WebhookMessage;
 use bytes::Bytes;
 use ractor::ActorRef;
 use starling_cluster::member::MemberId;
@@ -113,7 +112,7 @@ impl RunningRoom {
             self.report_failure(epoch);
             return;
         }
-        self.context.webhook_queue.push(WebhookMessage::Stop { room: self.state.key });
+        self.context.webhook_queue.push(self.state.stop_webhooks());
         self.replica.stage = MigrationStage::Frozen {
             epoch,
             until: Some(now + FREEZE_TIMEOUT),
@@ -157,7 +156,7 @@ impl RunningRoom {
             }
         };
         self.replica.replicator.end_migration();
-        self.context.webhook_queue.push(WebhookMessage::Stop { room: self.state.key });
+        self.context.webhook_queue.push(self.state.stop_webhooks());
         self.replica.stage = MigrationStage::Leaving { winner: winner.clone(), epoch: epoch.clone(), queued };
         // The replica store keeps the document in case `winner` is lost before other nodes have a replica.
         let (room, document) = (self.state.room.name.clone(), Box::new(self.state.document()));

@@ -1,14 +1,14 @@
 //! The room's webhook events, with LiveKit's names and contents.
 
 use crate::room::state::{RoomEffect, RoomState};
-use crate::webhook::state::{PendingWebhook, mark_delivered};
+use crate::webhook::state::{PendingWebhook, WebhookMessage, mark_delivered};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::State;
 use starling_runtime::blob::Blob;
 use std::sync::Arc;
 use std::time::Instant;
 
-/// Undelivered events of one room, and their size. Beyond either limit, the oldest is dropped and counted.
+/// Undelivered events of one room, and their size. Beyond either limit, only the sender of this node has the oldest.
 const WEBHOOKS_MAX: usize = 1_000;
 const WEBHOOK_BYTES_MAX: usize = 1 << 20;
 
@@ -90,6 +90,7 @@ impl RoomState {
 
     /// Sends an event after the earlier ones, and keeps it until it is delivered.
     pub(crate) fn push_webhook(&mut self, pending: PendingWebhook) {
+        let pending = PendingWebhook { room_created_ms: self.room.creation_time_ms, ..pending };
         self.effects.push_back(RoomEffect::Webhook(Arc::new(pending.clone())));
         self.webhooks.push(pending);
         self.changes.mark_room();
@@ -97,7 +98,6 @@ impl RoomState {
         while self.webhooks.len() > WEBHOOKS_MAX || self.webhooks.len() > 1 && size(&self.webhooks) > WEBHOOK_BYTES_MAX
         {
             self.webhooks.remove(0);
-            metrics::counter!("starling_webhooks_dropped_total").increment(1);
         }
     }
 
@@ -114,6 +114,12 @@ impl RoomState {
                 self.webhooks.push(event);
             }
         }
+    }
+
+    /// Tells the sender which events the room takes to another node.
+    pub(crate) fn stop_webhooks(&self) -> WebhookMessage {
+        let ids = self.webhooks.iter().map(|event| event.id.clone()).collect();
+        WebhookMessage::Stop { room_name: self.room.name.clone(), ids }
     }
 
     /// Passes all undelivered events to the sender, after the room has come here or was about to leave.

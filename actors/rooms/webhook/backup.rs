@@ -1,6 +1,6 @@
 //! Undelivered events of closed rooms and of recordings: those of this node, and copies for other nodes.
 
-use crate::webhook::state::{PendingWebhook, mark_delivered};
+use crate::webhook::state::{PendingWebhook, mark_delivered, webhook_room_name};
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
 use starling_media::id::RoomKey;
@@ -39,12 +39,19 @@ struct Kept {
     backup: Option<MemberId>,
 }
 
+/// Events of another node's closed room or recording.
+#[derive(Debug)]
+struct Copied {
+    room_name: String,
+    events: Vec<PendingWebhook>,
+}
+
 #[derive(Debug, Default)]
 pub(crate) struct BackupState {
     kept: BTreeMap<RoomKey, Kept>,
     /// Numbers that stand for recordings with undelivered events.
     recordings: BTreeMap<String, RoomKey>,
-    copies: BTreeMap<(MemberId, u64), Vec<PendingWebhook>>,
+    copies: BTreeMap<(MemberId, u64), Copied>,
 }
 
 impl BackupState {
@@ -86,7 +93,11 @@ impl BackupState {
     pub(crate) fn receive(&mut self, from: &MemberId, message: BackupMessage) -> bool {
         match message {
             BackupMessage::Keep { .. } if self.copies.len() >= COPIES_MAX => return false,
-            BackupMessage::Keep { room, events } => drop(self.copies.insert((from.clone(), room), events)),
+            BackupMessage::Keep { room, events } => {
+                let first = events.first().and_then(|first| first.event.read().ok()).unwrap_or_default();
+                let room_name = webhook_room_name(&first).to_owned();
+                self.copies.insert((from.clone(), room), Copied { room_name, events });
+            }
             BackupMessage::Forget { room } => drop(self.copies.remove(&(from.clone(), room))),
         }
         true
@@ -94,7 +105,14 @@ impl BackupState {
 
     /// Removes and returns the copies for nodes that are not living, by room.
     pub(crate) fn take_lost(&mut self, living: &BTreeSet<&MemberId>) -> Vec<Vec<PendingWebhook>> {
-        self.copies.extract_if(.., |(from, _), _| !living.contains(from)).map(|(_, events)| events).collect()
+        self.copies.extract_if(.., |(from, _), _| !living.contains(from)).map(|(_, copy)| copy.events).collect()
+    }
+
+    /// Nodes for which this one keeps events of a room with this name that was created before `created_ms`.
+    pub(crate) fn owners_of_copies(&self, room_name: &str, created_ms: i64) -> Vec<MemberId> {
+        let is_earlier = |copy: &Copied| copy.events.first().is_some_and(|first| first.room_created_ms < created_ms);
+        let found = self.copies.iter().filter(|(_, copy)| copy.room_name == room_name && is_earlier(copy));
+        found.map(|((owner, _), _)| owner.clone()).collect()
     }
 }
 

@@ -4,9 +4,11 @@
 //! events of recordings, which can outlast their room.
 
 pub(crate) mod backup;
+pub(crate) mod order;
 pub(crate) mod state;
 
-pub use state::{PendingWebhook, WebhookMessage};
+pub use order::{EarlierEvents, OrderQuery};
+pub use state::{PendingWebhook, WebhookMessage, webhook_room_name};
 
 use crate::node_context::NodeContext;
 use crate::room::RoomMessage;
@@ -21,7 +23,7 @@ use starling_runtime::encoding::{decode, encode};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-/// Topic of messages with a [`BackupMessage`].
+/// Topic of casts with a [`BackupMessage`], and of calls with an [`OrderQuery`].
 pub(crate) const WEBHOOK: Topic = Topic(0x0700);
 
 impl NodeContext {
@@ -105,14 +107,16 @@ pub(crate) fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
 /// Sends the events that this node keeps for nodes that are no longer members.
 pub(crate) fn view_changed(context: &NodeContext, view: &View) {
     let living: BTreeSet<&MemberId> = view.living().map(|member| &member.id).collect();
-    let lost = context.webhook_backups.state().take_lost(&living);
-    for events in lost {
-        let room = context.numbers.room();
-        for event in &events {
-            context.webhook_queue.push(WebhookMessage::Send { room, event: Arc::new(event.clone()) });
+    // The lock is held until the sender has the events, so that an `OrderQuery` finds them in one of both places.
+    let mut state = context.webhook_backups.state();
+    let lost: Vec<_> = state.take_lost(&living).into_iter().map(|events| (context.numbers.room(), events)).collect();
+    for (room, events) in &lost {
+        state.closed(*room, events.clone());
+        for event in events {
+            context.webhook_queue.push(WebhookMessage::Send { room: *room, event: Arc::new(event.clone()) });
         }
-        context.keep_webhooks(room, events);
     }
+    lost.iter().for_each(|(room, _)| context.back_up(&mut state, *room));
 }
 
 fn send(context: &NodeContext, to: &MemberId, message: &BackupMessage) {

@@ -1,11 +1,13 @@
 //! Undelivered webhook events, and the queue from the rooms to the webhook sender.
 
+use crate::webhook::order::{EarlierEvents, OrderQuery};
 use serde::{Deserialize, Serialize};
 use starling_media::id::RoomKey;
+use starling_protocol::livekit as lk;
 use starling_runtime::blob::Blob;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 
 /// An event that at least one URL has not received.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -19,6 +21,15 @@ pub struct PendingWebhook {
     pub delivered: BTreeSet<String>,
     /// URLs that the request of a recording names for its events, besides those of the configuration.
     pub requested: BTreeSet<String>,
+    /// Creation of the event's room in milliseconds since the epoch, which orders rooms with the same name; 0 = unknown.
+    pub room_created_ms: i64,
+}
+
+/// Name of the room that an event is about.
+#[must_use]
+pub fn webhook_room_name(event: &lk::WebhookEvent) -> &str {
+    let recorded = event.egress_info.as_ref().map(|egress| egress.room_name.as_str());
+    event.room.as_ref().map(|room| room.name.as_str()).or(recorded).unwrap_or_default()
 }
 
 /// Marks an event as delivered to a URL, and removes it once all URLs have it.
@@ -30,7 +41,7 @@ pub(crate) fn mark_delivered(events: &mut Vec<PendingWebhook>, id: &str, url: &s
 }
 
 /// Message to the webhook sender.
-#[derive(Clone, Debug)]
+#[derive(Debug)]
 pub enum WebhookMessage {
     /// Send an event of a room or recording, after its earlier ones.
     Send {
@@ -39,14 +50,23 @@ pub enum WebhookMessage {
         /// The event.
         event: Arc<PendingWebhook>,
     },
-    /// Send no more events of a room: another host continues.
+    /// Do not send these events: the room's next host does.
     Stop {
-        /// The room.
-        room: RoomKey,
+        /// Name of the room.
+        room_name: String,
+        /// Ids of the events that the room has kept.
+        ids: BTreeSet<String>,
+    },
+    /// Look for events of earlier rooms with a name.
+    Query {
+        /// The room and the receiver.
+        query: OrderQuery,
+        /// Receives the result.
+        reply: oneshot::Sender<EarlierEvents>,
     },
 }
 
-/// Queue from the rooms to the webhook sender. The events that each room keeps limit its length.
+/// Queue from the rooms to the webhook sender. The sender takes each message at once.
 #[derive(Debug)]
 pub struct WebhookQueue {
     sender: mpsc::UnboundedSender<WebhookMessage>,

@@ -7,12 +7,8 @@ use axum::body::Bytes;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use prost::Message;
-use prost_reflect::{DescriptorPool, DeserializeOptions, DynamicMessage, MethodDescriptor, SerializeOptions};
-use starling_protocol::SERVER_API;
-use std::sync::LazyLock;
-
-static SERVICES: LazyLock<DescriptorPool> =
-    LazyLock::new(|| DescriptorPool::decode(SERVER_API).expect("a test decodes the same bytes"));
+use prost_reflect::{DeserializeOptions, DynamicMessage, MethodDescriptor, SerializeOptions};
+use starling_protocol::json::DESCRIPTORS;
 
 /// One call of a method.
 pub(crate) struct Call {
@@ -26,7 +22,7 @@ impl Call {
     /// The method is unknown, or the body has another type than protobuf and JSON.
     pub(super) fn new(service: &str, method: &str, headers: &HeaderMap, body: Bytes) -> Result<Self, TwirpError> {
         let found =
-            SERVICES.get_service_by_name(service).and_then(|known| known.methods().find(|it| it.name() == method));
+            DESCRIPTORS.get_service_by_name(service).and_then(|known| known.methods().find(|it| it.name() == method));
         let method = found.ok_or_else(|| TwirpError::no_handler(&format!("/twirp/{service}/{method}")))?;
         let content_type = headers.get(header::CONTENT_TYPE).and_then(|value| value.to_str().ok()).unwrap_or_default();
         let is_json = match content_type.split(';').next().unwrap_or_default().trim().to_ascii_lowercase().as_str() {
@@ -102,6 +98,15 @@ mod tests {
         let participant = lk::ParticipantInfo { attributes, state, ..Default::default() };
         let written = written("livekit.RoomService", "GetParticipant", &participant).await;
         assert_eq!((&written["attributes"], &written["state"]), (&json!({"firstName": "Ada"}), &json!("ACTIVE")));
+    }
+
+    #[tokio::test]
+    async fn unknown_enum_values_are_written_as_numbers_and_their_names_skipped() {
+        let tracks = vec![lk::TrackInfo { source: 9, ..Default::default() }];
+        let participant = lk::ParticipantInfo { tracks, ..Default::default() };
+        assert_eq!(written("livekit.RoomService", "GetParticipant", &participant).await["tracks"][0]["source"], 9);
+        let request = call("livekit.RoomService", "SendData", &json!({"room": "a", "kind": "NEWER"}));
+        assert_eq!(request.read::<lk::SendDataRequest>().unwrap().room, "a");
     }
 
     #[test]

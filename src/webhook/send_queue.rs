@@ -1,0 +1,113 @@
+//! The task that sends one queue.
+
+use super::delivery::{Attempt, loggable, now_s};
+use super::queue::{Entry, Failure, Queue, Step};
+use super::{QueueKey, WebhookSender};
+use starling_cluster::member::MemberId;
+use starling_rooms::{EarlierEvents, OrderQuery};
+use starling_runtime::clock;
+use std::sync::Arc;
+use tracing::Instrument;
+
+/// Age at which a failed event is given up, in seconds.
+const AGE_MAX_S: i64 = 3_600;
+
+impl WebhookSender {
+    /// Sends a queue until it is empty.
+    pub(super) async fn send_queue(self: Arc<Self>, key: QueueKey) {
+        let (url, mut awaited_nodes) = (loggable(&key.receiver.url), Vec::new());
+        while let Some(step) = self.next(&key) {
+            match step {
+                Step::WaitUntil(at) => tokio::time::sleep_until(at.into()).await,
+                Step::Send(entry) => {
+                    if self.is_in_order(&key, &entry, &mut awaited_nodes).await {
+                        let (event, id) = (&entry.event.name, &entry.event.id);
+                        let span = tracing::warn_span!("webhook", url, room = key.room_name, event, id);
+                        self.send(&key, &entry).instrument(span).await;
+                    }
+                }
+            }
+        }
+    }
+
+    /// The next step of a queue. An empty queue is removed.
+    fn next(&self, key: &QueueKey) -> Option<Step> {
+        let mut queues = self.queues();
+        let step = queues.get_mut(key)?.next(clock::now());
+        if step.is_none() {
+            queues.remove(key);
+        }
+        step
+    }
+
+    fn change<T>(&self, key: &QueueKey, change: impl FnOnce(&mut Queue) -> Option<T>) -> Option<T> {
+        self.queues().get_mut(key).and_then(change)
+    }
+
+    /// Whether an event may be sent: no other node has events of an earlier room with this name.
+    async fn is_in_order(&self, key: &QueueKey, entry: &Entry, awaited_nodes: &mut Vec<MemberId>) -> bool {
+        if !entry.awaits_other_nodes {
+            return true;
+        }
+        let (room_name, url) = (key.room_name.clone(), key.receiver.url.clone());
+        let query = OrderQuery { room_name, url, created_ms: entry.event.room_created_ms };
+        let earlier = match is_expired(entry) {
+            true => EarlierEvents::None,
+            false => self.context.earlier_webhooks(&query, awaited_nodes).await,
+        };
+        self.change(key, |queue| queue.other_nodes_answered(&entry.event.id, earlier, clock::now()).then_some(()))
+            .is_some()
+    }
+
+    async fn send(self: &Arc<Self>, key: &QueueKey, entry: &Entry) {
+        let (id, url) = (&entry.event.id, &key.receiver.url);
+        let done = if entry.event.urls.contains(url) {
+            match self.client.attempt(&key.receiver, &entry.event.body).await {
+                Attempt::Accepted => {
+                    if entry.failures > 0 {
+                        tracing::info!(failures = entry.failures, "a webhook was delivered after failed attempts");
+                    }
+                    count("delivered");
+                    self.change(key, |queue| queue.taken(id))
+                }
+                Attempt::Refused(reason) => {
+                    tracing::warn!(reason, "a webhook was refused and is not repeated");
+                    count("refused");
+                    self.change(key, |queue| queue.taken(id))
+                }
+                Attempt::Failed(_, reason) if is_expired(entry) => {
+                    tracing::warn!(reason, "a webhook was not delivered within an hour");
+                    count("expired");
+                    self.change(key, |queue| queue.discard(id))
+                }
+                Attempt::Failed(failure, reason) => return self.failed(key, entry, failure, &reason),
+            }
+        } else {
+            self.change(key, |queue| queue.discard(id))
+        };
+        if let Some(done) = done {
+            self.report_done(&done, url);
+        }
+    }
+
+    fn failed(self: &Arc<Self>, key: &QueueKey, entry: &Entry, failure: Failure, reason: &str) {
+        if entry.failures == 0 {
+            tracing::warn!(reason, "a webhook failed and will be repeated");
+        }
+        let Some(aside) = self.change(key, |queue| queue.failed(&entry.event.id, failure, clock::now())) else {
+            return;
+        };
+        if !key.is_aside {
+            tracing::warn!(reason, "the receiver keeps failing on one webhook: later events no longer wait for it");
+        }
+        self.add(&QueueKey { is_aside: true, ..key.clone() }, aside);
+    }
+}
+
+fn is_expired(entry: &Entry) -> bool {
+    now_s() - entry.event.created_at > AGE_MAX_S
+}
+
+fn count(result: &'static str) {
+    metrics::counter!("starling_webhooks_sent_total", "result" => result).increment(1);
+}
