@@ -1,7 +1,6 @@
 //! Composition of a recording's segments into one file. Takes minutes and blocks its thread.
 
 use crate::disk_store::DiskStore;
-use crate::file_name::{file_name, media_ending};
 use crate::recording::Composed;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
@@ -9,6 +8,7 @@ use starling_recording::Codec;
 use starling_recording::compose::{Composed as Video, Container, Progress, compose, copy_track};
 use starling_recording::manifest::{Manifest, Track};
 use starling_recording::remux::{TRACKS_FOLDER, remux};
+use starling_rooms::file_name::{self, media_ending};
 use starling_rooms::{Plan, encrypted_tracks_error};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -34,7 +34,7 @@ pub(crate) fn compose_recording(
     let (video, duration_us) = compose_video(&folder, &plan, &manifest, progress)?;
     let path = video.path;
     let extension = path.extension().and_then(|extension| extension.to_str()).unwrap_or("mp4");
-    let name = file_name(&plan.filepath, egress, &manifest, extension);
+    let name = file_name::composed(&plan.filepath, egress, &manifest, extension);
     let size = std::fs::metadata(&path).map_err(|error| error.to_string())?.len();
     disk_store.set_result(&egress.egress_id, &path).map_err(|error| error.to_string())?;
     Ok(Composed {

@@ -5,6 +5,7 @@
 //! - `recorder`: captures one room
 //! - `disk_store`, `shared_store`: recordings on this node's disk, and in the store that all nodes share
 //! - `replication`, `fetch_segments`, `node_calls`, `node_answers`: recordings on other nodes
+//! - `report`: fields of `EgressInfo` that follow from the stored ones
 //! - `api`: recordings of all nodes, for the server API and operators
 
 mod actor;
@@ -17,7 +18,6 @@ mod control;
 mod disk_store;
 mod effect;
 mod fetch_segments;
-mod file_name;
 mod message;
 mod node_answers;
 mod node_calls;
@@ -28,6 +28,7 @@ mod recorder;
 mod recording;
 mod remote_log;
 mod replication;
+mod report;
 mod retention;
 mod service;
 mod shared_store;
@@ -43,5 +44,6 @@ pub use crate::api::{Egress, EgressError, EgressFilter};
 pub use crate::config::{CaptureLimits, EgressConfig, Retention};
 pub use crate::control::PAUSED;
 pub use crate::progress::RecordingWork;
+pub use crate::report::reported;
 pub use crate::webhooks::requested_webhooks;
 pub use crate::wire::{EgressAnswer, EgressCall};

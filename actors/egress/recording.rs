@@ -168,6 +168,20 @@ impl Recording {
         self.stage == Stage::Captured && self.composing_node.is_none()
     }
 
+    /// Time at which the first recorder started; 0 = none has. Older nodes have no file before the end, and set
+    /// `started_at` only then.
+    pub(crate) fn capture_started_at(&self) -> i64 {
+        self.egress.file_results.first().map_or(self.egress.started_at, |file| file.started_at)
+    }
+
+    /// A recorder has started.
+    pub(crate) fn start_capture(&mut self, now_ns: i64) {
+        let first_starts = self.egress.file_results.iter_mut().map(|file| &mut file.started_at);
+        first_starts.chain([&mut self.egress.started_at]).filter(|at| **at == 0).for_each(|at| *at = now_ns);
+        self.egress.set_status(EgressStatus::EgressActive);
+        self.egress.details.clear();
+    }
+
     /// Capturing has ended on this node.
     pub(crate) fn end_capture(&mut self, next: Stage, now_ns: i64) {
         self.stage = next;
@@ -194,7 +208,7 @@ impl Recording {
         self.egress.details = composed.left_out();
         self.egress.file_results = vec![lk::FileInfo {
             filename: composed.name,
-            started_at: self.egress.started_at,
+            started_at: self.capture_started_at().max(self.egress.started_at),
             ended_at: self.egress.ended_at,
             duration: composed.duration_ns,
             size: composed.bytes,

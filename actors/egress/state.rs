@@ -179,8 +179,8 @@ impl EgressState {
         self.evict_oldest();
         let existing = self.recordings.remove(&id);
         let (epoch, has_recorder) = existing.map_or((0, false), |existing| (existing.epoch, existing.has_recorder));
-        let is_new = info.started_at == 0 && info.status() == EgressStatus::EgressStarting;
         let new = Recording::new(Stage::Capturing, info);
+        let is_new = new.capture_started_at() == 0 && new.egress.status() == EgressStatus::EgressStarting;
         let announced = new.announced.filter(|_| !is_new);
         let (webhook_room, room) = (Some(room), Some((room, worker)));
         let recording = Recording { room, webhook_room, has_recorder, epoch, is_paused, announced, ..new };
@@ -212,13 +212,7 @@ impl EgressState {
     pub(crate) fn recorder_started(&mut self, id: &str, result: Result<(), String>, now_ns: i64) {
         let Some(recording) = self.recordings.get_mut(id) else { return };
         match result {
-            Ok(()) => {
-                if recording.egress.started_at == 0 {
-                    recording.egress.started_at = now_ns;
-                }
-                recording.egress.set_status(EgressStatus::EgressActive);
-                recording.egress.details.clear();
-            }
+            Ok(()) => recording.start_capture(now_ns),
             Err(error) => {
                 (recording.has_recorder, recording.stage) = (false, Stage::Done);
                 recording.fail(error, now_ns);
@@ -291,7 +285,7 @@ impl EgressState {
         }
         let next = recording.next_stage.take().unwrap_or(Stage::Captured);
         recording.end_capture(next, now_ns);
-        if next == Stage::Captured && recording.egress.started_at == 0 {
+        if next == Stage::Captured && recording.capture_started_at() == 0 {
             recording.stage = Stage::Done;
             recording.egress.set_status(EgressStatus::EgressAborted);
             recording.egress.error = "the recording was stopped before it started".into();

@@ -3,6 +3,7 @@
 use crate::control::PAUSED;
 use crate::effect::EgressEffect;
 use crate::recording::{AnnouncedState, Stage};
+use crate::report::reported;
 use crate::service::EgressService;
 use crate::state::{EgressState, NODE_LOST_AFTER_NS};
 use starling_cluster::member::MemberId;
@@ -54,7 +55,7 @@ impl EgressService {
         let created_at = clock::calendar().unix_ms / 1_000;
         let requested = egress.request.as_ref().map(requested_webhooks).unwrap_or_default();
         let requested = requested.iter().map(|webhook| webhook.url.clone()).collect();
-        let event = webhook(event, egress, Ids::random().sid("EV_"), created_at);
+        let event = webhook(event, reported(egress), Ids::random().sid("EV_"), created_at);
         self.shared.send_recording_webhook(&event, requested, room);
     }
 }

@@ -56,7 +56,7 @@ pub use placement::PlacementMessage;
 pub use placement::actor::PLACEMENT_TIMEOUT;
 pub use recording::{
     EgressCommand, Plan, PlanError, RecordingControl, Roster, RosterParticipant, Selection, encrypted_tracks_error,
-    set_layout,
+    file_name, set_layout,
 };
 pub use replication::record::DOCUMENT_SESSIONS_MAX;
 pub use replication::replicator::REPLICA_LAG_MAX;

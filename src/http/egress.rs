@@ -18,7 +18,7 @@ use axum::http::{HeaderMap, Method, Uri};
 use axum::middleware::from_fn;
 use axum::response::Response;
 use axum::routing::get;
-use starling_egress::{EgressFilter, requested_webhooks};
+use starling_egress::{EgressFilter, reported, requested_webhooks};
 use starling_node::Unavailable;
 use starling_protocol::keys::KeyRing;
 use starling_protocol::livekit as lk;
@@ -49,7 +49,7 @@ pub(super) async fn pause(
     may_record(&claims.video)?;
     let request: lk::StopEgressRequest = call.read()?;
     check_recording(rooms, &claims.video, &request.egress_id).await?;
-    Ok(call.answer(&rooms.control_recording(&request.egress_id, order).await?))
+    Ok(call.answer(&reported(rooms.control_recording(&request.egress_id, order).await?)))
 }
 
 /// `POST /twirp/livekit.Egress/{method}`: LiveKit's egress API.
@@ -69,19 +69,22 @@ pub(super) async fn serve(
         "StopEgress" => {
             let request: lk::StopEgressRequest = call.read()?;
             check_recording(rooms, &claims.video, &request.egress_id).await?;
-            return Ok(call.answer(&rooms.control_recording(&request.egress_id, RecordingControl::Stop).await?));
+            return Ok(
+                call.answer(&reported(rooms.control_recording(&request.egress_id, RecordingControl::Stop).await?))
+            );
         }
         "UpdateLayout" => {
             let lk::UpdateLayoutRequest { egress_id, layout } = call.read()?;
             check_recording(rooms, &claims.video, &egress_id).await?;
-            return Ok(
-                call.answer(&rooms.control_recording(&egress_id, RecordingControl::UpdateLayout { layout }).await?)
-            );
+            return Ok(call.answer(&reported(
+                rooms.control_recording(&egress_id, RecordingControl::UpdateLayout { layout }).await?,
+            )));
         }
         "ListEgress" => {
             let lk::ListEgressRequest { room_name: room, egress_id: id, active, .. } = call.read()?;
             may_record_room(&claims.video, &room)?;
             let items = rooms.recordings(EgressFilter { room, id, active }).await?;
+            let items = items.into_iter().map(reported).collect();
             return Ok(call.answer(&lk::ListEgressResponse { items, next_page_token: None }));
         }
         _ => return Err(TwirpError::new(Code::Unimplemented, format!("{method} is not supported"))),
@@ -94,7 +97,7 @@ pub(super) async fn serve(
         }
     }
     check_webhooks(&request, keys)?;
-    Ok(call.answer(&rooms.record(request).await?))
+    Ok(call.answer(&reported(rooms.record(request).await?)))
 }
 
 /// The room that a request records.

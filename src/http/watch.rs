@@ -107,7 +107,7 @@ async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri
         RecordingWork::Composes { percent, .. } => Some(percent),
         RecordingWork::Records => None,
     });
-    let file = info.file_results.first();
+    let file = info.file_results.first().filter(|file| !file.location.is_empty());
     let answer = json!({
         "room": info.room_name,
         "status": info.status().as_str_name(),

@@ -18,8 +18,12 @@ async def record(egress, start) -> api.EgressInfo:
     """Starts a recording, and stops it after a moment; returns its status after the composition."""
     begun = await start
     await asyncio.sleep(RECORDED_S)
-    await egress.stop_egress(api.StopEgressRequest(egress_id=begun.egress_id))
-    return await over(egress, begun.egress_id)
+    stopped = await egress.stop_egress(api.StopEgressRequest(egress_id=begun.egress_id))
+    ended = await over(egress, begun.egress_id)
+    for info in (begun, stopped, ended):
+        assert info.file == info.file_results[0] and info.started_at == begun.started_at > 0
+        assert info.file.filename == ended.file.filename != "", "the name is known from the start"
+    return ended
 
 
 def volume(path, channel: int) -> float:

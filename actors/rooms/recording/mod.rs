@@ -1,6 +1,7 @@
 //! Recordings as rooms see them: requests, changes, and the messages of a room to the egress service of its node.
 
 mod encoding;
+pub mod file_name;
 pub(crate) mod plan;
 pub(crate) mod selection;
 

@@ -1,6 +1,6 @@
 //! Recordings of the room. Their requests are part of the room document, so that they continue on the next host.
 
-use crate::recording::{Plan, RecordingControl, Roster, RosterParticipant, encrypted_tracks_error};
+use crate::recording::{Plan, RecordingControl, Roster, RosterParticipant, encrypted_tracks_error, file_name};
 use crate::room::state::{Member, RoomEffect, RoomState};
 use crate::track::TrackFacts;
 use starling_media::codec::Kind;
@@ -44,18 +44,24 @@ impl RoomState {
         if self.closed || self.recordings.len() >= RECORDINGS_MAX {
             return None;
         }
-        let source_type = match info.request {
-            Some(Request::RoomComposite(_)) | None => lk::EgressSourceType::Web,
-            Some(_) => lk::EgressSourceType::Sdk,
+        let source_type = match &info.request {
+            Some(Request::RoomComposite(request)) if !request.audio_only || !request.layout.is_empty() => {
+                lk::EgressSourceType::Web
+            }
+            _ => lk::EgressSourceType::Sdk,
         };
-        let info = lk::EgressInfo {
+        let now_ns = self.unix_ns(now);
+        let mut info = lk::EgressInfo {
             egress_id: self.ids.sid("EG_"),
             source_type: source_type as i32,
             room_id: self.room.sid.clone(),
             room_name: self.room.name.clone(),
-            updated_at: self.calendar.unix_ms(now).saturating_mul(1_000_000),
+            started_at: now_ns,
+            updated_at: now_ns,
             ..info
         };
+        info.file_results =
+            vec![lk::FileInfo { filename: file_name::planned(&info, &self.roster()), ..Default::default() }];
         self.recordings.insert(info.egress_id.clone(), info.clone());
         self.changes.mark_room();
         self.effects.push_back(RoomEffect::Record { info: Box::new(info.clone()), is_paused: false });

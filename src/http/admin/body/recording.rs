@@ -65,7 +65,7 @@ impl RecordingBody {
 
     pub(crate) fn of(info: lk::EgressInfo) -> Self {
         let ms = |ns: i64| ns / 1_000_000;
-        let file = info.file_results.first().map(|file| RecordingFile {
+        let file = info.file_results.first().filter(|file| !file.location.is_empty()).map(|file| RecordingFile {
             name: file.filename.clone(),
             bytes: file.size,
             duration_ms: ms(file.duration),

@@ -1,9 +1,11 @@
 //! Name of a recording's file, from the template of the request. The name is text for users: no node opens a file by it.
 
+use crate::recording::{Plan, RosterParticipant};
+use starling_media::codec::{Codec, Kind};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
 use starling_recording::Source;
-use starling_recording::manifest::{Manifest, Track};
+use starling_recording::manifest::Manifest;
 
 /// Longest part of a path on common file systems, in bytes. Longer parts are cut.
 const PART_BYTES_MAX: usize = 255;
@@ -16,13 +18,75 @@ const MEDIA_ENDINGS: [&str; 21] = [
 /// A placeholder with its braces, and the text that replaces it.
 type Placeholder = (&'static str, String);
 
-/// Name of a file whose content has the usual ending `ending`, such as `mp4`.
-pub(crate) fn file_name(template: &str, egress: &lk::EgressInfo, manifest: &Manifest, ending: &str) -> String {
-    let placeholders = placeholders(egress, manifest);
+/// What placeholders say about a track.
+struct NamedTrack {
+    publisher: String,
+    is_video: bool,
+    source: String,
+}
+
+/// Name of the file of a recording that starts now. Empty if it depends on a track that is not published yet.
+pub(crate) fn planned(egress: &lk::EgressInfo, roster: &[RosterParticipant]) -> String {
+    let Ok(plan) = Plan::of_request(egress.request.as_ref()) else { return String::new() };
+    let mut tracks = roster.iter().flat_map(|publisher| publisher.tracks.iter().map(move |track| (publisher, track)));
+    let sids = track_sids(egress);
+    let found = sids.first().and_then(|sid| tracks.find(|(_, track)| track.info.sid == *sid));
+    if found.is_none() && !sids.is_empty() {
+        return String::new();
+    }
+    let codec = found.and_then(|(_, track)| track.codecs.first()).map(|(codec, _)| *codec);
+    let ending = match (codec.filter(|_| plan.composition.is_none()), &*media_ending(&plan.filepath)) {
+        (Some(Codec::H264), "mkv") => "mkv",
+        (Some(Codec::H264) | None, _) => "mp4",
+        (Some(Codec::Opus | Codec::Red), "oga" | "ogg" | "opus") => "ogg",
+        (Some(_), _) => "webm",
+    };
+    let track = found.map(|(publisher, track)| NamedTrack {
+        publisher: publisher.identity.clone(),
+        is_video: track.kind == Kind::Video,
+        source: track.info.source().as_str_name().to_ascii_lowercase(),
+    });
+    from_template(&plan.filepath, egress, track, ending)
+}
+
+/// Name of a composed file whose content has the usual ending `ending`, such as `mp4`. It is the planned one, if there is one.
+#[must_use]
+pub fn composed(template: &str, egress: &lk::EgressInfo, manifest: &Manifest, ending: &str) -> String {
+    if let Some(file) = egress.file_results.first().filter(|file| !file.filename.is_empty()) {
+        return path_with_ending(&file.filename, ending);
+    }
+    let track = track_sids(egress).into_iter().find_map(|sid| manifest.tracks.iter().find(|track| track.sid == sid));
+    let track = track.map(|track| {
+        let publisher = manifest.participants.iter().find(|participant| participant.sid == track.participant);
+        NamedTrack {
+            publisher: publisher.map(|publisher| publisher.identity.clone()).unwrap_or_default(),
+            is_video: track.codec.is_video(),
+            source: source_name(track.source).to_owned(),
+        }
+    });
+    from_template(template, egress, track, ending)
+}
+
+/// The tracks that a request names. The first one that exists fills the placeholders.
+fn track_sids(egress: &lk::EgressInfo) -> Vec<&str> {
+    let sids = match &egress.request {
+        Some(Request::TrackComposite(request)) => vec![&*request.video_track_id, &*request.audio_track_id],
+        Some(Request::Track(request)) => vec![&*request.track_id],
+        _ => Vec::new(),
+    };
+    sids.into_iter().filter(|sid| !sid.is_empty()).collect()
+}
+
+fn from_template(template: &str, egress: &lk::EgressInfo, track: Option<NamedTrack>, ending: &str) -> String {
+    let placeholders = placeholders(egress, track);
     let mut path = safe_path(&fill(template, &placeholders));
     if path.is_empty() || path.ends_with('/') {
         path += &safe_path(&fill(default_template(egress), &placeholders));
     }
+    path_with_ending(&path, ending)
+}
+
+fn path_with_ending(path: &str, ending: &str) -> String {
     let (folder, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
     format!("{folder}{}", with_ending(name, ending))
 }
@@ -37,32 +101,24 @@ fn default_template(egress: &lk::EgressInfo) -> &'static str {
 }
 
 /// The placeholders that LiveKit has for this kind of request. Times are those of the start.
-fn placeholders(egress: &lk::EgressInfo, manifest: &Manifest) -> Vec<Placeholder> {
+fn placeholders(egress: &lk::EgressInfo, track: Option<NamedTrack>) -> Vec<Placeholder> {
     let mut placeholders = vec![
         ("{room_name}", egress.room_name.clone()),
         ("{room_id}", egress.room_id.clone()),
         ("{time}", Time::of(egress.started_at).readable()),
         ("{utc}", Time::of(egress.started_at).digits()),
     ];
-    let track = |sid: &str| manifest.tracks.iter().find(|track| track.sid == sid);
-    let publisher = |track: &Track| {
-        let mut participants = manifest.participants.iter();
-        participants.find(|participant| participant.sid == track.participant).map(|it| it.identity.clone())
-    };
     let identity = match &egress.request {
         Some(Request::Participant(request)) => Some(request.identity.clone()),
-        Some(Request::TrackComposite(request)) => {
-            track(&request.video_track_id).or_else(|| track(&request.audio_track_id)).and_then(publisher)
-        }
+        Some(Request::TrackComposite(_)) => track.map(|track| track.publisher),
         Some(Request::Track(request)) => {
-            let track = track(&request.track_id);
-            let kind = track.map(|track| if track.codec.is_video() { "video" } else { "audio" });
+            let kind = track.as_ref().map(|track| if track.is_video { "video" } else { "audio" });
             placeholders.extend([
                 ("{track_id}", request.track_id.clone()),
                 ("{track_type}", kind.unwrap_or_default().to_owned()),
-                ("{track_source}", track.map(|track| source_name(track.source)).unwrap_or_default().to_owned()),
+                ("{track_source}", track.as_ref().map(|track| track.source.clone()).unwrap_or_default()),
             ]);
-            track.and_then(publisher)
+            track.map(|track| track.publisher)
         }
         _ => return placeholders,
     };
@@ -120,7 +176,8 @@ fn with_ending(name: &str, ending: &str) -> String {
 }
 
 /// The ending of a media file in lower case; empty if the name has none.
-pub(crate) fn media_ending(name: &str) -> String {
+#[must_use]
+pub fn media_ending(name: &str) -> String {
     let ending = name.rsplit_once('.').map(|(_, ending)| ending.to_ascii_lowercase());
     ending.filter(|ending| MEDIA_ENDINGS.contains(&ending.as_str())).unwrap_or_default()
 }
@@ -198,7 +255,7 @@ mod tests {
         let started_at = 1_797_527_701_250_000_000;
         let (room_name, room_id) = ("s.v".to_owned(), "RM_1".to_owned());
         let egress = lk::EgressInfo { started_at, room_name, room_id, request: Some(request), ..Default::default() };
-        file_name(template, &egress, &manifest(), ending)
+        composed(template, &egress, &manifest(), ending)
     }
 
     fn room() -> Request {
