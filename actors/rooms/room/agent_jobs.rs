@@ -88,8 +88,11 @@ impl RoomState {
         self.effects.push_back(RoomEffect::Agent(AgentCommand::Terminate(termination)));
     }
 
-    /// Ends all jobs, because the room closes.
+    /// Ends all jobs, because the room closes. Those of a retired room continue on the next host.
     pub(crate) fn terminate_jobs(&mut self) {
+        if self.retired {
+            return;
+        }
         for job in self.agents.jobs().cloned().collect::<Vec<_>>() {
             self.discard_job(&job);
         }

@@ -54,8 +54,8 @@ pub(super) fn check_agent(
     deployment: &str,
     limits: &Limits,
 ) -> Result<(), TwirpError> {
-    check_length("metadata size", metadata.len(), limits.max_metadata_size)?;
-    check_length("attribute size", starling_rooms::attributes_bytes(attributes), limits.max_attributes_size)?;
+    check_length("agent's metadata size", metadata.len(), limits.max_metadata_size)?;
+    check_length("agent's attribute size", starling_rooms::attributes_bytes(attributes), limits.max_attributes_size)?;
     check_deployment(deployment).map_err(|error| TwirpError::new(Code::InvalidArgument, error.to_string()))
 }
 
