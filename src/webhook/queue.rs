@@ -127,9 +127,11 @@ impl Queue {
         Some(self.retry_at.filter(|at| *at > now).map_or_else(|| Step::Send(first.clone()), Step::WaitUntil))
     }
 
-    /// The earliest of the later events with the fewest failures. None passes an event that waits for other nodes.
+    /// The earliest of the later events with the fewest failures. None passes an event that has not had its turn after
+    /// the events on other nodes.
     fn later_event(&self) -> Option<&Entry> {
-        let end = self.entries.iter().position(|entry| entry.awaits_other_nodes).map_or(usize::MAX, |at| at + 1);
+        let waits = |entry: &Entry| entry.awaits_other_nodes && entry.failures == 0;
+        let end = self.entries.iter().position(waits).map_or(usize::MAX, |at| at + 1);
         self.entries.iter().take(end).skip(1).min_by_key(|entry| entry.failures)
     }
 
@@ -258,6 +260,9 @@ mod tests {
         let failing = |ids: &'static str, failure| move |id: &str, _| ids.contains(id).then_some(failure);
         assert_eq!(play(&["a", "b", "c"], failing("a", Failure::Error)), ["b 7", "!a 7", "c 7"]);
         assert_eq!(play(&["a", "b", "c", "d"], failing("ab", Failure::Error)), ["c 15", "!a 15", "!b 15", "d 15"]);
+        let rooms =
+            play(&["room_finished", "room_started", "b"], failing("room_finished room_started", Failure::Error));
+        assert_eq!(rooms, ["b 15", "!room_finished 15", "!room_started 15"]);
         assert_eq!(play(&["a", "b"], failing("a", Failure::Timeout)), ["b 0", "!a 0"]);
     }
 

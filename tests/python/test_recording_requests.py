@@ -8,6 +8,7 @@ import urllib.request
 import pytest
 from livekit import api
 from node import token
+from test_agent_protocol import call
 from test_clients import participants, until
 from test_recordings import download, egress_api, over, probe
 
@@ -45,6 +46,7 @@ async def test_a_file_has_the_requested_name_and_the_ending_of_its_content(node,
     room_name = f"{room_name}.v"
     async with participants(node, room_name, True, "ada") as (ada,), egress_api(node) as egress:
         camera, microphone = await ada.publish_video(), await ada.publish_audio()
+        await until("the room has both tracks", lambda: len(call(node, "GetParticipant", room_name, identity="ada")["tracks"]) == 2)
         name = "{room_name}/{publisher_identity}-{track_type}-{track_source}.mp4"
         track = api.TrackEgressRequest(room_name=room_name, track_id=camera, file=api.DirectFileOutput(filepath=name))
         room = api.RoomCompositeEgressRequest(room_name=room_name, file_outputs=[api.EncodedFileOutput(filepath="{room_name}")])

@@ -96,6 +96,11 @@ pub(crate) fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
             if !context.webhook_backups.state().receive(from, message) {
                 crate::dispatcher::count_dropped("overload");
             }
+            // The sender may have left since, and no further change of the view would report that.
+            let view = Arc::clone(&context.cluster.view().borrow());
+            if view.living().all(|member| member.id != *from) {
+                view_changed(context, &view);
+            }
         }
         Err(error) => {
             crate::dispatcher::count_dropped("unreadable");
