@@ -70,7 +70,7 @@ async fn create(
     if let Some(dispatch) = call_room(rooms, &name, call.clone()).await?.message() {
         return Ok(dispatch);
     }
-    if !auto_create && rooms.list_rooms(vec![name.clone()]).await.is_empty() {
+    if !auto_create {
         return Err(TwirpError::new(Code::NotFound, "requested room does not exist"));
     }
     rooms.create_room(lk::CreateRoomRequest { name: name.clone(), ..Default::default() }).await?;
