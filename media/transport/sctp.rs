@@ -103,8 +103,8 @@ pub(super) struct Sctp {
     queued_bytes: usize,
     /// Limit of the receive window in bytes; `None` while the client's DATA chunks are refused.
     pub(super) receive_window: Option<usize>,
-    /// The client's latest SACK has a small window.
-    has_small_window: bool,
+    /// Usable bytes of the window in the client's latest SACK, if it is small.
+    small_window: Option<u32>,
     events: VecDeque<SctpEvent>,
     /// Number of ignored packets and messages.
     pub(super) dropped: u64,
@@ -154,7 +154,7 @@ impl Sctp {
             queued: VecDeque::new(),
             queued_bytes: 0,
             receive_window: Some(usize::MAX),
-            has_small_window: false,
+            small_window: None,
             events: VecDeque::new(),
             dropped: 0,
         }
@@ -211,9 +211,7 @@ impl Sctp {
                 self.association = None;
                 self.readable.clear();
             }
-            Verdict::Pass => {
-                self.has_small_window = receive_window::halve_if_small(&mut packet).unwrap_or(self.has_small_window);
-            }
+            Verdict::Pass => receive_window::halve_if_small(&mut packet, &mut self.small_window),
         }
         self.catch_panics(|sctp| {
             match sctp.endpoint.handle(now, VIRTUAL_PEER, None, Bytes::from(packet)) {
@@ -408,8 +406,8 @@ impl Sctp {
                     out.extend(packets.into_iter().map(|packet| receive_window::limit(packet, window)));
                 }
             }
-            if sctp.has_small_window {
-                receive_window::request_sack(out);
+            if let Some((packet, window)) = out.last_mut().zip(sctp.small_window) {
+                receive_window::request_sack(packet, window);
             }
             if let Some(pending_init) = &mut sctp.pending_init {
                 pending_init.resend_init_ack(out);

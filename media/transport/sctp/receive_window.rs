@@ -26,26 +26,24 @@ pub(super) fn limit(packet: Bytes, limit: usize) -> Bytes {
     packet.into()
 }
 
-/// Halves a small window in a packet of the client, so that the server never fills it. Returns whether the window is small;
-/// `None` for a packet without one.
-pub(super) fn halve_if_small(packet: &mut [u8]) -> Option<bool> {
-    let (at, window) = window_of(packet)?;
-    if window < SMALL_WINDOW {
-        overwrite(packet, at, &(window / 2).to_be_bytes());
+/// Halves a small window in a packet of the client, so that the server never fills it, and records the result in `small_window`.
+pub(super) fn halve_if_small(packet: &mut [u8], small_window: &mut Option<u32>) {
+    let Some((at, window)) = window_of(packet) else { return };
+    *small_window = (window < SMALL_WINDOW).then_some(window / 2);
+    if let Some(half) = small_window {
+        overwrite(packet, at, &half.to_be_bytes());
     }
-    Some(window < SMALL_WINDOW)
 }
 
-/// Requests an immediate SACK for the last DATA chunk of these packets. A single chunk may be the probe of a closed window, for which
-/// the client's delay is the right pace.
-pub(super) fn request_sack(packets: &mut [Bytes]) {
-    let data =
-        packets.iter().enumerate().flat_map(|(index, packet)| positions(packet, DATA).map(move |at| (index, at)));
-    let Some((index, at)) = data.skip(1).last() else { return };
-    let mut packet = packets[index].to_vec();
-    let flags = packet[at + 1] | SACK_IMMEDIATELY;
-    overwrite(&mut packet, at + 1, &[flags]);
-    packets[index] = packet.into();
+/// Requests an immediate SACK for the last DATA chunk of a packet. A chunk beyond `window` is the probe of a closed window, for
+/// which the client's delay is the right pace.
+pub(super) fn request_sack(packet: &mut Bytes, window: u32) {
+    let Some(at) = positions(packet, DATA).last() else { return };
+    if u32::from(u16::from_be_bytes([packet[at + 2], packet[at + 3]])) <= window {
+        let mut changed = packet.to_vec();
+        overwrite(&mut changed, at + 1, &[packet[at + 1] | SACK_IMMEDIATELY]);
+        *packet = changed.into();
+    }
 }
 
 /// Positions of a packet's chunks of one kind.
@@ -83,19 +81,19 @@ mod tests {
 
     #[test]
     fn only_a_small_window_of_the_client_is_halved() {
-        for (window, is_small, seen) in [(1_500, true, 750), (100_000, false, 100_000)] {
-            let mut packet = sack(window);
-            assert_eq!(halve_if_small(&mut packet), Some(is_small));
-            assert_eq!(window_of(&packet).unwrap().1, seen);
+        for (window, small, seen) in [(1_500, Some(750), 750), (100_000, None, 100_000)] {
+            let (mut packet, mut small_window) = (sack(window), Some(1));
+            halve_if_small(&mut packet, &mut small_window);
+            assert_eq!((small_window, window_of(&packet).unwrap().1), (small, seen));
         }
     }
 
     #[test]
-    fn last_of_several_data_chunks_requests_a_sack() {
-        for (count, expected) in [(1, &[3][..]), (3, &[3, 3, 3 | SACK_IMMEDIATELY])] {
-            let mut packets = [Bytes::from([vec![0; COMMON_HEADER], CHUNK.repeat(count)].concat())];
-            request_sack(&mut packets);
-            assert_eq!(chunks(&packets[0]).map(|(_, flags, _)| flags).collect::<Vec<_>>(), expected);
+    fn last_data_chunk_requests_a_sack_unless_it_is_a_probe() {
+        for (window, expected) in [(10, [3, 3]), (750, [3, 3 | SACK_IMMEDIATELY])] {
+            let mut packet = Bytes::from([vec![0; COMMON_HEADER], CHUNK.repeat(2)].concat());
+            request_sack(&mut packet, window);
+            assert_eq!(chunks(&packet).map(|(_, flags, _)| flags).collect::<Vec<_>>(), expected);
         }
     }
 }
