@@ -17,8 +17,6 @@ trusted_proxies: []
 path_prefix: ""
 # Region of this node; clients and other nodes receive it.
 region: ""
-# Whether participants may store data blobs for others to fetch.
-enable_participant_data_blob: true
 
 # Development mode (--dev): HTTP and media listen on loopback unless bind_addresses is set, the key devkey with the
 # secret `secret` is accepted if no keys are set, and /meet gets its tokens from the node. Never use it in production.
@@ -211,6 +209,10 @@ room:
     #   max_participants: 500
     #   tags: {starling.entry: waiting}
 
+# Whether participants who may publish data may publish data tracks, and store data blobs such as the schemas of these tracks.
+enable_data_tracks: true
+enable_participant_data_blob: true
+
 # In this section, 0 = no limit.
 limit:
   # Published and subscribed tracks on this node; beyond it no further participant can join.
@@ -226,6 +228,10 @@ limit:
   max_room_name_length: 256
   max_participant_identity_length: 256
   max_participant_name_length: 256
+  # Bytes of all data blobs of a participant, at most 1 MiB, of the key of one, and of the name of a data track's custom encoding.
+  max_data_blobs_size: 250000
+  max_data_blob_key_length: 0
+  max_data_track_custom_encoding_length: 0
   # Bytes of a client's and of an agent worker's message, at most 7 MiB, and of a call of the server API, at most 64 MiB.
   signal_message_size_limit: 2097152
   agent_signal_message_size_limit: 2097152

@@ -7,6 +7,8 @@ use serde::{Deserialize, Serialize};
 pub const SIGNAL_FRAME_BYTES_MAX: usize = 7 * 1024 * 1024;
 /// Largest body of a call of the server API, whatever `limit.max_api_request_body_size` says, bytes.
 pub const API_BODY_BYTES_MAX: usize = 64 * 1024 * 1024;
+/// Size of a participant's data blobs, whatever `limit.max_data_blobs_size` says, bytes. They are part of the room's replica.
+pub const DATA_BLOBS_BYTES_MAX: usize = 1024 * 1024;
 /// Largest `join_request` after decompression, bytes (LiveKit's limit); a larger one is refused with 400.
 pub const JOIN_REQUEST_BYTES_MAX: usize = 1024 * 1024;
 /// Largest access token, bytes. Its attributes and metadata may reach their own limits, and base64 adds a third. A
@@ -42,6 +44,12 @@ pub struct Limits {
     pub max_participant_identity_length: u32,
     /// Bytes of a participant's display name.
     pub max_participant_name_length: u32,
+    /// Bytes of a participant's data blobs, keys and contents together.
+    pub max_data_blobs_size: u32,
+    /// Bytes of the key of a data blob.
+    pub max_data_blob_key_length: u32,
+    /// Bytes of the name of a data track's custom encoding.
+    pub max_data_track_custom_encoding_length: u32,
     /// Bytes of a client's signalling message; a larger one closes its WebSocket.
     pub signal_message_size_limit: i64,
     /// Bytes of an agent worker's message; a larger one closes its WebSocket.
@@ -66,6 +74,9 @@ impl Default for Limits {
             max_room_name_length: 256,
             max_participant_identity_length: 256,
             max_participant_name_length: 256,
+            max_data_blobs_size: 250_000,
+            max_data_blob_key_length: 0,
+            max_data_track_custom_encoding_length: 0,
             signal_message_size_limit: 2 * 1024 * 1024,
             agent_signal_message_size_limit: 2 * 1024 * 1024,
             max_api_request_body_size: 10 * 1024 * 1024,
@@ -92,6 +103,12 @@ impl Limits {
     #[must_use]
     pub fn signal_message_bytes(&self) -> usize {
         capped(self.signal_message_size_limit, SIGNAL_FRAME_BYTES_MAX)
+    }
+
+    /// Size of all data blobs of a participant, bytes.
+    #[must_use]
+    pub fn data_blobs_bytes(&self) -> usize {
+        capped(self.max_data_blobs_size.into(), DATA_BLOBS_BYTES_MAX)
     }
 
     /// Largest message of an agent worker, bytes.

@@ -361,6 +361,9 @@ pub(crate) fn set_limits(limits: &mut Limits, config: &starling_protocol::limits
         name_bytes: limit(config.max_participant_name_length),
         metadata_bytes: limit(config.max_metadata_size),
         attributes_bytes: limit(config.max_attributes_size),
+        data_blobs_bytes: config.data_blobs_bytes(),
+        data_blob_key_bytes: limit(config.max_data_blob_key_length),
+        custom_encoding_bytes: limit(config.max_data_track_custom_encoding_length),
         tracks_per_participant: limit(config.max_tracks_per_participant),
         // In LiveKit's files, 0 and negative numbers mean "no limit".
         tracks: usize::try_from(config.num_tracks).unwrap_or(0),
@@ -388,6 +391,7 @@ pub fn rooms_config(
         departure_timeout_s: config.room.departure_timeout,
         max_participants: config.room.max_participants,
         enable_remote_unmute: config.room.enable_remote_unmute,
+        enable_data_tracks: config.enable_data_tracks,
         full_room_in_webhooks: config.room.enable_full_room_in_webhooks,
         media: MediaSettings { sync_streams: config.room.sync_streams, playout_delay: playout_delay(&config.room) },
         presets: config.room.room_configurations.clone(),

@@ -114,6 +114,8 @@ pub struct RoomSettings {
     pub max_participants: u32,
     /// Whether the server API may unmute a track.
     pub enable_remote_unmute: bool,
+    /// Whether participants may publish data tracks.
+    pub enable_data_tracks: bool,
     /// Whether webhooks about tracks have the whole room.
     pub full_room_in_webhooks: bool,
     /// Metadata of new rooms.
@@ -142,6 +144,7 @@ impl Default for RoomSettings {
             departure_timeout_s: 20,
             max_participants: 0,
             enable_remote_unmute: false,
+            enable_data_tracks: true,
             full_room_in_webhooks: false,
             metadata: String::new(),
             media: MediaSettings::default(),
@@ -163,6 +166,12 @@ pub struct Limits {
     pub metadata_bytes: usize,
     /// Sum of all keys and values of a participant's attributes.
     pub attributes_bytes: usize,
+    /// All data blobs of one participant.
+    pub data_blobs_bytes: usize,
+    /// Key of a data blob.
+    pub data_blob_key_bytes: usize,
+    /// Name of a data track's custom encoding.
+    pub custom_encoding_bytes: usize,
     /// Published tracks of one participant.
     pub tracks_per_participant: usize,
     /// Subscribed tracks of one participant.
@@ -189,6 +198,9 @@ impl Default for Limits {
             name_bytes: 256,
             metadata_bytes: 512 * 1024,
             attributes_bytes: 64 * 1024,
+            data_blobs_bytes: 250_000,
+            data_blob_key_bytes: 0,
+            custom_encoding_bytes: 0,
             tracks_per_participant: 64,
             subscriptions_per_participant: 1_000,
             video_subscriptions: 0,

@@ -137,8 +137,8 @@ fn warning_depends_on_the_value() {
     let cases = [
         ("turn: {enabled: true, udp_port: 3478, secretName: tls, loadBalancerAnnotations: {a: b}}", ""),
         ("turn: {udp_prot: 3478}", "turn.udp_prot: no effect"),
-        ("enable_data_tracks: true", ""),
-        ("enable_data_tracks: false", "enable_data_tracks: participants"),
+        ("room: {create_room_enabled: true}", ""),
+        ("room: {create_room_enabled: false}", "room.create_room_enabled: only the grants"),
         ("audio: {active_level: 30, update_interval: 500}", ""),
         ("audio: {update_interval: 100}", "audio.update_interval: clients receive speaker updates every 500 ms"),
         ("redis: {address: \"redis:6379\"}", "redis: not needed"),

@@ -84,6 +84,10 @@ pub struct Config {
     pub key_file: String,
     /// Defaults of rooms.
     pub room: Room,
+    /// Whether participants may publish data tracks.
+    pub enable_data_tracks: bool,
+    /// Whether participants may store data blobs.
+    pub enable_participant_data_blob: bool,
     /// Limits on rooms, participants and messages.
     pub limit: Limits,
     /// Region of this node; clients and other nodes receive it.
@@ -115,8 +119,6 @@ pub struct Config {
     pub report: Report,
     /// Webhooks.
     pub webhook: Webhook,
-    /// Whether participants may store data blobs for others to fetch.
-    pub enable_participant_data_blob: bool,
     /// Development mode: HTTP and media listen on loopback unless `bind_addresses` is set, the key `devkey` with the
     /// secret `secret` is accepted, and the meeting page gets its tokens from the node.
     pub development: bool,
@@ -147,6 +149,8 @@ impl Default for Config {
             keys: KeyRing::default(),
             key_file: String::new(),
             room: Room::default(),
+            enable_data_tracks: true,
+            enable_participant_data_blob: true,
             limit: Limits::default(),
             region: String::new(),
             node_id: String::new(),
@@ -162,7 +166,6 @@ impl Default for Config {
             upload: Upload::default(),
             report: Report::default(),
             webhook: Webhook::default(),
-            enable_participant_data_blob: true,
             development: false,
             test_switches: false,
             any_tcp_port: false,

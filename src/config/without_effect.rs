@@ -55,7 +55,6 @@ pub const WITHOUT_EFFECT: &[WithoutEffect] = &[
     row("audio.update_interval", &["500"], "clients receive speaker updates every 500 ms"),
     row("debug_handler", &[], "there is no port for profiles; /debug/rooms is on the HTTP port"),
     row("debug_handler_port", &[], "there is no port for profiles; /debug/rooms is on the HTTP port"),
-    row("enable_data_tracks", &["true"], "participants who may publish data may publish data tracks too"),
     row("environment", &[], "no effect, because nothing in Starling depends on it"),
     row("ingress", &[], "streams cannot enter rooms over RTMP or WHIP, because Starling has no ingress"),
     row(
@@ -63,9 +62,6 @@ pub const WITHOUT_EFFECT: &[WithoutEffect] = &[
         &["1_000_000_000", "1000000000"],
         "set capacity; nodes without free bandwidth receive no further rooms",
     ),
-    row("limit.max_data_blob_key_length", &[], "keys of data blobs count only towards the size of all blobs"),
-    row("limit.max_data_blobs_size", &["250000"], "the data blobs of a participant may have 250,000 bytes"),
-    row("limit.max_data_track_custom_encoding_length", &[], "the names of custom encodings have no limit of their own"),
     row(
         "logging.component_levels",
         &[],

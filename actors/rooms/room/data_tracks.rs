@@ -4,13 +4,16 @@
 //! Each packet begins with a header whose bytes 2 and 3 are the handle of its track. Publishers choose their handles; subscribers
 //! receive packets under a handle that is unique in the room.
 
+use crate::config::RoomsConfig;
 use crate::participant::ToParticipant;
 use crate::replication::DataRecord;
 use crate::room::data::DropReason;
+use crate::room::info::over;
 use crate::room::state::{Member, RoomEffect, RoomState};
 use crate::room::subscription::is_allowed;
 use crate::signal::{self, Message};
 use bytes::{Bytes, BytesMut};
+use prost::Message as _;
 use starling_media::codec::Channel;
 use starling_media::command::MediaCommand;
 use starling_protocol::join::JoinParameters;
@@ -29,10 +32,7 @@ const HANDLE: std::ops::Range<usize> = 2..4;
 const NAME_BYTES_MAX: usize = 256;
 /// Data tracks of one participant.
 const DATA_TRACKS_MAX: usize = 256;
-/// Size of one data blob: LiveKit's limit.
-const BLOB_BYTES_MAX: usize = 50_000;
-/// Size of all data blobs of one participant.
-const BLOBS_BYTES_MAX: usize = 250_000;
+const LONG_ENCODING: &str = "the name of the encoding exceeds limit.max_data_track_custom_encoding_length";
 
 /// The data tracks and subscriptions of a participant who joins: none yet.
 pub(crate) fn initial_record(parameters: &JoinParameters) -> DataRecord {
@@ -43,7 +43,7 @@ impl RoomState {
     /// Handles a client's request to publish a data track.
     pub(crate) fn publish_data_track(&mut self, sid: &str, request: lk::PublishDataTrackRequest, now: Instant) {
         let Some(member) = self.members.get(sid) else { return };
-        if let Err((reason, text)) = check(member, &request) {
+        if let Err((reason, text)) = check(member, &request, &self.config) {
             let response = signal::answer_request(0, reason, text, Some(Request::PublishDataTrack(request)));
             return self.to(sid, ToParticipant::Signal(response));
         }
@@ -80,6 +80,9 @@ impl RoomState {
     /// Restores the data tracks that a resuming client has published and the room does not know.
     pub(crate) fn restore_data_tracks(&mut self, sid: &str, tracks: Vec<lk::DataTrackInfo>, now: Instant) {
         let Some(member) = self.members.get(sid).filter(|member| member.permission.can_publish_data) else { return };
+        if !self.config.room.enable_data_tracks {
+            return;
+        }
         let is_known = |info: &lk::DataTrackInfo| member.info.data_tracks.iter().any(|known| known.sid == info.sid);
         let missing: Vec<_> = tracks.into_iter().filter(|info| !is_known(info)).take(DATA_TRACKS_MAX).collect();
         if !missing.is_empty() {
@@ -239,18 +242,7 @@ impl RoomState {
             list.push(known.clone());
             (list, size + known.len())
         });
-        let refusal = if !self.config.data_blobs {
-            Some((Reason::NotAllowed, "data blobs are disabled"))
-        } else if !member.permission.can_publish_data {
-            Some((Reason::NotAllowed, "does not have permission to publish data"))
-        } else if blob.key.as_ref().is_none_or(|key| key.key.is_none()) {
-            Some((Reason::InvalidRequest, "the data blob has no key"))
-        } else if blob.contents.len() > BLOB_BYTES_MAX || size + prost::Message::encoded_len(&blob) > BLOBS_BYTES_MAX {
-            Some((Reason::LimitExceeded, "a data blob can have 50,000 bytes, all of a participant 250,000"))
-        } else {
-            None
-        };
-        let response = match refusal {
+        let response = match check_blob(member, &blob, size, &self.config).err() {
             Some((reason, text)) => signal::answer_request(request_id, reason, text, None),
             None => {
                 member.data.blobs = others;
@@ -286,10 +278,58 @@ fn key_of(blob: &Blob) -> Option<lk::DataBlobKey> {
     blob.read::<lk::DataBlob>().ok()?.key
 }
 
-/// Reason to refuse a data track.
-fn check(member: &Member, request: &lk::PublishDataTrackRequest) -> Result<(), (Reason, &'static str)> {
-    let known = &member.info.data_tracks;
+/// Length of the name of a schema's custom encoding; 0 for a well-known one.
+fn schema_encoding_bytes(schema: &lk::DataTrackSchemaId) -> usize {
+    match schema.encoding.as_ref().and_then(|encoding| encoding.value.as_ref()) {
+        Some(lk::data_track_schema_encoding::Value::Custom(name)) => name.len(),
+        _ => 0,
+    }
+}
+
+/// Reason to refuse a data blob of a participant whose other blobs have `stored_bytes`.
+fn check_blob(
+    member: &Member,
+    blob: &lk::DataBlob,
+    stored_bytes: usize,
+    config: &RoomsConfig,
+) -> Result<(), (Reason, &'static str)> {
+    let (limits, key) = (config.limits.get(), blob.key.as_ref().and_then(|key| key.key.as_ref()));
+    let (key_bytes, encoding_bytes) = match key {
+        Some(lk::data_blob_key::Key::Generic(name)) => (name.len(), 0),
+        Some(lk::data_blob_key::Key::SchemaId(schema)) => (schema.name.len(), schema_encoding_bytes(schema)),
+        None => (0, 0),
+    };
+    let is_too_large = over(stored_bytes + blob.encoded_len(), limits.data_blobs_bytes);
     let refusals = [
+        (!config.data_blobs, Reason::NotAllowed, "data blobs are not enabled"),
+        (!member.permission.can_publish_data, Reason::NotAllowed, "does not have permission to publish data"),
+        (key.is_none(), Reason::InvalidRequest, "the data blob has no key"),
+        (
+            over(key_bytes, limits.data_blob_key_bytes),
+            Reason::InvalidRequest,
+            "the key exceeds limit.max_data_blob_key_length",
+        ),
+        (over(encoding_bytes, limits.custom_encoding_bytes), Reason::InvalidRequest, LONG_ENCODING),
+        (is_too_large, Reason::LimitExceeded, "the participant's data blobs exceed limit.max_data_blobs_size"),
+    ];
+    refusals.into_iter().find(|(applies, ..)| *applies).map_or(Ok(()), |(_, reason, text)| Err((reason, text)))
+}
+
+/// Reason to refuse a data track.
+fn check(
+    member: &Member,
+    request: &lk::PublishDataTrackRequest,
+    config: &RoomsConfig,
+) -> Result<(), (Reason, &'static str)> {
+    let known = &member.info.data_tracks;
+    let frame_encoding_bytes = match request.frame_encoding.as_ref().and_then(|encoding| encoding.value.as_ref()) {
+        Some(lk::data_track_frame_encoding::Value::Custom(name)) => name.len(),
+        _ => 0,
+    };
+    let encoding_bytes = frame_encoding_bytes.max(request.schema.as_ref().map_or(0, schema_encoding_bytes));
+    let refusals = [
+        (!config.room.enable_data_tracks, Reason::NotAllowed, "data tracks are not enabled"),
+        (over(encoding_bytes, config.limits.get().custom_encoding_bytes), Reason::InvalidRequest, LONG_ENCODING),
         (!member.permission.can_publish_data, Reason::NotAllowed, "does not have permission to publish data"),
         (
             !(1..=u32::from(u16::MAX)).contains(&request.pub_handle),

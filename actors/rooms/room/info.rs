@@ -131,7 +131,7 @@ pub fn attributes_bytes<'a>(attributes: impl IntoIterator<Item = (&'a String, &'
     attributes.into_iter().map(|(key, value)| key.len() + value.len()).sum()
 }
 
-fn over(bytes: usize, limit: usize) -> bool {
+pub(super) fn over(bytes: usize, limit: usize) -> bool {
     limit > 0 && bytes > limit
 }
 

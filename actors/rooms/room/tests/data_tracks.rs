@@ -103,7 +103,7 @@ fn blobs_are_stored_by_key_up_to_a_limit() {
     };
     let is_stored = |answer: &[Message]| matches!(answer, [Message::StoreDataBlobResponse(it)] if it.request_id == 3);
     assert!(is_stored(&room.ask(&ada, store("a", 10))) && is_stored(&room.ask(&ada, store("a", 50_000))));
-    assert!(!is_stored(&room.ask(&ada, store("b", 50_001))));
+    assert!(!is_stored(&room.ask(&ada, store("b", 200_000))));
     assert_eq!((0..10).filter(|name| is_stored(&room.ask(&ada, store(&name.to_string(), 49_000)))).count(), 4);
     let mut get = |name: &str| {
         let participant_identity = "ada".into();
@@ -166,11 +166,33 @@ fn data_tracks_follow_the_permissions_of_both_sides() {
 }
 
 #[test]
-fn blobs_are_refused_if_they_are_disabled() {
-    let mut room = Room::with(|config| config.data_blobs = false);
-    let ada = room.join("ada");
-    let key = Some(lk::DataBlobKey { key: Some(lk::data_blob_key::Key::Generic("a".into())) });
-    let request = lk::StoreDataBlobRequest { request_id: 3, blob: Some(lk::DataBlob { key, contents: vec![1] }) };
-    let answer = room.ask(&ada, FromParticipant::StoreDataBlob(request));
-    assert!(matches!(&answer[..], [Message::RequestResponse(refusal)] if refusal.reason() == Reason::NotAllowed));
+fn settings_switch_off_and_limit_data_tracks_and_blobs() {
+    let refusal = |room: &mut Room, key: &str, bytes: usize| {
+        let (ada, key) = (room.join("ada"), Some(lk::data_blob_key::Key::Generic(key.into())));
+        let blob = Some(lk::DataBlob { key: Some(lk::DataBlobKey { key }), contents: vec![1; bytes] });
+        match room.ask(&ada, FromParticipant::StoreDataBlob(lk::StoreDataBlobRequest { request_id: 3, blob })).pop() {
+            Some(Message::RequestResponse(refusal)) => Some(refusal.reason()),
+            _ => None,
+        }
+    };
+    assert_eq!(refusal(&mut Room::new(), "key", 63_000), None, "LiveKit's default accepts it");
+    let mut off = Room::with(|config| (config.data_blobs, config.room.enable_data_tracks) = (false, false));
+    assert_eq!(refusal(&mut off, "key", 1), Some(Reason::NotAllowed));
+    let bob = off.join("bob");
+    assert_eq!(off.publish_data(&bob, 1, "place"), Err(Reason::NotAllowed));
+
+    let mut limited = Room::with(|config| {
+        config
+            .limits
+            .change(|it| (it.data_blobs_bytes, it.data_blob_key_bytes, it.custom_encoding_bytes) = (100, 3, 3));
+    });
+    assert_eq!(refusal(&mut limited, "key", 50), None);
+    assert_eq!(refusal(&mut limited, "key", 100), Some(Reason::LimitExceeded));
+    assert_eq!(refusal(&mut limited, "long", 1), Some(Reason::InvalidRequest));
+    let (bob, value) = (limited.join("bob"), Some(lk::data_track_frame_encoding::Value::Custom("long".into())));
+    let frame_encoding = Some(lk::DataTrackFrameEncoding { value });
+    let request =
+        lk::PublishDataTrackRequest { pub_handle: 1, name: "place".into(), frame_encoding, ..Default::default() };
+    let answer = limited.ask(&bob, FromParticipant::PublishDataTrack(request));
+    assert!(matches!(answer.last(), Some(Message::RequestResponse(it)) if it.reason() == Reason::InvalidRequest));
 }
