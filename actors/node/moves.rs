@@ -49,7 +49,8 @@ impl Rooms {
         let participant: lk::ParticipantInfo = found.message().ok_or(TransferError::NoParticipant)?;
         let destination = self.create_room(lk::CreateRoomRequest { name: to.into(), ..Default::default() }).await?;
         let takes_place = how != Transfer::Forward && !matches!(participant.kind(), Kind::Agent | Kind::Egress);
-        let is_reserved = match self.reserve(&destination, &identity, takes_place).await {
+        let moved = (how != Transfer::Forward).then(|| Blob::of(&participant));
+        let is_reserved = match self.reserve(&destination, &identity, takes_place, moved).await {
             Err(TransferError::Refused(CallRefusal::IdentityTaken)) if how == Transfer::MoveInMeeting => false,
             reserved => reserved?,
         };
@@ -71,8 +72,14 @@ impl Rooms {
     }
 
     /// Returns whether the room has made a reservation. At a host of an earlier version, the room is only checked.
-    async fn reserve(&self, room: &lk::Room, identity: &str, takes_place: bool) -> Result<bool, TransferError> {
-        let reserve = RoomCall::Reserve { identity: identity.into(), takes_place };
+    async fn reserve(
+        &self,
+        room: &lk::Room,
+        identity: &str,
+        takes_place: bool,
+        participant: Option<Blob>,
+    ) -> Result<bool, TransferError> {
+        let reserve = RoomCall::Reserve { identity: identity.into(), takes_place, participant };
         match self.route_call(&room.name, reserve, &RoomHints::default()).await {
             Ok(RoomAnswer::Refused(refusal)) => Err(refusal.into()),
             Ok(RoomAnswer::Nothing) => Err(Unavailable::new("the destination room has just ended").into()),

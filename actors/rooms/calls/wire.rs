@@ -77,8 +77,14 @@ pub enum RoomCall {
     /// Reads the dispatch with this id, or all: `lk::ListAgentDispatchResponse`.
     Dispatches { id: String },
     /// Reserves an identity for a participant that is about to be moved or forwarded here and, with `takes_place`, one of
-    /// the room's places.
-    Reserve { identity: String, takes_place: bool },
+    /// the room's places. The room keeps the metadata and attributes of a moved `participant` (`lk::ParticipantInfo`) that
+    /// are too large for its token.
+    Reserve {
+        identity: String,
+        takes_place: bool,
+        #[serde(default)]
+        participant: Option<Blob>,
+    },
     /// Ends a reservation whose participant does not come.
     CancelReservation { identity: String },
 }

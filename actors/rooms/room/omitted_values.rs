@@ -2,7 +2,7 @@
 //! reconnects in full leaves first, so the room keeps them for a while.
 
 use crate::replication::OmittedValues;
-use crate::room::state::{Member, RoomState};
+use crate::room::state::RoomState;
 use crate::token_values::TokenValues;
 use starling_protocol::livekit as lk;
 use starling_protocol::token::Claims;
@@ -14,15 +14,11 @@ const KEEP_MS: i64 = 120_000;
 const KEPT_BYTES_MAX: usize = 1024 * 1024;
 
 impl RoomState {
-    /// Keeps the values of a leaving participant if its token lacks some.
-    pub(crate) fn keep_omitted_values(&mut self, member: &Member, now: Instant) {
-        if member.forwarded_by.is_none() && TokenValues::of(&member.info, &member.own.claims).omits_values {
-            self.keep_values(&member.info, now);
+    /// Keeps the values of a participant who leaves or is moved here for its next join, if its token lacks some.
+    pub(crate) fn keep_omitted_values(&mut self, info: &lk::ParticipantInfo, joined_with: &Claims, now: Instant) {
+        if !TokenValues::of(info, joined_with).omits_values {
+            return;
         }
-    }
-
-    /// Keeps a participant's values for its next join.
-    pub(crate) fn keep_values(&mut self, info: &lk::ParticipantInfo, now: Instant) {
         let kept = &mut self.omitted_values;
         kept.retain(|values| values.identity != info.identity);
         kept.push(OmittedValues {

@@ -218,7 +218,9 @@ impl RoomState {
         let Some(mut member) = self.members.remove(sid) else { return };
         let info = member.info.clone();
         self.forwarding_ended(&member, reason);
-        self.keep_omitted_values(&member, now);
+        if member.forwarded_by.is_none() {
+            self.keep_omitted_values(&member.info, &member.own.claims, now);
+        }
         self.changes.mark_session(sid);
         // The same participant has joined again.
         if reason != DisconnectReason::DuplicateIdentity {

@@ -8,6 +8,7 @@ use prost::Message;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
+use starling_protocol::token::Claims;
 use starling_runtime::blob::Blob;
 use starling_runtime::encoding::{decode, encode};
 use std::time::Instant;
@@ -139,8 +140,11 @@ impl RoomState {
             RoomCall::Meeting { from, path, body } => {
                 self.meeting_request(&from, &path, &body.bytes(), now).map_or(RoomAnswer::Nothing, RoomAnswer::Meeting)
             }
-            RoomCall::Reserve { identity, takes_place } => {
+            RoomCall::Reserve { identity, takes_place, participant } => {
                 self.reserve(identity, takes_place, now)?;
+                if let Some(Ok(info)) = participant.map(|info| info.read()) {
+                    self.keep_omitted_values(&info, &Claims::default(), now);
+                }
                 RoomAnswer::Done
             }
             RoomCall::CancelReservation { identity } => {

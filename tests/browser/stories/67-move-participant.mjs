@@ -17,12 +17,16 @@ export default {
       await ada.do(me => me.publishCamera());
       await bob.decodes('ada');
       await bob.hears('ada');
+      // Too large for the token with which the client joins the other room.
+      const metadata = 'm'.repeat(50_000);
+      await service.updateParticipant(stage.room, 'ada', { metadata });
       await service.moveParticipant(stage.room, 'ada', other);
       await ada.event('moved');
       await bob.event('participantDisconnected');
       await cy.hears('ada');
       await cy.decodes('ada');
       assert.equal(await ada.do(me => me.room.name), other);
+      assert.equal((await service.getParticipant(other, 'ada')).metadata.length, metadata.length);
       assert.deepEqual(
         (await service.listParticipants(stage.room)).map(({ identity }) => identity),
         ['bob'],

@@ -39,7 +39,7 @@ fn message() -> RoomCall {
 }
 
 fn reserve(identity: &str) -> RoomCall {
-    RoomCall::Reserve { identity: identity.into(), takes_place: true }
+    RoomCall::Reserve { identity: identity.into(), takes_place: true, participant: None }
 }
 
 #[test]
