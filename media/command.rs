@@ -320,3 +320,18 @@ pub struct Impairment {
     /// DTLS application data (SCTP), both ways.
     pub data: f64,
 }
+
+/// What counts as speech.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct SpeechThreshold {
+    /// Levels of at most this many −dBov count as speech.
+    pub active_level: u8,
+    /// Percentage of an interval that must be speech.
+    pub min_percentile: u8,
+}
+
+impl Default for SpeechThreshold {
+    fn default() -> Self {
+        Self { active_level: 30, min_percentile: 40 }
+    }
+}

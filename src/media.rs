@@ -3,8 +3,7 @@
 use crate::config::{Config, Filter, PortRange};
 use crate::local_address::{LocalAddresses, machine_addresses};
 use futures_util::future::join_all;
-use starling_media::command::MediaEvent;
-use starling_media::forward::speaker::SpeechThreshold;
+use starling_media::command::{MediaEvent, SpeechThreshold};
 use starling_media::worker::{self, AddressUpdater, MediaPlane, MediaStartError, NodeAddresses, TurnRequest};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::Duration;

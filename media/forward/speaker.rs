@@ -1,7 +1,7 @@
 //! Active speaker detection: RFC 6464 levels, smoothed with LiveKit's algorithm and the constants of its
 //! `config-sample.yaml`. The defaults in LiveKit's code differ: 35 −dBov, 400 ms and 2 intervals.
 
-use crate::command::SpeakerLevel;
+use crate::command::{SpeakerLevel, SpeechThreshold};
 use crate::id::TrackKey;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
@@ -17,21 +17,6 @@ const LEVEL_STEPS: f64 = 8.0;
 const SILENCE: u8 = 127;
 /// Longest audio in one packet in milliseconds (RFC 7587 §4.2).
 const PACKET_MILLIS_MAX: u32 = 120;
-
-/// What counts as speech.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SpeechThreshold {
-    /// Levels of at most this many −dBov count as speech.
-    pub active_level: u8,
-    /// Percentage of an interval that must be speech.
-    pub min_percentile: u8,
-}
-
-impl Default for SpeechThreshold {
-    fn default() -> Self {
-        Self { active_level: 30, min_percentile: 40 }
-    }
-}
 
 /// Audio level of one track.
 #[derive(Clone, Copy, Debug)]

@@ -1,6 +1,6 @@
 //! Configuration and start-up errors of the media workers.
 
-use crate::forward::speaker::SpeechThreshold;
+use crate::command::SpeechThreshold;
 use crate::transport::CertificateError;
 use crate::worker::worker_addresses::NodeAddresses;
 use bytes::Bytes;

@@ -4,7 +4,7 @@ use super::duration;
 use super::error::ConfigError;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use starling_media::codec::Codec;
-use starling_media::forward::speaker::SpeechThreshold;
+use starling_media::command::SpeechThreshold;
 use starling_protocol::keys::Secret;
 use std::collections::BTreeMap;
 use std::net::IpAddr;

@@ -98,7 +98,8 @@ pub struct OmittedValues {
 
 impl OmittedValues {
     pub(crate) fn bytes(&self) -> usize {
-        self.identity.len() + self.metadata.len() + crate::room::attributes_bytes(&self.attributes)
+        let attributes: usize = self.attributes.iter().map(|(key, value)| key.len() + value.len()).sum();
+        self.identity.len() + self.metadata.len() + attributes
     }
 }
 

@@ -71,7 +71,7 @@ impl World {
         let now = crate::downtrack::testing::start();
         let node = |index: usize| {
             let mut config = CoreConfig {
-                speech: crate::forward::speaker::SpeechThreshold::default(),
+                speech: crate::command::SpeechThreshold::default(),
                 hold: Duration::from_micros(1_500),
                 allow_pause: false,
                 congestion_control: true,
