@@ -117,6 +117,8 @@ pub trait RoomBackend: std::fmt::Debug + Send + Sync {
     fn agents(&self) -> Option<Agents>;
     /// Starts a recording.
     fn record(&self, request: lk::egress_info::Request) -> BoxFuture<'_, Result<lk::EgressInfo, EgressError>>;
+    /// Starts a recording, unless one of the same request is running.
+    fn record_once(&self, request: lk::egress_info::Request) -> BoxFuture<'_, Result<lk::EgressInfo, EgressError>>;
     /// Stops, pauses, resumes or rearranges a recording.
     fn control_recording<'a>(
         &'a self,
@@ -248,6 +250,10 @@ impl RoomBackend for Rooms {
 
     fn record(&self, request: lk::egress_info::Request) -> BoxFuture<'_, Result<lk::EgressInfo, EgressError>> {
         Box::pin(Self::record(self, request))
+    }
+
+    fn record_once(&self, request: lk::egress_info::Request) -> BoxFuture<'_, Result<lk::EgressInfo, EgressError>> {
+        Box::pin(Self::record_once(self, request))
     }
 
     fn control_recording<'a>(

@@ -24,6 +24,7 @@ mod room_lists;
 mod rooms;
 mod server_api;
 mod session_reattach;
+mod stalls;
 #[cfg(test)]
 mod tests;
 

@@ -16,12 +16,28 @@ impl Rooms {
     /// # Errors
     /// [`EgressError`] for an unsupported request, an unknown room, and one with encrypted tracks only.
     pub async fn record(&self, request: lk::egress_info::Request) -> Result<lk::EgressInfo, EgressError> {
+        self.request_recording(request, false).await
+    }
+
+    /// Like [`Rooms::record`], but returns a running recording of the same request if the room has one.
+    ///
+    /// # Errors
+    /// As [`Rooms::record`].
+    pub async fn record_once(&self, request: lk::egress_info::Request) -> Result<lk::EgressInfo, EgressError> {
+        self.request_recording(request, true).await
+    }
+
+    async fn request_recording(
+        &self,
+        request: lk::egress_info::Request,
+        reuse: bool,
+    ) -> Result<lk::EgressInfo, EgressError> {
         let plan = Plan::of_request(Some(&request))?;
         if let Some(error) = plan.refused {
             return Err(error.into());
         }
         let info = lk::EgressInfo { room_name: plan.room.clone(), request: Some(request), ..Default::default() };
-        let recorded = self.call(&plan.room, RoomCall::Record { info: Blob::of(&info) }).await?;
+        let recorded = self.call(&plan.room, RoomCall::Record { info: Blob::of(&info), reuse }).await?;
         if matches!(recorded, RoomAnswer::Refused(_)) {
             return Err(EgressError::TooMany);
         }

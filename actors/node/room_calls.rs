@@ -101,9 +101,26 @@ impl Rooms {
         relay::send_attempt(self.relay(), host, (room, call), attempt).await.map_err(CallFailure::Unreadable)
     }
 
-    /// Performs a call for a room of this node. Like a join, it waits while the room starts or is frozen, and after a stall of
-    /// this process until the node knows whether it is still the host.
+    /// Performs a call for a room of this node. Like a join, it waits while the room starts or is frozen.
     pub(crate) async fn perform_attempt(&self, room: &str, call: RoomCall, attempt: Attempt) -> HostReply {
+        if self.may_be_replaced(room).await {
+            return HostReply::NotHere;
+        }
+        match self.ask_hosted_room(room, call, attempt).await {
+            // The process may have stalled during the call.
+            HostReply::Answered(_) if self.may_be_replaced(room).await => HostReply::Interrupted,
+            reply => reply,
+        }
+    }
+
+    /// After a stall, a room of this node counts only if all other nodes confirm that they do not host it.
+    async fn may_be_replaced(&self, room: &str) -> bool {
+        let me = &self.context().me;
+        self.stalls.beat(clock::now())
+            && !self.survey(Some(room)).await.is_some_and(|survey| survey.has_no_other_host(room, me))
+    }
+
+    async fn ask_hosted_room(&self, room: &str, call: RoomCall, attempt: Attempt) -> HostReply {
         let actor = match self.hosted_room(room, attempt.epoch.clone()).await {
             Ok(actor) => actor,
             Err(RetryReason::Moved(Located { host, epoch })) => return HostReply::Moved { host, epoch },

@@ -9,6 +9,7 @@ use crate::host_search::HostSearch;
 use crate::inbox::ClusterConnection;
 use crate::load_history::LoadHistory;
 use crate::relay::{self, Relay, RetryReason};
+use crate::stalls::{self, Stalls};
 use futures_util::future::BoxFuture;
 use ractor::ActorRef;
 use starling_agents::Agents;
@@ -51,6 +52,7 @@ pub struct Rooms {
     relay: Arc<Relay>,
     drain_controller: Arc<DrainController>,
     load_history: Arc<LoadHistory>,
+    pub(crate) stalls: Arc<Stalls>,
 }
 
 /// Failure to open a session.
@@ -100,8 +102,10 @@ impl Rooms {
             relay: Arc::new(Relay::new(cluster)),
             drain_controller: Arc::default(),
             load_history: Arc::default(),
+            stalls: Arc::default(),
         };
         tokio::spawn(relay::dispatch::run(rooms.clone(), inbox));
+        tokio::spawn(stalls::watch(Arc::downgrade(&rooms.stalls)));
         tokio::spawn(colocation::run(rooms.clone()));
         tokio::spawn(breakouts::run(rooms.clone()));
         tokio::spawn(maintain_storage(rooms.clone()));
@@ -128,11 +132,15 @@ impl Rooms {
                 Err(JoinError::RoomNotFound) if join.parameters.reconnect => return Ok(()),
                 located => located?,
             };
-            if located.host == self.actors.context.me {
-                return self.validate_here(join).await;
-            }
-            match relay::validate_remote(&self.relay, &located.host, join).await {
+            let valid = if located.host == self.actors.context.me {
+                self.validate_here(join).await.map_err(OpenError::Join)
+            } else {
+                relay::validate_remote(&self.relay, &located.host, join).await
+            };
+            match valid {
                 Ok(()) => return Ok(()),
+                // The room has just moved or closed, or is still starting.
+                Err(OpenError::Join(JoinError::Unavailable { .. })) => search.retry(&located, RetryReason::NotHere),
                 Err(OpenError::Join(error)) => return Err(error),
                 Err(OpenError::Retry(why)) => search.retry(&located, why),
             }
@@ -231,9 +239,10 @@ impl Rooms {
         if let Some(full) = self.actors.context.full() {
             return Err(full);
         }
-        let Some(room) = self.room(&join.claims.video.room).await else { return Ok(()) };
+        let not_here = || JoinError::Unavailable { reason: "the room is moving".into() };
+        let room = self.hosted_room(&join.claims.video.room, None).await.map_err(|_| not_here())?;
         let join = Box::new(join.clone());
-        ask(&room, |reply| RoomMessage::Validate { join, reply }).await.unwrap_or(Ok(()))
+        ask(&room, |reply| RoomMessage::Validate { join, reply }).await.unwrap_or_else(|| Err(not_here()))
     }
 
     /// Ends all sessions with reason `SERVER_SHUTDOWN` and closes their peers; waits for them for at most 2 s. If

@@ -19,7 +19,7 @@ from livekit import rtc
 from node import KEY, sign, token
 from participant import Participant
 
-from cluster import Cluster, members, operate, rooms, until
+from cluster import Cluster, members, operate, until
 
 ENTRY, OTHERS = "one", ("two", "three")
 SETTINGS = ("--set=rtc.workers=1",)
@@ -27,7 +27,8 @@ MEETING = "meeting"
 # With several names, the host of some room is also its directory node.
 ROOMS = (MEETING, *(f"empty-{number}" for number in range(5)))
 REQUEST_S, RECOVERY_S = 30, 60
-PAUSE_S = 0.05
+# Mean pause of each of the ten checks. More requests starve the migrations of a debug build on a busy machine.
+PAUSE_S = 0.25
 # Shorter than the replacement of a host, longer than that, and longer than the detection of a dead node.
 FREEZES_S = (8, 3.5, 1.2)
 
@@ -170,7 +171,7 @@ class Application:
         while not stop.is_set():
             with contextlib.suppress(NoAnswer):
                 await check()
-            await asyncio.sleep(PAUSE_S)
+            await asyncio.sleep(random.uniform(0, 2 * PAUSE_S))
 
     @contextlib.asynccontextmanager
     async def polling(self):
@@ -196,6 +197,7 @@ class Faults:
     def __init__(self, application: Application, binary) -> None:
         self.application, self.cluster, self.binary = application, application.cluster, binary
         self.entry = self.cluster.nodes[ENTRY]
+        self.host: str | None = None
 
     def move(self, to: str, names: tuple[str, ...] = (MEETING,)) -> None:
         def is_moved(name: str) -> bool:
@@ -206,11 +208,11 @@ class Faults:
 
         for name in names:
             until(f"{name} moves to {to}", lambda name=name: is_moved(name), RECOVERY_S)
+        self.host = to
         time.sleep(0.2)
 
     def move_on(self, _: int) -> None:
-        host = until("the meeting is listed", lambda: rooms(self.entry).get(MEETING))["host"]
-        self.move(random.choice([name for name in self.cluster.nodes if name != host]))
+        self.move(random.choice([name for name in self.cluster.nodes if name != self.host]))
 
     @contextlib.contextmanager
     def failing_host(self, number: int):

@@ -22,6 +22,8 @@ pub struct HeldRoom {
 #[derive(Debug)]
 pub struct Survey {
     answers: BTreeMap<MemberId, Vec<HeldRoom>>,
+    /// Every living node has answered.
+    is_unanimous: bool,
 }
 
 impl Survey {
@@ -31,7 +33,8 @@ impl Survey {
     pub fn of(view: &View, answers: BTreeMap<MemberId, Vec<HeldRoom>>) -> Option<Self> {
         let (answered, silent): (Vec<_>, Vec<_>) = view.living().partition(|member| answers.contains_key(&member.id));
         let is_standby = |member: &&Member| member.id != view.me && member.takes_rooms();
-        (silent.is_empty() || (silent.len() == 1 && answered.iter().any(is_standby))).then_some(Self { answers })
+        (silent.is_empty() || (silent.len() == 1 && answered.iter().any(is_standby)))
+            .then_some(Self { answers, is_unanimous: silent.is_empty() })
     }
 
     /// Names of all rooms that may exist.
@@ -51,6 +54,13 @@ impl Survey {
     #[must_use]
     pub fn is_absent(&self, name: &str) -> bool {
         !self.rooms().any(|room| room.name == name && (room.replica_of.is_none() || self.lacks_host(room)))
+    }
+
+    /// Whether every living node has answered, and none but `host` runs or starts the room.
+    #[must_use]
+    pub fn has_no_other_host(&self, name: &str, host: &MemberId) -> bool {
+        let mut others = self.answers.iter().filter(|(node, _)| *node != host).flat_map(|(_, rooms)| rooms);
+        self.is_unanimous && !others.any(|room| room.name == name && room.replica_of.is_none())
     }
 
     fn rooms(&self) -> impl Iterator<Item = &HeldRoom> {

@@ -39,8 +39,13 @@ pub enum RoomCall {
     /// Sends an `lk::DataPacket` as the server; `channel` is an index in
     /// [`CHANNELS`](crate::CHANNELS).
     SendData { packet: Blob, channel: u8 },
-    /// Starts a recording of the room: `lk::EgressInfo` with the request.
-    Record { info: Blob },
+    /// Starts a recording of the room: `lk::EgressInfo` with the request. With `reuse`, a running recording of the same
+    /// request is the answer instead; nodes of earlier versions skip that field.
+    Record {
+        info: Blob,
+        #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+        reuse: bool,
+    },
     /// Controls a running recording.
     OrderRecording { id: String, order: RecordingControl },
     /// Checks whether a participant is in the room and may publish data.

@@ -5,24 +5,14 @@ use crate::calls::wire::{HostReply, RoomAnswer};
 use crate::migration::stage::MigrationStage;
 use crate::replication::replica_search::await_drop;
 use crate::room::actor::RunningRoom;
+use crate::room::call_outputs::CallOutput;
 use crate::room::replica::HELD_REPLIES_MAX;
 use crate::room::state::RoomEffect;
 use crate::room::worker_assignment;
 use ractor::RpcReplyPort;
 use starling_media::command::MediaCommand;
 use starling_runtime::calls::respond;
-use std::collections::VecDeque;
 use std::sync::Arc;
-
-#[derive(Debug)]
-enum CallOutput {
-    Answer(RpcReplyPort<HostReply>, RoomAnswer),
-    Data(MediaCommand),
-}
-
-/// Held outputs in their order, each with the version that it waits for, once that is made.
-#[derive(Debug, Default)]
-pub(crate) struct CallOutputs(VecDeque<(Option<u64>, CallOutput)>);
 
 impl RunningRoom {
     /// Answers a call once the standby has the changes of the current message, however long that takes.

@@ -8,6 +8,7 @@ pub(crate) mod agents;
 pub(crate) mod attendance;
 pub(crate) mod auto_egress;
 pub(crate) mod call_commit;
+pub(crate) mod call_outputs;
 pub(crate) mod change_tracker;
 pub(crate) mod checkpoints;
 pub(crate) mod client_codecs;

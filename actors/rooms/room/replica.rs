@@ -9,7 +9,7 @@ use crate::replication::replicator::{Failure, Replicator, ReplicatorEffect};
 use crate::replication::wire::CHANNELS;
 use crate::replication::wire::{LateMessage, Message, REPLICATION};
 use crate::room::actor::RunningRoom;
-use crate::room::call_commit::CallOutputs;
+use crate::room::call_outputs::CallOutputs;
 use crate::room::message::RoomMessage;
 use bytes::Bytes;
 use ractor::{ActorRef, RpcReplyPort};

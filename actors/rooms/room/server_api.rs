@@ -129,8 +129,12 @@ impl RoomState {
             RoomCall::PerformRpc { request, .. } => {
                 return Ok((!self.perform_rpc(id, read(&request)?, now)).then_some(RoomAnswer::Nothing));
             }
-            RoomCall::Record { info } => {
-                RoomAnswer::Is(Blob::of(&self.request_recording(read(&info)?, now).ok_or(CallRefusal::TooMany)?))
+            RoomCall::Record { info, reuse } => {
+                let info: lk::EgressInfo = read(&info)?;
+                let running =
+                    self.recordings.values().find(|running| reuse && running.request == info.request).cloned();
+                let info = running.or_else(|| self.request_recording(info, now));
+                RoomAnswer::Is(Blob::of(&info.ok_or(CallRefusal::TooMany)?))
             }
             RoomCall::OrderRecording { id, order } => RoomAnswer::done(self.order_recording(&id, order, now)),
             RoomCall::CreateDispatch { request } => {

@@ -171,7 +171,7 @@ pub(super) async fn record(change: ChangeRequest<Empty>) -> Response {
         if let Some(same) = rooms.recordings(of_room).await?.into_iter().find(is_same) {
             return Ok(RecordingBody::of(same));
         }
-        let info = rooms.record(request).await?;
+        let info = rooms.record_once(request).await?;
         change.record("record", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
         Ok(RecordingBody::of(info))
     };

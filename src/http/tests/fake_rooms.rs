@@ -265,6 +265,10 @@ impl RoomBackend for FakeRooms {
         })
     }
 
+    fn record_once(&self, request: lk::egress_info::Request) -> BoxFuture<'_, Result<lk::EgressInfo, EgressError>> {
+        self.record(request)
+    }
+
     fn record(&self, request: lk::egress_info::Request) -> BoxFuture<'_, Result<lk::EgressInfo, EgressError>> {
         Box::pin(async move {
             let info = lk::EgressInfo { egress_id: "EG_new".into(), request: Some(request), ..Default::default() };

@@ -147,7 +147,7 @@ async fn late_message_at_the_old_host_is_forwarded_to_the_new_host() {
     let packet = lk::DataPacket { sequence: 5, value, ..Default::default() };
     let admission = starling_rooms::Admission::take(&Arc::default(), 1).unwrap();
     let (channel, payload) = (starling_media::codec::Channel::Reliable, prost::Message::encode_to_vec(&packet).into());
-    old.cast(RoomMessage::Data { sid: keeper_sid.clone(), channel, payload, admission }).unwrap();
+    old.cast(RoomMessage::Data { sid: keeper_sid.clone(), channel, payload, credit: None, admission }).unwrap();
     settle().await;
     let again = cluster.resume(0, &name, "keeper", &keeper_sid).await;
     let Some(Message::Reconnect(response)) = &again.first.message else { panic!("not resumed") };

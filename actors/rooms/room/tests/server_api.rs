@@ -38,6 +38,11 @@ fn message() -> RoomCall {
     RoomCall::SendData { packet: Blob::of(&user(0, &[])), channel: 0 }
 }
 
+fn record(reuse: bool) -> RoomCall {
+    let request = lk::egress_info::Request::RoomComposite(lk::RoomCompositeEgressRequest::default());
+    RoomCall::Record { info: Blob::of(&lk::EgressInfo { request: Some(request), ..Default::default() }), reuse }
+}
+
 fn reserve(identity: &str) -> RoomCall {
     RoomCall::Reserve { identity: identity.into(), takes_place: true, participant: None }
 }
@@ -49,14 +54,10 @@ fn repeated_changes_get_their_first_answer_also_at_the_next_host() {
     room.join("ada");
     room.join("bob");
     let dispatch = lk::CreateAgentDispatchRequest { agent_name: "agent".into(), ..Default::default() };
-    let recording = lk::egress_info::Request::RoomComposite(lk::RoomCompositeEgressRequest::default());
     let calls = [
         ("message", message()),
         ("dispatch", RoomCall::CreateDispatch { request: Blob::of(&dispatch) }),
-        (
-            "record",
-            RoomCall::Record { info: Blob::of(&lk::EgressInfo { request: Some(recording), ..Default::default() }) },
-        ),
+        ("record", record(false)),
         ("remove", RoomCall::Disconnect { identity: "bob".into() }),
     ];
     let answers = calls.clone().map(|(id, call)| room.call(id, None, call));
@@ -137,4 +138,14 @@ fn reservation_keeps_an_empty_room_open_until_it_expires() {
     assert_eq!(room.call("1", None, reserve("bob")), DONE);
     room.pass(RESERVATION_KEPT);
     room.join("cy");
+}
+
+#[test]
+fn two_operators_start_one_recording() {
+    let mut room = Room::new();
+    let first = room.call("first", None, record(true));
+    assert_eq!(room.call("second", None, record(true)), first);
+    assert_eq!(room.state.recordings.len(), 1);
+    room.call("of an application", None, record(false));
+    assert_eq!(room.state.recordings.len(), 2);
 }
