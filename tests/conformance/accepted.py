@@ -259,18 +259,6 @@ def token_claims(case: Case) -> None:
 
 
 @accepted
-def job_before_acceptance(case: Case) -> None:
-    """A job is listed as pending from its dispatch on. LiveKit lists it once it runs, and offers it as running."""
-    for theirs, ours in case.pairs("availability"):
-        if "availability" in theirs and "availability" in ours:
-            case.ignore(theirs["availability"]["job"]["state"], ours["availability"]["job"]["state"], "status", "started_at", "worker_id")
-    for theirs, ours in case.pairs("jobs"):
-        pending = [job for job in ours.get("jobs", []) if "status" not in job.get("state", {})]
-        if "jobs" not in theirs and len(pending) == len(ours["jobs"]):
-            case.ignore(theirs, ours, "jobs")
-
-
-@accepted
 def ended_jobs(case: Case) -> None:
     for theirs, ours in case.pairs("ended_at"):
         if theirs.get("status") == "JS_RUNNING" and "ended_at" in ours:
