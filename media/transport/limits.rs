@@ -98,6 +98,8 @@ pub const MAX_MESSAGE: usize = 256 << 10;
 pub const RELIABLE_BUFFER: usize = 4 << 20;
 /// Send buffer of an unreliable channel in bytes. Beyond it messages are dropped, since they would arrive late.
 pub const LOSSY_BUFFER: usize = 256 << 10;
+/// The same while the client's receive window is nearly closed, through which [`LOSSY_BUFFER`] would take half a minute.
+pub const SLOW_LOSSY_BUFFER: usize = 16 << 10;
 /// Queued datagrams; beyond this limit new ones are dropped, as on a congested network.
 pub const MAX_QUEUED_DATAGRAMS: usize = 4_096;
 /// Messages read from SCTP for each datagram or timeout; further ones follow with the next.

@@ -375,7 +375,11 @@ impl Sctp {
         let (id, state) =
             self.stream_of(channel).filter(|(_, state)| state.open).ok_or(SendDataError::NotOpen(channel))?;
         let reliable = state.reliability == Reliability::RELIABLE;
-        let limit = if reliable { limits::RELIABLE_BUFFER } else { limits::LOSSY_BUFFER };
+        let limit = match (reliable, self.small_window) {
+            (true, _) => limits::RELIABLE_BUFFER,
+            (false, None) => limits::LOSSY_BUFFER,
+            (false, Some(_)) => limits::SLOW_LOSSY_BUFFER.max(payload.len()),
+        };
         let waiting = self.buffered_amount(channel).ok_or(SendDataError::NotOpen(channel))?;
         if waiting + payload.len() > limit {
             return Err(SendDataError::Full { channel, limit });
@@ -438,6 +442,14 @@ impl Sctp {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn few_lossy_messages_wait_for_a_client_with_a_small_window() {
+        let mut sctp = Sctp::new(&Channels::Existing(vec![(3, Channel::Lossy)]));
+        sctp.small_window = Some(750);
+        let now = crate::transport::test_client::start();
+        assert_eq!((0..99).filter(|_| sctp.send(now, Channel::Lossy, &[0; 1_024]).is_ok()).count(), 16);
+    }
 
     #[test]
     fn panic_in_rtc_sctp_is_reported_as_a_fault() {
