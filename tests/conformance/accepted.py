@@ -269,11 +269,12 @@ def ended_jobs(case: Case) -> None:
 
 
 @accepted
-def participant_of_listed_job(case: Case) -> None:
+def listed_jobs(case: Case) -> None:
     listed = (case.livekit.get("api lists dispatches", {}), case.starling.get("api lists dispatches", {}))
-    for theirs, ours in case.pairs("participant", within=listed):
-        if theirs.get("participant", {}).get("sid") == ours.get("participant", {}).get("sid"):
-            case.ignore(theirs, ours, "participant")
+    for field in ("participant", "room"):
+        for theirs, ours in case.pairs("dispatch_id", within=listed):
+            if theirs.get(field, {}).get("sid") == ours.get(field, {}).get("sid"):
+                case.ignore(theirs, ours, field)
 
 
 # Tracks and data
