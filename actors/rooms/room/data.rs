@@ -142,7 +142,7 @@ impl RoomState {
                 }
                 let payload = Bytes::from(packet.encode_to_vec());
                 let sender = (sid, sequence, nonce);
-                self.send_to(Some(sender), channel, destinations, payload, now);
+                self.send_to(sender, channel, destinations, payload, now);
                 Ok(())
             }
             Err(dropped) => {
@@ -161,22 +161,28 @@ impl RoomState {
         self.deliver(&message, channel, |member| member.permission.can_subscribe_metrics);
     }
 
-    /// Delivers a message of the server API.
+    /// Delivers a message of the server.
     pub(crate) fn send_data(&mut self, packet: &lk::DataPacket, channel: Channel, now: Instant) {
+        self.send_data_once("", packet, channel, now);
+    }
+
+    /// Delivers the message of a call. If a host that was replaced meanwhile has applied the call too, the merge of its
+    /// document recognises the message by the call's id.
+    pub(crate) fn send_data_once(&mut self, call_id: &str, packet: &lk::DataPacket, channel: Channel, now: Instant) {
         if let Ok(destinations) = destinations(packet) {
-            self.send_to(None, channel, destinations, Bytes::from(packet.encode_to_vec()), now);
+            let sender = ("", 0, Blob::from(call_id.as_bytes().to_vec()));
+            self.send_to(sender, channel, destinations, Bytes::from(packet.encode_to_vec()), now);
         }
     }
 
     fn send_to(
         &mut self,
-        sender: Option<(&str, u32, Blob)>,
+        (sender, sequence, nonce): (&str, u32, Blob),
         channel: Channel,
         destinations: Destinations,
         payload: Bytes,
         now: Instant,
     ) {
-        let (sender, sequence, nonce) = sender.unwrap_or_default();
         let Destinations { identities, sids } = destinations;
         let at_ms = self.calendar.unix_ms(now);
         let (sender, payload) = (sender.to_owned(), Blob::from(payload));

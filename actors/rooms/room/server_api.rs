@@ -123,7 +123,7 @@ impl RoomState {
                 let packet = read(&packet)?;
                 let channel = *CHANNELS.get(usize::from(channel)).ok_or(CallRefusal::Unreadable)?;
                 self.observe_server_message(&packet, channel, now);
-                self.send_data(&packet, channel, now);
+                self.send_data_once(id, &packet, channel, now);
                 RoomAnswer::Done
             }
             RoomCall::PerformRpc { request, .. } => {

@@ -81,7 +81,8 @@ impl RoomState {
         if info.muted && !muted && !self.config.room.enable_remote_unmute {
             return None;
         }
-        info.muted = muted;
+        let is_forbidden = self.members.get(&sid)?.info.attributes.contains_key(permission::MUTED_ATTRIBUTE);
+        info.muted = muted || (is_forbidden && info.r#type() == lk::TrackType::Audio);
         self.to(&sid, ToParticipant::MuteTrack { track_sid: track_sid.into(), muted });
         Some(info)
     }

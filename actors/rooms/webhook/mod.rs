@@ -7,8 +7,7 @@ pub(crate) mod backup;
 pub(crate) mod order;
 pub(crate) mod state;
 
-pub use order::{EarlierEvents, OrderQuery};
-pub use state::{PendingWebhook, WebhookMessage, webhook_room_name};
+pub use state::{EarlierEvents, OrderQuery, PendingWebhook, WebhookMessage, webhook_room_name};
 
 use crate::node_context::NodeContext;
 use crate::room::RoomMessage;

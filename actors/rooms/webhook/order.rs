@@ -4,7 +4,7 @@
 use crate::dispatcher::{Reply, answer};
 use crate::node_context::NodeContext;
 use crate::webhook::WEBHOOK;
-use crate::webhook::state::WebhookMessage;
+use crate::webhook::state::{EarlierEvents, OrderQuery, WebhookMessage};
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
@@ -16,29 +16,6 @@ use tokio::sync::oneshot;
 
 /// Time for a node to answer. A frozen node delays each `room_started` by this time, until it counts as dead.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// Asks for undelivered events of rooms that were created before the asking one.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct OrderQuery {
-    /// Name of the rooms.
-    pub room_name: String,
-    /// The receiver.
-    pub url: String,
-    /// Creation of the asking room, milliseconds since the epoch.
-    pub created_ms: i64,
-}
-
-/// Undelivered events of earlier rooms. The greatest answer of all nodes counts.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub enum EarlierEvents {
-    /// There are none.
-    #[default]
-    None,
-    /// The receiver has just failed on them again: one attempt with a later event may follow.
-    Stuck,
-    /// They go first.
-    Waiting,
-}
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 struct OrderAnswer {

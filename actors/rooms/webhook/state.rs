@@ -1,6 +1,5 @@
 //! Undelivered webhook events, and the queue from the rooms to the webhook sender.
 
-use crate::webhook::order::{EarlierEvents, OrderQuery};
 use serde::{Deserialize, Serialize};
 use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
@@ -8,6 +7,29 @@ use starling_runtime::blob::Blob;
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::{mpsc, oneshot};
+
+/// Asks for undelivered events of rooms that were created before the asking one.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct OrderQuery {
+    /// Name of the rooms.
+    pub room_name: String,
+    /// The receiver.
+    pub url: String,
+    /// Creation of the asking room, milliseconds since the epoch.
+    pub created_ms: i64,
+}
+
+/// Undelivered events of earlier rooms. The greatest answer of all nodes counts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum EarlierEvents {
+    /// There are none.
+    #[default]
+    None,
+    /// The receiver has just failed on them again: one attempt with a later event may follow.
+    Stuck,
+    /// They go first.
+    Waiting,
+}
 
 /// An event that at least one URL has not received.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -149,3 +149,17 @@ fn two_operators_start_one_recording() {
     room.call("of an application", None, record(false));
     assert_eq!(room.state.recordings.len(), 2);
 }
+
+#[test]
+fn message_that_a_frozen_host_applied_too_is_not_repeated_by_the_merge() {
+    let mut frozen = Room::new();
+    let alice = frozen.join("alice");
+    let document = frozen.standby_document();
+    frozen.call("call", None, message());
+    let mut next = frozen.continued_from(document);
+    next.open(&alice);
+    assert_eq!(next.call("call", None, message()), DONE);
+    assert_eq!(next.sent().len(), 1);
+    next.state.merge(frozen.state.document(), next.now);
+    assert!(next.sent().is_empty());
+}
