@@ -136,7 +136,7 @@ mod tests {
         let mut endless = PartialMessage::default();
         endless.read(&frame(BEGIN, 0));
         let empty = frame(MORE, 0).repeat(1_000);
-        for _ in 0..1_000 {
+        for _ in 0..=SIGNAL_FRAME_BYTES_MAX.div_ceil(empty.len()) * 2 {
             endless.read(&empty);
         }
         assert_eq!((endless.bytes.capacity(), endless.into_bytes()), (0, None));
