@@ -60,8 +60,8 @@ def combined_updates(case: Case) -> None:
 
 
 @accepted
-def order_at_closing(case: Case) -> None:
-    """Both servers end the participants and jobs of a room, and the tracks of a participant, in any order."""
+def undefined_order(case: Case) -> None:
+    """Both servers end participants, tracks and jobs in any order, and subscribe to existing tracks in any order."""
 
     def place(event: Fields) -> tuple[bool, str, bool, str]:
         sid = event.get("participant", {}).get("sid", "")
@@ -74,8 +74,11 @@ def order_at_closing(case: Case) -> None:
         in_order = all(place(a)[:1] <= place(b)[:1] and (place(a)[1] != place(b)[1] or "track" in a) for a, b in itertools.pairwise(ends))
         if len(ends) > 1 and in_order and events[: len(ends)] == ends:
             case.set(observation, "webhooks events", sorted(ends, key=place) + events[len(ends) :])
-        if all("termination" in event for event in observation.get("worker events", [])):
-            case.set(observation, "worker events", sorted(observation.get("worker events", []), key=str) or None)
+        for name in case.sections(" events"):
+            events = observation.get(name, [])
+            if events != case.livekit.get(name) or events != case.starling.get(name):
+                if any(all(kind in event for event in events) for kind in ("termination", "track_subscribed")):
+                    case.set(observation, name, sorted(events, key=str) or None)
 
 
 @accepted
@@ -140,18 +143,24 @@ def settings_of_existing_room(case: Case) -> None:
                 case.ignore(theirs, ours, "max_participants", "metadata")
 
 
+def _set_counts(case: Case, participants: list[Fields]) -> None:
+    """Gives LiveKit's views of the room the counts of these participants."""
+    people = [each for each in participants if each.get("kind") not in ("AGENT", "EGRESS") and not {"agent", "recorder"} & each["permission"].keys()]
+    for room in [case.livekit[name] for name in case.sections(" room") if "creation_time" in case.livekit.get(name, {})]:
+        case.set(room, "num_participants", len(people) or None)
+        case.set(room, "num_publishers", sum("is_publisher" in each for each in participants) or None)
+
+
 @accepted
 def hidden_participants_not_counted(case: Case) -> None:
-    hidden = [participant for participant in _listed(case) if _is_hidden(participant)]
-    counted = [each for each in hidden if each.get("kind") not in ("AGENT", "EGRESS") and not each["permission"].get("recorder")]
-    for room in [case.livekit[name] for name in case.sections(" room") if name in case.livekit]:
-        for field, count in (("num_participants", len(counted)), ("num_publishers", sum("is_publisher" in each for each in hidden))):
-            case.set(room, field, room.get(field, 0) - count or None)
+    if any(map(_is_hidden, _listed(case))):
+        _set_counts(case, [each for each in _listed(case) if not _is_hidden(each)])
 
 
 @accepted
 def counts_in_events(case: Case) -> None:
-    """LiveKit's counts are up to 5 s old. Starling's in a join response and in the step's last webhook are those that LiveKit reaches."""
+    """LiveKit's counts are seconds old. Starling's in views, join responses and the step's last webhook are those of LiveKit's participants."""
+    _set_counts(case, [each for each in _listed(case) if not _is_hidden(each)])
     settled = case.livekit.get("api lists room", {})
     last = case.livekit.get("webhooks events", [{}])[-1].get("room")
     joined = [event["join"]["room"] for name in case.sections(" events") for event in case.livekit.get(name, []) if "join" in event]
@@ -270,8 +279,8 @@ def ended_jobs(case: Case) -> None:
 
 @accepted
 def listed_jobs(case: Case) -> None:
-    listed = (case.livekit.get("api lists dispatches", {}), case.starling.get("api lists dispatches", {}))
-    for field in ("participant", "room"):
+    for name, field in itertools.product(("api lists dispatches", "response"), ("participant", "room")):
+        listed = (case.livekit.get(name, {}), case.starling.get(name, {}))
         for theirs, ours in case.pairs("dispatch_id", within=listed):
             if theirs.get(field, {}).get("sid") == ours.get(field, {}).get("sid"):
                 case.ignore(theirs, ours, field)

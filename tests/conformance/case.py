@@ -1,5 +1,6 @@
 """Both observations of a step, from which the rules in `accepted.py` remove the differences that they explain."""
 
+import functools
 from collections.abc import Callable, Iterator
 from typing import Any
 
@@ -15,11 +16,15 @@ def kind_of(item: Any) -> str:
     return item.get("event") or item.get("sid") or item.get("id") or (next(iter(item)) if len(item) == 1 and "cid" not in item else "")
 
 
+@functools.cache
+def _camel_case(name: str) -> str:
+    first, *rest = name.split("_")
+    return first + "".join(word.capitalize() for word in rest)
+
+
 def spelling(fields: Fields, name: str) -> str:
     """A field's name as this message spells it: webhooks and the SDK for Node have camel case."""
-    first, *rest = name.split("_")
-    camel = first + "".join(word.capitalize() for word in rest)
-    return camel if camel in fields else name
+    return camel if (camel := _camel_case(name)) in fields else name
 
 
 class Case:
@@ -27,6 +32,7 @@ class Case:
         """`steps` end with the observed one."""
         self.steps, self.step, self.livekit, self.starling = steps, steps[-1], livekit, starling
         self.is_changed = False
+        self._pairs: list[tuple[Fields, Fields]] | None = None
 
     def is_changed_by(self, rule: Callable[["Case"], None]) -> bool:
         self.is_changed = False
@@ -35,8 +41,11 @@ class Case:
 
     def pairs(self, having: str, within: tuple[Fields, Fields] | None = None) -> Iterator[tuple[Fields, Fields]]:
         """LiveKit's and Starling's version of each message that has this field in either."""
-        for theirs, ours in _pairs(*within or (self.livekit, self.starling)):
-            if spelling(theirs, having) in theirs or spelling(ours, having) in ours:
+        if self._pairs is None:
+            self._pairs = list(_pairs(self.livekit, self.starling))
+        camel = _camel_case(having)
+        for theirs, ours in _pairs(*within) if within else self._pairs:
+            if having in theirs or having in ours or camel in theirs or camel in ours:
                 yield theirs, ours
 
     def sections(self, part: str) -> list[str]:
@@ -50,7 +59,10 @@ class Case:
 
     def set(self, fields: Fields, name: str, value: Any) -> None:
         """`None` removes the field."""
-        self.is_changed |= fields.get(name) != value
+        if fields.get(name) != value:
+            self.is_changed = True
+            if fields is self.livekit or fields is self.starling:
+                self._pairs = None
         if value is None:
             fields.pop(name, None)
         else:

@@ -1,6 +1,7 @@
 """Replaces what differs between any two runs: ids, times, random bytes and signatures."""
 
 import base64
+import functools
 import json
 import re
 import time
@@ -10,6 +11,7 @@ from typing import Any
 from steps import ROOM
 
 ID = re.compile(r"\b(?:PA|TR|RM|AD|AJ|AW|EV|DTR)_[A-Za-z0-9]{12,14}\b")
+ID_LENGTH_MIN = 15
 PLACEHOLDER = re.compile(r"\b(?:PA|TR_\w\w|RM|AD|AJ|AW|DTR):[^#\s]*#\d+")
 # SDKs choose the ids of their tracks, and servers those of remote procedure calls.
 RANDOM_ID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}|(RPC|CA)_[\w-]+")
@@ -24,6 +26,7 @@ UNORDERED = {"participants", "other_participants", "tracks", "data_tracks", "roo
 CODEC_LISTS = {"enabled_codecs", "enabled_publish_codecs"}
 
 
+@functools.cache
 def snake_case(name: str) -> str:
     return re.sub(r"(?<!^)(?=[A-Z])", "_", name).lower()
 
@@ -66,7 +69,7 @@ class Normaliser:
             return "<present>"
         if isinstance(value, dict):
             # Versions only have to rise: clients drop an update with an older one.
-            return {self._text(name): self.normalise(item, snake_case(name)) for name, item in sorted(value.items()) if name != "version"}
+            return {name: self.normalise(item, snake_case(name)) for name, item in sorted(value.items()) if name != "version"}
         if isinstance(value, list):
             items = [self.normalise(item) for item in value]
             if key in CODEC_LISTS:
@@ -79,6 +82,8 @@ class Normaliser:
         return value
 
     def _text(self, text: str) -> str:
+        if len(text) < ID_LENGTH_MIN:
+            return text
         text = ID.sub(lambda found: self.names.get(found[0], found[0].split("_")[0]), text).replace(self.room, ROOM)
         text = RANDOM_ID.sub("<random>", text)
         return text if len(text) < 500 else f"{text[:20]}… ({len(text)} characters)"
@@ -100,7 +105,7 @@ def _sort_key(item: Any) -> str:
 
 
 def _time_unit(value: Any) -> str | None:
-    if isinstance(value, str) and value.isdigit() or isinstance(value, int | float):
+    if (isinstance(value, str) and value.isdigit() or isinstance(value, int | float)) and float(value) > TIME_WINDOW_S:
         number, now = float(value), time.time()
         return next((unit for unit, factor in TIME_UNITS.items() if abs(number / factor - now) < TIME_WINDOW_S), None)
     return None

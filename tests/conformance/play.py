@@ -96,7 +96,8 @@ class Play:
         for who, observer in self.observers.items():
             sections |= {f"{who} events": observer.events} | {f"{who} sees {key}": value for key, value in observer.view.items()}
         sections |= {f"api lists {key}": value for key, value in listed.items()}
-        return self.normaliser.normalise({name: sorted(value) if name.endswith("subscribed") else value for name, value in sections.items() if value})
+        normalise = self.normaliser.normalise
+        return {normalise(name): normalise(value, name.split()[-1]) for name, value in sections.items() if value}
 
     def end_step(self) -> None:
         for observer in self.observers.values():

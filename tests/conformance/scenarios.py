@@ -308,7 +308,8 @@ scenario(
 )
 scenario(
     "data-from-server",
-    join("ada"),
+    # A second connection, opened for the response, could take longer than the 2 s that servers wait for it.
+    join("ada", single=True),
     join("bob"),
     call("SendData", room=ROOM, data="aGk=", topic="news"),
     call("SendData", room=ROOM, data="aGk=", kind="LOSSY", destination_identities=["bob"]),

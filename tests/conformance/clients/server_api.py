@@ -26,6 +26,9 @@ class ServerApi:
     def __init__(self, server: Server, room: str, notify: Callable[[Any], None]) -> None:
         self.server, self.room = server, room
         self.python = api.LiveKitAPI(f"http://{server.address}", KEY, SECRET, session=server.http, failover=False)
+        # The SDK signs a token for each call, which would be a large part of the cost of an observation.
+        lister = token(room, "application", {"roomList": True, "roomAdmin": True})
+        self.lister = api.LiveKitAPI(f"http://{server.address}", token=lister, session=server.http, failover=False)
         self.programs = {sdk: SdkClient(sdk, server.address, notify) for sdk in ("go", "node")}
 
     async def call(self, method: str, /, via: str = "python", grants: dict[str, Any] | None = None, **request: Any) -> dict[str, Any]:
@@ -59,10 +62,11 @@ class ServerApi:
 
     async def view(self) -> dict[str, Any]:
         """The room, its participants and its dispatches, as the API lists them."""
-        rooms = (await self._with_python("ListRooms", {"names": [self.room]})).get("rooms", [])
-        view = {each["sid"]: each for each in (await self._with_python("ListParticipants", {"room": self.room})).get("participants", [])}
+        rooms = (await self.lister.room.list_rooms(api.ListRoomsRequest(names=[self.room]))).rooms
+        participants = (await self.lister.room.list_participants(api.ListParticipantsRequest(room=self.room))).participants
+        view = {each.sid: fields(each) for each in participants}
         if rooms:
-            view |= {"room": rooms[0], "dispatches": await self.call("ListDispatch", room=self.room)}
+            view |= {"room": fields(rooms[0]), "dispatches": await self.call("ListDispatch", room=self.room)}
         return view
 
     async def close(self) -> None:
