@@ -1,9 +1,15 @@
 """The server API gives the true answer or `unavailable` while rooms move and their hosts are killed or frozen."""
 
+import asyncio
+
 import pytest
 from api_polling import poll_during_faults
-from node import BINARY
+from livekit import api
+from node import BINARY, KEY, SECRET, token
+from participant import Participant
 from released import FOLDER, Release
+
+from cluster import cluster_of, operate, until
 
 # The last release that reported a room which it could not reach as missing.
 FAULTY_RELEASE = FOLDER / "9894c0e"
@@ -27,3 +33,19 @@ async def test_polling_finds_the_false_answers_of_a_faulty_release(say):
     counts = await poll_during_faults(Release(FAULTY_RELEASE).binary(), moves=5, kills=1, freezes=1)
     say(f"{FAULTY_RELEASE.name}, 5 moves, 1 kill, 1 freeze: {counts}")
     assert counts.false
+
+
+@pytest.mark.gate
+async def test_message_sent_right_after_a_move_arrives_once():
+    with cluster_of("one", "two", "three") as cluster:
+        entry, ada = cluster.nodes["one"], Participant()
+        async with api.LiveKitAPI(f"http://{entry.address}", KEY, SECRET) as livekit:
+            await ada.join(f"ws://{entry.address}", token("meeting", "ada"), single=True)
+            hosts = [None, "two", "three", "one", "two", "one", "three"]
+            for number, host in enumerate(hosts):
+                if host:
+                    await asyncio.to_thread(operate, entry, "rooms/meeting/move", to=host)
+                await livekit.room.send_data(api.SendDataRequest(room="meeting", data=str(number).encode()))
+                await asyncio.to_thread(until, f"message {number} arrives", lambda number=number: len(ada.data) > number)
+            assert [each["text"] for each in ada.data] == [str(number) for number in range(len(hosts))]
+            await ada.leave()

@@ -170,7 +170,7 @@ impl RunningRoom {
 
     fn mark_connected(&mut self, session: &ImportingSession) {
         let Some(member) = self.state.members.get_mut(&session.sid) else { return };
-        (member.awaits_resume, member.websocket_closed, member.restored_at) = (false, false, None);
+        (member.awaits_resume, member.websocket_closed) = (false, false);
         let channels = session.open_channels.iter().filter_map(|index| CHANNELS.get(usize::from(*index)));
         member.open = channels.copied().collect();
         self.state.schedule_speaker_resync(&session.sid, clock::now());
@@ -181,7 +181,11 @@ impl RunningRoom {
         let now = clock::now();
         let since_ms = self.state.calendar.unix_ms(now).saturating_sub(millis(IN_FLIGHT_REPLAY_AGE));
         for sid in imported {
-            self.state.replay(sid, |message| message.sequence > 0 && message.at_ms >= since_ms);
+            // Messages of the server have no sequence number. The client lacks those that were sent here before its import.
+            let restored_at = self.state.members.get_mut(sid).and_then(|member| member.restored_at.take());
+            let restored_ms = restored_at.map_or(i64::MAX, |at| self.state.calendar.unix_ms(at));
+            self.state
+                .replay(sid, |message| message.at_ms >= if message.sequence > 0 { since_ms } else { restored_ms });
         }
         for LateMessage { sid, channel, payload } in late {
             if let Some(channel) = CHANNELS.get(usize::from(channel)) {

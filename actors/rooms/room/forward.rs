@@ -80,10 +80,10 @@ impl RoomState {
     }
 
     /// Removes a participant from the rooms to which it is forwarded.
-    pub(crate) fn end_forwards(&mut self, info: &lk::ParticipantInfo) {
+    fn end_forwards(&mut self, info: &lk::ParticipantInfo, reason: DisconnectReason) {
         let Some(rooms) = self.forwards.get(&info.identity) else { return };
         let state = lk::participant_info::State::Disconnected as i32;
-        let info = lk::ParticipantInfo { state, ..forwarded_info(info) };
+        let info = lk::ParticipantInfo { state, disconnect_reason: reason as i32, ..forwarded_info(info) };
         let participant = ForwardedParticipant { source: self.key, info, tracks: Vec::new() };
         let send =
             |room: &String| RoomEffect::Forward { room: room.clone(), participant: Box::new(participant.clone()) };
@@ -100,7 +100,7 @@ impl RoomState {
             }
             // The same participant has joined again.
             None if reason != DisconnectReason::DuplicateIdentity && self.forwards.contains_key(&identity) => {
-                self.end_forwards(&member.info);
+                self.end_forwards(&member.info, reason);
                 self.forwards.remove(&identity);
                 self.changes.mark_room();
             }
@@ -111,7 +111,7 @@ impl RoomState {
     /// Ends the forwarding on this node, because the room continues on another one.
     pub(crate) fn retire_forwards(&mut self) {
         let forwarded: Vec<lk::ParticipantInfo> = self.members.values().map(|member| member.info.clone()).collect();
-        forwarded.iter().for_each(|info| self.end_forwards(info));
+        forwarded.iter().for_each(|info| self.end_forwards(info, DisconnectReason::Migration));
         let sources: BTreeSet<RoomKey> = self.members.values().filter_map(|member| member.forwarded_by).collect();
         for source in sources {
             let message = ForwardMessage::Resend { room: self.room.name.clone() };
@@ -149,7 +149,7 @@ impl RoomState {
         match known {
             // The participant has joined this room itself.
             Some(member) if member.forwarded_by.is_none() => return,
-            Some(_) if is_ended => return self.remove(&sid, DisconnectReason::ClientInitiated, now),
+            Some(_) if is_ended => return self.remove(&sid, info.disconnect_reason(), now),
             Some(member) if member.info.sid != sid => {
                 let former = member.info.sid.clone();
                 self.remove(&former, DisconnectReason::DuplicateIdentity, now);
@@ -159,6 +159,8 @@ impl RoomState {
             None => {}
         }
         let is_new = !self.members.contains_key(&sid);
+        let is_active = |info: &lk::ParticipantInfo| info.state() == lk::participant_info::State::Active;
+        let was_active = self.members.get(&sid).is_some_and(|member| is_active(&member.info));
         if is_new {
             self.end_reservation(&info.identity);
             let (publisher, _) = self.new_peers(false);
@@ -179,6 +181,9 @@ impl RoomState {
             member.tracks.keys().filter(|track| !is_there(track)).cloned().collect()
         });
         self.announce(&sid, is_new, now);
+        if !was_active && self.members.get(&sid).is_some_and(|member| is_active(&member.info)) {
+            self.report_connected(&sid, now);
+        }
         ended.iter().for_each(|track| self.track_unpublished(&sid, track, now));
         tracks.into_iter().for_each(|facts| self.track_changed(&sid, facts, now));
         self.check();

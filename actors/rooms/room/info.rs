@@ -267,6 +267,24 @@ impl RoomState {
         self.room.clone()
     }
 
+    /// A token's room settings without those that the server API has changed before: the application's backend has the last word.
+    pub(crate) fn without_chosen_settings(&self, mut settings: lk::RoomConfiguration) -> lk::RoomConfiguration {
+        let (room, defaults) = (&self.room, &self.config.room);
+        for (setting, is_chosen) in [
+            (&mut settings.empty_timeout, room.empty_timeout != defaults.empty_timeout_s),
+            (&mut settings.departure_timeout, room.departure_timeout != defaults.departure_timeout_s),
+            (&mut settings.max_participants, room.max_participants != defaults.max_participants),
+        ] {
+            if is_chosen {
+                *setting = 0;
+            }
+        }
+        if room.metadata != defaults.metadata {
+            settings.metadata.clear();
+        }
+        settings
+    }
+
     /// Information about all participants, or about the one with this identity.
     pub(crate) fn participants(&self, identity: Option<&str>) -> Vec<lk::ParticipantInfo> {
         let members = self.members.values().map(|member| &member.info);

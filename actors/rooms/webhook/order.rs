@@ -32,7 +32,11 @@ impl NodeContext {
         let living = other_nodes(&*self.cluster);
         if !awaited.is_empty() {
             let answers = join_all(awaited.iter().map(|node| self.ask_node(node, query))).await;
-            if answers.iter().flatten().any(|answer| answer.earlier == EarlierEvents::Waiting) {
+            // A living node that had such events still has them if it does not answer in time.
+            let still_waits = |(node, answer): (&MemberId, &Option<OrderAnswer>)| {
+                answer.as_ref().map_or(living.contains(node), |answer| answer.earlier == EarlierEvents::Waiting)
+            };
+            if awaited.iter().zip(&answers).any(still_waits) {
                 return EarlierEvents::Waiting;
             }
         }

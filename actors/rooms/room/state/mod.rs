@@ -347,7 +347,7 @@ impl RoomState {
         }
         self.changes.mark_room();
         let Some(preset) = preset else { return self.dispatch_configured(Vec::new(), now) };
-        self.apply_settings(preset.clone());
+        self.apply_settings(self.without_chosen_settings(preset.clone()));
         // Jobs describe the room with these settings.
         self.dispatch_configured(preset.agents.clone(), now);
         let empty_until = self.calendar.at + Duration::from_secs(self.room.empty_timeout.into());

@@ -176,3 +176,19 @@ fn participant_count_is_sent_late_and_metadata_at_once() {
     room.state.update_room_metadata("new".into());
     assert_eq!(message_names(&room.messages(), &alice), ["room"]);
 }
+
+#[test]
+fn first_token_keeps_the_settings_of_the_server_api() {
+    let mut room = Room::new();
+    room.state
+        .create(lk::CreateRoomRequest { max_participants: 20, metadata: "api".into(), ..Default::default() }, room.now);
+    let token = lk::RoomConfiguration {
+        max_participants: 1,
+        metadata: "token".into(),
+        departure_timeout: 7,
+        ..Default::default()
+    };
+    room.state.configure(Some(&token), room.now);
+    let lk::Room { max_participants, metadata, departure_timeout, .. } = room.state.room;
+    assert_eq!((max_participants, metadata.as_str(), departure_timeout), (20, "api", 7));
+}

@@ -1,6 +1,7 @@
 //! Contents of webhook events: each shows the room and the participant after the change.
 
 use super::*;
+use crate::room::forward::ForwardMessage;
 use starling_protocol::livekit::leave_request::Action;
 
 fn room() -> Room {
@@ -92,4 +93,21 @@ fn revoked_permission_unpublishes_before_the_answer_and_once() {
     room.state.handle_participant(&alice, FromParticipant::TrackUnpublished { track_sid: "TR_1".into() }, room.now);
     assert_eq!(names(&events(&room.effects())), ["track_unpublished"]);
     assert_eq!(room.state.room.num_publishers, 0);
+}
+
+#[test]
+fn forwarded_participant_joins_once_and_leaves_with_its_reason() {
+    let (mut from, mut to) = (room(), room());
+    let alice = publisher(&mut from, "alice", 1);
+    from.state.forward_participant("alice", "stage".into());
+    from.state.update_participant("alice", Some("Alice".into()), None, Vec::new(), None, from.now);
+    from.state.remove(&alice, DisconnectReason::UserRejected, from.now);
+    for effect in from.effects() {
+        if let RoomEffect::Forward { participant, .. } = effect {
+            to.state.handle_forward(ForwardMessage::Participant(participant), to.now);
+        }
+    }
+    let events = events(&to.effects());
+    assert_eq!(names(&events), ["participant_joined", "track_published", "track_unpublished", "participant_left"]);
+    assert_eq!(events[3].participant.clone().unwrap().disconnect_reason(), DisconnectReason::UserRejected);
 }
