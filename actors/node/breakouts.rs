@@ -1,6 +1,5 @@
 //! Moves the participants of meetings between the main room and its breakout rooms, which may be on other nodes.
 
-use crate::moves::{Transfer, TransferError};
 use crate::rooms::Rooms;
 use starling_meeting::BreakoutEffect;
 use starling_meeting::breakouts::room_name;
@@ -52,16 +51,6 @@ async fn perform(rooms: Rooms, BreakoutCommand { main, effect }: BreakoutCommand
 }
 
 impl Rooms {
-    /// Moves participants to another room, which is created if it does not exist. Those who have left are skipped.
-    async fn move_participants(&self, from: &str, to: &str, identities: Vec<String>) {
-        for identity in identities {
-            match self.transfer(from, &identity, to, Transfer::MoveInMeeting).await {
-                Ok(()) | Err(TransferError::NoParticipant) => {}
-                Err(error) => tracing::warn!(room = to, identity, %error, "a participant cannot move to this room"),
-            }
-        }
-    }
-
     /// Performs a call that nobody waits for, and logs its failure.
     async fn call_or_warn(&self, room: &str, call: RoomCall) -> RoomAnswer {
         self.call(room, call).await.unwrap_or_else(|error| {

@@ -39,6 +39,16 @@ pub enum TransferError {
 }
 
 impl Rooms {
+    /// Moves participants to another room of their meeting, which is created if it does not exist. Those who have left are skipped.
+    pub(crate) async fn move_participants(&self, from: &str, to: &str, identities: Vec<String>) {
+        for identity in identities {
+            match self.transfer(from, &identity, to, Transfer::MoveInMeeting).await {
+                Ok(()) | Err(TransferError::NoParticipant) => {}
+                Err(error) => tracing::warn!(room = to, identity, %error, "a participant cannot move to this room"),
+            }
+        }
+    }
+
     /// Moves or forwards a participant to another room, which is created if it does not exist.
     ///
     /// # Errors

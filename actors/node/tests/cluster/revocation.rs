@@ -65,8 +65,13 @@ async fn disconnected_node_receives_revocations_later() {
     drop(cluster.nodes[0].rooms.join(old.clone()).await.unwrap());
     settle().await;
     cluster.cut(1, 2);
-    assert!(cluster.nodes[0].rooms.remove_participant(&name, "alice").await.unwrap());
-    cluster.restore(1, 2);
+    // If the disconnected node is the standby, the answer waits for the link.
+    let restore = async {
+        tokio::time::sleep(Duration::from_secs(3)).await;
+        cluster.restore(1, 2);
+    };
+    let (removed, ()) = tokio::join!(cluster.nodes[0].rooms.remove_participant(&name, "alice"), restore);
+    assert!(removed.unwrap());
     tokio::time::sleep(Duration::from_secs(2)).await;
     cluster.kill(1);
     cluster.refuses(&[0, 2], &old).await;
