@@ -77,7 +77,7 @@ def undefined_order(case: Case) -> None:
         for name in case.sections(" events"):
             events = observation.get(name, [])
             if events != case.livekit.get(name) or events != case.starling.get(name):
-                if any(all(kind in event for event in events) for kind in ("termination", "track_subscribed")):
+                if any(all(kind in event for event in events) for kind in ("termination", "track_subscribed", "track_unpublished")):
                     case.set(observation, name, sorted(events, key=str) or None)
 
 
