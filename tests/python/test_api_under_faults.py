@@ -3,6 +3,7 @@
 import asyncio
 
 import pytest
+import requests
 from api_polling import poll_during_faults
 from livekit import api
 from node import BINARY, KEY, SECRET, token
@@ -36,7 +37,7 @@ async def test_polling_finds_the_false_answers_of_a_faulty_release(say):
 
 
 @pytest.mark.gate
-async def test_message_sent_right_after_a_move_arrives_once():
+async def test_messages_and_procedure_calls_right_after_a_move_arrive():
     with cluster_of("one", "two", "three") as cluster:
         entry, ada = cluster.nodes["one"], Participant()
         async with api.LiveKitAPI(f"http://{entry.address}", KEY, SECRET) as livekit:
@@ -48,4 +49,9 @@ async def test_message_sent_right_after_a_move_arrives_once():
                 await livekit.room.send_data(api.SendDataRequest(room="meeting", data=str(number).encode()))
                 await asyncio.to_thread(until, f"message {number} arrives", lambda number=number: len(ada.data) > number)
             assert [each["text"] for each in ada.data] == [str(number) for number in range(len(hosts))]
+            await asyncio.to_thread(operate, entry, "rooms/meeting/move", to="one")
+            call = {"room": "meeting", "destination_identity": "ada", "method": "shout", "payload": "hi"}
+            headers = {"Authorization": f"Bearer {token('meeting', 'app', {'roomAdmin': True})}"}
+            url = f"http://{entry.address}/twirp/livekit.RoomService/PerformRpc"
+            assert (await asyncio.to_thread(requests.post, url, json=call, headers=headers, timeout=30)).json() == {"payload": "HI"}
             await ada.leave()

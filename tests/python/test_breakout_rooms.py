@@ -4,7 +4,7 @@ import pytest
 from livekit import api
 from test_clients import participants, until
 
-from cluster import cluster_of, operate, rooms
+from cluster import admin, cluster_of, operate, rooms
 
 KEY = ("devkey", "secret")
 
@@ -31,7 +31,10 @@ async def test_speaker_is_heard_in_another_room_that_moves(room_name):
             await until("bob hears ada", lambda: heard(bob, "ada") > 50)
             assert rooms(node)[other]["host"] == "one"
             operate(node, f"rooms/{room_name}/move", to="two")
-            await until("the other room follows", lambda: rooms(node)[other]["host"] == "two")
+            # During the move, both nodes may list it.
+            await until(
+                "the other room follows", lambda: [each["host"] for each in admin(node, "rooms")["rooms"] if each["name"] == other] == ["two"]
+            )
             before = heard(bob, "ada")
             await until("bob hears ada again", lambda: heard(bob, "ada") > before + 50)
             await ada.leave()

@@ -2,10 +2,8 @@
 
 use crate::calls::call_log::LoggedCall;
 use crate::calls::wire::RoomAnswer;
-use crate::replication::{ReliableMessage, ReliableMessageBody};
 use crate::room::state::server_calls::{RPC_ACK_TIMEOUT, SERVER_CALLS_MAX, ServerCall};
 use crate::room::state::{RoomEffect, RoomState};
-use prost::Message as _;
 use starling_media::codec::Channel;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::data_packet::Value;
@@ -64,16 +62,12 @@ impl RoomState {
         // The client addresses its response to this identity.
         let packet = lk::DataPacket {
             participant_identity: id.clone(),
-            destination_identities: vec![destination_identity.clone()],
+            destination_identities: vec![destination_identity],
             value: Some(Value::RpcRequest(request)),
             ..Default::default()
         };
-        let message = ReliableMessage::from(ReliableMessageBody {
-            identities: vec![destination_identity],
-            payload: Blob::from(packet.encode_to_vec()),
-            ..Default::default()
-        });
-        self.deliver(&message, Channel::Reliable, |_| true);
+        // Like other reliable messages, it reaches a client whose connection arrives here a moment after the room.
+        self.send_data_once(&id, &packet, Channel::Reliable, now);
         let respond_by = now + Duration::from_millis(response_timeout_ms.into());
         let call = ServerCall { sid, acknowledge_by: Some(now + RPC_ACK_TIMEOUT), respond_by };
         self.server_calls.insert(id, call);
