@@ -46,15 +46,21 @@ def emit(**message: Any) -> None:
 class Client:
     def __init__(self) -> None:
         self.room = rtc.Room()
+        self.is_leaving = False
         self.tasks: list[asyncio.Task[None]] = []
 
     async def join(self, address: str, token: str) -> None:
         for name in EVENTS:
-            self.room.on(name, lambda *values, name=name: emit(event=name, values=[describe(value) for value in values]))
+            self.room.on(name, lambda *values, name=name: self._report(name, values))
         await self.room.connect(f"ws://{address}", token)
         self.me = self.room.local_participant
         self.me.register_rpc_method("shout", lambda call: call.payload.upper())
         self.tasks.append(asyncio.create_task(self._print_views()))
+
+    def _report(self, name: str, values: tuple[Any, ...]) -> None:
+        # The SDK only sometimes reports the end that it has caused itself.
+        if not (self.is_leaving and name == "disconnected"):
+            emit(event=name, values=[describe(value) for value in values])
 
     async def _print_views(self) -> None:
         printed = None
@@ -90,6 +96,7 @@ class Client:
         await self.room.simulate_scenario(rtc.SimulateScenarioKind.SIMULATE_SIGNAL_RECONNECT)
 
     async def leave(self, **_: Any) -> None:
+        self.is_leaving = True
         await self.room.disconnect()
 
 
