@@ -69,7 +69,7 @@ pub(crate) struct Scenario {
     viewers: Receives,
 }
 
-const SCENARIOS: [Scenario; 8] = [
+pub(crate) const SCENARIOS: [Scenario; 9] = [
     Scenario {
         name: "webinar",
         description: "camera and microphone of one → 59",
@@ -94,6 +94,15 @@ const SCENARIOS: [Scenario; 8] = [
         rooms: 10,
         members: 5,
         publishers: 5,
+        publishes: Publishes { camera: true, microphone: true },
+        viewers: Receives::Completely,
+    },
+    Scenario {
+        name: "pairs",
+        description: "40 rooms of 2, cameras and microphones",
+        rooms: 40,
+        members: 2,
+        publishers: 2,
         publishes: Publishes { camera: true, microphone: true },
         viewers: Receives::Completely,
     },
@@ -176,7 +185,7 @@ pub(crate) fn run(arguments: &RoomArguments) -> Result<(), Box<dyn Error>> {
     }
     let length = Duration::from_secs(arguments.seconds);
     let mut table = String::from(
-        "\n| CPU per packet that a client receives | Starling | LiveKit | bare `sendmmsg` loop | Starling : loop | Starling : LiveKit | \
+        "\n| CPU per packet that a client receives | Starling | LiveKit | bare loop with GSO | Starling : loop | Starling : LiveKit | \
          lost, Starling and LiveKit | memory | cores of Starling | baseline | Starling : baseline |\n|---|---|---|---|---|---|---|---|---|---|---|\n",
     );
     for scenario in SCENARIOS.iter().filter(is_wanted) {

@@ -1,5 +1,6 @@
 //! The reference for a server's cost of a room: a loop of `sendmmsg` that sends datagrams of the same number, size and time,
-//! without WebRTC. On loopback, its CPU time contains the kernel's work for the receivers, as a server's does.
+//! without WebRTC. It saves system calls as the node does: datagrams that are due within a millisecond share one call, and those
+//! for one receiver one message (GSO). On loopback, its CPU time contains the kernel's work for the receivers, as a server's does.
 #![expect(clippy::disallowed_methods, reason = "the loop sends at real times")]
 
 use crate::published_track::{AUDIO_BYTES, AUDIO_INTERVAL, FRAME_INTERVAL, FRAME_PACKETS, PACKET_BYTES};
@@ -14,6 +15,10 @@ use std::time::{Duration, Instant};
 
 /// Bytes that RTP header, extensions and SRTP's authentication tag add to a payload.
 const RTP_OVERHEAD_BYTES: usize = 48;
+/// Shortest time between two turns of the loop, as on a busy media worker.
+const TURN_INTERVAL: Duration = Duration::from_millis(1);
+/// The bytes of every datagram.
+static PAYLOAD: [u8; PACKET_BYTES + RTP_OVERHEAD_BYTES] = [0x80; _];
 /// Interval at which the receivers check whether the measurement has ended.
 const RECEIVE_WAIT: Duration = Duration::from_millis(20);
 
@@ -69,8 +74,9 @@ fn sources(scenario: &Scenario, addresses: &[SocketAddr]) -> Vec<Source> {
                 bytes: PACKET_BYTES + RTP_OVERHEAD_BYTES,
                 receivers: receivers(),
             };
-            sources.extend(scenario.publishes.microphone.then_some(audio));
+            // Video first: a shorter datagram can end a GSO message, but not begin one.
             sources.extend(scenario.publishes.camera.then_some(video));
+            sources.extend(scenario.publishes.microphone.then_some(audio));
         }
     }
     sources
@@ -80,36 +86,30 @@ fn send(mut sources: Vec<Source>, length: Duration) -> io::Result<f64> {
     let socket = UdpSocket::bind("127.0.0.1:0")?;
     enlarge_buffers(&socket);
     let mut batch = GsoBatch::new();
-    let payload: Arc<[u8]> = vec![0x80; PACKET_BYTES + RTP_OVERHEAD_BYTES].into();
-    let (start, before, mut sent) = (Instant::now(), thread_cpu_ns()?, 0_u32);
+    let (start, before, mut sent) = (Instant::now(), thread_cpu_ns()?, 0);
     while start.elapsed() < length {
         let now = Instant::now();
-        for source in sources.iter_mut().filter(|source| source.next <= now) {
-            source.next += source.interval;
-            for to in &source.receivers {
-                for _ in 0..source.packets {
-                    // A key for each datagram keeps the batch from joining them to GSO messages.
-                    sent += 1;
-                    batch.push(sent, *to, Datagram(Arc::clone(&payload), source.bytes));
-                }
-            }
-        }
+        sent += queue_due(&mut sources, now, &mut batch);
         batch.flush(&socket);
         let next = sources.iter().map(|source| source.next).min().unwrap_or(now + length);
-        std::thread::sleep(next.saturating_duration_since(Instant::now()));
+        std::thread::sleep(next.max(now + TURN_INTERVAL).saturating_duration_since(Instant::now()));
     }
-    Ok((thread_cpu_ns()? - before) as f64 / 1_000.0 / f64::from(sent.max(1)))
+    Ok((thread_cpu_ns()? - before) as f64 / 1_000.0 / sent.max(1) as f64)
 }
 
-/// The first bytes of a shared payload.
-struct Datagram(Arc<[u8]>, usize);
-
-impl std::ops::Deref for Datagram {
-    type Target = [u8];
-
-    fn deref(&self) -> &[u8] {
-        &self.0[..self.1]
+/// Queues the datagrams that are due. Returns their number.
+fn queue_due(sources: &mut [Source], now: Instant, batch: &mut GsoBatch<&'static [u8]>) -> usize {
+    let mut count = 0;
+    for source in sources.iter_mut().filter(|source| source.next <= now) {
+        source.next += source.interval;
+        count += source.receivers.len() * source.packets;
+        for to in &source.receivers {
+            for _ in 0..source.packets {
+                batch.push(u32::from(to.port()), *to, &PAYLOAD[..source.bytes]);
+            }
+        }
     }
+    count
 }
 
 fn receive(sockets: &[UdpSocket], is_over: &AtomicBool) {
@@ -129,4 +129,19 @@ fn thread_cpu_ns() -> io::Result<u64> {
     let text = fs::read_to_string("/proc/thread-self/schedstat")?;
     let time = text.split_whitespace().next().and_then(|time| time.parse().ok());
     time.ok_or_else(|| io::Error::other("/proc/thread-self/schedstat has no CPU time"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::room::SCENARIOS;
+
+    #[test]
+    fn datagrams_for_one_receiver_share_a_message() {
+        let webinar = &SCENARIOS[0];
+        let addresses: Vec<SocketAddr> = (1..=60).map(|port| ([127, 0, 0, 1], port).into()).collect();
+        let (mut sources, mut batch) = (sources(webinar, &addresses), GsoBatch::new());
+        let datagrams = queue_due(&mut sources, Instant::now() + FRAME_INTERVAL, &mut batch);
+        assert_eq!((datagrams, batch.runs().len()), (59 * (FRAME_PACKETS + 1), 59));
+    }
 }

@@ -143,7 +143,7 @@ pub(crate) struct GsoBatch<B> {
 }
 
 /// Consecutive datagrams to one destination. All have equal length, except that the last may be shorter.
-struct Run {
+pub(crate) struct Run {
     start: usize,
     count: usize,
     segment: u16,
@@ -159,7 +159,6 @@ impl<B: Deref<Target = [u8]>> GsoBatch<B> {
     }
 
     pub(crate) fn flush(&mut self, socket: &UdpSocket) {
-        self.queue.sort_by_key(|entry| entry.0);
         let runs = self.runs();
         for chunk in runs.chunks(MESSAGES_MAX) {
             self.send(socket, chunk);
@@ -167,7 +166,9 @@ impl<B: Deref<Target = [u8]>> GsoBatch<B> {
         self.queue.clear();
     }
 
-    fn runs(&self) -> Vec<Run> {
+    /// Sorts the queue by destination, and returns the messages that it needs.
+    pub(crate) fn runs(&mut self) -> Vec<Run> {
+        self.queue.sort_by_key(|entry| entry.0);
         let mut runs: Vec<Run> = Vec::with_capacity(self.queue.len() / 2);
         let (mut bytes, mut closed) = (0, true);
         for (index, (key, _, datagram)) in self.queue.iter().enumerate() {
