@@ -8,6 +8,7 @@ import { indexPage } from './gallery/index_page.mjs';
 import { STATES } from './gallery/states.mjs';
 
 const OUTPUT = path.resolve(import.meta.dirname, '../../target/gallery');
+const README_PICTURES = path.resolve(import.meta.dirname, '../../docs/images');
 const parts = process.argv.slice(2);
 const states = STATES.filter(({ name }) => !parts.length || parts.some(part => name.includes(part)));
 
@@ -19,7 +20,11 @@ try {
     const pictures = [];
     for (const look of LOOKS) {
       const file = `${state.name.replaceAll(/[^a-z]+/g, '-')}-${look.name.replace(' ', '-')}.png`;
-      const faults = await gallery.visit(state, look, page => page.screenshot({ path: path.join(OUTPUT, file) }));
+      const faults = await gallery.visit(state, look, async page => {
+        await page.screenshot({ path: path.join(OUTPUT, file) });
+        if (state.readme && look.name === 'desktop dark')
+          await page.screenshot({ path: path.join(README_PICTURES, `${state.readme}.jpg`), quality: 88 });
+      });
       pictures.push({ look: look.name, file, faults });
       for (const fault of faults) console.log(`FAIL ${state.name}, ${look.name}: ${fault}`);
     }

@@ -34,7 +34,7 @@ export class Gallery {
   }
 
   /** Brings a page into the state and calls `look` with it, if given; returns its faults. */
-  async visit({ open, replies = {}, act, turned }, { viewport: usual, colorScheme }, look) {
+  async visit({ open, replies = {}, snapshot = SNAPSHOT, act, turned }, { viewport: usual, colorScheme }, look) {
     const viewport = turned ? { width: usual.height, height: usual.width } : usual;
     const { context, page, lines } = await this.#browser.page('about:blank', { viewport, colorScheme });
     try {
@@ -46,7 +46,7 @@ export class Gallery {
         },
       );
       await page.routeWebSocket(/\/admin\/api\/v1\/live/, socket => {
-        socket.send(JSON.stringify(SNAPSHOT));
+        socket.send(JSON.stringify(snapshot));
         setInterval(() => socket.send('{"type":"alive"}'), 1_000).unref();
       });
       await page.goto(`http://127.0.0.1:${this.#server.address().port}${open}`);

@@ -88,6 +88,28 @@ export const SNAPSHOT = {
   events,
 };
 
+const hosts = ['one', 'two', 'four', 'five', 'six'];
+const roomNames =
+  'all hands,standup,design review,support,sales call,interview,retro,onboarding,webinar,planning,office hours,legal,incident,demo,hiring,board,research';
+const manyRooms = roomNames.split(',').map((name, index) => room(name, hosts[index % hosts.length], 2 + ((index * 5) % 11)));
+const busyNode = (name, index) => {
+  const own = manyRooms.filter(({ host }) => host === name);
+  const participants = own.reduce((sum, each) => sum + each.participants, 0);
+  const traffic = { cpu_millicores: 45 * participants, egress_mbps: 11 * participants, egress_kbps: 11_000 * participants };
+  return node(name, {
+    address: `10.0.1.${index + 1}:7946`,
+    rooms: own.length,
+    load: { ...node(name).load, ...traffic, rooms: own.length, participants },
+  });
+};
+
+/** A larger cluster, whose other nodes have taken over the rooms of the dead one. */
+export const SIX_NODES = {
+  ...SNAPSHOT,
+  nodes: { ...Object.fromEntries(hosts.map((name, index) => [name, busyNode(name, index)])), three: SNAPSHOT.nodes.three },
+  rooms: Object.fromEntries(manyRooms.map(each => [`${each.name}@${each.host}`, each])),
+};
+
 const people = ['Ana López', 'Jonas Weber', 'Mei Tanaka', 'Samuel Okafor'];
 const participants = people.map((name, index) => ({
   identity: name.toLowerCase().replaceAll(' ', '-'),

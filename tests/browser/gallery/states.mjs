@@ -2,10 +2,12 @@
 //   name     title in the gallery and name of the pictures
 //   open     address; admin-ui/src/meet/demo.ts describes the parameters of `?demo=`
 //   replies  responses of the node by path, as JSON, or as [status, text]; others are 404
+//   snapshot first message of the admin page's live stream, if not that of three nodes
 //   act      brings the page into the state
 //   turned   true: the phone is held sideways, and an upright tablet replaces the desktop
 //   quick    true: part of `make test`, in the dark theme on a phone
-import { admin, loggedOut } from './replies.mjs';
+//   readme   name of a picture in docs/images, which the desktop's dark theme renews
+import { admin, loggedOut, SIX_NODES } from './replies.mjs';
 
 const press = key => page => page.keyboard.press(key);
 const wait = ms => page => page.waitForTimeout(ms);
@@ -125,4 +127,13 @@ export const STATES = [
   { name: 'admin recordings', open: '/admin/recordings', replies: admin, quick: true },
   { name: 'admin past meetings', open: '/admin/reports', replies: admin },
   { name: 'admin timeline', open: '/admin/timeline', replies: admin },
+
+  // The pictures of the README
+  {
+    name: 'readme meeting',
+    open: '/meet?demo=6&host=1',
+    act: steps(press('c'), page => page.getByText(/ joined$/).waitFor({ state: 'hidden' })),
+    readme: 'meeting',
+  },
+  { name: 'readme admin', open: '/admin/', replies: admin, snapshot: SIX_NODES, readme: 'admin' },
 ];
