@@ -1,0 +1,62 @@
+"""Figures that the README and the sizing table derive from measurements agree with them."""
+
+import re
+import statistics
+
+from manual import ROOT, rows
+
+README = (ROOT / "README.md").read_text()
+ROOMS = "docs/performance.md#rooms"
+FORWARDING = "docs/performance.md#forwarding"
+CRASHES = "docs/failures.md#crashes-frozen-hosts-partitions"
+DIFFERENCES = "docs/livekit.md#differences-from-livekits-server"
+
+
+def numbers(text):
+    return [float(number.replace(",", "")) for number in re.findall(r"\d[\d,]*(?:\.\d+)?", text)]
+
+
+def column(table, title):
+    return [number for row in table for number in numbers(row[title])]
+
+
+def span(values):
+    return f"{min(values):.2f} to {max(values):.2f} ×"
+
+
+def seconds(scenario, title, part):
+    """The p50 (part 0) or p95 (part 1) of all clients in a scenario."""
+    return [ms / 1000 for row in rows(CRASHES) if row[""] == scenario for ms in numbers(row[title].split("/")[part])]
+
+
+def silence(scenario):
+    return f"{max(seconds(scenario, 'audio gap', 0)):.2f} s, p95 up to {max(seconds(scenario, 'audio gap', 1)):.2f} s"
+
+
+def test_readme_quotes_its_sources():
+    forwarding = [row for row in rows(FORWARDING) if row[""].startswith("CPU per forwarded packet")]
+    resumed = seconds("2", "reconnected", 0)
+    scenarios = re.search(r"Its (\d+) scenarios", (ROOT / "docs/livekit.md").read_text())[1]
+    assert re.findall(r"\[([^\]]*\d[^\]]*)\]\(([^)]*)\)", README) == [
+        (span(column(rows(ROOMS), "Starling : LiveKit")), ROOMS),
+        (span(column(rows(ROOMS), "Starling : loop")), ROOMS),
+        (span(column(forwarding, "ratio")), FORWARDING),
+        (f"the same in {scenarios} scenarios, but for listed differences", DIFFERENCES),
+        (silence("1"), CRASHES),
+        (f"{silence('2')}; they resume their session in {min(resumed):.1f} to {max(resumed):.1f} s", CRASHES),
+    ]
+
+
+def test_readme_has_no_figure_without_a_source():
+    figures = README.split("## Figures")[1].split("\n## ")[0]
+    assert numbers(re.sub(r"\[[^\]]*\]\([^)]*\)|str0m", "", figures)) == []
+
+
+def test_a_quarter_is_the_nearest_fraction_to_the_median():
+    median = statistics.median(column(rows(ROOMS), "Starling : LiveKit"))
+    fraction = {2: "half", 3: "a third", 4: "a quarter", 5: "a fifth"}[round(1 / median)]
+    assert f"[about {fraction} of its CPU]({ROOMS})" in README
+
+
+def test_listeners_stay_connected_if_only_the_host_dies():
+    assert {row["reconnected"] for row in rows(CRASHES) if row[""] == "1"} == {"none"}

@@ -1,0 +1,59 @@
+"""Links in the manual lead to files and headings that exist."""
+
+import re
+from urllib.parse import unquote, urlsplit
+
+import pytest
+from manual import PAGES, ROOT, Page
+
+PICTURE_BYTES_MAX = 200_000
+
+
+def dead_links(page, text):
+    def is_alive(link):
+        target = (page.parent / unquote(link.path)).resolve() if link.path else page
+        if not target.exists() or not target.is_relative_to(ROOT):
+            return False
+        return not link.fragment or unquote(link.fragment) in Page(text if target == page else target.read_text()).anchors
+
+    return [link for link in Page(text).links if not urlsplit(link).scheme and not is_alive(urlsplit(link))]
+
+
+def test_dead_files_and_anchors_are_found():
+    text = """# `kill -9`, twice
+## Sizes
+## Sizes
+[a](#kill--9-twice) [b](#sizes-1) [c](../README.md#limits) [d](https://example.org/#none) `[e](code.md)`
+
+| [f](none.md) | [g](#sizes-2) |
+|---|---|
+| [h](../README.md#none) | ![i](none.png) |
+"""
+    assert dead_links(ROOT / "docs/production.md", text) == ["none.md", "#sizes-2", "../README.md#none", "none.png"]
+
+
+def test_links_and_anchors_exist():
+    assert [f"{page.relative_to(ROOT)}: {link}" for page in PAGES for link in dead_links(page, page.read_text())] == []
+
+
+def test_every_page_is_linked_from_another():
+    linked = {(page.parent / urlsplit(link).path).resolve() for page in PAGES for link in Page.read(page).links}
+    assert [page.name for page in PAGES[1:] if page not in linked] == []
+
+
+def test_source_files_that_pages_name_exist():
+    named = re.compile(r"`((?:actors|admin-ui|chaos|cluster|deploy|media|protocol|src|tests)/[\w./-]+\.\w+)`")
+    assert [f"{page.name}: {path}" for page in PAGES for path in named.findall(page.read_text()) if not (ROOT / path).exists()] == []
+
+
+@pytest.mark.parametrize("picture", ["docs/images/meeting.jpg", "docs/images/admin.jpg"])
+def test_readme_shows_a_small_picture(picture):
+    assert picture in Page.read("README.md").links
+    assert (ROOT / picture).stat().st_size < PICTURE_BYTES_MAX
+
+
+def test_formats_lists_every_topic_between_nodes():
+    sources = "".join(path.read_text() for path in (ROOT / "actors").rglob("*.rs"))
+    topics = re.findall(r"const \w+: Topic = Topic\(0x(\w{4})\)", sources)
+    tables = Page.read("docs/design/formats.md").tables["between-nodes"]
+    assert sorted(topics) == [row[0][:4] for row in tables[1][1:]]
