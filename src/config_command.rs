@@ -3,6 +3,7 @@
 use crate::AnyError;
 use crate::cli::{ConfigCheck, Serve};
 use crate::key_flags::{DEV_KEY, DEV_SECRET};
+use crate::output::println;
 use starling::config::{Config, ConfigError, Loaded, Sources, load, read_file};
 use starling::{start_errors, start_warnings};
 use starling_protocol::keys::KeyRing;

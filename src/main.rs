@@ -1,5 +1,4 @@
 //! The binary `starling`: parses the command line, loads the configuration, runs the node and sets the exit code.
-#![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command line program prints")]
 
 mod admin_client;
 mod cli;
@@ -9,6 +8,7 @@ mod livekit_flags;
 mod meeting_command;
 mod operate_command;
 mod operator_cli;
+mod output;
 #[cfg(test)]
 mod public_names;
 mod query_command;
@@ -23,13 +23,14 @@ use clap::Parser;
 use cli::{Cli, Command, ConfigCommand, Serve, TokenCommand};
 use key_flags::{DEV_KEY, new_api_key};
 use livekit_flags::with_settings;
+use output::{print, println};
 use starling::config::{Config, Loaded};
 use starling::fd_store::{self, FdStore, Inherited};
 use starling::{Node, start_warnings, telemetry};
 use starling_cluster::key::{ClusterKey, ClusterKeys};
 use starling_protocol::keys::KeyRing;
 use std::error::Error;
-use std::io::IsTerminal as _;
+use std::io::{IsTerminal as _, Write as _};
 use std::net::SocketAddr;
 use std::path::Path;
 use std::process::ExitCode;
@@ -47,7 +48,7 @@ fn main() -> ExitCode {
     match run(Cli::parse_from(with_settings(std::env::args_os()))) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            eprintln!("starling: {}", with_causes(&*error));
+            output::report(&with_causes(&*error));
             ExitCode::FAILURE
         }
     }
@@ -134,8 +135,10 @@ async fn run_node(config: Config, inherited: Inherited, arguments: &Serve) -> Re
         write_ports(path, &node)?;
     }
     fd_store::notify_ready();
-    if running.development {
-        print_banner(node.http_addresses(), &running.keys)?;
+    if running.development
+        && let Err(error) = print_banner(node.http_addresses(), &running.keys)
+    {
+        tracing::warn!(%error, "addresses of the pages not printed");
     }
     loop {
         tokio::select! {
@@ -218,20 +221,21 @@ fn print_banner(addresses: &[SocketAddr], keys: &KeyRing) -> Result<(), AnyError
     } else {
         address.to_string()
     };
-    println!("\n  Starling {} in development mode\n", starling::VERSION);
-    println!("  meeting page   http://{host}/meet");
-    println!("  admin page     http://{host}/admin");
-    println!("  signalling     ws://{host}");
+    let mut output = std::io::stdout();
+    writeln!(output, "\n  Starling {} in development mode\n", starling::VERSION)?;
+    writeln!(output, "  meeting page   http://{host}/meet")?;
+    writeln!(output, "  admin page     http://{host}/admin")?;
+    writeln!(output, "  signalling     ws://{host}")?;
     if let Some((key, secret)) = keys.first().filter(|(key, _)| *key == DEV_KEY) {
         let arguments = ["starling", "token", "create", "--dev", "--room", "R", "--identity", "I"];
         if let Some(Command::Token { command: TokenCommand::Create(create) }) = Cli::try_parse_from(arguments)?.command
         {
             let token = token_command::create(&create, now_s())?;
-            println!("  API key        {key} / {}", secret.reveal());
-            println!("\n  {}\n  {token}", arguments.join(" "));
+            writeln!(output, "  API key        {key} / {}", secret.reveal())?;
+            writeln!(output, "\n  {}\n  {token}", arguments.join(" "))?;
         }
     }
-    println!();
+    writeln!(output)?;
     Ok(())
 }
 

@@ -84,6 +84,14 @@ pub enum StartError {
     /// The certificate of the HTTPS port cannot be used.
     #[error(transparent)]
     Certificate(#[from] FileError),
+    /// Settings name servers that cannot be verified.
+    #[error("HTTPS is needed for {settings}, but {cause}")]
+    Roots {
+        /// Names of the settings.
+        settings: String,
+        /// What the machine lacks.
+        cause: starling_certificates::RootsError,
+    },
 }
 
 /// A running node. Dropping it without [`Node::shutdown`] stops it without disconnecting clients.

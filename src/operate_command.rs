@@ -1,8 +1,8 @@
 //! Commands that change the cluster: each one sends requests to the admin API of one node and prints the result.
-#![expect(clippy::print_stdout, reason = "a command line program prints")]
 
 use crate::admin_client::{AdminClient, AdminError, encode_segment};
 use crate::operator_cli::{ApiFlags, NodeCommand, OneNode, ParticipantCommand, RoomCommand};
+use crate::output::println;
 use crate::query_command;
 use crate::status_command::{list, table, text};
 use serde_json::{Value, json};

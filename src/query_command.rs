@@ -1,8 +1,8 @@
 //! Commands that only read: each one requests data from one node and prints it as a table or as JSON.
-#![expect(clippy::print_stdout, reason = "a command line program prints")]
 
 use crate::admin_client::{AdminClient, encode_segment};
 use crate::operator_cli::{ApiFlags, Events};
+use crate::output::{print, println};
 use crate::status_command::{list, members_table, rooms_table, table, text};
 use serde_json::{Value, json};
 use starling::config::AdminRole;

@@ -1,10 +1,10 @@
 //! `starling recording`: manages the recordings of a running cluster, and composes a captured recording on this
 //! machine.
-#![expect(clippy::print_stdout, reason = "a command line program prints")]
 
 use crate::admin_client::encode_segment;
 use crate::operate_command::post;
 use crate::operator_cli::ApiFlags;
+use crate::output::println;
 use crate::query_command;
 use crate::status_command::text;
 use clap::{Args, Subcommand};

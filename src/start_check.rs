@@ -30,6 +30,7 @@ pub fn start_errors(config: &Config) -> Vec<StartError> {
     // Opens no connection. Other URLs are invalid settings.
     let bucket = Some(&config.storage).filter(|url| url.starts_with("s3://")).map(|url| Store::bucket(url));
     errors.extend(bucket.and_then(Result::err).map(StartError::Storage));
+    errors.extend(roots_error(config));
     errors.extend(address_errors(config));
     errors.extend(port_errors(config));
     errors.extend(config.tls.files().and_then(|files| files.load().err()).map(StartError::Certificate));
@@ -109,6 +110,26 @@ fn data_dir_error(config: &Config) -> Option<IdentityError> {
     }
     let node_id = (!config.node_id.is_empty()).then_some(config.node_id.as_str());
     Identity::check(&folder, node_id).err()
+}
+
+/// Whether a text is a URL with `https`.
+pub(crate) fn is_https(url: &str) -> bool {
+    reqwest::Url::parse(url).is_ok_and(|url| url.scheme() == "https")
+}
+
+/// The error of settings that need HTTPS on a machine without root certificates. A bucket reports its own.
+fn roots_error(config: &Config) -> Option<StartError> {
+    let settings = [
+        ("webhook.urls", config.webhook.urls.iter().any(|url| is_https(url))),
+        ("meetings.openid.issuer", is_https(&config.meetings.openid.issuer)),
+        ("tls.domain", !config.tls.domain.is_empty()),
+    ];
+    let settings: Vec<&str> = settings.into_iter().filter_map(|(name, is_needed)| is_needed.then_some(name)).collect();
+    if settings.is_empty() {
+        return None;
+    }
+    let cause = starling_certificates::root_certificates().err()?;
+    Some(StartError::Roots { settings: settings.join(" and "), cause })
 }
 
 /// Why the node serves less TURN than the section `turn` asks for.

@@ -2,11 +2,11 @@
 
 use crate::admin_client::{AdminClient, AdminError};
 use crate::operator_cli::ApiFlags;
+use crate::output::{print, println};
 use serde_json::Value;
 use starling::config::AdminRole;
 
 /// Requests members and rooms from one node and prints them.
-#[expect(clippy::print_stdout, reason = "a command line program prints")]
 pub(crate) fn run(arguments: &ApiFlags, now_s: fn() -> i64) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let client = AdminClient::new(&arguments.access, AdminRole::Viewer, now_s)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;

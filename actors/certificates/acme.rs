@@ -88,7 +88,7 @@ pub(crate) async fn order(
 
 /// The stored account, or a new one.
 async fn account(settings: &AcmeSettings, store: &Store) -> Result<Account, OrderError> {
-    let client = Client(reqwest::Client::builder().timeout(REQUEST_TIMEOUT).build()?);
+    let client = Client(crate::http_client().timeout(REQUEST_TIMEOUT).build()?);
     let builder = Account::builder_with_http(Box::new(client));
     if let Some(credentials) = store.account(&settings.url, &settings.email) {
         return Ok(builder.from_credentials(credentials).await?);

@@ -8,10 +8,12 @@
 //! - `acme`: one order; `challenges` has the node's responses to its challenges
 //! - `store`: the ordered certificate in the data directory
 //! - `wire`: calls between the nodes
+//! - `client`: TLS and HTTP clients, with the root certificates of the machine
 
 mod acme;
 mod certificate;
 mod challenges;
+mod client;
 mod files;
 mod issuer;
 mod resolver;
@@ -23,6 +25,7 @@ mod wire;
 
 pub use acme::AcmeSettings;
 pub use certificate::{Certificate, PemError, Validity, validity_of};
+pub use client::{RootsError, http_client, root_certificates, tls_client};
 pub use files::{CertificateFiles, FileError};
 pub use issuer::Issuer;
 pub use resolver::Certificates;

@@ -1,6 +1,7 @@
 //! Object storage: chat files, reports of rooms, and recordings if all nodes share a store.
 //!
 //! - `store`: one object store, either a folder of this node or a bucket that all nodes share
+//! - `s3_client`: the client of a bucket, also on a machine without root certificates
 //! - `objects`: objects of all nodes. Without a shared store, each object is on two nodes
 //! - `maintenance`: background task that replicates objects and deletes old ones
 //! - `probe`: tests whether a shared store creates objects atomically
@@ -12,6 +13,7 @@ mod objects;
 mod probe;
 mod report;
 mod reports;
+mod s3_client;
 mod store;
 mod wire;
 

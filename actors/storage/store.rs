@@ -99,9 +99,8 @@ impl Store {
         let prefix = Path::parse(prefix).map_err(|source| unusable(source.into()))?;
         let retries = RetryConfig { max_retries: RETRIES_MAX, retry_timeout: RETRY_TIME_MAX, ..RetryConfig::default() };
         // HTTP is only used if `AWS_ENDPOINT` names such a server.
-        let built =
-            AmazonS3Builder::from_env().with_bucket_name(bucket).with_allow_http(true).with_retry(retries).build();
-        let store = LimitStore::new(built.map_err(|source| unusable(source.into()))?, REQUESTS_MAX);
+        let builder = AmazonS3Builder::from_env().with_bucket_name(bucket).with_allow_http(true).with_retry(retries);
+        let store = LimitStore::new(crate::s3_client::build(builder).map_err(unusable)?, REQUESTS_MAX);
         Ok(Self(Arc::new(PrefixStore::new(store, prefix))))
     }
 

@@ -20,6 +20,7 @@ mod settings;
 pub(crate) use flags::Setup;
 
 use crate::key_flags::new_api_key;
+use crate::output::println;
 use findings::Verdict;
 use firewall::Firewall;
 use flags::{FOLDER, SetupCommand, SetupFlags};

@@ -72,7 +72,7 @@ fn is_directive(part: &str) -> bool {
     is_module && (part.contains(['=', '[']) || target.contains("::") || CRATES.contains(&name))
 }
 
-/// Starts the log on stderr. A second call has no effect.
+/// Starts the log on stderr. Lines that cannot be written are dropped. A second call has no effect.
 ///
 /// # Errors
 /// [`LevelError`] for an invalid level or filter.
@@ -80,7 +80,8 @@ pub fn start_log(logging: &Logging, level: &str) -> Result<(), LevelError> {
     let has_colours =
         std::io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
     let builder = tracing_subscriber::fmt().with_env_filter(log_filter(level)?).with_writer(std::io::stderr);
-    let builder = builder.with_ansi(has_colours);
+    // tracing would report a line that it cannot write with `eprintln!`, which panics on the same full disk or closed pipe.
+    let builder = builder.with_ansi(has_colours).log_internal_errors(false);
     let (result, replace) = if logging.json {
         let builder = builder.json().with_filter_reloading();
         let replace = replace_by(builder.reload_handle());

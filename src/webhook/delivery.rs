@@ -27,7 +27,7 @@ const REDIRECTS_MAX: usize = 10;
 /// HTTP client with the keys that sign the events.
 #[derive(Debug)]
 pub(super) struct DeliveryClient {
-    client: Client,
+    client: reqwest::Result<Client>,
     keys: LiveSetting<KeyRing>,
     config: LiveSetting<Webhook>,
     /// By configured URL.
@@ -46,8 +46,8 @@ pub(super) enum Attempt {
 impl DeliveryClient {
     pub(super) fn new(config: LiveSetting<Webhook>, keys: LiveSetting<KeyRing>) -> Self {
         // Header names are written as LiveKit writes them: some receivers look them up by exact name.
-        let client = Client::builder().connect_timeout(CONNECT_TIMEOUT).timeout(RESPONSE_TIMEOUT);
-        let client = client.redirect(Policy::none()).http1_title_case_headers().build().unwrap_or_default();
+        let client = starling_certificates::http_client().connect_timeout(CONNECT_TIMEOUT).timeout(RESPONSE_TIMEOUT);
+        let client = client.redirect(Policy::none()).http1_title_case_headers().build();
         Self { client, keys, config, permits: Mutex::default() }
     }
 
@@ -69,9 +69,13 @@ impl DeliveryClient {
         let token = self.keys.get().secret(api_key).and_then(|secret| authorization(body, api_key, secret, now_s()));
         let Some(token) = token else { return Attempt::Refused(format!("this node has no API key {api_key:?}")) };
         let Ok(first) = Url::parse(url) else { return Attempt::Refused("the URL is invalid".into()) };
+        let client = match &self.client {
+            Ok(client) => client,
+            Err(error) => return Attempt::Refused(format!("cannot create an HTTP client: {error}")),
+        };
         let mut target = first.clone();
         for _ in 0..=REDIRECTS_MAX {
-            let request = self.client.post(without_credentials(target.clone())).body(body.to_vec());
+            let request = client.post(without_credentials(target.clone())).body(body.to_vec());
             let request = request.header(CONTENT_TYPE, "application/webhook+json").header(USER_AGENT, "LiveKit");
             let request = if gets_token(&first, &target) { request.header(AUTHORIZATION, &token) } else { request };
             let response = match request.send().await {

@@ -1,7 +1,9 @@
 //! Receivers of webhooks: those of the configuration, and those that the request of a recording names for its own events.
 
 use crate::config::{Webhook, WebhookFilter};
+use crate::start_check::is_https;
 use reqwest::Url;
+use starling_certificates::root_certificates;
 use starling_egress::requested_webhooks;
 use starling_protocol::keys::KeyRing;
 use starling_protocol::livekit as lk;
@@ -26,6 +28,8 @@ pub(crate) enum WebhookError {
     SigningKey(String),
     #[error("webhooks: {0} are named, at most {REQUEST_WEBHOOKS_MAX} are allowed")]
     TooMany(usize),
+    #[error("webhooks: a URL needs HTTPS, but {0}")]
+    Roots(String),
 }
 
 /// Checks the webhooks that the request of a recording names.
@@ -44,6 +48,9 @@ pub(crate) fn check_webhooks(request: &Request, keys: &KeyRing) -> Result<(), We
         if !signing_key.is_empty() && keys.secret(signing_key).is_none() {
             return Err(WebhookError::SigningKey(signing_key.clone()));
         }
+    }
+    if webhooks.iter().any(|webhook| is_https(&webhook.url)) {
+        root_certificates().map_err(|error| WebhookError::Roots(error.to_string()))?;
     }
     Ok(())
 }

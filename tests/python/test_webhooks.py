@@ -5,6 +5,7 @@ import contextlib
 import json
 import os
 import signal
+import ssl
 import threading
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
@@ -22,7 +23,8 @@ class Receiver:
     """Verifies events with LiveKit's SDK. While `is_down`, it answers every request with status 503. `handler` returns the status
     for any other event."""
 
-    def __init__(self) -> None:
+    def __init__(self, tls: ssl.SSLContext | None = None) -> None:
+        self.scheme = "https" if tls else "http"
         self.events: list = []
         self.is_down = False
         self.refused = 0
@@ -49,11 +51,13 @@ class Receiver:
                 """Requests are not logged."""
 
         self.server = ThreadingHTTPServer(("127.0.0.1", 0), Handler)
+        if tls:
+            self.server.socket = tls.wrap_socket(self.server.socket, server_side=True)
         threading.Thread(target=self.server.serve_forever, daemon=True).start()
 
     @property
     def url(self) -> str:
-        return f"http://127.0.0.1:{self.server.server_port}/livekit"
+        return f"{self.scheme}://127.0.0.1:{self.server.server_port}/livekit"
 
     @property
     def flags(self) -> tuple[str, ...]:
@@ -65,8 +69,8 @@ class Receiver:
 
 
 @contextlib.contextmanager
-def receiver():
-    opened = Receiver()
+def receiver(tls: ssl.SSLContext | None = None):
+    opened = Receiver(tls)
     try:
         yield opened
     finally:

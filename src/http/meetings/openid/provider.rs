@@ -115,15 +115,15 @@ impl Provider {
         Ok(tokens.id_token)
     }
 
-    /// The client, whose first use reads the root certificates of the machine.
+    /// The client, which is created at its first use.
     fn client(&self) -> Result<&Client, ProviderError> {
-        if self.client.get().is_none() {
-            let built = Client::builder().timeout(REQUEST_TIMEOUT).redirect(redirect::Policy::none()).build();
-            let client = built.map_err(|source| ProviderError::Request { url: self.config.issuer.clone(), source })?;
-            // Another login may have set it meanwhile.
-            let _ = self.client.set(client);
+        if let Some(client) = self.client.get() {
+            return Ok(client);
         }
-        Ok(self.client.get_or_init(Client::new))
+        let built = starling_certificates::http_client().timeout(REQUEST_TIMEOUT).redirect(redirect::Policy::none());
+        let client =
+            built.build().map_err(|source| ProviderError::Request { url: self.config.issuer.clone(), source })?;
+        Ok(self.client.get_or_init(|| client))
     }
 }
 
