@@ -1,25 +1,28 @@
-"""Debian systems for tests: systemd as first process in a copy-on-write copy of this machine's root folder; needs root."""
+"""Debian systems for tests: systemd as first process in a copy-on-write copy of this machine's root folder, or of a minimal one; needs root."""
 
 import os
+import platform
+import shlex
 import shutil
 import subprocess
 import tempfile
 from pathlib import Path
 
 import pytest
-from netns import need
+from netns import need, run
 
 from cluster import until
 
 BOOT_S = 60
 COMMAND_S = 200
 # The services of this machine stay off: basic.target has only those of systemd. Kernel settings are read-only, because they would apply
-# to this machine too.
+# to this machine too. Container images have a policy-rc.d, which forbids packages to start services.
 BOOT = """
 exec unshare --mount --pid --fork --kill-child=SIGKILL --uts --ipc --cgroup sh -ec '
   mount --make-rprivate /
-  mount -t overlay overlay -o "lowerdir=/,upperdir=$0/changes,workdir=$0/work" "$0/root"
+  mount -t overlay overlay -o "lowerdir=$1,upperdir=$0/changes,workdir=$0/work" "$0/root"
   cd "$0/root"
+  rm -f usr/sbin/policy-rc.d
   mount -t proc proc proc
   mount --bind proc/sys proc/sys
   mount -o remount,bind,ro proc/sys
@@ -36,15 +39,31 @@ exec unshare --mount --pid --fork --kill-child=SIGKILL --uts --ipc --cgroup sh -
   umount -l /run/before
   mount --make-rshared /
   exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin container=test /lib/systemd/systemd --unit=basic.target
-' "$1"
+' "$1" "$2"
 """
 ENTER_CGROUP = 'echo $$ > "$0/cgroup.procs" && exec "$@"'
+
+
+def minimal_root(root: Path, package: Path) -> Path:
+    """Creates Debian's smallest variant with apt, and systemd to boot it, from the mirror of this machine. apt's cache there has the
+    dependencies of a package file, because the running system reaches no mirror."""
+    if os.geteuid() != 0:
+        pytest.skip("needs root for a system of its own")
+    need("mmdebstrap", "mmdebstrap")
+    release = platform.freedesktop_os_release().get("VERSION_CODENAME", "")
+    mirrors = run("apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian", f"Codename: {release}").stdout.split()
+    if not mirrors:
+        pytest.skip("needs a Debian mirror in apt's configuration")
+    download = f'APT_CONFIG="$MMDEBSTRAP_APT_CONFIG" apt-get install -y -qq --download-only {shlex.quote(str(package))}'
+    options = ("--quiet", "--variant=minbase", "--include=systemd", "--skip=cleanup/apt", f"--customize-hook={download}")
+    run("mmdebstrap", *options, release, str(root), f"deb {mirrors[0]} {release} main")
+    return root
 
 
 class DebianSystem:
     """A running Debian system in a network namespace."""
 
-    def __init__(self, name: str, prefix: tuple[str, ...]) -> None:
+    def __init__(self, name: str, prefix: tuple[str, ...], root: Path = Path("/")) -> None:
         if os.geteuid() != 0:
             pytest.skip("needs root for a system of its own")
         need("systemctl", "systemd")
@@ -61,7 +80,7 @@ class DebianSystem:
         try:
             self.cgroup.mkdir()
             with self.log.open("wb") as log:
-                command = ["sh", "-c", ENTER_CGROUP, self.cgroup, *prefix, "sh", "-c", BOOT, "sh", self.directory]
+                command = ["sh", "-c", ENTER_CGROUP, self.cgroup, *prefix, "sh", "-c", BOOT, "sh", self.directory, root]
                 self.process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
             until("systemd has started", self.has_started, BOOT_S)
         except BaseException:
@@ -83,6 +102,14 @@ class DebianSystem:
         inside = ["nsenter", "--target", str(self.first()), "--mount", "--pid", "--uts", "--ipc", "--net", "--cgroup", *command]
         done = subprocess.run(inside, capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=COMMAND_S, check=False)
         assert not check or done.returncode == 0, f"{' '.join(command)}: {done.stdout}{done.stderr}"
+        return done
+
+    def install(self, package: Path, check: bool = True) -> subprocess.CompletedProcess:
+        """`apt install` of a package file, in any version. It returns when the node accepts sessions."""
+        target = f"/var/tmp/{package.name}"
+        shutil.copy(package, self.path(target))
+        done = self.run("apt-get", "install", "-y", "-q", "--no-install-recommends", "--reinstall", "--allow-downgrades", target, check=False)
+        assert not check or done.returncode == 0, f"{done.stderr}\n{self.run('journalctl', '--no-pager', '-o', 'cat', '-n', '30').stdout}"
         return done
 
     def path(self, path: str) -> Path:

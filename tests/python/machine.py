@@ -20,7 +20,8 @@ for folder in "$@"; do
   mount -t overlay overlay -o "lowerdir=/$folder,upperdir=$memory/$folder/new,workdir=$memory/$folder/work" "/$folder"
 done
 mount -t tmpfs tmpfs /run
-rm -rf /etc/starling /var/lib/starling
+# Container images forbid packages to start services with a policy-rc.d.
+rm -rf /etc/starling /var/lib/starling /usr/sbin/policy-rc.d
 mkdir "$memory/home"
 ln -sf "$memory/systemctl" /usr/bin/systemctl
 exec "$python" "$MANAGER"

@@ -3,9 +3,11 @@
 STARLING_RELEASED is a folder with one folder for each release; each has `starling.xz`, `data.tar.xz`, or both.
 """
 
+import io
 import lzma
 import os
 import shutil
+import subprocess
 import tarfile
 from dataclasses import dataclass
 from pathlib import Path
@@ -15,6 +17,8 @@ from node import ROOT
 
 FOLDER = Path(os.environ.get("STARLING_RELEASED", ROOT.parent / "shared/released"))
 UNPACKED = ROOT / "target/released"
+# The first release with a Debian package and a Helm chart.
+FIRST_PACKAGES = "024fd779"
 
 
 @dataclass(frozen=True)
@@ -50,3 +54,13 @@ def releases_with(file: str) -> list:
         return [pytest.param(Release(folder), id=folder.name) for folder in found]
     reason = f"no release with {file} in {FOLDER} (STARLING_RELEASED names another folder)"
     return [pytest.param(None, id="none", marks=pytest.mark.skip(reason=reason))]
+
+
+def first_packages(to: Path) -> Path:
+    """The folder `deploy` of the first release that had packages, from the history of this repository."""
+    done = subprocess.run(["git", "archive", FIRST_PACKAGES, "deploy", "LICENSE", "node.example.yaml"], cwd=ROOT, capture_output=True, check=False)
+    if done.returncode != 0:
+        pytest.skip(f"needs commit {FIRST_PACKAGES} of this repository")
+    with tarfile.open(fileobj=io.BytesIO(done.stdout)) as archive:
+        archive.extractall(to, filter="data")
+    return to / "deploy"

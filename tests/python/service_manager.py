@@ -111,7 +111,7 @@ def answer(words: list[str], services: dict[str, Service]) -> tuple[int, str]:
         if command == "is-active" and not service.is_active():
             return 3, "inactive\n"
         service.unit()
-    return 0, ""
+    return 0, "enabled\n" if command == "is-enabled" else ""
 
 
 def manage() -> None:

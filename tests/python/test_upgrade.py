@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import os
-import shutil
 import subprocess
 from pathlib import Path
 
@@ -36,14 +35,6 @@ def build(folder: Path, version: str) -> Path:
     environment = {**os.environ, "DPKG_DEB_COMPRESSOR_TYPE": "none", "STARLING_BUILD": version}
     subprocess.run([ROOT / "deploy/debian/build", BINARY, folder], env=environment, check=True, capture_output=True)
     return next(folder.glob(f"*+{version}_*.deb"))
-
-
-def install(machine: DebianSystem, package: Path) -> None:
-    """`apt install` of a package file. It returns when the node accepts sessions."""
-    target = f"/var/tmp/{package.name}"
-    shutil.copy(package, machine.path(target))
-    done = machine.run("apt-get", "install", "-y", "-q", "--no-install-recommends", target, check=False)
-    assert done.returncode == 0, f"{done.stderr}\n{machine.run('journalctl', '--no-pager', '-o', 'cat', '-n', '30').stdout}"
 
 
 async def heard(listeners: list[Participant]) -> None:
@@ -82,7 +73,7 @@ async def test_upgrade_by_apt_drops_no_participant(machines, tmp_path):
         seeds = ", ".join(f'"{each.address}:7946"' for each in machines)
         configuration.write_text(CONFIGURATION.format(key=KEY, secret=SECRET, name=name, cluster_key=cluster_key, seeds=seeds))
         configuration.chmod(0o600)
-        await asyncio.to_thread(install, machine, old)
+        await asyncio.to_thread(machine.install, old)
     nodes = [ExternalNode(f"http://{machine.address}:7880") for machine in machines]
     await until("the nodes see each other", lambda: all(serving(node) == set(names) for node in nodes), JOIN_S)
 
@@ -95,7 +86,7 @@ async def test_upgrade_by_apt_drops_no_participant(machines, tmp_path):
         await speaker.publish_audio()
         await heard(listeners)
         for machine, name in zip(machines, names, strict=True):
-            await asyncio.to_thread(install, machine, new)
+            await asyncio.to_thread(machine.install, new)
             await until(f"all nodes see {name}", lambda: all(serving(node) == set(names) for node in nodes), JOIN_S)
             await heard(listeners)
         assert [NOTICED & set(person.events) for person in people] == [set()] * NODES
