@@ -1,5 +1,6 @@
 """The Helm chart: valid for Kubernetes, and its pods find each other and serve a meeting."""
 
+import asyncio
 import json
 import os
 import shutil
@@ -10,40 +11,38 @@ from pathlib import Path
 
 import pytest
 import yaml
-from livekit import rtc
+from control_plane import TOOLS, program
 from node import BINARY, ROOT, ExternalNode, free_port, token
+from participant import Participant
+from test_webhooks import move
 
-from cluster import get, serving, until
+from cluster import get, rooms, serving, until
 
 CHART = ROOT / "deploy/helm/starling"
 KUBERNETES = "1.34.0"
 KUBECONFORM, SCHEMAS = "v0.8.0", "1.37.0"
-TOOLS = ROOT / "target/kubernetes"
 NODE_PORTS = ("--set", "media.hostNetwork=false,ingress.host=meet.example.org")
-PODS = 2
+ACCOUNT = ("--set", "serviceAccount.create=true,serviceAccount.annotations.role=recordings")
+PODS = 4
+ROOMS = 6
 
 
 def helm(*words: str | Path) -> str:
     """Output of a helm command."""
-    program = shutil.which("helm") or TOOLS / "helm/bin/helm"
-    if not Path(program).exists():
-        if not shutil.which("micromamba"):
-            pytest.skip("needs helm")
-        subprocess.run(["micromamba", "create", "-y", "-q", "-p", TOOLS / "helm", "-c", "conda-forge", "kubernetes-helm"], check=True)
-    done = subprocess.run([program, *words], capture_output=True, text=True, check=False)
+    done = subprocess.run([program("helm", "kubernetes-helm"), *words], capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stderr
     return done.stdout
 
 
 def kubeconform() -> str | Path:
     """Path of the program, which Go builds at the first use."""
-    program = shutil.which("kubeconform") or TOOLS / "kubeconform"
-    if not Path(program).exists():
+    path = shutil.which("kubeconform") or TOOLS / "kubeconform"
+    if not Path(path).exists():
         if not shutil.which("go"):
             pytest.skip("needs kubeconform or go")
         source = f"github.com/yannh/kubeconform/cmd/kubeconform@{KUBECONFORM}"
         subprocess.run(["go", "install", source], check=True, env={**os.environ, "GOBIN": str(TOOLS)})
-    return program
+    return path
 
 
 def schemas() -> Path:
@@ -63,7 +62,7 @@ def schemas() -> Path:
     return folder.parent
 
 
-@pytest.mark.parametrize("settings", [(), NODE_PORTS], ids=["host-network", "node-ports"])
+@pytest.mark.parametrize("settings", [(), NODE_PORTS, ACCOUNT], ids=["host-network", "node-ports", "service-account"])
 def test_chart_is_valid(settings):
     assert "0 chart(s) failed" in helm("lint", "--strict", CHART, *settings)
     manifests = helm("template", "demo", CHART, *settings)
@@ -73,7 +72,28 @@ def test_chart_is_valid(settings):
     assert "Errors: 0, Skipped: 0" in done.stdout
 
 
-async def test_pods_serve_a_meeting(tmp_path, room_name):
+def rendered(kind: str, values: str) -> list[dict]:
+    """Objects of one kind, as `helm template` and Argo CD make them."""
+    return [each for each in yaml.safe_load_all(helm("template", "demo", CHART, "--set", values)) if each["kind"] == kind]
+
+
+@pytest.mark.gate
+def test_values_select_policy_account_and_media_services():
+    accounts = {"replicas=3": None, "serviceAccount=null": None, "serviceAccount.create=true": "demo-starling", "serviceAccount.name=own": "own"}
+    for values, account in accounts.items():
+        (nodes,) = rendered("StatefulSet", values)
+        assert (nodes["spec"]["podManagementPolicy"], nodes["spec"]["template"]["spec"].get("serviceAccountName")) == ("Parallel", account)
+    probe = nodes["spec"]["template"]["spec"]["containers"][0]["readinessProbe"]
+    assert probe["initialDelaySeconds"] >= nodes["spec"]["minReadySeconds"], "Kubernetes 1.30 would restart the next pod at once"
+    assert rendered("ServiceAccount", "serviceAccount.name=own") == []
+    services = rendered("Service", "media.hostNetwork=false,replicas=1,media.minServices=3")
+    assert [each["spec"]["ports"][0]["nodePort"] for each in services if each["spec"].get("type") == "NodePort"] == [32000, 32001, 32002]
+    for values, error in (("podManagementPolicy=parallel", "must be Parallel"), ("serviceAccount.annotations.a=b", "need serviceAccount.create")):
+        with pytest.raises(AssertionError, match=error):
+            rendered("StatefulSet", values)
+
+
+async def test_pods_start_and_stop_at_once_and_meetings_continue(tmp_path, room_name):
     """Each pod's command runs here, with a loopback address in place of the pod's, and folders in place of its volumes."""
     http, gossip, media = (free_port(socket.SOCK_STREAM) for _ in range(3))
     values = f"replicas={PODS},ports.http={http},ports.cluster={gossip},media.firstPort={media},config.rtc.use_external_ip=false"
@@ -93,7 +113,7 @@ async def test_pods_serve_a_meeting(tmp_path, room_name):
     for file in (tmp_path / "keys").iterdir():
         file.chmod(container_mode(pods))
 
-    processes, nodes = [], []
+    processes, nodes, guests = [], [], [Participant() for _ in range(ROOMS)]
     try:
         for number in range(PODS):
             pod, address = f"demo-starling-{number}", f"127.0.0.{number + 1}"
@@ -113,19 +133,32 @@ async def test_pods_serve_a_meeting(tmp_path, room_name):
             environment = {**os.environ, "POD_NAME": pod, "PATH": f"{Path(BINARY).parent}:{os.environ['PATH']}"}
             with (tmp_path / f"{pod}.log").open("wb") as log:
                 processes.append(subprocess.Popen([*command, *local], stdout=log, stderr=log, stdin=subprocess.DEVNULL, env=environment))
-            node = ExternalNode(f"http://{address}:{http}")
-            path = container["readinessProbe"]["httpGet"]["path"]
-            until(f"{pod} is ready", lambda node=node, path=path: is_ready(node, path))
-            nodes.append(node)
-        until("the pods see each other", lambda: serving(nodes[0]) == serving(nodes[1]) == {"demo-starling-0", "demo-starling-1"})
-        room = rtc.Room()
-        await room.connect(f"ws://{nodes[1].address}", token(room_name, "ada"))
-        await room.disconnect()
+            nodes.append(ExternalNode(f"http://{address}:{http}"))
+        path = container["readinessProbe"]["httpGet"]["path"]
+        until("all pods are ready", lambda: all(is_ready(node, path) for node in nodes), 60)
+        until("the pods see each other", lambda: all(len(serving(node)) == PODS for node in nodes), 60)
+        for number, guest in enumerate(guests):
+            await guest.join(f"ws://{nodes[0].address}", token(f"{room_name}-{number}", "ada"), single=True)
+        for number in range(ROOMS):
+            host = f"demo-starling-{1 + number % (PODS - 1)}"
+            if rooms(nodes[0])[f"{room_name}-{number}"]["host"] != host:
+                await asyncio.to_thread(move, nodes[0], f"{room_name}-{number}", host)
+        before = {name: room["sid"] for name, room in rooms(nodes[0]).items()}
+
+        # What `replicas: 1` does.
+        for process in processes[1:]:
+            process.terminate()
+        for process in processes[1:]:
+            await asyncio.to_thread(process.wait, 90)
+        assert {name: room["sid"] for name, room in rooms(nodes[0]).items() if room["host"] == "demo-starling-0"} == before
+        assert [{"reconnecting", "disconnected"} & set(guest.events) for guest in guests] == [set()] * ROOMS
     except BaseException:
         for log in tmp_path.glob("*.log"):
             print(f"{log.name}:\n{log.read_text(errors='replace')[-3000:]}")
         raise
     finally:
+        for guest in guests:
+            await guest.leave()
         for process in processes:
             process.terminate()
         codes = [process.wait(30) for process in processes]

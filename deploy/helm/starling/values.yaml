@@ -1,5 +1,9 @@
 replicas: 3
 
+# Empty = Parallel, or the policy of the existing StatefulSet, which Kubernetes cannot change. `helm template` and Argo CD do not see
+# that one: set OrderedReady there if it has this policy.
+podManagementPolicy: ""
+
 image:
   # Registry and name to which the image of deploy/image/build was pushed.
   repository: starling
@@ -26,6 +30,9 @@ media:
   # false: each pod has a node port, over UDP and TCP: `firstPort` for the first pod, the next number for the second one.
   hostNetwork: true
   firstPort: 32000
+  # Least number of pods with a node port. `helm upgrade` keeps those of draining pods by itself. With `helm template`, Argo CD or
+  # `kubectl scale`, set the highest number of replicas.
+  minServices: 0
 
 ports:
   http: 7880
@@ -48,6 +55,14 @@ ingress:
 storage:
   size: 10Gi
   className: ""
+
+# Identity of the pods, with which they can use a bucket without stored credentials.
+serviceAccount:
+  create: false
+  # Empty = the name of the StatefulSet if the chart creates the account, otherwise the default account of the namespace.
+  name: ""
+  # Of the created account, such as `eks.amazonaws.com/role-arn`.
+  annotations: {}
 
 # Further environment variables, such as the credentials of a bucket.
 env: []

@@ -12,3 +12,49 @@ app.kubernetes.io/instance: {{ .Release.Name }}
 app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
+
+{{/* Kubernetes refuses to change the policy of a StatefulSet, so that an existing one keeps its own. */}}
+{{- define "starling.podManagementPolicy" -}}
+{{- $name := include "starling.name" . }}
+{{- $existing := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "podManagementPolicy" "" }}
+{{- $policy := .Values.podManagementPolicy | default $existing | default "Parallel" }}
+{{- if not (has $policy (list "Parallel" "OrderedReady")) }}
+{{- fail (printf "podManagementPolicy is %q, but must be Parallel, OrderedReady or empty" (toString $policy)) }}
+{{- end }}
+{{- if and $existing (ne $policy $existing) }}
+{{- fail (printf "podManagementPolicy cannot change from %s to %s. First run this, which leaves the pods running: kubectl delete statefulset %s --namespace %s --cascade=orphan" $existing $policy $name .Release.Namespace) }}
+{{- end }}
+{{- $policy }}
+{{- end }}
+
+{{/* Empty for the default account of the namespace. After `--reuse-values`, values that an earlier chart lacked are missing. */}}
+{{- define "starling.serviceAccountName" -}}
+{{- $account := .Values.serviceAccount | default dict }}
+{{- if and $account.annotations (not $account.create) }}
+{{- fail "serviceAccount.annotations need serviceAccount.create=true; annotate an existing account yourself" }}
+{{- end }}
+{{- $account.name | default (ternary (include "starling.name" .) "" (not (empty $account.create))) }}
+{{- end }}
+
+{{/*
+Number of media Services. Helm deletes a Service at once, while its pod drains for up to drainSeconds. So each existing pod keeps its
+Service, until the first upgrade after the pod has ended.
+*/}}
+{{- define "starling.mediaServices" -}}
+{{- $name := include "starling.name" . }}
+{{- $count := 0 }}
+{{- if not .Values.media.hostNetwork }}
+{{- $count = int .Values.replicas }}
+{{- end }}
+{{- $count = max $count (int .Values.media.minServices) }}
+{{- if lookup "v1" "Service" .Release.Namespace (printf "%s-media-0" $name) }}
+{{- range (lookup "v1" "Pod" .Release.Namespace "").items }}
+{{- $number := trimPrefix (printf "%s-" $name) .metadata.name }}
+{{- $isOwn := eq (dig "metadata" "labels" "app.kubernetes.io/instance" "" .) $.Release.Name }}
+{{- if and $isOwn (regexMatch "^[0-9]+$" $number) (not .spec.hostNetwork) }}
+{{- $count = max $count (add1 (atoi $number)) }}
+{{- end }}
+{{- end }}
+{{- end }}
+{{- $count }}
+{{- end }}

@@ -7,6 +7,7 @@ metadata:
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-nodes
+  podManagementPolicy: {{ include "starling.podManagementPolicy" . }}
   # The cluster balances its rooms and stores their replicas again before the next pod restarts.
   minReadySeconds: 10
   selector:
@@ -23,6 +24,9 @@ spec:
       {{- if .Values.media.hostNetwork }}
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
+      {{- end }}
+      {{- with include "starling.serviceAccountName" . }}
+      serviceAccountName: {{ quote . }}
       {{- end }}
       automountServiceAccountToken: false
       enableServiceLinks: false
@@ -90,6 +94,8 @@ spec:
             httpGet:
               path: /ready
               port: http
+            # In place of minReadySeconds, which older versions of Kubernetes, such as 1.30, ignore with the policy Parallel.
+            initialDelaySeconds: 10
             periodSeconds: 2
             timeoutSeconds: 2
           securityContext:

@@ -32,8 +32,7 @@ spec:
       protocol: UDP
     - name: links
       port: {{ .Values.ports.cluster }}
-{{- if not .Values.media.hostNetwork }}
-{{- range $number := until (int .Values.replicas) }}
+{{- range $number := until (include "starling.mediaServices" . | atoi) }}
 {{- $port := add $.Values.media.firstPort $number }}
 ---
 apiVersion: v1
@@ -58,5 +57,4 @@ spec:
     - name: tcp
       port: {{ $port }}
       nodePort: {{ $port }}
-{{- end }}
 {{- end }}
