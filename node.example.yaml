@@ -338,6 +338,9 @@ meetings:
     scopes: [openid, profile, email]
     # Only users with an email address of these domains, such as [example.org]; empty = all.
     domains: []
+    # `domains` also accepts addresses that the provider has not verified, as authentik needs, and personal accounts at Google and
+    # Microsoft. See docs/meetings.md#providers before setting it.
+    trust_email: false
     # Only users with one of these groups in the claim `groups`; empty = all.
     groups: []
   # Sites that may show the meeting page in a frame and control it, such as [https://app.example.org, "https://*.example.com"];

@@ -52,6 +52,8 @@ pub struct OpenId {
     /// Domains of the users' email addresses; empty = all users of the provider.
     #[serde(deserialize_with = "list")]
     pub domains: Vec<String>,
+    /// Whether `domains` also accepts addresses that the provider has not verified, and personal accounts at Google and Microsoft.
+    pub trust_email: bool,
     /// Groups, one of which users need in the claim `groups`; empty = all users of the provider.
     #[serde(deserialize_with = "list")]
     pub groups: Vec<String>,
@@ -66,8 +68,16 @@ impl Default for OpenId {
             client_secret_file: String::new(),
             scopes: ["openid", "profile", "email"].map(str::to_owned).into(),
             domains: Vec::new(),
+            trust_email: false,
             groups: Vec::new(),
         }
+    }
+}
+
+impl OpenId {
+    /// Whether the provider is Google, whose accounts anybody can create with an address at any domain.
+    pub(crate) fn is_google(&self) -> bool {
+        self.issuer.trim_end_matches('/') == "https://accounts.google.com"
     }
 }
 

@@ -1,130 +1,184 @@
-//! Verification of ID tokens (OpenID Connect Core 1.0 §3.1.3.7), and of the domains and groups of their users. Pure.
+//! Verification of ID tokens (OpenID Connect Core 1.0 §3.1.3.7) and of UserInfo responses (§5.3.2). Pure.
 
+use super::claims::UserClaims;
 use crate::config::OpenId;
-use crate::http::meetings::login::MeetingUser;
-use jsonwebtoken::jwk::JwkSet;
-use jsonwebtoken::{Algorithm, DecodingKey, Validation, decode, decode_header};
-use serde::Deserialize;
+use jsonwebtoken::jwk::Jwk;
+use jsonwebtoken::{Algorithm, DecodingKey, Header, Validation, decode, decode_header};
 use serde_json::Value;
 use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
 
-/// Accepted signatures. A provider's public key must never be taken for the secret of an HMAC.
-const ALGORITHMS: [Algorithm; 9] = [
-    Algorithm::RS256,
-    Algorithm::RS384,
-    Algorithm::RS512,
-    Algorithm::PS256,
-    Algorithm::PS384,
-    Algorithm::PS512,
-    Algorithm::ES256,
-    Algorithm::ES384,
-    Algorithm::EdDSA,
-];
-/// Letters of a display name, which is part of a cookie.
-const NAME_LETTERS_MAX: usize = 60;
-
-/// Reason why an ID token gives no login.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum IdTokenError {
-    #[error("the ID token is invalid: {0}")]
-    Invalid(String),
-    #[error("the user {0:?} has no email address of meetings.openid.domains")]
-    Domain(String),
-    #[error("the user {0:?} is in none of meetings.openid.groups")]
-    Group(String),
+/// Reason why an ID token or a UserInfo response is not accepted.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum TokenError {
+    #[error("it is encrypted; remove the encryption key of this client at the provider")]
+    Encrypted,
+    #[error("it is no JWT with a supported signature")]
+    Header(#[source] jsonwebtoken::errors::Error),
+    #[error("the provider has no key with the id {0:?}")]
+    NoKey(String),
+    #[error("it is signed with the client's secret, but meetings.openid.client_secret is empty")]
+    NoSecret,
+    #[error("its signature cannot be verified")]
+    Signature(#[source] jsonwebtoken::errors::Error),
+    #[error("it is not the expected JSON")]
+    Json(#[from] serde_json::Error),
+    #[error("its claim {name} is {found}, not {expected:?}")]
+    Claim { name: &'static str, found: Value, expected: String },
+    #[error("it expired {0} s ago by this machine's clock")]
+    Expired(i64),
+    #[error("its claim exp is no date")]
+    NoExpiry,
+    #[error("its nonce belongs to another login")]
+    Nonce,
+    #[error("its claim sub is empty or longer than 255 bytes")]
+    Subject,
 }
 
-#[derive(Debug, Default, Deserialize)]
-#[serde(default)]
-struct IdClaims {
-    sub: String,
-    exp: f64,
-    nonce: String,
-    /// The client for which the token was issued, if it has several audiences.
-    azp: Option<String>,
-    name: Option<String>,
-    preferred_username: Option<String>,
-    email: Option<String>,
-    email_verified: Option<Value>,
-    /// A list, or a single name.
-    groups: Value,
+/// Verifies what one provider sends to this client.
+pub(super) struct Verifier<'a> {
+    pub(super) config: &'a OpenId,
+    /// The issuer as the provider's metadata spell it.
+    pub(super) issuer: &'a str,
+    pub(super) keys: &'a [Jwk],
 }
 
-/// The user of an ID token.
-///
-/// # Errors
-/// [`IdTokenError`].
-pub(super) fn verify(
-    id_token: &str,
-    keys: &JwkSet,
-    config: &OpenId,
-    issuer: &str,
-    nonce: &str,
-    now_s: i64,
-) -> Result<MeetingUser, IdTokenError> {
-    let claims = signed_claims(id_token, keys, config, issuer)?;
-    let invalid = |text: &str| Err(IdTokenError::Invalid(text.to_owned()));
-    #[expect(clippy::cast_precision_loss, reason = "dates are far below 2^52")]
-    if claims.exp < (now_s - TOKEN_LEEWAY_SECONDS) as f64 {
-        return invalid("it has expired");
-    }
-    if claims.nonce != nonce || nonce.is_empty() {
-        return invalid("it belongs to another login");
-    }
-    if claims.azp.as_ref().is_some_and(|azp| *azp != config.client_id) {
-        return invalid("it was issued for another client");
-    }
-    if claims.sub.is_empty() || claims.sub.len() > 255 {
-        return invalid("the claim sub is empty or longer than 255 bytes");
-    }
-    check_permission(&claims, config)?;
-    let names = [claims.name, claims.preferred_username, claims.email];
-    let name = names.into_iter().flatten().find(|name| !name.trim().is_empty()).unwrap_or_else(|| claims.sub.clone());
-    Ok(MeetingUser { id: claims.sub, name: name.chars().take(NAME_LETTERS_MAX).collect(), by_password: false })
-}
-
-/// Claims of a token with a valid signature, for this client and from this issuer.
-fn signed_claims(id_token: &str, keys: &JwkSet, config: &OpenId, issuer: &str) -> Result<IdClaims, IdTokenError> {
-    let invalid = |error: jsonwebtoken::errors::Error| IdTokenError::Invalid(error.to_string());
-    let header = decode_header(id_token).map_err(invalid)?;
-    if !ALGORITHMS.contains(&header.alg) {
-        return Err(IdTokenError::Invalid(format!("{:?} is no accepted signature", header.alg)));
-    }
-    let mut validation = Validation::new(header.alg);
-    validation.set_audience(&[&config.client_id]);
-    validation.set_issuer(&[issuer]);
-    validation.set_required_spec_claims(&["exp", "iss", "aud"]);
-    // The caller compares the date with its own clock.
-    validation.validate_exp = false;
-    let mut error = IdTokenError::Invalid("the provider has no key with its id".to_owned());
-    for key in &keys.keys {
-        if header.kid.is_some() && key.common.key_id != header.kid {
-            continue;
+impl Verifier<'_> {
+    /// The claims of the ID token for the login with this nonce.
+    ///
+    /// # Errors
+    /// [`TokenError`].
+    pub(super) fn id_token(&self, token: &str, nonce: &str, now_s: i64) -> Result<UserClaims, TokenError> {
+        let claims = self.signed_claims(token)?;
+        self.check_issuer(&claims)?;
+        self.check_audience(&claims)?;
+        if !claims["azp"].is_null() {
+            check_claim(&claims, "azp", &self.config.client_id)?;
         }
-        let decoded = DecodingKey::from_jwk(key).and_then(|key| decode::<IdClaims>(id_token, &key, &validation));
-        match decoded {
-            Ok(decoded) => return Ok(decoded.claims),
-            Err(cause) => error = invalid(cause),
+        #[expect(
+            clippy::cast_possible_truncation,
+            reason = "the cast saturates, and fractions of a second do not matter"
+        )]
+        let age_s = now_s.saturating_sub(claims["exp"].as_f64().ok_or(TokenError::NoExpiry)? as i64);
+        if age_s > TOKEN_LEEWAY_SECONDS {
+            return Err(TokenError::Expired(age_s));
         }
+        if claims["nonce"] != nonce || nonce.is_empty() {
+            return Err(TokenError::Nonce);
+        }
+        let user: UserClaims = serde_json::from_value(claims)?;
+        if user.sub.is_empty() || user.sub.len() > 255 {
+            return Err(TokenError::Subject);
+        }
+        Ok(user)
     }
-    Err(error)
+
+    /// The claims of a UserInfo response, which is JSON or a signed JWT, about the user `sub` of the ID token.
+    ///
+    /// # Errors
+    /// [`TokenError`].
+    pub(super) fn user_info(&self, body: &str, sub: &str) -> Result<UserClaims, TokenError> {
+        let body = body.trim();
+        let claims = if body.starts_with('{') {
+            serde_json::from_str(body)?
+        } else {
+            let claims = self.signed_claims(body)?;
+            // Before its second errata, the standard only recommended these two claims.
+            if !claims["iss"].is_null() {
+                self.check_issuer(&claims)?;
+            }
+            if !claims["aud"].is_null() {
+                self.check_audience(&claims)?;
+            }
+            claims
+        };
+        check_claim(&claims, "sub", sub)?;
+        Ok(serde_json::from_value(claims)?)
+    }
+
+    fn check_issuer(&self, claims: &Value) -> Result<(), TokenError> {
+        // Google documents both spellings.
+        if self.config.is_google() && claims["iss"] == "accounts.google.com" {
+            return Ok(());
+        }
+        check_claim(claims, "iss", self.issuer)
+    }
+
+    fn check_audience(&self, claims: &Value) -> Result<(), TokenError> {
+        let client_id = self.config.client_id.as_str();
+        if claims["aud"].as_array().is_some_and(|audiences| audiences.iter().any(|audience| audience == client_id)) {
+            return Ok(());
+        }
+        check_claim(claims, "aud", client_id)
+    }
+
+    /// The payload of a JWT with a valid signature. Callers check its claims, so that errors can name the values.
+    fn signed_claims(&self, token: &str) -> Result<Value, TokenError> {
+        if token.split('.').count() == 5 {
+            return Err(TokenError::Encrypted);
+        }
+        let header = decode_header(token).map_err(TokenError::Header)?;
+        let mut validation = Validation::new(header.alg);
+        validation.required_spec_claims.clear();
+        (validation.validate_exp, validation.validate_aud) = (false, false);
+        let mut error = TokenError::NoKey(header.kid.clone().unwrap_or_default());
+        for key in self.decoding_keys(&header)? {
+            match decode(token, &key, &validation) {
+                Ok(decoded) => return Ok(decoded.claims),
+                Err(cause) => error = TokenError::Signature(cause),
+            }
+        }
+        Err(error)
+    }
+
+    /// The keys that may have signed a JWT. The key of an HMAC is the client's secret (§10.1), never a published key.
+    fn decoding_keys(&self, header: &Header) -> Result<Vec<DecodingKey>, TokenError> {
+        if matches!(header.alg, Algorithm::HS256 | Algorithm::HS384 | Algorithm::HS512) {
+            let secret = Some(&self.config.client_secret).filter(|secret| !secret.is_empty());
+            return Ok(vec![DecodingKey::from_secret(secret.ok_or(TokenError::NoSecret)?.reveal().as_bytes())]);
+        }
+        let named = self.keys.iter().filter(|key| header.kid.is_none() || key.common.key_id == header.kid);
+        Ok(named.filter_map(|key| DecodingKey::from_jwk(key).ok()).collect())
+    }
 }
 
-fn check_permission(claims: &IdClaims, config: &OpenId) -> Result<(), IdTokenError> {
-    let email = claims.email.as_deref().unwrap_or_default();
-    // Some providers send texts, and some do not have the claim.
-    let is_unverified = matches!(&claims.email_verified, Some(Value::Bool(false)))
-        || claims.email_verified.as_ref().and_then(Value::as_str) == Some("false");
-    let domain = email.rsplit_once('@').map(|(_, domain)| domain).filter(|_| !is_unverified).unwrap_or_default();
-    if !config.domains.is_empty() && !config.domains.iter().any(|allowed| allowed.eq_ignore_ascii_case(domain)) {
-        return Err(IdTokenError::Domain(claims.sub.clone()));
+fn check_claim(claims: &Value, name: &'static str, expected: &str) -> Result<(), TokenError> {
+    if claims[name] == expected {
+        return Ok(());
     }
-    let is_member = |group: &String| match &claims.groups {
-        Value::Array(groups) => groups.iter().any(|other| other.as_str() == Some(group)),
-        other => other.as_str() == Some(group),
-    };
-    if !config.groups.is_empty() && !config.groups.iter().any(is_member) {
-        return Err(IdTokenError::Group(claims.sub.clone()));
+    Err(TokenError::Claim { name, found: claims[name].clone(), expected: expected.to_owned() })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use jsonwebtoken::{EncodingKey, encode};
+    use serde_json::json;
+    use starling_protocol::keys::Secret;
+
+    /// Verifies a token that is signed with the HMAC key `key`, while the provider publishes the key `public`.
+    fn verify(issuer: &str, iss: &str, client_secret: &str, key: &str) -> Result<UserClaims, TokenError> {
+        let client_secret = Secret::new(client_secret);
+        let config = OpenId { issuer: issuer.into(), client_id: "starling".into(), client_secret, ..OpenId::default() };
+        let claims = json!({ "iss": iss, "aud": ["api", "starling"], "exp": 100, "nonce": "n", "sub": "ada" });
+        let token = encode(&Header::default(), &claims, &EncodingKey::from_secret(key.as_bytes())).unwrap();
+        let keys = [serde_json::from_value(json!({ "kty": "oct", "k": "cHVibGlj" })).unwrap()];
+        Verifier { config: &config, issuer, keys: &keys }.id_token(&token, "n", 100)
     }
-    Ok(())
+
+    #[test]
+    fn hmac_is_verified_with_the_client_secret_only() {
+        let issuer = "https://login.example.org";
+        assert_eq!(verify(issuer, issuer, "secret", "secret").unwrap().sub, "ada");
+        assert!(matches!(verify(issuer, issuer, "secret", "public"), Err(TokenError::Signature(_))));
+        assert!(matches!(verify(issuer, issuer, "", ""), Err(TokenError::NoSecret)));
+    }
+
+    #[test]
+    fn only_google_may_leave_out_the_scheme_of_its_issuer() {
+        assert!(verify("https://accounts.google.com", "accounts.google.com", "s", "s").is_ok());
+        for iss in ["accounts.google.com", "login.example.org"] {
+            let result = verify("https://login.example.org", iss, "s", "s");
+            assert!(matches!(result, Err(TokenError::Claim { name: "iss", .. })), "{iss}");
+        }
+    }
 }

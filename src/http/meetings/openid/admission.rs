@@ -1,0 +1,169 @@
+//! The rules of `meetings.openid.domains` and `groups`. Pure.
+
+use super::claims::UserClaims;
+use crate::config::OpenId;
+
+/// Entra ID's tenant of personal Microsoft accounts, which anybody can create with an address at any domain.
+const PERSONAL_MICROSOFT_TENANT: &str = "9188040d-6c67-4c5b-b112-36a304b66dad";
+/// Groups of a refused user that the log names.
+const LOGGED_GROUPS_MAX: usize = 20;
+
+/// Reason why a user whom the provider has identified may not log in.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub(super) enum Denial {
+    #[error("the provider sent no claim email; meetings.openid.scopes needs email, and the account an address")]
+    NoEmail,
+    #[error("the address is at {0:?}, which is not in meetings.openid.domains")]
+    Domain(String),
+    #[error("the claim {0} is false; set meetings.openid.trust_email if users cannot choose their own addresses")]
+    Unverified(&'static str),
+    #[error("Google has not verified the address: the claim email_verified is false")]
+    UnverifiedAtGoogle,
+    #[error("the account is a personal Google account: it has no claim hd")]
+    PersonalGoogleAccount,
+    #[error("the account belongs to the Google Workspace {0:?} (claim hd), which is not in meetings.openid.domains")]
+    HostedDomain(String),
+    #[error("the account is a personal Microsoft account (claim tid)")]
+    PersonalMicrosoftAccount,
+    #[error("the provider sent no claim groups; it may need a further entry in meetings.openid.scopes")]
+    NoGroups,
+    #[error("the user has too many groups for a token; let the provider send only the groups of this application")]
+    DistributedGroups,
+    #[error("none of the user's {count} groups is in meetings.openid.groups: {first:?}")]
+    Groups { count: usize, first: Vec<String> },
+}
+
+/// Whether UserInfo may have a claim that the login needs and the ID token lacks.
+pub(super) fn needs_user_info(claims: &UserClaims, config: &OpenId) -> bool {
+    let lacks_address = claims.email().is_none() || claims.email_verified().is_none() && !config.trust_email;
+    claims.name().is_none()
+        || !config.domains.is_empty() && lacks_address && claims.tenant().is_none()
+        || !config.groups.is_empty() && claims.groups().is_none()
+}
+
+/// Checks the user's domain and groups.
+///
+/// # Errors
+/// [`Denial`].
+pub(super) fn check(claims: &UserClaims, config: &OpenId) -> Result<(), Denial> {
+    if !config.domains.is_empty() {
+        check_domain(claims, config)?;
+    }
+    if !config.groups.is_empty() {
+        check_groups(claims, config)?;
+    }
+    Ok(())
+}
+
+fn check_domain(claims: &UserClaims, config: &OpenId) -> Result<(), Denial> {
+    let is_allowed = |domain: &str| config.domains.iter().any(|allowed| allowed.eq_ignore_ascii_case(domain));
+    let (_, domain) = claims.email().and_then(|email| email.rsplit_once('@')).ok_or(Denial::NoEmail)?;
+    if !is_allowed(domain) {
+        return Err(Denial::Domain(domain.to_owned()));
+    }
+    let is_unverified = claims.email_verified() == Some(false);
+    // No administrator assigns the addresses of Google's accounts, so `trust_email` cannot vouch for unverified ones.
+    if config.is_google() && is_unverified {
+        return Err(Denial::UnverifiedAtGoogle);
+    }
+    if config.trust_email {
+        return Ok(());
+    }
+    if is_unverified {
+        return Err(Denial::Unverified("email_verified"));
+    }
+    // A personal account keeps its verified company address after its owner has left the company.
+    if config.is_google() && !domain.eq_ignore_ascii_case("gmail.com") {
+        let hosted_domain = claims.hosted_domain().ok_or(Denial::PersonalGoogleAccount)?;
+        if !is_allowed(hosted_domain) {
+            return Err(Denial::HostedDomain(hosted_domain.to_owned()));
+        }
+    }
+    // The issuer of Entra ID names one tenant, so the address only selects among the members and guests of that tenant.
+    if claims.tenant() == Some(PERSONAL_MICROSOFT_TENANT) {
+        return Err(Denial::PersonalMicrosoftAccount);
+    }
+    if claims.domain_owner_verified() == Some(false) {
+        return Err(Denial::Unverified("xms_edov"));
+    }
+    Ok(())
+}
+
+fn check_groups(claims: &UserClaims, config: &OpenId) -> Result<(), Denial> {
+    let missing = if claims.has_distributed_groups() { Denial::DistributedGroups } else { Denial::NoGroups };
+    let groups = claims.groups().ok_or(missing)?;
+    if config.groups.iter().any(|allowed| groups.contains(&allowed.as_str())) {
+        return Ok(());
+    }
+    let first = groups.iter().take(LOGGED_GROUPS_MAX).map(|group| (*group).to_owned()).collect();
+    Err(Denial::Groups { count: groups.len(), first })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::{Value, json};
+
+    const GOOGLE: &str = "https://accounts.google.com";
+    const TENANT: &str = "0b1c2d3e-0000-4000-8000-123456789abc";
+
+    fn config(issuer: &str) -> OpenId {
+        let domains = vec!["example.org".into(), "gmail.com".into()];
+        OpenId { issuer: issuer.into(), domains, ..OpenId::default() }
+    }
+
+    /// The result for a user with an address at example.org and these claims.
+    fn result(config: &OpenId, mut claims: Value) -> Result<(), Denial> {
+        claims.as_object_mut().unwrap().entry("email").or_insert_with(|| json!("ada@Example.org"));
+        check(&serde_json::from_value(claims).unwrap(), config)
+    }
+
+    #[test]
+    fn google_account_needs_the_hosted_domain() {
+        for google in [config(GOOGLE), config("https://accounts.google.com/")] {
+            assert_eq!(result(&google, json!({ "email_verified": true })), Err(Denial::PersonalGoogleAccount));
+            assert_eq!(
+                result(&google, json!({ "hd": "example.com" })),
+                Err(Denial::HostedDomain("example.com".into()))
+            );
+            assert_eq!(result(&google, json!({ "email_verified": true, "hd": "example.org" })), Ok(()));
+            assert_eq!(result(&google, json!({ "email_verified": true, "email": "ada@gmail.com" })), Ok(()));
+        }
+        assert_eq!(result(&OpenId { domains: Vec::new(), ..config(GOOGLE) }, json!({})), Ok(()));
+    }
+
+    #[test]
+    fn trusted_personal_google_account_needs_a_verified_address() {
+        let google = OpenId { trust_email: true, ..config(GOOGLE) };
+        assert_eq!(result(&google, json!({ "email_verified": true })), Ok(()));
+        assert_eq!(result(&google, json!({ "email_verified": false })), Err(Denial::UnverifiedAtGoogle));
+    }
+
+    #[test]
+    fn entra_admits_its_tenant_unless_the_domain_is_unverified() {
+        let entra = config(&format!("https://login.microsoftonline.com/{TENANT}/v2.0"));
+        for verified in [Value::Null, json!(true), json!("1")] {
+            assert_eq!(result(&entra, json!({ "tid": TENANT, "xms_edov": verified })), Ok(()));
+        }
+        for verified in [json!(false), json!("0")] {
+            let claims = json!({ "tid": TENANT, "xms_edov": verified });
+            assert_eq!(result(&entra, claims), Err(Denial::Unverified("xms_edov")));
+        }
+        let personal = json!({ "tid": PERSONAL_MICROSOFT_TENANT, "xms_edov": true });
+        assert_eq!(result(&entra, personal), Err(Denial::PersonalMicrosoftAccount));
+    }
+
+    #[test]
+    fn trust_email_admits_unverified_addresses_of_the_domains_only() {
+        let strict = config("https://login.example.org");
+        let trusting = OpenId { trust_email: true, ..strict.clone() };
+        for verified in [json!(false), json!("false"), json!("False"), json!(0)] {
+            let claims = json!({ "email_verified": verified });
+            assert_eq!(result(&strict, claims.clone()), Err(Denial::Unverified("email_verified")));
+            assert_eq!(result(&trusting, claims), Ok(()));
+        }
+        let outsider = json!({ "email": "ada@example.org@example.com" });
+        assert_eq!(result(&trusting, outsider), Err(Denial::Domain("example.com".into())));
+        assert_eq!(result(&trusting, json!({ "email": "example.org" })), Err(Denial::NoEmail));
+    }
+}
