@@ -29,7 +29,7 @@ pub(super) enum Denial {
     NoGroups,
     #[error("the user has too many groups for a token; let the provider send only the groups of this application")]
     DistributedGroups,
-    #[error("none of the user's {count} groups is in meetings.openid.groups: {first:?}")]
+    #[error("the user is in none of meetings.openid.groups, but in {first:?} ({count} in all)")]
     Groups { count: usize, first: Vec<String> },
 }
 
@@ -112,10 +112,14 @@ mod tests {
         OpenId { issuer: issuer.into(), domains, ..OpenId::default() }
     }
 
-    /// The result for a user with an address at example.org and these claims.
-    fn result(config: &OpenId, mut claims: Value) -> Result<(), Denial> {
+    /// A user with an address at example.org and these claims.
+    fn user(mut claims: Value) -> UserClaims {
         claims.as_object_mut().unwrap().entry("email").or_insert_with(|| json!("ada@Example.org"));
-        check(&serde_json::from_value(claims).unwrap(), config)
+        serde_json::from_value(claims).unwrap()
+    }
+
+    fn result(config: &OpenId, claims: Value) -> Result<(), Denial> {
+        check(&user(claims), config)
     }
 
     #[test]

@@ -155,13 +155,17 @@ mod tests {
     use serde_json::json;
     use starling_protocol::keys::Secret;
 
+    fn sign(claims: &Value, key: &str) -> String {
+        encode(&Header::default(), claims, &EncodingKey::from_secret(key.as_bytes())).unwrap()
+    }
+
     /// Verifies a token that is signed with the HMAC key `key`, while the provider publishes the key `public`.
     fn verify(issuer: &str, iss: &str, client_secret: &str, key: &str) -> Result<UserClaims, TokenError> {
         let client_secret = Secret::new(client_secret);
         let config = OpenId { issuer: issuer.into(), client_id: "starling".into(), client_secret, ..OpenId::default() };
         let claims = json!({ "iss": iss, "aud": ["api", "starling"], "exp": 100, "nonce": "n", "sub": "ada" });
-        let token = encode(&Header::default(), &claims, &EncodingKey::from_secret(key.as_bytes())).unwrap();
-        let keys = [serde_json::from_value(json!({ "kty": "oct", "k": "cHVibGlj" })).unwrap()];
+        let token = sign(&claims, key);
+        let keys = [serde_json::from_value(json!({ "kty": "oct", "k": "cHVibGlj" }))?];
         Verifier { config: &config, issuer, keys: &keys }.id_token(&token, "n", 100)
     }
 
