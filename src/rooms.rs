@@ -151,6 +151,8 @@ pub trait RoomBackend: std::fmt::Debug + Send + Sync {
     fn links_withdrawn_until(&self, room: &str) -> i64;
     /// Withdraws meeting links on every node.
     fn withdraw_links(&self, links: Revocation) -> BoxFuture<'_, Result<(), TooManyLinks>>;
+    /// Waits until the withdrawn links are stored.
+    fn store_withdrawn_links(&self) -> BoxFuture<'_, Result<(), Unavailable>>;
     /// Records an event in this node's journal.
     fn record_event(&self, kind: EventKind, facts: EventFacts);
     /// Moves the media of a room to another worker.
@@ -314,6 +316,10 @@ impl RoomBackend for Rooms {
 
     fn withdraw_links(&self, links: Revocation) -> BoxFuture<'_, Result<(), TooManyLinks>> {
         Box::pin(Self::withdraw_links(self, links))
+    }
+
+    fn store_withdrawn_links(&self) -> BoxFuture<'_, Result<(), Unavailable>> {
+        Box::pin(Self::store_withdrawn_links(self))
     }
 
     fn record_event(&self, kind: EventKind, facts: EventFacts) {

@@ -172,6 +172,7 @@ impl EgressService {
             EgressEvent::ResultDelivered { id } => state.result_delivered(&id),
             EgressEvent::SearchFinished { id, is_elsewhere } => state.search_finished(&id, is_elsewhere, now_ns),
             EgressEvent::StatusReceived { id, egress } => state.status_received(&id, egress.map(|egress| *egress)),
+            EgressEvent::CaptureNotDeleted { id } => state.capture_not_deleted(&id),
             EgressEvent::TombstonesNotSent { member } => state.tombstones.not_sent(&member),
             EgressEvent::Replicated { complete } => {
                 self.is_replicating = false;

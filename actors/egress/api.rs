@@ -4,10 +4,10 @@ use crate::actor::{EgressActor, EgressArguments};
 use crate::config::EgressConfig;
 use crate::disk_store::DiskStore;
 use crate::message::{EgressMessage, EgressQuery};
-use crate::node_calls::{call_living_node, call_node, try_call_node};
+use crate::node_calls::{call_living_node, call_node, list_recordings, try_call_node};
 use crate::progress::RecordingWork;
 use crate::recorder::RecorderMessage;
-use crate::shared_store::read_result;
+use crate::shared_store::{delete_objects, read_result};
 use crate::wire::{EgressAnswer, EgressCall};
 use futures_util::future::{join_all, try_join_all};
 use ractor::{Actor, ActorRef, SpawnErr};
@@ -17,7 +17,7 @@ use starling_rooms::{NodeContext, PlanError};
 use starling_runtime::calls::{Unavailable, ask, ask_within};
 use starling_runtime::inspection::{ACTOR_ANSWER_TIMEOUT, InspectedActor};
 use starling_runtime::node_calls::other_nodes;
-use starling_storage::ObjectPart;
+use starling_storage::{ObjectPart, failure};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -136,17 +136,26 @@ impl Egress {
     /// Deletes a recording that has ended, on all living nodes. Others receive a tombstone once they return.
     ///
     /// # Errors
-    /// [`EgressError`] for an unknown recording and one that has not ended.
+    /// [`EgressError`] for an unknown recording and one that has not ended, and if the bucket or a living node has not deleted it. It
+    /// is still listed then.
     pub async fn delete_recording(&self, id: &str) -> Result<(), EgressError> {
         let filter = EgressFilter { id: id.into(), ..EgressFilter::default() };
         let info = self.recordings(&filter).await?.pop().ok_or(EgressError::Unknown)?;
         if info.status() < EgressStatus::EgressComplete {
             return Err(EgressError::Running(info.status().as_str_name()));
         }
-        let call = EgressCall::Delete { id: id.into() };
-        self.answer_call(&self.shared.me, call.clone()).await;
+        if let Some(store) = self.shared.storage.shared() {
+            delete_objects(store, id).await.map_err(|error| failure("delete", id, &error))?;
+        }
+        let (me, call) = (&self.shared.me, EgressCall::Delete { id: id.into() });
+        let own = self.answer_call(me, call.clone()).await;
         let others = other_nodes(&*self.shared.cluster);
-        join_all(others.iter().map(|member| call_node(&self.shared, member, call.clone()))).await;
+        let answers = join_all(others.iter().map(|member| call_living_node(&self.shared, member, call.clone()))).await;
+        for (member, answer) in others.iter().zip(answers).chain([(me, Ok(own))]) {
+            if answer? == EgressAnswer::Failed {
+                return Err(Unavailable::new(format!("node {} cannot delete the files", member.node_id)).into());
+            }
+        }
         Ok(())
     }
 
@@ -157,12 +166,12 @@ impl Egress {
     pub async fn recordings(&self, filter: &EgressFilter) -> Result<Vec<lk::EgressInfo>, Unavailable> {
         let mut found = self.local_recordings().await;
         let others = other_nodes(&*self.shared.cluster);
-        let calls = others.iter().map(|member| call_living_node(&self.shared, member, EgressCall::List));
-        for answer in try_join_all(calls).await? {
-            if let EgressAnswer::List(infos) = answer {
-                found.extend(infos.iter().filter_map(|info| info.read::<lk::EgressInfo>().ok()));
-            }
-        }
+        found.extend(
+            try_join_all(others.iter().map(|member| list_recordings(&self.shared, member)))
+                .await?
+                .into_iter()
+                .flatten(),
+        );
         let mut latest: BTreeMap<String, lk::EgressInfo> = BTreeMap::new();
         for info in found {
             let previous = latest.get(&info.egress_id);

@@ -134,9 +134,9 @@ impl EgressService {
         });
     }
 
-    /// Deletes a recording, or only its segments, from the disk and the shared store. Files that cannot be deleted stay until the node's
-    /// next process tries again.
-    pub(crate) fn delete_files(&self, id: String, is_capture_only: bool) {
+    /// Deletes a recording, or only its segments, from the disk and the shared store. Files that cannot be deleted from the disk stay until
+    /// the node's next process tries again; for the shared store, the next round of the retention does.
+    pub(crate) fn delete_files(&self, id: String, is_capture_only: bool, myself: ActorRef<EgressMessage>) {
         let Some(disk_store) = self.disk_store.clone() else { return };
         let (shared, uploads) = (Arc::clone(&self.shared), Arc::clone(&self.uploads));
         tokio::spawn(async move {
@@ -147,7 +147,9 @@ impl EgressService {
                 Ok(Err(error)) => tracing::warn!(recording = id, %error, "recording not deleted"),
                 Err(error) => tracing::error!(recording = id, %error, "recording not deleted"),
             }
-            shared_store::delete(&shared, &uploads, &disk_store, &id, is_capture_only).await;
+            if !shared_store::delete(&shared, &uploads, &disk_store, &id, is_capture_only).await && is_capture_only {
+                let _ = myself.cast(EgressMessage::Event(EgressEvent::CaptureNotDeleted { id }));
+            }
         });
     }
 

@@ -59,6 +59,8 @@ pub enum EgressEvent {
     SearchFinished { id: String, is_elsewhere: bool },
     /// Latest status of a recording on the other nodes; `None` if none of them has it.
     StatusReceived { id: String, egress: Option<Box<lk::EgressInfo>> },
+    /// Segments of a recording are still in the shared store.
+    CaptureNotDeleted { id: String },
     /// A list of deleted recordings did not reach another node.
     TombstonesNotSent { member: MemberId },
     /// A round of replication is over. `complete`: recordings that the other node has completely, with their `updated_at`.

@@ -4,12 +4,16 @@ use crate::api::Egress;
 use crate::disk_store::{DiskStore, read_part};
 use crate::message::{EgressMessage, EgressQuery, EgressRequest};
 use crate::wire::{EgressAnswer, EgressCall};
+use starling_cluster::limits::BODY_BYTES_MAX;
 use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::ask;
 use std::io;
 use std::path::{Path, PathBuf};
+
+/// Bytes of the recordings in one answer. The rest of a message is for their framing.
+const PAGE_BYTES_MAX: usize = BODY_BYTES_MAX / 16 * 15;
 
 impl Egress {
     /// All recordings of this node, replicas too.
@@ -21,8 +25,9 @@ impl Egress {
     pub async fn answer_call(&self, from: &MemberId, call: EgressCall) -> EgressAnswer {
         match (call, self.disk_store.clone()) {
             // A node without a disk store lists its recordings too: those that it captures for a log node, and those that failed.
-            (EgressCall::List, _) => EgressAnswer::List(self.local_recordings().await.iter().map(Blob::of).collect()),
-            (EgressCall::Delete { id }, _) => self.request(EgressRequest::Delete { id }).await,
+            (EgressCall::List, _) => self.list_after("").await,
+            (EgressCall::ListAfter { id }, _) => self.list_after(&id).await,
+            (EgressCall::Delete { id }, disk_store) => self.delete_here(id, disk_store).await,
             (EgressCall::DeleteAll { ids }, _) => self.request(EgressRequest::DeleteAll { ids }).await,
             (EgressCall::Work, _) => {
                 let work = ask(&self.service, |reply| EgressMessage::Query(EgressQuery::Work { reply })).await;
@@ -65,6 +70,36 @@ impl Egress {
             Some(request) => self.request(request).await,
             None => EgressAnswer::Nothing,
         }
+    }
+
+    /// The recordings of this node whose ids come after `id`, as many as fit into a message.
+    async fn list_after(&self, id: &str) -> EgressAnswer {
+        let (mut page, mut bytes) = (Vec::new(), 0);
+        for recording in self.local_recordings().await.iter().filter(|it| it.egress_id.as_str() > id) {
+            let encoded = Blob::of(recording);
+            bytes += encoded.len();
+            if bytes > PAGE_BYTES_MAX && !page.is_empty() {
+                return EgressAnswer::Page(page);
+            }
+            page.push(encoded);
+        }
+        EgressAnswer::List(page)
+    }
+
+    /// Deletes a recording on this node. The files of one that has ended go first, so that it stays listed if the disk refuses.
+    async fn delete_here(&self, id: String, disk_store: Option<DiskStore>) -> EgressAnswer {
+        let is_over = |it: &lk::EgressInfo| it.egress_id == id && it.status() >= lk::EgressStatus::EgressComplete;
+        if let Some(disk_store) = disk_store
+            && self.local_recordings().await.iter().any(is_over)
+        {
+            let folder_id = id.clone();
+            let deleted = tokio::task::spawn_blocking(move || disk_store.delete(&folder_id)).await;
+            if let Err(error) = deleted.unwrap_or_else(|error| Err(error.into())) {
+                tracing::warn!(recording = id, %error, "recording not deleted");
+                return EgressAnswer::Failed;
+            }
+        }
+        self.request(EgressRequest::Delete { id }).await
     }
 
     /// Passes a request to the service. [`EgressAnswer::Nothing`] if it refuses or does not reply.

@@ -33,6 +33,25 @@ pub(crate) async fn call_living_node(
     Ok(answer.unwrap_or(EgressAnswer::Nothing))
 }
 
+/// All recordings of another node; none once it is dead.
+pub(crate) async fn list_recordings(
+    shared: &NodeContext,
+    member: &MemberId,
+) -> Result<Vec<lk::EgressInfo>, Unavailable> {
+    let (mut found, mut call) = (Vec::<lk::EgressInfo>::new(), EgressCall::List);
+    loop {
+        let (page, has_more) = match call_living_node(shared, member, call).await? {
+            EgressAnswer::Page(page) => (page, true),
+            EgressAnswer::List(rest) => (rest, false),
+            _ => return Ok(found),
+        };
+        let known = found.len();
+        found.extend(page.iter().filter_map(|info| info.read::<lk::EgressInfo>().ok()));
+        let Some(last) = found.last().filter(|_| has_more && found.len() > known) else { return Ok(found) };
+        call = EgressCall::ListAfter { id: last.egress_id.clone() };
+    }
+}
+
 /// The latest status of a recording on the other nodes.
 pub(crate) async fn latest_status(shared: &NodeContext, id: &str) -> Option<lk::EgressInfo> {
     let mut latest: Option<lk::EgressInfo> = None;

@@ -36,8 +36,8 @@ impl EgressService {
                 EgressEffect::Compose { id } => self.compose(id, myself.clone()),
                 EgressEffect::SearchNodes { id } => self.search_nodes(id, myself.clone()),
                 EgressEffect::RequestStatus { id } => self.request_status(id, myself.clone()),
-                EgressEffect::DeleteCapture { id } => self.delete_files(id, true),
-                EgressEffect::DeleteRecording { id } => self.delete_files(id, false),
+                EgressEffect::DeleteCapture { id } => self.delete_files(id, true, myself.clone()),
+                EgressEffect::DeleteRecording { id } => self.delete_files(id, false, myself.clone()),
                 EgressEffect::OfferComposition { id, to } => self.send_recording(
                     id,
                     to,

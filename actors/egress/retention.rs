@@ -60,6 +60,13 @@ impl EgressState {
         self.request_statuses(retention, now_ns);
     }
 
+    /// [`EgressEffect::DeleteCapture`] has failed: the next round repeats it.
+    pub(crate) fn capture_not_deleted(&mut self, id: &str) {
+        if let Some(recording) = self.recordings.get_mut(id) {
+            recording.is_capture_deleted = false;
+        }
+    }
+
     /// Requests the status of replicas and moved recordings from other nodes: this node does not see when they end.
     fn request_statuses(&mut self, retention: &Retention, now_ns: i64) {
         let is_open = |recording: &Recording| {

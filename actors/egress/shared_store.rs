@@ -16,7 +16,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 use std::sync::Mutex;
 use std::sync::atomic::AtomicBool;
-use tokio::io::AsyncWriteExt;
 
 const RECORDINGS: &str = "recordings";
 /// Recordings that are uploaded or read at the same time.
@@ -127,24 +126,24 @@ async fn upload(
 
 async fn upload_file(store: &Store, key: &str, path: &Path) -> Result<(), ObjectError> {
     let unreadable = |source: std::io::Error| ObjectError::Generic { store: "disk", source: source.into() };
-    let mut writer = store.writer(key)?;
+    let mut upload = store.upload(key)?;
     let mut from = 0;
     loop {
         let path = path.to_owned();
         let read = tokio::task::spawn_blocking(move || read_part(&path, from)).await?;
         let (bytes, _) = read.map_err(unreadable)?;
         if bytes.is_empty() {
-            return writer.shutdown().await.map_err(unreadable);
+            return upload.finish().await;
         }
         from += bytes.len() as u64;
         metrics::counter!("starling_storage_copied_bytes_total").increment(bytes.len() as u64);
-        writer.put(bytes.into()).await?;
+        upload.write(bytes.into()).await?;
     }
 }
 
 /// Names and lengths of a recording's objects.
 async fn stored_files(store: &Store, id: &str) -> Result<BTreeMap<String, u64>, ObjectError> {
-    let found = store.list(&format!("{RECORDINGS}/{id}"), usize::MAX).await?;
+    let found = store.list(&format!("{RECORDINGS}/{id}")).await?;
     let name = |key: &str| key.rsplit('/').next().unwrap_or_default().to_owned();
     Ok(found.into_iter().map(|object| (name(&object.key), object.bytes)).collect())
 }
@@ -165,7 +164,8 @@ pub(crate) async fn find_recordings(shared: &NodeContext, ended: &BTreeSet<Strin
     let ids = store.list_folders(RECORDINGS).await;
     let ids = ids.inspect_err(|error| log_failure("list", RECORDINGS, error)).unwrap_or_default();
     let read = ids.into_iter().filter(|id| !ended.contains(id)).map(|id| async move {
-        let found = store.read_all(&status_key(&id)).await.ok().flatten();
+        let found = store.read_all(&status_key(&id)).await;
+        let found = found.inspect_err(|error| log_failure("read", &id, error)).ok().flatten();
         found
             .and_then(|(bytes, _)| serde_json::from_slice::<StoredRecording>(&bytes).ok())
             .filter(|it| it.egress.egress_id == id)
@@ -207,19 +207,27 @@ pub(crate) async fn fetch_missing_segments(
     }
 }
 
-/// Deletes a recording from the shared store, or only its segments.
+/// Deletes all objects of a recording. Its status goes last: as long as that is there, a scan finds what a failure has left.
+pub(crate) async fn delete_objects(store: &Store, id: &str) -> Result<(), ObjectError> {
+    let mut objects = store.list(&format!("{RECORDINGS}/{id}")).await?;
+    let status = objects.extract_if(.., |object| object.key == status_key(id)).collect();
+    store.delete_all(objects).await?;
+    store.delete_all(status).await
+}
+
+/// Deletes a recording from the shared store, or only its segments. Returns whether they are gone.
 pub(crate) async fn delete(
     shared: &NodeContext,
     uploads: &UploadedRecordings,
     disk_store: &DiskStore,
     id: &str,
     is_capture_only: bool,
-) {
-    let Some(store) = shared.storage.shared() else { return };
-    let part = if is_capture_only { "/raw" } else { "" };
-    if let Err(error) = store.delete_folder(&format!("{RECORDINGS}/{id}{part}")).await {
-        log_failure("delete", id, &error);
-    }
+) -> bool {
+    let Some(store) = shared.storage.shared() else { return true };
+    let deleted = match is_capture_only {
+        true => store.delete_folder(&format!("{RECORDINGS}/{id}/raw")).await,
+        false => delete_objects(store, id).await,
+    };
     if !is_capture_only {
         uploads.set(id, None);
     } else if matches!(store.length(&file_key(id, RESULT)).await, Ok(Some(_))) {
@@ -227,6 +235,7 @@ pub(crate) async fn delete(
         let (disk_store, id) = (disk_store.clone(), id.to_owned());
         let _ = tokio::task::spawn_blocking(move || disk_store.delete_result(&id)).await;
     }
+    deleted.inspect_err(|error| log_failure("delete", id, error)).is_ok()
 }
 
 /// Claims the composition of a recording for this node. Returns the living node that has claimed it before. Without a store that creates
@@ -246,7 +255,7 @@ async fn claim(
     is_alive: impl Fn(&MemberId) -> bool,
 ) -> Result<Option<MemberId>, ObjectError> {
     let key = |number: u32| format!("{RECORDINGS}/{id}/claims/{number}");
-    let listed = store.list(&format!("{RECORDINGS}/{id}/claims"), usize::MAX).await?;
+    let listed = store.list(&format!("{RECORDINGS}/{id}/claims")).await?;
     let numbers = listed.iter().filter_map(|claim| claim.key.rsplit('/').next()?.parse::<u32>().ok());
     let mut number = numbers.max().unwrap_or(1);
     while number <= CLAIMS_MAX {

@@ -14,7 +14,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 const RECORDER_FAILURES_MAX: u32 = 5;
 /// The count of failures in a row starts again if the failed recorder had run for longer than this, seconds.
 const FAILURE_STREAK_GAP_S: u32 = 60;
-/// Recordings in memory. Beyond the limit the oldest finished one is dropped until the next start; its files stay.
+/// Recordings in the memory of a node without a disk store. Beyond the limit the oldest finished one is dropped.
 const RECORDINGS_MAX: usize = 10_000;
 /// Time after which the other nodes are asked for a recording whose node is missing, or that this node's previous process was capturing.
 pub(crate) const NODE_LOST_AFTER_NS: i64 = 30_000_000_000;
@@ -30,6 +30,8 @@ pub(crate) struct EgressState {
     pub slots: usize,
     /// Recordings that the node's previous process was capturing, and when other nodes are asked for them.
     orphans: Vec<(i64, String)>,
+    /// With a disk store, only deletion removes a recording: its files would otherwise be neither listed nor deleted in time.
+    has_disk_store: bool,
     pub tombstones: Tombstones,
     pub effects: VecDeque<EgressEffect>,
 }
@@ -57,7 +59,7 @@ impl EgressState {
 
     /// Restores the recordings of the node's previous process.
     pub(crate) fn load(&mut self, recordings: Vec<Recording>, tombstones: Tombstones, now_ns: i64) {
-        self.tombstones = tombstones;
+        (self.tombstones, self.has_disk_store) = (tombstones, true);
         for mut recording in recordings {
             let id = recording.egress.egress_id.clone();
             recording.announced = Some((recording.egress.status(), false));
@@ -310,7 +312,7 @@ impl EgressState {
 
     /// Makes room for one more recording in memory.
     pub(crate) fn evict_oldest(&mut self) {
-        if self.recordings.len() < RECORDINGS_MAX {
+        if self.has_disk_store || self.recordings.len() < RECORDINGS_MAX {
             return;
         }
         let done = self.recordings.iter().filter(|(_, recording)| recording.stage == Stage::Done);

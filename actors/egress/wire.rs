@@ -13,6 +13,8 @@ pub(crate) const PART_BYTES_MAX: usize = 1 << 20;
 pub enum EgressCall {
     /// List all recordings of the node.
     List,
+    /// Continue a list after the last recording of an [`EgressAnswer::Page`].
+    ListAfter { id: String },
     /// List the files of a recording: segments and result.
     Segments { id: String },
     /// Read a file of a recording, beginning at byte `from`.
@@ -67,6 +69,8 @@ pub(crate) enum NodeCall {
 pub enum EgressAnswer {
     /// An encoded `lk::EgressInfo` for each recording.
     List(Vec<Blob>),
+    /// The beginning of a list that is too long for one message, ordered by id. Older nodes cannot read it, nor receive so long a list.
+    Page(Vec<Blob>),
     /// Work of the node, with the recording's id.
     Work(Vec<(String, RecordingWork)>),
     /// Names and lengths of files.
@@ -77,6 +81,8 @@ pub enum EgressAnswer {
     Done,
     /// The recording is not there, the request was refused, or the answer is no.
     Nothing,
+    /// The node's disk has refused a deletion. Older nodes do not read the answer to that request.
+    Failed,
 }
 
 #[cfg(test)]

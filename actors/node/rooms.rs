@@ -253,13 +253,20 @@ impl Rooms {
         self.actors.context.storage.close();
         self.relay.redirect_clients();
         ask(&self.actors.supervisor, |reply| SupervisorMessage::Shutdown { reply }).await;
-        for _ in 0..SHUTDOWN_CHECKS_MAX {
-            if !self.actors.context.has_sessions() && self.actors.context.storage.is_idle() {
-                break;
+        let storage = &self.actors.context.storage;
+        let sessions_and_recorders = async {
+            for _ in 0..SHUTDOWN_CHECKS_MAX {
+                if !self.actors.context.has_sessions() && storage.is_idle() {
+                    break;
+                }
+                tokio::time::sleep(SHUTDOWN_CHECK_INTERVAL).await;
             }
-            tokio::time::sleep(SHUTDOWN_CHECK_INTERVAL).await;
+            self.egress.shutdown().await;
+        };
+        tokio::join!(sessions_and_recorders, storage.abort_uploads());
+        if !storage.is_idle() {
+            tracing::error!("reports of rooms lost: the storage has not accepted them before the node stops");
         }
-        self.egress.shutdown().await;
     }
 
     /// Returns whether another node accepts the rooms that are still here.

@@ -52,4 +52,13 @@ impl Rooms {
     pub async fn withdraw_links(&self, links: Revocation) -> Result<(), TooManyLinks> {
         self.actors().withdraw_links(links).await
     }
+
+    /// Waits until the withdrawn links are stored, so that they survive a restart of all nodes.
+    ///
+    /// # Errors
+    /// [`Unavailable`] if the storage fails.
+    pub async fn store_withdrawn_links(&self) -> Result<(), Unavailable> {
+        let reason = "the withdrawal is not stored yet, so a restart of all nodes would undo it; try again";
+        self.actors().store_withdrawn_links().await.then_some(()).ok_or_else(|| Unavailable::new(reason))
+    }
 }

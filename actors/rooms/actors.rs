@@ -12,7 +12,7 @@ use crate::participant::ParticipantMessage;
 use crate::placement::{PlacementActor, PlacementArguments, PlacementMessage};
 use crate::replication::{ReplicaStoreActor, ReplicaStoreArguments, ReplicaStoreMessage};
 use crate::revocation::state::Revocations;
-use crate::revocation::{self, Revocation, TooManyLinks};
+use crate::revocation::{self, Revocation, TooManyLinks, stored_links};
 use crate::room::RoomMessage;
 use crate::supervisor::{SupervisorActor, SupervisorArguments, SupervisorMessage};
 use crate::webhook;
@@ -132,8 +132,8 @@ impl RoomActors {
         let _ = placement
             .cast(PlacementMessage::Bind { supervisor: supervisor.clone(), replica_store: replica_store.clone() });
         tokio::spawn(media_event_router::run(Arc::clone(&context), events));
-        revocation::stored_links::store_in_time(&context).await;
-        tokio::spawn(revocation::stored_links::keep_stored(Arc::clone(&context)));
+        stored_links::store_in_time(&context, stored_links::START_WAIT).await;
+        tokio::spawn(stored_links::keep_stored(Arc::clone(&context)));
         tokio::spawn(revocation::resend_unacknowledged(Arc::clone(&context)));
         Ok(Self { context, supervisor, placement, replica_store })
     }
@@ -164,6 +164,11 @@ impl RoomActors {
     /// [`TooManyLinks`] if the room or the cluster has too many withdrawn links.
     pub async fn withdraw_links(&self, links: Revocation) -> Result<(), TooManyLinks> {
         revocation::withdraw(&self.context, links).await
+    }
+
+    /// Waits until the withdrawn links are stored; returns false if the storage fails. The node then keeps trying.
+    pub async fn store_withdrawn_links(&self) -> bool {
+        stored_links::store_in_time(&self.context, stored_links::REQUEST_WAIT).await
     }
 
     /// Handles a change of the cluster's members.

@@ -1,12 +1,12 @@
 //! Chat files. Their keys are `uploads/ROOM/ID/NAME`: `ROOM` is a hash of the room's name, and `ID` contains the time of the upload.
 
 use crate::Storage;
-use crate::objects::log_failure;
+use crate::objects::{Listing, log_failure};
 use crate::store::{ObjectInfo, ObjectPart};
+use crate::upload::Upload;
 use bytes::Bytes;
 use futures_util::StreamExt;
 use futures_util::stream::BoxStream;
-use object_store::buffered::BufWriter;
 use sha2::{Digest, Sha256};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
@@ -14,7 +14,6 @@ use starling_runtime::ids::{Ids, is_sid};
 use std::fmt::Write;
 use std::io;
 use std::time::Duration;
-use tokio::io::AsyncWriteExt;
 use tokio::time::timeout;
 
 /// An upload is aborted if no data arrives for this time.
@@ -162,7 +161,9 @@ impl Storage {
             return Err(FileError::NotPermitted);
         }
         let folder = room_folder(&new.room);
-        let files = self.list_objects(&folder).await.objects;
+        let Listing { objects: files, failure } = self.list_objects(&folder).await;
+        // The room's limits need its files. In folders, those of a node that does not answer are on another one too.
+        failure.filter(|_| self.is_shared).map_or(Ok(()), Err)?;
         if files.len() >= FILES_MAX {
             return Err(FileError::TooMany { limit: FILES_MAX });
         }
@@ -178,26 +179,19 @@ impl Storage {
             log_failure("write", &key, error);
             FileError::Storage
         };
-        let mut writer = store.writer(&key).map_err(|error| storage(&error))?;
-        let written = write(&mut writer, body, limits.bytes_max.min(left)).await;
-        let bytes = match written {
-            Ok(bytes) => bytes,
-            Err(UploadError::TooLarge) => {
-                let _ = writer.abort().await;
-                return Err(limits.size_error(left));
-            }
-            Err(UploadError::Interrupted) => {
-                let _ = writer.abort().await;
-                return Err(FileError::Incomplete);
-            }
-            Err(UploadError::Store(error)) => return Err(storage(&error)),
-        };
-        writer.shutdown().await.map_err(|error| storage(&error))?;
+        let mut upload = store.upload(&key).map_err(|error| storage(&error))?;
+        let bytes = write(&mut upload, body, limits.bytes_max.min(left)).await.map_err(|error| match error {
+            UploadError::TooLarge => limits.size_error(left),
+            UploadError::Interrupted => FileError::Incomplete,
+            UploadError::Store(error) => storage(&error),
+        })?;
+        upload.finish().await.map_err(|error| storage(&error))?;
+        self.object_stored(&key, uploaded_ms(&key).unwrap_or(i64::MAX));
         // If this fails, `maintenance` replicates the file later.
         if !self.is_shared
             && let Some(replica_node) = self.replica_node(&key)
         {
-            self.replicate_object(&key, &replica_node).await;
+            self.replicate_object(store, &key, &replica_node).await;
         }
         Ok(ChatFile { id, name, bytes, key })
     }
@@ -220,7 +214,7 @@ impl Storage {
 
     /// Reads a part of a file, beginning at byte `from`, from any node.
     pub async fn read_file(&self, file: &ChatFile, from: u64) -> Option<ObjectPart> {
-        self.read_object(&file.key, from).await
+        self.read_object(&file.key, from).await.ok().flatten()
     }
 }
 
@@ -233,7 +227,7 @@ enum UploadError {
 }
 
 /// Writes the body of an upload; returns its length.
-async fn write(writer: &mut BufWriter, body: &mut FileBody, bytes_max: u64) -> Result<u64, UploadError> {
+async fn write(upload: &mut Upload, body: &mut FileBody, bytes_max: u64) -> Result<u64, UploadError> {
     let mut written = 0;
     while let Some(bytes) = timeout(UPLOAD_IDLE_TIMEOUT, body.next()).await.map_err(|_| UploadError::Interrupted)? {
         let bytes = bytes.map_err(|_| UploadError::Interrupted)?;
@@ -241,7 +235,7 @@ async fn write(writer: &mut BufWriter, body: &mut FileBody, bytes_max: u64) -> R
         if written > bytes_max {
             return Err(UploadError::TooLarge);
         }
-        writer.put(bytes).await.map_err(UploadError::Store)?;
+        upload.write(bytes).await.map_err(UploadError::Store)?;
     }
     Ok(written)
 }

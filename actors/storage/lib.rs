@@ -2,36 +2,48 @@
 //!
 //! - `store`: one object store, either a folder of this node or a bucket that all nodes share
 //! - `s3_client`: the client of a bucket, also on a machine without root certificates
+//! - `conditional`, `upload`: writes that depend on what is stored, and writes in parts
 //! - `objects`: objects of all nodes. Without a shared store, each object is on two nodes
-//! - `maintenance`: background task that replicates objects and deletes old ones
+//! - `maintenance`: background task for `replicas`, and for `retention` with its queue `expiry`
 //! - `probe`: tests whether a shared store creates objects atomically
 //! - `files`, `reports`: the objects' contents
+//! - `report_index`: the reports that ended last; `index_writers` knows whether all nodes keep it
 
+mod conditional;
+mod expiry;
 mod files;
+mod index_writers;
 mod maintenance;
 mod objects;
 mod probe;
+mod replicas;
 mod report;
+mod report_index;
 mod reports;
+mod retention;
 mod s3_client;
 mod store;
+mod upload;
 mod wire;
 
 pub use files::{ChatFile, FileBody, FileError, NewFile, UploadLimits};
 pub use maintenance::RunningRooms;
 pub use object_store::Error as ObjectError;
-pub use objects::{NODE_CALL_TIMEOUT, log_failure};
+pub use objects::{NODE_CALL_TIMEOUT, failure, log_failure};
 pub use report::{Attendance, Report, TrackUse, merge_attendances};
 pub use store::{ObjectInfo, ObjectPart, StorageError, Store};
+pub use upload::Upload;
 pub use wire::{StorageAnswer, StorageCall};
 
+use replicas::Backlog;
+use report_index::ReportIndex;
+use retention::Retention;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::ClusterHandle;
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
-use tokio::sync::Mutex;
 
 /// Settings of a node's storage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -60,17 +72,23 @@ pub enum StorageLocation {
 #[derive(Debug)]
 pub struct Storage {
     uploads: UploadLimits,
-    keep_reports: Duration,
+    file_retention: Retention,
+    report_retention: Retention,
+    index: ReportIndex,
+    /// Objects that were written into this node's folder since the last round of the maintenance.
+    unreplicated: Mutex<Backlog>,
     /// Messaging with other nodes.
     cluster: Arc<dyn ClusterHandle>,
     /// Id of this process of the node.
     me: MemberId,
+    /// Time before this process's first write, milliseconds since the epoch.
+    opened_ms: i64,
     store: Option<Store>,
     is_shared: bool,
     /// Result of [`probe`] on the shared store; unset until the probe has run.
     has_atomic_create: OnceLock<bool>,
     /// Held while a report is read, merged and written: folders have no conditional writes.
-    report_lock: Mutex<()>,
+    report_lock: tokio::sync::Mutex<()>,
     /// Reports that are not written yet.
     pending_reports: AtomicUsize,
     /// Ends [`Storage::maintain`].
@@ -90,10 +108,14 @@ impl Storage {
         let me = cluster.view().borrow().me.clone();
         let (has_atomic_create, report_lock, pending_reports, is_closing) = Default::default();
         Ok(Self {
+            file_retention: Retention::new(files::UPLOADS, uploads.keep),
+            report_retention: Retention::new(reports::REPORTS, keep_reports),
             uploads,
-            keep_reports,
+            index: ReportIndex::default(),
+            unreplicated: Mutex::default(),
             cluster,
             me,
+            opened_ms: starling_runtime::clock::calendar().unix_ms,
             store,
             is_shared,
             has_atomic_create,
@@ -118,8 +140,20 @@ impl Storage {
         self.is_closing.store(true, Ordering::Release);
     }
 
+    /// Aborts running uploads before the node stops.
+    pub async fn abort_uploads(&self) {
+        if let Some(store) = self.store.as_ref() {
+            store.abort_uploads().await;
+        }
+    }
+
     /// Whether all reports are written, so that the node can stop.
     pub fn is_idle(&self) -> bool {
         self.pending_reports.load(Ordering::Acquire) == 0
     }
+}
+
+/// Locks state that stays valid if a holder panics.
+fn locked<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
+    state.lock().unwrap_or_else(PoisonError::into_inner)
 }

@@ -1,8 +1,11 @@
 //! Access to the objects of all nodes: from this node's store, or else from another node.
 
+use crate::files::uploaded_ms;
+use crate::report_index::INDEX;
+use crate::reports::{self, REPORTS};
 use crate::store::{ObjectInfo, ObjectPart};
 use crate::wire::{NodeCall, StorageAnswer, StorageCall};
-use crate::{Storage, Store, reports};
+use crate::{Storage, Store, locked};
 use bytes::{Bytes, BytesMut};
 use futures_util::future::join_all;
 use starling_cluster::member::MemberId;
@@ -10,10 +13,9 @@ use starling_placement::standby;
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::node_calls::{call_living_node, call_node, other_nodes};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::io;
 use std::time::Duration;
-use tokio::io::AsyncWriteExt;
 
 /// Time for another node to answer a request about recordings or objects, with at most 1 MiB of a file.
 pub const NODE_CALL_TIMEOUT: Duration = Duration::from_secs(5);
@@ -22,8 +24,6 @@ pub(crate) const REPLICATION_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Bytes of an object in one answer.
 pub(crate) const PART_BYTES_MAX: usize = 1 << 20;
-/// Objects in one list, 150 bytes each; further ones are left out.
-pub(crate) const OBJECTS_LISTED_MAX: usize = 20_000;
 /// Longest object that [`Storage::read_whole_object`] returns.
 const WHOLE_OBJECT_BYTES_MAX: u64 = 16 << 20;
 
@@ -37,65 +37,92 @@ pub(crate) struct Listing {
 }
 
 impl Storage {
-    /// Lists the objects in a folder. An object on several nodes appears once.
+    /// Lists the chat files in a room's folder, or the newest reports. An object on several nodes appears once, with its earliest time.
     pub(crate) async fn list_objects(&self, folder: &str) -> Listing {
-        let (mut found, mut failure) = (Vec::new(), None);
-        if let Some(store) = self.store.as_ref() {
-            match store.list(folder, OBJECTS_LISTED_MAX).await {
-                Ok(own) => found = own,
-                Err(error) => {
-                    log_failure("list", folder, &error);
-                    failure = Some(Unavailable::new("the storage does not answer"));
-                }
+        let own = async {
+            let Some(store) = self.store.as_ref() else { return Ok(Vec::new()) };
+            self.list_own(store, folder).await
+        };
+        let others = if self.is_shared { Vec::new() } else { other_nodes(&*self.cluster) };
+        let (own, theirs) = tokio::join!(own, join_all(others.iter().map(|node| self.list_at(node, folder))));
+        let mut listing = Listing { objects: BTreeMap::new(), failure: None };
+        for listed in theirs.into_iter().chain([own]) {
+            for object in listed.map_err(|error| listing.failure = Some(error)).unwrap_or_default() {
+                let known = listing.objects.entry(object.key.clone()).or_insert_with(|| object.clone());
+                known.written_ms = known.written_ms.min(object.written_ms);
             }
         }
-        if !self.is_shared {
-            let (others, list) = (other_nodes(&*self.cluster), StorageCall::List { folder: folder.into() });
-            let list = NodeCall::Storage { call: list };
-            for answer in join_all(others.iter().map(|member| call_living_node(&*self.cluster, member, &list))).await {
-                match answer {
-                    Ok(Some(StorageAnswer::Objects(theirs))) => found.extend(theirs),
-                    Ok(_) => {}
-                    Err(error) => failure = Some(error),
-                }
-            }
-        }
-        Listing { objects: found.into_iter().map(|found| (found.key.clone(), found)).collect(), failure }
+        listing
     }
 
-    /// Reads a part of an object, beginning at byte `from`, from any node.
-    pub(crate) async fn read_object(&self, key: &str, from: u64) -> Option<ObjectPart> {
-        if let Some(store) = self.store.as_ref() {
-            match store.read(key, from, PART_BYTES_MAX).await {
-                Ok(Some(part)) => return Some(part),
-                Ok(None) => {}
-                Err(error) => log_failure("read", key, &error),
+    async fn list_own(&self, store: &Store, folder: &str) -> Result<Vec<ObjectInfo>, Unavailable> {
+        if folder == REPORTS {
+            return self.newest_reports(store).await;
+        }
+        store.list(folder).await.map_err(|error| failure("list", folder, &error))
+    }
+
+    async fn list_at(&self, node: &MemberId, folder: &str) -> Result<Vec<ObjectInfo>, Unavailable> {
+        let list = NodeCall::Storage { call: StorageCall::List { folder: folder.into() } };
+        match call_living_node(&*self.cluster, node, &list).await? {
+            Some(StorageAnswer::Objects(objects)) => Ok(objects),
+            Some(StorageAnswer::Failed) => Err(failed_at(node)),
+            _ => Ok(Vec::new()),
+        }
+    }
+
+    /// Reads a part of an object, beginning at byte `from`, from any node. Fails if only a store that does not answer can have it.
+    pub(crate) async fn read_object(&self, key: &str, from: u64) -> Result<Option<ObjectPart>, Unavailable> {
+        let mut result = match self.store.as_ref() {
+            Some(store) => store.read(key, from, PART_BYTES_MAX).await.map_err(|error| failure("read", key, &error)),
+            None => Ok(None),
+        };
+        if self.is_shared || matches!(result, Ok(Some(_))) {
+            return result;
+        }
+        let read = NodeCall::Storage { call: StorageCall::Read { key: key.into(), from } };
+        // Nodes that do not answer at once come last, and are awaited until they answer or die.
+        let mut nodes: VecDeque<_> = other_nodes(&*self.cluster).into_iter().map(|node| (node, false)).collect();
+        while let Some((node, was_silent)) = nodes.pop_front() {
+            let answer = match was_silent {
+                true => call_living_node(&*self.cluster, &node, &read).await,
+                false => Ok(call_node(&*self.cluster, &node, &read, NODE_CALL_TIMEOUT).await),
+            };
+            match answer {
+                Ok(Some(StorageAnswer::Part { bytes, length })) => {
+                    return Ok(Some(ObjectPart { bytes: bytes.bytes(), length }));
+                }
+                Ok(Some(StorageAnswer::Failed)) => result = Err(failed_at(&node)),
+                Ok(None) if !was_silent => nodes.push_back((node, true)),
+                Ok(_) => {}
+                Err(error) => result = Err(error),
             }
         }
-        if self.is_shared {
-            return None;
-        }
-        for member in other_nodes(&*self.cluster) {
-            let read = StorageCall::Read { key: key.into(), from };
-            if let StorageAnswer::Part { bytes, length } = self.call_storage(&member, read).await {
-                return Some(ObjectPart { bytes: bytes.bytes(), length });
-            }
-        }
-        None
+        result
     }
 
     /// Reads a small object completely.
-    pub(crate) async fn read_whole_object(&self, key: &str) -> Option<Bytes> {
+    pub(crate) async fn read_whole_object(&self, key: &str) -> Result<Option<Bytes>, Unavailable> {
         let mut whole = BytesMut::new();
         loop {
-            let part = self.read_object(key, whole.len() as u64).await?;
+            let Some(part) = self.read_object(key, whole.len() as u64).await? else { return Ok(None) };
             whole.extend_from_slice(&part.bytes);
             if whole.len() as u64 >= part.length {
-                return Some(whole.freeze());
+                return Ok(Some(whole.freeze()));
             }
             if part.bytes.is_empty() || part.length > WHOLE_OBJECT_BYTES_MAX {
-                return None;
+                return Ok(None);
             }
+        }
+    }
+
+    /// Has the maintenance replicate an object that is new in this node's folder, and delete it in time. Its retention runs from
+    /// `since_ms`, which a replica has in the past.
+    pub(crate) fn object_stored(&self, key: &str, since_ms: i64) {
+        if !self.is_shared {
+            let retention = if reports::is_report(key) { &self.report_retention } else { &self.file_retention };
+            retention.queue().add((since_ms, key.into()));
+            locked(&self.unreplicated).push(key.into());
         }
     }
 
@@ -117,12 +144,13 @@ impl Storage {
         standby(&self.cluster.view().borrow(), key, &self.me)
     }
 
-    /// Replicates an object to another node; returns whether that node has it.
-    pub(crate) async fn replicate_object(&self, key: &str, replica_node: &MemberId) -> bool {
+    /// Replicates an object to another node; returns whether that node has it, or the object is gone.
+    pub(crate) async fn replicate_object(&self, store: &Store, key: &str, replica_node: &MemberId) -> bool {
         if reports::is_report(key) {
-            return self.replicate_report(key, replica_node).await;
+            return self.replicate_report(store, key, replica_node).await;
         }
-        self.call_storage(replica_node, StorageCall::Copy { key: key.into() }).await == StorageAnswer::Done
+        matches!(store.length(key).await, Ok(None))
+            || self.call_storage(replica_node, StorageCall::Copy { key: key.into() }).await == StorageAnswer::Done
     }
 
     /// Sends a request to another node; [`StorageAnswer::Nothing`] if it does not answer in time.
@@ -134,16 +162,20 @@ impl Storage {
     /// Answers a request of another node.
     pub async fn answer_storage_call(&self, from: &MemberId, call: StorageCall) -> StorageAnswer {
         let Some(store) = self.store.as_ref().filter(|_| !self.is_shared) else {
-            return StorageAnswer::Nothing;
+            // Shows that this node writes no report without an entry in the index.
+            let is_about_index = matches!(call, StorageCall::List { folder } if folder == INDEX);
+            return if is_about_index { StorageAnswer::Objects(Vec::new()) } else { StorageAnswer::Nothing };
         };
         match call {
-            StorageCall::List { folder } => StorageAnswer::Objects(list_or_log(store, &folder).await),
+            StorageCall::List { folder } => {
+                self.list_own(store, &folder).await.map_or(StorageAnswer::Failed, StorageAnswer::Objects)
+            }
             StorageCall::Read { key, from } => match store.read(&key, from, PART_BYTES_MAX).await {
                 Ok(Some(ObjectPart { bytes, length })) => StorageAnswer::Part { bytes: Blob::from(bytes), length },
                 Ok(None) => StorageAnswer::Nothing,
                 Err(error) => {
                     log_failure("read", &key, &error);
-                    StorageAnswer::Nothing
+                    StorageAnswer::Failed
                 }
             },
             StorageCall::Copy { key } => match self.fetch_object(store, from, &key).await {
@@ -155,7 +187,7 @@ impl Storage {
             },
             StorageCall::Report { report } => {
                 let Ok(report) = serde_json::from_slice(&report.bytes()) else { return StorageAnswer::Nothing };
-                self.merge_report(store, report).await.map_or(StorageAnswer::Nothing, |kept| {
+                self.merge_replica(store, report).await.map_or(StorageAnswer::Nothing, |kept| {
                     StorageAnswer::Report(serde_json::to_vec(&kept).unwrap_or_default().into())
                 })
             }
@@ -167,29 +199,36 @@ impl Storage {
         if store.length(key).await?.is_some() {
             return Ok(());
         }
-        let mut writer = store.writer(key)?;
+        let mut upload = store.upload(key)?;
         let mut at = 0;
         loop {
             let read = StorageCall::Read { key: key.into(), from: at };
             let StorageAnswer::Part { bytes, length } = self.call_storage(from, read).await else {
-                writer.abort().await?;
                 return Err(io::Error::new(io::ErrorKind::TimedOut, "the node did not send the object"));
             };
             at += bytes.len() as u64;
-            let is_over = at >= length || bytes.is_empty();
+            if bytes.is_empty() && at < length {
+                return Err(io::ErrorKind::UnexpectedEof.into());
+            }
             metrics::counter!("starling_storage_copied_bytes_total").increment(bytes.len() as u64);
-            writer.put(bytes.bytes()).await?;
-            if is_over {
-                return writer.shutdown().await;
+            upload.write(bytes.bytes()).await?;
+            if at >= length {
+                upload.finish().await?;
+                self.object_stored(key, uploaded_ms(key).unwrap_or(i64::MAX));
+                return Ok(());
             }
         }
     }
 }
 
-/// Lists the objects of a store; none if it fails.
-async fn list_or_log(store: &Store, folder: &str) -> Vec<ObjectInfo> {
-    let listed = store.list(folder, OBJECTS_LISTED_MAX).await;
-    listed.inspect_err(|error| log_failure("list", folder, error)).unwrap_or_default()
+/// Counts and logs a failed operation of this node's store; returns the error for the request that needed it.
+pub fn failure(operation: &'static str, key: &str, error: &dyn std::error::Error) -> Unavailable {
+    log_failure(operation, key, error);
+    Unavailable::new(format!("storage operation failed: {operation}; the log of the node has the cause"))
+}
+
+fn failed_at(node: &MemberId) -> Unavailable {
+    Unavailable::new(format!("the storage of node {} has failed", node.node_id))
 }
 
 /// Counts and logs a failed operation of a store.

@@ -1,6 +1,7 @@
 //! Test whether a store creates objects atomically (a conditional put). Some stores accept the condition, but check it before they write:
 //! then several writers succeed if they come at the same time, which only a test with parallel writers shows.
 
+use crate::conditional::is_not_implemented;
 use crate::store::Store;
 use bytes::Bytes;
 use futures_util::future::join_all;
@@ -20,6 +21,9 @@ pub(crate) enum ProbeError {
     /// The store has another writer's object.
     #[error("the object's content is not that of the writer to which the store reported success")]
     Content,
+    /// The store refuses the condition.
+    #[error("the store does not implement conditional puts")]
+    NotImplemented,
     /// The store has failed, so the probe has no result.
     #[error(transparent)]
     Store(#[from] Error),
@@ -30,6 +34,8 @@ pub(crate) enum ProbeError {
 /// # Errors
 /// [`ProbeError`]: objects of this store cannot serve as locks.
 pub(crate) async fn test_atomic_create(store: &Store, folder: &str) -> Result<(), ProbeError> {
+    // Objects that an interrupted probe has left would let all writers lose.
+    store.delete_folder(folder).await?;
     let mut result = Ok(());
     for number in 0..ROUNDS {
         result = create_at_once(store, &format!("{folder}/{number}")).await;
@@ -48,6 +54,9 @@ async fn create_at_once(store: &Store, key: &str) -> Result<(), ProbeError> {
     let results = join_all((0..WRITERS).map(|writer| store.create(key, content(writer)))).await;
     let mut winners = Vec::new();
     for (writer, created) in results.into_iter().enumerate() {
+        if created.as_ref().is_err_and(is_not_implemented) {
+            return Err(ProbeError::NotImplemented);
+        }
         if created? {
             winners.push(writer);
         }
@@ -125,11 +134,13 @@ mod tests {
         assert!(!store.create("a", "another".into()).await.unwrap(), "writers in sequence see no error");
         let refused = test_atomic_create(&store, "probe").await.unwrap_err().to_string();
         assert_eq!(refused, "the store reported success to 16 of 16 parallel writers that created the same object");
-        assert!(store.list("probe", 9).await.unwrap().is_empty(), "the probe deletes its objects");
+        assert!(store.list("probe").await.unwrap().is_empty(), "the probe deletes its objects");
     }
 
     #[tokio::test]
     async fn store_that_creates_atomically_passes_the_probe() {
-        test_atomic_create(&Store::in_memory(), "probe").await.unwrap();
+        let store = Store::in_memory();
+        store.replace("probe/0", "of a node that crashed".into()).await.unwrap();
+        test_atomic_create(&store, "probe").await.unwrap();
     }
 }

@@ -1,12 +1,13 @@
 //! Reports of rooms that have ended, one object for each room's sid. A room can end twice, on both sides of a network partition; then the
 //! two reports are merged as soon as one node has both.
 
-use crate::objects::log_failure;
+use crate::objects::{failure, log_failure};
 use crate::report::Report;
+use crate::store::ObjectInfo;
 use crate::wire::{StorageAnswer, StorageCall};
 use crate::{Storage, Store};
 use bytes::Bytes;
-use futures_util::{StreamExt, stream};
+use futures_util::future::try_join_all;
 use object_store::Error;
 use starling_cluster::member::MemberId;
 use starling_runtime::calls::Unavailable;
@@ -36,31 +37,22 @@ impl Storage {
     pub async fn reports(&self) -> Result<Vec<Report>, Unavailable> {
         let listing = self.list_objects(REPORTS).await;
         listing.failure.map_or(Ok(()), Err)?;
-        let mut found: Vec<_> = listing.objects.into_values().collect();
-        found.sort_by_key(|found| Reverse(found.written_ms));
-        let reading = found.into_iter().take(LISTED_MAX).map(|found| async move { self.read_report(&found.key).await });
-        let read: Vec<Option<Report>> = stream::iter(reading).buffered(PARALLEL_READS).collect().await;
-        let mut reports: Vec<Report> = read.into_iter().flatten().collect();
-        reports.sort_by_key(|report| Reverse(report.ended_ms));
-        Ok(reports)
+        let read = |key: String| async move { Ok(self.read_whole_object(&key).await?.and_then(|it| parse(&key, &it))) };
+        let newest = read_newest(listing.objects.into_values().collect(), LISTED_MAX, read).await?;
+        Ok(newest.into_iter().map(|(_, report)| report).collect())
     }
 
     /// The report of one room.
     ///
     /// # Errors
-    /// [`Unavailable`] if the report may be in a store or on a node that does not answer.
+    /// [`Unavailable`] if the report is damaged, or may be in a store or on a node that does not answer.
     pub async fn report(&self, sid: &str) -> Result<Option<Report>, Unavailable> {
         if !starling_runtime::ids::is_sid(sid, "RM_") {
             return Ok(None);
         }
-        match self.read_report(&report_key(sid)).await {
-            None => self.list_objects(REPORTS).await.failure.map_or(Ok(None), Err),
-            report => Ok(report),
-        }
-    }
-
-    async fn read_report(&self, key: &str) -> Option<Report> {
-        serde_json::from_slice(&self.read_whole_object(key).await?).ok()
+        let key = report_key(sid);
+        let read = |bytes: Bytes| parse(&key, &bytes).ok_or_else(|| Unavailable::new("the stored report is damaged"));
+        self.read_whole_object(&key).await?.map(read).transpose()
     }
 
     /// Writes the report of a room that has ended, in a background task.
@@ -96,25 +88,26 @@ impl Storage {
             return false;
         };
         let key = report_key(&report.sid);
-        if self.merge_report(store, report).await.is_none() {
+        if self.merge_report(store, report, None).await.is_none() {
             return false;
         }
         // If this fails, `maintenance` replicates the report later.
         if !self.is_shared
             && let Some(to) = self.replica_node(&key)
         {
-            self.replicate_report(&key, &to).await;
+            self.replicate_report(store, &key, &to).await;
         }
         true
     }
 
     /// Sends a report to another node, which merges it with its own and returns the result. Returns whether both nodes have the merged
-    /// report.
-    pub(crate) async fn replicate_report(&self, key: &str, to: &MemberId) -> bool {
-        let (Some(store), Some(report)) = (self.store.as_ref(), self.read_report(key).await) else { return false };
+    /// report, or there is none to send.
+    pub(crate) async fn replicate_report(&self, store: &Store, key: &str, to: &MemberId) -> bool {
+        let Ok(stored) = stored_report(store, key).await else { return false };
+        let Some(report) = stored else { return true };
         match self.send_report(&report, to).await {
             Some(merged) if merged == report => true,
-            Some(merged) => self.merge_report(store, merged).await.is_some(),
+            Some(merged) => self.merge_replica(store, merged).await.is_some(),
             None => false,
         }
     }
@@ -127,37 +120,93 @@ impl Storage {
         }
     }
 
+    /// Merges the report of another node, as [`Self::merge_report`]. Its retention runs from its end; otherwise each copy would renew it.
+    pub(crate) async fn merge_replica(&self, store: &Store, report: Report) -> Option<Report> {
+        let ended_ms = Some(report.ended_ms).filter(|ended_ms| (1..clock::calendar().unix_ms).contains(ended_ms));
+        self.merge_report(store, report, ended_ms).await
+    }
+
     /// Merges a report into the stored one of the same room; returns the result, or `None` if the store has failed.
-    pub(crate) async fn merge_report(&self, store: &Store, report: Report) -> Option<Report> {
+    async fn merge_report(&self, store: &Store, report: Report, since_ms: Option<i64>) -> Option<Report> {
         // Folders have no conditional writes, so the lock protects the report between read and write.
-        let _lock = self.report_lock.lock().await;
+        let _lock = if self.is_shared { None } else { Some(self.report_lock.lock().await) };
         let key = report_key(&report.sid);
-        let merged = merge_into(store, &key, report).await;
-        merged.inspect_err(|error| log_failure("write", &key, error)).ok().flatten()
+        let failed = |error: &Error| log_failure("write", &key, error);
+        self.index_report(store, &report.sid, report.ended_ms).await.inspect_err(failed).ok()?;
+        let (merged, is_written) = merge_into(store, &key, report).await.inspect_err(failed).ok()??;
+        if is_written {
+            if let Some(since_ms) = since_ms
+                && let Err(error) = store.backdate(&key, since_ms.unsigned_abs()).await
+            {
+                log_failure("write", &key, &error);
+            }
+            self.object_stored(&key, since_ms.unwrap_or_else(|| clock::calendar().unix_ms));
+        }
+        Some(merged)
     }
 }
 
-fn report_key(sid: &str) -> String {
+/// Reads the `count` reports that ended last, with their keys, the newest first. No report ends after it is written, so only those
+/// written last are read; but all of them if their times of writing say nothing, as in a bucket that was copied.
+pub(crate) async fn read_newest<F>(
+    mut objects: Vec<ObjectInfo>,
+    count: usize,
+    read: impl Fn(String) -> F + Send + Sync,
+) -> Result<Vec<(String, Report)>, Unavailable>
+where
+    F: Future<Output = Result<Option<Report>, Unavailable>> + Send,
+{
+    objects.sort_by_key(|object| Reverse(object.written_ms));
+    let mut newest: Vec<(String, Report)> = Vec::new();
+    for some in objects.chunks(PARALLEL_READS) {
+        let floor_ms = newest.get(count - 1).map_or(i64::MIN, |(_, report)| report.ended_ms);
+        let keys: Vec<String> = some.iter().filter(|it| it.written_ms > floor_ms).map(|it| it.key.clone()).collect();
+        if keys.is_empty() {
+            break;
+        }
+        let reports = try_join_all(keys.clone().into_iter().map(&read)).await?;
+        newest.extend(keys.into_iter().zip(reports).filter_map(|(key, report)| Some((key, report?))));
+        newest.sort_by_key(|(_, report)| Reverse(report.ended_ms));
+        newest.truncate(count);
+    }
+    Ok(newest)
+}
+
+/// Reads a report from one store; `None` if it is missing or damaged.
+pub(crate) async fn stored_report(store: &Store, key: &str) -> Result<Option<Report>, Unavailable> {
+    let stored = store.read_all(key).await.map_err(|error| failure("read", key, &error))?;
+    Ok(stored.and_then(|(bytes, _)| parse(key, &bytes)))
+}
+
+fn parse(key: &str, bytes: &[u8]) -> Option<Report> {
+    serde_json::from_slice(bytes).inspect_err(|error| log_failure("read", key, error)).ok()
+}
+
+pub(crate) fn report_key(sid: &str) -> String {
     format!("{REPORTS}/{sid}.json")
+}
+
+pub(crate) fn report_sid(key: &str) -> Option<&str> {
+    key.strip_prefix(REPORTS)?.strip_prefix('/')?.strip_suffix(".json").filter(|sid| !sid.contains('/'))
 }
 
 pub(crate) fn is_report(key: &str) -> bool {
     key.starts_with(REPORTS)
 }
 
-/// Creates the report, or merges it into the stored one; returns the result.
-async fn merge_into(store: &Store, key: &str, report: Report) -> Result<Option<Report>, Error> {
-    let mut result = None;
+/// Creates the report, or merges it into the stored one; returns the result, and whether it had to be written.
+async fn merge_into(store: &Store, key: &str, report: Report) -> Result<Option<(Report, bool)>, Error> {
+    let (mut result, mut is_written) = (None, false);
     let merge = |stored: Option<&[u8]>| {
         // An unreadable report is replaced.
         let stored = stored.and_then(|bytes| serde_json::from_slice::<Report>(bytes).ok());
         let combined = stored.clone().map_or_else(|| report.clone(), |stored| stored.join(report.clone()));
         let is_new = stored.as_ref() != Some(&combined);
-        result = Some(combined.clone());
+        (result, is_written) = (Some(combined.clone()), is_written || is_new);
         is_new.then(|| to_json(&combined))
     };
     let is_stored = store.merge(key, merge).await?;
-    Ok(result.filter(|_| is_stored))
+    Ok(result.filter(|_| is_stored).map(|report| (report, is_written)))
 }
 
 fn to_json(report: &Report) -> Bytes {
@@ -175,6 +224,23 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn newest_reports_are_those_that_ended_last() {
+        // Written right after their ends, and all copied later in another order.
+        let cases: [(fn(i64) -> i64, usize); 2] = [(|at| at + 1, 112), (|at| 5_000 - at, 1_000)];
+        for (written_ms, expected_reads) in cases {
+            let objects = (0..1_000).map(|at| ObjectInfo { key: at.to_string(), bytes: 0, written_ms: written_ms(at) });
+            let reads = std::sync::atomic::AtomicUsize::new(0);
+            let read = |key: String| {
+                reads.fetch_add(1, Ordering::Relaxed);
+                std::future::ready(Ok(Some(Report { ended_ms: key.parse().unwrap(), ..Report::default() })))
+            };
+            let newest = read_newest(objects.collect(), 100, read).await.unwrap();
+            assert!(newest.iter().map(|(_, report)| report.ended_ms).eq((900..1_000).rev()));
+            assert_eq!(reads.into_inner(), expected_reads);
+        }
+    }
+
+    #[tokio::test]
     async fn reports_of_parallel_ends_are_merged() {
         let store = Store::in_memory();
         let identities = ["ada", "bob", "eve", "joe", "kim", "lea", "max", "zoe"];
@@ -185,6 +251,6 @@ mod tests {
         let (bytes, _) = store.read_all("reports/a").await.unwrap().unwrap();
         let merged: Report = serde_json::from_slice(&bytes).unwrap();
         assert_eq!(merged.participants.iter().map(|person| person.identity.as_str()).collect::<Vec<_>>(), identities);
-        assert_eq!(store.list("reports", 9).await.unwrap().len(), 1);
+        assert_eq!(store.list("reports").await.unwrap().len(), 1);
     }
 }

@@ -2,22 +2,21 @@
 //! input, except from names that [`super::files`] has sanitized.
 
 use bytes::Bytes;
-use futures_util::{StreamExt, TryStreamExt, stream};
+use futures_util::stream::{self, BoxStream};
+use futures_util::{StreamExt, TryStreamExt};
 use object_store::aws::AmazonS3Builder;
-use object_store::buffered::BufWriter;
 use object_store::limit::LimitStore;
 use object_store::local::LocalFileSystem;
 use object_store::memory::InMemory;
 use object_store::path::Path;
 use object_store::prefix::PrefixStore;
-use object_store::{
-    Error, GetOptions, GetRange, ObjectMeta, ObjectStore, ObjectStoreExt, PutMode, PutOptions, RetryConfig,
-    UpdateVersion,
-};
+use object_store::{Error, GetOptions, GetRange, ObjectMeta, ObjectStore, ObjectStoreExt, RetryConfig, UpdateVersion};
 use serde::{Deserialize, Serialize};
 use std::path::Path as FilePath;
 use std::sync::Arc;
-use std::time::Duration;
+use std::sync::atomic::AtomicBool;
+use std::time::{Duration, SystemTime};
+use tokio::sync::watch;
 
 /// Scheme of a bucket's URL in the configuration.
 const SCHEME: &str = "s3://";
@@ -27,12 +26,6 @@ const REQUESTS_MAX: usize = 64;
 const RETRIES_MAX: usize = 4;
 /// Time from the first attempt to the last one.
 const RETRY_TIME_MAX: Duration = Duration::from_secs(20);
-/// Bytes of one part of an upload. S3 accepts 10,000 parts of at least 5 MiB.
-const PART_BYTES: usize = 8 << 20;
-/// Attempts to merge an object while other nodes write it too.
-const CONFLICTS_MAX: usize = 16;
-/// Parts of one object that are uploaded at the same time.
-const PARTS_MAX: usize = 2;
 
 /// Errors in the configuration of the storage.
 #[derive(Debug, thiserror::Error)]
@@ -72,7 +65,15 @@ pub struct ObjectPart {
 
 /// A folder or a bucket.
 #[derive(Clone, Debug)]
-pub struct Store(Arc<dyn ObjectStore>);
+pub struct Store {
+    pub(crate) objects: Arc<dyn ObjectStore>,
+    /// `None` for a bucket.
+    pub(crate) folder: Option<Arc<FilePath>>,
+    /// Set once the bucket has refused or ignored the condition of a put.
+    pub(crate) uses_plain_puts: Arc<AtomicBool>,
+    /// Each running upload in parts has a receiver.
+    pub(crate) is_stopping: watch::Sender<bool>,
+}
 
 impl Store {
     /// Opens a folder of this node, and creates it if it is missing.
@@ -85,7 +86,7 @@ impl Store {
             .map_err(|source| StorageError::Unusable { place: place(), source: source.into() })?;
         let store = LocalFileSystem::new_with_prefix(folder);
         let store = store.map_err(|source| StorageError::Unusable { place: place(), source: source.into() })?;
-        Ok(Self(Arc::new(store.with_automatic_cleanup(true))))
+        Ok(Self { folder: Some(folder.into()), ..Self::of(store.with_automatic_cleanup(true)) })
     }
 
     /// Opens a bucket, or a prefix of it. Access keys, region and endpoint come from environment variables (`AWS_…`). The bucket is part of
@@ -98,65 +99,26 @@ impl Store {
         let unusable = |source| StorageError::Unusable { place: url.to_owned(), source };
         let prefix = Path::parse(prefix).map_err(|source| unusable(source.into()))?;
         let retries = RetryConfig { max_retries: RETRIES_MAX, retry_timeout: RETRY_TIME_MAX, ..RetryConfig::default() };
+        // Google Cloud Storage has no request that deletes several objects.
         // HTTP is only used if `AWS_ENDPOINT` names such a server.
-        let builder = AmazonS3Builder::from_env().with_bucket_name(bucket).with_allow_http(true).with_retry(retries);
+        let builder = AmazonS3Builder::from_env()
+            .with_disable_bulk_delete(true)
+            .with_bucket_name(bucket)
+            .with_allow_http(true)
+            .with_retry(retries);
         let store = LimitStore::new(crate::s3_client::build(builder).map_err(unusable)?, REQUESTS_MAX);
-        Ok(Self(Arc::new(PrefixStore::new(store, prefix))))
+        Ok(Self::of(PrefixStore::new(store, prefix)))
     }
 
     /// An empty store in memory, for tests.
     #[must_use]
     pub fn in_memory() -> Self {
-        Self(Arc::new(InMemory::new()))
+        Self::of(InMemory::new())
     }
 
-    #[cfg(test)]
     pub(crate) fn of(store: impl ObjectStore) -> Self {
-        Self(Arc::new(store))
-    }
-
-    /// Writes an object unless the key exists; returns whether it did. Reliable only for a store that has passed [`super::probe`].
-    ///
-    /// # Errors
-    /// When the store fails.
-    pub async fn create(&self, key: &str, bytes: Bytes) -> Result<bool, Error> {
-        self.put(key, bytes, PutMode::Create).await
-    }
-
-    /// Replaces a small object by the result of `merge`, which gets the stored bytes, and returns `None` if they may stay. Tries again
-    /// if another node writes at the same time. Returns whether it succeeded.
-    ///
-    /// # Errors
-    /// When the store fails.
-    pub async fn merge(
-        &self,
-        key: &str,
-        mut merge: impl FnMut(Option<&[u8]>) -> Option<Bytes> + Send,
-    ) -> Result<bool, Error> {
-        for _ in 0..CONFLICTS_MAX {
-            let stored = self.read_all(key).await?;
-            let Some(merged) = merge(stored.as_ref().map(|(bytes, _)| bytes.as_ref())) else { return Ok(true) };
-            let is_written = match stored {
-                Some((_, version)) => self.update(key, merged, version).await?,
-                None => self.create(key, merged).await?,
-            };
-            if is_written {
-                return Ok(true);
-            }
-        }
-        Ok(false)
-    }
-
-    /// Replaces an object if it still has this version; returns whether it did.
-    ///
-    /// # Errors
-    /// When the store fails.
-    pub async fn update(&self, key: &str, bytes: Bytes, version: UpdateVersion) -> Result<bool, Error> {
-        match self.put(key, bytes.clone(), PutMode::Update(version)).await {
-            // Folders have no versions. This process is their only writer.
-            Err(Error::NotImplemented { .. }) => self.put(key, bytes, PutMode::Overwrite).await,
-            result => result,
-        }
+        let is_stopping = watch::Sender::new(false);
+        Self { objects: Arc::new(store), folder: None, uses_plain_puts: Arc::default(), is_stopping }
     }
 
     /// Writes an object, and replaces an existing one.
@@ -164,25 +126,14 @@ impl Store {
     /// # Errors
     /// When the store fails.
     pub async fn replace(&self, key: &str, bytes: Bytes) -> Result<(), Error> {
-        self.put(key, bytes, PutMode::Overwrite).await.map(drop)
+        self.objects.put(&Path::parse(key)?, bytes.into()).await.map(drop)
     }
 
-    async fn put(&self, key: &str, bytes: Bytes, mode: PutMode) -> Result<bool, Error> {
-        let options = PutOptions { mode, ..PutOptions::default() };
-        match self.0.put_opts(&Path::parse(key)?, bytes.into(), options).await {
-            Ok(_) => Ok(true),
-            Err(Error::AlreadyExists { .. } | Error::Precondition { .. }) => Ok(false),
-            Err(error) => Err(error),
-        }
-    }
-
-    /// A writer for a large object. The object exists once the writer is shut down.
-    ///
-    /// # Errors
-    /// For an invalid key.
-    pub fn writer(&self, key: &str) -> Result<BufWriter, Error> {
-        let writer = BufWriter::with_capacity(Arc::clone(&self.0), Path::parse(key)?, PART_BYTES);
-        Ok(writer.with_max_concurrency(PARTS_MAX))
+    /// Sets the time of an object's last write, from which its retention runs. Only folders can do that.
+    pub(crate) async fn backdate(&self, key: &str, written_ms: u64) -> std::io::Result<()> {
+        let Some(path) = self.folder.as_ref().map(|folder| folder.join(key)) else { return Ok(()) };
+        let time = SystemTime::UNIX_EPOCH + Duration::from_millis(written_ms);
+        tokio::task::spawn_blocking(move || std::fs::File::open(path)?.set_modified(time)).await?
     }
 
     /// Reads at most `bytes_max` bytes of an object, beginning at byte `from`; `None` if the object does not exist.
@@ -191,7 +142,7 @@ impl Store {
     /// When the store fails.
     pub async fn read(&self, key: &str, from: u64, bytes_max: usize) -> Result<Option<ObjectPart>, Error> {
         let range = GetRange::Bounded(from..from.saturating_add(bytes_max as u64));
-        let found = match self.0.get_opts(&Path::parse(key)?, GetOptions::new().with_range(Some(range))).await {
+        let found = match self.objects.get_opts(&Path::parse(key)?, GetOptions::new().with_range(Some(range))).await {
             Ok(found) => found,
             Err(Error::NotFound { .. }) => return Ok(None),
             // Each kind of store has its own error for a range beyond the end of the object.
@@ -204,12 +155,12 @@ impl Store {
         Ok(Some(ObjectPart { bytes: found.bytes().await?, length }))
     }
 
-    /// Reads a small object completely, with its version for [`Self::update`].
+    /// Reads a small object completely, with its version.
     ///
     /// # Errors
     /// When the store fails.
     pub async fn read_all(&self, key: &str) -> Result<Option<(Bytes, UpdateVersion)>, Error> {
-        let found = match self.0.get(&Path::parse(key)?).await {
+        let found = match self.objects.get(&Path::parse(key)?).await {
             Err(Error::NotFound { .. }) => return Ok(None),
             found => found?,
         };
@@ -222,24 +173,33 @@ impl Store {
     /// # Errors
     /// When the store fails.
     pub async fn length(&self, key: &str) -> Result<Option<u64>, Error> {
-        match self.0.head(&Path::parse(key)?).await {
+        match self.objects.head(&Path::parse(key)?).await {
             Ok(found) => Ok(Some(found.size)),
             Err(Error::NotFound { .. }) => Ok(None),
             Err(error) => Err(error),
         }
     }
 
-    /// Lists at most `count_max` objects in a folder and its subfolders.
+    /// Lists all objects in a small folder and its subfolders.
     ///
     /// # Errors
     /// When the store fails.
-    pub async fn list(&self, folder: &str, count_max: usize) -> Result<Vec<ObjectInfo>, Error> {
-        let listed = self.0.list(Some(&Path::parse(folder)?)).take(count_max).map_ok(|found: ObjectMeta| ObjectInfo {
+    pub async fn list(&self, folder: &str) -> Result<Vec<ObjectInfo>, Error> {
+        self.scan(folder).try_collect().await
+    }
+
+    /// The objects in a folder of any size and in its subfolders, in no particular order.
+    pub(crate) fn scan(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, Error>> {
+        let found = match Path::parse(folder) {
+            Ok(folder) => self.objects.list(Some(&folder)),
+            Err(error) => stream::iter([Err(error.into())]).boxed(),
+        };
+        let info = |found: ObjectMeta| ObjectInfo {
             key: found.location.to_string(),
             bytes: found.size,
             written_ms: found.last_modified.timestamp_millis(),
-        });
-        listed.try_collect().await
+        };
+        found.map_ok(info).boxed()
     }
 
     /// Lists the names of a folder's direct subfolders.
@@ -247,7 +207,7 @@ impl Store {
     /// # Errors
     /// When the store fails.
     pub async fn list_folders(&self, folder: &str) -> Result<Vec<String>, Error> {
-        let listed = self.0.list_with_delimiter(Some(&Path::parse(folder)?)).await?;
+        let listed = self.objects.list_with_delimiter(Some(&Path::parse(folder)?)).await?;
         Ok(listed.common_prefixes.iter().filter_map(|path| path.filename().map(str::to_owned)).collect())
     }
 
@@ -256,7 +216,7 @@ impl Store {
     /// # Errors
     /// When the store fails.
     pub async fn delete(&self, key: &str) -> Result<(), Error> {
-        ignore_missing(self.0.delete(&Path::parse(key)?).await)
+        ignore_missing(self.objects.delete(&Path::parse(key)?).await)
     }
 
     /// Deletes all objects in a folder and its subfolders.
@@ -264,9 +224,16 @@ impl Store {
     /// # Errors
     /// When the store fails.
     pub async fn delete_folder(&self, folder: &str) -> Result<(), Error> {
-        let listed = self.list(folder, usize::MAX).await?;
-        let paths = listed.into_iter().map(|found| Path::parse(found.key).map_err(Error::from));
-        let mut deleted = self.0.delete_stream(stream::iter(paths.collect::<Vec<_>>()).boxed());
+        self.delete_all(self.list(folder).await?).await
+    }
+
+    /// Deletes objects, several at the same time.
+    ///
+    /// # Errors
+    /// When the store fails.
+    pub async fn delete_all(&self, objects: Vec<ObjectInfo>) -> Result<(), Error> {
+        let paths = objects.into_iter().map(|found| Path::parse(found.key).map_err(Error::from));
+        let mut deleted = self.objects.delete_stream(stream::iter(paths.collect::<Vec<_>>()).boxed());
         while let Some(result) = deleted.next().await {
             ignore_missing(result.map(drop))?;
         }
@@ -309,14 +276,14 @@ mod tests {
             assert_eq!((part(0).await.unwrap(), part(3).await.unwrap()), (expected("fir"), expected("st")));
             assert_eq!(part(5).await.unwrap(), expected(""), "end of the object");
             assert_eq!(store.read("a/c", 0, 3).await.unwrap(), None);
-            let listed = store.list("a", 9).await.unwrap();
+            let listed = store.list("a").await.unwrap();
             assert_eq!(
                 listed.iter().map(|found| (found.key.as_str(), found.bytes)).collect::<Vec<_>>(),
                 [("a/b/Übung 1.txt", 5)]
             );
             assert_eq!(store.list_folders("a").await.unwrap(), ["b"]);
             store.delete_folder("a").await.unwrap();
-            assert!(store.list("a", 9).await.unwrap().is_empty());
+            assert!(store.list("a").await.unwrap().is_empty());
             store.delete("a/b/gone").await.unwrap();
         }
         std::fs::remove_dir_all(folder).unwrap();

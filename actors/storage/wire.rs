@@ -7,7 +7,7 @@ use starling_runtime::blob::Blob;
 /// A request to another node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum StorageCall {
-    /// List the objects in a folder.
+    /// List the objects in a folder. For `reports`, the answer has only those that ended last; older nodes list up to 20,000.
     List {
         /// Prefix of the keys.
         folder: String,
@@ -53,8 +53,10 @@ pub enum StorageAnswer {
     Report(Blob),
     /// The replica is stored.
     Done,
-    /// The object does not exist, or the request has failed.
+    /// The object does not exist, or the node has no storage. Older nodes also answer so after a failure.
     Nothing,
+    /// The node's storage has failed. Older nodes cannot read this, and treat the node as silent.
+    Failed,
 }
 
 #[cfg(test)]

@@ -52,10 +52,10 @@ pub(crate) async fn revoke(context: &Arc<NodeContext>, revocations: Vec<Revocati
     };
     // A separate task, so that sending continues when the caller stops waiting.
     let sent = tokio::spawn(send(Arc::clone(context), batches));
-    let _ = timeout(REVOCATION_WAIT, sent).await;
     if withdraws_links {
-        stored_links::store_in_time(context).await;
+        context.revocations.new_links.notify_one();
     }
+    let _ = timeout(REVOCATION_WAIT, sent).await;
 }
 
 /// Withdraws one meeting link of a room, or all of them, on every node.

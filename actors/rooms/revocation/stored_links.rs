@@ -10,22 +10,26 @@ use tokio::time::timeout;
 
 /// Object with the revocations of links, as JSON.
 const KEY: &str = "meetings/withdrawn.json";
-/// Time that a request to withdraw links, and the start of a node, wait for the storage. Then it is tried again later.
-const WAIT: Duration = Duration::from_secs(3);
+/// Time that the start of a node waits for the storage. Then it is tried again later.
+pub(crate) const START_WAIT: Duration = Duration::from_secs(3);
+/// Time that a request to withdraw links waits for the storage: less than the command line waits for its answer.
+pub(crate) const REQUEST_WAIT: Duration = Duration::from_secs(8);
 /// Pause after a failed attempt.
 const RETRY: Duration = Duration::from_secs(5);
 /// Longest pause between two checks whether the node is closing.
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Reads and writes the withdrawn links, or leaves that to [`keep_stored`] if it takes too long.
-pub(crate) async fn store_in_time(context: &Arc<NodeContext>) {
+/// Reads and writes the withdrawn links, or leaves that to [`keep_stored`] if it takes too long. Returns whether they are stored.
+pub(crate) async fn store_in_time(context: &Arc<NodeContext>, wait: Duration) -> bool {
     let attempt = tokio::spawn({
         let context = Arc::clone(context);
         async move { store(&context).await }
     });
-    if !matches!(timeout(WAIT, attempt).await, Ok(Ok(true))) {
+    let is_stored = matches!(timeout(wait, attempt).await, Ok(Ok(true)));
+    if !is_stored {
         context.revocations.new_links.notify_one();
     }
+    is_stored
 }
 
 /// Stores the links that other nodes withdraw, and repeats failed attempts, for as long as this node runs.

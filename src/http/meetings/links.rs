@@ -103,6 +103,8 @@ pub(super) async fn withdraw(
     if let Some(links) = links {
         state.services()?.rooms.withdraw_links(links).await.map_err(Refusal::from)?;
     }
+    // Also for a link that is refused already: this may repeat a request that the storage failed.
+    state.services()?.rooms.store_withdrawn_links().await.map_err(Refusal::from)?;
     tracing::info!(who, room, all = link.is_none(), "meeting links withdrawn");
     Ok(json(StatusCode::OK, &json!({ "done": "withdrawn" })))
 }

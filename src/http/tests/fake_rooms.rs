@@ -384,6 +384,10 @@ impl RoomBackend for FakeRooms {
         Box::pin(async { Ok(()) })
     }
 
+    fn store_withdrawn_links(&self) -> BoxFuture<'_, Result<(), Unavailable>> {
+        Box::pin(async { Ok(()) })
+    }
+
     fn record_event(&self, _: EventKind, facts: EventFacts) {
         self.events.lock().expect("notes").push(facts);
     }
