@@ -108,9 +108,12 @@ def test_package_depends_on_what_it_uses(package):
 @pytest.mark.parametrize(("verb", "state"), [("disable", "disabled"), ("mask", "masked")], ids=["disable", "mask"])
 def test_upgrade_of_the_released_package_leaves_the_unit_off(package, released_package, verb, state):
     with booted() as system:
-        system.install(released_package)
+        # dpkg alone is faster than apt, which reads all package lists of this machine.
+        for file in (released_package, package):
+            shutil.copy(file, system.path("/tmp"))
+        system.run("dpkg", "--force-unsafe-io", "-i", f"/tmp/{released_package.name}")
         system.run("systemctl", verb, "--now", "starling")
-        system.install(package)
+        system.run("dpkg", "--force-unsafe-io", "-i", f"/tmp/{package.name}")
         assert unit(system) == (state, "inactive")
 
 
