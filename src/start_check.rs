@@ -8,6 +8,7 @@ use crate::local_address::machine_addresses;
 use crate::media::MediaConfig;
 use crate::node::StartError;
 use crate::telemetry::log_filter;
+use crate::webhook::is_https;
 use rustix::fs::{Access, access};
 use starling_cluster::identity::{Identity, IdentityError};
 use starling_cluster::member::Role;
@@ -110,11 +111,6 @@ fn data_dir_error(config: &Config) -> Option<IdentityError> {
     }
     let node_id = (!config.node_id.is_empty()).then_some(config.node_id.as_str());
     Identity::check(&folder, node_id).err()
-}
-
-/// Whether a text is a URL with `https`.
-pub(crate) fn is_https(url: &str) -> bool {
-    reqwest::Url::parse(url).is_ok_and(|url| url.scheme() == "https")
 }
 
 /// The error of settings that need HTTPS on a machine without root certificates. A bucket reports its own.

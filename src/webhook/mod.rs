@@ -7,7 +7,7 @@ mod receiver;
 mod send_queue;
 mod signature;
 
-pub(crate) use receiver::{WebhookError, check_webhooks, url_problem};
+pub(crate) use receiver::{WebhookError, check_webhooks, is_https, url_problem};
 
 use crate::config::Webhook;
 use delivery::{DeliveryClient, loggable};

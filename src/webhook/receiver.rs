@@ -1,7 +1,6 @@
 //! Receivers of webhooks: those of the configuration, and those that the request of a recording names for its own events.
 
 use crate::config::{Webhook, WebhookFilter};
-use crate::start_check::is_https;
 use reqwest::Url;
 use starling_certificates::root_certificates;
 use starling_egress::requested_webhooks;
@@ -53,6 +52,11 @@ pub(crate) fn check_webhooks(request: &Request, keys: &KeyRing) -> Result<(), We
         root_certificates().map_err(|error| WebhookError::Roots(error.to_string()))?;
     }
     Ok(())
+}
+
+/// Whether a text is a URL with `https`.
+pub(crate) fn is_https(url: &str) -> bool {
+    Url::parse(url).is_ok_and(|url| url.scheme() == "https")
 }
 
 /// The reason why a configured URL does not work as it is written.
