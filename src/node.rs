@@ -143,6 +143,8 @@ impl Node {
     /// Starts the parts of the node. HTTP starts before the node joins its cluster, so that `/live` succeeds meanwhile.
     async fn start_parts(config: Config, mut inherited: Inherited, store: Option<FdStore>) -> Result<Self, StartError> {
         config.validate()?;
+        // Values that are set before this call are lost, such as the expiry of a stored certificate.
+        let metrics = telemetry::metrics_handle();
         let cluster_keys = cluster::keys(&config)?;
         let identity = identity(&config)?;
         let mut metadata = node_metadata(&config, &identity);
@@ -164,7 +166,6 @@ impl Node {
         let media_config = MediaConfig { https, common_udp_port, turn_requests: requests, ..media_config };
         let media = media::start(&media_config).await?;
         metadata.media = media_addresses(&media.plane);
-        let metrics = telemetry::metrics_handle();
         let (state, sessions_gone) = HttpState::new(&config, media.plane.clone(), metrics);
         let mut rooms_config = rooms_config(&config, state.keys.clone(), &metadata)?;
         state.has_handoff.store(inherited_websockets.len() > 0, Ordering::Release);

@@ -2,6 +2,7 @@
 
 mod buckets;
 mod catalogue;
+mod first_values;
 mod log;
 
 pub use buckets::BUCKETS;
@@ -28,7 +29,7 @@ pub fn metrics_handle() -> Option<PrometheusHandle> {
             let installed = metrics::set_global_recorder(recorder).is_ok();
             if installed {
                 describe();
-                set_first_values();
+                first_values::register();
             }
             installed.then_some(handle)
         })
@@ -43,24 +44,5 @@ fn describe() {
             Kind::Gauge => metrics::describe_gauge!(*name, *meaning),
             Kind::Histogram => metrics::describe_histogram!(*name, *meaning),
         }
-    }
-}
-
-/// Sets the first values, also of the counters that alerts use: Prometheus sees no increase in a counter that appears with
-/// its first event.
-fn set_first_values() {
-    metrics::counter!("starling_drain_ended_total", "result" => "late").increment(0);
-    metrics::counter!("starling_placement_events_total", "event" => "no_capacity").increment(0);
-    metrics::counter!("starling_admin_logins_total", "result" => "limited").increment(0);
-    metrics::counter!("starling_actors_failures_total", "kind" => "room").increment(0);
-    metrics::counter!("starling_actors_failures_total", "kind" => "participant").increment(0);
-    metrics::counter!("starling_media_worker_panics_total").increment(0);
-    metrics::gauge!("starling_node_cordoned").set(0.0);
-    metrics::gauge!("starling_node_info", "version" => crate::VERSION).set(1.0);
-    for (status, direction) in
-        [("success", "request"), ("success", "response"), ("failure", "request"), ("failure", "response")]
-    {
-        metrics::counter!("livekit_node_messages", "type" => "signal", "status" => status, "direction" => direction)
-            .increment(0);
     }
 }
