@@ -41,6 +41,11 @@ tls:
   email: ""
   # Directory of the ACME server that issues the certificate.
   acme_url: https://acme-v02.api.letsencrypt.org/directory
+  # External account binding, which ZeroSSL and Google require: the id of the key, and the key in base64url or a file with it,
+  # to which other users must have no access.
+  eab_key_id: ""
+  eab_hmac_key: ""
+  eab_hmac_key_file: ""
 
 # API keys and their secrets, which sign access tokens. A secret should have at least 32 characters.
 keys: {}

@@ -96,3 +96,37 @@ tests:
             exp_annotations:
               summary: The HTTPS certificate of two expires in 5d 0h 0m 0s
               description: The log of the nodes has the reason why it was not renewed
+  # A certificate of 160 hours is renewed when 80 are left; one of 90 days has no alert before its last ten.
+  - interval: 1m
+    input_series:
+      - {series: 'starling_tls_certificate_expiry_seconds{job="starling", instance="due"}', values: '288000x60'}
+      - {series: 'starling_tls_certificate_lifetime_seconds{job="starling", instance="due"}', values: '576000x60'}
+      - {series: 'starling_tls_certificate_expiry_seconds{job="starling", instance="late"}', values: '90000x60'}
+      - {series: 'starling_tls_certificate_lifetime_seconds{job="starling", instance="late"}', values: '576000x60'}
+      - {series: 'starling_tls_certificate_expiry_seconds{job="starling", instance="long"}', values: '1036800x60'}
+      - {series: 'starling_tls_certificate_lifetime_seconds{job="starling", instance="long"}', values: '7776000x60'}
+    alert_rule_test:
+      - eval_time: 1h
+        alertname: StarlingCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, job: starling, instance: late}
+            exp_annotations:
+              summary: The HTTPS certificate of late expires in 1d 0h 0m 0s
+              description: The log of the nodes has the reason why it was not renewed
+  # The first event of a counter fires its alert, which ends again.
+  - interval: 15s
+    input_series:
+      - {series: 'starling_recorder_write_failures_total{job="starling", instance="two"}', values: '0x10 1x50'}
+      - {series: 'starling_actors_failures_total{job="starling", instance="two", kind="recorder"}', values: '0x10 1x50'}
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: StarlingRecordingNotWritten
+        exp_alerts:
+          - exp_labels: {severity: page, job: starling, instance: two}
+            exp_annotations: {summary: two cannot write recordings to its disk}
+      - {eval_time: 9m, alertname: StarlingRecordingNotWritten, exp_alerts: []}
+      - eval_time: 3m
+        alertname: StarlingActorFailed
+        exp_alerts:
+          - exp_labels: {severity: warning, job: starling, instance: two, kind: recorder}
+            exp_annotations: {summary: An actor or media worker panicked on two}

@@ -82,7 +82,10 @@ groups:
         annotations:
           summary: "Too many failed logins to the admin page of {{ $labels.instance }}"
       - alert: StarlingCertificateExpires
-        expr: starling_tls_certificate_expiry_seconds - time() < 10 * 86400
+        # Less than ten days and a quarter of the validity are left. Nodes renew their certificate before that.
+        expr: >-
+          starling_tls_certificate_expiry_seconds - time() < 10 * 86400
+          unless starling_tls_certificate_expiry_seconds - time() > starling_tls_certificate_lifetime_seconds / 4
         for: 1h
         labels: {severity: warning}
         annotations:

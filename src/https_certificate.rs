@@ -41,6 +41,7 @@ impl HttpsCertificate {
             challenges: challenges.into_iter().filter(|(port, _)| *port != 0).map(|(_, kind)| kind).collect(),
             email: tls.email.clone(),
             url: tls.acme_url.clone(),
+            external_account: tls.external_account(),
         };
         let issuer = (!tls.domain.is_empty())
             .then(|| Issuer::new(settings(), node_id.clone(), data_dir(config), certificates.clone()));

@@ -52,6 +52,7 @@ fn differences(running: &Config, new: &Config) -> BTreeSet<String> {
         ("meetings.users", running.meetings.users != new.meetings.users),
         ("meetings.openid", running.meetings.openid != new.meetings.openid),
         ("cluster.key", running.cluster.key != new.cluster.key),
+        ("tls.eab_hmac_key", running.tls.eab_hmac_key != new.tls.eab_hmac_key),
         ("prometheus.password", running.prometheus.password != new.prometheus.password),
         ("rtc.turn_servers", running.rtc.turn_servers != new.rtc.turn_servers),
     ];
@@ -115,8 +116,8 @@ mod tests {
         let user = |hash| vec![User { name: "ada".into(), password_hash: Secret::new(hash), ..User::default() }];
         let running = Config::default();
         let mut new = running.clone();
-        (new.cluster.key, new.prometheus.password) = (secret(), secret());
-        assert_eq!(names(&differences(&running, &new)), ["cluster.key", "prometheus.password"]);
+        (new.cluster.key, new.prometheus.password, new.tls.eab_hmac_key) = (secret(), secret(), secret());
+        assert_eq!(names(&differences(&running, &new)), ["cluster.key", "prometheus.password", "tls.eab_hmac_key"]);
         let (mut running, mut new) = (Config::default(), Config::default());
         (running.admin.users, new.admin.users) = (user("one"), user("two"));
         running.rtc.turn_servers = vec![TurnServer { credential: secret(), ..TurnServer::default() }];

@@ -1,13 +1,13 @@
 //! Orders a certificate from an ACME server (RFC 8555).
 
+use crate::account::{Accounts, ExternalAccount};
 use crate::state::ChallengeKind;
-use crate::store::Store;
 use crate::wire::{Challenge, PemCertificate};
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use instant_acme::{
-    Account, AuthorizationStatus, BodyWrapper, BytesResponse, ChallengeType, Error as AcmeError, HttpClient,
-    Identifier, NewAccount, NewOrder, Order, OrderStatus, RetryPolicy,
+    Account, AuthorizationStatus, BodyWrapper, BytesResponse, CertificateIdentifier, ChallengeType, Error as AcmeError,
+    HttpClient, Identifier, NewOrder, Order, OrderStatus, RetryPolicy,
 };
 use rcgen::{CertificateParams, DistinguishedName, KeyPair};
 use std::pin::Pin;
@@ -32,6 +32,8 @@ pub struct AcmeSettings {
     pub email: String,
     /// Directory of the ACME server.
     pub url: String,
+    /// Key for servers that require external account binding.
+    pub external_account: Option<ExternalAccount>,
 }
 
 /// Gives a challenge to all nodes.
@@ -46,31 +48,34 @@ pub(crate) enum OrderError {
     Client(#[from] reqwest::Error),
     #[error("cannot create a signing request")]
     Request(#[from] rcgen::Error),
-    #[error("the server does not offer the {0:?} challenge for {1}")]
-    NoChallenge(ChallengeKind, String),
+    #[error("the server creates no account")]
+    Account(#[source] AcmeError),
+    #[error("the server offers none of the challenges {0:?} for {1}")]
+    NoChallenge(Vec<ChallengeKind>, String),
     #[error("the server refuses the order without a reason")]
     Invalid,
     #[error("{domain} could not be verified: {problem}")]
     Refused { domain: String, problem: String },
 }
 
-/// Orders a certificate. `publish` gives each challenge to all nodes before the server sends it.
+/// Orders a certificate, as the successor of `replaces`. `publish` gives each challenge to all nodes before the server sends
+/// it. `kind` becomes another challenge of the settings if the server does not offer this one.
 pub(crate) async fn order(
     settings: &AcmeSettings,
-    store: &Store,
-    kind: ChallengeKind,
+    accounts: &Accounts,
+    replaces: Option<CertificateIdentifier<'_>>,
+    kind: &mut ChallengeKind,
     publish: Publish<'_>,
 ) -> Result<PemCertificate, OrderError> {
     let names: Vec<Identifier> = settings.domains.iter().cloned().map(Identifier::Dns).collect();
-    let new = NewOrder::new(&names);
-    let mut order = match account(settings, store).await?.new_order(&new).await {
+    let mut order = match new_order(&account(accounts).await?, &names, replaces).await {
         Err(AcmeError::Api(problem)) if problem.r#type.as_deref() == Some(UNKNOWN_ACCOUNT) => {
-            store.remove_account();
-            account(settings, store).await?.new_order(&new).await?
+            accounts.remove();
+            new_order(&account(accounts).await?, &names, None).await?
         }
         order => order?,
     };
-    start_challenges(&mut order, kind, publish).await?;
+    start_challenges(&mut order, kind, &settings.challenges, publish).await?;
     let retries = RetryPolicy::default().timeout(VERIFICATION_TIMEOUT);
     let status = order.poll_ready(&retries).await;
     if !matches!(status, Ok(OrderStatus::Ready)) {
@@ -86,23 +91,57 @@ pub(crate) async fn order(
     Ok(PemCertificate(format!("{}{chain}", key.serialize_pem())))
 }
 
-/// The stored account, or a new one.
-async fn account(settings: &AcmeSettings, store: &Store) -> Result<Account, OrderError> {
-    let client = Client(crate::http_client().timeout(REQUEST_TIMEOUT).build()?);
-    let builder = Account::builder_with_http(Box::new(client));
-    if let Some(credentials) = store.account(&settings.url, &settings.email) {
-        return Ok(builder.from_credentials(credentials).await?);
+/// Client for requests to the ACME server.
+pub(crate) fn client() -> reqwest::Result<reqwest::Client> {
+    crate::http_client().timeout(REQUEST_TIMEOUT).build()
+}
+
+/// The node's account, or a new one.
+async fn account(accounts: &Accounts) -> Result<Account, OrderError> {
+    let is_new = accounts.record().is_none();
+    accounts.open(Account::builder_with_http(Box::new(Client(client()?)))).await.map_err(|error| match error {
+        AcmeError::Api(_) if is_new => OrderError::Account(error),
+        _ => OrderError::Acme(error),
+    })
+}
+
+/// Creates an order. Servers refuse `replaces` with errors of many types, for example if another account has ordered the
+/// certificate, or an earlier order has named it. So any failure is followed by an order without it.
+async fn new_order(
+    account: &Account,
+    names: &[Identifier],
+    replaces: Option<CertificateIdentifier<'_>>,
+) -> Result<Order, AcmeError> {
+    if let Some(replaces) = replaces {
+        match account.new_order(&NewOrder::new(names).replaces(replaces)).await {
+            Ok(order) => return Ok(order),
+            Err(AcmeError::Unsupported(_)) => {}
+            Err(error) => tracing::info!(%error, "the order of a replacement has failed; ordering a new certificate"),
+        }
     }
-    let contact = format!("mailto:{}", settings.email);
-    let contact: &[&str] = if settings.email.is_empty() { &[] } else { &[&contact] };
-    let new = NewAccount { contact, terms_of_service_agreed: true, only_return_existing: false };
-    let (account, credentials) = builder.create(&new, settings.url.clone(), None).await?;
-    store.save_account(&settings.url, &settings.email, credentials);
-    Ok(account)
+    account.new_order(&NewOrder::new(names)).await
+}
+
+/// Text of an error and of its causes.
+pub(crate) fn with_causes(error: &dyn std::error::Error) -> String {
+    let causes = std::iter::successors(error.source(), |cause| cause.source());
+    causes.fold(error.to_string(), |text, cause| format!("{text}: {cause}"))
+}
+
+const fn challenge_type(kind: ChallengeKind) -> ChallengeType {
+    match kind {
+        ChallengeKind::TlsAlpn => ChallengeType::TlsAlpn01,
+        ChallengeKind::Http => ChallengeType::Http01,
+    }
 }
 
 /// Publishes the challenges of all domains that are not verified yet, and has the server send them.
-async fn start_challenges(order: &mut Order, kind: ChallengeKind, publish: Publish<'_>) -> Result<(), OrderError> {
+async fn start_challenges(
+    order: &mut Order,
+    kind: &mut ChallengeKind,
+    usable: &[ChallengeKind],
+    publish: Publish<'_>,
+) -> Result<(), OrderError> {
     let mut authorizations = order.authorizations();
     while let Some(authorization) = authorizations.next().await {
         let mut authorization = authorization?;
@@ -110,12 +149,11 @@ async fn start_challenges(order: &mut Order, kind: ChallengeKind, publish: Publi
             continue;
         }
         let domain = authorization.identifier().to_string();
-        let acme_type = match kind {
-            ChallengeKind::TlsAlpn => ChallengeType::TlsAlpn01,
-            ChallengeKind::Http => ChallengeType::Http01,
-        };
-        let mut challenge =
-            authorization.challenge(acme_type).ok_or_else(|| OrderError::NoChallenge(kind, domain.clone()))?;
+        let is_offered =
+            |kind: &ChallengeKind| authorization.challenges.iter().any(|offer| offer.r#type == challenge_type(*kind));
+        *kind = [*kind].into_iter().chain(usable.iter().copied()).find(is_offered).unwrap_or(*kind);
+        let missing = || OrderError::NoChallenge(usable.to_vec(), domain.clone());
+        let mut challenge = authorization.challenge(challenge_type(*kind)).ok_or_else(missing)?;
         let key_authorization = challenge.key_authorization().as_str().to_owned();
         publish(Challenge { domain, token: challenge.token.clone(), key_authorization }).await;
         challenge.set_ready().await?;

@@ -1,14 +1,17 @@
 //! A certificate with its issuers and private key, as PEM files have them.
 
+use crate::renewal::Issued;
+use instant_acme::CertificateIdentifier;
+use sha2::{Digest as _, Sha256};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio_rustls::rustls::crypto::aws_lc_rs;
 use tokio_rustls::rustls::pki_types::pem::PemObject;
-use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use tokio_rustls::rustls::pki_types::{CertificateDer, Der, PrivateKeyDer};
 use tokio_rustls::rustls::sign::CertifiedKey;
 use tokio_rustls::rustls::{Error, InconsistentKeys};
 use x509_parser::certificate::X509Certificate;
-use x509_parser::extensions::GeneralName;
+use x509_parser::extensions::{GeneralName, ParsedExtension};
 use x509_parser::prelude::FromDer;
 
 /// A certificate that a TLS server can use.
@@ -87,6 +90,21 @@ impl Certificate {
     #[must_use]
     pub fn validity(&self) -> Validity {
         self.validity
+    }
+
+    pub(crate) fn issued(&self) -> Issued {
+        let hash = Sha256::digest(self.key.cert.first().map_or(&[][..], |first| first));
+        Issued { validity: self.validity, fingerprint: u32::from_be_bytes([hash[0], hash[1], hash[2], hash[3]]) }
+    }
+
+    /// Name of the certificate in ARI (RFC 9773 §4.1); `None` if it has no authority key identifier.
+    pub(crate) fn identifier(&self) -> Option<CertificateIdentifier<'static>> {
+        let (_, parsed) = X509Certificate::from_der(self.key.cert.first()?).ok()?;
+        let authority = parsed.extensions().iter().find_map(|extension| match extension.parsed_extension() {
+            ParsedExtension::AuthorityKeyIdentifier(authority) => authority.key_identifier.as_ref(),
+            _ => None,
+        })?;
+        Some(CertificateIdentifier::new(Der::from(authority.0), Der::from(parsed.raw_serial())).into_owned())
     }
 }
 

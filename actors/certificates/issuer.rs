@@ -1,15 +1,18 @@
 //! Orders and renews the certificate of the cluster, and shares it: one node orders, and all nodes answer the challenges of
 //! the certificate authority and use the certificate.
 
+use crate::account::Accounts;
 use crate::acme::{self, AcmeSettings, OrderError};
-use crate::certificate::{Certificate, Validity};
+use crate::certificate::Certificate;
 use crate::files::unix_time;
+use crate::renewal::Advice;
+use crate::renewal_info;
 use crate::resolver::Certificates;
 use crate::state::{ChallengeKind, Effect, Input, State, retry_pause};
 use crate::store::Store;
 use crate::wire::{CertificateAnswer, CertificateCall, Challenge, NodeCall, NodeStatus, PemCertificate, Subject};
 use futures_util::future::{BoxFuture, join_all};
-use instant_acme::Error as AcmeError;
+use instant_acme::{CertificateIdentifier, Error as AcmeError};
 use starling_cluster::member::{MemberId, NodeId};
 use starling_cluster::messaging::{CallError, ClusterHandle};
 use starling_runtime::encoding;
@@ -32,11 +35,20 @@ pub struct Issuer(Arc<Shared>);
 struct Shared {
     settings: AcmeSettings,
     certificates: Certificates,
-    store: Store,
+    store: Arc<Store>,
+    accounts: Accounts,
     state: Mutex<State>,
     /// The certificate in use.
-    current: Mutex<Option<(PemCertificate, Validity)>>,
-    received: Notify,
+    current: Mutex<Option<(PemCertificate, Certificate)>>,
+    /// Ends a sleep: another node has sent a certificate, or is renewing the current one.
+    wake: Notify,
+}
+
+/// Decides between certificates with the same start: some certificate authorities round it down to the day.
+#[derive(Clone, Copy)]
+enum Age {
+    JustIssued,
+    Unknown,
 }
 
 impl Issuer {
@@ -46,11 +58,12 @@ impl Issuer {
         settings.domains.iter_mut().for_each(|domain| domain.make_ascii_lowercase());
         settings.domains.sort();
         settings.domains.dedup();
-        let (store, state) = (Store::new(data_dir), Mutex::new(State::new(me, settings.challenges.clone())));
-        let (current, received) = (Mutex::default(), Notify::new());
-        let issuer = Self(Arc::new(Shared { settings, certificates, store, state, current, received }));
+        let (store, state) = (Arc::new(Store::new(data_dir)), Mutex::new(State::new(me, settings.challenges.clone())));
+        let accounts = Accounts::new(settings.clone(), Arc::clone(&store));
+        let (current, wake) = (Mutex::default(), Notify::new());
+        let issuer = Self(Arc::new(Shared { settings, certificates, store, accounts, state, current, wake }));
         if let Some(stored) = issuer.0.store.certificate(&issuer.0.settings.url) {
-            issuer.install(&PemCertificate(stored));
+            issuer.install(&PemCertificate(stored), Age::Unknown);
         }
         issuer
     }
@@ -64,9 +77,10 @@ impl Issuer {
             input = match effect {
                 Effect::Sleep(pause) => tokio::select! {
                     () = sleep(pause) => Input::Woken,
-                    () = self.0.received.notified() => self.installed().unwrap_or(Input::Woken),
+                    () = self.0.wake.notified() => self.installed().unwrap_or(Input::Woken),
                 },
                 Effect::Compare => self.compare(&*cluster, &mut unsupported).await,
+                Effect::Poll => Input::Advised(self.poll().await),
                 Effect::Order(kind) => self.order(&*cluster, kind).await,
             };
         }
@@ -82,21 +96,31 @@ impl Issuer {
             }
             CertificateCall::Status { subject, issued_at } if subject == self.subject() => {
                 let current = self.current().clone();
-                let newer = current.filter(|(_, validity)| validity.start.as_secs() > issued_at);
-                let certificate = newer.map(|(certificate, _)| certificate);
-                CertificateAnswer::Status(NodeStatus { certificate, ..self.state().status(unix_time()) })
+                let newer = current.filter(|(_, certificate)| certificate.validity.start.as_secs() > issued_at);
+                let (certificate, account) = (newer.map(|(pem, _)| pem), self.0.accounts.record());
+                if self.state().join_renewal(issued_at) {
+                    self.0.wake.notify_one();
+                }
+                CertificateAnswer::Status(NodeStatus { certificate, account, ..self.state().status(unix_time()) })
             }
-            CertificateCall::Install { subject, certificate } if subject == self.subject() => {
-                self.receive(from, &certificate);
+            CertificateCall::Install { subject, certificate, account } if subject == self.subject() => {
+                self.0.accounts.adopt(account.as_ref());
+                self.receive(from, &certificate, Age::JustIssued);
                 CertificateAnswer::Done
             }
             CertificateCall::Status { .. } | CertificateCall::Install { .. } => CertificateAnswer::Unused,
         }
     }
 
+    /// Asks the certificate authority for the renewal window.
+    async fn poll(&self) -> Advice {
+        let Some(certificate) = self.identifier() else { return Advice::Unsupported };
+        renewal_info::fetch(&self.0.settings.url, &certificate).await
+    }
+
     /// Asks the other nodes for their states, and uses the newest certificate.
     async fn compare(&self, cluster: &dyn ClusterHandle, unsupported: &mut BTreeSet<MemberId>) -> Input {
-        let issued_at = self.current().as_ref().map_or(0, |(_, validity)| validity.start.as_secs());
+        let issued_at = self.current().as_ref().map_or(0, |(_, certificate)| certificate.validity.start.as_secs());
         let call = CertificateCall::Status { subject: self.subject(), issued_at };
         let mut nodes = other_nodes(cluster);
         unsupported.retain(|node| nodes.contains(node));
@@ -107,8 +131,9 @@ impl Issuer {
         for (node, answer) in nodes.into_iter().zip(answers) {
             match answer {
                 Ok(CertificateAnswer::Status(status)) => {
+                    self.0.accounts.adopt(status.account.as_ref());
                     has_received |=
-                        status.certificate.as_ref().is_some_and(|certificate| self.receive(&node, certificate));
+                        status.certificate.as_ref().is_some_and(|pem| self.receive(&node, pem, Age::Unknown));
                     statuses.insert(node.node_id, Some(status));
                 }
                 Ok(CertificateAnswer::Done | CertificateAnswer::Unused) => {}
@@ -125,14 +150,14 @@ impl Issuer {
     }
 
     /// Orders a certificate and gives it to all nodes.
-    async fn order(&self, cluster: &dyn ClusterHandle, kind: ChallengeKind) -> Input {
-        let Shared { settings, store, certificates, .. } = &*self.0;
+    async fn order(&self, cluster: &dyn ClusterHandle, mut kind: ChallengeKind) -> Input {
+        let Shared { settings, accounts, certificates, .. } = &*self.0;
         tracing::info!(domains = ?settings.domains, server = settings.url, ?kind, "ordering a certificate");
         let publish = |challenge: Challenge| -> BoxFuture<'_, ()> {
             certificates.add_challenge(challenge.clone());
             Box::pin(async move { call_all(cluster, &CertificateCall::Challenge(challenge)).await })
         };
-        let ordered = acme::order(settings, store, kind, &publish).await;
+        let ordered = acme::order(settings, accounts, self.identifier(), &mut kind, &publish).await;
         let result = if ordered.is_ok() { "issued" } else { "failed" };
         metrics::counter!("starling_tls_orders_total", "result" => result).increment(1);
         let certificate = match ordered {
@@ -142,12 +167,13 @@ impl Issuer {
                 return Input::Failed;
             }
         };
-        if !self.use_newer(&certificate) {
+        if !self.use_newer(&certificate, Age::JustIssued) {
             tracing::warn!(server = settings.url, "the certificate authority has issued an unusable certificate");
             return Input::Failed;
         }
         tracing::info!(domains = ?settings.domains, "certificate issued");
-        call_all(cluster, &CertificateCall::Install { subject: self.subject(), certificate }).await;
+        let (subject, account) = (self.subject(), accounts.record());
+        call_all(cluster, &CertificateCall::Install { subject, certificate, account }).await;
         self.installed().unwrap_or(Input::Failed)
     }
 
@@ -160,35 +186,35 @@ impl Issuer {
             (OrderError::Refused { .. }, ChallengeKind::Http) => {
                 "check that the name leads to this cluster, and port 80 of it to tls.redirect_port"
             }
+            (OrderError::Account(_), _) => {
+                "check tls.email, and tls.eab_key_id and tls.eab_hmac_key if the certificate authority requires external \
+                 account binding; a key may expire, or be valid for one account only"
+            }
+            (OrderError::NoChallenge(..), _) => "check that tls.port and tls.redirect_port are not 0",
             (OrderError::Acme(AcmeError::Api(_)) | OrderError::Invalid, _) => {
                 "the certificate authority refuses the order"
             }
             _ => "check that this node reaches tls.acme_url",
         };
-        let mut cause = error.to_string();
-        let mut source = std::error::Error::source(error);
-        while let Some(error) = source {
-            cause = format!("{cause}: {error}");
-            source = error.source();
-        }
+        let cause = acme::with_causes(error);
         let pause = retry_pause(self.state().failures() + 1);
         let domains = &self.0.settings.domains;
         tracing::warn!(?domains, error = cause, next_order_in = ?pause, "no certificate was issued: {check}");
     }
 
     /// Uses the certificate of another node if it is newer. Returns whether it is used.
-    fn receive(&self, from: &MemberId, certificate: &PemCertificate) -> bool {
-        let is_used = self.use_newer(certificate);
+    fn receive(&self, from: &MemberId, certificate: &PemCertificate, age: Age) -> bool {
+        let is_used = self.use_newer(certificate, age);
         if is_used {
             tracing::info!(%from, "received the certificate of the cluster");
-            self.0.received.notify_one();
+            self.0.wake.notify_one();
         }
         is_used
     }
 
     /// Uses and stores a certificate if it is newer than the current one. Returns whether it is used.
-    fn use_newer(&self, pem: &PemCertificate) -> bool {
-        let is_used = self.install(pem);
+    fn use_newer(&self, pem: &PemCertificate, age: Age) -> bool {
+        let is_used = self.install(pem, age);
         if is_used {
             let (shared, pem) = (Arc::clone(&self.0), pem.clone());
             tokio::task::spawn_blocking(move || shared.store.save_certificate(&shared.settings.url, &pem.0));
@@ -197,15 +223,18 @@ impl Issuer {
     }
 
     /// Uses a certificate if it is for the configured domains, and newer than the current one.
-    fn install(&self, pem: &PemCertificate) -> bool {
+    fn install(&self, pem: &PemCertificate, age: Age) -> bool {
         let Ok(certificate) = Certificate::from_pem(&pem.0, &pem.0) else { return false };
         let has_domain = |domain| certificate.domains.contains(domain);
-        let validity = certificate.validity;
+        let start = certificate.validity.start;
         let mut current = self.current();
-        let is_newer = current.as_ref().is_none_or(|(_, current)| current.start < validity.start);
+        let is_newer = current.as_ref().is_none_or(|(current_pem, current)| match age {
+            Age::JustIssued => current.validity.start <= start && current_pem != pem,
+            Age::Unknown => current.validity.start < start,
+        });
         let is_used = is_newer && self.0.settings.domains.iter().all(has_domain);
         if is_used {
-            *current = Some((pem.clone(), validity));
+            *current = Some((pem.clone(), certificate.clone()));
             self.0.certificates.set(certificate);
         }
         is_used
@@ -217,10 +246,14 @@ impl Issuer {
     }
 
     fn installed(&self) -> Option<Input> {
-        self.current().as_ref().map(|(_, validity)| Input::Installed(*validity))
+        self.current().as_ref().map(|(_, certificate)| Input::Installed(certificate.issued()))
     }
 
-    fn current(&self) -> MutexGuard<'_, Option<(PemCertificate, Validity)>> {
+    fn identifier(&self) -> Option<CertificateIdentifier<'static>> {
+        self.current().as_ref().and_then(|(_, certificate)| certificate.identifier())
+    }
+
+    fn current(&self) -> MutexGuard<'_, Option<(PemCertificate, Certificate)>> {
         self.0.current.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

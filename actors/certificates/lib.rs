@@ -4,18 +4,23 @@
 //! - `files`: a certificate in files, which are read again when they change
 //! - `resolver`: the certificates that new connections use
 //! - `issuer`: orders and renews the certificate of the cluster, and shares it
-//! - `state`: decides when a certificate is ordered, and by which node; without I/O
+//! - `state`: decides which node orders a certificate, and `renewal` when; without I/O
+//! - `renewal_info`: requests the renewal window that the certificate authority suggests
+//! - `account`: the account at the certificate authority, which the nodes share
 //! - `acme`: one order; `challenges` has the node's responses to its challenges
 //! - `store`: the ordered certificate in the data directory
 //! - `wire`: calls between the nodes
 //! - `client`: TLS and HTTP clients, with the root certificates of the machine
 
+mod account;
 mod acme;
 mod certificate;
 mod challenges;
 mod client;
 mod files;
 mod issuer;
+mod renewal;
+mod renewal_info;
 mod resolver;
 mod state;
 mod store;
@@ -23,6 +28,7 @@ mod store;
 mod testing;
 mod wire;
 
+pub use account::ExternalAccount;
 pub use acme::AcmeSettings;
 pub use certificate::{Certificate, PemError, Validity, validity_of};
 pub use client::{RootsError, http_client, root_certificates, tls_client};

@@ -1,6 +1,6 @@
 //! The certificates that new TLS connections use.
 
-use crate::certificate::Certificate;
+use crate::certificate::{Certificate, Validity};
 use crate::challenges::Challenges;
 use crate::wire::Challenge;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -27,7 +27,9 @@ struct Shared {
 impl Certificates {
     /// Uses this certificate for new connections.
     pub fn set(&self, certificate: Certificate) {
-        metrics::gauge!("starling_tls_certificate_expiry_seconds").set(certificate.validity.end.as_secs_f64());
+        let Validity { start, end } = certificate.validity;
+        metrics::gauge!("starling_tls_certificate_lifetime_seconds").set(end.saturating_sub(start).as_secs_f64());
+        metrics::gauge!("starling_tls_certificate_expiry_seconds").set(end.as_secs_f64());
         *self.0.current.write().unwrap_or_else(PoisonError::into_inner) = Some(certificate);
     }
 

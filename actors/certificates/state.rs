@@ -1,7 +1,7 @@
 //! Decides when the nodes order a certificate, and which of them does. Times are Unix times, because a certificate's
 //! validity is one.
 
-use crate::certificate::Validity;
+use crate::renewal::{Advice, Issued, Renewal, last_third};
 use crate::wire::NodeStatus;
 use starling_cluster::member::NodeId;
 use std::collections::BTreeMap;
@@ -33,7 +33,9 @@ pub(crate) enum Input {
     /// The time of the last [`Effect::Sleep`] is over.
     Woken,
     /// The node uses this certificate, which it has ordered or received.
-    Installed(Validity),
+    Installed(Issued),
+    /// Result of [`Effect::Poll`].
+    Advised(Advice),
     /// Answers of all other living nodes; `None` for those that did not answer.
     Compared(BTreeMap<NodeId, Option<NodeStatus>>),
     /// The node's order has failed.
@@ -47,6 +49,8 @@ pub(crate) enum Effect {
     Sleep(Duration),
     /// Ask the other nodes for their states, and use a newer certificate if one has it.
     Compare,
+    /// Ask the certificate authority for the renewal window.
+    Poll,
     /// Order a certificate.
     Order(ChallengeKind),
 }
@@ -57,7 +61,8 @@ pub(crate) struct State {
     me: NodeId,
     /// Ways that lead to the nodes, the first one preferred.
     challenges: Vec<ChallengeKind>,
-    certificate: Option<Validity>,
+    /// `None` without a certificate.
+    renewal: Option<Renewal>,
     is_ordering: bool,
     /// Failed orders since the last certificate, and the time of the last one.
     failures: u32,
@@ -69,7 +74,7 @@ pub(crate) struct State {
 impl State {
     pub(crate) fn new(me: NodeId, challenges: Vec<ChallengeKind>) -> Self {
         let (failures, failed_at) = (0, Duration::ZERO);
-        Self { me, challenges, certificate: None, is_ordering: false, failures, failed_at, silent_since: None }
+        Self { me, challenges, renewal: None, is_ordering: false, failures, failed_at, silent_since: None }
     }
 
     /// Failed orders of this node since the last certificate.
@@ -80,15 +85,31 @@ impl State {
     /// State that other nodes receive.
     pub(crate) fn status(&self, now: Duration) -> NodeStatus {
         let failed_ms_ago = u64::try_from(now.saturating_sub(self.failed_at).as_millis()).unwrap_or(u64::MAX);
-        NodeStatus { is_ordering: self.is_ordering, failures: self.failures, failed_ms_ago, certificate: None }
+        let Self { is_ordering, failures, .. } = *self;
+        NodeStatus { is_ordering, failures, failed_ms_ago, joins_renewals: true, ..NodeStatus::default() }
+    }
+
+    /// Another node is renewing the certificate whose validity starts at this second. It may have received a newer window, and
+    /// may be waiting for this node to order. Returns whether the current sleep has to end.
+    pub(crate) fn join_renewal(&mut self, issued_at: u64) -> bool {
+        let renewal =
+            self.renewal.as_mut().filter(|renewal| renewal.certificate().validity.start.as_secs() == issued_at);
+        renewal.is_some_and(Renewal::request)
     }
 
     pub(crate) fn handle(&mut self, input: Input, now: Duration) -> Effect {
         match input {
             Input::Woken => self.next(now),
-            Input::Installed(validity) => {
-                self.certificate = Some(validity);
-                (self.is_ordering, self.failures, self.silent_since) = (false, 0, None);
+            Input::Installed(certificate) => {
+                if self.renewal.as_ref().is_none_or(|renewal| renewal.certificate() != certificate) {
+                    self.renewal = Some(Renewal::new(certificate, self.renewal.as_ref(), now));
+                    (self.failures, self.silent_since) = (0, None);
+                }
+                self.is_ordering = false;
+                self.next(now)
+            }
+            Input::Advised(advice) => {
+                self.renewal.iter_mut().for_each(|renewal| renewal.advise(advice, now));
                 self.next(now)
             }
             Input::Failed => {
@@ -101,9 +122,14 @@ impl State {
     }
 
     fn next(&self, now: Duration) -> Effect {
-        match renewal_time(self.certificate).checked_sub(now) {
-            Some(wait) if !wait.is_zero() => Effect::Sleep(wait.min(SLEEP_MAX)),
-            _ => Effect::Compare,
+        let Some(renewal) = &self.renewal else { return Effect::Compare };
+        let (due_at, poll_at) = (renewal.due_at(), renewal.poll_at(now).unwrap_or(Duration::MAX));
+        if poll_at <= now {
+            Effect::Poll
+        } else if due_at <= now {
+            Effect::Compare
+        } else {
+            Effect::Sleep((due_at.min(poll_at) - now).min(SLEEP_MAX))
         }
     }
 
@@ -117,7 +143,11 @@ impl State {
         }
         self.silent_since = None;
         let others = || nodes.iter().filter_map(|(node, status)| Some((node, status.as_ref()?)));
-        let is_first = others().all(|(node, status)| (self.failures, &self.me) < (status.failures, node));
+        // The margin covers clocks that differ.
+        let is_early = |renewal: &Renewal| now + SILENCE_MAX < last_third(renewal.certificate().validity);
+        let is_early = self.renewal.as_ref().is_some_and(is_early);
+        let mut candidates = others().filter(|(_, status)| status.joins_renewals || !is_early);
+        let is_first = candidates.all(|(node, status)| (self.failures, &self.me) < (status.failures, node));
         if others().any(|(_, status)| status.is_ordering) || !is_first {
             return Effect::Sleep(COMPARE_INTERVAL);
         }
@@ -141,11 +171,6 @@ impl State {
 /// Pause after this number of failed orders of the whole cluster.
 pub(crate) fn retry_pause(failures: u32) -> Duration {
     RETRY_PAUSE.saturating_mul(1 << failures.saturating_sub(1).min(10)).min(RETRY_PAUSE_MAX)
-}
-
-/// Time at which a third of the validity is left.
-pub(crate) fn renewal_time(certificate: Option<Validity>) -> Duration {
-    certificate.map_or(Duration::ZERO, |Validity { start, end }| end - end.saturating_sub(start) / 3)
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Tests of the choice of time and node, in virtual time.
 
 use super::*;
+use crate::certificate::Validity;
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 const START: Duration = Duration::from_secs(1_700_000_000);
@@ -13,6 +14,18 @@ fn new_state() -> State {
     State::new(id("one"), vec![ChallengeKind::TlsAlpn, ChallengeKind::Http])
 }
 
+fn issued(start: Duration) -> Input {
+    Input::Installed(Issued { validity: Validity { start, end: start + 90 * DAY }, fingerprint: 0 })
+}
+
+/// A node with a certificate from `START`, of a server without ARI.
+fn with_certificate() -> State {
+    let mut state = new_state();
+    assert_eq!(state.handle(issued(START), START), Effect::Poll);
+    assert_eq!(state.handle(Input::Advised(Advice::Unsupported), START), Effect::Sleep(SLEEP_MAX));
+    state
+}
+
 fn failed(failures: u32, ago: Duration) -> NodeStatus {
     let failed_ms_ago = u64::try_from(ago.as_millis()).expect("short");
     NodeStatus { failures, failed_ms_ago, ..NodeStatus::default() }
@@ -20,10 +33,10 @@ fn failed(failures: u32, ago: Duration) -> NodeStatus {
 
 #[test]
 fn certificate_is_renewed_when_a_third_of_its_validity_is_left() {
-    let mut state = new_state();
-    assert_eq!(state.handle(Input::Woken, START), Effect::Compare);
-    let certificate = Validity { start: START, end: START + 90 * DAY };
-    assert_eq!(state.handle(Input::Installed(certificate), START), Effect::Sleep(SLEEP_MAX));
+    assert_eq!(new_state().handle(Input::Woken, START), Effect::Compare);
+    let mut state = with_certificate();
+    assert_eq!(state.handle(Input::Woken, START + 59 * DAY + DAY / 2), Effect::Poll);
+    state.handle(Input::Advised(Advice::Unsupported), START + 59 * DAY + DAY / 2);
     let cases = [
         (60 * DAY - SLEEP_MAX * 2, Effect::Sleep(SLEEP_MAX)),
         (60 * DAY - COMPARE_INTERVAL, Effect::Sleep(COMPARE_INTERVAL)),
@@ -32,6 +45,34 @@ fn certificate_is_renewed_when_a_third_of_its_validity_is_left() {
     ];
     for (age, expected) in cases {
         assert_eq!(state.handle(Input::Woken, START + age), expected, "{age:?}");
+    }
+}
+
+#[test]
+fn window_in_the_past_starts_the_renewal_at_once() {
+    let (mut state, now) = (with_certificate(), START + DAY);
+    assert_eq!(state.handle(Input::Woken, now), Effect::Poll);
+    let revoked = Advice::Window { start: START, end: START + SLEEP_MAX, retry_after: None };
+    assert_eq!(state.handle(Input::Advised(revoked), now), Effect::Compare);
+}
+
+#[test]
+fn node_joins_the_renewal_of_its_own_certificate() {
+    let mut state = with_certificate();
+    assert!(!state.join_renewal(0) && !state.join_renewal(START.as_secs() - 1));
+    assert_eq!(state.handle(issued(START), START), Effect::Sleep(SLEEP_MAX));
+    assert!(state.join_renewal(START.as_secs()));
+    assert!(!state.join_renewal(START.as_secs()), "nodes would wake each other without a pause");
+    assert_eq!(state.handle(issued(START), START), Effect::Compare);
+}
+
+#[test]
+fn early_renewal_does_not_wait_for_an_older_version() {
+    let order = || Effect::Order(ChallengeKind::TlsAlpn);
+    let wait = || Effect::Sleep(COMPARE_INTERVAL);
+    for (joins_renewals, age, expected) in [(false, DAY, order()), (false, 60 * DAY, wait()), (true, DAY, wait())] {
+        let first = [(id("a"), Some(NodeStatus { joins_renewals, ..NodeStatus::default() }))];
+        assert_eq!(with_certificate().handle(Input::Compared(first.into()), START + age), expected);
     }
 }
 
@@ -76,6 +117,7 @@ fn failed_orders_are_repeated_after_growing_pauses() {
                 state.handle(Input::Woken, now)
             }
             Effect::Compare => state.handle(Input::Compared(BTreeMap::new()), now),
+            Effect::Poll => panic!("there is no certificate"),
             Effect::Order(_) => {
                 orders.push(now - START);
                 state.handle(Input::Failed, now)
@@ -85,7 +127,6 @@ fn failed_orders_are_repeated_after_growing_pauses() {
     let in_first_hour = orders.iter().filter(|at| **at < Duration::from_secs(3_600)).count();
     assert_eq!(in_first_hour, 5, "{orders:?}");
     assert!((8..=14).contains(&orders.len()), "{orders:?}");
-    let installed = state.handle(Input::Installed(Validity { start: now, end: now + 90 * DAY }), now);
-    assert_eq!(installed, Effect::Sleep(SLEEP_MAX));
+    assert_eq!(state.handle(issued(now), now), Effect::Poll);
     assert_eq!(state.status(now).failures, 0);
 }

@@ -1,8 +1,7 @@
 //! The ordered certificate and the account at the certificate authority, in the node's data directory. Both have private keys,
 //! so that only the owner of the files can read them.
 
-use instant_acme::AccountCredentials;
-use serde::{Deserialize, Serialize};
+use crate::account::AccountRecord;
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
@@ -31,14 +30,6 @@ impl std::fmt::Debug for Store {
     }
 }
 
-/// An account at the ACME server with this URL.
-#[derive(Serialize, Deserialize)]
-struct Account {
-    acme_url: String,
-    email: String,
-    credentials: AccountCredentials,
-}
-
 impl Store {
     pub(crate) fn new(data_dir: Option<PathBuf>) -> Self {
         data_dir.map_or_else(|| Self::Memory(Mutex::default()), |folder| Self::Folder(folder.join(FOLDER)))
@@ -56,15 +47,12 @@ impl Store {
         self.write(CERTIFICATE_FILE, format!("{acme_url}\n{pem}").as_bytes());
     }
 
-    /// The account at this ACME server with this contact.
-    pub(crate) fn account(&self, acme_url: &str, email: &str) -> Option<AccountCredentials> {
-        let account: Account = serde_json::from_slice(&self.read(ACCOUNT_FILE)?).ok()?;
-        (account.acme_url == acme_url && account.email == email).then_some(account.credentials)
+    pub(crate) fn account(&self) -> Option<AccountRecord> {
+        serde_json::from_slice(&self.read(ACCOUNT_FILE)?).ok()
     }
 
-    pub(crate) fn save_account(&self, acme_url: &str, email: &str, credentials: AccountCredentials) {
-        let account = Account { acme_url: acme_url.to_owned(), email: email.to_owned(), credentials };
-        if let Ok(text) = serde_json::to_vec(&account) {
+    pub(crate) fn save_account(&self, account: &AccountRecord) {
+        if let Ok(text) = serde_json::to_vec(account) {
             self.write(ACCOUNT_FILE, &text);
         }
     }

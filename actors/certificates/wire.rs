@@ -1,12 +1,14 @@
 //! Calls between the nodes that share a certificate. Links between nodes are encrypted, so that they may carry its private
 //! key.
 
+use crate::account::AccountRecord;
 use serde::{Deserialize, Serialize};
 
 /// Call from the node that orders a certificate, or that needs one.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum CertificateCall {
-    /// Asks for the state of the node; answered by [`CertificateAnswer::Status`].
+    /// Asks for the state of the node, because the caller needs a certificate or is renewing its own; answered by
+    /// [`CertificateAnswer::Status`].
     Status {
         /// What the caller orders.
         subject: Subject,
@@ -21,6 +23,8 @@ pub enum CertificateCall {
         subject: Subject,
         /// The certificate.
         certificate: PemCertificate,
+        /// The account that has ordered it.
+        account: Option<AccountRecord>,
     },
 }
 
@@ -56,6 +60,10 @@ pub struct NodeStatus {
     pub failed_ms_ago: u64,
     /// The node's certificate, if it is newer than the caller's.
     pub certificate: Option<PemCertificate>,
+    /// The node's account, if it has one.
+    pub account: Option<AccountRecord>,
+    /// Whether the node renews a certificate when another node does. Older versions wait for the last third of its validity.
+    pub joins_renewals: bool,
 }
 
 /// Challenge of a certificate authority for one domain.

@@ -1,4 +1,5 @@
-//! The API keys of flags, variables and the key file, and the secrets for TURN servers and the OpenID Connect provider.
+//! The API keys of flags, variables and the key file, and the secrets for TURN servers, the certificate authority and the
+//! OpenID Connect provider.
 
 use super::Config;
 use super::load::Sources;
@@ -44,6 +45,20 @@ pub(super) fn read_client_secret(sources: &Sources, config: &mut Config) -> Resu
         let file = expand(&openid.client_secret_file, &sources.environment);
         openid.client_secret = Secret::new(read_key_file(&file)?.trim());
         openid.client_secret_file.clear();
+    }
+    Ok(())
+}
+
+/// Reads the file of `tls.eab_hmac_key_file`.
+///
+/// # Errors
+/// [`LoadError`] naming the file.
+pub(super) fn read_eab_key(sources: &Sources, config: &mut Config) -> Result<(), LoadError> {
+    let tls = &mut config.tls;
+    // A key in two places is an invalid setting.
+    if !tls.eab_hmac_key_file.is_empty() && tls.eab_hmac_key.is_empty() {
+        tls.eab_hmac_key = Secret::new(read_key_file(&expand(&tls.eab_hmac_key_file, &sources.environment))?.trim());
+        tls.eab_hmac_key_file.clear();
     }
     Ok(())
 }

@@ -1,7 +1,7 @@
 //! Merges command-line flags, the YAML file and environment variables into one [`Config`]. Flags override the file, and
 //! the file overrides variables.
 
-use super::api_keys::{add_keys, read_client_secret, read_turn_secrets};
+use super::api_keys::{add_keys, read_client_secret, read_eab_key, read_turn_secrets};
 use super::key::{self, KeyError, OLDER_KEYS, set};
 use super::load_error::LoadError;
 use super::typed;
@@ -58,6 +58,7 @@ pub fn load(sources: &Sources) -> Loaded {
     }
     add_keys(sources, &mut config, &mut errors);
     errors.extend(read_client_secret(sources, &mut config).err());
+    errors.extend(read_eab_key(sources, &mut config).err());
     errors.extend(read_turn_secrets(sources, &mut config).err());
     errors.sort_by_key(LoadError::line);
     Loaded { config, warnings, errors }

@@ -3,7 +3,8 @@
 use super::cluster::list;
 use super::error::ConfigError;
 use serde::{Deserialize, Serialize};
-use starling_certificates::CertificateFiles;
+use starling_certificates::{CertificateFiles, ExternalAccount};
+use starling_protocol::keys::Secret;
 
 /// Most domains of a certificate, as at Let's Encrypt.
 const DOMAINS_MAX: usize = 100;
@@ -27,6 +28,12 @@ pub struct Tls {
     pub email: String,
     /// Directory of the ACME server.
     pub acme_url: String,
+    /// Id of the key for external account binding; empty = none.
+    pub eab_key_id: String,
+    /// That key, in base64url.
+    pub eab_hmac_key: Secret,
+    /// File with the key; other users must have no access to it.
+    pub eab_hmac_key_file: String,
 }
 
 impl Default for Tls {
@@ -39,6 +46,9 @@ impl Default for Tls {
             key_file: String::new(),
             email: String::new(),
             acme_url: "https://acme-v02.api.letsencrypt.org/directory".to_owned(),
+            eab_key_id: String::new(),
+            eab_hmac_key: Secret::default(),
+            eab_hmac_key_file: String::new(),
         }
     }
 }
@@ -55,6 +65,32 @@ impl Tls {
     pub fn files(&self) -> Option<CertificateFiles> {
         let (certificate, key) = (self.cert_file.clone().into(), self.key_file.clone().into());
         (!self.cert_file.is_empty()).then_some(CertificateFiles { certificate, key })
+    }
+
+    /// Key for external account binding, if the section has a valid one.
+    #[must_use]
+    pub fn external_account(&self) -> Option<ExternalAccount> {
+        ExternalAccount::new(&self.eab_key_id, self.eab_hmac_key.reveal())
+    }
+
+    /// The invalid setting of external account binding, with its value and its rule.
+    fn wrong_external_account(&self) -> Option<(&'static str, String, &'static str)> {
+        let (has_key, has_file) = (!self.eab_hmac_key.is_empty(), !self.eab_hmac_key_file.is_empty());
+        match (!self.eab_key_id.trim().is_empty(), has_key, has_file) {
+            (_, true, true) => {
+                Some(("tls.eab_hmac_key_file", format!("{:?}", self.eab_hmac_key_file), "empty if eab_hmac_key is set"))
+            }
+            (false, true, _) | (false, _, true) => {
+                Some(("tls.eab_key_id", "empty".to_owned(), "the id of tls.eab_hmac_key"))
+            }
+            (true, false, false) => Some(("tls.eab_hmac_key", "empty".to_owned(), "the key of tls.eab_key_id")),
+            (true, true, false) if self.external_account().is_none() => Some((
+                "tls.eab_hmac_key",
+                "another text".to_owned(),
+                "base64url, as the certificate authority shows it",
+            )),
+            _ => None,
+        }
     }
 
     /// Adds an error for each invalid setting of the section.
@@ -75,6 +111,7 @@ impl Tls {
                 .then(|| ("tls.email", quoted(&self.email), "an address such as admin@example.org")),
             (!self.acme_url.starts_with("https://"))
                 .then(|| ("tls.acme_url", quoted(&self.acme_url), "the https:// URL of an ACME server's directory")),
+            self.wrong_external_account(),
         ];
         let domains = self.domain.iter().filter(|domain| !is_domain(domain));
         let rule = "a DNS name such as meet.example.org, without https://, port or wildcard";
@@ -132,5 +169,26 @@ mod tests {
         }
         assert!(errors(&|tls| tls.email = "admin".into()).starts_with("tls.email is"));
         assert!(errors(&|tls| tls.acme_url = "http://a.example".into()).starts_with("tls.acme_url is"));
+    }
+
+    #[test]
+    fn external_account_needs_an_id_and_one_valid_key() {
+        for (id, key, file, expected) in [
+            ("kid", "AQAB", "", ""),
+            ("kid", "", "", "tls.eab_hmac_key is empty, but must be the key of tls.eab_key_id"),
+            ("", "AQAB", "", "tls.eab_key_id is empty, but must be the id of tls.eab_hmac_key"),
+            ("kid", "AQAB", "f", "tls.eab_hmac_key_file is \"f\", but must be empty if eab_hmac_key is set"),
+            (
+                "kid",
+                "top secret",
+                "",
+                "tls.eab_hmac_key is another text, but must be base64url, as the certificate authority shows it",
+            ),
+        ] {
+            let (eab_key_id, eab_hmac_key, eab_hmac_key_file) = (id.to_owned(), Secret::new(key), file.to_owned());
+            let mut errors = Vec::new();
+            Tls { eab_key_id, eab_hmac_key, eab_hmac_key_file, ..Tls::default() }.add_errors(&mut errors);
+            assert_eq!(errors.iter().map(ToString::to_string).collect::<String>(), expected);
+        }
     }
 }

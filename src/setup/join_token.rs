@@ -28,6 +28,9 @@ pub(crate) struct JoinToken {
     storage: String,
     /// Variables of the service: the credentials of the storage.
     pub(crate) environment: BTreeMap<String, String>,
+    /// Id and key for external account binding. Without them, the token has the form that older versions read.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    external_account: Option<(String, String)>,
 }
 
 /// Reason why a token cannot be used.
@@ -58,6 +61,8 @@ impl JoinToken {
             acme_url: acme_url.cloned().unwrap_or_default(),
             storage: config.storage.clone(),
             environment,
+            external_account: (!config.tls.eab_key_id.is_empty())
+                .then(|| (config.tls.eab_key_id.clone(), config.tls.eab_hmac_key.reveal().to_owned())),
         }
     }
 
@@ -77,6 +82,9 @@ impl JoinToken {
         config.tls.email.clone_from(&self.email);
         if !self.acme_url.is_empty() {
             config.tls.acme_url.clone_from(&self.acme_url);
+        }
+        if let Some((id, key)) = &self.external_account {
+            (config.tls.eab_key_id, config.tls.eab_hmac_key) = (id.clone(), Secret::new(key));
         }
         config.storage.clone_from(&self.storage);
     }
@@ -133,6 +141,17 @@ mod tests {
         assert_eq!(third.seeds, ["192.0.2.2:7946", "192.0.2.1:7946"]);
         third.apply(&mut second);
         assert!(second == expected, "a machine of the cluster keeps its seeds");
+    }
+
+    #[test]
+    fn external_account_reaches_the_file_of_a_further_machine() {
+        let (mut first, mut second) = (first(), Config::default());
+        (first.tls.eab_key_id, first.tls.eab_hmac_key) = ("kid".into(), Secret::new("AQAB"));
+        let text = JoinToken::new(&first, Vec::new(), BTreeMap::new()).to_text();
+        JoinToken::parse(&text).expect("a token").apply(&mut second);
+        let yaml = Some(crate::setup::settings::file_text(&second, "node.yaml"));
+        let written = starling::config::load(&starling::config::Sources { yaml, ..Default::default() });
+        assert_eq!(written.config.tls, first.tls);
     }
 
     #[test]

@@ -114,11 +114,16 @@ pub(crate) fn file_text(config: &Config, path: &str) -> String {
     let tls = &config.tls;
     if !tls.domain.is_empty() {
         text += &format!("tls:\n  domain: {}\n", list(&tls.domain));
-        text += &[("email", &tls.email, ""), ("acme_url", &tls.acme_url, &Tls::default().acme_url)]
-            .iter()
-            .filter(|(_, value, default)| value != default)
-            .map(|(name, value, _)| format!("  {name}: {}\n", quoted(value)))
-            .collect::<String>();
+        text += &[
+            ("email", tls.email.as_str(), ""),
+            ("acme_url", &tls.acme_url, &Tls::default().acme_url),
+            ("eab_key_id", &tls.eab_key_id, ""),
+            ("eab_hmac_key", tls.eab_hmac_key.reveal(), ""),
+        ]
+        .iter()
+        .filter(|(_, value, default)| value != default)
+        .map(|(name, value, _)| format!("  {name}: {}\n", quoted(value)))
+        .collect::<String>();
         text.push('\n');
     }
     text += &format!("data_dir: {}\n", quoted(&config.data_dir));

@@ -377,6 +377,7 @@ pub const METRICS: &[Metric] = &[
         &[],
         "End of the HTTPS certificate's validity, seconds of Unix time",
     ),
+    ("starling_tls_certificate_lifetime_seconds", Gauge, &[], "Length of the HTTPS certificate's whole validity"),
     (
         "starling_tls_orders_total",
         Counter,

@@ -17,8 +17,7 @@ FIRST, SECOND, NOBODY = "127.0.0.1", "127.0.0.2", "127.0.0.9"
 @pytest.fixture
 def server(tmp_path, monkeypatch, request):
     """An ACME server that sends all challenges to the second node, unless the test has another address."""
-    address, valid_s = getattr(request, "param", (SECOND, 3600))
-    server = AcmeServer(tmp_path, address, valid_s)
+    server = AcmeServer(tmp_path, **{"address": SECOND, "valid_s": 90 * 86400, **getattr(request, "param", {})})
     monkeypatch.setenv("SSL_CERT_FILE", str(server.certificate))
     yield server
     server.stop()
@@ -83,7 +82,7 @@ def test_one_order_gives_all_nodes_a_certificate(server, cluster, challenge):
     assert not any("PRIVATE KEY" in node.log.read_text() for node in cluster.nodes.values())
 
 
-@pytest.mark.parametrize("server", [(NOBODY, 3600)], indirect=True)
+@pytest.mark.parametrize("server", [{"address": NOBODY}], indirect=True)
 def test_failed_order_names_the_cause_and_what_to_check(server, cluster):
     node = cluster.start("one", *tls_flags(server))
     line = until("the order fails", lambda: next((line for line in node.tail().splitlines() if "no certificate was issued" in line), None))
@@ -92,8 +91,10 @@ def test_failed_order_names_the_cause_and_what_to_check(server, cluster):
     assert metric(node, "starling_tls_orders_total", result="failed") == 1
 
 
-@pytest.mark.parametrize("server", [(SECOND, 45)], indirect=True)
+@pytest.mark.parametrize("server", [{"valid_s": 45, "has_proxy": True}], indirect=True)
 def test_another_node_renews_the_certificate_of_a_dead_one(server, cluster):
+    # Pebble's window of a short certificate begins at once.
+    server.proxy.has_ari = False
     one, two = start(cluster, server)
     certificate = until("the second node has a certificate", lambda: served(two), 30)
     one.kill()
