@@ -3,6 +3,7 @@
 //! The time is divided into equal blocks. The participant who speaks longest in a block gives it the name, and neighbours with the same name
 //! form one chapter. So short turns are merged, and the number of chapters has a limit.
 
+use super::one_line;
 use crate::manifest::{Manifest, Participant};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -74,6 +75,8 @@ pub(super) fn metadata(chapters: &[Chapter], duration_us: i64) -> String {
         for letter in title.chars() {
             text.extend("=;#\\".contains(letter).then_some('\\').into_iter().chain([letter]));
         }
+        // ffmpeg continues a line after any backslash, even an escaped one. A NUL ends the title without becoming a part of it.
+        text.extend(title.ends_with('\\').then_some('\0'));
         text.push('\n');
     }
     text
@@ -81,9 +84,7 @@ pub(super) fn metadata(chapters: &[Chapter], duration_us: i64) -> String {
 
 /// A name as one line.
 fn title(name: &str) -> String {
-    let words =
-        name.split(|letter: char| letter.is_whitespace() || letter.is_control()).filter(|word| !word.is_empty());
-    words.collect::<Vec<_>>().join(" ").chars().take(TITLE_CHARACTERS_MAX).collect()
+    one_line(name).chars().take(TITLE_CHARACTERS_MAX).collect()
 }
 
 #[cfg(test)]
@@ -129,7 +130,8 @@ mod tests {
     #[test]
     fn syntax_in_a_title_is_escaped() {
         let chapter = Chapter { from_us: 0, title: title("a=b;\n[CHAPTER]#\\") };
-        let expected = ";FFMETADATA1\n[CHAPTER]\nTIMEBASE=1/1000000\nSTART=0\nEND=9\ntitle=a\\=b\\; [CHAPTER]\\#\\\\\n";
+        let expected =
+            ";FFMETADATA1\n[CHAPTER]\nTIMEBASE=1/1000000\nSTART=0\nEND=9\ntitle=a\\=b\\; [CHAPTER]\\#\\\\\0\n";
         assert_eq!(metadata(&[chapter], 9), expected);
     }
 

@@ -2,7 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "time limits of child processes need the real clock")]
 
 use super::OUTPUTS_FOLDER;
-use super::ffmpeg_task::{FfmpegTask, NULL_FORMAT};
+use super::ffmpeg_task::{FfmpegTask, NULL_FORMAT, version_test};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
@@ -89,6 +89,11 @@ pub(super) fn run(folder: &Path, parts: &str, task: &FfmpegTask, output: &str) -
 pub(super) fn can_decode(folder: &Path, task: &FfmpegTask) -> bool {
     debug_assert_eq!(task.format, NULL_FORMAT);
     ffmpeg(folder, task, "-").is_ok()
+}
+
+/// Fails if ffmpeg is too old or broken, in which case all tracks would count as undecodable.
+pub(super) fn check_version(folder: &Path) -> Result<(), FfmpegError> {
+    ffmpeg(folder, &version_test(), "-")
 }
 
 fn ffmpeg(folder: &Path, task: &FfmpegTask, output: &str) -> Result<(), FfmpegError> {

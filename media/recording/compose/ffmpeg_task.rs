@@ -155,7 +155,9 @@ impl SceneNames {
 /// The canvas before the videos. Plates are drawn once: libass needs longer for a picture than the encoder.
 fn background(composition: &Composition, plates: Option<&(String, String)>) -> String {
     let (canvas, rate) = (composition.canvas, frame_rate(composition));
-    let still = plates.map(|(path, _)| format!(",trim=end_frame=1,ass={path},loop=-1:1:0,setpts=N/{rate}/TB"));
+    // In ffmpeg 7, setpts drops the frame rate. Without fps, the last picture has no duration, and the scene is a frame too short.
+    let still =
+        plates.map(|(path, _)| format!(",trim=end_frame=1,ass={path},loop=-1:1:0,setpts=N/{rate}/TB,fps={rate}"));
     let (width, height) = (canvas.width(), canvas.height());
     format!("color=c={BACKGROUND}:s={width}x{height}:r={rate}{}[canvas0]", still.unwrap_or_default())
 }
@@ -186,6 +188,12 @@ pub(super) fn render_name(parts_folder: &str) -> FfmpegTask {
     let text = name_cards::names(&Manifest::new(0), &[], Canvas::DEFAULT);
     let task = FfmpegTask::new("-f lavfi -i color=s=64x64 -frames:v 1", NULL_FORMAT, "names", 0);
     FfmpegTask { texts: vec![(path.clone(), text)], ..task.with("-vf", format!("ass={path}")) }
+}
+
+/// Mixes silence with the newest option that compositions need, and discards the result.
+pub(super) fn version_test() -> FfmpegTask {
+    let arguments = "-f lavfi -i anullsrc -filter_complex amix=inputs=1:normalize=0 -t 0.1";
+    FfmpegTask::new(arguments, NULL_FORMAT, "recordings need a working ffmpeg 4.4 or newer", 0)
 }
 
 /// The filters that scale a video into its tile and overlay it on the canvas.

@@ -159,6 +159,12 @@ fn write_poster_and_preview(
     write(&folder.join(format!("{OUTPUTS_FOLDER}/{layout}-preview.vtt")), &index)
 }
 
+/// A name without line breaks and control characters, which are syntax in all formats of subtitles and metadata.
+fn one_line(name: &str) -> String {
+    let words = name.split(|letter: char| letter.is_whitespace() || letter.is_control());
+    words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
+}
+
 fn make_folder(path: &Path) -> Result<(), ComposeError> {
     std::fs::create_dir_all(path).map_err(at(path))
 }
@@ -173,3 +179,5 @@ fn at(path: &Path) -> impl FnOnce(io::Error) -> ComposeError + '_ {
 
 #[cfg(test)]
 mod tests;
+#[cfg(test)]
+mod version_tests;

@@ -2,6 +2,7 @@
 //!
 //! Names are text that participants choose. They reach ffmpeg only inside of these files, where [`escape`] removes their syntax.
 
+use super::one_line;
 use super::scene::Tile;
 use crate::layout::{Canvas, TileRect};
 use crate::manifest::Manifest;
@@ -105,8 +106,7 @@ fn text_height(picture: TileRect, canvas: Canvas) -> f64 {
 
 /// A name as one line that fits into `width`, in multiples of the text's height.
 fn shorten(name: &str, width: f64) -> String {
-    let name = name.split(|letter: char| letter.is_whitespace() || letter.is_control()).filter(|word| !word.is_empty());
-    let name = name.collect::<Vec<_>>().join(" ");
+    let name = one_line(name);
     let mut left = width / LETTER_WIDTH;
     let fits = |letter: &char| {
         left -= if *letter < FIRST_WIDE_LETTER { 1.0 } else { 2.0 };

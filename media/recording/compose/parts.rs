@@ -59,6 +59,7 @@ impl<'a, P: FnMut(Progress<'_>)> PartEncoder<'a, P> {
         if !result.as_ref().is_err_and(FfmpegError::may_be_caused_by_input) {
             return Ok(result?);
         }
+        ffmpeg_process::check_version(self.folder)?;
         let can_decode = |tile: &Tile| {
             let scene = Scene { tiles: vec![*tile], ..*scene };
             let task = ffmpeg_task::render_scene(manifest, &scene, composition, parts_folder);
@@ -106,6 +107,7 @@ impl<'a, P: FnMut(Progress<'_>)> PartEncoder<'a, P> {
         if !result.as_ref().is_err_and(FfmpegError::may_be_caused_by_input) {
             return Ok(Some(result?));
         }
+        ffmpeg_process::check_version(self.folder)?;
         let can_decode = |input: &AudioInput| {
             ffmpeg_process::can_decode(
                 self.folder,

@@ -13,13 +13,13 @@ const S: i64 = 1_000_000;
 const MS: i64 = 1000;
 
 /// Grey video with a white flash of 100 ms in each second, `phase_ms` after the second starts.
-fn flashes(size: &str, seconds: i64, phase_ms: i64) -> Vec<Encoded> {
+pub(super) fn flashes(size: &str, seconds: i64, phase_ms: i64) -> Vec<Encoded> {
     let flash = format!("drawbox=c=white:t=fill:enable='lt(mod(t+1.001-{}/1000,1),0.1)'", phase_ms);
     encode(Codec::Vp8, &format!("color=c=0x303030:s={size}:r=30:d={seconds},{flash}"))
 }
 
 /// Silence with a beep at the times of the flashes.
-fn beeps(seconds: i64, phase_ms: i64) -> Vec<Encoded> {
+pub(super) fn beeps(seconds: i64, phase_ms: i64) -> Vec<Encoded> {
     encode(
         Codec::Opus,
         &format!("aevalsrc='0.4*sin(2*PI*1000*t)*lt(mod(t+1-{phase_ms}/1000,1),0.1)':s=48000:d={seconds}"),
@@ -39,7 +39,7 @@ fn onsets(loud: impl Iterator<Item = bool>, step_us: f64) -> Vec<i64> {
 }
 
 /// Times at which an area of a video becomes white.
-fn flash_times(video: &Path, area: &str) -> Vec<i64> {
+pub(super) fn flash_times(video: &Path, area: &str) -> Vec<i64> {
     let pixels = ffmpeg(&format!(
         "-i {} -vf crop={area},scale=1:1:flags=area,setsar=1,format=gray -f rawvideo -",
         video.display()
@@ -48,7 +48,7 @@ fn flash_times(video: &Path, area: &str) -> Vec<i64> {
 }
 
 /// Times at which a video becomes loud.
-fn beep_times(video: &Path) -> Vec<i64> {
+pub(super) fn beep_times(video: &Path) -> Vec<i64> {
     let samples = ffmpeg(&format!("-i {} -vn -ac 1 -ar 8000 -f s16le -", video.display()));
     let samples: Vec<i16> = samples.chunks_exact(2).map(|pair| i16::from_le_bytes([pair[0], pair[1]])).collect();
     onsets(samples.chunks(16).map(|part| part.iter().any(|sample| sample.unsigned_abs() > 3000)), 2000.0)
@@ -56,14 +56,14 @@ fn beep_times(video: &Path) -> Vec<i64> {
 
 /// Asserts that all events were found within 40 ms of their true time.
 #[track_caller]
-fn assert_in_time(found: &[i64], expected: &[i64]) {
+pub(super) fn assert_in_time(found: &[i64], expected: &[i64]) {
     let late: Vec<i64> = found.iter().zip(expected).map(|(found, expected)| (found - expected) / MS).collect();
     println!("late by {late:?} ms");
     let is_in_time = found.len() == expected.len() && found.iter().zip(expected).all(|(a, b)| (a - b).abs() <= 40 * MS);
     assert!(is_in_time, "found at {found:?}, expected at {expected:?}");
 }
 
-fn compose_quietly(folder: &Path, manifest: &Manifest, layout: Layout, size: &str) -> PathBuf {
+pub(super) fn compose_quietly(folder: &Path, manifest: &Manifest, layout: Layout, size: &str) -> PathBuf {
     let composed = compose(folder, manifest, &Composition::new(layout, size.parse().unwrap()), |_| {}).unwrap();
     assert_eq!(composed.undecodable_tracks, BTreeSet::new());
     composed.path

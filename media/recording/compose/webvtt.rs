@@ -1,6 +1,7 @@
 //! WebVTT files of a composition: the names of speakers, and the positions of preview pictures.
 
 use super::ffmpeg_task::{SPRITE_COLUMNS, SPRITE_WIDTH};
+use super::one_line;
 use crate::layout::Canvas;
 use crate::manifest::Manifest;
 use std::fmt::Write as _;
@@ -46,8 +47,7 @@ fn time(us: i64) -> String {
 
 /// A name as one line of plain text.
 fn escape(name: &str) -> String {
-    let words = name.split_whitespace().collect::<Vec<_>>().join(" ");
-    words.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
+    one_line(name).replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
 #[cfg(test)]
@@ -60,7 +60,7 @@ mod tests {
         let mut manifest = Manifest::new(0);
         manifest.duration_us = 3_700_000_000;
         let span = Span { from_us: 0, to_us: 1 };
-        for (sid, name) in [("PA_1", "Ada\n\n<b>--> & co"), ("PA_2", "")] {
+        for (sid, name) in [("PA_1", "Ada\0\n\n<b>--> & co"), ("PA_2", "")] {
             let (sid, identity, name) = (sid.to_owned(), "bob".to_owned(), name.to_owned());
             manifest.participants.push(Participant { sid, identity, name, is_agent: false, span });
         }

@@ -13,9 +13,15 @@ pub(crate) struct Encoded {
     pub(crate) data: Vec<u8>,
 }
 
+/// The ffmpeg that encodes test media and measures results. `tests/runner/ffmpeg.py` names one, because it puts other versions
+/// on the path for the compositions.
+fn reference_ffmpeg() -> Command {
+    Command::new(std::env::var_os("STARLING_REFERENCE_FFMPEG").unwrap_or_else(|| "ffmpeg".into()))
+}
+
 /// Runs ffmpeg with space-separated arguments and returns its standard output. Any warning fails the test.
 pub(crate) fn ffmpeg(arguments: &str) -> Vec<u8> {
-    let output = Command::new("ffmpeg").args(["-nostdin", "-v", "error"]).args(arguments.split(' ')).output().unwrap();
+    let output = reference_ffmpeg().args(["-nostdin", "-v", "error"]).args(arguments.split(' ')).output().unwrap();
     let log = String::from_utf8_lossy(&output.stderr);
     assert!(output.status.success() && log.is_empty(), "ffmpeg {arguments}: {log}");
     output.stdout
@@ -34,7 +40,7 @@ pub(crate) fn encode(codec: Codec, source: &str) -> Vec<Encoded> {
     let path = folder.path().join("encoded");
     let kind = if codec.is_video() { "v" } else { "a" };
     // Standard error is not checked: encoders print messages at this log level too.
-    let status = Command::new("ffmpeg")
+    let status = reference_ffmpeg()
         .args(["-nostdin", "-v", "error", "-f", "lavfi", "-i", source, &format!("-c:{kind}")])
         .args(encoder.split(' '))
         .args(["-f", format])
