@@ -3,11 +3,10 @@
 
 use crate::acme::AcmeSettings;
 use crate::store::Store;
+use crate::wire::AccountRecord;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use instant_acme::{Account, AccountBuilder, Error as AcmeError, ExternalAccountKey, NewAccount};
-use serde::{Deserialize, Serialize};
-use serde_json::Value;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 /// Key with which a new account is bound to a customer of the certificate authority (RFC 8555 §7.3.4).
@@ -30,24 +29,6 @@ impl ExternalAccount {
 impl std::fmt::Debug for ExternalAccount {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.debug_struct("ExternalAccount").field("key_id", &self.key_id).finish_non_exhaustive()
-    }
-}
-
-/// An account with its private key, as nodes store it and send it to each other.
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AccountRecord {
-    acme_url: String,
-    email: String,
-    /// Id of the external account's key; empty without a binding.
-    #[serde(default)]
-    key_id: String,
-    /// `AccountCredentials` of instant-acme, which cannot be cloned.
-    credentials: Value,
-}
-
-impl std::fmt::Debug for AccountRecord {
-    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        formatter.write_str("AccountRecord(…)")
     }
 }
 

@@ -93,7 +93,7 @@ pub(crate) async fn order(
 
 /// Client for requests to the ACME server.
 pub(crate) fn client() -> reqwest::Result<reqwest::Client> {
-    crate::http_client().timeout(REQUEST_TIMEOUT).build()
+    crate::client::http_client().timeout(REQUEST_TIMEOUT).build()
 }
 
 /// The node's account, or a new one.

@@ -2,7 +2,6 @@
 //! RFC 9773), or because another node is renewing it. Times are Unix times.
 
 use crate::certificate::Validity;
-use crate::state::retry_pause;
 use std::time::Duration;
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -16,6 +15,10 @@ const RESERVE: Duration = DAY.saturating_mul(12);
 const POLL_INTERVAL: Duration = HOUR.saturating_mul(6);
 const POLL_INTERVAL_MIN: Duration = Duration::from_secs(60);
 const POLL_INTERVAL_MAX: Duration = DAY;
+/// Pause after the first failed order; each further one doubles it. Let's Encrypt accepts five failures per hour.
+pub(crate) const RETRY_PAUSE: Duration = Duration::from_secs(120);
+/// Longest pause after a failed order.
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(4 * 3_600);
 
 /// A certificate, as far as its renewal depends on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -114,6 +117,11 @@ impl Renewal {
 /// Time at which a third of the validity is left.
 pub(crate) fn last_third(Validity { start, end }: Validity) -> Duration {
     end - end.saturating_sub(start) / 3
+}
+
+/// Pause after this number of failed orders of the whole cluster.
+pub(crate) fn retry_pause(failures: u32) -> Duration {
+    RETRY_PAUSE.saturating_mul(1 << failures.saturating_sub(1).min(10)).min(RETRY_PAUSE_MAX)
 }
 
 #[cfg(test)]

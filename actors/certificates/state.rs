@@ -1,7 +1,7 @@
 //! Decides when the nodes order a certificate, and which of them does. Times are Unix times, because a certificate's
 //! validity is one.
 
-use crate::renewal::{Advice, Issued, Renewal, last_third};
+use crate::renewal::{Advice, Issued, Renewal, last_third, retry_pause};
 use crate::wire::NodeStatus;
 use starling_cluster::member::NodeId;
 use std::collections::BTreeMap;
@@ -11,10 +11,6 @@ use std::time::Duration;
 const COMPARE_INTERVAL: Duration = Duration::from_secs(3);
 /// Time for a living node without an answer to answer after all. Then the others order without it.
 const SILENCE_MAX: Duration = Duration::from_secs(20);
-/// Pause after the first failed order; each further one doubles it. Let's Encrypt accepts five failures per hour.
-const RETRY_PAUSE: Duration = Duration::from_secs(120);
-/// Longest pause after a failed order.
-const RETRY_PAUSE_MAX: Duration = Duration::from_secs(4 * 3_600);
 /// Longest sleep. The system time may be set meanwhile.
 const SLEEP_MAX: Duration = Duration::from_secs(3_600);
 
@@ -166,11 +162,6 @@ impl State {
             }
         }
     }
-}
-
-/// Pause after this number of failed orders of the whole cluster.
-pub(crate) fn retry_pause(failures: u32) -> Duration {
-    RETRY_PAUSE.saturating_mul(1 << failures.saturating_sub(1).min(10)).min(RETRY_PAUSE_MAX)
 }
 
 #[cfg(test)]

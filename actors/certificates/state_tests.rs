@@ -2,6 +2,7 @@
 
 use super::*;
 use crate::certificate::Validity;
+use crate::renewal::RETRY_PAUSE;
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 const START: Duration = Duration::from_secs(1_700_000_000);

@@ -1,7 +1,7 @@
 //! The ordered certificate and the account at the certificate authority, in the node's data directory. Both have private keys,
 //! so that only the owner of the files can read them.
 
-use crate::account::AccountRecord;
+use crate::wire::AccountRecord;
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};

@@ -1,7 +1,6 @@
 //! Calls between the nodes that share a certificate. Links between nodes are encrypted, so that they may carry its private
 //! key.
 
-use crate::account::AccountRecord;
 use serde::{Deserialize, Serialize};
 
 /// Call from the node that orders a certificate, or that needs one.
@@ -85,6 +84,24 @@ pub struct PemCertificate(pub(crate) String);
 impl std::fmt::Debug for PemCertificate {
     fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         formatter.write_str("PemCertificate(…)")
+    }
+}
+
+/// An account with its private key, as nodes store it and send it to each other.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct AccountRecord {
+    pub(crate) acme_url: String,
+    pub(crate) email: String,
+    /// Id of the external account's key; empty without a binding.
+    #[serde(default)]
+    pub(crate) key_id: String,
+    /// `AccountCredentials` of instant-acme, which cannot be cloned.
+    pub(crate) credentials: serde_json::Value,
+}
+
+impl std::fmt::Debug for AccountRecord {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str("AccountRecord(…)")
     }
 }
 

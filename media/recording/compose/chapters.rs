@@ -3,7 +3,7 @@
 //! The time is divided into equal blocks. The participant who speaks longest in a block gives it the name, and neighbours with the same name
 //! form one chapter. So short turns are merged, and the number of chapters has a limit.
 
-use super::one_line;
+use super::text::one_line;
 use crate::manifest::{Manifest, Participant};
 use std::collections::BTreeMap;
 use std::fmt::Write as _;

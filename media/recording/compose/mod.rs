@@ -13,6 +13,7 @@ mod name_cards;
 mod parts;
 mod picture;
 mod scene;
+mod text;
 mod webvtt;
 
 pub use crate::layout::{Canvas, Layout, LayoutError, TileRect, tile_rects};
@@ -157,12 +158,6 @@ fn write_poster_and_preview(
     )?;
     let index = webvtt::previews(&sprite, canvas, interval_s, count, duration_us);
     write(&folder.join(format!("{OUTPUTS_FOLDER}/{layout}-preview.vtt")), &index)
-}
-
-/// A name without line breaks and control characters, which are syntax in all formats of subtitles and metadata.
-fn one_line(name: &str) -> String {
-    let words = name.split(|letter: char| letter.is_whitespace() || letter.is_control());
-    words.filter(|word| !word.is_empty()).collect::<Vec<_>>().join(" ")
 }
 
 fn make_folder(path: &Path) -> Result<(), ComposeError> {

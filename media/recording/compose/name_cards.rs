@@ -2,8 +2,8 @@
 //!
 //! Names are text that participants choose. They reach ffmpeg only inside of these files, where [`escape`] removes their syntax.
 
-use super::one_line;
 use super::scene::Tile;
+use super::text::one_line;
 use crate::layout::{Canvas, TileRect};
 use crate::manifest::Manifest;
 use std::fmt::Write as _;

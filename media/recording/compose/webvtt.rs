@@ -1,7 +1,7 @@
 //! WebVTT files of a composition: the names of speakers, and the positions of preview pictures.
 
 use super::ffmpeg_task::{SPRITE_COLUMNS, SPRITE_WIDTH};
-use super::one_line;
+use super::text::one_line;
 use crate::layout::Canvas;
 use crate::manifest::Manifest;
 use std::fmt::Write as _;
