@@ -1,12 +1,39 @@
 //! The objects of a folder that expire next. One scan of the folder finds them, so that rounds of the retention need no listing.
 
+use starling_runtime::clock::millis;
 use std::collections::BTreeSet;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
 /// Objects in a queue, about 100 bytes each. The folder is scanned again when they are deleted.
 const QUEUED_MAX: usize = 10_000;
 
 /// Time from which an object's retention runs, milliseconds since the epoch, and its key.
 pub(crate) type Dated = (i64, String);
+
+/// Retention of the objects in one folder.
+#[derive(Debug)]
+pub(crate) struct Retention {
+    pub folder: &'static str,
+    /// Zero = forever.
+    pub keep: Duration,
+    queue: Mutex<ExpiryQueue>,
+}
+
+impl Retention {
+    pub(crate) fn new(folder: &'static str, keep: Duration) -> Self {
+        Self { folder, keep, queue: Mutex::default() }
+    }
+
+    /// Objects up to this time have expired; `None` if they stay forever.
+    pub(crate) fn cutoff_ms(&self, now_ms: i64) -> Option<i64> {
+        (!self.keep.is_zero()).then(|| now_ms.saturating_sub(millis(self.keep)))
+    }
+
+    pub(crate) fn queue(&self) -> MutexGuard<'_, ExpiryQueue> {
+        self.queue.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
 
 /// The oldest objects of a folder.
 #[derive(Debug, Default)]

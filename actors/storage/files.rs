@@ -1,7 +1,8 @@
 //! Chat files. Their keys are `uploads/ROOM/ID/NAME`: `ROOM` is a hash of the room's name, and `ID` contains the time of the upload.
 
 use crate::Storage;
-use crate::objects::{Listing, log_failure};
+use crate::failures::log_failure;
+use crate::objects::Listing;
 use crate::store::{ObjectInfo, ObjectPart};
 use crate::upload::Upload;
 use bytes::Bytes;

@@ -4,13 +4,15 @@
 //! - `s3_client`: the client of a bucket, also on a machine without root certificates
 //! - `conditional`, `upload`: writes that depend on what is stored, and writes in parts
 //! - `objects`: objects of all nodes. Without a shared store, each object is on two nodes
-//! - `maintenance`: background task for `replicas`, and for `retention` with its queue `expiry`
+//! - `maintenance`: background task for `replicas` with their `backlog`, and for `retention` with its queue `expiry`
 //! - `probe`: tests whether a shared store creates objects atomically
 //! - `files`, `reports`: the objects' contents
 //! - `report_index`: the reports that ended last; `index_writers` knows whether all nodes keep it
 
+mod backlog;
 mod conditional;
 mod expiry;
+mod failures;
 mod files;
 mod index_writers;
 mod maintenance;
@@ -26,22 +28,23 @@ mod store;
 mod upload;
 mod wire;
 
+pub use failures::{failure, log_failure};
 pub use files::{ChatFile, FileBody, FileError, NewFile, UploadLimits};
 pub use maintenance::RunningRooms;
 pub use object_store::Error as ObjectError;
-pub use objects::{NODE_CALL_TIMEOUT, failure, log_failure};
+pub use objects::NODE_CALL_TIMEOUT;
 pub use report::{Attendance, Report, TrackUse, merge_attendances};
 pub use store::{ObjectInfo, ObjectPart, StorageError, Store};
 pub use upload::Upload;
 pub use wire::{StorageAnswer, StorageCall};
 
-use replicas::Backlog;
-use report_index::ReportIndex;
-use retention::Retention;
+use backlog::Backlog;
+use expiry::Retention;
+use index_writers::IndexWriters;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::ClusterHandle;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -93,6 +96,18 @@ pub struct Storage {
     pending_reports: AtomicUsize,
     /// Ends [`Storage::maintain`].
     is_closing: AtomicBool,
+}
+
+/// This process's knowledge of the index of reports.
+#[derive(Debug, Default)]
+struct ReportIndex {
+    /// Start of the last complete scan, milliseconds since the epoch; 0 before the first one.
+    scanned_ms: AtomicI64,
+    /// Held during a scan.
+    scanning: tokio::sync::Mutex<()>,
+    /// Reports that ended before this time need no entry.
+    floor_ms: AtomicI64,
+    writers: Mutex<IndexWriters>,
 }
 
 impl Storage {

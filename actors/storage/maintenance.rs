@@ -1,7 +1,7 @@
 //! Background task of a node's storage: replicates objects to a second node, and deletes old ones.
 
+use crate::failures::log_failure;
 use crate::files::UPLOADS;
-use crate::objects::log_failure;
 use crate::replicas::Replicas;
 use crate::reports::REPORTS;
 use crate::{Storage, Store, probe};

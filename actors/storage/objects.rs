@@ -1,5 +1,6 @@
 //! Access to the objects of all nodes: from this node's store, or else from another node.
 
+use crate::failures::{failure, log_failure};
 use crate::files::uploaded_ms;
 use crate::report_index::INDEX;
 use crate::reports::{self, REPORTS};
@@ -221,32 +222,6 @@ impl Storage {
     }
 }
 
-/// Counts and logs a failed operation of this node's store; returns the error for the request that needed it.
-pub fn failure(operation: &'static str, key: &str, error: &dyn std::error::Error) -> Unavailable {
-    log_failure(operation, key, error);
-    Unavailable::new(format!("storage operation failed: {operation}; the log of the node has the cause"))
-}
-
 fn failed_at(node: &MemberId) -> Unavailable {
     Unavailable::new(format!("the storage of node {} has failed", node.node_id))
-}
-
-/// Counts and logs a failed operation of a store.
-pub fn log_failure(operation: &'static str, key: &str, error: &dyn std::error::Error) {
-    metrics::counter!("starling_storage_failures_total", "operation" => operation).increment(1);
-    tracing::warn!(key, error = %error_chain(error), "storage operation failed: {operation}");
-}
-
-/// The text of an error with those of its causes: the first one is often too general.
-fn error_chain(error: &dyn std::error::Error) -> String {
-    let mut text = error.to_string();
-    let mut next = error.source();
-    while let Some(cause) = next {
-        let cause_text = cause.to_string();
-        if !text.contains(&cause_text) {
-            text = format!("{text}: {cause_text}");
-        }
-        next = cause.source();
-    }
-    text
 }

@@ -1,32 +1,17 @@
 //! Copies of a folder's objects on a second node. A round sends new objects and repeats failed attempts; only a change of the cluster's
 //! members needs a scan of all objects.
 
+use crate::backlog::Backlog;
+use crate::failures::log_failure;
 use crate::files::UPLOADS;
-use crate::objects::log_failure;
 use crate::reports::REPORTS;
 use crate::{Storage, Store, locked};
 use futures_util::StreamExt;
 use starling_cluster::member::{Member, MemberId};
 use starling_cluster::view::View;
 use starling_placement::standby;
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
-
-/// Keys in a [`Backlog`]. A scan finds further ones.
-const BACKLOG_MAX: usize = 1_000;
-
-/// Keys of objects that are still to be sent.
-#[derive(Debug, Default)]
-pub(crate) struct Backlog {
-    keys: VecDeque<String>,
-    has_overflowed: bool,
-}
-
-impl Backlog {
-    pub(crate) fn push(&mut self, key: String) {
-        if self.keys.len() < BACKLOG_MAX { self.keys.push_back(key) } else { self.has_overflowed = true }
-    }
-}
 
 /// What earlier rounds have achieved.
 #[derive(Debug, Default)]

@@ -1,8 +1,8 @@
 //! Index of the reports that ended last, so that listing them costs the same at any count. An entry is an object
 //! `index/reports/END-SID`, whose key says everything; entries never conflict, and need no conditional put.
 
-use crate::index_writers::IndexWriters;
-use crate::objects::{NODE_CALL_TIMEOUT, failure, log_failure};
+use crate::failures::{failure, log_failure};
+use crate::objects::NODE_CALL_TIMEOUT;
 use crate::reports::{REPORTS, read_newest, report_key, report_sid, stored_report};
 use crate::store::ObjectInfo;
 use crate::wire::{NodeCall, StorageAnswer, StorageCall};
@@ -15,8 +15,7 @@ use starling_runtime::clock;
 use starling_runtime::node_calls::{call_node, other_nodes};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
-use std::sync::Mutex;
-use std::sync::atomic::{AtomicI64, Ordering};
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -35,18 +34,6 @@ const CLOCK_SKEW_MS: i64 = 15 * 60_000;
 /// Time for which a list waits for the scan at a node's start, if an earlier process has made the index. That scan finds something only
 /// if an older version has run in between.
 const START_SCAN_WAIT: Duration = Duration::from_secs(3);
-
-/// This process's knowledge of the index.
-#[derive(Debug, Default)]
-pub(crate) struct ReportIndex {
-    /// Start of the last complete scan, milliseconds since the epoch; 0 before the first one.
-    scanned_ms: AtomicI64,
-    /// Held during a scan.
-    scanning: tokio::sync::Mutex<()>,
-    /// Reports that ended before this time need no entry.
-    floor_ms: AtomicI64,
-    writers: Mutex<IndexWriters>,
-}
 
 /// The index as it is stored.
 struct Entries {
@@ -133,7 +120,7 @@ impl Storage {
         }
         let started_ms = clock::calendar().unix_ms;
         let seen_ms = self.index.scanned_ms.load(Ordering::Acquire) - CLOCK_SKEW_MS;
-        let since_ms = self.report_retention.cutoff_ms().map_or(seen_ms, |cutoff_ms| cutoff_ms.max(seen_ms));
+        let since_ms = self.report_retention.cutoff_ms(started_ms).map_or(seen_ms, |cutoff_ms| cutoff_ms.max(seen_ms));
         let Entries { entries, is_scanned } =
             read_index(store).await.map_err(|error| failure("list", INDEX, &error))?;
         let missing = find_unindexed(store, entries, since_ms).await?;
@@ -151,7 +138,7 @@ impl Storage {
 
     async fn trim_index(&self, store: &Store) -> Result<(), Error> {
         let mut entries = read_index(store).await?.entries;
-        let cutoff_ms = self.report_retention.cutoff_ms().unwrap_or(i64::MIN);
+        let cutoff_ms = self.report_retention.cutoff_ms(clock::calendar().unix_ms).unwrap_or(i64::MIN);
         let mut surplus: Vec<Entry> = entries.extract_if(.., |entry| entry.written_ms <= cutoff_ms).collect();
         surplus.extend(entries.split_off(entries.len().min(ENTRIES_MAX)));
         self.index.floor_ms.store(entries.get(ENTRIES_MAX - 1).map_or(0, |last| last.ended_ms), Ordering::Relaxed);

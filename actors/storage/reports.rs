@@ -1,7 +1,7 @@
 //! Reports of rooms that have ended, one object for each room's sid. A room can end twice, on both sides of a network partition; then the
 //! two reports are merged as soon as one node has both.
 
-use crate::objects::{failure, log_failure};
+use crate::failures::{failure, log_failure};
 use crate::report::Report;
 use crate::store::ObjectInfo;
 use crate::wire::{StorageAnswer, StorageCall};

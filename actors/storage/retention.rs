@@ -1,15 +1,13 @@
 //! Deletion of chat files and reports whose retention has passed.
 
-use crate::expiry::{Dated, ExpiryQueue};
+use crate::expiry::{Dated, ExpiryQueue, Retention};
+use crate::failures::log_failure;
 use crate::files::{UPLOADS, room_folder, uploaded_ms};
 use crate::maintenance::RunningRooms;
-use crate::objects::log_failure;
-use crate::{Storage, Store, locked};
+use crate::{Storage, Store};
 use futures_util::{StreamExt, TryStreamExt, stream};
-use starling_runtime::clock::{self, millis};
+use starling_runtime::clock;
 use std::collections::BTreeSet;
-use std::sync::{Mutex, MutexGuard};
-use std::time::Duration;
 
 /// Objects that are deleted at the same time.
 const PARALLEL_DELETES: usize = 16;
@@ -18,35 +16,11 @@ const BATCH: usize = 1_000;
 /// Failed deletions that end a round: the store probably refuses all of them.
 const FAILURES_MAX: usize = 100;
 
-/// Retention of the objects in one folder.
-#[derive(Debug)]
-pub(crate) struct Retention {
-    folder: &'static str,
-    /// Zero = forever.
-    pub keep: Duration,
-    queue: Mutex<ExpiryQueue>,
-}
-
-impl Retention {
-    pub(crate) fn new(folder: &'static str, keep: Duration) -> Self {
-        Self { folder, keep, queue: Mutex::default() }
-    }
-
-    /// Objects up to this time have expired; `None` if they stay forever.
-    pub(crate) fn cutoff_ms(&self) -> Option<i64> {
-        (!self.keep.is_zero()).then(|| clock::calendar().unix_ms.saturating_sub(millis(self.keep)))
-    }
-
-    pub(crate) fn queue(&self) -> MutexGuard<'_, ExpiryQueue> {
-        locked(&self.queue)
-    }
-}
-
 impl Storage {
     /// Deletes the objects whose retention has passed.
     pub(crate) async fn delete_expired(&self, store: &Store, running_rooms: &RunningRooms) {
         for retention in [&self.file_retention, &self.report_retention] {
-            let Some(cutoff_ms) = retention.cutoff_ms() else { continue };
+            let Some(cutoff_ms) = retention.cutoff_ms(clock::calendar().unix_ms) else { continue };
             let mut round = Round { store, retention, running_rooms, cutoff_ms, failures: 0 };
             let expired = retention.queue().take_expired(cutoff_ms);
             match expired {

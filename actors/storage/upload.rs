@@ -1,7 +1,7 @@
 //! Upload of a large object in parts. A bucket keeps and bills the parts of an unfinished upload without listing them, so a task of its
 //! own does the upload: it aborts it after a failure, when the caller goes away, and when the node stops.
 
-use crate::objects::log_failure;
+use crate::failures::log_failure;
 use crate::store::Store;
 use bytes::Bytes;
 use object_store::path::Path;
