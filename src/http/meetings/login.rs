@@ -20,6 +20,8 @@ use std::sync::Arc;
 const COOKIE: Cookie = Cookie { name: "starling_meetings", path: "/meet", same_site: "Lax" };
 /// Value of the token's `metadata` after a login with a password. It is valid only while the user is configured.
 const PASSWORD: &str = "password";
+/// Value of the token's `metadata` after a login at the provider. Versions that leave it empty admit personal Google accounts.
+const OPENID: &str = "openid";
 
 /// A user of the meeting page.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -43,8 +45,13 @@ pub(super) struct Login {
 pub(super) fn user(state: &HttpState, headers: &HeaderMap, now: i64) -> Option<MeetingUser> {
     let claims = token::verify(COOKIE.read(headers)?, &derive_all(&state.keys.get(), LOGINS), now).ok()?;
     let by_password = claims.metadata == PASSWORD;
-    let is_configured = || state.meetings.config.users.iter().any(|user| user.name == claims.sub);
-    (!by_password || is_configured()).then(|| MeetingUser { id: claims.sub.clone(), name: claims.name, by_password })
+    let config = &state.meetings.config;
+    let is_valid = match claims.metadata.as_str() {
+        PASSWORD => config.users.iter().any(|user| user.name == claims.sub),
+        OPENID => true,
+        _ => !config.openid.is_google() || config.openid.domains.is_empty(),
+    };
+    is_valid.then_some(MeetingUser { id: claims.sub, name: claims.name, by_password })
 }
 
 /// `POST /meet/session` with user and password.
@@ -100,7 +107,7 @@ pub(super) fn set_cookie(state: &HttpState, headers: &HeaderMap, user: &MeetingU
         sub: user.id.clone(),
         name: user.name.clone(),
         exp: clock::now_s() + age,
-        metadata: if user.by_password { PASSWORD.to_owned() } else { String::new() },
+        metadata: if user.by_password { PASSWORD } else { OPENID }.to_owned(),
         ..Claims::default()
     };
     let keys = derive_all(&state.keys.get(), LOGINS);

@@ -85,6 +85,33 @@ async fn access_mode_decides_who_joins_and_who_is_host() {
 }
 
 #[tokio::test]
+async fn google_login_without_the_check_of_hd_must_be_repeated() {
+    let keys = crate::derived_keys::derive_all(&KeyRing::single("devkey", "secret"), "starling meeting login");
+    let cookie = |metadata: &str| {
+        let exp = clock::now_s() + 60;
+        let claims = Claims { sub: "1".into(), metadata: metadata.into(), exp, ..Claims::default() };
+        let (key, secret) = keys.first().expect("a key");
+        let token = starling_protocol::token::sign(&claims, key, secret).expect("a token");
+        format!("Cookie: starling_meetings={token}\r\n")
+    };
+    let cases = [
+        ("https://accounts.google.com", vec!["example.org".into()], "link_required"),
+        ("https://accounts.google.com", Vec::new(), "host"),
+        ("https://login.example.org", vec!["example.org".into()], "host"),
+    ];
+    for (issuer, domains, released) in cases {
+        let server = server(|config| {
+            config.meetings.access = MeetingAccess::Link;
+            let openid = &mut config.meetings.openid;
+            (openid.issuer, openid.client_id, openid.domains) = (issuer.into(), "starling".into(), domains);
+        })
+        .await;
+        assert_eq!(join(&server, &cookie("openid"), "busy", None).await, "host", "{issuer}");
+        assert_eq!(join(&server, &cookie(""), "busy", None).await, released, "{issuer}");
+    }
+}
+
+#[tokio::test]
 async fn withdrawn_and_foreign_links_have_their_own_codes() {
     let server = meetings(MeetingAccess::Link).await;
     let [first, second] = [link(&server, "a b/ü", "guest").await, link(&server, "a b/ü", "host").await];
