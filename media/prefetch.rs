@@ -3,6 +3,8 @@
 
 /// Bytes of a cache line.
 const LINE_BYTES: usize = 64;
+/// Bytes of a slice that are loaded at most: a full packet. Longer tables are rarely read whole.
+const SLICE_BYTES_MAX: usize = 1_536;
 
 /// Starts loading a value into the cache. Does nothing on other processors than x86-64.
 #[inline]
@@ -11,6 +13,14 @@ pub(crate) fn prefetch<T>(value: &T) {
     let last = (size_of::<T>() > LINE_BYTES).then(|| size_of::<T>() - 1);
     for offset in (0..size_of::<T>()).step_by(LINE_BYTES).chain(last) {
         prefetch_line(std::ptr::from_ref(value).cast::<i8>().wrapping_add(offset));
+    }
+}
+
+/// Starts loading the elements of a slice into the cache, up to [`SLICE_BYTES_MAX`].
+#[inline]
+pub(crate) fn prefetch_slice<T>(values: &[T]) {
+    for offset in (0..size_of_val(values).min(SLICE_BYTES_MAX)).step_by(LINE_BYTES) {
+        prefetch_line(values.as_ptr().cast::<i8>().wrapping_add(offset));
     }
 }
 

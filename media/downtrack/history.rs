@@ -2,6 +2,7 @@
 
 use crate::codec::{Codec, Kind};
 use crate::packet::{PayloadInfo, SourcePacket};
+use crate::prefetch::{prefetch, prefetch_slice};
 
 /// Video packets kept per layer: 3 s of 1080p at 2.5 Mbit/s. Receivers stop requesting earlier (Chromium: after 1 s).
 pub const VIDEO_HISTORY_PACKETS: usize = 1024;
@@ -71,6 +72,11 @@ impl History {
         slot.bytes.clear();
         slot.bytes.extend_from_slice(packet.payload);
         slot.bytes.extend_from_slice(packet.extension_bytes);
+        if !packet.marker && self.slots.len() == VIDEO_HISTORY_PACKETS {
+            // The frame's next packet follows at once, and its slot was last used seconds ago.
+            prefetch_slice(&self.slots[self.place(packet.sequence.wrapping_add(1))].bytes);
+            prefetch(&self.slots[self.place(packet.sequence.wrapping_add(2))]);
+        }
         true
     }
 

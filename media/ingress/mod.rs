@@ -27,6 +27,7 @@ use crate::codec::{Codec, ExtensionIds, Kind, Payload, ReceiveSection};
 use crate::command::LayerSnapshot;
 use crate::id::TrackKey;
 use crate::packet::rtp::{self, RtpHeader};
+use crate::prefetch::prefetch_slice;
 use arrivals::Arrivals;
 use flexfec::FlexFecDecoder;
 use reception::SenderReport;
@@ -248,6 +249,12 @@ impl Ingress {
         let mut accepted = stream.accept(at_us, wire, media, rtt_us, &mut self.counters)?;
         accepted.stream = route.stream;
         Some(accepted)
+    }
+
+    /// Starts loading the tables that every packet needs.
+    pub(crate) fn prefetch_streams(&self) {
+        prefetch_slice(&self.streams);
+        prefetch_slice(&self.sections);
     }
 
     /// Records the publisher's clock from a sender report.

@@ -181,6 +181,14 @@ impl Transport {
         self.srtp.as_mut().ok_or(SrtpError::NotConnected)?.decrypt_rtp(datagram, header_length)
     }
 
+    /// Starts loading the state that a received datagram needs.
+    pub(crate) fn prefetch_inbound(&self, class: DatagramClass) {
+        crate::prefetch::prefetch(&self.ice);
+        if let Some(srtp) = &self.srtp {
+            srtp.prefetch_inbound(class == DatagramClass::Rtp);
+        }
+    }
+
     /// Decrypts an SRTCP packet in place and returns its length without index and tag.
     pub fn decrypt_rtcp(&mut self, datagram: &mut [u8]) -> Result<usize, SrtpError> {
         self.srtp.as_mut().ok_or(SrtpError::NotConnected)?.decrypt_rtcp(datagram)

@@ -9,6 +9,7 @@ use super::limits;
 use super::replay_window::ReplayWindow;
 use super::srtp_cipher::{Cipher, Purpose};
 use crate::packet::EncryptRtp;
+use crate::prefetch::{prefetch, prefetch_slice};
 use crate::reservation::Reservation;
 
 /// Length of the unencrypted RTCP header.
@@ -229,6 +230,12 @@ impl Srtp {
         self.inbound_rtp.decrypt_rtp(header, payload, ssrc, index)?;
         self.rtp_sources.accept(ssrc, index);
         Ok(plain)
+    }
+
+    /// Starts loading the keys and replay windows of incoming RTP or RTCP.
+    pub(super) fn prefetch_inbound(&self, is_rtp: bool) {
+        prefetch(if is_rtp { &self.inbound_rtp } else { &self.inbound_rtcp });
+        prefetch_slice(if is_rtp { &self.rtp_sources.entries } else { &self.rtcp_sources.entries });
     }
 
     /// Decrypts an RTCP packet in place and returns its length without index and tag.

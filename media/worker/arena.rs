@@ -10,8 +10,8 @@ use crate::worker::socket_table::SocketTable;
 use std::collections::HashMap;
 use std::time::Instant;
 
-/// Bytes collected before a flush: about the size of one core's second-level cache.
-const FLUSH_BYTES: usize = 256 << 10;
+/// Bytes collected before a flush. They stay in the second-level cache while the kernel copies them.
+const FLUSH_BYTES: usize = 48 << 10;
 /// Room beyond [`FLUSH_BYTES`], so that flushes happen only between subscribers.
 const SLACK_BYTES: usize = 128 << 10;
 /// Datagrams in one segmented message (the kernel's UDP_MAX_SEGMENTS).

@@ -3,6 +3,7 @@
 
 use crate::command::{LateDatagram, MediaCommand, MediaEvent, RelayTarget};
 use crate::id::Path;
+use crate::transport::classify;
 use crate::worker::arena::SendArena;
 use crate::worker::coalescing::Coalescing;
 use crate::worker::config::TurnRequest;
@@ -172,6 +173,11 @@ impl EventLoop {
         for _ in 0..BATCHES_PER_TURN {
             let count = self.arena.sockets[own].receive(inbox, buffers);
             let now = Instant::now();
+            self.core.prefetch_senders((0..count).filter_map(|position| {
+                let socket = self.arena.sockets.socket_for(own, buffers.destination(position));
+                let (remote, datagram) = buffers.datagram(position)?;
+                Some((Path::Udp { socket, remote }, classify(datagram)))
+            }));
             for position in 0..count {
                 let socket = self.arena.sockets.socket_for(own, buffers.destination(position));
                 if let Some((remote, datagram)) = buffers.datagram(position) {

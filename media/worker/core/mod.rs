@@ -22,6 +22,7 @@ mod peer;
 mod peer_lifecycle;
 mod process_backlog;
 mod publications;
+mod receive_prefetch;
 mod recorder;
 mod reliable_queue;
 mod room_audio;
