@@ -102,3 +102,9 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "{{ $labels.instance }} cannot write recordings to its disk"
+      - alert: StarlingStorageFails
+        expr: increase(starling_storage_failures_total[5m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot {{ $labels.operation }} objects in its bucket or storage folder"
+          description: "New recordings may be on its disk only. The log of the node has the cause"

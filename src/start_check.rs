@@ -70,6 +70,11 @@ pub fn start_warnings(config: &Config) -> Vec<Warning> {
             "this node composes no recordings, because ffmpeg is not installed; install it, or leave out transcode";
         warnings.push(warning("roles", text.to_owned()));
     }
+    if config.recording.max_disk_mb > 0 && !config.storage.is_empty() {
+        let text = "no effect with a bucket; recordings leave the disk after recording.keep_capture";
+        warnings.push(warning("recording.max_disk_mb", text.to_owned()));
+    }
+    warnings.extend(config.meetings.openid_problems().into_iter().map(|(setting, text)| warning(setting, text)));
     warnings.extend(turn_warning(config));
     for (name, preset) in &config.room.room_configurations {
         let egress = starling_rooms::preset(preset).and_then(|preset| preset.egress);

@@ -119,6 +119,17 @@ fn check_warns_if_recordings_cannot_be_composed() {
 }
 
 #[test]
+fn check_names_settings_that_do_not_work_with_a_bucket() {
+    let folder = Folder::new("bucket");
+    let text = format!("keys: {{key: '{SECRET}'}}\nstorage: s3://meetings\nrecording: {{max_disk_mb: 1}}\n");
+    let file = folder.file("node.yaml", text);
+    let (is_accepted, output) = starling(&["config", "check", &file], &[("AWS_ENDPOINT_URL", "127.0.0.1:9000")]);
+    assert!(!is_accepted && output.contains("AWS_ENDPOINT_URL must be a URL"), "{output}");
+    let (is_accepted, output) = starling(&["config", "check", &file], &[("AWS_ENDPOINT_URL", "http://127.0.0.1:9000")]);
+    assert!(is_accepted && output.contains("warning: recording.max_disk_mb: no effect with a bucket"), "{output}");
+}
+
+#[test]
 fn flags_of_livekit_server_are_accepted() {
     let arguments = ["--rtc.tcp_port", "7991", "--port=7990", "--redis-host", "redis:6379", "--turn.enabled", "--dev"];
     let (is_accepted, output) = starling(&[&["ports"], &arguments[..]].concat(), &[]);

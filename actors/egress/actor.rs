@@ -5,6 +5,7 @@ use crate::disk_store::DiskStore;
 use crate::message::{EgressEvent, EgressMessage, EgressQuery, EgressRequest};
 use crate::recorder::RecorderMessage;
 use crate::service::{EgressService, Recorder, now_ns};
+use crate::shared_store::FirstScan;
 use crate::state::EgressState;
 use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef, SupervisionEvent};
 use serde_json::json;
@@ -15,6 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
+use tokio::sync::watch;
 
 /// Interval of [`EgressMessage::Tick`].
 const TICK_INTERVAL: Duration = Duration::from_secs(1);
@@ -29,6 +31,7 @@ pub(crate) struct EgressActor;
 pub(crate) struct EgressArguments {
     pub shared: Arc<NodeContext>,
     pub config: EgressConfig,
+    pub first_scan: watch::Sender<FirstScan>,
 }
 
 impl Actor for EgressActor {
@@ -41,7 +44,7 @@ impl Actor for EgressActor {
         myself: ActorRef<EgressMessage>,
         arguments: EgressArguments,
     ) -> Result<EgressService, ActorProcessingErr> {
-        let EgressArguments { shared, config: EgressConfig { folder, capture, retention } } = arguments;
+        let EgressArguments { shared, config: EgressConfig { folder, capture, retention }, first_scan } = arguments;
         let disk_store = folder.map(DiskStore::new);
         let mut state = EgressState::default();
         if let Some(disk_store) = disk_store.clone() {
@@ -60,6 +63,7 @@ impl Actor for EgressActor {
             retention,
             disk_store,
             uploads: Arc::default(),
+            first_scan,
             state,
             recorders: BTreeMap::new(),
             is_replicating: false,
@@ -110,6 +114,7 @@ impl EgressService {
                 self.scan_shared_store(myself.clone());
             }
             EgressMessage::Shutdown { reply } => {
+                self.warn_of_missing_uploads();
                 for recorder in self.recorders.values() {
                     // A recorder that has just ended does not receive it, and needs nothing more.
                     let _ = recorder.actor.cast(RecorderMessage::Finish { is_paused: false });
@@ -181,7 +186,10 @@ impl EgressService {
             EgressEvent::DiskUsageMeasured { disk_usage } => {
                 state.apply_retention(&self.retention, &disk_usage, now_ns);
             }
-            EgressEvent::SharedStoreScanned { found, is_leader } => state.merge_shared_store(found, is_leader, now_ns),
+            EgressEvent::SharedStoreScanned { found, is_leader } => {
+                state.merge_shared_store(found, is_leader, now_ns);
+                self.first_scan.send_replace(FirstScan::Complete);
+            }
         }
     }
 

@@ -7,7 +7,7 @@ use crate::message::{EgressMessage, EgressQuery};
 use crate::node_calls::{call_living_node, call_node, list_recordings, try_call_node};
 use crate::progress::RecordingWork;
 use crate::recorder::RecorderMessage;
-use crate::shared_store::{delete_objects, read_result};
+use crate::shared_store::{FirstScan, delete_objects, read_result};
 use crate::wire::{EgressAnswer, EgressCall};
 use futures_util::future::{join_all, try_join_all};
 use ractor::{Actor, ActorRef, SpawnErr};
@@ -20,6 +20,11 @@ use starling_runtime::node_calls::other_nodes;
 use starling_storage::{ObjectPart, failure};
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+
+/// Time for which a list waits for the first scan of the shared store.
+const FIRST_SCAN_WAIT: Duration = Duration::from_secs(3);
 
 /// Filter of a list; a recording must match all fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -72,6 +77,7 @@ pub struct Egress {
     pub(crate) shared: Arc<NodeContext>,
     pub(crate) service: ActorRef<EgressMessage>,
     pub(crate) disk_store: Option<DiskStore>,
+    first_scan: watch::Receiver<FirstScan>,
 }
 
 impl Egress {
@@ -81,11 +87,13 @@ impl Egress {
     /// [`SpawnErr`] if the recordings on the disk cannot be read.
     pub async fn start(shared: Arc<NodeContext>, config: EgressConfig) -> Result<Self, SpawnErr> {
         let disk_store = config.folder.clone().map(DiskStore::new);
-        let arguments = EgressArguments { shared: Arc::clone(&shared), config };
+        let progress = if shared.storage.shared().is_some() { FirstScan::Running } else { FirstScan::Complete };
+        let (sender, first_scan) = watch::channel(progress);
+        let arguments = EgressArguments { shared: Arc::clone(&shared), config, first_scan: sender };
         let (service, _) = Actor::spawn(None, EgressActor, arguments).await?;
         // The cell is empty: it is set only here.
         let _ = shared.egress.set(service.get_derived());
-        Ok(Self { shared, service, disk_store })
+        Ok(Self { shared, service, disk_store, first_scan })
     }
 
     /// Ends all recorders; returns once their logs are written.
@@ -162,8 +170,25 @@ impl Egress {
     /// Recordings of the whole cluster, the newest first. If several nodes have a recording, the latest status is returned.
     ///
     /// # Errors
-    /// [`Unavailable`] if a living node does not answer.
+    /// [`Unavailable`] if a living node does not answer, or if the answer depends on a bucket that this node has not read yet.
     pub async fn recordings(&self, filter: &EgressFilter) -> Result<Vec<lk::EgressInfo>, Unavailable> {
+        let mut first_scan = self.first_scan.clone();
+        let was_scanned = *first_scan.borrow() == FirstScan::Complete;
+        let found = self.recordings_of_nodes(filter).await?;
+        if was_scanned || filter.active || !filter.id.is_empty() && !found.is_empty() {
+            return Ok(found);
+        }
+        let _ = tokio::time::timeout(FIRST_SCAN_WAIT, first_scan.wait_for(|scan| *scan != FirstScan::Running)).await;
+        let scan = *first_scan.borrow();
+        match scan {
+            FirstScan::Complete => self.recordings_of_nodes(filter).await,
+            // The scan of a large bucket takes minutes after a restart. Meanwhile the other nodes know its recordings.
+            FirstScan::Running if !other_nodes(&*self.shared.cluster).is_empty() => Ok(found),
+            _ => Err(Unavailable::new("the recordings in the bucket have not been read yet")),
+        }
+    }
+
+    async fn recordings_of_nodes(&self, filter: &EgressFilter) -> Result<Vec<lk::EgressInfo>, Unavailable> {
         let mut found = self.local_recordings().await;
         let others = other_nodes(&*self.shared.cluster);
         found.extend(

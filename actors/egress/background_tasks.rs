@@ -8,6 +8,7 @@ use crate::message::{EgressEvent, EgressMessage};
 use crate::node_calls::{call_node, latest_status};
 use crate::recording::{Recording, Stage};
 use crate::service::EgressService;
+use crate::shared_store::FirstScan;
 use crate::wire::{EgressAnswer, EgressCall};
 use crate::{replication, shared_store};
 use ractor::ActorRef;
@@ -19,6 +20,10 @@ use starling_runtime::node_calls::other_nodes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// Pause before a failed first scan of the shared store is repeated.
+const FIRST_SCAN_RETRY: Duration = Duration::from_secs(5);
 
 impl EgressService {
     /// Fetches missing segments, and composes the recording.
@@ -84,6 +89,15 @@ impl EgressService {
         });
     }
 
+    /// Logs the finished recordings that the shared store lacks, so that an operator keeps the disk of a node that stops.
+    pub(crate) fn warn_of_missing_uploads(&self) {
+        let is_missing = |it: &&Recording| it.stage == Stage::Done && !self.uploads.is_complete(&it.egress);
+        let count = self.state.recordings().values().filter(is_missing).count();
+        if count > 0 && self.disk_store.is_some() && self.shared.storage.shared().is_some() {
+            tracing::warn!(count, "recordings are not in the bucket yet; keep the data directory until the next start");
+        }
+    }
+
     /// Reads the recordings in the shared store that this node does not have as ended.
     pub(crate) fn scan_shared_store(&self, myself: ActorRef<EgressMessage>) {
         let uploads = &self.uploads;
@@ -93,10 +107,16 @@ impl EgressService {
         let recordings = self.state.recordings().iter();
         let ended = recordings.filter(|(_, it)| it.egress.status() >= EgressStatus::EgressComplete);
         let ended: BTreeSet<String> = ended.map(|(id, _)| id.clone()).collect();
-        let (shared, uploads) = (Arc::clone(&self.shared), Arc::clone(uploads));
+        let (shared, uploads, first_scan) = (Arc::clone(&self.shared), Arc::clone(uploads), self.first_scan.clone());
         tokio::spawn(async move {
-            let found = shared_store::find_recordings(&shared, &ended).await;
+            let mut found = shared_store::find_recordings(&shared, &ended).await;
+            while found.is_none() && *first_scan.borrow() != FirstScan::Complete && !first_scan.is_closed() {
+                first_scan.send_replace(FirstScan::Failed);
+                tokio::time::sleep(FIRST_SCAN_RETRY).await;
+                found = shared_store::find_recordings(&shared, &ended).await;
+            }
             uploads.is_scanning.store(false, Ordering::Release);
+            let Some(found) = found else { return };
             // The leader is the living node with the lowest id, so that one node continues the recordings of lost nodes.
             let is_leader = shared.cluster.view().borrow().living().map(|member| &member.id).min() == Some(&shared.me);
             let _ = myself.cast(EgressMessage::Event(EgressEvent::SharedStoreScanned { found, is_leader }));
@@ -143,7 +163,8 @@ impl EgressService {
             let (disk, folder_id) = (disk_store.clone(), id.clone());
             let delete = if is_capture_only { DiskStore::delete_capture } else { DiskStore::delete };
             match tokio::task::spawn_blocking(move || delete(&disk, &folder_id)).await {
-                Ok(Ok(())) => tracing::info!(recording = id, is_stripped = is_capture_only, "recording deleted"),
+                Ok(Ok(())) if is_capture_only => tracing::info!(recording = id, "capture of a recording deleted"),
+                Ok(Ok(())) => tracing::info!(recording = id, "recording deleted"),
                 Ok(Err(error)) => tracing::warn!(recording = id, %error, "recording not deleted"),
                 Err(error) => tracing::error!(recording = id, %error, "recording not deleted"),
             }

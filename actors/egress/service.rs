@@ -3,7 +3,7 @@
 use crate::config::{CaptureLimits, Retention};
 use crate::disk_store::DiskStore;
 use crate::recorder::RecorderMessage;
-use crate::shared_store::UploadedRecordings;
+use crate::shared_store::{FirstScan, UploadedRecordings};
 use crate::state::EgressState;
 use ractor::{ActorRef, RpcReplyPort};
 use starling_media::id::RoomKey;
@@ -11,6 +11,7 @@ use starling_rooms::NodeContext;
 use starling_runtime::clock;
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use tokio::sync::watch;
 
 /// A running recorder.
 #[derive(Debug)]
@@ -29,6 +30,7 @@ pub(crate) struct EgressService {
     pub disk_store: Option<DiskStore>,
     /// Recordings that this node has uploaded to the shared store.
     pub uploads: Arc<UploadedRecordings>,
+    pub first_scan: watch::Sender<FirstScan>,
     pub state: EgressState,
     /// By the recording's id.
     pub recorders: BTreeMap<String, Recorder>,

@@ -33,6 +33,16 @@ pub struct StoredRecording {
     pub origin: MemberId,
 }
 
+/// Progress of this process's first scan of the shared store. Until it is complete, lists may lack recordings.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FirstScan {
+    Running,
+    /// It has failed, and is repeated.
+    Failed,
+    /// It has succeeded, or there is no shared store.
+    Complete,
+}
+
 /// Recordings that this node has uploaded. Saves listing the store before each upload.
 #[derive(Debug, Default)]
 pub(crate) struct UploadedRecordings {
@@ -158,19 +168,19 @@ fn status_key(id: &str) -> String {
     format!("{RECORDINGS}/{id}/egress.json")
 }
 
-/// Reads all recordings in the store, except those in `ended`.
-pub(crate) async fn find_recordings(shared: &NodeContext, ended: &BTreeSet<String>) -> Vec<StoredRecording> {
-    let Some(store) = shared.storage.shared() else { return Vec::new() };
-    let ids = store.list_folders(RECORDINGS).await;
-    let ids = ids.inspect_err(|error| log_failure("list", RECORDINGS, error)).unwrap_or_default();
+/// Reads all recordings in the store, except those in `ended`. `None` if the store lists nothing or lets nothing be read; single
+/// failures leave a recording to the next scan.
+pub(crate) async fn find_recordings(shared: &NodeContext, ended: &BTreeSet<String>) -> Option<Vec<StoredRecording>> {
+    let Some(store) = shared.storage.shared() else { return Some(Vec::new()) };
+    let ids = store.list_folders(RECORDINGS).await.inspect_err(|error| log_failure("list", RECORDINGS, error)).ok()?;
     let read = ids.into_iter().filter(|id| !ended.contains(id)).map(|id| async move {
-        let found = store.read_all(&status_key(&id)).await;
-        let found = found.inspect_err(|error| log_failure("read", &id, error)).ok().flatten();
-        found
-            .and_then(|(bytes, _)| serde_json::from_slice::<StoredRecording>(&bytes).ok())
-            .filter(|it| it.egress.egress_id == id)
+        let found = store.read_all(&status_key(&id)).await.inspect_err(|error| log_failure("read", &id, error))?;
+        let stored = found.and_then(|(bytes, _)| serde_json::from_slice::<StoredRecording>(&bytes).ok());
+        Ok::<_, ObjectError>(stored.filter(|it| it.egress.egress_id == id))
     });
-    stream::iter(read).buffer_unordered(PARALLEL_MAX).filter_map(|found| async { found }).collect().await
+    let results: Vec<_> = stream::iter(read).buffer_unordered(PARALLEL_MAX).collect().await;
+    let is_readable = results.is_empty() || results.iter().any(Result::is_ok);
+    is_readable.then(|| results.into_iter().flatten().flatten().collect())
 }
 
 /// Reads a part of a composed file, beginning at byte `from`.

@@ -58,7 +58,7 @@ impl Rooms {
     /// # Errors
     /// [`Unavailable`] if the storage fails.
     pub async fn store_withdrawn_links(&self) -> Result<(), Unavailable> {
-        let reason = "the withdrawal is not stored yet, so a restart of all nodes would undo it; try again";
+        let reason = "the withdrawal is not stored yet, so a restart of all nodes would undo it";
         self.actors().store_withdrawn_links().await.then_some(()).ok_or_else(|| Unavailable::new(reason))
     }
 }

@@ -25,5 +25,6 @@ fn error_chain(error: &dyn std::error::Error) -> String {
         }
         next = cause.source();
     }
-    text
+    // The XML of a bucket's errors has line breaks.
+    text.replace(['\r', '\n'], " ")
 }

@@ -13,8 +13,9 @@ const SESSION_SECONDS_MAX: u32 = 30 * 24 * 3_600;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum MeetingAccess {
-    /// No access: joining needs a token.
+    /// No access: joining needs a token. Helm and other tools for YAML 1.1 turn `off` into `false`.
     #[default]
+    #[serde(alias = "false")]
     Off,
     /// Any room is open to everybody.
     Open,
@@ -108,6 +109,30 @@ impl Default for Meetings {
 }
 
 impl Meetings {
+    /// Settings of the provider with which nobody can log in, each with the consequence.
+    pub(crate) fn openid_problems(&self) -> Vec<(&'static str, String)> {
+        let OpenId { issuer, domains, .. } = &self.openid;
+        let is_for_all_tenants = ["common", "organizations"]
+            .iter()
+            .any(|tenant| issuer.starts_with(&format!("https://login.microsoftonline.com/{tenant}/")));
+        let issuer_problems = [
+            (
+                !issuer.is_empty() && self.access == MeetingAccess::Off,
+                "nobody can log in, because meetings.access is off",
+            ),
+            (issuer.contains("/.well-known/"), "logins fail; leave out /.well-known/openid-configuration"),
+            (is_for_all_tenants, "logins are refused, because it admits every Microsoft tenant; use the id of yours"),
+        ];
+        let issuer_problems = issuer_problems.into_iter().filter(|(is_so, _)| *is_so);
+        let wrong_domains =
+            domains.iter().filter(|domain| domain.starts_with('.') || domain.contains(['@', '*', '/', ' ']));
+        let domain_problems = wrong_domains.map(|domain| {
+            let text = format!("{domain:?} matches no address; write example.org, and list each subdomain");
+            ("meetings.openid.domains", text)
+        });
+        issuer_problems.map(|(_, text)| ("meetings.openid.issuer", text.to_owned())).chain(domain_problems).collect()
+    }
+
     /// Adds an error for each invalid setting of the section.
     pub(super) fn add_errors(&self, errors: &mut Vec<ConfigError>) {
         let quoted = |text: &String| format!("{text:?}");
@@ -196,6 +221,24 @@ mod tests {
         );
         for wrong in ["http://login.example.org", "login.example.org", "https://a?b"] {
             assert_eq!(provider(wrong).len(), 1, "{wrong}");
+        }
+    }
+
+    #[test]
+    fn provider_settings_that_admit_nobody_are_named() {
+        let count = |access, issuer: &str, domain: &str| {
+            let openid = OpenId { issuer: issuer.into(), domains: vec![domain.into()], ..OpenId::default() };
+            Meetings { access, openid, ..Meetings::default() }.openid_problems().len()
+        };
+        let (login, issuer) = (MeetingAccess::Login, "https://login.example.org");
+        assert_eq!((count(login, issuer, "example.org"), count(MeetingAccess::Off, issuer, "example.org")), (0, 1));
+        for domain in ["@example.org", "*.example.org", ".example.org", "https://example.org"] {
+            assert_eq!(count(login, issuer, domain), 1, "{domain}");
+        }
+        for issuer in
+            ["https://a.org/.well-known/openid-configuration", "https://login.microsoftonline.com/common/v2.0"]
+        {
+            assert_eq!(count(login, issuer, "example.org"), 1, "{issuer}");
         }
     }
 

@@ -84,11 +84,9 @@ impl Tls {
                 Some(("tls.eab_key_id", "empty".to_owned(), "the id of tls.eab_hmac_key"))
             }
             (true, false, false) => Some(("tls.eab_hmac_key", "empty".to_owned(), "the key of tls.eab_key_id")),
-            (true, true, false) if self.external_account().is_none() => Some((
-                "tls.eab_hmac_key",
-                "another text".to_owned(),
-                "base64url, as the certificate authority shows it",
-            )),
+            (true, true, false) if self.external_account().is_none() => {
+                Some(("tls.eab_hmac_key", "malformed".to_owned(), "base64url, as the certificate authority shows it"))
+            }
             _ => None,
         }
     }
@@ -182,7 +180,7 @@ mod tests {
                 "kid",
                 "top secret",
                 "",
-                "tls.eab_hmac_key is another text, but must be base64url, as the certificate authority shows it",
+                "tls.eab_hmac_key is malformed, but must be base64url, as the certificate authority shows it",
             ),
         ] {
             let (eab_key_id, eab_hmac_key, eab_hmac_key_file) = (id.to_owned(), Secret::new(key), file.to_owned());

@@ -14,6 +14,7 @@ use axum::response::Response;
 use axum::routing::get;
 use futures_util::{StreamExt, TryStreamExt};
 use serde_json::json;
+use starling_runtime::calls::Unavailable;
 use starling_storage::{FileBody, NewFile};
 use std::io;
 use std::sync::Arc;
@@ -71,9 +72,11 @@ async fn download(
         let (room, _) = participant(&state, &uri, &headers)?;
         let rooms = Arc::clone(&state.services()?.rooms);
         let file = rooms.find_file(&room, &id).await?.ok_or(Refusal::Unknown("file"))?;
-        Ok::<_, Refusal>((rooms, Arc::new(file)))
+        // Once the response has begun, a failure can only break it off.
+        let first = rooms.read_file(&file, 0).await.ok_or_else(|| Unavailable::new("the file cannot be read"))?;
+        Ok::<_, Refusal>((rooms, Arc::new(file), first))
     };
-    let (rooms, file) = match found.await {
+    let (rooms, file, first) = match found.await {
         Ok(found) => found,
         Err(refusal) => return refusal.response(),
     };
@@ -82,7 +85,8 @@ async fn download(
     let reader = Arc::clone(&file);
     let mut response = download.answer(&method, &headers, move |at| {
         let (rooms, file) = (Arc::clone(&rooms), Arc::clone(&reader));
-        async move { rooms.read_file(&file, at).await }
+        let first = (at == 0).then(|| first.clone());
+        async move { if first.is_some() { first } else { rooms.read_file(&file, at).await } }
     });
     response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("private, no-store"));
     response

@@ -26,6 +26,7 @@ const LABELLED: &[(&str, Labels)] = &[
     ("starling_placement_moves_aborted_total", &[("reason", ABORT_REASONS)]),
     ("starling_placement_rescue_duration_seconds", &[("copy", &["own", "fetched"])]),
     ("starling_recordings_composed_total", &[("result", &["done", "failed"])]),
+    ("starling_storage_failures_total", &[("operation", &["read", "write", "list", "copy", "delete"])]),
     ("starling_tls_orders_total", &[("result", &["issued", "failed"])]),
 ];
 const CALL_OUTCOMES: &[&str] = &["answered", "not_sent", "timeout", "link_lost", "unreadable"];

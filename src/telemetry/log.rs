@@ -114,9 +114,10 @@ pub fn set_log_filter(level: &str) -> Result<(), LevelError> {
 }
 
 /// Adds filters for noisy crates. The DTLS and SCTP crates warn about every unknown extension, which clients can send
-/// at will; ractor_cluster repeats the log lines of the links without node names; chitchat warns when it stops.
+/// at will; ractor_cluster repeats the log lines of the links without node names; chitchat warns when it stops;
+/// object_store logs each repetition of a request.
 fn with_crate_filters(level: &str) -> String {
-    format!("rtc_dtls=error,rtc_sctp=error,ractor_cluster=error,chitchat=error,{level}")
+    format!("rtc_dtls=error,rtc_sctp=error,ractor_cluster=error,chitchat=error,object_store=warn,{level}")
 }
 
 #[cfg(test)]

@@ -65,7 +65,16 @@ def cloudflare(request: Request) -> Response | None:
     return None
 
 
-BUCKETS = {"meetings": lambda _: None, **{service.__name__: service for service in (careless, backblaze, google, ceph, cloudflare)}}
+def rclone(application):
+    """Sends ranges with the status 200."""
+    return lambda environ, start: application(environ, lambda status, *rest: start("200 OK" if status.startswith("206") else status, *rest))
+
+
+BUCKETS = {
+    "meetings": lambda _: None,
+    "ranges": lambda _: None,
+    **{service.__name__: service for service in (careless, backblaze, google, ceph, cloudflare)},
+}
 
 
 class Services:
@@ -85,7 +94,9 @@ class Services:
         if self.refuses(request):
             return error(403, "AccessDenied")(environ, start_response)
         with self.lock:
-            return (BUCKETS[request.path.split("/")[1]](request) or self.application)(environ, start_response)
+            bucket = request.path.split("/")[1]
+            application = rclone(self.application) if bucket == "ranges" else self.application
+            return (BUCKETS[bucket](request) or application)(environ, start_response)
 
 
 class Store:

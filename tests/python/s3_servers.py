@@ -45,9 +45,9 @@ class Port:
     def __init__(self) -> None:
         self.address = f"127.0.0.1:{free_port(socket.SOCK_STREAM)}"
 
-    def answers(self, path: str) -> bool:
+    def answers(self, path: str, refusal: bool = False) -> bool:
         with contextlib.suppress(OSError):
-            return get(self, path)[0] == 200
+            return get(self, path)[0] == 200 or refusal
         return False
 
 
@@ -94,4 +94,14 @@ def garage():
             yield Store(f"http://{port.address}", key=key, secret=secret)
 
 
-SERVERS = {"minio": minio, "garage": garage}
+@contextlib.contextmanager
+def rclone():
+    port, secret = Port(), secrets.token_hex(16)
+    with tempfile.TemporaryDirectory(prefix="starling-rclone-") as folder:
+        (Path(folder) / "meetings").mkdir()
+        with running([program("rclone", "rclone"), "serve", "s3", "--addr", port.address, "--auth-key", f"starling,{secret}", folder]):
+            until("rclone is ready", lambda: port.answers("/", refusal=True), START_S)
+            yield Store(f"http://{port.address}", key="starling", secret=secret)
+
+
+SERVERS = {"minio": minio, "garage": garage, "rclone": rclone}

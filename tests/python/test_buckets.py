@@ -152,6 +152,28 @@ def test_deletion_of_a_recording_is_acknowledged_only_when_it_is_gone(store):
         assert (store.objects("live/recordings/"), admin(node, "recordings")["recordings"]) == ({}, [])
 
 
+@pytest.mark.gate
+def test_recordings_in_an_unreadable_bucket_are_not_reported_as_missing(store):
+    put_recording(store, "EG_aaaaaaaaaaaa")
+    store.server.refuses = lambda _: True
+    with node_with(*store.args) as node:
+        paths = ("/admin/api/v1/recordings", "/recordings/EG_aaaaaaaaaaaa")
+        assert [get(node, path, lister())[0] for path in paths] == [503, 503]
+        store.server.refuses = lambda _: False
+        until("the recording is served", lambda: get(node, paths[1], lister())[:2] == (200, "video"), LONG_S)
+        assert get(node, "/recordings/EG_bbbbbbbbbbbb", lister())[0] == 404
+
+
+@pytest.mark.gate
+@pytest.mark.parametrize("store", ["ranges"], indirect=True)
+def test_chat_file_is_served_whole_or_refused(store, room_name):
+    with node_with(*store.args) as node, Session(node, token(room_name, "ada")):
+        path = f"/files/{json.loads(ask(node, '/files?name=a.bin', token(room_name, 'ada'), LARGE[:1_500_000])[1])['id']}"
+        assert ask(node, path, token(room_name, "ada"))[1] == LARGE[:1_500_000]
+        store.server.refuses = lambda request: request.path.endswith("a.bin")
+        assert ask(node, path, token(room_name, "ada"))[0] == 503
+
+
 def test_segments_are_deleted_once_the_bucket_allows_it(store):
     put_recording(store, "EG_aaaaaaaaaaaa")
     store.server.refuses = lambda request: "delete" in request.args or (request.method == "DELETE" and "/raw/" in request.path)
