@@ -78,6 +78,17 @@ def rendered(kind: str, values: str) -> list[dict]:
 
 
 @pytest.mark.gate
+def test_values_in_a_file_keep_their_meaning(tmp_path):
+    (tmp_path / "values.yaml").write_text("image: {tag: 20261226, pullSecrets: [one, {name: two}]}\nconfig: {meetings: {access: off}}\n")
+    objects = {each["kind"]: each for each in yaml.safe_load_all(helm("template", "demo", CHART, "--values", tmp_path / "values.yaml"))}
+    pod = objects["StatefulSet"]["spec"]["template"]["spec"]
+    assert (pod["containers"][0]["image"], pod["imagePullSecrets"]) == ("starling:20261226", [{"name": "one"}, {"name": "two"}])
+    (tmp_path / "node.yaml").write_text(objects["ConfigMap"]["data"]["node.yaml"] + "\ndevelopment: true\n")
+    checked = subprocess.run([BINARY, "config", "check", tmp_path / "node.yaml"], capture_output=True, text=True, check=False)
+    assert checked.returncode == 0, checked
+
+
+@pytest.mark.gate
 def test_values_select_policy_account_and_media_services():
     accounts = {"replicas=3": None, "serviceAccount=null": None, "serviceAccount.create=true": "demo-starling", "serviceAccount.name=own": "own"}
     for values, account in accounts.items():

@@ -10,10 +10,13 @@ image:
   # Empty = the version of the chart.
   tag: ""
   pullPolicy: IfNotPresent
+  # Names of secrets.
   pullSecrets: []
 
 # Secret with the files `api.keys` and `cluster.key`, which has to exist:
 #   kubectl create secret generic starling --from-file=api.keys --from-file=cluster.key
+# Further files in it appear in /run/secrets/starling, for settings such as meetings.openid.client_secret_file. Keep secrets out of
+# `config`, which becomes a ConfigMap.
 secret: starling
 
 # Settings of the nodes, as in node.example.yaml, except for those that have a value below.

@@ -1,4 +1,7 @@
 {{- $name := include "starling.name" . }}
+{{- /* Helm reads numbers in files as floats, and would write 20261226 as 2.0261226e+07. */}}
+{{- $tag := .Values.image.tag | default .Chart.AppVersion }}
+{{- if and (kindIs "float64" $tag) (eq (floor $tag) $tag) }}{{ $tag = int64 $tag }}{{ end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -31,7 +34,10 @@ spec:
       automountServiceAccountToken: false
       enableServiceLinks: false
       {{- with .Values.image.pullSecrets }}
-      imagePullSecrets: {{- toYaml . | nindent 8 }}
+      imagePullSecrets:
+        {{- range . }}
+        - name: {{ if kindIs "map" . }}{{ .name }}{{ else }}{{ quote . }}{{ end }}
+        {{- end }}
       {{- end }}
       securityContext:
         runAsNonRoot: true
@@ -49,7 +55,7 @@ spec:
             matchLabels: {{- include "starling.selector" . | nindent 14 }}
       containers:
         - name: starling
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+          image: "{{ .Values.image.repository }}:{{ $tag }}"
           imagePullPolicy: {{ .Values.image.pullPolicy }}
           {{- if not .Values.media.hostNetwork }}
           # Clients reach the node port of the pod's number, and the node has to listen on the port that it announces.
