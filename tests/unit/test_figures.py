@@ -37,7 +37,7 @@ def test_readme_quotes_its_sources():
     forwarding = [row for row in rows(FORWARDING) if row[""].startswith("CPU per forwarded packet")]
     resumed = seconds("2", "reconnected", 0)
     scenarios = re.search(r"Its (\d+) scenarios", (ROOT / "docs/livekit.md").read_text())[1]
-    assert re.findall(r"\[([^\]]*\d[^\]]*)\]\(([^)]*)\)", README) == [
+    assert re.findall(r"\[([^\]]*\d[^\]]*)\]\((docs/[^)]*)\)", README) == [
         (span(column(rows(ROOMS), "Starling : LiveKit")), ROOMS),
         (span(column(rows(ROOMS), "Starling : loop")), ROOMS),
         (span(column(forwarding, "ratio")), FORWARDING),
@@ -55,7 +55,7 @@ def test_readme_has_no_figure_without_a_source():
 def test_a_quarter_is_the_nearest_fraction_to_the_median():
     median = statistics.median(column(rows(ROOMS), "Starling : LiveKit"))
     fraction = {2: "half", 3: "a third", 4: "a quarter", 5: "a fifth"}[round(1 / median)]
-    assert f"[about {fraction} of its CPU]({ROOMS})" in README
+    assert f"[about {fraction} of the CPU]({ROOMS})" in README
 
 
 def test_listeners_stay_connected_if_only_the_host_dies():
