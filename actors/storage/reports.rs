@@ -226,7 +226,8 @@ mod tests {
     #[tokio::test]
     async fn newest_reports_are_those_that_ended_last() {
         // Written right after their ends, and all copied later in another order.
-        let cases: [(fn(i64) -> i64, usize); 2] = [(|at| at + 1, 112), (|at| 5_000 - at, 1_000)];
+        type WriteTime = fn(i64) -> i64;
+        let cases: [(WriteTime, usize); 2] = [(|at| at + 1, 112), (|at| 5_000 - at, 1_000)];
         for (written_ms, expected_reads) in cases {
             let objects = (0..1_000).map(|at| ObjectInfo { key: at.to_string(), bytes: 0, written_ms: written_ms(at) });
             let reads = std::sync::atomic::AtomicUsize::new(0);
