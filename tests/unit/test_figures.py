@@ -1,7 +1,6 @@
 """Figures that the README and the sizing table derive from measurements agree with them."""
 
 import re
-import statistics
 
 from manual import ROOT, rows
 
@@ -52,11 +51,21 @@ def test_readme_has_no_figure_without_a_source():
     assert numbers(re.sub(r"\[[^\]]*\]\([^)]*\)|str0m", "", figures)) == []
 
 
-def test_a_quarter_is_the_nearest_fraction_to_the_median():
-    median = statistics.median(column(rows(ROOMS), "Starling : LiveKit"))
-    fraction = {2: "half", 3: "a third", 4: "a quarter", 5: "a fifth"}[round(1 / median)]
-    assert f"[about {fraction} of the CPU]({ROOMS})" in README
+def test_first_screen_has_the_nearest_fractions():
+    ratios = column(rows(ROOMS), "Starling : LiveKit")
+    low, high = ({2: "half", 3: "a third", 4: "a quarter", 5: "a fifth"}[round(1 / ratio)] for ratio in (min(ratios), max(ratios)))
+    assert f"[{low} to {high} of the CPU]({ROOMS})" in README
 
 
 def test_listeners_stay_connected_if_only_the_host_dies():
     assert {row["reconnected"] for row in rows(CRASHES) if row[""] == "1"} == {"none"}
+
+
+def test_sizes_follow_from_the_room_benchmark():
+    cpu_us = {row["name"]: numbers(row["Starling"])[0] for row in rows(ROOMS)}
+    sizes = rows("docs/production.md#sizes")
+    assert sizes
+    for row in sizes:
+        packets, megabits = numbers(row["each receives"])
+        people = 600_000 / (packets * cpu_us[row["benchmark"]]) // 10 * 10
+        assert (numbers(row["people per core"]), numbers(row["traffic per core"])) == ([people], [round(people * megabits / 1000, 1)]), row
