@@ -321,7 +321,7 @@ pub struct Impairment {
     pub data: f64,
 }
 
-/// What counts as speech.
+/// Threshold of speech.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SpeechThreshold {
     /// Levels of at most this many −dBov count as speech.

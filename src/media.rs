@@ -60,7 +60,7 @@ pub struct MediaConfig {
     pub slow_reader_threshold: u64,
     /// Whether videos pause that do not fit.
     pub allow_pause: bool,
-    /// What counts as speech.
+    /// Threshold of speech.
     pub speech: SpeechThreshold,
     /// Whether workers accept commands that break things on purpose.
     pub test_switches: bool,

@@ -89,7 +89,7 @@ pub enum StartError {
     Roots {
         /// Names of the settings.
         settings: String,
-        /// What the machine lacks.
+        /// The reason why there are no root certificates.
         cause: starling_certificates::RootsError,
     },
 }

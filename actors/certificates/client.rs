@@ -29,7 +29,7 @@ pub enum RootsError {
         variable: &'static str,
         /// Its value.
         path: String,
-        /// What was found there.
+        /// The reason why it has no usable certificate.
         reason: String,
     },
 }

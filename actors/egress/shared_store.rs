@@ -37,9 +37,9 @@ pub struct StoredRecording {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum FirstScan {
     Running,
-    /// It has failed, and is repeated.
+    /// The scan has failed, and is repeated.
     Failed,
-    /// It has succeeded, or there is no shared store.
+    /// The scan has succeeded, or there is no shared store.
     Complete,
 }
 

@@ -13,7 +13,7 @@ use starling_placement::standby;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// What earlier rounds have achieved.
+/// Progress of the replication, kept between rounds.
 #[derive(Debug, Default)]
 pub(crate) struct Replicas {
     /// By this view, each object is on its replica node or in `missing`.

@@ -53,7 +53,7 @@ pub struct MediaConfig {
     pub hold: Duration,
     /// Whether congestion may pause a subscription (`rtc.congestion_control.allow_pause`).
     pub allow_pause: bool,
-    /// What counts as speech (`audio.*`).
+    /// Threshold of speech (`audio.*`).
     pub speech: SpeechThreshold,
     /// Whether the bandwidth estimate limits the layers (`rtc.congestion_control.enabled`).
     pub congestion_control: bool,
