@@ -107,7 +107,7 @@ def test_service_stores_serves_and_deletes_everything(store, room_name):
         assert metric(node, "starling_storage_failures_total") == 0, node.tail()
 
 
-@pytest.mark.parametrize("store", ["backblaze", "careless", *SERVERS], indirect=True)
+@pytest.mark.parametrize("store", ["backblaze", "careless", "minio", "garage"], indirect=True)
 def test_links_that_nodes_withdraw_at_the_same_time_are_all_stored(store):
     with cluster_of("one", "two", "three", args=(*store.args, *LINKS)) as cluster, ThreadPoolExecutor(6) as pool:
         nodes, names = list(cluster.nodes.values()), [f"room-{number:02}" for number in range(12)]
