@@ -2,14 +2,13 @@
 
 import contextlib
 import json
-import shutil
 import socket
 import subprocess
 from pathlib import Path
 
-import pytest
 import requests
 from certificates import write_certificate
+from conda_forge import program
 from node import ROOT, free_port
 
 from cluster import until
@@ -21,16 +20,6 @@ TOKEN = "token-of-the-test"
 MACHINE = "machine"
 CONTROLLERS = "statefulset,garbagecollector,endpointslice,serviceaccount"
 PODS = "/api/v1/namespaces/default/pods"
-
-
-def program(name: str, package: str) -> str | Path:
-    """Path of an installed program, or of conda-forge's."""
-    path = shutil.which(name) or TOOLS / package / "bin" / name
-    if not Path(path).exists():
-        if not shutil.which("micromamba"):
-            pytest.skip(f"needs {name} or micromamba")
-        subprocess.run(["micromamba", "create", "-y", "-q", "-p", TOOLS / package, "-c", "conda-forge", package], check=True)
-    return path
 
 
 class ControlPlane:

@@ -3,30 +3,18 @@
 import contextlib
 import os
 import secrets
-import shutil
 import socket
 import subprocess
 import tempfile
 from pathlib import Path
 
-import pytest
-from node import ROOT, free_port
+from conda_forge import program
+from node import free_port
 from s3 import Store
 
 from cluster import get, until
 
-TOOLS = ROOT / "target/s3-servers"
 START_S = 90
-
-
-def program(name: str, package: str) -> str | Path:
-    """Path of a program, which micromamba installs at the first use."""
-    path = shutil.which(name) or TOOLS / name / "bin" / name
-    if not Path(path).exists():
-        if not shutil.which("micromamba"):
-            pytest.skip(f"needs {name}, or micromamba to install it")
-        subprocess.run(["micromamba", "create", "-y", "-q", "-p", TOOLS / name, "-c", "conda-forge", package], check=True)
-    return path
 
 
 @contextlib.contextmanager

@@ -11,7 +11,8 @@ from pathlib import Path
 
 import pytest
 import yaml
-from control_plane import TOOLS, program
+from conda_forge import program
+from control_plane import TOOLS
 from node import BINARY, ROOT, ExternalNode, free_port, token
 from participant import Participant
 from test_webhooks import move

@@ -4,7 +4,8 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from control_plane import ANSWER_S, ControlPlane, control_plane, program
+from conda_forge import program
+from control_plane import ANSWER_S, ControlPlane, control_plane
 from released import first_packages
 from test_chart import CHART, helm
 
