@@ -35,12 +35,14 @@ test:
 test-all:
 	tests/run --all $(ARGS)
 
-## measures rooms and forwarding, joins, recordings and standbys, and writes target/bench.md: make bench LIVEKIT_SERVER=FILE
+## measures rooms and forwarding, joins, large rooms, recordings and standbys, and writes target/bench.md: make bench LIVEKIT_SERVER=FILE
 bench: ui
 	$(CARGO) build --release -p starling -p starling-bench
 	target/release/starling-bench run $(ARGS)
 	target/release/starling-bench room --starling target/release/starling $(if $(LIVEKIT_SERVER),--livekit $(LIVEKIT_SERVER)) --output target/bench.md
 	target/release/starling-bench join --starling target/release/starling --count 100 --output target/bench.md
+	target/release/starling-bench listeners --starling target/release/starling $(if $(LIVEKIT_SERVER),--livekit $(LIVEKIT_SERVER)) --output target/bench.md
+	target/release/starling-bench killed-host --starling target/release/starling --output target/bench.md
 	target/release/starling-bench capture --starling target/release/starling --output target/bench.md
 	target/release/starling-bench compose --output target/bench.md
 	target/release/starling-bench standby --starling target/release/starling --output target/bench.md

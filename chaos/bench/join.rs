@@ -16,7 +16,7 @@ use str0m::change::SdpOffer;
 use str0m::net::{Protocol, Receive};
 use str0m::{Candidate, Event, Input, Output, Rtc};
 use tokio::net::UdpSocket;
-use tokio::sync::oneshot;
+use tokio::sync::{mpsc, oneshot};
 
 type Failure = Box<dyn Error + Send + Sync>;
 
@@ -128,21 +128,31 @@ fn token(arguments: &JoinArguments, index: usize) -> Result<String, Failure> {
     Ok(sign(&claims, &arguments.api_key, &Secret::new(&arguments.api_secret))?)
 }
 
-type ParticipantTask = tokio::task::JoinHandle<Result<(), Failure>>;
+pub(crate) type ParticipantTask = tokio::task::JoinHandle<Result<(), Failure>>;
 
 /// Joins a room and returns the time it took. The participant stays until the returned task is aborted.
 async fn join_once(url: &str, token: &str) -> Result<(Duration, ParticipantTask), Failure> {
     let start = Instant::now();
     let (signalling, _) = SignalConnection::join(url, token).await?;
+    let participant = connect(signalling, None).await?;
+    Ok((start.elapsed(), participant))
+}
+
+/// Establishes the primary peer connection of a session. `updates` gets the session's participant updates.
+pub(crate) async fn connect(
+    signalling: SignalConnection,
+    updates: Option<mpsc::UnboundedSender<proto::ParticipantUpdate>>,
+) -> Result<ParticipantTask, Failure> {
     let socket = UdpSocket::bind("127.0.0.1:0").await?;
     let local = socket.local_addr()?;
     let mut rtc = Rtc::builder().build(Instant::now());
     rtc.add_local_candidate(Candidate::host(local, "udp")?);
     let (connected, connection) = oneshot::channel();
-    let mut participant = tokio::spawn(Participant { signalling, socket, rtc, connected: Some(connected) }.run());
+    let mut participant =
+        tokio::spawn(Participant { signalling, socket, rtc, connected: Some(connected), updates }.run());
     tokio::select! {
         result = tokio::time::timeout(TIMEOUT, connection) => match result {
-            Ok(Ok(())) => Ok((start.elapsed(), participant)),
+            Ok(Ok(())) => Ok(participant),
             Ok(Err(_)) => Err("participant ended before it was connected".into()),
             Err(_) => Err(format!("participant was not connected within {TIMEOUT:?}").into()),
         },
@@ -155,6 +165,7 @@ struct Participant {
     socket: UdpSocket,
     rtc: Rtc,
     connected: Option<oneshot::Sender<()>>,
+    updates: Option<mpsc::UnboundedSender<proto::ParticipantUpdate>>,
 }
 
 impl Participant {
@@ -226,6 +237,11 @@ impl Participant {
                 {
                     self.rtc.add_remote_candidate(candidate);
                     self.rtc.handle_input(Input::Timeout(Instant::now()))?;
+                }
+            }
+            signal_response::Message::Update(update) => {
+                if let Some(updates) = &self.updates {
+                    updates.send(update)?;
                 }
             }
             signal_response::Message::Leave(_) => return Ok(true),

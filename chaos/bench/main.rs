@@ -7,7 +7,9 @@
 mod capture;
 mod compose;
 mod join;
+mod killed_host;
 mod light_receiver;
+mod listeners;
 mod livekit_server;
 mod load;
 mod load_client;
@@ -47,6 +49,10 @@ enum Command {
     Ramp(run::RunArguments),
     /// Measures how long clients take to join a node.
     Join(join::JoinArguments),
+    /// Measures the CPU of one more join and the memory of each listener in rooms of thousands, beside LiveKit's server.
+    Listeners(listeners::ListenersArguments),
+    /// Measures the silence that the listeners of a large room hear when its host is killed.
+    KilledHost(killed_host::KilledHostArguments),
     /// Measures the CPU and memory that a node needs to record many rooms at once, and checks the recordings for gaps.
     Capture(capture::CaptureArguments),
     /// Measures how fast a recording is composed, and how much a live room on the same machine slows down meanwhile.
@@ -76,6 +82,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         Command::Run(arguments) => run::run(&arguments)?,
         Command::Ramp(arguments) => run::ramp(&arguments)?,
         Command::Join(arguments) => join::run(&arguments)?,
+        Command::Listeners(arguments) => listeners::run(&arguments)?,
+        Command::KilledHost(arguments) => killed_host::run(&arguments)?,
         Command::Capture(arguments) => {
             str0m::crypto::from_feature_flags().install_process_default();
             capture::run(&arguments)?;

@@ -87,6 +87,11 @@ impl BotPool {
         Ok(Self { context, handle, bots: BTreeMap::new(), stalls, end: Some(end), thread: Some(thread) })
     }
 
+    /// Sets the time between two chat messages of the bots that join from now on.
+    pub fn set_chat_interval(&mut self, chat_interval: Duration) {
+        self.context = Arc::new(BotContext { chat_interval, ..BotContext::clone(&self.context) });
+    }
+
     /// Starts a bot; a previous bot with this identity leaves.
     pub fn join(&mut self, options: BotOptions) {
         let is_listener = options.tracks.is_empty();

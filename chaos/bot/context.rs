@@ -49,6 +49,7 @@ impl Clock {
 }
 
 /// Context that all bots of a run share.
+#[derive(Clone)]
 pub(super) struct BotContext {
     pub(super) clock: Clock,
     pub(super) load_balancer: Arc<LoadBalancer>,

@@ -11,6 +11,8 @@ use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async};
 
 /// LiveKit protocol version on `/rtc`.
 const PROTOCOL: u32 = 16;
+/// First bytes of the responses that list participants: the protobuf keys of `join` (field 1) and `update` (field 5).
+const ROSTER_KEYS: [u8; 2] = [1 << 3 | 2, 5 << 3 | 2];
 
 /// Failure of a signal connection.
 #[derive(Debug, thiserror::Error)]
@@ -56,6 +58,7 @@ impl From<SocketError> for SignalError {
 #[derive(Debug)]
 pub struct SignalConnection {
     socket: WebSocketStream<MaybeTlsStream<TcpStream>>,
+    skips_rosters: bool,
 }
 
 impl SignalConnection {
@@ -64,14 +67,23 @@ impl SignalConnection {
     /// # Errors
     /// [`SignalError`] if the node refuses or sends another message first.
     pub async fn join(url: &str, token: &str) -> Result<(Self, proto::JoinResponse), SignalError> {
-        let base = url.trim_end_matches('/');
-        let address =
-            format!("{base}/rtc?access_token={token}&auto_subscribe=1&sdk=rust&protocol={PROTOCOL}&version=0.1.0");
-        let mut connection = Self { socket: connect_async(address).await?.0 };
+        let mut connection = Self { skips_rosters: false, ..Self::join_without_rosters(url, token).await? };
         match connection.receive().await? {
             signal_response::Message::Join(join) => Ok((connection, join)),
             _ => Err(SignalError::Unexpected { expected: "a join response first" }),
         }
+    }
+
+    /// Opens a WebSocket for two peer connections (`/rtc`), which discards the join response and participant updates
+    /// without decoding them. Thousands of clients would otherwise need more CPU than their server.
+    ///
+    /// # Errors
+    /// [`SignalError`] if the node refuses.
+    pub async fn join_without_rosters(url: &str, token: &str) -> Result<Self, SignalError> {
+        let base = url.trim_end_matches('/');
+        let address =
+            format!("{base}/rtc?access_token={token}&auto_subscribe=1&sdk=rust&protocol={PROTOCOL}&version=0.1.0");
+        Ok(Self { socket: connect_async(address).await?.0, skips_rosters: true })
     }
 
     /// Opens a WebSocket for one peer connection (`/rtc/v1`), to join or to resume.
@@ -83,7 +95,7 @@ impl SignalConnection {
         let base = url.trim_end_matches('/');
         let request = URL_SAFE.encode(wrapped.encode_to_vec());
         let address = format!("{base}/rtc/v1?access_token={token}&join_request={request}");
-        Ok(Self { socket: connect_async(address).await?.0 })
+        Ok(Self { socket: connect_async(address).await?.0, skips_rosters: false })
     }
 
     /// Sends one request.
@@ -102,6 +114,8 @@ impl SignalConnection {
     pub async fn receive(&mut self) -> Result<signal_response::Message, SignalError> {
         loop {
             match self.socket.next().await.ok_or(SignalError::Closed)?? {
+                Message::Binary(frame)
+                    if self.skips_rosters && ROSTER_KEYS.iter().any(|key| frame.starts_with(&[*key])) => {}
                 Message::Binary(frame) => {
                     if let Some(message) = proto::SignalResponse::decode(frame)?.message {
                         return Ok(message);

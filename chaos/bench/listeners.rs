@@ -1,0 +1,255 @@
+//! The listeners benchmark: CPU of one more join, and memory, while a room in which nobody publishes grows to thousands.
+//!
+//! The room fills as fast as the server allows. Only the last joins before each size are measured. They have the same pace
+//! at all sizes, because joins that follow each other closely share a batch of updates.
+#![expect(clippy::disallowed_methods, reason = "the benchmark measures real time")]
+
+use crate::join::{ParticipantTask, connect};
+use crate::livekit_server::LiveKitServer;
+use crate::node::Node;
+use crate::process_usage::{self, usage};
+use crate::udp_batch::allow_open_files;
+use clap::Args;
+use starling_chaos::bot::{SignalConnection, access_token};
+use starling_protocol::livekit::{ParticipantUpdate, participant_info::State};
+use std::collections::BTreeSet;
+use std::error::Error;
+use std::fmt::Write as _;
+use std::path::{Path, PathBuf};
+use std::time::Duration;
+use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep, sleep_until, timeout};
+
+type Failure = Box<dyn Error + Send + Sync>;
+
+/// Time in which a server sends all updates about a join: those about participants after up to 3 s, the room's after 5 s.
+const SETTLE: Duration = Duration::from_millis(5_500);
+/// Interval of pings and quality updates. Measurements last a multiple of it, so that their idle CPU is comparable.
+const PERIOD: Duration = Duration::from_secs(5);
+/// Unfinished joins at most. A slower server lowers the pace.
+const JOINS_AT_ONCE: usize = 16;
+/// Time limit of a join.
+const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
+/// Listeners in each of the small rooms.
+const SMALL_ROOM: usize = 4;
+/// A node reserves capacity for the media of each room, which these rooms do not have.
+const CAPACITY: &str = "--capacity=64000m,100Gbps";
+
+/// Options of the listeners benchmark.
+#[derive(Args, Debug)]
+pub(crate) struct ListenersArguments {
+    /// Binary of the node.
+    #[arg(long, required_unless_present_any = ["baseline", "livekit"])]
+    starling: Option<PathBuf>,
+    /// Binary of another version of the node.
+    #[arg(long)]
+    baseline: Option<PathBuf>,
+    /// Binary of LiveKit's server.
+    #[arg(long)]
+    livekit: Option<PathBuf>,
+    /// Numbers of listeners, in rising order.
+    #[arg(long, value_delimiter = ',', default_value = "400,1000,2000,4000")]
+    sizes: Vec<usize>,
+    /// Leaves out the largest number of listeners in rooms of four.
+    #[arg(long)]
+    one_room_only: bool,
+    /// Measured joins before each size.
+    #[arg(long, default_value_t = 80, value_parser = clap::value_parser!(u16).range(1..))]
+    joins: u16,
+    /// Measured joins per second.
+    #[arg(long, default_value_t = 20, value_parser = clap::value_parser!(u32).range(1..))]
+    pace: u32,
+    /// File to which the table is appended.
+    #[arg(long)]
+    output: Option<PathBuf>,
+}
+
+/// Results at one size.
+#[derive(Clone, Copy, Debug)]
+struct Measurement {
+    listeners: usize,
+    join_ms: f64,
+    /// Joins per second that the server has reached.
+    pace: f64,
+    memory_mb: f64,
+    /// Memory beyond that of the empty server.
+    listener_kb: f64,
+    /// CPU time per second.
+    idle_cores: f64,
+}
+
+/// Measures each server, and prints the table. A server that fails keeps its rows so far, and fails the run at the end.
+pub(crate) fn run(arguments: &ListenersArguments) -> Result<(), Box<dyn Error>> {
+    let (sizes, joins) = (arguments.sizes.as_slice(), usize::from(arguments.joins));
+    let largest = sizes.iter().try_fold(0, |before, size| (*size >= before + joins).then_some(*size));
+    let largest =
+        largest.ok_or(format!("each of --sizes must exceed the one before it by at least {joins} (--joins)"))?;
+    allow_open_files(2 * largest + 1_000)?;
+    str0m::crypto::from_feature_flags().install_process_default();
+    let mut table = String::from(
+        "\n| server | listeners | CPU for one more join | ratio to the first row | joins per second | memory | memory per listener | \
+         idle, share of a core |\n|---|---|---|---|---|---|---|---|\n",
+    );
+    let mut failures = Vec::new();
+    let servers =
+        [("Starling", &arguments.starling), ("baseline", &arguments.baseline), ("LiveKit", &arguments.livekit)];
+    let layouts = [("", usize::MAX, sizes), (" in rooms of four", SMALL_ROOM, &[largest])];
+    for (server, binary) in servers {
+        let Some(binary) = binary else { continue };
+        let mut first_ms = None;
+        for (layout, room_size, sizes) in layouts.into_iter().take(if arguments.one_room_only { 1 } else { 2 }) {
+            let result = measure(arguments, (binary, server == "LiveKit"), room_size, sizes, |measurement| {
+                let row = row(server, layout, measurement, *first_ms.get_or_insert(measurement.join_ms));
+                eprint!("{row}");
+                table.push_str(&row);
+            });
+            failures.extend(result.err().map(|error| format!("{server}{layout} failed: {error}. ")));
+        }
+    }
+    let (failures, machine, load) = (failures.concat(), process_usage::machine(), process_usage::load_average());
+    write!(
+        table,
+        "\n{failures}The last {joins} joins before each size, without idle CPU. {machine}; load average {load}."
+    )?;
+    println!("{table}");
+    if let Some(path) = &arguments.output {
+        let before = std::fs::read_to_string(path).unwrap_or_default();
+        std::fs::write(path, format!("{before}{table}\n"))?;
+    }
+    if failures.is_empty() { Ok(()) } else { Err(failures.into()) }
+}
+
+fn row(server: &str, layout: &str, measurement: Measurement, first_ms: f64) -> String {
+    let Measurement { listeners, join_ms, pace, memory_mb, listener_kb, idle_cores } = measurement;
+    format!(
+        "| {server} | {listeners}{layout} | {join_ms:.1} ms | {:.1} × | {pace:.0} | {memory_mb:.0} MB | {listener_kb:.0} kB | {:.1} % |\n",
+        join_ms / first_ms,
+        idle_cores * 100.0
+    )
+}
+
+/// Starts a server, and reports a measurement at each size.
+fn measure(
+    arguments: &ListenersArguments,
+    (binary, is_livekit): (&Path, bool),
+    room_size: usize,
+    sizes: &[usize],
+    mut report: impl FnMut(Measurement),
+) -> Result<(), Box<dyn Error>> {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    let (livekit, node);
+    let (url, pid) = if is_livekit {
+        livekit = LiveKitServer::start(binary)?;
+        (&livekit.url, livekit.pid())
+    } else {
+        node = Node::start(binary, &["--set=logging.level=warn", CAPACITY])?;
+        (&node.url, node.pid())
+    };
+    let measured = runtime.block_on(async {
+        let mut listeners = Listeners::start(url, pid, room_size).await?;
+        for size in sizes {
+            report(listeners.measure(*size, arguments.joins.into(), Duration::from_secs(1) / arguments.pace).await?);
+        }
+        Ok(())
+    });
+    measured.map_err(|error: Failure| error as Box<dyn Error>)
+}
+
+/// The listeners of one server. Only the first one decodes participant updates.
+struct Listeners {
+    url: String,
+    pid: u32,
+    room_size: usize,
+    /// Memory of the server without listeners, kB.
+    empty_kb: u64,
+    tasks: Vec<ParticipantTask>,
+    updates: UnboundedReceiver<ParticipantUpdate>,
+    /// Identities that the first listener has received as active.
+    roster: BTreeSet<String>,
+}
+
+impl Listeners {
+    async fn start(url: &str, pid: u32, room_size: usize) -> Result<Self, Failure> {
+        let (empty_kb, (sender, updates)) = (usage(pid).rss_kb, unbounded_channel());
+        let (signalling, _) = timeout(JOIN_TIMEOUT, SignalConnection::join(url, &token(0, room_size))).await??;
+        let (tasks, roster) = (vec![connect(signalling, Some(sender)).await?], BTreeSet::from([identity(0)]));
+        Ok(Self { url: url.into(), pid, room_size, empty_kb, tasks, updates, roster })
+    }
+
+    async fn measure(&mut self, size: usize, joins: usize, pause: Duration) -> Result<Measurement, Failure> {
+        self.grow(size - joins, Duration::ZERO).await?;
+        sleep(SETTLE).await;
+        let (start, before, first) = (Instant::now(), usage(self.pid), self.tasks.len());
+        self.grow(size, pause).await?;
+        let (joins, took) = ((size - first) as f64, start.elapsed());
+        sleep_until(start + PERIOD.mul_f64((took + SETTLE).div_duration_f64(PERIOD).ceil())).await;
+        let (window, joined) = (start.elapsed(), usage(self.pid));
+        sleep(PERIOD).await;
+        let (idle_time, idle) = (start.elapsed() - window, usage(self.pid));
+        self.check().await?;
+        let idle_cores = (idle.cpu_ns as f64 - joined.cpu_ns as f64) / idle_time.as_nanos() as f64;
+        // On average, half of the new listeners were missing while the others joined.
+        let idle_ns = idle_cores * (window.as_nanos() as f64 - took.as_nanos() as f64 * joins / 2.0 / size as f64);
+        Ok(Measurement {
+            listeners: size,
+            join_ms: (joined.cpu_ns as f64 - before.cpu_ns as f64 - idle_ns) / joins / 1e6,
+            pace: joins / took.as_secs_f64(),
+            memory_mb: idle.rss_kb as f64 / 1_000.0,
+            listener_kb: idle.rss_kb.saturating_sub(self.empty_kb) as f64 / size as f64,
+            idle_cores,
+        })
+    }
+
+    /// Adds listeners until there are `size`, and waits until they are connected.
+    async fn grow(&mut self, size: usize, pause: Duration) -> Result<(), Failure> {
+        let (mut joins, mut due) = (JoinSet::new(), Instant::now());
+        for number in self.tasks.len()..size {
+            if joins.len() >= JOINS_AT_ONCE {
+                self.tasks.extend(joins.join_next().await.transpose()?.transpose()?);
+            }
+            sleep_until(due).await;
+            due += pause;
+            let (url, token) = (self.url.clone(), token(number, self.room_size));
+            joins.spawn(async move {
+                let join = async { connect(SignalConnection::join_without_rosters(&url, &token).await?, None).await };
+                let joined = timeout(JOIN_TIMEOUT, join).await.unwrap_or_else(|elapsed| Err(elapsed.into()));
+                joined.map_err(|error| format!("{} cannot join: {error}", identity(number)))
+            });
+        }
+        while let Some(joined) = joins.join_next().await {
+            self.tasks.push(joined??);
+        }
+        Ok(())
+    }
+
+    /// Fails unless all listeners are still there, and the first one has received all those of its room.
+    async fn check(&mut self) -> Result<(), Failure> {
+        let size = self.tasks.len();
+        if let Some(ended) = self.tasks.iter_mut().find(|task| task.is_finished()) {
+            let reason = ended.await?.err().unwrap_or_else(|| "the server ended its session".into());
+            return Err(format!("one of {size} listeners was dropped: {reason}").into());
+        }
+        for info in std::iter::from_fn(|| self.updates.try_recv().ok()).flat_map(|update| update.participants) {
+            match info.state() {
+                State::Active => drop(self.roster.insert(info.identity)),
+                State::Disconnected => return Err(format!("{} of {size} has left", info.identity).into()),
+                State::Joining | State::Joined => {}
+            }
+        }
+        let (known, expected) = (self.roster.len(), size.min(self.room_size));
+        if known == expected {
+            Ok(())
+        } else {
+            Err(format!("the first listener has {known} of {expected} in its roster").into())
+        }
+    }
+}
+
+fn identity(number: usize) -> String {
+    format!("listener-{number}")
+}
+
+fn token(number: usize, room_size: usize) -> String {
+    access_token(&identity(number), &format!("listeners-{}", number / room_size))
+}
