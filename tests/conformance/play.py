@@ -8,7 +8,7 @@ from typing import Any
 
 from clients.observer import STEP_S, Observer
 from clients.plain import PlainClient
-from clients.sdk import SdkClient
+from clients.sdk import ProgramClient
 from clients.server_api import ServerApi
 from clients.worker import Worker
 from compare import Comparison, Observation, compare
@@ -78,7 +78,7 @@ class Play:
                 raise ConnectionError("no worker")
             options["token"] = (await self.observers[worker].assignments.get()).token
         options.setdefault("token", token(self.room, identity or who, grants, **claims))
-        made = PlainClient(self.server, who, self._notify) if client == "plain" else SdkClient(client, self.server.address, self._notify)
+        made = PlainClient(self.server, who, self._notify) if client == "plain" else ProgramClient(client, self.server.address, self._notify)
         self._add(who, made)
         return await made.join(**options)
 

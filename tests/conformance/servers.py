@@ -4,8 +4,6 @@ import asyncio
 import contextlib
 import json
 import socket
-import subprocess
-import tempfile
 from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass, field
 from pathlib import Path
@@ -14,9 +12,10 @@ from typing import Any
 import aiohttp
 from aiohttp import web
 from livekit import api
+from livekit_server import livekit_server
 from node import KEY, SECRET, free_port
 
-from cluster import Cluster, get, until
+from cluster import Cluster
 
 # Rooms outlast the slowest scenario, unless it has timeouts of its own.
 ROOM_SETTINGS = {"empty_timeout": 1_800, "departure_timeout": 1_200, "enable_remote_unmute": True}
@@ -88,18 +87,5 @@ async def livekit(binary: Path, log: Path) -> AsyncIterator[Server]:
             "stun_servers": [f"127.0.0.1:{free_port(socket.SOCK_DGRAM)}"],
         }
         settings |= {"port": port, "bind_addresses": ["127.0.0.1"], "keys": {KEY: SECRET}, "rtc": rtc, "logging": {"level": "warn"}}
-        with tempfile.TemporaryDirectory(prefix="livekit-") as folder, log.open("wb") as output:
-            command = [str(binary.resolve()), "--dev", "--config-body", json.dumps(settings)]
-            process = subprocess.Popen(command, cwd=folder, stdin=subprocess.DEVNULL, stdout=output, stderr=subprocess.STDOUT)
-            try:
-                until(f"{binary} answers; see {log}", lambda: _answers(server), 60)
-                yield server
-            finally:
-                process.kill()
-                process.wait()
-
-
-def _answers(server: Server) -> bool:
-    with contextlib.suppress(OSError):
-        return get(server, "/")[0] == 200
-    return False
+        with livekit_server(binary, server.address, ("--config-body", json.dumps(settings)), log):
+            yield server

@@ -2,15 +2,14 @@
 
 import os
 import socket
-import subprocess
 import tempfile
-import time
 from pathlib import Path
 
 from node import free_port
+from process import Process
 
 SOCKET_S = 2
-START_S = 5
+STOP_S = 3
 
 # A health check may take as long as its interval: with a latency of 150 ms on a busy machine, 200 ms were too short,
 # and clients lose their WebSocket when HAProxy marks its node as down. One thread, because HAProxy ends the sessions
@@ -57,14 +56,8 @@ class LoadBalancer:
         config = folder / "front.cfg"
         config.write_text(CONFIG.format(socket=self.socket, port=self.port, servers=servers))
         binary = "/usr/sbin/haproxy" if os.path.exists("/usr/sbin/haproxy") else "haproxy"
-        self.process = subprocess.Popen(
-            [binary, "-db", "-f", str(config)], stdin=subprocess.DEVNULL, stdout=self.log.open("wb"), stderr=subprocess.STDOUT, start_new_session=True
-        )
-        end = time.monotonic() + START_S
-        while self.up() != set(self.names):
-            if self.process.poll() is not None or time.monotonic() > end:
-                raise RuntimeError(f"HAProxy did not start:\n{self.log.read_text()}")
-            time.sleep(0.05)
+        self.server = Process([binary, "-db", "-f", config], self.log, start_new_session=True)
+        self.server.await_ready("HAProxy uses all nodes", lambda: self.up() == set(self.names))
 
     @property
     def url(self) -> str:
@@ -103,11 +96,5 @@ class LoadBalancer:
         return [line for line in self.log.read_text(errors="replace").splitlines() if line.startswith("Server ") or " people nodes/" in line]
 
     def stop(self) -> None:
-        if self.process.poll() is None:
-            self.process.terminate()
-            try:
-                self.process.wait(3)
-            except subprocess.TimeoutExpired:
-                self.process.kill()
-                self.process.wait()
+        self.server.stop(STOP_S)
         self.directory.cleanup()

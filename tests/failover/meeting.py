@@ -145,4 +145,4 @@ class Meeting:
         return record
 
     async def close(self) -> None:
-        await asyncio.gather(*(each.quietly("leave") for each in self.participants))
+        await asyncio.gather(*(each.quietly("close") for each in self.participants))

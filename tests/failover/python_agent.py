@@ -6,22 +6,21 @@ last received packets.
 """
 
 import asyncio
-import json
 import logging
-import math
 import os
 import sys
 import time
+from pathlib import Path
 
-import numpy as np
 from livekit import rtc
 from livekit.rtc import _ffi_client
 
-SAMPLE_RATE = 48_000
-FRAME_SAMPLES = SAMPLE_RATE // 2  # the SDK splits and paces them by 10 ms; few calls from here keep many participants cheap
+sys.path.append(str(Path(__file__).resolve().parents[1] / "python"))
+
+from sdk_client import SAMPLE_RATE, SdkClient, serve  # noqa: E402
+
 POLL_S = 0.4
 CHAT_S = 0.2
-COMMAND_S = 25
 EVENTS = (
     "participant_connected",
     "participant_disconnected",
@@ -42,28 +41,19 @@ def now_ms() -> float:
     return time.time() * 1000
 
 
-def tone() -> list[bytes]:
-    """One second of a sine tone, in frames."""
-    times = np.arange(SAMPLE_RATE) / SAMPLE_RATE
-    samples = (np.sin(2 * math.pi * 440 * times) * 9_000).astype(np.int16)
-    return [samples[start : start + FRAME_SAMPLES].tobytes() for start in range(0, SAMPLE_RATE, FRAME_SAMPLES)]
-
-
-TONE = tone()
-
-
-class Participant:
+class Participant(SdkClient):
     """One participant and its records."""
 
+    leave_s = 5  # its cluster may be gone
+
     def __init__(self) -> None:
-        self.room = rtc.Room()
-        self.tasks: set[asyncio.Task] = set()
+        super().__init__()
         self.events: list[dict] = []
         self.packets: dict[str, tuple[int, int]] = {}  # received audio packets and SSRC by sender
         self.last: dict[str, float] = {}  # time of the last packet by sender
         self.sent: list[dict] = []
         self.received: list[dict] = []
-        self.local: rtc.LocalAudioTrack | None = None
+        self.microphone: rtc.LocalAudioTrack | None = None
         self.ssrcs: set[int] = set()
         self.heard: dict[str, set[int]] = {}
         self.lost: dict[str, int] = {}
@@ -73,33 +63,24 @@ class Participant:
         self.chatting: asyncio.Task | None = None
         self.connected = False
 
-    def spawn(self, coroutine) -> asyncio.Task:
-        task = asyncio.ensure_future(coroutine)
-        self.tasks.add(task)
-        task.add_done_callback(self.tasks.discard)
-        return task
-
     def note(self, name: str, arguments: tuple) -> None:
         who = next((each.identity for each in arguments if isinstance(each, rtc.Participant)), None)
         self.events.append({"name": name, "at": now_ms(), "who": who})
         if name in ("reconnecting", "reconnected", "disconnected"):
             self.connected = name == "reconnected"
 
-    async def join(self, url: str, token: str, single: bool, poll_ms: float = POLL_S * 1000, **_) -> dict:
+    async def join(self, url: str, token: str, single: bool, poll_ms: float = POLL_S * 1000, **_) -> None:
         self.poll_s = poll_ms / 1000
-        for name in EVENTS:
-            self.room.on(name, lambda *arguments, name=name: self.note(name, arguments))
+        self.on(EVENTS, self.note)
         self.room.on("reconnected", lambda: self.spawn(self._note_ssrcs()))
         self.room.on("track_published", self._published)
         self.room.on("track_subscribed", self._subscribed)
         self.room.on("data_received", self._received)
-        options = rtc.RoomOptions(auto_subscribe=False, connect_timeout=8, single_peer_connection=single)
-        await asyncio.wait_for(self.room.connect(url, token, options), COMMAND_S)
+        await super().join(url, token, single, auto_subscribe=False, connect_timeout=8)
         for who in self.room.remote_participants.values():
             for publication in who.track_publications.values():
                 self._published(publication, who)
         self.connected = True
-        return {"sid": self.room.local_participant.sid}
 
     def _received(self, packet: rtc.DataPacket) -> None:
         if packet.topic == "chat":
@@ -142,22 +123,11 @@ class Participant:
         self.made_up_ms[identity] = (inbound.concealed_samples - inbound.silent_concealed_samples) * 1000 / SAMPLE_RATE
 
     async def publish(self, **_) -> None:
-        source = rtc.AudioSource(SAMPLE_RATE, 1)
-        self.local = rtc.LocalAudioTrack.create_audio_track("microphone", source)
-        options = rtc.TrackPublishOptions(source=rtc.TrackSource.SOURCE_MICROPHONE)
-        await asyncio.wait_for(self.room.local_participant.publish_track(self.local, options), COMMAND_S)
-
-        async def pump() -> None:
-            number = 0
-            while True:
-                await source.capture_frame(rtc.AudioFrame(TONE[number % len(TONE)], SAMPLE_RATE, 1, FRAME_SAMPLES))
-                number += 1
-
-        self.spawn(pump())
+        await self.publish_audio()
 
     async def _note_ssrcs(self) -> None:
         """Records the SSRC of the published audio, which changes with a full reconnect."""
-        for stat in await self.local.get_stats() if self.local else ():
+        for stat in await self.microphone.get_stats() if self.microphone else ():
             if stat.WhichOneof("stats") == "outbound_rtp":
                 self.ssrcs.add(stat.outbound_rtp.stream.ssrc)
 
@@ -221,11 +191,6 @@ class Participant:
             "received": self.received if chat else [],
         }
 
-    async def leave(self, **_) -> None:
-        for task in list(self.tasks):
-            task.cancel()
-        await asyncio.wait_for(self.room.disconnect(), 5)
-
 
 def _source(publication) -> str:
     return {rtc.TrackSource.SOURCE_MICROPHONE: "audio", rtc.TrackSource.SOURCE_CAMERA: "video"}.get(publication.source, str(publication.source))
@@ -234,20 +199,6 @@ def _source(publication) -> str:
 async def _room_sid(room: rtc.Room) -> str:
     sid = room.sid
     return await sid if asyncio.iscoroutine(sid) or asyncio.isfuture(sid) else sid
-
-
-async def answer(participants: dict[str, Participant], request: dict) -> None:
-    number, name, command = request.pop("id"), request.pop("person"), request.pop("command")
-    try:
-        if command == "join":
-            participants[name] = Participant()
-        value = await getattr(participants[name], command)(**request)
-        response = {"id": number, "value": value}
-        if command == "leave":
-            participants.pop(name)
-    except Exception as error:  # noqa: BLE001 - every failure is sent as a response
-        response = {"id": number, "error": f"{name} {command}: {type(error).__name__}: {error}"}
-    print(json.dumps(response), flush=True)
 
 
 def leave_logs_to_the_library() -> None:
@@ -264,19 +215,7 @@ def leave_logs_to_the_library() -> None:
     _ffi_client.get_ffi_lib = lambda: library
 
 
-async def main() -> None:
-    participants: dict[str, Participant] = {}
-    running: set[asyncio.Task] = set()
-    reader = asyncio.StreamReader()
-    await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(reader), sys.stdin)
-    while line := await reader.readline():
-        task = asyncio.ensure_future(answer(participants, json.loads(line)))
-        running.add(task)
-        task.add_done_callback(running.discard)
-    await asyncio.gather(*(participant.leave() for participant in participants.values()), return_exceptions=True)
-
-
 if __name__ == "__main__":
     logging.basicConfig(level=logging.INFO, format="%(asctime)s.%(msecs)03d %(message)s", datefmt="%H:%M:%S")
     leave_logs_to_the_library()
-    asyncio.run(main())
+    asyncio.run(serve(Participant))

@@ -21,11 +21,12 @@ sys.path[:0] = [str(HERE), str(HERE.parent / "python")]
 
 import goals  # noqa: E402
 import report  # noqa: E402
-from agents import BrowserAgent  # noqa: E402
+from agents import start_agent  # noqa: E402
 from figures import run_figures  # noqa: E402
 from node import BINARY, ROOT  # noqa: E402
 from priority import MEASURING, session_priority  # noqa: E402
 from scenarios import SCENARIOS, Scenario  # noqa: E402
+from sdk_program import SdkProgram  # noqa: E402
 from stage import Size, Stage  # noqa: E402
 from testbed import NoSuchCommand  # noqa: E402
 
@@ -57,7 +58,7 @@ class Measurement:
         arguments.output.mkdir(parents=True, exist_ok=True)
         self.journal = (arguments.output / "journal.jsonl").open("w")
 
-    async def play(self, scenario: Scenario, browser: BrowserAgent | None) -> None:
+    async def play(self, scenario: Scenario, browser: SdkProgram | None) -> None:
         """Runs all repetitions of one scenario."""
         stage = Stage(self.arguments.versions, self.size, browser, self.arguments.clients, scenario.network, scenario.services)
         missed_before, started, records = len(self.missed), time.monotonic(), []
@@ -167,14 +168,14 @@ async def _bounded(work) -> None:
 
 async def measure(arguments) -> int:
     measurement = Measurement(arguments)
-    browser = await BrowserAgent.open() if "chromium" in arguments.clients else None
+    browser = await start_agent("chromium") if "chromium" in arguments.clients else None
     try:
         for scenario in SCENARIOS:
             if scenario.number not in arguments.only if arguments.only else arguments.smoke and scenario.long:
                 continue
             print(f"{scenario.number} {scenario.title}", flush=True)
             if browser and not browser.alive:
-                browser = await BrowserAgent.open()
+                browser = await start_agent("chromium")
             await measurement.play(scenario, browser)
     finally:
         if browser:

@@ -5,10 +5,11 @@ import contextlib
 from dataclasses import dataclass
 from types import SimpleNamespace
 
-from agents import Agent, BrowserAgent, Client, PythonAgent
+from agents import Client, start_agent
 from meeting import Meeting, Record
 from netns import Namespaces
 from node import token
+from sdk_program import SdkProgram
 from signal_client import Session
 from tap import Flows, Tap
 from testbed import NAMES, Testbed
@@ -40,20 +41,14 @@ class Size:
         return Size(pause_s=9, cut_s=6, rooms=4, loaded_rooms=1, moves=2, baseline_s=1.5, watched_s=3, timed=False)
 
 
-class LoadAgent(PythonAgent):
-    """Python clients that cause load; their media are polled less often."""
-
-    kind = "crowd"
-
-
 class Stage:
     """Environment of one scenario, for all its runs. Of each pair of clients, one uses the first protocol version and the other the last."""
 
     LOAD_POLL_MS = 500
 
-    def __init__(self, versions: list[str], size: Size, browser: BrowserAgent | None, clients: list[str], network: bool, services: bool) -> None:
+    def __init__(self, versions: list[str], size: Size, browser: SdkProgram | None, clients: list[str], network: bool, services: bool) -> None:
         self.versions, self.size, self.browser, self.clients, self.network, self.services = versions, size, browser, clients, network, services
-        self.agents: dict[str, Agent] = {}
+        self.agents: dict[str, SdkProgram] = {}
         self.testbed: Testbed | None = None
         self.namespaces: Namespaces | None = None
         self.meetings: list[Meeting] = []
@@ -73,17 +68,17 @@ class Stage:
     async def _cluster(self) -> Testbed:
         return await asyncio.to_thread(Testbed, self.namespaces, urgent=self.size.timed, services=self.services)
 
-    async def agent(self, name: str, kind: type[Agent]) -> Agent:
+    async def agent(self, name: str, kind: str) -> SdkProgram:
         """Process for one client or for all load clients; a new one if the SDK has ended it."""
         if name not in self.agents or not self.agents[name].alive:
-            self.agents[name] = await kind.open()
+            self.agents[name] = await start_agent(kind)
         return self.agents[name]
 
     async def open_meeting(self, room: str, layers: bool = False) -> Meeting:
         """Opens the measured meeting: a pair of clients for each requested type; all publish and chat."""
         participants = []
         for names, kind in zip(PAIRS, self.clients, strict=False):
-            agents = [self.browser if kind == "chromium" else await self.agent(name, PythonAgent) for name in names]
+            agents = [self.browser if kind == "chromium" else await self.agent(name, "python") for name in names]
             participants += self._pair(names, agents)
         meeting = Meeting(room, self.testbed.load_balancer.url, participants, self.flows)
         self.meetings.append(meeting)
@@ -110,7 +105,7 @@ class Stage:
 
     async def _open_load_rooms(self, rooms: list[str]) -> list[Meeting]:
         """Opens rooms in which one of two clients publishes; both record events and ids."""
-        agent = await self.agent("crowd", LoadAgent)
+        agent = await self.agent("crowd", "crowd")
         joins = asyncio.Semaphore(JOINS_AT_ONCE)
 
         async def gather(room: str) -> Meeting:

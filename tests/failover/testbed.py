@@ -1,8 +1,6 @@
 """The cluster under test: three node processes on fixed ports behind HAProxy, and requests about their rooms."""
 
 import contextlib
-import http.client
-import json
 import os
 import signal
 import socket
@@ -11,10 +9,10 @@ import time
 
 from fd_store import FdStore
 from load_balancer import LoadBalancer
-from node import BINARY, Node, free_port, sign, token
+from node import BINARY, Node, admin_token, free_port, token
 from signal_client import Session
 
-from cluster import Cluster, admin, serving, until
+from cluster import Cluster, admin, command, post, serving, until
 
 NAMES = ("one", "two", "three")
 PLACE_TRIES = 90
@@ -131,21 +129,13 @@ class Testbed:
 
     def command(self, *words: str, at: str | None = None) -> subprocess.CompletedProcess:
         """Runs `starling WORDS… --url … --dev` with the address of a node."""
-        node = self.nodes[at] if at else self.living()[0]
-        return subprocess.run(
-            ["nice", BINARY, *words, "--url", f"http://{node.address}", "--dev"], capture_output=True, text=True, timeout=COMMAND_S, check=False
-        )
+        return command(self.nodes[at] if at else self.living()[0], *words, prefix=("nice",), seconds=COMMAND_S)
 
     def move(self, room: str, to: str, at: str | None = None) -> tuple[int, str]:
         """Sends the request of `starling room move` directly, because a new process would take CPU time from the
         clients at this moment; returns status and body."""
-        bearer = sign({"iss": "devkey", "exp": int(time.time()) + 600, "admin": "operator"})
-        connection = http.client.HTTPConnection((self.nodes[at] if at else self.living()[0]).address, timeout=COMMAND_S)
-        with contextlib.closing(connection):
-            headers = {"Authorization": f"Bearer {bearer}", "Content-Type": "application/json"}
-            connection.request("POST", f"/admin/api/v1/rooms/{room}/move", json.dumps({"to": to}), headers)
-            response = connection.getresponse()
-            return response.status, response.read().decode()
+        node = self.nodes[at] if at else self.living()[0]
+        return post(node, f"/admin/api/v1/rooms/{room}/move", admin_token("operator"), {"to": to}, COMMAND_S)
 
     def sees_all(self, name: str) -> bool:
         return serving(self.nodes[name]) == set(NAMES)

@@ -1,10 +1,8 @@
 """Worker without an SDK: speaks the protocol of LiveKit Agents over a WebSocket, and reports nothing on its jobs."""
 
-import time
-
 from livekit.protocol import agent as proto
-from node import sign
-from websockets.sync.client import connect
+from node import server_token
+from signal_client import open_socket
 
 MESSAGE_S = 15
 
@@ -13,8 +11,7 @@ class Worker:
     """Open WebSocket to `/agent`."""
 
     def __init__(self, node) -> None:
-        token = sign({"iss": "devkey", "exp": int(time.time()) + 600, "video": {"agent": True}})
-        self.socket = connect(f"ws://{node.address}/agent", additional_headers={"Authorization": f"Bearer {token}"}, close_timeout=2)
+        self.socket = open_socket(node, server_token(agent=True), "/agent")
 
     def send(self, **message) -> None:
         self.socket.send(proto.WorkerMessage(**message).SerializeToString())

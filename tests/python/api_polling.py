@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 
 import aiohttp
 from livekit import rtc
-from node import KEY, sign, token
+from node import admin_token, server_token, token
 from participant import Participant
 
 from cluster import Cluster, members, operate, until
@@ -84,9 +84,7 @@ class Application:
     async def call(self, path: str, **body) -> dict:
         """The answer of a method that must succeed."""
         grants = {"roomCreate": True, "roomList": True, "roomAdmin": True, "roomRecord": True, "room": body.get("room", MEETING)}
-        status, answer = await self.request(
-            "POST", f"/twirp/livekit.{path}", sign({"iss": KEY, "exp": int(time.time()) + 600, "video": grants}), body
-        )
+        status, answer = await self.request("POST", f"/twirp/livekit.{path}", server_token(**grants), body)
         if not self.expect(status == 200, f"{path} answered {status} {answer}"):
             raise NoAnswer
         return answer
@@ -130,8 +128,7 @@ class Application:
     async def other_routes(self) -> None:
         status, answer = await self.request("GET", "/rtc/validate", token(MEETING, "bob"))
         self.expect(status == 429, f"validate answered {status} {answer} for a full room")
-        viewer = sign({"iss": KEY, "exp": int(time.time()) + 600, "admin": "viewer"})
-        status, answer = await self.request("GET", f"/admin/api/v1/rooms/{random.choice(ROOMS)}", viewer)
+        status, answer = await self.request("GET", f"/admin/api/v1/rooms/{random.choice(ROOMS)}", admin_token())
         self.expect(status == 200, f"the admin API answered {status} {answer}")
         status, answer = await self.request("POST", "/meet/room/breakouts/state", token(MEETING, "ada"), {})
         self.expect(status == 200, f"the meeting's route answered {status} {answer}")
@@ -243,8 +240,7 @@ class Faults:
 
 
 async def poll_during_faults(binary, moves: int, kills: int, freezes: int) -> Counts:
-    cluster = Cluster(SETTINGS)
-    try:
+    with Cluster(SETTINGS) as cluster:
         for name in (ENTRY, *OTHERS):
             cluster.start(name, binary=binary)
         cluster.await_all(RECOVERY_S)
@@ -259,9 +255,5 @@ async def poll_during_faults(binary, moves: int, kills: int, freezes: int) -> Co
                             application.stage = f"{fault.__name__} {number + 1}"
                             await asyncio.to_thread(fault, number)
             finally:
-                for task in application.ada.tasks:
-                    task.cancel()
                 await application.ada.leave()
             return application.counts
-    finally:
-        cluster.stop()

@@ -11,8 +11,7 @@ import time
 from pathlib import Path
 
 import pytest
-from fd_store import FdStore
-from node import BINARY, Node, sign
+from node import BINARY, Node, admin_token, cluster_key
 
 PATIENCE_S = 15
 ANSWER_S = 10
@@ -31,43 +30,48 @@ def until(what: str, probe, seconds: float = PATIENCE_S):
         time.sleep(POLL_S)
 
 
-def get(node, path: str, token: str | None = None) -> tuple[int, str, dict]:
-    """Status, body and headers of a `GET` request."""
-    connection = http.client.HTTPConnection(node.address, timeout=ANSWER_S)
-    try:
-        connection.request("GET", path, headers={"Authorization": f"Bearer {token}"} if token else {})
+def request(node, method: str, path: str, headers: dict | None = None, body: str | None = None, seconds: float = ANSWER_S) -> tuple[int, str, dict]:
+    """Status, body and headers of the response."""
+    with contextlib.closing(http.client.HTTPConnection(node.address, timeout=seconds)) as connection:
+        connection.request(method, path, body, headers or {})
         response = connection.getresponse()
-        return response.status, response.read().decode(), {name.lower(): value for name, value in response.getheaders()}
-    finally:
-        connection.close()
+        return response.status, response.read().decode(errors="replace"), {name.lower(): value for name, value in response.getheaders()}
 
 
-def lister() -> str:
-    """Token with the viewer role."""
-    return sign({"iss": "devkey", "exp": int(time.time()) + 600, "admin": "viewer"})
+def get(node, path: str, token: str | None = None) -> tuple[int, str, dict]:
+    return request(node, "GET", path, {"Authorization": f"Bearer {token}"} if token else {})
+
+
+def post(node, path: str, token: str, body: dict, seconds: float = OPERATION_S) -> tuple[int, str]:
+    """Status and body of the response to a JSON request."""
+    return request(node, "POST", path, {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}, json.dumps(body), seconds)[:2]
+
+
+def answers(node, path: str = "/ready") -> bool:
+    """Whether the port is open and the status is 200."""
+    with contextlib.suppress(OSError):
+        return get(node, path)[0] == 200
+    return False
 
 
 def admin(node, part: str) -> dict:
     """Response of the admin API for a part such as `cluster` or `rooms`."""
-    status, body, _ = get(node, f"/admin/api/v1/{part}", lister())
+    status, body, _ = get(node, f"/admin/api/v1/{part}", admin_token())
     assert status == 200, body
     return json.loads(body)
 
 
 def operate(node, part: str, **body) -> dict:
     """`POST` request of an operator to the admin API."""
-    token = sign({"iss": "devkey", "exp": int(time.time()) + 600, "admin": "operator"})
-    connection = http.client.HTTPConnection(node.address, timeout=OPERATION_S)
-    try:
-        connection.request(
-            "POST", f"/admin/api/v1/{part}", json.dumps(body), {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
-        )
-        response = connection.getresponse()
-        answer = response.read().decode()
-        assert response.status == 200, f"{response.status}: {answer}"
-        return json.loads(answer)
-    finally:
-        connection.close()
+    status, answer = post(node, f"/admin/api/v1/{part}", admin_token("operator"), body)
+    assert status == 200, f"{status}: {answer}"
+    return json.loads(answer)
+
+
+def command(node, *words: str, prefix: tuple[str, ...] = (), seconds: float = OPERATION_S) -> subprocess.CompletedProcess:
+    """Runs `starling WORDS…` with the address of a node."""
+    words = (*prefix, BINARY, *words, "--url", f"http://{node.address}", "--dev")
+    return subprocess.run(words, capture_output=True, text=True, timeout=seconds, check=False)
 
 
 def members(node) -> dict[str, dict]:
@@ -101,7 +105,7 @@ def metric(node, name: str, **labels: str) -> float:
 
 
 class Cluster:
-    """Nodes with a common cluster key; each has a data folder that outlives its process."""
+    """Nodes with a common cluster key; each has a data folder that outlives its process. As a context manager, it stops at the end."""
 
     def __init__(self, args: tuple[str, ...] = ()) -> None:
         if "STARLING_E2E_URL" in os.environ:
@@ -113,8 +117,8 @@ class Cluster:
 
     def new_key(self, name: str) -> Path:
         path = Path(self.directory.name) / name
-        with path.open("wb") as file:
-            subprocess.run([BINARY, "cluster-key"], stdout=file, check=True)
+        path.touch(0o600)
+        path.write_text(cluster_key())
         return path
 
     def flags(self, name: str, seeds: list[str], *args: str) -> tuple[str, ...]:
@@ -128,19 +132,10 @@ class Cluster:
         kept = [part for flag, value in common.items() if flag not in args for part in (flag, value)]
         return (*kept, *(part for seed in seeds for part in ("--seed", seed)), *self.args, *args)
 
-    def start(
-        self,
-        name: str,
-        *args: str,
-        seeds: list[str] | None = None,
-        prefix: tuple[str, ...] = (),
-        wait: bool = True,
-        store: FdStore | None = None,
-        binary: str | Path = BINARY,
-    ) -> Node:
-        """Starts a node with the running nodes as seeds, unless other seeds are given."""
+    def start(self, name: str, *args: str, seeds: list[str] | None = None, **options) -> Node:
+        """Starts a node with the running nodes as seeds, unless other seeds are given; `options` are those of `Node`."""
         seeds = self.seeds() if seeds is None else seeds
-        node = Node(self.flags(name, seeds, *args), prefix, wait, store, binary)
+        node = Node(self.flags(name, seeds, *args), **options)
         node.name = name
         self.nodes[name] = node
         return node
@@ -165,12 +160,17 @@ class Cluster:
 
     def stop(self) -> None:
         for node in self.nodes.values():
-            if node.alive:
-                node.ask_to_stop()
+            node.ask_to_stop()
         codes = {name: node.stop() for name, node in self.nodes.items() if node.process.returncode != -9}
         tails = "\n".join(f"{name}:\n{self.nodes[name].tail()}" for name, code in codes.items() if code != 0)
         self.directory.cleanup()
         assert not tails, f"nodes ended with errors: {codes}\n{tails}"
+
+    def __enter__(self):
+        return self
+
+    def __exit__(self, *_) -> None:
+        self.stop()
 
 
 def address(node) -> str:
@@ -181,11 +181,8 @@ def address(node) -> str:
 @contextlib.contextmanager
 def cluster_of(*names: str, args: tuple[str, ...] = ()):
     """Starts nodes one after the other and waits until all list each other."""
-    cluster = Cluster(args)
-    try:
+    with Cluster(args) as cluster:
         for name in names:
             cluster.start(name)
         cluster.await_all()
         yield cluster
-    finally:
-        cluster.stop()

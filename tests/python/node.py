@@ -1,6 +1,7 @@
 """Starts a Starling node for the Python tests, or uses a running server (STARLING_E2E_URL)."""
 
 import base64
+import contextlib
 import hashlib
 import hmac
 import json
@@ -12,14 +13,11 @@ import time
 from pathlib import Path
 
 from fd_store import FdStore
+from process import Process
 
 ROOT = Path(__file__).resolve().parents[2]
 BINARY = os.environ.get("STARLING_BINARY", str(ROOT / "target/debug/starling"))
-START_S = 20
-STOP_S = 10
 KEY, SECRET = "devkey", "secret"
-
-
 PORTS_GIVEN: set[int] = set()
 
 
@@ -34,66 +32,48 @@ def free_port(kind: socket.SocketKind) -> int:
             return port
 
 
-class Node:
-    """One node process on free loopback ports."""
+class Node(Process):
+    """One node process on free loopback ports. As a context manager, it stops at the end and has to exit with 0."""
+
+    # Routes that crash rooms and drop packets.
+    SWITCHES: tuple[str, ...] = ("--test-switches",)
 
     def __init__(
-        self, args: tuple[str, ...] = (), prefix: tuple[str, ...] = (), wait: bool = True, store: FdStore | None = None, binary: str | Path = BINARY
+        self,
+        args: tuple[str, ...] = (),
+        prefix: tuple[str, ...] = (),
+        wait: bool = True,
+        store: FdStore | None = None,
+        binary: str | Path = BINARY,
+        **options,
     ) -> None:
         """`prefix` runs the node through another command, such as `ip netns exec`; without `wait` it may still be
         starting; with `store` it is a service."""
-        self.is_stopping = False
         self.directory = tempfile.TemporaryDirectory(prefix="starling-e2e-")
-        self.ports_file = Path(self.directory.name) / "ports.json"
+        folder = Path(self.directory.name)
+        self.ports_file = folder / "ports.json"
         # Logs in the folder of STARLING_KEEP_LOGS outlive the test.
-        kept = os.environ.get("STARLING_KEEP_LOGS")
-        name = f"{Path(self.directory.name).name}.log"
-        self.log = Path(kept) / name if kept else Path(self.directory.name) / "node.log"
-        level = os.environ.get("STARLING_TEST_LOG")
-        args = (*args, "--set", f"logging.level={level}") if level else args
-        port = () if "--port" in args else ("--port", "0")
-        command = [
-            *prefix,
-            *(store.prefix() if store else ()),
-            str(binary),
-            "--dev",
-            "--test-switches",
-            "--ports-file",
-            str(self.ports_file),
-            *port,
-            "--udp-port",
-            str(free_port(socket.SOCK_DGRAM)),
-            "--set",
-            f"rtc.tcp_port={free_port(socket.SOCK_STREAM)}",
-            *args,
-        ]
-        self.process = subprocess.Popen(
-            command,
-            cwd=self.directory.name,
-            stdin=subprocess.DEVNULL,
-            stdout=self.log.open("wb"),
-            stderr=subprocess.STDOUT,
-            # In development mode, recordings go to the folder of temporary files.
-            env={**os.environ, "RUST_BACKTRACE": "1", "TMPDIR": self.directory.name, **(store.environment() if store else {})},
-            pass_fds=store.descriptors() if store else (),
-        )
+        kept, level = os.environ.get("STARLING_KEEP_LOGS"), os.environ.get("STARLING_TEST_LOG")
+        command = [*prefix, *(store.prefix() if store else ()), binary, "--dev", *self.SWITCHES, "--ports-file", self.ports_file]
+        command += [] if "--port" in args else ["--port", "0"]
+        if "--udp-port" not in args:
+            command += ["--udp-port", str(free_port(socket.SOCK_DGRAM)), "--set", f"rtc.tcp_port={free_port(socket.SOCK_STREAM)}"]
+        command += [*args, *(("--set", f"logging.level={level}") if level else ())]
+        # In development mode, recordings go to the folder of temporary files.
+        environment = {**os.environ, "RUST_BACKTRACE": "1", "TMPDIR": str(folder), **(store.environment() if store else {})}
+        options = {"cwd": folder, "env": environment, "pass_fds": store.descriptors() if store else (), **options}
+        super().__init__(command, Path(kept) / f"{folder.name}.log" if kept else folder / "node.log", **options)
         if wait:
             self.await_ports()
 
     def await_ports(self) -> None:
         """Waits until the node accepts sessions."""
-        end = time.monotonic() + START_S
-        while True:
-            if self.process.poll() is not None:
-                raise RuntimeError(f"the node ended at start with {self.process.returncode}:\n{self.tail()}")
-            try:
-                self.ports = json.loads(self.ports_file.read_text())
-                break
-            except (FileNotFoundError, json.JSONDecodeError):
-                if time.monotonic() > end:
-                    self.stop()
-                    raise RuntimeError(f"the node wrote no ports file in {START_S} s:\n{self.tail()}") from None
-                time.sleep(0.01)
+
+        def read() -> dict | None:
+            with contextlib.suppress(FileNotFoundError, json.JSONDecodeError):
+                return json.loads(self.ports_file.read_text())
+
+        self.ports = self.await_ready("the node writes its ports file", read)
         self.address = self.port_address("http")
 
     def port_address(self, name: str) -> str:
@@ -103,14 +83,6 @@ class Node:
         first = min(addresses, key=lambda each: each.startswith("["))
         return first.replace("0.0.0.0", "127.0.0.1") if ":" in first else f"127.0.0.1:{first}"
 
-    @property
-    def pid(self) -> int:
-        return self.process.pid
-
-    @property
-    def alive(self) -> bool:
-        return self.process.poll() is None
-
     def rss(self) -> int:
         """Resident memory, bytes."""
         for line in Path(f"/proc/{self.pid}/status").read_text().splitlines():
@@ -118,30 +90,8 @@ class Node:
                 return int(line.split()[1]) * 1024
         raise RuntimeError("no VmRSS")
 
-    def tail(self, lines: int = 60) -> str:
-        return "\n".join(self.log.read_text(errors="replace").splitlines()[-lines:]) if self.log.exists() else ""
-
-    def kill(self) -> None:
-        """Sends SIGKILL."""
-        self.process.kill()
-        self.process.wait()
-
-    def ask_to_stop(self) -> None:
-        """Sends SIGTERM once; a second signal would end the node at once."""
-        if not self.is_stopping:
-            self.is_stopping = True
-            self.process.terminate()
-
-    def stop(self) -> int:
-        """Sends SIGTERM; returns the exit code."""
-        if self.alive:
-            self.ask_to_stop()
-            try:
-                self.process.wait(STOP_S)
-            except subprocess.TimeoutExpired:
-                self.process.kill()
-                self.process.wait()
-        return self.process.returncode
+    def __exit__(self, *_) -> None:
+        assert self.stop() == 0, self.tail()
 
 
 class ExternalNode:
@@ -165,6 +115,10 @@ def open_node():
     return ExternalNode(url) if url else Node()
 
 
+def cluster_key(binary: str | Path = BINARY) -> str:
+    return subprocess.run([binary, "cluster-key"], capture_output=True, text=True, check=True).stdout
+
+
 def _b64(data: bytes) -> str:
     return base64.urlsafe_b64encode(data).rstrip(b"=").decode()
 
@@ -185,3 +139,13 @@ def claims(room: str = "room", identity: str = "ada", grants: dict | None = None
 
 def token(room: str, identity: str, grants: dict | None = None, **changes) -> str:
     return sign(claims(room, identity, grants, **changes))
+
+
+def admin_token(role: str = "viewer") -> str:
+    """Token for the admin API."""
+    return sign(claims(identity="test", video=None, admin=role))
+
+
+def server_token(**grants) -> str:
+    """Token without an identity, for the server API and for agent workers."""
+    return sign(claims(sub=None, video=grants))

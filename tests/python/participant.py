@@ -1,78 +1,46 @@
-"""Participant of the Python SDK, controlled by JSON lines on standard input; the browser stories start it.
-
-Each line is `{"command": name, ...}`; the response is `{"value": ...}` or `{"error": text}`.
-"""
+"""Participant of the stories, with the Python SDK. The browser stories run this file as a program."""
 
 import asyncio
-import json
+import contextlib
 import math
-import sys
 import time
 
 import numpy as np
 from livekit import rtc
+from node import token
+from sdk_client import SAMPLE_RATE, SdkClient, serve
 
-SAMPLE_RATE = 48_000
 FRAME_SAMPLES = SAMPLE_RATE // 100
 WIDTH, HEIGHT, FPS = 320, 180, 10
 FLASH_FPS = 30
 SOUND_CARD_S = 0.1  # buffer of a sound card
-COMMAND_S = 20
+PATIENCE_S = 15
+EVENTS = "participant_connected participant_disconnected track_muted track_unmuted reconnecting reconnected disconnected track_unsubscribed".split()
 
 
-class Participant:
-    """The room, the published tracks, and counters of everything received."""
+class Participant(SdkClient):
+    """Decodes all media, and counts everything that it receives."""
 
     def __init__(self) -> None:
-        self.room = rtc.Room()
-        self.tasks: set[asyncio.Task] = set()
+        super().__init__()
         self.audio: dict[str, dict] = {}
         self.video: dict[str, dict] = {}
         self.data: list[dict] = []
         self.texts: list[dict] = []
         self.events: list[str] = []
+        self.on(EVENTS, lambda name, _: self.events.append(name))
+        self.room.on("track_subscribed", self._subscribed)
+        self.room.on("data_received", self._received)
+        self.room.register_text_stream_handler("chat", lambda reader, identity: self.spawn(self._text(reader, identity)))
 
-    def spawn(self, coroutine) -> None:
-        task = asyncio.ensure_future(coroutine)
-        self.tasks.add(task)
-        task.add_done_callback(self.tasks.discard)
-
-    async def join(self, url: str, token: str, single: bool, key: str | None = None) -> dict:
+    async def join(self, url: str, token: str, single: bool | None = None, key: str | None = None) -> None:
         """With a key, everything that the participant publishes is encrypted end to end."""
-        room = self.room
-        room.on("track_subscribed", self._subscribed)
-        room.on(
-            "data_received",
-            lambda packet: self.data.append(
-                {
-                    "text": packet.data.decode("utf8", "replace")[:200],
-                    "bytes": len(packet.data),
-                    "topic": packet.topic,
-                    "from": packet.participant.identity if packet.participant else None,
-                }
-            ),
-        )
-        for name in (
-            "participant_connected",
-            "participant_disconnected",
-            "track_muted",
-            "track_unmuted",
-            "reconnecting",
-            "reconnected",
-            "disconnected",
-            "track_unsubscribed",
-        ):
-            room.on(name, lambda *_, name=name: self.events.append(name))
-        room.register_text_stream_handler("chat", lambda reader, identity: self.spawn(self._text(reader, identity)))
         encryption = rtc.E2EEOptions(rtc.KeyProviderOptions(shared_key=key.encode())) if key else None
-        options = rtc.RoomOptions(connect_timeout=8, single_peer_connection=single, encryption=encryption)
-        await asyncio.wait_for(room.connect(url, token, options), COMMAND_S)
+        await super().join(url, token, single, connect_timeout=8, encryption=encryption)
 
-        async def shout(data: rtc.RpcInvocationData) -> str:
-            return data.payload.upper()
-
-        room.local_participant.register_rpc_method("shout", shout)
-        return {"sid": room.local_participant.sid, "identity": room.local_participant.identity}
+    def _received(self, packet: rtc.DataPacket) -> None:
+        text, sender = packet.data.decode("utf8", "replace")[:200], packet.participant.identity if packet.participant else None
+        self.data.append({"text": text, "bytes": len(packet.data), "topic": packet.topic, "from": sender})
 
     async def _text(self, reader: rtc.TextStreamReader, identity: str) -> None:
         self.texts.append({"from": identity, "text": await reader.read_all()})
@@ -98,28 +66,13 @@ class Participant:
             luma = np.frombuffer(event.frame.data, dtype=np.uint8)[: event.frame.width * event.frame.height]
             counters["brightest"] = max(counters["brightest"], int(luma.max()))
 
-    async def publish_audio(self) -> str:
-        source = rtc.AudioSource(SAMPLE_RATE, 1)
-        track = rtc.LocalAudioTrack.create_audio_track("microphone", source)
-        options = rtc.TrackPublishOptions(source=rtc.TrackSource.SOURCE_MICROPHONE)
-        publication = await asyncio.wait_for(self.room.local_participant.publish_track(track, options), COMMAND_S)
-
-        async def pump() -> None:
-            phase = 0
-            while True:
-                times = (np.arange(FRAME_SAMPLES) + phase) / SAMPLE_RATE
-                tone = (np.sin(2 * math.pi * 440 * times) * 9_000).astype(np.int16)
-                await source.capture_frame(rtc.AudioFrame(tone.tobytes(), SAMPLE_RATE, 1, FRAME_SAMPLES))
-                phase += FRAME_SAMPLES
-
-        self.spawn(pump())
-        return publication.sid
+    async def _publish_camera(self, source: rtc.VideoSource) -> str:
+        track = rtc.LocalVideoTrack.create_video_track("camera", source)
+        return await self.publish_track(track, source=rtc.TrackSource.SOURCE_CAMERA, simulcast=False, video_codec=rtc.VideoCodec.VP8)
 
     async def publish_video(self) -> str:
         source = rtc.VideoSource(WIDTH, HEIGHT)
-        track = rtc.LocalVideoTrack.create_video_track("camera", source)
-        options = rtc.TrackPublishOptions(source=rtc.TrackSource.SOURCE_CAMERA, simulcast=False, video_codec=rtc.VideoCodec.VP8)
-        publication = await asyncio.wait_for(self.room.local_participant.publish_track(track, options), COMMAND_S)
+        sid = await self._publish_camera(source)
 
         async def pump() -> None:
             number = 0
@@ -131,7 +84,7 @@ class Participant:
                 await asyncio.sleep(1 / FPS)
 
         self.spawn(pump())
-        return publication.sid
+        return sid
 
     async def publish_flashes(self, phase_ms: int, color: list[int], hz: int, drift_ppm: int = 0) -> None:
         """Publishes video that flashes and a tone that sounds for 100 ms of each second by the wall clock; the microphone's clock may drift."""
@@ -141,10 +94,8 @@ class Participant:
 
         video = rtc.VideoSource(WIDTH, HEIGHT)
         audio = rtc.AudioSource(SAMPLE_RATE, 1, queue_size_ms=0)
-        options = rtc.TrackPublishOptions(source=rtc.TrackSource.SOURCE_CAMERA, simulcast=False, video_codec=rtc.VideoCodec.VP8)
-        await self.room.local_participant.publish_track(rtc.LocalVideoTrack.create_video_track("camera", video), options)
-        options = rtc.TrackPublishOptions(source=rtc.TrackSource.SOURCE_MICROPHONE, dtx=False)
-        await self.room.local_participant.publish_track(rtc.LocalAudioTrack.create_audio_track("microphone", audio), options)
+        await self._publish_camera(video)
+        await self.publish_track(rtc.LocalAudioTrack.create_audio_track("microphone", audio), source=rtc.TrackSource.SOURCE_MICROPHONE, dtx=False)
         pictures = [bytes([*shade, 255]) * (WIDTH * HEIGHT) for shade in ([34, 34, 34], color)]
 
         async def show() -> None:
@@ -209,46 +160,45 @@ class Participant:
     async def call(self, to: str, method: str, payload: str) -> str:
         return await self.room.local_participant.perform_rpc(destination_identity=to, method=method, payload=payload)
 
-    async def leave(self) -> None:
-        await asyncio.wait_for(self.room.disconnect(), COMMAND_S)
+
+async def until(what: str, probe, seconds: float = PATIENCE_S):
+    """Polls `probe` until it returns something truthy; returns the result."""
+    end = time.monotonic() + seconds
+    while True:
+        answer = probe()
+        if answer:
+            return answer
+        assert time.monotonic() < end, f"not within {seconds} s: {what}"
+        await asyncio.sleep(0.05)
 
 
-COMMANDS = (
-    "join",
-    "publish_audio",
-    "publish_video",
-    "publish_flashes",
-    "state",
-    "send_data",
-    "send_text",
-    "transcribe",
-    "set_attributes",
-    "call",
-    "leave",
-)
+@contextlib.asynccontextmanager
+async def joined(url: str, token: str, single: bool | None = None):
+    """One participant with any token, which leaves at the end."""
+    async with Participant() as participant:
+        await participant.join(url, token, single)
+        yield participant
 
 
-async def main() -> None:
-    participant = Participant()
-    reader = asyncio.StreamReader()
-    await asyncio.get_running_loop().connect_read_pipe(lambda: asyncio.StreamReaderProtocol(reader), sys.stdin)
-    while line := await reader.readline():
-        request = json.loads(line)
-        name = request.pop("command")
-        try:
-            if name not in COMMANDS:
-                raise ValueError(f"unknown command {name}")
-            answer = {"value": await getattr(participant, name)(**request)}
-        except Exception as error:  # noqa: BLE001 - every failure is sent as a response
-            answer = {"error": f"{type(error).__name__}: {error}"}
-        print(json.dumps(answer), flush=True)
-    for task in participant.tasks:
-        task.cancel()
+async def visit(url: str, token: str) -> None:
+    """Joins and leaves."""
+    async with joined(url, token):
+        pass
+
+
+@contextlib.asynccontextmanager
+async def participants(node, room_name: str, single: bool, *identities: str, grants: dict | None = None, keys: dict[str, str] | None = None):
+    """Lets participants join and waits until all list each other; they leave at the end. `keys`: those who encrypt, with their keys."""
+    url, everyone = getattr(node, "url", f"ws://{node.address}"), {identity: Participant() for identity in identities}
     try:
-        await participant.leave()
-    except Exception as error:  # noqa: BLE001 - the story is over
-        print(f"leave: {error}", file=sys.stderr)
+        await asyncio.gather(*(each.join(url, token(room_name, who, grants), single, (keys or {}).get(who)) for who, each in everyone.items()))
+        for each in everyone.values():
+            await until("all participants are listed", lambda each=each: len(each.room.remote_participants) == len(identities) - 1)
+        yield list(everyone.values())
+    finally:
+        for each in everyone.values():
+            await each.leave()
 
 
 if __name__ == "__main__":
-    asyncio.run(main())
+    asyncio.run(serve(Participant))

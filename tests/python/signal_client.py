@@ -3,35 +3,42 @@
 import base64
 import ssl
 import time
+from urllib.parse import urlencode
 
 from livekit.protocol import rtc as proto
-from websockets.sync.client import connect
+from websockets.sync.client import ClientConnection, connect
 
 FRAME_S = 5
 
 
-class Session:
-    """Open WebSocket that has received its first response."""
+def join_request(request: proto.JoinRequest | bytes, compression: int = 0) -> str:
+    """The `join_request` query value of /rtc/v1."""
+    body = request if isinstance(request, bytes) else request.SerializeToString()
+    wrapped = proto.WrappedJoinRequest(compression=compression, join_request=body)
+    return base64.urlsafe_b64encode(wrapped.SerializeToString()).decode()
 
-    def __init__(
-        self,
-        node,
-        token: str,
-        path: str = "/rtc?auto_subscribe=1&protocol=17&sdk=js",
-        security: ssl.SSLContext | None = None,
-        first: str = "join",
-    ) -> None:
-        """`security` opens a secure WebSocket, whose first response to a resume is `reconnect`."""
-        self.socket = connect(
-            f"{'wss' if security else 'ws'}://{node.address}{path}",
-            ssl=security,
-            additional_headers={"Authorization": f"Bearer {token}"},
-            open_timeout=FRAME_S,
-            close_timeout=2,
-            max_size=None,
-            compression=None,
-        )
-        self.join = getattr(self.receive(first), first)
+
+def join_path(single: bool = False, auto_subscribe: bool = True, protocol: int | str = 17, **query) -> str:
+    """Path and query of a join with one peer connection, or with two and a further `query`."""
+    if single:
+        request = proto.JoinRequest(client_info={"sdk": "JS", "protocol": protocol}, connection_settings={"auto_subscribe": auto_subscribe})
+        return f"/rtc/v1?{urlencode({'join_request': join_request(request)})}"
+    return f"/rtc?{urlencode({'auto_subscribe': int(auto_subscribe), 'protocol': protocol, 'sdk': 'js', **query})}"
+
+
+def open_socket(node, token: str, path: str, security: ssl.SSLContext | None = None) -> ClientConnection:
+    """`security` opens a secure WebSocket."""
+    url, headers = f"{'wss' if security else 'ws'}://{node.address}{path}", {"Authorization": f"Bearer {token}"}
+    return connect(url, ssl=security, additional_headers=headers, open_timeout=FRAME_S, close_timeout=2, max_size=None, compression=None)
+
+
+class Session:
+    """Open WebSocket that has received its `first` response: that of a join, or any after a request to resume the session `sid`."""
+
+    def __init__(self, node, token: str, path: str | None = None, security: ssl.SSLContext | None = None, sid: str | None = None) -> None:
+        self.socket = open_socket(node, token, path or (join_path(reconnect=1, sid=sid) if sid else join_path()), security)
+        self.first = self.receive(None if sid else "join")
+        self.join = self.first.join
 
     def send(self, **message) -> None:
         self.socket.send(proto.SignalRequest(**message).SerializeToString())
@@ -57,10 +64,3 @@ class Session:
 
     def __exit__(self, *_) -> None:
         self.socket.close()
-
-
-def join_request(request: proto.JoinRequest | bytes, compression: int = 0) -> str:
-    """The `join_request` query value of /rtc/v1."""
-    body = request if isinstance(request, bytes) else request.SerializeToString()
-    wrapped = proto.WrappedJoinRequest(compression=compression, join_request=body)
-    return base64.urlsafe_b64encode(wrapped.SerializeToString()).decode()

@@ -25,9 +25,8 @@ def server(tmp_path, monkeypatch, request):
 
 @pytest.fixture
 def cluster():
-    cluster = Cluster()
-    yield cluster
-    cluster.stop()
+    with Cluster() as cluster:
+        yield cluster
 
 
 def tls_flags(server: AcmeServer, challenge: str = "tls") -> tuple[str, ...]:

@@ -30,9 +30,8 @@ def server(tmp_path, monkeypatch, request):
 
 @pytest.fixture
 def cluster():
-    cluster = Cluster()
-    yield cluster
-    cluster.stop()
+    with Cluster() as cluster:
+        yield cluster
 
 
 def logged(node, text: str) -> str:

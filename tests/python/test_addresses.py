@@ -10,8 +10,8 @@ from collections.abc import Iterator
 import pytest
 from netns import Namespaces, run
 from node import Node, token
+from participant import participants, until
 from signal_client import Session
-from test_clients import participants, until
 
 NET, NET6 = "10.83.0", "fd83::"
 V4, V6, HERE = f"{NET}.1", f"{NET6}1", f"{NET}.254"

@@ -8,28 +8,22 @@ import shutil
 import socket
 import subprocess
 import sys
-import time
 from pathlib import Path
 from urllib.parse import quote
 
 import pytest
-from node import BINARY, ROOT, free_port, sign, token
-from signal_client import Session
-from test_clients import participants
-from test_clients import until as client_until
-from websockets.sync.client import connect
+from node import ROOT, admin_token, free_port, token
+from participant import participants
+from participant import until as client_until
+from signal_client import Session, open_socket
 
-from cluster import admin, cluster_of, get, members, metric, rooms, until
+from cluster import admin, cluster_of, command, get, members, metric, rooms, until
 
 DEPLOY = ROOT / "deploy"
 
 
-def administrator(rank: str) -> str:
-    return sign({"iss": "devkey", "sub": "test", "exp": int(time.time()) + 600, "admin": rank})
-
-
 def run(node, *args: str) -> str:
-    done = subprocess.run([BINARY, *args, "--url", f"http://{node.address}", "--dev"], capture_output=True, text=True, timeout=30, check=False)
+    done = command(node, *args)
     assert done.returncode == 0, done.stderr
     return done.stdout
 
@@ -57,8 +51,8 @@ def test_the_command_line_lists_and_operates_from_any_node():
             until("bob is gone", lambda: len(rooms(one)["demo"]["participants"]) == 1)
             run(one, "node", "cordon", "two")
             until("two takes no rooms", lambda: members(one)["two"]["cordoned"] and not members(one)["two"]["ready"])
-            for command in (["status"], ["node", "list"]):
-                assert re.search(r"^two +cordoned", run(one, *command), re.MULTILINE)
+            for words in (["status"], ["node", "list"]):
+                assert re.search(r"^two +cordoned", run(one, *words), re.MULTILINE)
             assert (metric(two, "starling_node_cordoned"), metric(one, "starling_node_cordoned")) == (1, 0)
             run(one, "node", "uncordon", "two")
             until("two takes rooms", lambda: not members(one)["two"]["cordoned"])
@@ -104,7 +98,7 @@ def test_random_requests_by_the_openapi_document_cause_no_server_error(say):
                         "run",
                         f"http://{node.address}/admin/api/v1/openapi.json",
                         "-H",
-                        f"Authorization: Bearer {administrator(rank)}",
+                        f"Authorization: Bearer {admin_token(rank)}",
                         "--phases",
                         "examples,coverage,fuzzing",
                         "--max-examples",
@@ -155,8 +149,8 @@ def test_exported_metrics_are_in_the_catalogue_and_alert_rules_are_valid(tmp_pat
     assert names <= described, names - described
     queries = tmp_path / "dashboard.yml"
     queries.write_text(json.dumps(dashboard_rules()))
-    for command in (["check", "rules", "alerts.yml"], ["test", "rules", "alerts.test.yml"], ["check", "rules", str(queries)]):
-        done = subprocess.run([promtool, *command], cwd=DEPLOY, capture_output=True, text=True, timeout=60, check=False)
+    for words in (["check", "rules", "alerts.yml"], ["test", "rules", "alerts.test.yml"], ["check", "rules", str(queries)]):
+        done = subprocess.run([promtool, *words], cwd=DEPLOY, capture_output=True, text=True, timeout=60, check=False)
         assert done.returncode == 0, done.stdout + done.stderr
     checked = subprocess.run([promtool, "check", "metrics"], input=text, capture_output=True, text=True, timeout=60, check=False)
     # promtool advises against LiveKit's names (gauges that end in _total); the check only covers errors.
@@ -251,7 +245,7 @@ def test_the_live_stream_continues_from_a_sequence_number():
         node = cluster.nodes["one"]
 
         def live(query: str = ""):
-            return connect(f"ws://{node.address}/admin/api/v1/live{query}", additional_headers={"Authorization": f"Bearer {administrator('viewer')}"})
+            return open_socket(node, admin_token(), f"/admin/api/v1/live{query}")
 
         with live() as stream:
             snapshot = json.loads(stream.recv(timeout=5))

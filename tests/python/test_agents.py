@@ -12,7 +12,7 @@ from types import SimpleNamespace
 import pytest
 from livekit import api
 from node import free_port
-from test_clients import participants, until
+from participant import participants, until
 from test_webhooks import move
 
 from cluster import cluster_of, metric, rooms

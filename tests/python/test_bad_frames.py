@@ -13,10 +13,9 @@ import pytest
 from livekit.protocol import models
 from livekit.protocol import rtc as proto
 from node import token
-from signal_client import Session
+from signal_client import Session, join_path, open_socket
 from websockets.exceptions import ConnectionClosed
 from websockets.frames import Opcode
-from websockets.sync.client import connect
 
 pytestmark = pytest.mark.gate
 
@@ -134,12 +133,8 @@ FRAMES = {
 
 
 @pytest.mark.parametrize("row", FRAMES)
-@pytest.mark.parametrize("path", ["/rtc?protocol=17", "/rtc/v1"], ids=["v0", "v1"])
+@pytest.mark.parametrize("path", ["/rtc?protocol=17", join_path(single=True)], ids=["v0", "v1"])
 def test_an_invalid_frame_ends_at_most_its_own_session(node, room_name, bystander, path, row):
-    if path == "/rtc/v1":
-        from signal_client import join_request
-
-        path = f"/rtc/v1?join_request={join_request(proto.JoinRequest(connection_settings=proto.ConnectionSettings(auto_subscribe=True)))}"
     with Session(node, token(room_name, "mallory"), path) as session, contextlib.suppress(ConnectionClosed):
         for frame in FRAMES[row]:
             session.socket.send(frame)
@@ -360,9 +355,7 @@ def test_invalid_data_on_the_ice_tcp_port_only_ends_its_connection(node, bystand
 
 
 def test_50_sessions_without_an_offer_end_with_their_sockets(node, room_name):
-    sockets = [
-        connect(f"ws://{node.address}/rtc?access_token={token(room_name, f'p{number}')}", compression=None, max_size=None) for number in range(50)
-    ]
+    sockets = [open_socket(node, token(room_name, f"p{number}"), "/rtc") for number in range(50)]
     for each in sockets:
         each.socket.close()
     with Session(node, token(room_name, "ada")) as session:

@@ -9,9 +9,10 @@ from pathlib import Path
 import pytest
 import requests
 from certificates import write_certificate
-from livekit import api, rtc
+from livekit import api
 from node import BINARY, Node, token
 from openid_provider import OpenIdProvider
+from participant import joined, visit
 from s3 import s3_server
 from test_agent_protocol import call
 from test_recordings import egress_api
@@ -54,18 +55,13 @@ async def test_node_serves_a_meeting_without_etc_and_variables(tmp_path, room_na
     """Without root certificates, resolv.conf, hosts, passwd, time zone, HOME, and a PATH with ffmpeg."""
     prefix = without_etc()
     with receiver() as webhooks:
-        node = Node(webhooks.flags, prefix)
-        try:
-            room = rtc.Room()
-            await room.connect(f"ws://{node.address}", token(room_name, "ada"))
-            await room.disconnect()
+        with Node(webhooks.flags, prefix) as node:
+            await visit(f"ws://{node.address}", token(room_name, "ada"))
             until("a webhook arrives", lambda: ("participant_joined", "ada") in webhooks.names(room_name))
             status = starling("status", "--dev", "--url", f"http://{node.address}", prefix=prefix)
             assert status.returncode == 0, status.stderr
             refused = starling("status", "--dev", "--url", f"https://{node.address}", prefix=prefix)
             assert refused.returncode == 1 and "no root certificates: install ca-certificates" in refused.stderr, refused.stderr
-        finally:
-            assert node.stop() == 0, node.tail()
 
 
 async def test_bucket_and_login_by_http_need_no_root_certificates(roots, monkeypatch, room_name):
@@ -78,9 +74,7 @@ async def test_bucket_and_login_by_http_need_no_root_certificates(roots, monkeyp
             browser = requests.Session()
             browser.get(f"http://{node.address}/meet/login", params={"to": f"/m/{room_name}"}, timeout=10)
             assert browser.get(f"http://{node.address}/meet/session", timeout=10).json()["user"] == "Ada Lovelace"
-            room = rtc.Room()
-            await room.connect(f"ws://{node.address}", token(room_name, "ada"))
-            await room.disconnect()
+            await visit(f"ws://{node.address}", token(room_name, "ada"))
             call(node, "DeleteRoom", room_name)
             until("the bucket has the room's report", lambda: store.objects("report"))
         finally:
@@ -111,14 +105,11 @@ def test_setting_that_needs_https_is_refused_without_root_certificates(tmp_path,
 
 
 async def test_recording_with_a_webhook_by_https_is_refused_without_root_certificates(roots, room_name):
-    node = Node()
-    try:
+    with Node() as node:
         call(node, "CreateRoom", room_name)
         async with egress_api(node) as egress:
             with pytest.raises(api.TwirpError, match=NO_ROOTS):
                 await egress.start_room_composite_egress(api.RoomCompositeEgressRequest(room_name=room_name, webhooks=[{"url": HTTPS}]))
-    finally:
-        assert node.stop() == 0, node.tail()
 
 
 def test_https_works_without_a_restart_once_root_certificates_exist(tmp_path, roots, room_name):
@@ -127,14 +118,11 @@ def test_https_works_without_a_restart_once_root_certificates_exist(tmp_path, ro
     context.load_cert_chain(certificate, key)
     with receiver() as first, receiver(context) as second:
         first.handler, first.location = lambda _event: 307, second.url
-        node = Node(first.flags)
-        try:
+        with Node(first.flags) as node:
             open_and_close(node, room_name)
             until("the log names the cause", lambda: NO_ROOTS in node.tail())
             roots.write_text(certificate.read_text())
             until("both events arrive", lambda: sorted(second.names(room_name)) == sorted(ONE_ROOM), 40)
-        finally:
-            assert node.stop() == 0, node.tail()
 
 
 def test_receiver_with_an_unknown_certificate_gets_no_events(tmp_path, roots, room_name):
@@ -153,15 +141,10 @@ def test_receiver_with_an_unknown_certificate_gets_no_events(tmp_path, roots, ro
 
 @pytest.mark.parametrize("redirect", ['exec "$@" > /dev/full 2>&1', 'exec > >(:) 2>&1; wait $!; exec "$@"'], ids=["full-disk", "closed-pipe"])
 async def test_node_serves_a_meeting_while_its_log_cannot_be_written(room_name, redirect):
-    node = Node(prefix=("bash", "-c", redirect, "bash"))
-    try:
-        room = rtc.Room()
-        await room.connect(f"ws://{node.address}", token(room_name, "ada"))
-        node.process.send_signal(signal.SIGHUP)
-        assert [each["identity"] for each in call(node, "ListParticipants", room_name)["participants"]] == ["ada"]
-        await room.disconnect()
-    finally:
-        assert node.stop() == 0
+    with Node(prefix=("bash", "-c", redirect, "bash")) as node:
+        async with joined(f"ws://{node.address}", token(room_name, "ada")):
+            node.process.send_signal(signal.SIGHUP)
+            assert [each["identity"] for each in call(node, "ListParticipants", room_name)["participants"]] == ["ada"]
 
 
 @pytest.mark.parametrize("command", ["generate-keys", "cluster-key", "ports --dev", "token create --dev --room r --identity i"])

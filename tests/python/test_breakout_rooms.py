@@ -2,7 +2,7 @@
 
 import pytest
 from livekit import api
-from test_clients import participants, until
+from participant import participants, until
 
 from cluster import admin, cluster_of, operate, rooms
 

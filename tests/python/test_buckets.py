@@ -8,14 +8,14 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from node import Node, sign, token
+from node import Node, admin_token, token
 from s3 import BUCKETS, s3_server
 from s3_servers import SERVERS
 from signal_client import Session
-from test_meetings import LINKS, join, meeting, new_link
+from test_meetings import LINKS, join, new_link
 from test_storage import ask
 
-from cluster import admin, cluster_of, get, lister, metric, operate, rooms, until
+from cluster import admin, cluster_of, command, get, metric, operate, post, rooms, until
 
 PART = 8 << 20
 LARGE = random.Random(1).randbytes(2 * PART + 1_000)
@@ -64,8 +64,7 @@ def put_recording(store, recording: str) -> None:
 
 
 def delete_recording(node, recording: str) -> int:
-    operator = sign({"iss": "devkey", "exp": int(time.time()) + 600, "admin": "operator"})
-    return ask(node, f"/admin/api/v1/recordings/{recording}/delete", operator, b"{}", **{"Content-Type": "application/json"})[0]
+    return post(node, f"/admin/api/v1/recordings/{recording}/delete", admin_token("operator"), {})[0]
 
 
 @contextlib.contextmanager
@@ -87,7 +86,7 @@ def test_service_stores_serves_and_deletes_everything(store, room_name):
     with node_with(*store.args, *LINKS) as node:
         links = [new_link(node, room) for room in ("first", "second", "kept")]
         for room, link in (("first", links[0]), ("second", links[1])):
-            assert meeting(node, "withdraw", room, link).returncode == 0
+            assert command(node, "meeting", "withdraw", room, link).returncode == 0
             assert room.encode() in store.read("live/meetings/withdrawn.json")
         with Session(node, token(room_name, "ada")):
             status, body, _ = ask(node, "/files?name=%C3%9Cbung%20%2B%201.bin", token(room_name, "ada"), LARGE)
@@ -111,7 +110,7 @@ def test_service_stores_serves_and_deletes_everything(store, room_name):
 def test_links_that_nodes_withdraw_at_the_same_time_are_all_stored(store):
     with cluster_of("one", "two", "three", args=(*store.args, *LINKS)) as cluster, ThreadPoolExecutor(6) as pool:
         nodes, names = list(cluster.nodes.values()), [f"room-{number:02}" for number in range(12)]
-        done = pool.map(lambda number: meeting(nodes[number % 3], "withdraw", names[number]), range(12))
+        done = pool.map(lambda number: command(nodes[number % 3], "meeting", "withdraw", names[number]), range(12))
         assert [each.stderr for each in done if each.returncode] == []
         until("all are stored", lambda: [each["room"] for each in json.loads(store.read("live/meetings/withdrawn.json"))] == names)
 
@@ -131,11 +130,11 @@ def test_withdrawal_is_acknowledged_only_when_it_is_stored(store):
         link = new_link(node, "board")
         store.server.refuses = lambda request: request.method == "PUT"
         for _ in ("the request", "its repetition"):
-            refused = meeting(node, "withdraw", "board", link)
+            refused = command(node, "meeting", "withdraw", "board", link)
             assert refused.returncode == 1 and "not stored" in refused.stderr, refused
         assert join(node, link)[0] == 410, "running nodes refuse the link anyway"
         store.server.refuses = lambda _: False
-        assert meeting(node, "withdraw", "board", link).returncode == 0
+        assert command(node, "meeting", "withdraw", "board", link).returncode == 0
         assert b"board" in store.read("live/meetings/withdrawn.json")
 
 
@@ -158,10 +157,10 @@ def test_recordings_in_an_unreadable_bucket_are_not_reported_as_missing(store):
     store.server.refuses = lambda _: True
     with node_with(*store.args) as node:
         paths = ("/admin/api/v1/recordings", "/recordings/EG_aaaaaaaaaaaa")
-        assert [get(node, path, lister())[0] for path in paths] == [503, 503]
+        assert [get(node, path, admin_token())[0] for path in paths] == [503, 503]
         store.server.refuses = lambda _: False
-        until("the recording is served", lambda: get(node, paths[1], lister())[:2] == (200, "video"), LONG_S)
-        assert get(node, "/recordings/EG_bbbbbbbbbbbb", lister())[0] == 404
+        until("the recording is served", lambda: get(node, paths[1], admin_token())[:2] == (200, "video"), LONG_S)
+        assert get(node, "/recordings/EG_bbbbbbbbbbbb", admin_token())[0] == 404
 
 
 @pytest.mark.gate
@@ -188,7 +187,7 @@ def test_report_that_cannot_be_read_is_neither_missing_nor_left_out(store, room_
         end_room(node, room_name)
         (report,) = until("the room has a report", lambda: admin(node, "reports")["reports"])
         store.server.refuses = lambda request: "/reports/RM_" in request.path
-        assert [get(node, f"/admin/api/v1/{path}", lister())[0] for path in ("reports", f"reports/{report['sid']}")] == [503, 503]
+        assert [get(node, f"/admin/api/v1/{path}", admin_token())[0] for path in ("reports", f"reports/{report['sid']}")] == [503, 503]
 
 
 @pytest.mark.gate

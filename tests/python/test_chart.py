@@ -13,11 +13,12 @@ import pytest
 import yaml
 from conda_forge import program
 from control_plane import TOOLS
-from node import BINARY, ROOT, ExternalNode, free_port, token
+from node import BINARY, ROOT, ExternalNode, cluster_key, free_port, token
 from participant import Participant
+from process import Process
 from test_webhooks import move
 
-from cluster import get, rooms, serving, until
+from cluster import answers, rooms, serving, until
 
 CHART = ROOT / "deploy/helm/starling"
 KUBERNETES = "1.34.0"
@@ -121,7 +122,7 @@ async def test_pods_start_and_stop_at_once_and_meetings_continue(tmp_path, room_
     configuration = next(each for each in manifests if each["kind"] == "ConfigMap")["data"]["node.yaml"]
     (tmp_path / "configuration/node.yaml").write_text(configuration)
     (tmp_path / "keys/api.keys").write_text("devkey: secret\n")
-    (tmp_path / "keys/cluster.key").write_text(subprocess.run([BINARY, "cluster-key"], capture_output=True, text=True, check=True).stdout)
+    (tmp_path / "keys/cluster.key").write_text(cluster_key())
     for file in (tmp_path / "keys").iterdir():
         file.chmod(container_mode(pods))
 
@@ -143,11 +144,10 @@ async def test_pods_start_and_stop_at_once_and_meetings_continue(tmp_path, room_
                 command = [word.replace(before, after) for word in command]
             local = [f"--set={each}" for each in (f"bind_addresses=[{address}]", f"cluster.bind={address}", "rtc.ips.includes=[127.0.0.1/32]")]
             environment = {**os.environ, "POD_NAME": pod, "PATH": f"{Path(BINARY).parent}:{os.environ['PATH']}"}
-            with (tmp_path / f"{pod}.log").open("wb") as log:
-                processes.append(subprocess.Popen([*command, *local], stdout=log, stderr=log, stdin=subprocess.DEVNULL, env=environment))
+            processes.append(Process([*command, *local], tmp_path / f"{pod}.log", env=environment))
             nodes.append(ExternalNode(f"http://{address}:{http}"))
         path = container["readinessProbe"]["httpGet"]["path"]
-        until("all pods are ready", lambda: all(is_ready(node, path) for node in nodes), 60)
+        until("all pods are ready", lambda: all(answers(node, path) for node in nodes), 60)
         until("the pods see each other", lambda: all(len(serving(node)) == PODS for node in nodes), 60)
         for number, guest in enumerate(guests):
             await guest.join(f"ws://{nodes[0].address}", token(f"{room_name}-{number}", "ada"), single=True)
@@ -159,9 +159,9 @@ async def test_pods_start_and_stop_at_once_and_meetings_continue(tmp_path, room_
 
         # What `replicas: 1` does.
         for process in processes[1:]:
-            process.terminate()
+            process.ask_to_stop()
         for process in processes[1:]:
-            await asyncio.to_thread(process.wait, 90)
+            await asyncio.to_thread(process.stop, 90)
         assert {name: room["sid"] for name, room in rooms(nodes[0]).items() if room["host"] == "demo-starling-0"} == before
         assert [{"reconnecting", "disconnected"} & set(guest.events) for guest in guests] == [set()] * ROOMS
     except BaseException:
@@ -172,18 +172,11 @@ async def test_pods_start_and_stop_at_once_and_meetings_continue(tmp_path, room_
         for guest in guests:
             await guest.leave()
         for process in processes:
-            process.terminate()
-        codes = [process.wait(30) for process in processes]
+            process.ask_to_stop()
+        codes = [process.stop(30) for process in processes]
     assert codes == [0] * PODS
 
 
 def container_mode(pods: dict) -> int:
     """Mode of the key files: that of the volume, which the group may read."""
     return next(each["secret"]["defaultMode"] for each in pods["volumes"] if "secret" in each)
-
-
-def is_ready(node: ExternalNode, path: str) -> bool:
-    try:
-        return get(node, path)[0] == 200
-    except OSError:
-        return False

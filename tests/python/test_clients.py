@@ -1,49 +1,9 @@
 """Clients of the Python SDK meet on one node."""
 
-import asyncio
-import contextlib
-import time
-
 import pytest
 from livekit import rtc
 from node import token
-from participant import Participant
-
-PATIENCE_S = 15
-
-
-async def until(what: str, probe, seconds: float = PATIENCE_S):
-    """Polls `probe` until it returns something truthy; returns the result."""
-    end = time.monotonic() + seconds
-    while True:
-        answer = probe()
-        if answer:
-            return answer
-        assert time.monotonic() < end, f"not within {seconds} s: {what}"
-        await asyncio.sleep(0.05)
-
-
-@contextlib.asynccontextmanager
-async def participants(node, room_name: str, single: bool, *identities: str, grants: dict | None = None, keys: dict[str, str] | None = None):
-    """Lets participants join and waits until all list each other; they leave at the end. `keys`: those who encrypt, with their keys."""
-    everyone = [Participant() for _ in identities]
-    try:
-        await asyncio.gather(
-            *(
-                participant.join(getattr(node, "url", f"ws://{node.address}"), token(room_name, identity, grants), single, (keys or {}).get(identity))
-                for participant, identity in zip(everyone, identities, strict=True)
-            )
-        )
-        for participant in everyone:
-            await until(
-                "all participants are listed", lambda participant=participant: len(participant.room.remote_participants) == len(identities) - 1
-            )
-        yield everyone
-    finally:
-        for participant in everyone:
-            for task in list(participant.tasks):
-                task.cancel()
-            await participant.leave()
+from participant import joined, participants, until
 
 
 @pytest.mark.gate("v1")
@@ -190,20 +150,7 @@ async def test_a_resume_keeps_sids_and_audio(node, room_name, single):
 async def test_participants_that_come_and_go_leave_the_room_clean(node, room_name, single):
     async with participants(node, room_name, single, "stays") as (stays,):
         for number in range(5):
-            async with people_beside(node, room_name, single, f"guest-{number}") as guest:
+            async with joined(f"ws://{node.address}", token(room_name, f"guest-{number}"), single) as guest:
                 await guest.publish_audio()
                 await until("the guest's audio arrives", lambda n=number: stays.audio.get(f"guest-{n}", {}).get("loudest", 0) > 0.05)
             await until("the guest is gone", lambda: not stays.room.remote_participants)
-
-
-@contextlib.asynccontextmanager
-async def people_beside(node, room_name: str, single: bool, identity: str):
-    """Adds a participant to a room that others are in."""
-    participant = Participant()
-    await participant.join(getattr(node, "url", f"ws://{node.address}"), token(room_name, identity), single)
-    try:
-        yield participant
-    finally:
-        for task in list(participant.tasks):
-            task.cancel()
-        await participant.leave()

@@ -8,10 +8,10 @@ from pathlib import Path
 
 import pytest
 from netns import need
-from node import BINARY, Node, free_port, sign, token
+from node import BINARY, Node, admin_token, free_port, token
 from signal_client import Session
 
-from cluster import Cluster, address, admin, cluster_of, get, lister, members, metric, rooms, serving, until
+from cluster import Cluster, address, admin, cluster_of, get, members, metric, rooms, serving, until
 
 JOIN_S = 1.0
 
@@ -22,8 +22,7 @@ def run(*args: str, **environment: str) -> subprocess.CompletedProcess:
 
 @pytest.mark.gate
 def test_three_nodes_form_a_cluster_and_others_join_by_any_seed(say):
-    cluster = Cluster()
-    try:
+    with Cluster() as cluster:
         for name in ("one", "two", "three"):
             cluster.start(name, seeds=cluster.seeds()[:1])
         started = time.monotonic()
@@ -37,8 +36,6 @@ def test_three_nodes_form_a_cluster_and_others_join_by_any_seed(say):
             started = time.monotonic()
             cluster.await_all()
             say(f"node {number + 4} by {seed}: listed by all after {(time.monotonic() - started) * 1000:.0f} ms")
-    finally:
-        cluster.stop()
 
 
 def test_a_restarted_node_rejoins_with_dead_seeds():
@@ -82,9 +79,9 @@ def test_all_nodes_return_the_same_members_and_rooms():
                     run("status", "--url", f"http://{node.address}", "--json", LIVEKIT_API_KEY="devkey", LIVEKIT_API_SECRET="secret").stdout
                 )
                 assert as_json["rooms"]["rooms"][0]["name"] == "demo"
-        wrong = sign({"iss": "devkey", "exp": int(time.time()) + 600, "video": {"roomJoin": True, "room": "demo"}})
+        wrong = token("demo", "ada")
         assert get(nodes[0], "/admin/api/v1/rooms", wrong)[0] == 403
-        assert get(nodes[0], "/admin/api/v1/rooms", lister()[:-2])[0] == 401
+        assert get(nodes[0], "/admin/api/v1/rooms", admin_token()[:-2])[0] == 401
 
 
 @pytest.mark.gate
@@ -148,14 +145,11 @@ def test_a_node_is_ready_after_it_has_joined_or_waited():
 
 
 def test_a_node_without_a_cluster_key_opens_no_cluster_port():
-    node = Node()
-    try:
+    with Node() as node:
         assert node.ports["cluster"] == []
         assert len(members(node)) == 1
         assert "no cluster key: this node is alone" in node.log.read_text()
         assert metric(node, "starling_node_capacity_cpu_millicores") >= 1000
-    finally:
-        assert node.stop() == 0
 
 
 def test_invalid_flags_are_refused_with_the_reason(tmp_path):
@@ -183,8 +177,5 @@ def test_invalid_flags_are_refused_with_the_reason(tmp_path):
 def test_the_cluster_key_can_be_an_environment_variable(name, monkeypatch):
     with cluster_of("one") as cluster:
         monkeypatch.setenv(name, cluster.key_file.read_text())
-        node = Node(("--node-id", "two", "--cluster-port", "0", "--seed", address(cluster.nodes["one"])))
-        try:
+        with Node(("--node-id", "two", "--cluster-port", "0", "--seed", address(cluster.nodes["one"]))) as node:
             until("both are members", lambda: serving(node) == {"one", "two"})
-        finally:
-            assert node.stop() == 0

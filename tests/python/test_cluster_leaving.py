@@ -1,17 +1,8 @@
 """Nodes that have left or died: the states differ, and a dead node can be forgotten."""
 
-import subprocess
 from pathlib import Path
 
-from node import BINARY
-
-from cluster import cluster_of, members, metric, serving, until
-
-
-def forget(node, name: str) -> subprocess.CompletedProcess:
-    """Runs `starling node forget` with the address of a node."""
-    command = [BINARY, "node", "forget", name, "--url", f"http://{node.address}", "--dev"]
-    return subprocess.run(command, capture_output=True, text=True, timeout=20, check=False)
+from cluster import cluster_of, command, members, metric, serving, until
 
 
 def test_left_and_dead_nodes_differ_and_a_dead_one_can_be_forgotten(say):
@@ -22,22 +13,22 @@ def test_left_and_dead_nodes_differ_and_a_dead_one_can_be_forgotten(say):
             until("four has left", lambda node=node: members(node)["four"]["state"] == "left")
             assert metric(node, "starling_cluster_members", state="dead") == 0
             assert metric(node, "starling_cluster_members", state="left") == 1
-        living = forget(one, "two")
+        living = command(one, "node", "forget", "two")
         assert living.returncode == 1 and "two is alive: one reaches it" in living.stderr, living
-        assert forget(one, "nobody").returncode == 1
+        assert command(one, "node", "forget", "nobody").returncode == 1
         three.kill()
         for node in (one, two):
             until("three is dead", lambda node=node: members(node)["three"]["state"] == "dead")
         saved = Path(cluster.directory.name) / "one" / "members.json"
         until("three is saved for the next start", lambda: '"three"' in saved.read_text())
-        forgotten = forget(two, "three")
+        forgotten = command(two, "node", "forget", "three")
         assert forgotten.returncode == 0, forgotten.stderr
         say(forgotten.stdout.strip())
         for node in (one, two):
             until("three is not listed", lambda node=node: "three" not in members(node))
             assert metric(node, "starling_cluster_members", state="dead") == 0
         until("the next start does not contact it", lambda: '"three"' not in saved.read_text())
-        assert forget(one, "three").returncode == 1
+        assert command(one, "node", "forget", "three").returncode == 1
         # A forgotten node can join again.
         cluster.start("three")
         until("three serves", lambda: all(serving(node) == {"one", "two", "three"} for node in (one, two)))

@@ -3,7 +3,7 @@
 import asyncio
 
 import pytest
-from test_clients import participants, until
+from participant import participants, until
 
 from cluster import cluster_of, operate, rooms
 

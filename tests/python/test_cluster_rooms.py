@@ -9,8 +9,8 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 from node import token
 from participant import Participant
+from participant import until as client_until
 from signal_client import Session, proto
-from test_rooms import Resumed
 from websockets.exceptions import InvalidStatus
 
 from cluster import cluster_of, rooms, until
@@ -78,23 +78,15 @@ async def test_two_participants_meet_through_nodes_that_do_not_host_the_room(thr
                 loud = participant.audio.get(other, {}).get("loudest", 0) > 0.05
                 return loud and participant.video.get(other, {}).get("frames", 0) >= 20
 
-            end = time.monotonic() + 20
-            while not arrived():
-                assert time.monotonic() < end, f"no audio and video of {other}: {participant.audio} {participant.video}"
-                await asyncio.sleep(0.05)
+            await client_until(f"audio and video of {other} arrive", arrived, 20)
         await ada.send_data("over two links")
-        end = time.monotonic() + 10
-        while not any(each["text"] == "over two links" for each in bob.data):
-            assert time.monotonic() < end, "data does not arrive"
-            await asyncio.sleep(0.05)
+        await client_until("the data arrive", lambda: any(each["text"] == "over two links" for each in bob.data), 10)
         listed = (await asyncio.to_thread(rooms, three.nodes["one"]))[room]
         assert listed["host"] == "three"
         assert {each["identity"]: each["entry"] for each in listed["participants"]} == {"ada": "one", "bob": "two", "holder": "three"}
         assert await ada.call("bob", "shout", "starling") == "STARLING"
     finally:
         for participant in (ada, bob):
-            for task in list(participant.tasks):
-                task.cancel()
             await participant.leave()
         holder.socket.close()
 
@@ -139,7 +131,7 @@ def test_a_session_can_be_resumed_through_another_node(three):
         first = Session(three.nodes["one"], token(room, "ada"))
         sid = first.join.participant.sid
         first.socket.socket.close()  # no leave request, as if the node had crashed
-        with Resumed(three.nodes["two"], token(room, "ada"), sid) as second:
+        with Session(three.nodes["two"], token(room, "ada"), sid=sid) as second:
             assert second.first.WhichOneof("message") == "reconnect", second.first
             assert second.answers()
             participants = {each["identity"]: each for each in rooms(three.nodes["one"])[room]["participants"]}

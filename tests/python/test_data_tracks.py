@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 from livekit import rtc
-from test_clients import participants, until
+from participant import participants, until
 
 
 @pytest.mark.gate

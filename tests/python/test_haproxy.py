@@ -14,7 +14,7 @@ import pytest
 from certificates import trusting, write_certificate
 from haproxy import haproxy
 from node import ROOT, Node, free_port, token
-from test_clients import participants, until
+from participant import participants, until
 from test_https import tls_flags
 
 from cluster import Cluster

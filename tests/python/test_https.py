@@ -8,8 +8,8 @@ from pathlib import Path
 
 import pytest
 from certificates import trusting, write_certificate
-from livekit import rtc
 from node import ExternalNode, Node, free_port, token
+from participant import joined
 from signal_client import Session
 from test_service import Emulated
 from websockets.exceptions import ConnectionClosed
@@ -25,8 +25,7 @@ def tls_flags(certificate: Path, key: Path, port: int = 0, redirect_port: int = 
 @pytest.mark.gate
 def test_clients_join_over_tls_while_the_certificate_is_replaced(tmp_path, room_name):
     redirect_port = free_port(socket.SOCK_STREAM)
-    node = Node(tls_flags(*write_certificate(tmp_path), redirect_port=redirect_port))
-    try:
+    with Node(tls_flags(*write_certificate(tmp_path), redirect_port=redirect_port)) as node:
         secure = ExternalNode(f"wss://{node.port_address('https')}")
         port = int(secure.address.rsplit(":", 1)[1])
         old = tmp_path / "old.pem"
@@ -56,8 +55,6 @@ def test_clients_join_over_tls_while_the_certificate_is_replaced(tmp_path, room_
         response = connection.getresponse()
         assert (response.status, response.getheader("location")) == (308, f"https://meet.example.org:{port}/meet?room=a")
         connection.close()
-    finally:
-        assert node.stop() == 0, node.tail()
 
 
 def test_clients_over_tls_resume_after_a_restart_of_their_signal_node(tmp_path):
@@ -77,8 +74,8 @@ def test_clients_over_tls_resume_after_a_restart_of_their_signal_node(tmp_path):
         with pytest.raises(ConnectionClosed):
             ada.receive("leave")
         service.start()
-        path = f"/rtc?reconnect=1&sid={ada.join.participant.sid}&protocol=17&sdk=js"
-        with Session(secure, token("talk", "ada"), path, security=context, first="reconnect") as again:
+        with Session(secure, token("talk", "ada"), security=context, sid=ada.join.participant.sid) as again:
+            assert again.first.HasField("reconnect")
             assert again.answers()
     finally:
         cluster.stop()
@@ -87,10 +84,6 @@ def test_clients_over_tls_resume_after_a_restart_of_their_signal_node(tmp_path):
 async def test_sdk_joins_over_tls(tmp_path, monkeypatch, room_name):
     certificate, key = write_certificate(tmp_path)
     monkeypatch.setenv("SSL_CERT_FILE", str(certificate))
-    node, room = Node(tls_flags(certificate, key)), rtc.Room()
-    try:
-        await room.connect(f"wss://{node.port_address('https')}", token(room_name, "ada"))
-        assert room.name == room_name
-        await room.disconnect()
-    finally:
-        assert node.stop() == 0, node.tail()
+    with Node(tls_flags(certificate, key)) as node:
+        async with joined(f"wss://{node.port_address('https')}", token(room_name, "ada")) as ada:
+            assert ada.room.name == room_name

@@ -8,7 +8,7 @@ import pytest
 from certificates import write_certificate
 from netns import Namespaces, run
 from node import BINARY, token
-from participant import Participant
+from participant import Participant, until
 from test_https import tls_flags
 
 from cluster import Cluster
@@ -52,10 +52,7 @@ def room_host(cluster: Cluster, spaces: Namespaces, room: str) -> str:
 
 async def frames_arrive(participant: Participant, identity: str, seconds: float) -> None:
     before = participant.audio.get(identity, {}).get("frames", 0)
-    end = time.monotonic() + seconds
-    while participant.audio.get(identity, {}).get("frames", 0) < before + 20:
-        assert time.monotonic() < end, f"{identity} is not heard within {seconds} s"
-        await asyncio.sleep(0.05)
+    await until(f"{identity} is heard", lambda: participant.audio.get(identity, {}).get("frames", 0) >= before + 20, seconds)
 
 
 @pytest.mark.parametrize("firewalled", [("rtc.workers=1",)], indirect=True)

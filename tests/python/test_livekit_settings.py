@@ -1,6 +1,5 @@
 """Settings of LiveKit's configuration take effect in a running node."""
 
-import contextlib
 import socket
 import struct
 
@@ -17,18 +16,9 @@ ALLOCATE = struct.pack("!HHI12s", 0x0003, 0, 0x2112A442, b"transaction!")
 ALLOCATE_ERROR = b"\x01\x13"
 
 
-@contextlib.contextmanager
-def configured(yaml: str):
-    node = Node(("--config-body", yaml))
-    try:
-        yield node
-    finally:
-        node.stop()
-
-
 async def test_preset_applies_to_create_room_and_to_tokens():
     yaml = "room: {room_configurations: {webinar: {max_participants: 500, tags: {starling.entry: waiting}}}}"
-    with configured(yaml) as node:
+    with Node(("--config-body", yaml)) as node:
         async with api.LiveKitAPI(f"http://{node.address}", KEY, SECRET) as client:
             await client.room.create_room(api.CreateRoomRequest(name="created", room_preset="webinar"))
         for joining in (token("created", "ada"), token("joined", "ada", roomPreset="webinar")):
@@ -38,7 +28,7 @@ async def test_preset_applies_to_create_room_and_to_tokens():
 
 
 async def test_size_limits_refuse_larger_messages():
-    with configured("limit: {signal_message_size_limit: 1024, max_api_request_body_size: 1024}") as node:
+    with Node(("--config-body", "limit: {signal_message_size_limit: 1024, max_api_request_body_size: 1024}")) as node:
         with Session(node, token("room", "ada")) as session:
             assert session.answers()
             session.socket.send(bytes(4096))
@@ -53,7 +43,7 @@ async def test_size_limits_refuse_larger_messages():
 
 
 def test_size_limit_of_zero_accepts_more_than_the_default():
-    with configured("limit: {signal_message_size_limit: 0}") as node, Session(node, token("room", "ada")) as session:
+    with Node(("--config-body", "limit: {signal_message_size_limit: 0}")) as node, Session(node, token("room", "ada")) as session:
         session.send(update_metadata=proto.UpdateParticipantMetadata(request_id=5, metadata="m" * (3 << 20)))
         assert session.receive("request_response").request_response.request_id == 5
         assert session.answers()
@@ -62,7 +52,7 @@ def test_size_limit_of_zero_accepts_more_than_the_default():
 def test_turn_section_of_livekits_generator_opens_its_ports():
     udp_port, tls_port = free_port(socket.SOCK_DGRAM), free_port(socket.SOCK_STREAM)
     yaml = f"turn: {{enabled: true, domain: turn.example.org, tls_port: {tls_port}, udp_port: {udp_port}, external_tls: true}}"
-    with configured(yaml) as node, Session(node, token("room", "ada")) as session:
+    with Node(("--config-body", yaml)) as node, Session(node, token("room", "ada")) as session:
         urls = {url for server in session.join.ice_servers for url in server.urls if server.credential}
         assert urls >= {f"turn:127.0.0.1:{udp_port}?transport=udp", "turns:turn.example.org:443?transport=tcp"}
         for kind, port in ((socket.SOCK_DGRAM, udp_port), (socket.SOCK_STREAM, tls_port)):

@@ -27,14 +27,11 @@ def provider():
 @contextmanager
 def node_of(provider: OpenIdProvider, **settings: str):
     """A node that uses the provider. Its log never has a secret or a token."""
-    node = Node(("--set", "meetings.access=login", *provider.settings(**settings)))
-    try:
+    with Node(("--set", "meetings.access=login", *provider.settings(**settings))) as node:
         yield node
         # The banner of development mode has a token of its own.
         log = "\n".join(line for line in node.log.read_text().splitlines() if not line.startswith("  "))
         assert not [secret for secret in (SECRET, ACCESS_TOKEN, "eyJ", "Basic c3Rhcmxpbmc") if secret in log], log
-    finally:
-        assert node.stop() == 0, node.tail()
 
 
 def log_in(node: Node) -> str:

@@ -8,13 +8,13 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import pytest
-from node import token
+from node import admin_token, token
 from released import releases_with
 from s3_servers import SERVERS
 from signal_client import Session
 from test_buckets import delete_recording, end_room, node_with, reported_rooms, store  # noqa: F401 (a fixture)
 
-from cluster import admin, cluster_of, get, lister, operate, until
+from cluster import admin, cluster_of, get, operate, until
 
 DAY_S = 24 * 3_600
 LISTED = 100
@@ -51,7 +51,7 @@ def write(folder: Path, key: str, body: bytes, written_s: float) -> Path:
 def listed(node) -> list[str] | None:
     """The reported rooms; `None` while the first scan takes longer than a request waits."""
     try:
-        status, body, _ = get(node, "/admin/api/v1/reports", lister())
+        status, body, _ = get(node, "/admin/api/v1/reports", admin_token())
     except TimeoutError:
         return None
     return [each["room"] for each in json.loads(body)["reports"]] if status == 200 else None
@@ -85,7 +85,7 @@ def test_reports_in_a_bucket_cost_the_same_at_any_count(store, count, say):  # n
         until("the new report is first", lambda: listed(node) == newest("new"), LONG_S)
         requests.clear()
         assert reported_rooms(node) == newest("new")
-        assert get(node, "/admin/api/v1/reports/RM_unknownunknown", lister())[0] == 404
+        assert get(node, "/admin/api/v1/reports/RM_unknownunknown", admin_token())[0] == 404
         reads = sum(line.startswith("GET") for line in requests) - 1
         assert reads <= 112 and "LIST live/reports/" not in requests
         until("the index is trimmed", lambda: len(store.objects("live/index/")) == 201, LONG_S)

@@ -1,30 +1,23 @@
 """Meetings without an application: links over the death and restart of nodes, and logins at an OpenID Connect provider."""
 
 import json
-import subprocess
 from urllib.parse import urlsplit
 
 import pytest
 import requests
 from cryptography.hazmat.primitives.asymmetric import rsa
-from node import BINARY, ExternalNode, Node
+from node import ExternalNode, Node
 from openid_provider import OpenIdProvider
 from signal_client import Session
 
-from cluster import Cluster, cluster_of, until
+from cluster import Cluster, cluster_of, command, until
 
 LINKS = ("--set", "meetings.access=link")
 
 
-def meeting(node, *arguments: str) -> subprocess.CompletedProcess:
-    """Runs `starling meeting` with the address of a node."""
-    command = [BINARY, "meeting", *arguments, "--url", f"http://{node.address}", "--dev"]
-    return subprocess.run(command, capture_output=True, text=True, timeout=20, check=False)
-
-
 def new_link(node, room: str, *arguments: str) -> str:
     """Path of a new link."""
-    made = meeting(node, "link", room, *arguments)
+    made = command(node, "meeting", "link", room, *arguments)
     assert made.returncode == 0, made.stderr
     return urlsplit(made.stdout.strip()).path
 
@@ -38,16 +31,13 @@ def join(node, path: str, session=requests) -> tuple[int, dict]:
 
 @pytest.mark.gate
 def test_guest_joins_with_the_token_of_a_link(room_name):
-    node = Node(LINKS)
-    try:
+    with Node(LINKS) as node:
         status, answer = join(node, new_link(node, room_name, "--role", "host", "--expires", "1h"))
         assert (status, answer["role"], answer["url"]) == (200, "host", f"ws://{node.address}")
         with Session(ExternalNode(answer["url"]), answer["token"]) as session:
             assert session.answers()
-        refused = meeting(node, "link", room_name, "--expires", "400d")
+        refused = command(node, "meeting", "link", room_name, "--expires", "400d")
         assert refused.returncode == 1 and "366 days" in refused.stderr, refused
-    finally:
-        assert node.stop() == 0, node.tail()
 
 
 @pytest.mark.gate
@@ -56,12 +46,12 @@ def test_withdrawn_links_are_refused_after_the_death_and_restart_of_all_nodes():
         one, two = cluster.nodes.values()
         single, other, kept = (new_link(one, room) for room in ("Weekly board", "weekly board", "daily"))
         assert [join(two, path)[0] for path in (single, other, kept)] == [200] * 3, "each node accepts each link"
-        assert meeting(one, "withdraw", "weekly board", f"https://meet.example.org{single}").returncode == 0
+        assert command(one, "meeting", "withdraw", "weekly board", f"https://meet.example.org{single}").returncode == 0
         assert join(two, single) == (410, {"code": "link_withdrawn", "msg": "this link was withdrawn"})
         assert join(two, other)[0] == 200
         one.kill()
         assert join(two, single)[0] == 410
-        until("the room's other links are withdrawn too", lambda: meeting(two, "withdraw", "weekly board").returncode == 0)
+        until("the room's other links are withdrawn too", lambda: command(two, "meeting", "withdraw", "weekly board").returncode == 0)
         two.kill()
         for name in ("one", "two"):
             cluster.start(name, seeds=[])
@@ -83,8 +73,7 @@ def user_of(node, session: requests.Session) -> str | None:
 
 @pytest.mark.gate
 def test_user_logs_in_at_an_openid_provider_and_every_node_accepts_it(provider, room_name):
-    cluster = Cluster(("--set", "meetings.access=login", *provider.settings(domains="[example.org]", groups="[staff, board]")))
-    try:
+    with Cluster(("--set", "meetings.access=login", *provider.settings(domains="[example.org]", groups="[staff, board]"))) as cluster:
         one, two = cluster.start("one"), cluster.start("two")
         browser = requests.Session()
         assert join(one, f"/m/{room_name}/x", browser)[1]["code"] == "login_required"
@@ -117,15 +106,10 @@ def test_user_logs_in_at_an_openid_provider_and_every_node_accepts_it(provider, 
         begun = requests.get(f"http://{one.address}/meet/login", allow_redirects=False, timeout=10).headers["Location"]
         callback = requests.get(begun, allow_redirects=False, timeout=10).headers["Location"]
         assert requests.get(callback, timeout=10).url.endswith("/meet?login=failed")
-    finally:
-        cluster.stop()
 
 
 def test_unreachable_provider_leads_back_to_the_page(provider):
-    node = Node(("--set", "meetings.access=login", *provider.settings()))
-    try:
+    with Node(("--set", "meetings.access=login", *provider.settings())) as node:
         provider.close()
         assert requests.get(f"http://{node.address}/meet/login", timeout=20).url.endswith("/meet?login=failed")
         assert json.loads(requests.get(f"http://{node.address}/meet/session", timeout=10).text)["openid"] is True
-    finally:
-        assert node.stop() == 0, node.tail()

@@ -4,14 +4,14 @@ import asyncio
 import contextlib
 import re
 import socket
-import subprocess
 from pathlib import Path
 from types import SimpleNamespace
 
 import pytest
 from netns import need
 from node import free_port, token
-from test_clients import participants, until
+from participant import participants, until
+from process import Process
 
 from cluster import cluster_of, get
 
@@ -27,26 +27,22 @@ def site(port: int, *nodes, location: str = "location / {", target: str = "http:
     return text.replace("location / {", location).replace("http://starling;", target)
 
 
-@contextlib.asynccontextmanager
-async def nginx(folder: Path, *nodes, **changes: str):
+@contextlib.contextmanager
+def nginx(folder: Path, *nodes, **changes: str):
     port = free_port(socket.SOCK_STREAM)
     (folder / "site.conf").write_text(site(port, *nodes, **changes))
     paths = "".join(f"{kind}_temp_path {folder}/{kind};" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
     main = f"daemon off; pid {folder}/pid; error_log {folder}/error.log; events {{}}"
     (folder / "nginx.conf").write_text(f"{main} http {{ access_log off; {paths} include {folder}/site.conf; }}")
-    process = subprocess.Popen(["nginx", "-p", folder, "-c", folder / "nginx.conf"])
-    try:
-        await until("nginx runs", (folder / "pid").exists)
+    with Process(["nginx", "-p", folder, "-c", folder / "nginx.conf"], folder / "nginx.log") as server:
+        server.await_ready("nginx runs", (folder / "pid").exists)
         yield SimpleNamespace(address=f"127.0.0.1:{port}")
-    finally:
-        process.terminate()
-        process.wait()
 
 
 async def test_clients_join_through_nginx_while_a_node_stops(tmp_path, room_name):
     need("nginx", "nginx-light")
     with cluster_of("one", "two", args=("--set=trusted_proxies=[127.0.0.1]",)) as cluster:
-        async with nginx(tmp_path, *cluster.nodes.values()) as proxy:
+        with nginx(tmp_path, *cluster.nodes.values()) as proxy:
             async with participants(proxy, room_name, True, "ada", "bob") as (ada, bob):
                 await ada.publish_audio()
                 await until("bob hears ada", lambda: bob.audio.get("ada", {}).get("frames", 0) > 50)
@@ -62,7 +58,7 @@ async def test_clients_join_through_nginx_while_a_node_stops(tmp_path, room_name
 async def test_clients_join_below_a_path_that_nginx_keeps_or_removes(target, tmp_path, room_name):
     need("nginx", "nginx-light")
     with cluster_of("one", "two", args=("--set=trusted_proxies=[127.0.0.1]", "--set=path_prefix=/video")) as cluster:
-        async with nginx(tmp_path, *cluster.nodes.values(), location="location /video/ {", target=target) as proxy:
+        with nginx(tmp_path, *cluster.nodes.values(), location="location /video/ {", target=target) as proxy:
             page = get(proxy, "/video/meet")[1]
             for path in re.findall(r'"(/[^"]*/assets/[^"]+)"', page):
                 assert get(proxy, path)[0] == 200, path

@@ -12,15 +12,17 @@ from pathlib import Path
 
 import pytest
 from debian_system import DebianSystem, minimal_root
-from livekit import api, rtc
+from livekit import api
 from netns import Namespaces, need, run
 from node import BINARY, ROOT, ExternalNode, Node, free_port
+from participant import visit
+from process import Process
 from released import first_packages
 
-from cluster import get, until
+from cluster import answers, get, until
 
 KEY, SECRET = "mykey", "a-secret-of-32-characters-or-more"
-READY_S = 20
+STOP_S = 20
 
 
 def build(deploy: Path, folder: Path, **variables: str) -> Path:
@@ -76,9 +78,7 @@ async def meet(address: str, room_name: str, key: str, secret: str) -> None:
     """Joins a room by SDK, and loads the meeting page."""
     assert "<html" in get(ExternalNode(f"http://{address}"), "/meet")[1]
     token = api.AccessToken(key, secret).with_identity("ada").with_grants(api.VideoGrants(room_join=True, room=room_name)).to_jwt()
-    room = rtc.Room()
-    await room.connect(f"ws://{address}", token)
-    await room.disconnect()
+    await visit(f"ws://{address}", token)
 
 
 async def test_package_has_a_working_node(tmp_path, package, room_name):
@@ -89,11 +89,8 @@ async def test_package_has_a_working_node(tmp_path, package, room_name):
         subprocess.run([tmp_path / "root/usr/lib/starling/first-configuration", configuration.parent], env=environment, check=True)
     assert configuration.stat().st_mode & 0o777 == 0o600
     key, secret = re.search(r"^keys:\n  (\S+): (\S+)$", configuration.read_text(), re.MULTILINE).groups()
-    node = Node(("--config", str(configuration), "--data-dir", str(tmp_path / "data"), "--cluster-port", "0"), binary=binary)
-    try:
+    with Node(("--config", str(configuration), "--data-dir", str(tmp_path / "data"), "--cluster-port", "0"), binary=binary) as node:
         await meet(node.address, room_name, key, secret)
-    finally:
-        assert node.stop() == 0, node.tail()
 
 
 @pytest.mark.gate
@@ -223,25 +220,11 @@ async def test_image_has_a_working_node(tmp_path, package, room_name):
     settings = {"LIVEKIT_KEYS": f"{KEY}: {SECRET}", "LIVEKIT_DEVELOPMENT": "true", "LIVEKIT_PORT": http, "UDP_PORT": udp, "LIVEKIT_RTC_TCP_PORT": tcp}
     variables = [*config["Env"], *(f"{name}={value}" for name, value in settings.items())]
     start = 'mount --bind /proc "$0/proc" && exec /usr/sbin/chroot --userspec="$1" "$0" "$2"'
-    log = tmp_path / "node.log"
-    with log.open("wb") as output:
-        command = ["unshare", "--mount", "env", "-i", *variables, "/bin/sh", "-c", start, root, config["User"], *config["Entrypoint"]]
-        process = subprocess.Popen(command, stdout=output, stderr=output, stdin=subprocess.DEVNULL)
-    try:
+    command = ["unshare", "--mount", "env", "-i", *variables, "/bin/sh", "-c", start, root, config["User"], *config["Entrypoint"]]
+    with Process(command, tmp_path / "node.log") as container:
         node = ExternalNode(f"http://127.0.0.1:{http}")
-
-        def is_ready() -> bool:
-            assert process.poll() is None, log.read_text()
-            try:
-                return get(node, "/ready")[0] == 200
-            except OSError:
-                return False
-
-        until("the node is ready", is_ready, READY_S)
+        container.await_ready("the node is ready", lambda: answers(node))
         await meet(node.address, room_name, KEY, SECRET)
-    finally:
-        process.terminate()
-        code = process.wait(READY_S)
-    assert code == 0, log.read_text()
+        assert container.stop(STOP_S) == 0, container.tail()
     (volume,) = config["Volumes"]
     assert any((root / volume.removeprefix("/")).iterdir()), "the node stores its data in the volume"

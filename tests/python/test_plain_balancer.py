@@ -11,9 +11,9 @@ from types import SimpleNamespace
 import pytest
 from fd_store import FdStore
 from haproxy import haproxy
-from livekit import rtc
 from node import free_port, token
-from test_clients import until
+from participant import until
+from sdk_client import SdkClient
 
 from cluster import Cluster, get
 
@@ -42,15 +42,15 @@ backend nodes
 """
 
 
-class Person:
+class Person(SdkClient):
     """Sends a message every 0.1 s, and records the longest pauses of signalling and between the other person's messages."""
 
     def __init__(self) -> None:
-        self.room, self.events = rtc.Room(), []
+        super().__init__()
+        self.events = []
         self.began, self.resumes = 0.0, []
         self.heard_at, self.silence = 0.0, 0.0
-        for name in ("reconnecting", "reconnected", "disconnected", "participant_disconnected"):
-            self.room.on(name, lambda *_, name=name: self.note(name))
+        self.on(("reconnecting", "reconnected", "disconnected", "participant_disconnected"), lambda name, _: self.note(name))
         self.room.on("data_received", lambda _: self.hear())
 
     def note(self, event: str) -> None:
@@ -75,16 +75,14 @@ class Person:
 async def talking(url: str, rooms: list[str]):
     """Two people in each room, who hear each other."""
     people = {(room, identity): Person() for room in rooms for identity in ("ada", "bob")}
-    options, talks = rtc.RoomOptions(single_peer_connection=True), []
     try:
-        await asyncio.gather(*(each.room.connect(url, token(*key), options) for key, each in people.items()))
-        talks = [asyncio.create_task(each.talk()) for each in people.values()]
+        await asyncio.gather(*(each.join(url, token(*key), single=True) for key, each in people.items()))
+        for each in people.values():
+            each.spawn(each.talk())
         await until("all hear each other", lambda: all(each.heard_at for each in people.values()))
         yield people
     finally:
-        for talk in talks:
-            talk.cancel()
-        await asyncio.gather(*(each.room.disconnect() for each in people.values()), return_exceptions=True)
+        await asyncio.gather(*(each.leave() for each in people.values()), return_exceptions=True)
 
 
 async def restart(cluster: Cluster, name: str, port: int, store: FdStore | None) -> None:

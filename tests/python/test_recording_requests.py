@@ -8,8 +8,8 @@ import urllib.request
 import pytest
 from livekit import api
 from node import token
+from participant import participants, until
 from test_agent_protocol import call
-from test_clients import participants, until
 from test_recordings import download, egress_api, over, probe
 
 RECORDED_S = 2

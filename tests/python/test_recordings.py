@@ -11,9 +11,9 @@ from pathlib import Path
 import pytest
 from livekit import api
 from node import KEY, SECRET, Node, token
+from participant import participants, until
 from s3 import s3_server
 from test_admin import run
-from test_clients import participants, until
 
 from cluster import admin, cluster_of, members, metric, rooms
 

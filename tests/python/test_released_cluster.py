@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 from fd_store import FdStore
 from node import BINARY, Node, free_port, token
+from participant import until
 from released import Release, releases_with
 from signal_client import proto
 from test_admin import run
-from test_clients import until
 from test_cluster_rooms import hosted
 
 from cluster import Cluster, rooms

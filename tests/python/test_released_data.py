@@ -32,8 +32,7 @@ def test_a_released_data_folder_is_served_completely(data, tmp_path):
     assert recordings and files and reports, "the release has one of each"
 
     # The released configuration has to work too; only its API key is replaced by that of the tests.
-    node = Node(("--config", str(data / "node.yaml"), "--data-dir", str(data), "--keys", "devkey: secret", *KEEP_ALL))
-    try:
+    with Node(("--config", str(data / "node.yaml"), "--data-dir", str(data), "--keys", "devkey: secret", *KEEP_ALL)) as node:
         assert set(members(node)) == {saved["node_id"]}
         assert json.loads((data / "node.json").read_text())["boot_id"] > saved["boot_id"]
 
@@ -60,8 +59,6 @@ def test_a_released_data_folder_is_served_completely(data, tmp_path):
         for file in files:
             answers = [ask(node, f"/files/{file.parent.name}", token(room, "ada")) for room in rooms]
             assert file.read_bytes() in [body for status, body, _ in answers if status == 200], answers
-    finally:
-        assert node.stop() == 0, node.tail()
 
 
 @pytest.mark.parametrize("release", releases_with("data.tar.xz"))

@@ -7,11 +7,10 @@ import time
 import pytest
 from node import token
 from participant import Participant
+from participant import until as client_until
 from signal_client import Session
 from test_admin import run
-from test_clients import until as client_until
 from test_cluster_rooms import hosted
-from test_rooms import Resumed
 from websockets.exceptions import InvalidStatus
 
 from cluster import cluster_of, rooms, until
@@ -39,7 +38,7 @@ def leave_abruptly(session: Session) -> str:
 
 def assert_refused(cluster, text: str, sid: str) -> None:
     for node in cluster.nodes.values():
-        for enter in (lambda node=node: Resumed(node, text, sid), lambda node=node: Session(node, text)) if node.alive else ():
+        for enter in (lambda node=node: Session(node, text, sid=sid), lambda node=node: Session(node, text)) if node.alive else ():
             with pytest.raises(InvalidStatus) as refused:
                 enter()
             response = refused.value.response

@@ -11,13 +11,11 @@ import pytest
 from livekit.protocol import models
 from livekit.protocol import rtc as proto
 from node import claims, sign, token
-from signal_client import FRAME_S, Session
+from signal_client import FRAME_S, Session, join_path
 from websockets.exceptions import ConnectionClosed, InvalidStatus
-from websockets.sync.client import connect
 
 LARGE_ROOM = 50  # number of participants from which on joins of listeners are sent in batches
 BATCH_S = 3
-QUERY = "/rtc?auto_subscribe=1&protocol=17&sdk=js"
 
 
 def debug(node) -> dict:
@@ -37,21 +35,6 @@ def crash(node, room: str) -> None:
     query = urllib.parse.urlencode({"room": room})
     request = urllib.request.Request(f"http://{node.address}/debug/crash?{query}", method="POST")
     assert urllib.request.urlopen(request, timeout=FRAME_S).status == 200
-
-
-class Resumed(Session):
-    """WebSocket that requests to resume a session; `first` is the server's first message."""
-
-    def __init__(self, node, token_text: str, sid: str) -> None:
-        self.socket = connect(
-            f"ws://{node.address}{QUERY}&reconnect=1&sid={sid}",
-            additional_headers={"Authorization": f"Bearer {token_text}"},
-            open_timeout=FRAME_S,
-            close_timeout=2,
-            max_size=None,
-            compression=None,
-        )
-        self.first = self.receive()
 
 
 def is_refused(response: proto.SignalResponse) -> bool:
@@ -99,14 +82,14 @@ def test_ten_crashed_rooms_leave_nothing_behind(node, room_name):
 
 def test_a_resume_closes_the_previous_websocket(node, room_name):
     with Session(node, token(room_name, "ada")) as ada, Session(node, token(room_name, "eve")) as eve:
-        with Resumed(node, token(room_name, "ada"), sid(ada)) as back:
+        with Session(node, token(room_name, "ada"), sid=sid(ada)) as back:
             assert back.first.WhichOneof("message") == "reconnect"
             update = back.receive("update").update.participants
             assert {each.sid for each in update} == {sid(ada), sid(eve)}, "all participants, including the client itself"
             assert back.receive("room_update").room_update.room.sid == ada.join.room.sid
             assert closes(ada) == 1000
             assert back.answers()
-            with Resumed(node, token(room_name, "ada"), sid(ada)) as later:
+            with Session(node, token(room_name, "ada"), sid=sid(ada)) as later:
                 assert later.first.WhichOneof("message") == "reconnect"
                 assert closes(back) == 1000
                 assert later.answers()
@@ -121,14 +104,14 @@ def test_a_session_can_only_be_resumed_by_its_participant(node, room_name):
             ("ada", room_name, "PA_unknown"),
             ("ada", f"{room_name}-other", "TR_unknown"),
         ]:
-            with Resumed(node, token(room, identity), session) as refused:
+            with Session(node, token(room, identity), sid=session) as refused:
                 assert is_refused(refused.first), (identity, room)
                 assert closes(refused) == 1000
         assert ada.answers() and eve.answers()
 
 
 def test_a_resume_recreates_the_session_of_a_lost_room(node, room_name):
-    with Resumed(node, token(room_name, "ada"), "PA_0123456789ab") as back:
+    with Session(node, token(room_name, "ada"), sid="PA_0123456789ab") as back:
         assert back.first.WhichOneof("message") == "reconnect", back.first
         assert back.answers()
         with Session(node, token(room_name, "eve")) as eve:
@@ -141,7 +124,7 @@ def test_a_resume_recreates_the_session_of_a_lost_room(node, room_name):
 
 def test_a_resume_with_unknown_tracks_requires_a_new_session(node, room_name):
     with Session(node, token(room_name, "ada")) as ada:
-        with Resumed(node, token(room_name, "ada"), sid(ada)) as back:
+        with Session(node, token(room_name, "ada"), sid=sid(ada)) as back:
             published = proto.TrackPublishedResponse(cid="x", track=models.TrackInfo(sid="TR_AMunknown"))
             back.send(sync_state=proto.SyncState(publish_tracks=[published]))
             assert is_refused(back.receive("leave"))
@@ -176,11 +159,11 @@ def test_a_join_checks_the_limits_of_name_and_attributes(node, room_name):
         body = response.body.decode()
         assert response.status_code == 400 and all(str(word) in body for word in words), body
     own = base64.urlsafe_b64encode(json.dumps({"role": "king"}).encode()).decode()
-    for allowed in (False, True):
-        grants = {"canUpdateOwnMetadata": allowed}
-        text = token(room_name, "ada", grants, attributes={"role": "host"})
-        with Session(node, text, f"{QUERY}&attributes={own}") as ada:
-            assert ada.join.participant.attributes["role"] == ("king" if allowed else "host")
+    plain, allowed = (token(room_name, "ada", {"canUpdateOwnMetadata": each}, attributes={"role": "host"}) for each in (False, True))
+    with pytest.raises(InvalidStatus, match="401"):
+        Session(node, plain, join_path(attributes=own))
+    with Session(node, allowed, join_path(attributes=own)) as ada:
+        assert ada.join.participant.attributes["role"] == "king"
 
 
 def test_the_room_configuration_of_a_token_is_applied(node, room_name):

@@ -2,17 +2,16 @@
 
 import asyncio
 import contextlib
-import http.client
 import json
 import time
 
 import pytest
 from livekit import api
 from livekit.protocol.models import DataPacket, ParticipantPermission, TrackSource
-from node import sign, token
-from test_clients import participants, until
+from node import server_token, token
+from participant import participants, until
 
-from cluster import cluster_of, get, operate, rooms
+from cluster import cluster_of, get, operate, post, rooms
 
 KEY = ("devkey", "secret")
 REMOTE_UNMUTE = "--set=room.enable_remote_unmute=true"
@@ -146,14 +145,9 @@ def test_unknown_methods_are_answered_in_json(node):
 
 def perform_rpc(node, room_name: str, **request) -> tuple[int, dict]:
     """Status and body of `PerformRpc`, which the SDK for Python does not have."""
-    token = sign({"iss": KEY[0], "exp": int(time.time()) + 60, "video": {"roomAdmin": True, "room": room_name}})
-    connection = http.client.HTTPConnection(node.address, timeout=15)
-    with contextlib.closing(connection):
-        body = json.dumps({"room": room_name, "destinationIdentity": "ada", **request})
-        headers = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
-        connection.request("POST", "/twirp/livekit.RoomService/PerformRpc", body, headers)
-        response = connection.getresponse()
-        return response.status, json.loads(response.read())
+    body = {"room": room_name, "destinationIdentity": "ada", **request}
+    status, answer = post(node, "/twirp/livekit.RoomService/PerformRpc", server_token(roomAdmin=True, room=room_name), body)
+    return status, json.loads(answer)
 
 
 async def test_remote_procedure_call_reaches_a_participant(node, room_name):

@@ -98,20 +98,16 @@ class Service:
 @pytest.fixture
 def other():
     """A cluster with the node that hosts all rooms."""
-    cluster = Cluster()
-    try:
+    with Cluster() as cluster:
         cluster.start("other")
         yield cluster
-    finally:
-        cluster.stop()
 
 
 @pytest.fixture
 def nobody():
     """A cluster without nodes."""
-    cluster = Cluster()
-    yield cluster
-    cluster.stop()
+    with Cluster() as cluster:
+        yield cluster
 
 
 def begin(kind, cluster: Cluster):

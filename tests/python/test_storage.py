@@ -8,8 +8,8 @@ import urllib.request
 
 import pytest
 from node import Node, token
+from participant import participants, until
 from s3 import s3_server
-from test_clients import participants, until
 
 from cluster import admin, cluster_of, rooms
 from cluster import until as soon

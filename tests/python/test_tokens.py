@@ -3,7 +3,6 @@
 import base64
 import gzip
 import hashlib
-import http.client
 import json
 import time
 
@@ -12,20 +11,13 @@ from livekit.protocol import rtc as proto
 from node import SECRET, claims, sign, token
 from signal_client import Session, join_request
 
+from cluster import request
+
 pytestmark = pytest.mark.gate
 
 NOW = int(time.time())
-GOOD = object()
-
-
-def request(node, method: str, path: str, headers: dict | None = None) -> tuple[int, str, dict]:
-    connection = http.client.HTTPConnection(node.address, timeout=10)
-    try:
-        connection.request(method, path, headers=headers or {})
-        response = connection.getresponse()
-        return response.status, response.read().decode(errors="replace"), dict(response.getheaders())
-    finally:
-        connection.close()
+# Without the optional `client_info`.
+JOIN = f"?join_request={join_request(proto.JoinRequest(connection_settings={'auto_subscribe': True}))}"
 
 
 def bearer(text: str) -> dict:
@@ -72,14 +64,11 @@ REFUSED = {
 def test_an_invalid_token_is_refused_with_the_reason(node, path, row):
     headers, status, text = REFUSED[row]
     upgrade = {} if path.endswith("validate") else UPGRADE
-    good_join = (
-        f"?join_request={join_request(proto.JoinRequest(connection_settings=proto.ConnectionSettings(auto_subscribe=True)))}" if "v1" in path else ""
-    )
-    got, body, answered = request(node, "GET", path + good_join, {**headers, **upgrade})
+    got, body, answered = request(node, "GET", path + (JOIN if "v1" in path else ""), {**headers, **upgrade})
     assert got in (status if isinstance(status, tuple) else (status,)), body
     assert body.startswith(text), body
     if got != 431:
-        assert answered.get("content-type", answered.get("Content-Type", "")).startswith("text/plain")
+        assert answered["content-type"].startswith("text/plain")
         assert body.strip(), "the response has a reason"
 
 
@@ -95,7 +84,7 @@ def test_a_valid_token_is_accepted_in_header_and_query(node):
     for path, headers in ((f"/rtc/validate?access_token={good}", {}), ("/rtc/validate", bearer(good))):
         status, body, answered = request(node, "GET", path, headers)
         assert (status, body.strip()) == (200, "success")
-        assert {name.lower(): value for name, value in answered.items()}["access-control-allow-origin"] == "*"
+        assert answered["access-control-allow-origin"] == "*"
 
 
 def test_an_identity_in_the_jti_claim_is_accepted(node):
@@ -128,10 +117,7 @@ def test_invalid_attributes_are_refused(node):
 
 
 def test_a_request_without_an_upgrade_returns_404(node):
-    for path in (
-        "/rtc",
-        f"/rtc/v1?join_request={join_request(proto.JoinRequest(connection_settings=proto.ConnectionSettings(auto_subscribe=True)))}",
-    ):
+    for path in ("/rtc", f"/rtc/v1{JOIN}"):
         assert request(node, "GET", path, bearer(token("room", "ada")))[0] == 404
 
 
@@ -160,11 +146,7 @@ def test_the_join_response_has_the_fields_that_clients_need(node, room_name):
         assert join.server_info.version and join.server_info.protocol == 17
         assert join.ping_interval > 0 and join.ping_timeout > join.ping_interval
         assert join.subscriber_primary
-    with Session(
-        node,
-        token(room_name, "bob"),
-        f"/rtc/v1?join_request={join_request(proto.JoinRequest(connection_settings=proto.ConnectionSettings(auto_subscribe=True)))}",
-    ) as session:
+    with Session(node, token(room_name, "bob"), f"/rtc/v1{JOIN}") as session:
         assert not session.join.subscriber_primary
 
 

@@ -9,9 +9,8 @@ from pathlib import Path
 import pytest
 from debian_system import DebianSystem
 from netns import Namespaces, need
-from node import BINARY, KEY, ROOT, SECRET, ExternalNode, token
-from participant import Participant
-from test_clients import until
+from node import BINARY, KEY, ROOT, SECRET, ExternalNode, cluster_key, token
+from participant import Participant, until
 
 from cluster import serving
 
@@ -64,14 +63,13 @@ def machines():
 @pytest.mark.timeout(900)
 async def test_upgrade_by_apt_drops_no_participant(machines, tmp_path):
     old, new = build(tmp_path, "1"), build(tmp_path, "2")
-    lines = subprocess.run([BINARY, "cluster-key"], capture_output=True, text=True, check=True).stdout.splitlines()
-    cluster_key = next(line for line in lines if line and not line.startswith("#"))
+    key_line = next(line for line in cluster_key().splitlines() if line and not line.startswith("#"))
     names = [f"node{number}" for number in range(NODES)]
     for name, machine in zip(names, machines, strict=True):
         configuration = machine.path("/etc/starling/node.yaml")
         configuration.parent.mkdir()
         seeds = ", ".join(f'"{each.address}:7946"' for each in machines)
-        configuration.write_text(CONFIGURATION.format(key=KEY, secret=SECRET, name=name, cluster_key=cluster_key, seeds=seeds))
+        configuration.write_text(CONFIGURATION.format(key=KEY, secret=SECRET, name=name, cluster_key=key_line, seeds=seeds))
         configuration.chmod(0o600)
         await asyncio.to_thread(machine.install, old)
     nodes = [ExternalNode(f"http://{machine.address}:7880") for machine in machines]
@@ -92,8 +90,6 @@ async def test_upgrade_by_apt_drops_no_participant(machines, tmp_path):
         assert [NOTICED & set(person.events) for person in people] == [set()] * NODES
     finally:
         for person in people:
-            for task in list(person.tasks):
-                task.cancel()
             await person.leave()
     for machine in machines:
         assert "+2" in machine.run("dpkg-query", "-W", "starling").stdout

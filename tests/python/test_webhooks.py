@@ -11,7 +11,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 from livekit import api
-from test_clients import participants, until
+from participant import participants, until
 from test_recordings import egress_api
 
 from cluster import cluster_of, operate, rooms

@@ -1,6 +1,7 @@
-"""Links in the manual lead to files and headings that exist."""
+"""Links in the manual lead to files and headings that exist, and the tests use the harnesses that it names."""
 
 import re
+import subprocess
 from urllib.parse import unquote, urlsplit
 
 import pytest
@@ -57,3 +58,33 @@ def test_formats_lists_every_topic_between_nodes():
     topics = re.findall(r"const \w+: Topic = Topic\(0x(\w{4})\)", sources)
     tables = Page.read("docs/design/formats.md").tables["between-nodes"]
     assert sorted(topics) == [row[0][:4] for row in tables[1][1:]]
+
+
+@pytest.mark.parametrize(
+    ("pattern", "files"),
+    [
+        pytest.param(
+            "--ports-file",
+            # The last one tests the command line of a node without `--dev`.
+            ["chaos/testbed/launcher.rs", "tests/browser/lib/node.mjs", "tests/python/node.py", "tests/command_line.rs"],
+            id="start a node",
+        ),
+        pytest.param(
+            r"rtc\.Room\(|new [A-Za-z.]*Room\(|ConnectToRoom",
+            ["tests/browser/page/client.js", "tests/go/participant/main.go", "tests/python/sdk_client.py"],
+            id="join with an SDK",
+        ),
+        pytest.param(
+            r"connect_async\(|ws_connect\(|new WebSocket\(.*/rtc|websockets\.sync\.client",
+            ["chaos/bot/signal_connection.rs", "tests/browser/lib/cluster.mjs", "tests/python/signal_client.py"]
+            # The comparison with LiveKit runs hundreds of clients in one event loop.
+            + ["tests/conformance/clients/plain.py", "tests/conformance/clients/worker.py"],
+            id="open a WebSocket",
+        ),
+    ],
+)
+def test_stories_start_nodes_and_join_through_the_harnesses(pattern, files):
+    sources = [f"{folder}/*.{ending}" for folder in ("tests", "chaos") for ending in ("py", "js", "mjs", "go", "rs")]
+    command = ["git", "grep", "--untracked", "-lE", "-e", pattern, "--", *sources, "tests/cluster", ":!tests/unit"]
+    found = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.split()
+    assert sorted(found) == sorted(files), "see 'Writing a story' in docs/development.md"

@@ -1,11 +1,11 @@
 // Clusters of real nodes on loopback, WebSockets that keep a room open, and requests to the admin API.
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
-import { closeSync, mkdtempSync, openSync, rmSync } from 'node:fs';
-import http from 'node:http';
+import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import WebSocket from 'ws';
 import { skip, until } from './check.mjs';
 import { BINARY, Node } from './node.mjs';
 
@@ -21,23 +21,11 @@ export async function withCluster(names, args, run) {
   const nodes = [];
   try {
     const key = path.join(directory, 'cluster.key');
-    const file = openSync(key, 'w', 0o600);
-    execFileSync(BINARY, ['cluster-key'], { stdio: ['ignore', file, 'inherit'] });
-    closeSync(file);
+    writeFileSync(key, execFileSync(BINARY, ['cluster-key']), { mode: 0o600 });
     for (const name of names) {
       const seeds = nodes.length ? ['--seed', nodes[0].ports.cluster[0]] : [];
-      nodes.push(
-        await Node.start([
-          '--node-id',
-          name,
-          '--cluster-port',
-          '0',
-          '--cluster-key-file',
-          key,
-          ...seeds,
-          ...(typeof args === 'function' ? args(name) : args),
-        ]),
-      );
+      const own = typeof args === 'function' ? args(name) : args;
+      nodes.push(await Node.start(['--node-id', name, '--cluster-port', '0', '--cluster-key-file', key, ...seeds, ...own]));
     }
     return await run(nodes);
   } catch (error) {
@@ -76,26 +64,11 @@ export async function metric(node, name) {
   return [...series].reduce((sum, [, value]) => sum + Number(value), 0);
 }
 
-/** Sends a request in LiveKit's JSON format, up to 125 bytes, on a socket of `openWebSocket`. */
-export function sendSignal(socket, message) {
-  const text = Buffer.from(JSON.stringify(message));
-  socket.write(Buffer.concat([Buffer.from([0x81, 0x80 | text.length, 0, 0, 0, 0]), text]));
-}
-
-/** Opens a WebSocket without reading from it. Node.js 20 has no WebSocket client. */
-export function openWebSocket(node, token) {
-  return new Promise((resolve, reject) => {
-    const headers = {
-      Connection: 'Upgrade',
-      Upgrade: 'websocket',
-      'Sec-WebSocket-Version': '13',
-      'Sec-WebSocket-Key': randomBytes(16).toString('base64'),
-    };
-    const request = http.get(`${node.url}/rtc?protocol=17&access_token=${token}`, { headers });
-    request.on('upgrade', (_response, socket) => resolve(socket.on('error', () => {}).resume()));
-    request.on('response', response => reject(new Error(`the holder was answered ${response.statusCode}`)));
-    request.on('error', reject);
-  });
+/** Joins with a WebSocket alone, which drops all responses. Requests may be in LiveKit's JSON format. */
+export async function openWebSocket(node, token) {
+  const socket = new WebSocket(`${node.ws}/rtc?protocol=17&access_token=${token}`, { perMessageDeflate: false });
+  await once(socket, 'open');
+  return socket.on('error', () => {});
 }
 
 /** Migrates a room between the nodes `one` and `two`; returns the new host. */

@@ -6,6 +6,7 @@ import path from 'node:path';
 const HERE = path.resolve(import.meta.dirname, '..');
 const FILES = {
   '/': ['page/index.html', 'text/html'],
+  '/client.js': ['page/client.js', 'text/javascript'],
   '/participant.js': ['page/participant.js', 'text/javascript'],
   '/e2ee.worker.js': ['node_modules/livekit-client/dist/livekit-client.e2ee.worker.js', 'text/javascript'],
   '/livekit-client.umd.js': ['node_modules/livekit-client/dist/livekit-client.umd.js', 'text/javascript'],

@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import path from 'node:path';
 import { Participant } from './browser.mjs';
 import { TcpProxy, UdpProxy } from './proxy.mjs';
-import { PythonParticipant } from './python.mjs';
+import { SdkProgram } from './sdk_program.mjs';
 import { accessToken } from './token.mjs';
 
 export class Stage {
@@ -53,10 +53,22 @@ export class Stage {
     return { singlePeerConnection: this.single, ...options };
   }
 
-  /** Starts a participant of the Python SDK. */
-  async python(identity, { url = this.node.ws, ...grants } = {}) {
-    const participant = await PythonParticipant.start({ url, token: this.token(identity, grants), single: this.single });
+  /** Starts a participant of the SDK `python` or `go`; `options` are further ones of its command `join`. */
+  async sdk(sdk, identity, { url = this.node.ws, options, ...grants } = {}) {
+    const participant = new SdkProgram(sdk);
     this.#others.push(participant);
+    await participant.do('join', { url, token: this.token(identity, grants), single: this.single, ...options });
+    return participant;
+  }
+
+  python(identity, options) {
+    return this.sdk('python', identity, options);
+  }
+
+  /** A participant of the Go SDK that publishes silence and listens. */
+  async go(identity, { url, relay } = {}) {
+    const participant = await this.sdk('go', identity, { url, options: { relay, listens: true } });
+    await participant.do('publish');
     return participant;
   }
 

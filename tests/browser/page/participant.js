@@ -22,16 +22,20 @@
     elements: new Map(),
 
     async join(url, token, { passphrase, ...options } = {}) {
-      let keys;
-      if (passphrase) {
-        keys = new L.ExternalE2EEKeyProvider();
-        options.encryption = { keyProvider: keys, worker: new Worker('/e2ee.worker.js') };
-      }
-      const room = new L.Room({ adaptiveStream: false, dynacast: false, ...options });
-      if (keys) {
-        await keys.setKey(passphrase);
-        await room.setE2EEEnabled(true);
-      }
+      const keys = passphrase && new L.ExternalE2EEKeyProvider();
+      if (keys) options.encryption = { keyProvider: keys, worker: new Worker('/e2ee.worker.js') };
+      const connect = { peerConnectionTimeout: 15_000, websocketTimeout: 8_000, maxRetries: 0 };
+      const { localParticipant } = await window.client.join({ url, token, options, connect }, async room => {
+        if (keys) {
+          await keys.setKey(passphrase);
+          await room.setE2EEEnabled(true);
+        }
+        participant.observe(room);
+      });
+      return { identity: localParticipant.identity, sid: localParticipant.sid };
+    },
+
+    observe(room) {
       participant.room = room;
       participant.events = [];
       for (const name of Object.values(L.RoomEvent)) {
@@ -57,8 +61,6 @@
           topic,
         });
       });
-      await room.connect(url, token, { peerConnectionTimeout: 15_000, websocketTimeout: 8_000, maxRetries: 0 });
-      return { identity: room.localParticipant.identity, sid: room.localParticipant.sid };
     },
 
     /** Plays a remote track. Video gets an element of its own, whose size a story can change. */

@@ -6,12 +6,8 @@
     if (track.kind !== 'video') return;
     const element = track.attach();
     const video = { identity: participant.identity, source: publication.source, element, frames: 0 };
-    const onFrame = () => {
-      video.frames += 1;
-      element.requestVideoFrameCallback(onFrame);
-    };
     element.muted = true;
-    element.requestVideoFrameCallback(onFrame);
+    window.client.onEachFrame(element, () => (video.frames += 1));
     document.body.append(element);
     videos.add(video);
     track.on('ended', () => videos.delete(video));
@@ -23,10 +19,7 @@
       await new Promise((resolve, reject) => {
         document.head.append(Object.assign(document.createElement('script'), { src: script, onload: resolve, onerror: reject }));
       });
-      const { Room, RoomEvent } = window.LivekitClient;
-      const room = new Room();
-      room.on(RoomEvent.TrackSubscribed, show);
-      await room.connect(url, token);
+      await window.client.join({ url, token }, room => room.on('trackSubscribed', show));
     },
 
     videos: () => [...videos].map(({ element, ...video }) => ({ ...video, height: element.videoHeight })),

@@ -14,21 +14,21 @@ export default {
     const joins = stage.single ? PEERS : PEERS / 2;
     const entries = Array.from({ length: joins }, (_, index) => stage.token(`p${index}`, { room: `${stage.room}-${index}` }));
     const outcome = await participant.do(
-      async (me, [url, tokens, options, atOnce, limit]) => {
+      async (_me, [url, tokens, options, atOnce, limit]) => {
         const times = [];
         const errors = [];
         const one = async token => {
-          const room = new me.L.Room(options);
+          let room;
           const start = performance.now();
           try {
-            await room.connect(url, token, { peerConnectionTimeout: limit, maxRetries: 0 });
+            room = await window.client.join({ url, token, options, connect: { peerConnectionTimeout: limit, maxRetries: 0 } });
             // In v0 the client connects the publisher's peer only when it has data or media to send.
             await room.localParticipant.publishData(new Uint8Array(4), { reliable: true });
             times.push(performance.now() - start);
           } catch (error) {
             errors.push(String(error));
           }
-          await room.disconnect();
+          await room?.disconnect();
         };
         const queue = [...tokens];
         await Promise.all(

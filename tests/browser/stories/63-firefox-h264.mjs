@@ -6,7 +6,6 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { skip } from '../lib/check.mjs';
 import { Firefox } from '../lib/firefox.mjs';
-import { buildGo, GoParticipant } from '../lib/go.mjs';
 import { Interface } from '../lib/interface.mjs';
 import { Node } from '../lib/node.mjs';
 import { PageServer } from '../lib/page_server.mjs';
@@ -26,7 +25,6 @@ export default {
   async run(stage) {
     if (spawnSync(process.env.FIREFOX ?? 'firefox-esr', ['--version']).error) skip('needs Firefox (Debian package firefox-esr)');
     if (spawnSync('ffmpeg', ['-version']).error) skip('needs ffmpeg');
-    const binary = buildGo('h264');
     const cable = Interface.open();
     const folder = mkdtempSync(path.join(tmpdir(), 'starling-h264-'));
     const closing = [() => cable.close(), () => rmSync(folder, { recursive: true })];
@@ -39,8 +37,9 @@ export default {
       closing.unshift(() => pages.close());
       const firefox = await Firefox.open({}, { h264: true });
       closing.unshift(() => firefox.close());
-      const ada = await GoParticipant.join(binary, node.ws, stage.token('ada'), file);
+      const ada = await stage.sdk('go', 'ada', { url: node.ws, options: { single: false, h264: true } });
       closing.unshift(() => ada.close());
+      await ada.do('publish_h264', { file });
       for (const name of PACKAGES) {
         const page = await firefox.page(`${pages.url}subscriber`);
         await page.evaluate(join => window.subscriber.join(join), { script: `/${name}.js`, url: node.ws, token: stage.token(name) });

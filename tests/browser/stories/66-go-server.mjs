@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { awaitMembers, getAdmin, withCluster } from '../lib/cluster.mjs';
-import { buildGo } from '../lib/go.mjs';
+import { buildGo } from '../lib/sdk_program.mjs';
 
 export default {
   name: 'the server SDK for Go controls a room of another node',

@@ -14,7 +14,7 @@ async function roomOnThird(nodes) {
     const holder = await openWebSocket(nodes[1], accessToken({ room, identity: 'holder' }));
     const { rooms } = await getAdmin(nodes[0], 'rooms');
     if (rooms.find(each => each.name === room)?.host === 'three') return { room, holder };
-    holder.destroy();
+    holder.terminate();
   }
   throw new Error(`none of ${ROOMS} rooms was placed on the third node`);
 }
@@ -48,7 +48,7 @@ export default {
         assert.deepEqual(entries, { ada: 'one', bob: 'two', holder: 'two' });
       });
     } finally {
-      holder?.destroy();
+      holder?.terminate();
     }
   },
 };

@@ -264,7 +264,7 @@ export default {
         assert.deepEqual([...problems, ...refused], []);
       });
     } finally {
-      holders.forEach(holder => holder.destroy());
+      holders.forEach(holder => holder.terminate());
     }
   },
 };

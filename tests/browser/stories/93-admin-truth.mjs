@@ -1,7 +1,7 @@
 // Two hundred bots join and leave through three nodes; the admin page, the admin API, the metrics and the bots have
 // the same numbers.
 import { PATIENCE_MS, until } from '../lib/check.mjs';
-import { getAdmin, openWebSocket, awaitMembers, metric, sendSignal, withCluster } from '../lib/cluster.mjs';
+import { getAdmin, openWebSocket, awaitMembers, metric, withCluster } from '../lib/cluster.mjs';
 import { accessToken } from '../lib/token.mjs';
 
 const [BOTS, ROOMS, AT_ONCE] = [200, 20, 16];
@@ -52,7 +52,7 @@ export default {
       try {
         await Promise.all(Array.from({ length: AT_ONCE }, enter));
         for (const left of [BOTS, BOTS / 2]) {
-          for (const bot of [...bots].slice(left)) sendSignal(bot, { leave: {} });
+          for (const bot of [...bots].slice(left)) bot.send(JSON.stringify({ leave: {} }));
           let counts;
           // The bots have no media, so on a slow machine the node may disconnect some of them; the number of open
           // WebSockets counts.
@@ -71,7 +71,7 @@ export default {
         const mismatches = await Promise.all(nodes.map(node => metric(node, 'starling_audit_mismatch')));
         if (mismatches.some(value => value !== 0)) throw new Error(`the audit found mismatches: ${mismatches}`);
       } finally {
-        for (const bot of bots) bot.destroy();
+        for (const bot of bots) bot.terminate();
       }
     });
   },

@@ -1,13 +1,13 @@
 // Participant of livekit-client, which passes its events and its view of the room to `window.emit`.
 (() => {
-  const { Room, Participant, Track, TrackPublication } = window.LivekitClient;
+  const { Participant, Track, TrackPublication } = window.LivekitClient;
   const EVENTS = `participantConnected participantActive participantDisconnected localTrackPublished localTrackUnpublished localTrackSubscribed
     trackPublished trackUnpublished trackSubscribed trackUnsubscribed trackSubscriptionFailed trackMuted trackUnmuted roomMetadataChanged
     participantMetadataChanged participantNameChanged participantAttributesChanged participantPermissionsChanged dataReceived disconnected
     signalReconnecting reconnecting reconnected moved trackSubscriptionPermissionChanged recordingStatusChanged`.split(/\s+/);
   const VIEW_MS = 100;
-  const room = new Room();
-  const me = room.localParticipant;
+  let room;
+  let me;
   const microphone = () => me.getTrackPublication(Track.Source.Microphone);
 
   function describe(value) {
@@ -28,11 +28,13 @@
     return { room: { name: room.name, metadata: room.metadata, recording: room.isRecording }, ...everybody };
   }
 
-  window.conformance = {
-    async join({ address, token }) {
-      for (const event of EVENTS) room.on(event, (...values) => window.emit({ event, values: values.map(describe) }));
-      room.registerRpcMethod('shout', async call => call.payload.toUpperCase());
-      await room.connect(`ws://${address}`, token);
+  window.participant = {
+    async join({ url, token }) {
+      room = await window.client.join({ url, token }, joining => {
+        for (const event of EVENTS) joining.on(event, (...values) => window.emit({ event, values: values.map(describe) }));
+        joining.registerRpcMethod('shout', async call => call.payload.toUpperCase());
+      });
+      me = room.localParticipant;
       let printed;
       setInterval(() => {
         const current = JSON.stringify(view());

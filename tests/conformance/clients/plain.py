@@ -7,12 +7,13 @@ import itertools
 import time
 from collections.abc import Callable, Coroutine
 from typing import Any
+from urllib.parse import quote
 
 import aiohttp
 from google.protobuf.json_format import ParseDict
 from livekit.protocol import models, rtc
 from servers import Server
-from signal_client import join_request
+from signal_client import join_path
 
 from .observer import Observer, fields
 from .peer import Peer, Section, sent_tracks
@@ -56,26 +57,22 @@ class PlainClient(Observer):
                 raise ConnectionError("not connected")
             await self.socket.send_bytes(rtc.SignalRequest(**request).SerializeToString())
 
-    async def _open(self, path: str, query: dict[str, str]) -> Any:
+    async def _open(self, path: str, query: str) -> Any:
         """Opens the WebSocket, and returns its first message or the refusal."""
-        url, query = f"http://{self.server.address}{path}", {**query, "access_token": self.token}
+        url = f"http://{self.server.address}{path}"
         try:
-            self.socket = await self.server.http.ws_connect(url, params=query, max_msg_size=0)
+            self.socket = await self.server.http.ws_connect(f"{url}?{query}", max_msg_size=0)
         except aiohttp.WSServerHandshakeError as error:
-            async with self.server.http.get(f"{url}/validate", params=query) as validation:
+            async with self.server.http.get(f"{url}/validate?{query}") as validation:
                 return {"status": error.status, "validate": {"status": validation.status, "text": await validation.text()}}
         self._spawn(self._read(self.socket))
         self._spawn(self._ping())
         return await self._request("join", "leave")
 
     async def join(self, token: str, single: bool = False, connects: bool = True, auto_subscribe: bool = True, **query: str) -> Any:
-        self.token, self.connects = token, connects
-        if single:
-            client = models.ClientInfo(sdk="JS", protocol=PROTOCOL)
-            request = rtc.JoinRequest(client_info=client, connection_settings={"auto_subscribe": auto_subscribe})
-            first = await self._open("/rtc/v1", {"join_request": join_request(request)})
-        else:
-            first = await self._open("/rtc", {"protocol": str(PROTOCOL), "sdk": "js", "auto_subscribe": str(int(auto_subscribe)), **query})
+        self.connects = connects
+        path, query = join_path(single, auto_subscribe, **{"protocol": PROTOCOL, **query}).split("?")
+        first = await self._open(path, f"{query}&access_token={quote(token)}")
         if isinstance(first, dict):
             return first
         if connects and first.HasField("join"):

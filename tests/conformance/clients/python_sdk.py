@@ -1,20 +1,22 @@
 """Participant of the Python SDK, for `sdk.py`. It has a process of its own, because some errors make the SDK abort."""
 
 import asyncio
-import json
-import os
 import sys
+from pathlib import Path
 from typing import Any
 
 from google.protobuf.json_format import MessageToDict
 from google.protobuf.message import Message
 from livekit import rtc
 
+sys.path.append(str(Path(__file__).resolve().parents[2] / "python"))
+
+from sdk_client import SdkClient, emit, serve  # noqa: E402
+
 EVENTS = """participant_connected participant_active participant_disconnected local_track_published local_track_unpublished
 local_track_subscribed track_published track_unpublished track_subscribed track_unsubscribed track_subscription_failed track_muted
 track_unmuted room_metadata_changed participant_metadata_changed participant_name_changed participant_attributes_changed
 participant_permissions_changed data_received disconnected reconnecting reconnected moved""".split()
-SAMPLE_RATE = 48_000
 VIEW_S = 0.1
 
 
@@ -39,23 +41,15 @@ def view(room: rtc.Room) -> dict[str, Any]:
     return {"room": {"name": room.name, "metadata": room.metadata, "recording": room.is_recording}} | {who.sid: of(who) for who in everybody}
 
 
-def emit(**message: Any) -> None:
-    print(json.dumps(message), flush=True)
+class Client(SdkClient):
+    is_leaving = False
 
-
-class Client:
-    def __init__(self) -> None:
-        self.room = rtc.Room()
-        self.is_leaving = False
-        self.tasks: list[asyncio.Task[None]] = []
-
-    async def join(self, address: str, token: str) -> None:
-        for name in EVENTS:
-            self.room.on(name, lambda *values, name=name: self._report(name, values))
-        await self.room.connect(f"ws://{address}", token)
+    async def join(self, url: str, token: str) -> None:
+        self.on(EVENTS, self._report)
+        await super().join(url, token)
         self.me = self.room.local_participant
-        self.me.register_rpc_method("shout", lambda call: call.payload.upper())
-        self.tasks.append(asyncio.create_task(self._print_views()))
+        # Unlike the tasks of `spawn`, it continues after `leave`.
+        self.printing = asyncio.create_task(self._print_views())
 
     def _report(self, name: str, values: tuple[Any, ...]) -> None:
         # The SDK only sometimes reports the end that it has caused itself.
@@ -70,21 +64,13 @@ class Client:
             await asyncio.sleep(VIEW_S)
 
     async def publish(self, **_: Any) -> None:
-        source = rtc.AudioSource(SAMPLE_RATE, 1)
-        self.track = rtc.LocalAudioTrack.create_audio_track(f"{self.me.identity}/microphone", source)
-        self.publication = await self.me.publish_track(self.track, rtc.TrackPublishOptions(source=rtc.TrackSource.SOURCE_MICROPHONE))
-
-        async def send_silence() -> None:
-            while True:
-                await source.capture_frame(rtc.AudioFrame.create(SAMPLE_RATE, 1, SAMPLE_RATE // 10))
-
-        self.tasks.append(asyncio.create_task(send_silence()))
+        self.sid = await self.publish_audio(f"{self.me.identity}/microphone", amplitude=0)
 
     async def unpublish(self, **_: Any) -> None:
-        await self.me.unpublish_track(self.publication.sid)
+        await self.me.unpublish_track(self.sid)
 
     async def mute(self, muted: bool = True, **_: Any) -> None:
-        self.track.mute() if muted else self.track.unmute()
+        self.microphone.mute() if muted else self.microphone.unmute()
 
     async def update(self, metadata: str, **_: Any) -> None:
         await self.me.set_metadata(metadata)
@@ -97,20 +83,8 @@ class Client:
 
     async def leave(self, **_: Any) -> None:
         self.is_leaving = True
-        await self.room.disconnect()
-
-
-async def main() -> None:
-    client = Client()
-    while line := await asyncio.to_thread(sys.stdin.readline):
-        request = json.loads(line)
-        try:
-            emit(reply=await getattr(client, request.pop("command"))(**request))
-        except Exception as error:
-            emit(reply={"error": f"{type(error).__name__}: {error}"})
-    # The SDK's threads would keep the process alive.
-    os._exit(0)
+        await super().leave()
 
 
 if __name__ == "__main__":
-    asyncio.run(main())
+    asyncio.run(serve(Client))

@@ -11,7 +11,7 @@ from normalise import snake_case
 from servers import Server
 
 from .observer import fields
-from .sdk import SdkClient
+from .sdk import ProgramClient
 
 # Methods whose request is not named after them.
 REQUESTS = {
@@ -29,7 +29,7 @@ class ServerApi:
         # The SDK signs a token for each call, which would be a large part of the cost of an observation.
         lister = token(room, "application", {"roomList": True, "roomAdmin": True})
         self.lister = api.LiveKitAPI(f"http://{server.address}", token=lister, session=server.http, failover=False)
-        self.programs = {sdk: SdkClient(sdk, server.address, notify) for sdk in ("go", "node")}
+        self.programs = {sdk: ProgramClient(sdk, server.address, notify) for sdk in ("go", "node")}
 
     async def call(self, method: str, /, via: str = "python", grants: dict[str, Any] | None = None, **request: Any) -> dict[str, Any]:
         if via == "json":
@@ -40,7 +40,7 @@ class ServerApi:
             except api.TwirpError as error:
                 return {"status": error.status, "code": error.code, "msg": error.message}
         arguments = request if via == "node" else {"request": request}
-        return await self.programs[via].call(method=method, key=KEY, secret=SECRET, **arguments)
+        return await self.programs[via].call(url=f"http://{self.server.address}", method=method, key=KEY, secret=SECRET, **arguments)
 
     async def _with_python(self, method: str, request: dict[str, Any]) -> dict[str, Any]:
         dispatches = self.python.agent_dispatch

@@ -3,6 +3,7 @@
 // and when media were played.
 (() => {
   const L = window.LivekitClient;
+  const { tone } = window.participant;
   const CHAT_MS = 200;
   const FRAME_MS = 66;
   const POLL_MS = 20;
@@ -82,7 +83,10 @@
     seen: {},
 
     async join({ url, token, single }) {
-      const room = new L.Room({ adaptiveStream: false, dynacast: false, singlePeerConnection: single });
+      await window.client.join({ url, token, options: { singlePeerConnection: single } }, participant.observe);
+    },
+
+    observe(room) {
       participant.room = room;
       for (const name of Object.values(L.RoomEvent)) {
         if (name === L.RoomEvent.DataReceived || name === L.RoomEvent.ActiveSpeakersChanged || name === L.RoomEvent.ConnectionQualityChanged)
@@ -99,8 +103,6 @@
         const [sender, number] = new TextDecoder().decode(payload).split(' ');
         participant.received.push({ from: sender, n: Number(number), at: now(), known: from?.identity === sender });
       });
-      await room.connect(url, token);
-      return { sid: room.localParticipant.sid };
     },
 
     watch(track, identity) {
@@ -112,20 +114,11 @@
       element.muted = kind === 'video';
       if (kind !== 'video') return;
       const list = (decoded[identity] ??= []);
-      const onFrame = () => {
-        list.push(now());
-        element.requestVideoFrameCallback(onFrame);
-      };
-      element.requestVideoFrameCallback(onFrame);
+      window.client.onEachFrame(element, () => list.push(now()));
     },
 
     async publish({ video, layers }) {
-      const context = new AudioContext();
-      const oscillator = new OscillatorNode(context, { frequency: 440 });
-      const output = context.createMediaStreamDestination();
-      oscillator.connect(new GainNode(context, { gain: 0.3 })).connect(output);
-      oscillator.start();
-      await participant.room.localParticipant.publishTrack(output.stream.getAudioTracks()[0], { source: L.Track.Source.Microphone, dtx: false });
+      await participant.room.localParticipant.publishTrack(tone(), { source: L.Track.Source.Microphone, dtx: false });
       if (video) {
         await participant.room.localParticipant.publishTrack(participant.picture(layers ? 2 : 1), {
           source: L.Track.Source.Camera,

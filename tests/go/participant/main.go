@@ -1,85 +1,208 @@
-// Participant of LiveKit's Go SDK with one peer connection, which publishes silence. It prints an event per line as JSON, and
-// leaves when its standard input ends. usage: participant URL TOKEN [relay]
+// Participant and server API client of LiveKit's Go SDK, for the browser stories and tests/conformance.
+// tests/python/sdk_program.py describes its JSON lines. Each process has one participant.
 package main
 
 import (
+	"context"
 	"encoding/json"
-	"io"
+	"errors"
 	"os"
+	"reflect"
+	"strings"
+	"sync"
 	"time"
 
+	"github.com/livekit/protocol/livekit"
 	lksdk "github.com/livekit/server-sdk-go/v2"
 	"github.com/pion/webrtc/v4"
-	"github.com/pion/webrtc/v4/pkg/media"
+	"github.com/twitchtv/twirp"
+	"google.golang.org/protobuf/encoding/protojson"
+	"google.golang.org/protobuf/proto"
 )
 
-const frame = 20 * time.Millisecond
+type object = map[string]any
 
-// silence is an Opus packet of 20 ms.
-var silence = []byte{0xf8, 0xff, 0xfe}
-
-type event struct {
-	Event    string `json:"event"`
-	Identity string `json:"identity,omitempty"`
-	Muted    bool   `json:"muted,omitempty"`
-	Text     string `json:"text,omitempty"`
+type request struct {
+	ID                                                             int
+	Command, URL, Token, Text, Metadata, File, Method, Key, Secret string
+	Single, Relay, H264, Listens                                   bool
+	Muted                                                          *bool
+	Request                                                        json.RawMessage
 }
+
+var (
+	output      sync.Mutex
+	room        *lksdk.Room
+	publication *lksdk.LocalTrackPublication
+)
+
+func emit(message object) {
+	output.Lock()
+	defer output.Unlock()
+	_ = json.NewEncoder(os.Stdout).Encode(message)
+}
+
+func event(name string, values ...any) { emit(object{"event": name, "values": values}) }
 
 func main() {
-	events := make(chan event, 64)
-	go func() {
-		output := json.NewEncoder(os.Stdout)
-		for each := range events {
-			_ = output.Encode(each)
+	input := json.NewDecoder(os.Stdin)
+	for {
+		var next request
+		if input.Decode(&next) != nil {
+			break
 		}
-	}()
-	callback := lksdk.NewRoomCallback()
-	callback.OnTrackSubscribed = func(track *webrtc.TrackRemote, publication *lksdk.RemoteTrackPublication, from *lksdk.RemoteParticipant) {
-		events <- event{Event: "subscribed", Identity: from.Identity(), Muted: publication.IsMuted()}
-		go report(track, from.Identity(), events)
+		if next.Command == "call" {
+			emit(object{"id": next.ID, "value": call(next)})
+		} else if err := perform(next); err != nil {
+			emit(object{"id": next.ID, "error": err.Error()})
+		} else {
+			emit(object{"id": next.ID})
+		}
 	}
-	callback.OnReconnected = func() { events <- event{Event: "reconnected"} }
-	callback.OnDisconnected = func() { events <- event{Event: "disconnected"} }
+	if room != nil && room.ConnectionState() != lksdk.ConnectionStateDisconnected {
+		room.Disconnect()
+	}
+}
 
-	options := []lksdk.ConnectOption{lksdk.WithSinglePeerConnection()}
-	if len(os.Args) > 3 && os.Args[3] == "relay" {
+func join(next request) (err error) {
+	var options []lksdk.ConnectOption
+	if next.Single {
+		options = append(options, lksdk.WithSinglePeerConnection())
+	}
+	if next.Relay {
 		options = append(options, lksdk.WithICETransportPolicy(webrtc.ICETransportPolicyRelay))
 	}
-	room, err := lksdk.ConnectToRoomWithToken(os.Args[1], os.Args[2], callback, options...)
-	if err != nil {
-		fail(err)
+	if next.H264 {
+		// Only the high profile, as hardware encoders offer it.
+		options = append(options, lksdk.WithCodecs([]livekit.Codec{{Mime: h264High.MimeType, FmtpLine: h264High.SDPFmtpLine}}))
 	}
-	track, err := lksdk.NewLocalSampleTrack(webrtc.RTPCodecCapability{MimeType: webrtc.MimeTypeOpus, ClockRate: 48_000, Channels: 2})
-	if err != nil {
-		fail(err)
+	if room, err = lksdk.ConnectToRoomWithToken(next.URL, next.Token, callbacks(next.Listens), options...); err != nil {
+		return err
 	}
-	if _, err = room.LocalParticipant.PublishTrack(track, &lksdk.TrackPublicationOptions{Name: "silence"}); err != nil {
-		fail(err)
-	}
-	events <- event{Event: "joined"}
-	go func() {
-		for range time.Tick(frame) {
-			// Errors end with the connection.
-			_ = track.WriteSample(media.Sample{Data: silence, Duration: frame}, nil)
-		}
-	}()
-	_, _ = io.Copy(io.Discard, os.Stdin)
-	room.Disconnect()
+	go printViews()
+	return room.RegisterRpcMethod("shout", func(call lksdk.RpcInvocationData) (string, error) { return strings.ToUpper(call.Payload), nil })
 }
 
-// report prints an event for each second of received audio.
-func report(track *webrtc.TrackRemote, identity string, events chan<- event) {
-	for packets := 1; ; packets++ {
-		if _, _, err := track.ReadRTP(); err != nil {
-			return
+func perform(next request) error {
+	switch next.Command {
+	case "join":
+		return join(next)
+	case "publish":
+		return publishSilence()
+	case "publish_h264":
+		return publishH264(next.File)
+	case "unpublish":
+		return room.LocalParticipant.UnpublishTrack(publication.SID())
+	case "mute":
+		publication.SetMuted(next.Muted == nil || *next.Muted)
+	case "update":
+		room.LocalParticipant.SetMetadata(next.Metadata)
+	case "send":
+		return room.LocalParticipant.PublishDataPacket(lksdk.UserData([]byte(next.Text)), lksdk.WithDataPublishReliable(true), lksdk.WithDataPublishTopic("chat"))
+	case "resume":
+		room.Simulate(lksdk.SimulateSignalReconnect)
+	case "leave", "close":
+		room.Disconnect()
+	default:
+		return errors.New("unknown command " + next.Command)
+	}
+	return nil
+}
+
+// With `listens`, the participant also reads its tracks, and prints the events `subscribed` and `heard`.
+func callbacks(listens bool) *lksdk.RoomCallback {
+	type remote = *lksdk.RemoteParticipant
+	type remoteTrack = *lksdk.RemoteTrackPublication
+	on := lksdk.NewRoomCallback()
+	on.OnDisconnectedWithReason = func(reason lksdk.DisconnectionReason) { event("disconnected", reason) }
+	on.OnReconnecting = func() { event("reconnecting") }
+	on.OnReconnected = func() { event("reconnected") }
+	on.OnParticipantConnected = func(who remote) { event("participant_connected", who.Identity()) }
+	on.OnParticipantDisconnected = func(who remote) { event("participant_disconnected", who.Identity(), who.DisconnectReason()) }
+	on.OnRoomMetadataChanged = func(metadata string) { event("room_metadata_changed", metadata) }
+	on.OnLocalTrackSubscribed = func(track *lksdk.LocalTrackPublication, _ *lksdk.LocalParticipant) {
+		event("local_track_subscribed", track.SID())
+	}
+	on.OnTrackPublished = func(track remoteTrack, who remote) { event("track_published", track.SID(), who.Identity()) }
+	on.OnTrackUnpublished = func(track remoteTrack, who remote) { event("track_unpublished", track.SID(), who.Identity()) }
+	on.OnTrackSubscribed = func(media *webrtc.TrackRemote, track remoteTrack, who remote) {
+		event("track_subscribed", track.SID(), who.Identity())
+		if listens {
+			event("subscribed", who.Identity(), track.IsMuted())
+			go listen(media, who.Identity())
 		}
-		if packets%int(time.Second/frame) == 0 {
-			events <- event{Event: "heard", Identity: identity}
+	}
+	on.OnTrackUnsubscribed = func(_ *webrtc.TrackRemote, track remoteTrack, who remote) {
+		event("track_unsubscribed", track.SID(), who.Identity())
+	}
+	on.OnTrackMuted = func(track lksdk.TrackPublication, who lksdk.Participant) {
+		event("track_muted", track.SID(), who.Identity())
+	}
+	on.OnTrackUnmuted = func(track lksdk.TrackPublication, who lksdk.Participant) {
+		event("track_unmuted", track.SID(), who.Identity())
+	}
+	on.OnMetadataChanged = func(old string, who lksdk.Participant) { event("metadata_changed", old, who.Identity()) }
+	on.OnAttributesChanged = func(changed map[string]string, who lksdk.Participant) {
+		event("attributes_changed", changed, who.Identity())
+	}
+	on.OnDataPacket = func(packet lksdk.DataPacket, from lksdk.DataReceiveParams) {
+		if user, ok := packet.(*lksdk.UserDataPacket); ok {
+			event("data_received", string(user.Payload), user.Topic, from.SenderIdentity)
+		}
+	}
+	return on
+}
+
+func printViews() {
+	var printed object
+	for range time.Tick(100 * time.Millisecond) {
+		if current := view(); !reflect.DeepEqual(current, printed) {
+			printed = current
+			emit(object{"view": current})
 		}
 	}
 }
 
-func fail(err error) {
-	_ = json.NewEncoder(os.Stdout).Encode(event{Event: "failed", Text: err.Error()})
-	os.Exit(1)
+func view() object {
+	if room.ConnectionState() == lksdk.ConnectionStateDisconnected {
+		return object{}
+	}
+	seen := object{"room": object{"name": room.Name(), "metadata": room.Metadata(), "recording": room.IsRecording()}}
+	everybody := []lksdk.Participant{room.LocalParticipant}
+	for _, who := range room.GetRemoteParticipants() {
+		everybody = append(everybody, who)
+	}
+	for _, who := range everybody {
+		tracks := []object{}
+		for _, track := range who.TrackPublications() {
+			tracks = append(tracks, object{"sid": track.SID(), "name": track.Name(), "muted": track.IsMuted(), "source": track.Source()})
+		}
+		seen[who.SID()] = object{
+			"sid": who.SID(), "identity": who.Identity(), "name": who.Name(), "metadata": who.Metadata(), "attributes": who.Attributes(), "tracks": tracks,
+		}
+	}
+	return seen
+}
+
+// call calls the method with this name of RoomServiceClient or AgentDispatchClient.
+func call(next request) object {
+	var client any = lksdk.NewRoomServiceClient(next.URL, next.Key, next.Secret)
+	if strings.Contains(next.Method, "Dispatch") {
+		client = lksdk.NewAgentDispatchServiceClient(next.URL, next.Key, next.Secret)
+	}
+	method := reflect.ValueOf(client).MethodByName(next.Method)
+	argument := reflect.New(method.Type().In(1).Elem())
+	if err := protojson.Unmarshal(next.Request, argument.Interface().(proto.Message)); err != nil {
+		return object{"error": err.Error()}
+	}
+	results := method.Call([]reflect.Value{reflect.ValueOf(context.Background()), argument})
+	if err, failed := results[1].Interface().(error); failed {
+		var refusal twirp.Error
+		if errors.As(err, &refusal) {
+			return object{"status": twirp.ServerHTTPStatusFromErrorCode(refusal.Code()), "code": refusal.Code(), "msg": refusal.Msg()}
+		}
+		return object{"error": err.Error()}
+	}
+	body, _ := protojson.MarshalOptions{UseProtoNames: true}.Marshal(results[0].Interface().(proto.Message))
+	return object{"body": json.RawMessage(body)}
 }

@@ -14,7 +14,7 @@
   /** Counts the presented frames of a video element, and the freezes between them. */
   function watch(tile) {
     const gaps = [];
-    const onFrame = now => {
+    window.client.onEachFrame(tile.element, now => {
       if (tile.last) {
         const gap = now - tile.last;
         const usual = gaps.reduce((sum, each) => sum + each, 0) / Math.max(1, gaps.length);
@@ -28,9 +28,7 @@
       }
       tile.last = now;
       tile.presented += 1;
-      tile.element.requestVideoFrameCallback(onFrame);
-    };
-    tile.element.requestVideoFrameCallback(onFrame);
+    });
   }
 
   function show(track, publication, participant, [width, height]) {
@@ -47,8 +45,7 @@
     tiles.set(track.mediaStreamTrack.id, tile);
   }
 
-  async function join(url, token, size) {
-    room = new L.Room({ adaptiveStream: true });
+  function observe(room, size) {
     room.on(L.RoomEvent.TrackSubscribed, (track, publication, participant) => show(track, publication, participant, size));
     room.on(L.RoomEvent.TrackUnsubscribed, track => {
       for (const element of track.detach()) element.remove();
@@ -60,7 +57,11 @@
       late.push(Math.max(0, now - due));
       due = now + TIMER_MS;
     }, TIMER_MS);
-    await room.connect(url, token, { peerConnectionTimeout: 30_000, websocketTimeout: 20_000 });
+  }
+
+  async function join(url, token, size) {
+    const connect = { peerConnectionTimeout: 30_000, websocketTimeout: 20_000 };
+    room = await window.client.join({ url, token, options: { adaptiveStream: true }, connect }, joining => observe(joining, size));
   }
 
   /** Counters of all tracks, and what the last second was like. */

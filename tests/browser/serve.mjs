@@ -1,10 +1,8 @@
-// Chromium's side of the measurement: one browser with a page for each client, which runs page/measure.js. Commands
-// and responses are JSON lines.
+// Participants in one Chromium, as a program for tests/python/sdk_program.py. Each has a page that runs SCRIPT; commands are the
+// methods of its `window.participant`, and `window.emit` prints an event. usage: serve.mjs SCRIPT
 import { createInterface } from 'node:readline';
-import path from 'node:path';
-import { Browser, Participant } from '../browser/lib/browser.mjs';
+import { Browser, Participant } from './lib/browser.mjs';
 
-const MEASURE = path.resolve(import.meta.dirname, 'page/measure.js');
 const CONSOLE_LINES = 5; // last lines of the page's console, added to errors
 const browser = await Browser.open();
 const participants = new Map();
@@ -15,11 +13,12 @@ async function answer({ id, person: name, command, ...args }) {
     if (command === 'join') {
       participant = await Participant.open(browser, name);
       participants.set(name, participant);
-      await participant.page.addScriptTag({ path: MEASURE });
+      await participant.page.exposeFunction('emit', event => console.log(JSON.stringify(event)));
+      await participant.page.addScriptTag({ path: process.argv[2] });
     }
     if (!participant) throw new Error('no client of that name');
     let value = 'null';
-    if (command === 'leave') {
+    if (command === 'close') {
       participants.delete(name);
       await participant.close();
     } else {
@@ -32,7 +31,7 @@ async function answer({ id, person: name, command, ...args }) {
     console.log(`{"id":${id},"value":${value}}`);
   } catch (error) {
     const log = participant?.console.split('\n').slice(-CONSOLE_LINES).join('\n') ?? '';
-    console.log(JSON.stringify({ id, error: `${name} ${command}: ${error.message}\n${log}` }));
+    console.log(JSON.stringify({ id, error: `${error.message}\n${log}` }));
   }
 }
 

@@ -1,0 +1,74 @@
+// Participants of the SDKs for Python and Go, each in a process of its own. tests/python/sdk_program.py describes their JSON lines.
+import { spawn, spawnSync } from 'node:child_process';
+import path from 'node:path';
+import readline from 'node:readline';
+import { PATIENCE_MS, skip, until } from './check.mjs';
+
+const TESTS = path.resolve(import.meta.dirname, '../..');
+const PYTHON = process.env.STARLING_E2E_PYTHON ?? path.join(TESTS, '.venv/bin/python');
+const goPrograms = new Map();
+
+/** Compiles a program of tests/go; returns its path. Skips the story without Go. */
+export function buildGo(name) {
+  if (goPrograms.has(name)) return goPrograms.get(name);
+  if (spawnSync('go', ['version']).error) skip('needs Go');
+  const binary = path.join(TESTS, `../target/go-${name}`);
+  const built = spawnSync('go', ['build', '-o', binary, `./${name}`], { cwd: path.join(TESTS, 'go'), encoding: 'utf8' });
+  if (built.status !== 0) throw new Error(`go build: ${built.stderr}`);
+  goPrograms.set(name, binary);
+  return binary;
+}
+
+export class SdkProgram {
+  #sdk;
+  #child;
+  #gone;
+  #waiting = new Map();
+  #next = 0;
+  /** Events since the start: `{ event, values }`. */
+  events = [];
+  log = '';
+
+  /** `sdk` is `python` (tests/python/participant.py) or `go` (tests/go/participant). */
+  constructor(sdk) {
+    this.#sdk = sdk;
+    this.#child = sdk === 'go' ? spawn(buildGo('participant')) : spawn(PYTHON, [path.join(TESTS, 'python/participant.py')]);
+    this.#child.stdin.on('error', () => {});
+    this.#child.stderr.setEncoding('utf8').on('data', text => (this.log += text));
+    readline.createInterface({ input: this.#child.stdout }).on('line', line => {
+      const message = JSON.parse(line);
+      if (message.event) this.events.push(message);
+      else this.#waiting.get(message.id)?.(message);
+    });
+    this.#gone = new Promise(resolve => this.#child.on('exit', (code, signal) => resolve(signal ?? code)).on('error', resolve));
+  }
+
+  /** Sends a command and waits for the response. */
+  async do(command, args = {}) {
+    const id = ++this.#next;
+    let timer;
+    const { error, value } = await new Promise(resolve => {
+      const fail = reason => resolve({ error: `${reason}: ${this.log.slice(-2_000)}` });
+      timer = setTimeout(fail, PATIENCE_MS, 'no answer');
+      this.#gone.then(how => fail(`the process ended (${how})`));
+      this.#waiting.set(id, resolve);
+      this.#child.stdin.write(`${JSON.stringify({ id, person: 'participant', command, ...args })}\n`);
+    });
+    clearTimeout(timer);
+    if (error) throw new Error(`the ${this.#sdk} participant: ${command}: ${error}`);
+    return value;
+  }
+
+  /** Waits for an event after the first `seen` ones, whose values pass `test`. */
+  event(name, test = () => true, seen = 0) {
+    const find = () => this.events.slice(seen).find(({ event, values }) => event === name && test(...(values ?? [])));
+    return until(`the ${this.#sdk} participant's event ${name}`, find);
+  }
+
+  async close() {
+    this.#child.stdin.end();
+    const patience = setTimeout(() => this.#child.kill('SIGKILL'), 5_000);
+    await this.#gone;
+    clearTimeout(patience);
+  }
+}
