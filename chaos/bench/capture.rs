@@ -2,25 +2,22 @@
 //! complete node, and its recordings are checked for missing packets.
 #![expect(clippy::disallowed_methods, reason = "the benchmark measures real time")]
 
-use crate::node::Node;
 use crate::participant::{Participant, Receives};
 use crate::participants::{Participants, TICK};
 use crate::process_usage::{self, usage};
 use crate::published_track::Publishes;
 use clap::Args;
-use starling_protocol::keys::Secret;
-use starling_protocol::token::{Claims, VideoGrants, sign};
+use starling_chaos::bot::{development_token, join_claims};
+use starling_chaos::testbed::Server;
 use starling_recording::log::segment_files;
 use starling_recording::remux::{SEGMENTS_FOLDER, remux};
 use std::error::Error;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 /// Time of sending before the measurement starts.
 const WARM_UP: Duration = Duration::from_secs(5);
-/// Validity of the access tokens in seconds.
-const TOKEN_SECONDS: i64 = 3600;
 
 /// Options of the recording benchmark.
 #[derive(Args, Debug)]
@@ -71,7 +68,7 @@ pub(crate) fn run(arguments: &CaptureArguments) -> Result<(), Box<dyn Error>> {
     let parent = arguments.folder.clone().unwrap_or_else(std::env::temp_dir);
     let folder = Folder(parent.join(format!("starling-capture-{}", std::process::id())));
     let data_dir = format!("--data-dir={}", folder.0.display());
-    let node = Node::start(&arguments.starling, &[&data_dir, "--roles=room,record", "--set=logging.level=warn"])?;
+    let node = Server::starling(&arguments.starling, &[&data_dir, "--roles=room,record", "--set=logging.level=warn"])?;
     let recordings = folder.0.join("recordings");
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let idle = usage(node.pid());
@@ -80,7 +77,7 @@ pub(crate) fn run(arguments: &CaptureArguments) -> Result<(), Box<dyn Error>> {
     let publishes = Publishes { camera: true, microphone: true };
     for room in 0..arguments.rooms {
         for number in 0..arguments.participants {
-            let token = token(&format!("capture-{room}"), &format!("person-{number}"))?;
+            let token = token(&format!("capture-{room}"), &format!("person-{number}"));
             let join = Participant::join(&node.url, &token, publishes, Receives::Completely);
             load.add(runtime.block_on(join).map_err(|error| error as Box<dyn Error>)?);
         }
@@ -126,13 +123,11 @@ pub(crate) fn run(arguments: &CaptureArguments) -> Result<(), Box<dyn Error>> {
 
 /// An access token whose room is recorded from its first participant on, and closes one second after the last one
 /// leaves.
-fn token(room: &str, identity: &str) -> Result<String, Box<dyn Error>> {
-    let now_s = i64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs())?;
-    let video =
-        VideoGrants { room_join: true, room: room.into(), can_subscribe: Some(false), ..VideoGrants::default() };
-    let room_config = Some(serde_json::json!({ "departureTimeout": 1, "egress": { "room": {} } }));
-    let claims = Claims { sub: identity.into(), exp: now_s + TOKEN_SECONDS, video, room_config, ..Claims::default() };
-    Ok(sign(&claims, "devkey", &Secret::new("secret"))?)
+fn token(room: &str, identity: &str) -> String {
+    let mut claims = join_claims(identity, room);
+    claims.video.can_subscribe = Some(false);
+    claims.room_config = Some(serde_json::json!({ "departureTimeout": 1, "egress": { "room": {} } }));
+    development_token(&claims)
 }
 
 fn recording_folders(recordings: &Path) -> Vec<PathBuf> {

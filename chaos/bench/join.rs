@@ -2,16 +2,16 @@
 //! complete node.
 #![expect(clippy::disallowed_methods, reason = "the benchmark measures real time")]
 
-use crate::node::Node;
 use crate::webrtc_client::Client;
 use clap::{Args, ValueEnum};
-use starling_chaos::bot::{SignalConnection, candidate_of};
+use starling_chaos::bot::{SignalConnection, candidate_of, join_claims};
+use starling_chaos::testbed::Server;
 use starling_protocol::keys::Secret;
 use starling_protocol::livekit::{self as proto, signal_request, signal_response};
-use starling_protocol::token::{Claims, VideoGrants, sign};
+use starling_protocol::token::sign;
 use std::error::Error;
 use std::path::PathBuf;
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 use str0m::change::SdpOffer;
 use str0m::net::{Protocol, Receive};
 use str0m::{Candidate, Event, Input, Output, Rtc};
@@ -24,8 +24,6 @@ type Failure = Box<dyn Error + Send + Sync>;
 const TIMEOUT: Duration = Duration::from_secs(15);
 /// LiveKit's `ping_interval`.
 const PING_INTERVAL: Duration = Duration::from_secs(5);
-/// Validity of the access tokens in seconds.
-const TOKEN_SECONDS: i64 = 3600;
 /// Pause between two joins, so that follow-up work of one join does not slow down the next.
 const JOIN_PAUSE: Duration = Duration::from_millis(20);
 
@@ -64,7 +62,7 @@ enum ClientKind {
 /// Runs all joins and prints the results.
 pub(crate) fn run(arguments: &JoinArguments) -> Result<(), Box<dyn Error>> {
     str0m::crypto::from_feature_flags().install_process_default();
-    let node = arguments.starling.as_deref().map(|binary| Node::start(binary, &[])).transpose()?;
+    let node = arguments.starling.as_deref().map(|binary| Server::starling(binary, &[])).transpose()?;
     let url = match (&node, &arguments.url) {
         (Some(node), _) => node.url.clone(),
         (None, Some(url)) => url.clone(),
@@ -97,7 +95,8 @@ pub(crate) fn run(arguments: &JoinArguments) -> Result<(), Box<dyn Error>> {
 async fn join_all(arguments: &JoinArguments, url: &str) -> Result<Vec<Duration>, Failure> {
     let (mut times, mut clients, mut participants) = (Vec::new(), Vec::new(), Vec::new());
     for index in 0..arguments.count {
-        let token = token(arguments, index)?;
+        let claims = join_claims(&format!("bench-{index}"), "bench");
+        let token = sign(&claims, &arguments.api_key, &Secret::new(&arguments.api_secret))?;
         match arguments.client {
             ClientKind::Webrtc => {
                 let (client, time) = Client::join(url, &token).await?;
@@ -119,13 +118,6 @@ async fn join_all(arguments: &JoinArguments, url: &str) -> Result<Vec<Duration>,
         participant.abort();
     }
     Ok(times)
-}
-
-fn token(arguments: &JoinArguments, index: usize) -> Result<String, Failure> {
-    let now_s = i64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs())?;
-    let video = VideoGrants { room_join: true, room: "bench".into(), ..VideoGrants::default() };
-    let claims = Claims { sub: format!("bench-{index}"), exp: now_s + TOKEN_SECONDS, video, ..Claims::default() };
-    Ok(sign(&claims, &arguments.api_key, &Secret::new(&arguments.api_secret))?)
 }
 
 pub(crate) type ParticipantTask = tokio::task::JoinHandle<Result<(), Failure>>;

@@ -5,12 +5,11 @@
 #![expect(clippy::disallowed_methods, reason = "the benchmark measures real time")]
 
 use crate::join::{ParticipantTask, connect};
-use crate::livekit_server::LiveKitServer;
-use crate::node::Node;
 use crate::process_usage::{self, usage};
 use crate::udp_batch::allow_open_files;
 use clap::Args;
 use starling_chaos::bot::{SignalConnection, access_token};
+use starling_chaos::testbed::Server;
 use starling_protocol::livekit::{ParticipantUpdate, participant_info::State};
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -138,16 +137,13 @@ fn measure(
     mut report: impl FnMut(Measurement),
 ) -> Result<(), Box<dyn Error>> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let (livekit, node);
-    let (url, pid) = if is_livekit {
-        livekit = LiveKitServer::start(binary)?;
-        (&livekit.url, livekit.pid())
+    let server = if is_livekit {
+        Server::livekit(binary)
     } else {
-        node = Node::start(binary, &["--set=logging.level=warn", CAPACITY])?;
-        (&node.url, node.pid())
-    };
+        Server::starling(binary, &["--set=logging.level=warn", CAPACITY])
+    }?;
     let measured = runtime.block_on(async {
-        let mut listeners = Listeners::start(url, pid, room_size).await?;
+        let mut listeners = Listeners::start(&server.url, server.pid(), room_size).await?;
         for size in sizes {
             report(listeners.measure(*size, arguments.joins.into(), Duration::from_secs(1) / arguments.pace).await?);
         }

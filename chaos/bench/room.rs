@@ -2,28 +2,24 @@
 //! bare sending loop run in turn with it.
 #![expect(clippy::disallowed_methods, reason = "the benchmark measures real time")]
 
-use crate::livekit_server::LiveKitServer;
-use crate::node::Node;
 use crate::participant::{Participant, Receives};
 use crate::participants::{Participants, TICK};
 use crate::process_usage::{self, usage};
 use crate::published_track::Publishes;
 use crate::room_floor;
 use clap::Args;
-use starling_protocol::keys::Secret;
-use starling_protocol::token::{Claims, VideoGrants, sign};
+use starling_chaos::bot::access_token;
+use starling_chaos::testbed::Server;
 use std::error::Error;
 use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
+use std::time::{Duration, Instant};
 
 /// Time of sending before each measurement, in which congestion control reaches the full rate.
 const WARM_UP: Duration = Duration::from_secs(6);
 /// By default a node admits rooms for a link of 1 Gbit/s, and the largest scenario sends more over loopback.
 const CAPACITY: &str = "--capacity=8000m,10Gbps";
-/// Validity of the access tokens in seconds.
-const TOKEN_SECONDS: i64 = 3_600;
 
 /// Options of the room benchmark.
 #[derive(Args, Debug)]
@@ -213,7 +209,7 @@ fn measure_in_turn(arguments: &RoomArguments, scenario: &Scenario, length: Durat
             runs.baseline.push(measure_starling(binary, &arguments.baseline_set, scenario, length)?);
         }
         if let Some(binary) = &arguments.livekit {
-            let server = LiveKitServer::start(binary)?;
+            let server = Server::livekit(binary)?;
             runs.livekit.push(measure(&server.url, server.pid(), scenario, length)?);
         }
     }
@@ -227,7 +223,7 @@ fn measure_starling(
     length: Duration,
 ) -> Result<Measurement, Box<dyn Error>> {
     let settings = settings.iter().flat_map(|setting| ["--set", setting]);
-    let node = Node::start(binary, &settings.chain(["--set=logging.level=warn", CAPACITY]).collect::<Vec<_>>())?;
+    let node = Server::starling(binary, &settings.chain(["--set=logging.level=warn", CAPACITY]).collect::<Vec<_>>())?;
     measure(&node.url, node.pid(), scenario, length)
 }
 
@@ -242,7 +238,7 @@ fn measure(url: &str, pid: u32, scenario: &Scenario, length: Duration) -> Result
             } else {
                 (silent, scenario.viewers)
             };
-            let token = token(&format!("{}-{room}", scenario.name), &format!("person-{member}"))?;
+            let token = access_token(&format!("person-{member}"), &format!("{}-{room}", scenario.name));
             let join = Participant::join(url, &token, publishes, receives);
             load.add(runtime.block_on(join).map_err(|error| error as Box<dyn Error>)?);
             load.drive(Instant::now() + TICK);
@@ -260,13 +256,6 @@ fn measure(url: &str, pid: u32, scenario: &Scenario, length: Duration) -> Result
         cores: (after.cpu_ns - before.cpu_ns) as f64 / length.as_nanos() as f64,
         memory_mb: after.rss_kb as f64 / 1_000.0,
     })
-}
-
-fn token(room: &str, identity: &str) -> Result<String, Box<dyn Error>> {
-    let now_s = i64::try_from(SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs())?;
-    let video = VideoGrants { room_join: true, room: room.into(), ..VideoGrants::default() };
-    let claims = Claims { sub: identity.into(), exp: now_s + TOKEN_SECONDS, video, ..Claims::default() };
-    Ok(sign(&claims, "devkey", &Secret::new("secret"))?)
 }
 
 /// A row of the table, with medians. Ratios are those of the single runs, because the speed of a shared machine changes.

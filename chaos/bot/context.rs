@@ -12,7 +12,7 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 /// Lifetime of tokens, seconds: longer than a run and than any clock jump of a scenario.
 const TOKEN_SECONDS: i64 = 6 * 3_600;
 /// API key and secret of nodes in development mode.
-pub const KEY: (&str, &str) = ("devkey", "secret");
+const KEY: (&str, &str) = ("devkey", "secret");
 
 /// Clock of a run: milliseconds since its start.
 #[derive(Clone, Copy, Debug)]
@@ -64,13 +64,23 @@ impl BotContext {
     }
 }
 
-/// Access token for a room on servers in development mode; empty if signing fails, so that the server refuses the
-/// participant.
+/// Access token for a room on servers in development mode.
 #[must_use]
 pub fn access_token(identity: &str, room: &str) -> String {
+    development_token(&join_claims(identity, room))
+}
+
+/// Claims of a participant with the default permissions.
+#[must_use]
+pub fn join_claims(identity: &str, room: &str) -> Claims {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     let exp = i64::try_from(now.as_secs()).unwrap_or(0) + TOKEN_SECONDS;
     let video = VideoGrants { room_join: true, room: room.to_owned(), ..VideoGrants::default() };
-    let claims = Claims { sub: identity.to_owned(), exp, video, ..Claims::default() };
-    sign(&claims, KEY.0, &Secret::new(KEY.1)).unwrap_or_default()
+    Claims { sub: identity.to_owned(), exp, video, ..Claims::default() }
+}
+
+/// Signs claims for servers in development mode; empty if signing fails, so that the server refuses the token.
+#[must_use]
+pub fn development_token(claims: &Claims) -> String {
+    sign(claims, KEY.0, &Secret::new(KEY.1)).unwrap_or_default()
 }

@@ -20,7 +20,7 @@ mod signal_connection;
 pub use bot_log::{BotEvent, BotLog, CHAT_MAX, EVENTS_MAX, GAP_MS, GAPS_MAX, Gap, Message, ReceivedTrack, source};
 pub use bot_pool::{BotPool, BotPoolError, STALL_MS, Stall};
 pub use client::BotOptions;
-pub use context::{Clock, KEY, access_token};
+pub use context::{Clock, access_token, development_token, join_claims};
 pub use load_balancer::LoadBalancer;
 pub use media::MediaKind;
 pub use signal_connection::{SignalConnection, SignalError, candidate_of};

@@ -1,8 +1,7 @@
 //! HTTP requests to a node, each on a new connection, because the node may be another process by the next request.
 
 use serde_json::Value;
-use starling_protocol::keys::Secret;
-use starling_protocol::token::{Claims, VideoGrants, sign};
+use starling_protocol::token::{Claims, VideoGrants};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
@@ -83,8 +82,7 @@ async fn exchange(address: &str, path: &str, body: Option<&Value>) -> std::io::R
     let video = VideoGrants { room_record: true, room_list: true, room_admin: true, room, ..VideoGrants::default() };
     let claims =
         Claims { sub: "chaos".into(), exp: TOKEN_EXPIRY, admin: "operator".into(), video, ..Claims::default() };
-    let (key, secret) = crate::bot::KEY;
-    let token = sign(&claims, key, &Secret::new(secret)).unwrap_or_default();
+    let token = crate::bot::development_token(&claims);
     let (method, body) = body.map_or(("GET", String::new()), |body| ("POST", body.to_string()));
     let request = format!(
         "{method} {path} HTTP/1.1\r\nHost: {address}\r\nAuthorization: Bearer {token}\r\nConnection: close\r\n\

@@ -5,6 +5,7 @@ mod api_poller;
 mod delay;
 mod fd_store;
 pub mod http_client;
+mod launcher;
 mod namespaces;
 mod node;
 mod recordings;
@@ -12,6 +13,7 @@ mod reports;
 
 pub use api_poller::ApiPoller;
 pub use delay::LinkDelay;
+pub use launcher::Server;
 pub use namespaces::{DropRule, Namespaces};
 pub use node::{Node, Signal};
 

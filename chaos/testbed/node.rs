@@ -2,15 +2,15 @@
 #![expect(unsafe_code, reason = "kill(2) has no safe wrapper")]
 
 use super::fd_store::FdStore;
+use super::launcher::{Ports, Process};
 use super::namespaces::{CLUSTER_PORT, MEDIA_PORT, Namespaces, address, run};
 use super::{TestbedError, TestbedOptions};
 use crate::history::ResourceUsage;
 use serde_json::Value;
 use std::fs::{self, File, OpenOptions};
 use std::io::Write as _;
-use std::net::{TcpListener, UdpSocket};
 use std::path::{Path, PathBuf};
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Command, ExitStatus, Stdio};
 
 /// HTTP port of a node that has a network of its own.
 const HTTP_PORT: u16 = 7880;
@@ -37,16 +37,6 @@ pub enum Signal {
     Continue,
 }
 
-/// Address and ports of a node; they stay the same over restarts.
-#[derive(Clone, Debug)]
-struct Ports {
-    ip: String,
-    http: u16,
-    cluster: u16,
-    udp: u16,
-    tcp: u16,
-}
-
 /// One node.
 #[derive(Debug)]
 pub struct Node {
@@ -63,7 +53,7 @@ pub struct Node {
     ports: Ports,
     /// Service manager of the node; a duplicate has none.
     fd_store: Option<FdStore>,
-    child: Option<Child>,
+    child: Option<Process>,
     /// The running process was signaled to stop, or killed.
     pub is_stopping: bool,
 }
@@ -227,11 +217,11 @@ impl Node {
         let mut arguments: Vec<String> =
             if self.has_namespace { Namespaces::prefix(self.number).to_vec() } else { Vec::new() };
         arguments.push(binary.display().to_string());
-        arguments.extend(["--dev".into(), "--test-switches".into(), format!("--node-id={}", self.name)]);
+        arguments.extend(self.ports.flags());
+        arguments.extend(["--test-switches".into(), format!("--node-id={}", self.name)]);
         arguments.push(format!("--data-dir={}", data_folder.display()));
         arguments.push(format!("--cluster-key-file={}", key.display()));
-        arguments.extend([format!("--port={}", self.ports.http), format!("--cluster-port={}", self.ports.cluster)]);
-        arguments.extend([format!("--udp-port={}", self.ports.udp), format!("--set=rtc.tcp_port={}", self.ports.tcp)]);
+        arguments.push(format!("--cluster-port={}", self.ports.cluster));
         arguments.push("--set=rtc.workers=1".into());
         // Bots publish no real video, so nodes cannot compose recordings.
         arguments.push("--roles=room,record".into());
@@ -259,7 +249,7 @@ impl Node {
         }
         command.env("LD_PRELOAD", libraries);
         command.env("RUST_BACKTRACE", "1").current_dir(&self.folder).stdin(Stdio::null());
-        self.child = Some(command.stdout(log.try_clone()?).stderr(log).spawn()?);
+        self.child = Some(Process(command.stdout(log.try_clone()?).stderr(log).spawn()?));
         self.is_stopping = false;
         Ok(())
     }
@@ -273,12 +263,12 @@ impl Node {
     /// Process id while the node is running.
     #[must_use]
     pub fn pid(&self) -> Option<u32> {
-        self.child.as_ref().map(Child::id)
+        self.child.as_ref().map(|child| child.0.id())
     }
 
     /// Exit status, once after the process has ended.
     pub fn take_exit_status(&mut self) -> Option<ExitStatus> {
-        let status = self.child.as_mut()?.try_wait().ok()??;
+        let status = self.child.as_mut()?.0.try_wait().ok()??;
         self.child = None;
         Some(status)
     }
@@ -322,11 +312,8 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        if let Some(child) = &mut self.child {
-            // The process may have ended by itself.
-            let _ = child.kill();
-            let _ = child.wait();
-        }
+        // The process has to end before its disk is unmounted.
+        self.child = None;
         if self.has_namespace {
             // Fails for a duplicate, which has no mounted disk.
             let _ = run(&["umount", &self.data_folder().display().to_string()]);
@@ -338,15 +325,6 @@ impl Ports {
     fn in_namespace(node: usize, offset: u16) -> Self {
         let (http, cluster, udp) = (HTTP_PORT + offset, CLUSTER_PORT + offset, MEDIA_PORT + offset);
         Self { ip: address(node), http, cluster, udp, tcp: udp - 1 }
-    }
-
-    fn free() -> std::io::Result<Self> {
-        // All sockets stay open until every port is known; otherwise two ports could be the same.
-        let streams = [free_tcp()?, free_tcp()?, free_tcp()?];
-        let datagrams = UdpSocket::bind("127.0.0.1:0")?;
-        let [http, cluster, tcp] =
-            [streams[0].local_addr()?.port(), streams[1].local_addr()?.port(), streams[2].local_addr()?.port()];
-        Ok(Self { ip: "127.0.0.1".into(), http, cluster, udp: datagrams.local_addr()?.port(), tcp })
     }
 }
 
@@ -370,10 +348,6 @@ fn slow_disk_library(folder: &Path) -> std::io::Result<PathBuf> {
 pub(super) fn faketime() -> Option<PathBuf> {
     let folders = ["/usr/lib/x86_64-linux-gnu", "/usr/lib/aarch64-linux-gnu", "/usr/lib"];
     folders.iter().map(|folder| Path::new(folder).join("faketime/libfaketimeMT.so.1")).find(|library| library.exists())
-}
-
-fn free_tcp() -> std::io::Result<TcpListener> {
-    TcpListener::bind("127.0.0.1:0")
 }
 
 /// String in a JSON response; empty for other values.
