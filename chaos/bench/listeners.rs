@@ -30,6 +30,8 @@ const PERIOD: Duration = Duration::from_secs(5);
 const JOINS_AT_ONCE: usize = 16;
 /// Time limit of a join.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(30);
+/// Room size at which all listeners share a room.
+const ONE_ROOM: usize = usize::MAX;
 /// Listeners in each of the small rooms.
 const SMALL_ROOM: usize = 4;
 /// A node reserves capacity for the media of each room, which these rooms do not have.
@@ -50,9 +52,9 @@ pub(crate) struct ListenersArguments {
     /// Numbers of listeners, in rising order.
     #[arg(long, value_delimiter = ',', default_value = "400,1000,2000,4000")]
     sizes: Vec<usize>,
-    /// Leaves out the largest number of listeners in rooms of four.
+    /// Measures only rooms of this size, or with 0 only one room. By default one room, and then the largest number in rooms of four.
     #[arg(long)]
-    one_room_only: bool,
+    room_size: Option<usize>,
     /// Measured joins before each size.
     #[arg(long, default_value_t = 80, value_parser = clap::value_parser!(u16).range(1..))]
     joins: u16,
@@ -93,13 +95,19 @@ pub(crate) fn run(arguments: &ListenersArguments) -> Result<(), Box<dyn Error>> 
     let mut failures = Vec::new();
     let servers =
         [("Starling", &arguments.starling), ("baseline", &arguments.baseline), ("LiveKit", &arguments.livekit)];
-    let layouts = [("", usize::MAX, sizes), (" in rooms of four", SMALL_ROOM, &[largest])];
+    let only_largest = [largest];
+    let layouts = match arguments.room_size {
+        None => vec![(ONE_ROOM, sizes), (SMALL_ROOM, &only_largest)],
+        Some(0) => vec![(ONE_ROOM, sizes)],
+        Some(room_size) => vec![(room_size, sizes)],
+    };
     for (server, binary) in servers {
         let Some(binary) = binary else { continue };
         let mut first_ms = None;
-        for (layout, room_size, sizes) in layouts.into_iter().take(if arguments.one_room_only { 1 } else { 2 }) {
+        for &(room_size, sizes) in &layouts {
+            let layout = if room_size == ONE_ROOM { String::new() } else { format!(" in rooms of {room_size}") };
             let result = measure(arguments, (binary, server == "LiveKit"), room_size, sizes, |measurement| {
-                let row = row(server, layout, measurement, *first_ms.get_or_insert(measurement.join_ms));
+                let row = row(server, &layout, measurement, *first_ms.get_or_insert(measurement.join_ms));
                 eprint!("{row}");
                 table.push_str(&row);
             });
