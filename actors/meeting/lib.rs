@@ -94,6 +94,7 @@ impl Meeting {
     /// Adds the records of another host of this room. Of two records with the same key, the later one counts.
     pub fn merge(&mut self, records: BTreeMap<String, Record>) {
         self.records.merge(records);
+        self.polls.tallies.clear();
         self.documents.restored(&self.records);
     }
 

@@ -4,6 +4,7 @@ use crate::records::Records;
 use crate::request::{Caller, MeetingError, read};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use std::collections::BTreeMap;
 
 /// Polls of one meeting.
 const POLLS_MAX: usize = 100;
@@ -91,16 +92,38 @@ struct PollView {
     results: Option<Vec<OptionResult>>,
 }
 
-#[derive(Clone, Debug, Default, Serialize)]
+#[derive(Debug, Serialize)]
 struct OptionResult {
     votes: usize,
     /// Names of the voters; empty in an anonymous poll.
     names: Vec<String>,
 }
 
-/// Notifications about changed polls.
+/// Running totals of one poll.
+#[derive(Debug, Default)]
+pub(crate) struct Tally {
+    voters: usize,
+    votes: [usize; OPTIONS_MAX],
+}
+
+impl Tally {
+    /// Adds a vote (1) or takes it back (-1).
+    fn count(&mut self, vote: &Vote, change: isize) {
+        self.voters = self.voters.saturating_add_signed(change);
+        for choice in &vote.choices {
+            let Some(votes) = self.votes.get_mut(*choice) else { continue };
+            *votes = votes.saturating_add_signed(change);
+        }
+    }
+}
+
+/// Tallies by id. A missing one is counted from the records when its poll is listed.
+type Tallies = BTreeMap<String, Tally>;
+
+/// Totals of the polls, and notifications about their changes.
 #[derive(Debug, Default)]
 pub(crate) struct Polls {
+    pub(crate) tallies: Tallies,
     is_changed: bool,
     notified_at_ms: i64,
 }
@@ -115,9 +138,9 @@ impl Polls {
         now_ms: i64,
     ) -> Result<serde_json::Value, MeetingError> {
         match method {
-            "list" => return Ok(json!({ "polls": list(records, caller) })),
+            "list" => return Ok(json!({ "polls": list(records, &mut self.tallies, caller) })),
             "create" => create(records, caller, read(body)?, now_ms)?,
-            "vote" => vote(records, caller, read(body)?, now_ms)?,
+            "vote" => vote(records, &mut self.tallies, caller, read(body)?, now_ms)?,
             "close" => {
                 let PollRequest { id } = read(body)?;
                 let poll = managed(records, caller, &id)?;
@@ -130,6 +153,7 @@ impl Polls {
                     managed(records, caller, &id)?;
                     records.remove(&poll_key(&id));
                     records.remove_prefix(&votes_key(&id));
+                    self.tallies.remove(&id);
                 }
             }
             _ => return Err(MeetingError::UnknownMethod(format!("polls/{method}"))),
@@ -147,7 +171,7 @@ impl Polls {
     pub(crate) fn take_event(&mut self, now_ms: i64) -> bool {
         let is_due = self.poll_timeout().is_some_and(|at_ms| at_ms <= now_ms);
         if is_due {
-            *self = Self { is_changed: false, notified_at_ms: now_ms };
+            (self.is_changed, self.notified_at_ms) = (false, now_ms);
         }
         is_due
     }
@@ -216,7 +240,13 @@ fn check_length(what: &'static str, text: &str, max: usize) -> Result<(), Meetin
     if text.chars().count() > max { Err(MeetingError::TooLarge { what, max }) } else { Ok(()) }
 }
 
-fn vote(records: &mut Records, caller: &Caller, request: VoteRequest, now_ms: i64) -> Result<(), MeetingError> {
+fn vote(
+    records: &mut Records,
+    tallies: &mut Tallies,
+    caller: &Caller,
+    request: VoteRequest,
+    now_ms: i64,
+) -> Result<(), MeetingError> {
     let VoteRequest { id, mut choices } = request;
     let poll = find(records, &id)?;
     if poll.is_closed {
@@ -228,41 +258,53 @@ fn vote(records: &mut Records, caller: &Caller, request: VoteRequest, now_ms: i6
         return Err(MeetingError::Body("choices do not match the options of the poll".into()));
     }
     let key = votes_key(&id) + &caller.identity;
-    if choices.is_empty() {
-        records.remove(&key);
-        return Ok(());
+    let before = records.get::<Vote>(&key);
+    let after = (!choices.is_empty()).then(|| Vote { name: caller.name.clone(), choices });
+    match &after {
+        Some(vote) => records.put(&key, vote, now_ms)?,
+        None => records.remove(&key),
     }
-    records.put(&key, &Vote { name: caller.name.clone(), choices }, now_ms)
+    if let Some(tally) = tallies.get_mut(&id) {
+        before.inspect(|vote| tally.count(vote, -1));
+        after.inspect(|vote| tally.count(vote, 1));
+    }
+    Ok(())
 }
 
 /// All polls, oldest first.
-fn list(records: &Records, caller: &Caller) -> Vec<PollView> {
+fn list(records: &Records, tallies: &mut Tallies, caller: &Caller) -> Vec<PollView> {
     let polls = records.with_prefix::<Poll>("polls/");
-    let mut views: Vec<PollView> = polls.map(|(id, poll)| view(records, caller, id, poll)).collect();
+    let mut views: Vec<PollView> = polls.map(|(id, poll)| view(records, tallies, caller, id, poll)).collect();
     views.sort_by(|a, b| (a.created_at_ms, &a.id).cmp(&(b.created_at_ms, &b.id)));
     views
 }
 
-fn view(records: &Records, caller: &Caller, id: &str, poll: Poll) -> PollView {
-    let prefix = votes_key(id);
-    let (mut own, mut voters, mut results) = (None, 0, vec![OptionResult::default(); poll.options.len()]);
-    for (identity, vote) in records.with_prefix::<Vote>(&prefix) {
-        voters += 1;
+/// The votes for each option. Only the names, which are part of the response, need the records of the votes.
+fn results(records: &Records, tally: &Tally, prefix: &str, poll: &Poll) -> Vec<OptionResult> {
+    let totals = tally.votes.iter().take(poll.options.len());
+    let mut results: Vec<_> = totals.map(|&votes| OptionResult { votes, names: Vec::new() }).collect();
+    for (identity, vote) in (!poll.is_anonymous).then(|| records.with_prefix::<Vote>(prefix)).into_iter().flatten() {
         for choice in &vote.choices {
             let Some(result) = results.get_mut(*choice) else { continue };
-            result.votes += 1;
-            if !poll.is_anonymous {
-                result.names.push(if vote.name.is_empty() { identity.to_owned() } else { vote.name.clone() });
-            }
-        }
-        if identity == caller.identity {
-            own = Some(vote.choices);
+            result.names.push(if vote.name.is_empty() { identity.to_owned() } else { vote.name.clone() });
         }
     }
+    results
+}
+
+fn view(records: &Records, tallies: &mut Tallies, caller: &Caller, id: &str, poll: Poll) -> PollView {
+    let prefix = votes_key(id);
+    let tally = tallies.entry(id.to_owned()).or_insert_with(|| {
+        let mut tally = Tally::default();
+        records.with_prefix::<Vote>(&prefix).for_each(|(_, vote)| tally.count(&vote, 1));
+        tally
+    });
+    let own = records.get::<Vote>(&format!("{prefix}{}", caller.identity)).map(|vote| vote.choices);
     let manages = caller.is_host || poll.author == caller.identity;
     // People who have not voted yet should not follow the others.
     let sees_results = poll.is_closed || manages || (own.is_some() && !poll.is_secret);
     PollView {
+        results: sees_results.then(|| results(records, tally, &prefix, &poll)),
         id: id.to_owned(),
         created_at_ms: poll.created_at_ms,
         author: if poll.author_name.is_empty() { poll.author } else { poll.author_name },
@@ -274,8 +316,7 @@ fn view(records: &Records, caller: &Caller, id: &str, poll: Poll) -> PollView {
         closed: poll.is_closed,
         manages,
         choices: own,
-        voters,
-        results: sees_results.then_some(results),
+        voters: tally.voters,
     }
 }
 
@@ -321,6 +362,28 @@ mod tests {
         assert_eq!((&poll["choices"], &poll["voters"]), (&json!([1]), &json!(1)));
         assert_eq!(poll["results"][1], json!({ "votes": 1, "names": ["BOB"] }));
         assert_eq!(list(&mut meeting, &caller("cem", false))["polls"][0]["results"], Value::Null);
+    }
+
+    #[test]
+    fn running_totals_follow_votes_merges_and_deletion() {
+        let (mut meeting, ada, bob) = (Meeting::default(), caller("ada", false), caller("bob", false));
+        let totals = |meeting: &mut Meeting| {
+            let poll = &list(meeting, &ada)["polls"][0];
+            json!([poll["voters"], poll["results"][0]["votes"], poll["results"][1]["votes"]])
+        };
+        let poll = json!({ "id": "lunch", "question": "Lunch?", "options": ["a", "b"], "multiple": true });
+        done(&mut meeting, &ada, "create", &poll);
+        let mut other_host = Meeting::restore(meeting.records().clone());
+        for (choices, expected) in [(&[0, 1][..], [1, 1, 1]), (&[1], [1, 0, 1]), (&[], [0, 0, 0]), (&[0], [1, 1, 0])] {
+            done(&mut meeting, &bob, "vote", &json!({ "id": "lunch", "choices": choices }));
+            assert_eq!(totals(&mut meeting), json!(expected));
+        }
+        done(&mut other_host, &ada, "vote", &json!({ "id": "lunch", "choices": [0] }));
+        meeting.merge(other_host.records().clone());
+        assert_eq!(totals(&mut meeting), json!([2, 2, 0]));
+        done(&mut meeting, &ada, "delete", &json!({ "id": "lunch" }));
+        done(&mut meeting, &ada, "create", &poll);
+        assert_eq!(totals(&mut meeting), json!([0, 0, 0]));
     }
 
     #[test]
