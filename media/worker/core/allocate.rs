@@ -188,14 +188,11 @@ impl WorkerCore {
                 subscriber.subscription.set_key_frame_due(now + SETTINGS_WAIT);
             }
         }
-        let is_remote = entry.publisher.is_none();
         let layer = subscriber.subscription.wants_key_frame(now);
         if std::mem::replace(&mut subscriber.congested, congested) != congested {
             self.events.push_back(MediaEvent::StreamPaused { peer, track: key, paused: congested });
         }
-        if is_remote {
-            self.update_interest(key);
-        }
+        self.subscriptions_changed(track, index);
         if let Some(layer) = layer {
             self.request_layers(now, track, 1 << u32::from(layer).min(31));
         }

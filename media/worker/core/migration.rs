@@ -45,7 +45,7 @@ impl WorkerCore {
             return None;
         };
         let bytes = rmp_serde::to_vec_named(&state).ok();
-        let paths = self.by_path.iter().filter(|(_, owner)| **owner == index).map(|(path, _)| *path).collect();
+        let paths = self.peers[index].paths.clone();
         let selected = self.peers[index].transport.selected_path();
         self.migrated_peers.add(now, id, self.peers[index].ufrags.clone(), paths, selected);
         self.detach_tracks(index);
@@ -349,7 +349,7 @@ impl WorkerCore {
                         numbering_ids.iter().find(|(of, _)| *of == ssrc).map(|(_, numbering_id)| *numbering_id);
                     self.tracks[reference.track].continue_or_restart_subscriber(index, ssrc);
                     self.queue_missed(index, reference.track, ssrc);
-                    self.subscriptions_changed(reference.track);
+                    self.subscriptions_changed(reference.track, index);
                 }
                 // A new numbering would repeat indices, so the subscription must not send at all.
                 (Err(_), _) => {

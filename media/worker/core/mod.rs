@@ -163,7 +163,15 @@ impl WorkerCore {
             last_received.is_some_and(|last_received| now.saturating_duration_since(last_received) < PATH_BINDING_TIME)
         };
         if !self.by_path.get(&path).is_some_and(|owner| *owner != index && is_in_use(*owner)) {
+            self.unbind_path(path);
             self.by_path.insert(path, index);
+            self.peers[index].paths.push(path);
+        }
+    }
+
+    fn unbind_path(&mut self, path: Path) {
+        if let Some(owner) = self.by_path.remove(&path) {
+            self.peers[owner].paths.retain(|bound| *bound != path);
         }
     }
 
@@ -172,7 +180,7 @@ impl WorkerCore {
         let over = |path: &Path| matches!(path, Path::Tcp { connection: of, .. } if *of == connection);
         let known = self.by_path.iter().find(|(path, _)| over(path)).map(|(path, index)| (*path, *index));
         let Some((path, index)) = known else { return };
-        self.by_path.remove(&path);
+        self.unbind_path(path);
         self.peers[index].transport.close_path(path);
         self.pump(now, index, arena);
     }
@@ -193,7 +201,7 @@ impl WorkerCore {
             TransportEvent::PathAuthenticated(path) => self.bind_path(now, index, path),
             TransportEvent::PathExpired(path) => {
                 if self.by_path.get(&path) == Some(&index) {
-                    self.by_path.remove(&path);
+                    self.unbind_path(path);
                 }
             }
             TransportEvent::PathChanged(path) => {

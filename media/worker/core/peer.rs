@@ -5,7 +5,7 @@ use crate::codec::{ExtensionIds, SendSection};
 use crate::command::{Preference, SenderWindow};
 use crate::downtrack::PeerSenderState;
 use crate::forward::quality::QualityMonitor;
-use crate::id::{PeerId, RoomKey, TrackKey};
+use crate::id::{Path, PeerId, RoomKey, TrackKey};
 use crate::ingress::Ingress;
 use crate::packet::EncryptRtp;
 use crate::transport::{RtpEncryptor, Transport};
@@ -75,6 +75,8 @@ pub(super) struct Peer {
     pub(super) sources: Vec<Option<(usize, usize)>>,
     /// Local ufrags by which ICE checks find this peer.
     pub(super) ufrags: Vec<Box<[u8]>>,
+    /// Paths that are bound to this peer.
+    pub(super) paths: Vec<Path>,
     pub(super) send_extensions: ExtensionIds,
     pub(super) senders: Vec<SendSection>,
     pub(super) subscriptions: Vec<SubscriptionRef>,
@@ -116,6 +118,7 @@ impl Peer {
             reliable: None,
             sources: Vec::new(),
             ufrags,
+            paths: Vec::new(),
             send_extensions: ExtensionIds::default(),
             senders: Vec::new(),
             subscriptions: Vec::new(),

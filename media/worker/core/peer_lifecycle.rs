@@ -48,6 +48,7 @@ impl WorkerCore {
             self.peer_senders.resize_with(index + 1, || None);
         }
         self.by_id.insert(id, index);
+        self.by_room.insert((self.peers[index].room, index));
         for ufrag in ufrags {
             self.by_ufrag.insert(ufrag, index);
         }
@@ -103,7 +104,10 @@ impl WorkerCore {
         for ufrag in &peer.ufrags {
             self.by_ufrag.remove(ufrag);
         }
-        self.by_path.retain(|_, owner| *owner != index);
+        for path in &peer.paths {
+            self.by_path.remove(path);
+        }
+        self.by_room.remove(&(peer.room, index));
         self.forwarding.remove_peer(index);
         self.pacing.remove_peer(index);
         if let Some(peer_sender) = self.peer_senders.get_mut(index) {

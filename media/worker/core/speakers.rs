@@ -6,12 +6,17 @@ use super::state::WorkerCore;
 use crate::command::MediaEvent;
 use crate::forward::speaker::{SpeakerMeter, Speech};
 use crate::id::{RoomKey, TrackKey};
+use std::collections::BTreeSet;
 use std::time::Instant;
 
 /// Milliseconds of audio assumed per packet: libwebrtc's default frame.
 const AUDIO_PACKET_MS: u32 = 20;
 /// Audio tracks metered in one room; further ones never count as speaking.
 const METERS_MAX: usize = 1024;
+
+fn has_peers(by_room: &BTreeSet<(RoomKey, usize)>, room: RoomKey) -> bool {
+    by_room.range((room, 0)..=(room, usize::MAX)).next().is_some()
+}
 
 impl WorkerCore {
     /// Records the audio level of one packet.
@@ -49,8 +54,7 @@ impl WorkerCore {
         for track in speaking {
             self.record_speech(now, track);
         }
-        let (rooms, peers) = (&mut self.rooms, &self.peers);
-        rooms.retain(|room, audio| !audio.is_idle() || peers.iter().any(|(_, peer)| peer.room == *room));
+        self.rooms.retain(|room, audio| !audio.is_idle() || has_peers(&self.by_room, *room));
         self.rooms.values().map(|audio| audio.reporter.due()).min()
     }
 
@@ -80,7 +84,7 @@ impl WorkerCore {
 
     /// Removes a room's audio levels if its last peer has left.
     pub(super) fn remove_room_if_empty(&mut self, room: RoomKey) {
-        if self.peers.iter().any(|(_, peer)| peer.room == room) {
+        if has_peers(&self.by_room, room) {
             return;
         }
         match self.cascade.home_worker_of(room) {

@@ -15,7 +15,7 @@ use crate::command::{FeedbackCounts, MediaEvent, PeerEnd};
 use crate::id::{Path, PeerId, RoomKey, TrackKey};
 use bytes::{Bytes, BytesMut};
 use slab::Slab;
-use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
 /// Time for which a busy worker may delay the timers of peers, also those of NACKs and key frame requests.
@@ -80,6 +80,8 @@ pub(crate) struct WorkerCore {
     pub(super) by_id: HashMap<PeerId, usize>,
     pub(super) by_ufrag: HashMap<Box<[u8]>, usize>,
     pub(super) by_path: HashMap<Path, usize>,
+    /// Room and index of each peer.
+    pub(super) by_room: BTreeSet<(RoomKey, usize)>,
     pub(super) tracks: Slab<Track>,
     pub(super) track_by_key: HashMap<TrackKey, usize>,
     pub(super) rooms: BTreeMap<RoomKey, RoomAudio>,
@@ -120,6 +122,7 @@ impl WorkerCore {
             by_id: HashMap::new(),
             by_ufrag: HashMap::new(),
             by_path: HashMap::new(),
+            by_room: BTreeSet::new(),
             tracks: Slab::new(),
             track_by_key: HashMap::new(),
             rooms: BTreeMap::new(),

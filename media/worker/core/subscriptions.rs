@@ -96,7 +96,7 @@ impl WorkerCore {
             subscription.pause();
         }
         entry.add_subscriber(Subscriber::new(index, codec, preference, subscription));
-        self.subscriptions_changed(track);
+        self.subscriptions_changed(track, index);
         self.peers[index].subscriptions.push(SubscriptionRef { track, ssrc: section.ssrc, rtx_ssrc: section.rtx_ssrc });
     }
 
@@ -107,7 +107,7 @@ impl WorkerCore {
         {
             entry.subscribers.remove(place);
         }
-        self.subscriptions_changed(track);
+        self.subscriptions_changed(track, peer);
         self.remove_track_if_unused(track);
     }
 

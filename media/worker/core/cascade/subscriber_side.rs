@@ -2,7 +2,7 @@
 
 use super::super::room_audio::RoomAudio;
 use super::super::state::WorkerCore;
-use super::super::track::{Source, Track};
+use super::super::track::{Source, Subscriber, Track};
 use super::message::{ResumePoint, SourceInfo, TrackInfo};
 use super::packet_ring::RingPacket;
 use crate::codec::{Codec, Kind};
@@ -18,18 +18,19 @@ const PACKETS_PER_BATCH: usize = 64;
 /// Missing packets whose request waits; further ones wait for the next NACK.
 const RESENDS_MAX: usize = 1_024;
 
+/// Returns the layers (bits) that these subscribers need.
+fn layers_of(subscribers: &[Subscriber]) -> u8 {
+    let bit = |layer: u8| 1_u8.checked_shl(layer.into()).unwrap_or(0);
+    subscribers.iter().fold(0, |sum, Subscriber { subscription, .. }| {
+        let target = subscription.target().map_or(0, |target| bit(target.layer));
+        sum | target | subscription.newest_source().map_or(0, |(layer, _)| bit(layer))
+    })
+}
+
 impl Track {
     /// Returns the layers (bits) that subscribers here need from a publisher at another worker.
     pub(super) fn layers_needed(&self) -> Option<u8> {
-        if self.publisher.is_some() || self.subscribers.is_empty() {
-            return None;
-        }
-        let bit = |layer: u8| 1_u8.checked_shl(layer.into()).unwrap_or(0);
-        let layers = self.subscribers.iter().map(|subscriber| {
-            let target = subscriber.subscription.target().map_or(0, |target| bit(target.layer));
-            target | subscriber.subscription.newest_source().map_or(0, |(layer, _)| bit(layer))
-        });
-        Some(layers.fold(0, |sum, layers| sum | layers))
+        (self.publisher.is_none() && !self.subscribers.is_empty()).then(|| layers_of(&self.subscribers))
     }
 
     /// Returns the last packets that subscriptions were sent: for each numbering, the lowest sequence number.
@@ -80,11 +81,17 @@ impl WorkerCore {
         }
     }
 
-    /// Schedules the update after a change of the track's subscribers, unless the publisher is here.
-    pub(in super::super) fn subscriptions_changed(&mut self, track: usize) {
-        if let Some(entry) = self.tracks.get(track).filter(|entry| entry.publisher.is_none()) {
-            let key = entry.key;
-            self.update_interest(key);
+    /// Schedules the update after a change of one peer's subscriptions, if they need more than was requested or were the last
+    /// ones. An update reads all subscribers, so layers that are not needed any more wait for the next [`TrackInfo`].
+    pub(in super::super) fn subscriptions_changed(&mut self, track: usize, peer: usize) {
+        let Some(entry) = self.tracks.get_mut(track).filter(|entry| entry.publisher.is_none()) else { return };
+        let needed = layers_of(entry.subscribers_of(peer));
+        for (worker, other) in self.cascade.others() {
+            let may_publish = entry.publisher_worker.is_none_or(|publisher_worker| publisher_worker == worker);
+            let is_more = other.our_interests.get(&entry.key).is_none_or(|layers| may_publish && needed & !layers != 0);
+            if is_more || entry.subscribers.is_empty() {
+                other.interests.insert(entry.key);
+            }
         }
     }
 

@@ -105,6 +105,15 @@ fn subscribers_at_both_workers_receive_the_best_layer() {
 }
 
 #[test]
+fn allocation_that_needs_no_new_layer_reads_no_other_subscriber() {
+    let mut world = meeting(70, 3, &[1, 1]);
+    let (now, core) = (world.now, &mut world.nodes[1].core);
+    assert!(!core.has_worker_messages());
+    core.allocate(now, 0);
+    assert!(!core.has_worker_messages(), "an update of the interest would read all subscribers");
+}
+
+#[test]
 fn only_requested_layers_are_sent_to_another_worker() {
     let mut world = meeting(71, 2, &[1]);
     world.prefer(1, 11, 0, true);

@@ -462,6 +462,7 @@ impl World {
         let core = &self.nodes[node].core;
         assert!(core.peers.is_empty() && core.tracks.is_empty() && core.rooms.is_empty());
         assert!(core.by_id.is_empty() && core.by_ufrag.is_empty() && core.by_path.is_empty());
+        assert!(core.by_room.is_empty());
         assert!(core.track_by_key.is_empty() && core.peer_senders.iter().all(Option::is_none));
     }
 }
