@@ -262,7 +262,7 @@ impl<'a> SignalSession<'a> {
     }
 
     async fn send(&mut self, message: Message) -> Result<(), End> {
-        match timeout(SEND_TIMEOUT, self.socket.send(message)).await {
+        match timeout(SEND_TIMEOUT, super::socket::send(&mut self.socket, message)).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(_)) => Err(End::Disconnected),
             Err(_) => Err(End::NotReading),

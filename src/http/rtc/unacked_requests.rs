@@ -1,6 +1,7 @@
 //! Requests that the client sent and the host may not have handled. They are sent again where the session continues.
 //! Pure.
 
+use prost::Message;
 use starling_protocol::livekit::SignalRequest;
 use std::collections::VecDeque;
 
@@ -9,11 +10,12 @@ const REQUESTS_MAX: usize = 64;
 /// Largest total size of the stored requests' frames, bytes; the oldest request is removed first.
 const REQUESTS_BYTES_MAX: usize = 256 * 1024;
 
-/// Number of a session's requests, and the latest ones with the size of their frames.
+/// Number of a session's requests, and the latest ones with the size of their frames. They are stored as protobuf, because
+/// a decoded ping is as large as the largest kind of request.
 #[derive(Debug, Default)]
 pub(super) struct UnackedRequests {
     count: u64,
-    recent: VecDeque<(SignalRequest, usize)>,
+    recent: VecDeque<(Vec<u8>, usize)>,
     bytes: usize,
 }
 
@@ -21,7 +23,7 @@ impl UnackedRequests {
     pub(super) fn push(&mut self, request: &SignalRequest, bytes: usize) {
         self.count += 1;
         self.bytes += bytes;
-        self.recent.push_back((request.clone(), bytes));
+        self.recent.push_back((request.encode_to_vec(), bytes));
         while self.recent.len() > REQUESTS_MAX || self.bytes > REQUESTS_BYTES_MAX {
             let Some((_, bytes)) = self.recent.pop_front() else { return };
             self.bytes -= bytes;
@@ -32,7 +34,11 @@ impl UnackedRequests {
     pub(super) fn after(&self, handled: u64) -> Option<Vec<(SignalRequest, usize)>> {
         let missing = usize::try_from(self.count.checked_sub(handled)?).ok()?;
         let begin = self.recent.len().checked_sub(missing)?;
-        Some(self.recent.iter().skip(begin).cloned().collect())
+        self.recent
+            .iter()
+            .skip(begin)
+            .map(|(request, bytes)| Some((Message::decode(&request[..]).ok()?, *bytes)))
+            .collect()
     }
 }
 
