@@ -71,6 +71,8 @@ pub(crate) struct ListenersArguments {
 struct Measurement {
     listeners: usize,
     join_ms: f64,
+    /// Change of `join_ms` if only the idle CPU before the joins, or only that after them, were subtracted.
+    error_ms: f64,
     /// Joins per second that the server has reached.
     pace: f64,
     memory_mb: f64,
@@ -117,7 +119,7 @@ pub(crate) fn run(arguments: &ListenersArguments) -> Result<(), Box<dyn Error>> 
     let (failures, machine, load) = (failures.concat(), process_usage::machine(), process_usage::load_average());
     write!(
         table,
-        "\n{failures}The last {joins} joins before each size, without idle CPU. {machine}; load average {load}."
+        "\n{failures}The last {joins} joins before each size, without idle CPU, whose variation gives the ±. {machine}; load average {load}."
     )?;
     println!("{table}");
     if let Some(path) = &arguments.output {
@@ -128,9 +130,9 @@ pub(crate) fn run(arguments: &ListenersArguments) -> Result<(), Box<dyn Error>> 
 }
 
 fn row(server: &str, layout: &str, measurement: Measurement, first_ms: f64) -> String {
-    let Measurement { listeners, join_ms, pace, memory_mb, listener_kb, idle_cores } = measurement;
+    let Measurement { listeners, join_ms, error_ms, pace, memory_mb, listener_kb, idle_cores } = measurement;
     format!(
-        "| {server} | {listeners}{layout} | {join_ms:.1} ms | {:.1} × | {pace:.0} | {memory_mb:.0} MB | {listener_kb:.0} kB | {:.1} % |\n",
+        "| {server} | {listeners}{layout} | {join_ms:.1} ± {error_ms:.1} ms | {:.1} × | {pace:.0} | {memory_mb:.0} MB | {listener_kb:.0} kB | {:.1} % |\n",
         join_ms / first_ms,
         idle_cores * 100.0
     )
@@ -184,25 +186,34 @@ impl Listeners {
     async fn measure(&mut self, size: usize, joins: usize, pause: Duration) -> Result<Measurement, Failure> {
         self.grow(size - joins, Duration::ZERO).await?;
         sleep(SETTLE).await;
+        let idle_before = self.idle_cores().await;
         let (start, before, first) = (Instant::now(), usage(self.pid), self.tasks.len());
         self.grow(size, pause).await?;
         let (joins, took) = ((size - first) as f64, start.elapsed());
         sleep_until(start + PERIOD.mul_f64((took + SETTLE).div_duration_f64(PERIOD).ceil())).await;
         let (window, joined) = (start.elapsed(), usage(self.pid));
-        sleep(PERIOD).await;
-        let (idle_time, idle) = (start.elapsed() - window, usage(self.pid));
+        let (idle_after, idle) = (self.idle_cores().await, usage(self.pid));
         self.check().await?;
-        let idle_cores = (idle.cpu_ns as f64 - joined.cpu_ns as f64) / idle_time.as_nanos() as f64;
+        let idle_before = idle_before + idle_after * joins / size as f64;
+        let idle_cores = idle_before.midpoint(idle_after);
         // On average, half of the new listeners were missing while the others joined.
         let idle_ns = idle_cores * (window.as_nanos() as f64 - took.as_nanos() as f64 * joins / 2.0 / size as f64);
         Ok(Measurement {
             listeners: size,
             join_ms: (joined.cpu_ns as f64 - before.cpu_ns as f64 - idle_ns) / joins / 1e6,
+            error_ms: (idle_after - idle_cores).abs() * window.as_secs_f64() * 1e3 / joins,
             pace: joins / took.as_secs_f64(),
             memory_mb: idle.rss_kb as f64 / 1_000.0,
             listener_kb: idle.rss_kb.saturating_sub(self.empty_kb) as f64 / size as f64,
             idle_cores,
         })
+    }
+
+    /// CPU time per second over one [`PERIOD`].
+    async fn idle_cores(&self) -> f64 {
+        let (start, before) = (Instant::now(), usage(self.pid));
+        sleep(PERIOD).await;
+        (usage(self.pid).cpu_ns as f64 - before.cpu_ns as f64) / start.elapsed().as_nanos() as f64
     }
 
     /// Adds listeners until there are `size`, and waits until they are connected.
