@@ -10,11 +10,10 @@ SEQUENCES ?= 2000
 
 UI_SOURCES := $(shell find admin-ui -type f -not -path '*/node_modules/*' -not -path '*/dist/*' 2>/dev/null)
 
-.PHONY: run package cluster test test-all bench failover quality conformance gallery chaos fmt lint ui fuzz
+.PHONY: run package cluster test test-all bench failover quality conformance gallery chaos fmt lint node aws-lc ui fuzz
 
 ## runs a development node with its web pages: make run ARGS="--port 8880"
-run: ui
-	$(CARGO) build --release --bin starling
+run: node
 	exec target/release/starling --dev $(ARGS)
 
 ## builds a Debian package in target/. The version of libc that it requires reads packed relocations, which make the binary smaller.
@@ -23,8 +22,7 @@ package: ui
 	deploy/debian/build target/dist/starling target
 
 ## runs three nodes on loopback as a cluster; Ctrl-C stops all: make cluster ARGS="--nodes 5"
-cluster: ui
-	$(CARGO) build --release --bin starling
+cluster: node
 	exec tests/cluster/three $(ARGS)
 
 ## runs all deterministic tests and a short story of each feature; the last line has the totals
@@ -89,6 +87,14 @@ fmt:
 
 lint:
 	tests/run lint
+
+## builds target/release/starling. The binary needs the pages, so its largest library is compiled while npm downloads.
+node:
+	@$(MAKE) --no-print-directory -j2 ui aws-lc
+	$(CARGO) build --release --bin starling
+
+aws-lc:
+	MAKEFLAGS= $(CARGO) build --release -p aws-lc-sys
 
 ## builds the web pages, which the binary embeds
 ui: admin-ui/node_modules/.built
