@@ -70,7 +70,6 @@ conformance: $(if $(STARLING_BINARY),,ui)
 
 ## simulates 10,000 clusters, then injects faults into real nodes; results in target/chaos/report.html: make chaos MINUTES=30
 chaos: $(if $(STARLING_BINARY),,ui)
-	@# A build of its own: in a common one, the nodes would get the simulation's features.
 	$(CARGO) run --release -p starling-sim -- --seeds 10000
 	$(CARGO) build --release -p starling-chaos $(if $(STARLING_BINARY),,-p starling)
 	target/release/starling-chaos run --scenario mixed,deaths,frozen,parted,wishes,crowds --nodes 5 --rooms 8 \

@@ -12,7 +12,7 @@ pub mod identity;
 pub mod key;
 pub mod limits;
 pub mod link;
-pub mod member;
+
 pub mod membership;
 pub mod messaging;
 mod metrics;
@@ -21,11 +21,10 @@ pub mod node_metadata;
 pub mod roster;
 pub mod seeds;
 mod single_node;
-pub mod view;
 
 pub use node::{Cluster, JoinError};
 pub use single_node::SingleNode;
-pub use view::View;
+pub use starling_cluster_types::{View, member, view};
 
 /// Hexadecimal text, for comparing encoded messages with those of released versions.
 #[cfg(test)]

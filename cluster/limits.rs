@@ -1,17 +1,14 @@
 //! Limits, timeouts and intervals of this crate, each with its unit, its reason, and the effect of exceeding it.
 
+pub use starling_cluster_types::{BODY_BYTES_MAX, WINDOW_BYTES};
 use std::time::Duration;
 
 /// A link without received data for this long makes its member suspect: new rooms are placed elsewhere.
 pub const LINK_SILENCE: Duration = Duration::from_millis(1_500);
-/// Largest body of a message to another node, bytes; the sender of a larger one gets an error.
-pub const BODY_BYTES_MAX: usize = 8 * 1024 * 1024;
 /// Bodies above this size are sent in parts, so that small messages can pass between the parts, bytes.
 pub const PART_BYTES: usize = 256 * 1024;
 /// Unacknowledged messages to one node; further messages are refused to their sender.
 pub const WINDOW_MESSAGES: usize = 1_024;
-/// Unacknowledged bytes to one node; further messages are refused to their sender. More than one largest body fits.
-pub const WINDOW_BYTES: usize = 16 * 1024 * 1024;
 /// Largest difference between the clocks of two nodes, milliseconds. Nodes further apart refuse each other, because
 /// tokens and boot ids compare wall clocks.
 pub const CLOCK_SKEW_MS_MAX: u64 = 30_000;

@@ -4,6 +4,7 @@ use crate::member::{MemberId, NodeId, Role};
 use crate::view::View;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
+pub use starling_cluster_types::Urgency;
 use std::collections::BTreeSet;
 use std::future::Future;
 use std::pin::Pin;
@@ -15,15 +16,6 @@ use tokio::sync::{oneshot, watch};
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(transparent)]
 pub struct Topic(pub u16);
-
-/// Treatment of a message when the window of its receiver is full.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Urgency {
-    /// The message may be dropped, because a later one repeats or replaces it. Refused once the window is half full.
-    Droppable,
-    /// The message must arrive, or its sender must get an error.
-    Needed,
-}
 
 /// Reasons why a message was not sent.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

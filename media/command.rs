@@ -1,15 +1,15 @@
 //! Messages between the control plane and the media workers: `MediaCommand` to a worker, `MediaEvent` from it.
 
-mod credit;
 mod event;
 mod snapshot;
 
-pub use credit::Credit;
-pub(crate) use credit::SenderWindow;
-pub use event::{MediaEvent, PeerEnd, Quality, SpeakerLevel};
+pub use event::{MediaEvent, PeerEnd};
 pub use snapshot::{
     FeedbackCounts, KindCounts, LayerSnapshot, PeerSnapshot, SubscriptionSnapshot, WorkerLoad, WorkerSnapshot,
 };
+pub use starling_media_types::credit::Credit;
+pub(crate) use starling_media_types::credit::SenderWindow;
+pub use starling_media_types::measurement::{Quality, SpeakerLevel};
 
 use crate::codec::{Channel, Channels, ExtensionIds, IceCredentials, ReceiveSection, RemoteTransport, SendSection};
 use crate::id::{ConnectionId, PeerId, RoomKey, TrackKey};

@@ -12,15 +12,17 @@
 //! Everything except `worker` is pure: the time is a parameter, and output is returned. Within `worker`, so is `core`.
 
 pub mod bwe;
-pub mod codec;
+
 pub mod command;
 pub mod downtrack;
 pub mod forward;
-pub mod id;
+
 pub mod ingress;
 pub mod packet;
 mod prefetch;
-pub mod reservation;
+
 pub mod sdp;
 pub mod transport;
 pub mod worker;
+
+pub use starling_media_types::{codec, id, reservation};

@@ -4,6 +4,7 @@
 use crate::json;
 use crate::limits::SIGNAL_FRAME_BYTES_MAX;
 use crate::livekit::{SignalRequest, SignalResponse};
+use crate::response::EncodedResponse;
 use prost::Message;
 use serde::{Deserialize, Serialize};
 
@@ -21,7 +22,7 @@ pub enum Encoding {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Frame {
     /// A binary message.
-    Binary(Vec<u8>),
+    Binary(prost::bytes::Bytes),
     /// A text message.
     Text(String),
 }
@@ -66,10 +67,10 @@ pub fn decode_text(text: &str) -> Result<SignalRequest, FrameError> {
 /// # Errors
 /// [`FrameError::TooLong`] when the frame would exceed the limit of clients, [`FrameError::Json`] when the response has
 /// no JSON form.
-pub fn encode(response: &SignalResponse, encoding: Encoding) -> Result<Frame, FrameError> {
+pub fn encode(response: &EncodedResponse, encoding: Encoding) -> Result<Frame, FrameError> {
     let frame = match encoding {
-        Encoding::Binary => Frame::Binary(response.encode_to_vec()),
-        Encoding::Text => Frame::Text(json::to_string(response)?),
+        Encoding::Binary => Frame::Binary(response.0.clone()),
+        Encoding::Text => Frame::Text(json::to_string(&SignalResponse::decode(&response.0[..])?)?),
     };
     check_length(match &frame {
         Frame::Binary(bytes) => bytes.len(),
@@ -113,8 +114,8 @@ mod tests {
     #[test]
     fn responses_use_the_encoding_of_the_client() {
         let pong = Pong { last_ping_timestamp: 7, timestamp: 9 };
-        let response = SignalResponse { message: Some(signal_response::Message::PongResp(pong)) };
-        assert_eq!(encode(&response, Encoding::Binary).expect("frame"), Frame::Binary(response.encode_to_vec()));
+        let response = EncodedResponse::from(signal_response::Message::PongResp(pong));
+        assert_eq!(encode(&response, Encoding::Binary).expect("frame"), Frame::Binary(response.0.clone()));
         let text = r#"{"pongResp":{"lastPingTimestamp":"7","timestamp":"9"}}"#;
         assert_eq!(encode(&response, Encoding::Text).expect("frame"), Frame::Text(text.into()));
     }

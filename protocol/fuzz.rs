@@ -3,7 +3,6 @@
 use crate::frame::{Encoding, decode_binary, decode_text, encode};
 use crate::join::JoinParameters;
 use crate::keys::KeyRing;
-use crate::livekit::SignalResponse;
 use crate::partial_message::PartialMessage;
 use crate::token;
 use std::collections::BTreeMap;
@@ -20,9 +19,7 @@ pub fn frames(data: &[u8]) {
     if let Ok(text) = std::str::from_utf8(data) {
         drop(decode_text(text));
     }
-    if let Ok(response) = <SignalResponse as prost::Message>::decode(data) {
-        drop(encode(&response, Encoding::Text));
-    }
+    drop(encode(&crate::response::EncodedResponse(data.to_vec().into()), Encoding::Text));
 }
 
 /// Parses `join_request` and the query of `/rtc`.

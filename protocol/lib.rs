@@ -9,6 +9,7 @@ pub mod json;
 pub mod keys;
 pub mod limits;
 pub mod partial_message;
+pub mod response;
 pub mod text_file;
 pub mod token;
 

@@ -6,7 +6,7 @@ use crate::http::HttpState;
 use metrics_exporter_prometheus::PrometheusHandle;
 use serde_json::{Value, json};
 use starling_node::{ClusterCensus, ParticipantKey, Rooms};
-use starling_rooms::{EventFacts, EventKind};
+use starling_runtime::journal::{EventFacts, EventKind};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;

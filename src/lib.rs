@@ -26,6 +26,7 @@ pub mod rooms;
 mod start_check;
 pub mod telemetry;
 mod turn;
+mod turn_credentials;
 mod turn_port;
 mod watchdog;
 mod webhook;

@@ -4,7 +4,7 @@ use starling_cluster::View;
 use starling_cluster::member::{BootId, MemberState};
 use starling_node::Rooms;
 use starling_protocol::id::NodeId;
-use starling_rooms::{EventFacts, EventKind};
+use starling_runtime::journal::{EventFacts, EventKind};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;

@@ -191,7 +191,7 @@ impl Node {
             turn.serve_datagrams(turn_requests, media.plane.clone());
             let https = http_servers.https_addresses.first().map(|https| (https.port(), media.plane.common_udp_port()));
             let urls = turn_port.urls(&metadata.media).into_iter().chain(urls_by_name(&config, certificates, https));
-            rooms_config.rooms.turn_servers.extend(urls.map(|url| turn.for_clients(url)));
+            rooms_config.rooms.ice_servers.extend(urls.map(|url| Arc::new(turn.for_clients(url)) as _));
             turn_tasks = turn_port.serve(&turn.server);
         }
         let rooms = Rooms::start(rooms_config, media.plane.clone(), media.events, connection).await?;

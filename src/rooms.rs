@@ -1,8 +1,14 @@
 //! Interface between HTTP and the rooms, so that HTTP can be tested without rooms; and the configuration of the rooms.
 
-use crate::config::{self, Config, ConfigError};
+use crate::config;
+use crate::config::{Config, ConfigError};
+use crate::turn_credentials::{TurnCredentials, TurnServer};
 use starling_agents::Agents;
 use starling_cluster::member::NodeMetadata;
+use starling_core::{
+    IceServer, Join, JoinError, Limits, MediaSettings, NodeIdentity, RecordingControl, RoomRules, RoomSettings,
+    RoomsConfig, RoomsSnapshot, TokenSigner,
+};
 use starling_egress::{CaptureLimits, EgressConfig, EgressError, EgressFilter, RecordingWork, Retention};
 use starling_media::codec::PlayoutDelay;
 use starling_media::worker::Relocation;
@@ -12,12 +18,11 @@ use starling_node::{
 };
 use starling_protocol::keys::KeyRing;
 use starling_protocol::livekit as lk;
+use starling_protocol::response::EncodedResponse;
 use starling_protocol::token::{Claims, sign};
-use starling_rooms::{
-    EventFacts, EventKind, Join, JoinError, Limits, MediaSettings, NodeIdentity, RecordingControl, RelocateError,
-    Revocation, RoomSettings, RoomsConfig, RoomsSnapshot, Session, SessionError, SessionInput, SessionOutput,
-    Successor, TokenSigner, TooManyLinks, TurnCredentials, TurnServer,
-};
+use starling_revocation::{Revocation, TooManyLinks};
+use starling_rooms::{RelocateError, Session, SessionError, SessionInput, SessionOutput, Successor};
+use starling_runtime::journal::{EventFacts, EventKind};
 use starling_runtime::live_setting::LiveSetting;
 use starling_storage::{
     ChatFile, FileBody, FileError, NewFile, ObjectPart, Report, StorageConfig, StorageLocation, UploadLimits,
@@ -54,7 +59,7 @@ impl RequestSink for SessionInput {
 #[derive(Debug)]
 pub struct AcceptedSession {
     /// First response to the client.
-    pub first: Box<lk::SignalResponse>,
+    pub first: EncodedResponse,
     /// Receives the requests of the client.
     pub requests: Box<dyn RequestSink>,
     /// Responses to the client.
@@ -239,7 +244,7 @@ impl RoomBackend for Rooms {
     }
 
     fn revoke_tokens(&self, tokens: Revocation) -> BoxFuture<'_, ()> {
-        Box::pin(self.actors().revoke(vec![tokens]))
+        Box::pin(self.revocations().revoke(vec![tokens]))
     }
 
     fn complete_rooms(&self) -> BoxFuture<'_, Result<RoomsSnapshot, Unavailable>> {
@@ -307,15 +312,15 @@ impl RoomBackend for Rooms {
     }
 
     fn is_link_withdrawn(&self, room: &str, link: &str, created_at: i64) -> bool {
-        self.context().revocations.withdraws(room, link, created_at)
+        self.revocations().withdraws(room, link, created_at)
     }
 
     fn links_withdrawn_until(&self, room: &str) -> i64 {
-        self.context().revocations.links_until(room)
+        self.revocations().links_until(room)
     }
 
     fn withdraw_links(&self, links: Revocation) -> BoxFuture<'_, Result<(), TooManyLinks>> {
-        Box::pin(Self::withdraw_links(self, links))
+        Box::pin(self.revocations().withdraw(links))
     }
 
     fn store_withdrawn_links(&self) -> BoxFuture<'_, Result<(), Unavailable>> {
@@ -397,17 +402,21 @@ pub fn rooms_config(
     let codecs = config.room.enabled_codecs.iter().filter_map(|spec| spec.codec().transpose());
     let limit = |value: u32| usize::try_from(value).unwrap_or(usize::MAX);
     let mut rooms = RoomsConfig::new(Arc::new(KeyRingSigner(keys)));
-    rooms.room = RoomSettings {
+    let presets =
+        config.room.room_configurations.iter().map(|(name, json)| (name.clone(), RoomSettings::from_json(json)));
+    rooms.room = RoomRules {
         auto_create: config.room.auto_create,
-        empty_timeout_s: config.room.empty_timeout,
-        departure_timeout_s: config.room.departure_timeout,
-        max_participants: config.room.max_participants,
         enable_remote_unmute: config.room.enable_remote_unmute,
         enable_data_tracks: config.enable_data_tracks,
         full_room_in_webhooks: config.room.enable_full_room_in_webhooks,
-        media: MediaSettings { sync_streams: config.room.sync_streams, playout_delay: playout_delay(&config.room) },
-        presets: config.room.room_configurations.clone(),
-        ..RoomSettings::default()
+        defaults: RoomSettings {
+            empty_timeout_s: config.room.empty_timeout,
+            departure_timeout_s: config.room.departure_timeout,
+            max_participants: config.room.max_participants,
+            media: MediaSettings { sync_streams: config.room.sync_streams, playout_delay: playout_delay(&config.room) },
+            ..RoomSettings::default()
+        },
+        presets: presets.collect(),
     };
     rooms.limits.change(|limits| set_limits(limits, &config.limit));
     rooms.codecs = codecs.collect::<Result<_, _>>()?;
@@ -421,7 +430,7 @@ pub fn rooms_config(
         peers => limit(peers),
     };
     rooms.ice_servers = ice_servers(&config.rtc.stun_servers);
-    rooms.turn_servers = config.rtc.turn_servers.iter().map(turn_server).collect();
+    rooms.ice_servers.extend(config.rtc.turn_servers.iter().map(|server| Arc::new(turn_server(server)) as _));
     rooms.webhook_urls.set(webhook_urls(config));
     rooms.node = NodeIdentity {
         node_id: metadata.member.node_id.to_string(),
@@ -483,10 +492,10 @@ fn turn_server(server: &config::TurnServer) -> TurnServer {
     TurnServer { url: format!("{scheme}:{host}:{port}?transport={transport}"), credentials }
 }
 
-fn ice_servers(stun_servers: &[String]) -> Vec<lk::IceServer> {
+fn ice_servers(stun_servers: &[String]) -> Vec<Arc<dyn IceServer>> {
     if stun_servers.is_empty() {
         return Vec::new();
     }
     let urls = stun_servers.iter().map(|server| format!("stun:{server}")).collect();
-    vec![lk::IceServer { urls, ..lk::IceServer::default() }]
+    vec![Arc::new(lk::IceServer { urls, ..lk::IceServer::default() })]
 }

@@ -1,7 +1,8 @@
 //! Checks of a configuration on this machine: files, addresses and network interfaces. The start and `starling config
 //! check` use them, so that the command finds whatever would stop the start before its ports are opened.
 
-use crate::cluster::{self, resolve_advertise};
+use crate::cluster;
+use crate::cluster::resolve_advertise;
 use crate::config::{Config, Filter, Warning};
 use crate::http_servers::ListenError;
 use crate::local_address::machine_addresses;
@@ -12,6 +13,7 @@ use crate::webhook::is_https;
 use rustix::fs::{Access, access};
 use starling_cluster::identity::{Identity, IdentityError};
 use starling_cluster::member::Role;
+use starling_core::{RoomSettings, check_auto_egress};
 use starling_storage::Store;
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
@@ -77,8 +79,7 @@ pub fn start_warnings(config: &Config) -> Vec<Warning> {
     warnings.extend(config.meetings.openid_problems().into_iter().map(|(setting, text)| warning(setting, text)));
     warnings.extend(turn_warning(config));
     for (name, preset) in &config.room.room_configurations {
-        let egress = starling_rooms::preset(preset).and_then(|preset| preset.egress);
-        let error = egress.and_then(|egress| starling_rooms::check_auto_egress(&egress).err());
+        let error = check_auto_egress(&RoomSettings::from_json(preset).egress).err();
         let setting = format!("room.room_configurations.{name}.egress");
         warnings.extend(error.map(|error| warning(&setting, format!("a recording will not start, because {error}"))));
     }

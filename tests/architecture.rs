@@ -43,83 +43,33 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it.
-const CRATES: [(&str, &[&str]); 15] = [
-    ("protocol", &[]),
-    ("cluster", &["starling-protocol"]),
-    ("media", &[]),
-    ("media/recording", &[]),
-    ("media/turn", &[]),
-    ("actors/runtime", &["starling-protocol", "starling-cluster", "starling-media"]),
-    ("actors/placement", &["starling-cluster"]),
-    ("actors/storage", &["starling-cluster", "starling-runtime", "starling-placement"]),
-    ("actors/meeting", &["starling-protocol", "starling-runtime"]),
-    (
-        "actors/rooms",
-        &[
-            "starling-meeting",
-            "starling-protocol",
-            "starling-cluster",
-            "starling-media",
-            "starling-recording",
-            "starling-runtime",
-            "starling-placement",
-            "starling-storage",
-        ],
-    ),
-    (
-        "actors/egress",
-        &[
-            "starling-protocol",
-            "starling-cluster",
-            "starling-media",
-            "starling-recording",
-            "starling-runtime",
-            "starling-placement",
-            "starling-storage",
-            "starling-rooms",
-        ],
-    ),
-    (
-        "actors/agents",
-        &["starling-protocol", "starling-cluster", "starling-media", "starling-runtime", "starling-rooms"],
-    ),
-    ("actors/certificates", &["starling-protocol", "starling-cluster", "starling-runtime"]),
+const CRATES: [(&str, &str); 21] = [
+    ("protocol", ""),
+    ("cluster/types", "protocol"),
+    ("cluster", "cluster-types protocol"),
+    ("media/types", ""),
+    ("media", "media-types"),
+    ("media/recording", ""),
+    ("media/turn", ""),
+    ("actors/types", "cluster-types media-types protocol"),
+    ("actors/placement", "cluster-types"),
+    ("actors/meeting", "actor-types protocol"),
+    ("actors/core", "actor-types cluster-types media-types meeting placement protocol recording"),
+    ("actors/runtime", "actor-types cluster protocol"),
+    ("actors/storage", "actor-types cluster placement runtime"),
+    ("actors/revocation", "cluster protocol runtime storage"),
+    ("actors/webhooks", "cluster core media-types runtime"),
+    ("actors/rooms", "cluster core media meeting placement protocol runtime storage webhooks"),
+    ("actors/egress", "cluster core media placement protocol recording rooms runtime storage"),
+    ("actors/agents", "cluster core media protocol rooms runtime"),
+    ("actors/certificates", "cluster protocol runtime"),
     (
         "actors/node",
-        &[
-            "starling-meeting",
-            "starling-protocol",
-            "starling-cluster",
-            "starling-media",
-            "starling-runtime",
-            "starling-placement",
-            "starling-storage",
-            "starling-rooms",
-            "starling-egress",
-            "starling-agents",
-            "starling-certificates",
-        ],
+        "agents certificates cluster core egress media meeting placement protocol revocation rooms runtime storage",
     ),
-    (
-        ".",
-        &[
-            "starling-meeting",
-            "starling-protocol",
-            "starling-cluster",
-            "starling-media",
-            "starling-recording",
-            "starling-runtime",
-            "starling-placement",
-            "starling-storage",
-            "starling-rooms",
-            "starling-egress",
-            "starling-agents",
-            "starling-certificates",
-            "starling-node",
-            "starling-turn",
-        ],
-    ),
+    (".", ANY),
 ];
+const ANY: &str = "*";
 
 /// Sockets, clocks, files and tasks, which state machines leave to their shells.
 const EFFECTS: &[&str] = &[
@@ -134,23 +84,23 @@ const EFFECTS: &[&str] = &[
 ];
 
 /// State machines in files that are not called `state.rs`.
-const STATE_MACHINES: [&str; 11] = [
-    "calls/call_log.rs",
-    "calls/route.rs",
-    "calls/survey.rs",
+const STATE_MACHINES: [&str; 5] = [
     "relay/frame_batcher.rs",
     "relay/join_route.rs",
     "relay/retry_queue.rs",
     "relay/session_table.rs",
     "relay/silent_hosts.rs",
-    "replication/late_replicas.rs",
-    "replication/replicas.rs",
-    "replication/replicator.rs",
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 40] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 45] = [
     ("protocol", &["starling_"]),
+    ("cluster/types", EFFECTS),
+    ("media/types", EFFECTS),
+    ("actors/types", EFFECTS),
+    ("actors/core", EFFECTS),
+    ("actors/revocation", &["axum", "starling_rooms::"]),
+    ("actors/webhooks", &["axum", "starling_rooms::"]),
     ("cluster/membership", EFFECTS),
     ("cluster/encryption", EFFECTS),
     ("cluster/node_metadata", &["crate::membership", "foca"]),
@@ -179,9 +129,8 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 40] = [
     ("actors/agents", &["axum"]),
     ("actors/certificates", &["axum", "starling_rooms"]),
     ("actors/node", &["axum"]),
-    ("actors/rooms/simulation", &["ractor::Actor"]),
-    ("src", &["starling_rooms::simulation", "starling_media::transport"]),
-    ("src/http", &["starling_rooms::simulation", "starling_media::transport"]),
+    ("src", &["HostedRoom", "starling_media::transport"]),
+    ("src/http", &["HostedRoom", "starling_media::transport"]),
     ("chaos/bot", &["crate::fault"]),
     ("chaos/testbed", &["crate::invariant"]),
     ("chaos/fault", &["crate::invariant"]),
@@ -234,9 +183,25 @@ fn crates_depend_only_on_lower_crates() {
         for name in
             dependencies(&format!("{folder}/Cargo.toml")).into_iter().filter(|name| name.starts_with("starling"))
         {
-            assert!(allowed.contains(&name.as_str()), "{folder} must not depend on {name}");
+            let is_allowed = allowed == ANY || allowed.split(' ').any(|short| name == format!("starling-{short}"));
+            assert!(is_allowed, "{folder} must not depend on {name}");
         }
     }
+}
+
+#[test]
+fn the_room_core_cannot_reach_a_runtime() {
+    let (mut seen, mut open) = (BTreeSet::new(), vec!["starling-core".to_owned()]);
+    while let Some(name) = open.pop() {
+        let manifest = CRATES.iter().map(|(folder, _)| format!("{folder}/Cargo.toml")).find(|manifest| {
+            fs::read_to_string(root().join(manifest)).unwrap().contains(&format!("[package]\nname = \"{name}\""))
+        });
+        if seen.insert(name) {
+            open.extend(manifest.iter().flat_map(|manifest| dependencies(manifest)));
+        }
+    }
+    assert!(seen.contains("yrs"), "dependencies of dependencies are followed: {seen:?}");
+    assert!(!seen.iter().any(|name| name.starts_with("tokio") || name.starts_with("ractor")), "{seen:?}");
 }
 
 #[test]
@@ -286,7 +251,7 @@ fn third_party_crates_stay_in_their_layer() {
 fn state_machines_have_no_effects() {
     let folders = ["media/ingress", "media/forward", "media/downtrack", "media/bwe", "media/transport", "protocol"];
     let recording = ["media/recording/clock", "media/recording/depacketize", "media/recording/matroska"];
-    let folders = folders.into_iter().chain(recording).chain(["cluster/roster", "actors/placement"]);
+    let folders = folders.into_iter().chain(recording).chain(["cluster/roster", "actors/placement", "actors/core"]);
     let mut pure: Vec<(PathBuf, String)> = folders.flat_map(sources).collect();
     let is_state = |file: &Path| {
         let is_named = file.ends_with("state.rs") || file.parent().is_some_and(|folder| folder.ends_with("state"));

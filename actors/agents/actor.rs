@@ -7,11 +7,12 @@ use crate::token::agent_claims;
 use crate::wire::AgentCall;
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
 use starling_cluster::member::MemberId;
+use starling_core::{AgentCommand, AgentEvent, AgentKind, RoomInput};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::server_message::Message as ToWorker;
 use starling_protocol::livekit::worker_message::Message as FromWorker;
 use starling_protocol::livekit::{JobStatus, JobType};
-use starling_rooms::{AgentCommand, AgentEvent, AgentKind, NodeContext, RoomMessage};
+use starling_rooms::{NodeContext, RoomMessage};
 use starling_runtime::alarm::Alarm;
 use starling_runtime::calls::respond;
 use starling_runtime::clock;
@@ -173,13 +174,15 @@ impl AgentService {
                 AgentEffect::Report { room, report } => {
                     if let Some(room) = self.context.rooms.get(&room) {
                         // A room that has ended needs no report.
-                        let _ = room.actor.cast(RoomMessage::Agent(AgentEvent::Report(report)));
+                        let _ = room.actor.cast(RoomMessage::Input(RoomInput::Agent(AgentEvent::Report(report))));
                     }
                 }
                 AgentEffect::PublishKinds(kinds) => {
                     self.context.agent_kinds.send_replace(Arc::clone(&kinds));
                     for room in &self.context.rooms {
-                        let _ = room.actor.cast(RoomMessage::Agent(AgentEvent::Kinds(Arc::clone(&kinds))));
+                        let _ = room
+                            .actor
+                            .cast(RoomMessage::Input(RoomInput::Agent(AgentEvent::Kinds(Arc::clone(&kinds)))));
                     }
                 }
             }

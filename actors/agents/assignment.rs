@@ -8,14 +8,16 @@ use crate::wire::{AgentAnswer, AgentCall, WorkerOffer};
 use futures_util::future::join_all;
 use ractor::ActorRef;
 use starling_cluster::member::MemberId;
+use starling_core::{AgentEvent, AgentKind, JobAcceptance, JobReport, RoomInput, Termination};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::JobStatus;
-use starling_rooms::{AgentEvent, AgentKind, JobReport, RoomMessage, Termination};
+use starling_rooms::RoomMessage;
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::ask;
 use starling_runtime::clock;
 use starling_runtime::node_calls::other_nodes;
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::hash::DefaultHasher;
+use std::hash::{Hash, Hasher};
 
 /// Result of [`Agents::ask_worker`].
 enum Answer {
@@ -42,13 +44,16 @@ impl Agents {
                 Answer::Ended => {
                     let (job_id, status) = (job.id.clone(), JobStatus::JsSuccess as i32);
                     let report = JobReport::Status { worker_id, job_id, status, error: String::new() };
-                    let _ = room.cast(RoomMessage::Agent(AgentEvent::Report(report)));
+                    let _ = room.cast(RoomMessage::Input(RoomInput::Agent(AgentEvent::Report(report))));
                     return true;
                 }
             };
             let accepted = |reply| {
                 let (job_id, identity) = (job.id.clone(), response.participant_identity.clone());
-                RoomMessage::Agent(AgentEvent::Accepted { job_id, worker_id: worker_id.clone(), identity, reply })
+                RoomMessage::AcceptJob {
+                    acceptance: JobAcceptance { job_id, worker_id: worker_id.clone(), identity },
+                    reply,
+                }
             };
             let is_wanted = ask(room, accepted).await;
             // The room does not need the agent any more.
@@ -58,7 +63,7 @@ impl Agents {
             // A room that has not answered may still record the worker, which never gets the job.
             if is_wanted.is_none() || !self.give_job(&node, &worker_id, job, &response).await {
                 let report = JobReport::WorkerLost { worker_id, job_id: job.id.clone() };
-                let _ = room.cast(RoomMessage::Agent(AgentEvent::Report(report)));
+                let _ = room.cast(RoomMessage::Input(RoomInput::Agent(AgentEvent::Report(report))));
             }
             return is_wanted.is_some();
         }

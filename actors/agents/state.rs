@@ -3,11 +3,11 @@
 use crate::api::Registration;
 use crate::wire::{AgentCall, WorkerOffer};
 use starling_cluster::member::MemberId;
+use starling_core::{AgentCommand, AgentKind, JobReport, Termination};
 use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::worker_message::Message as FromWorker;
 use starling_protocol::livekit::{JobStatus, WorkerStatus};
-use starling_rooms::{AgentCommand, AgentKind, JobReport, Termination};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};

@@ -2,14 +2,14 @@
 
 use crate::disk_store::DiskStore;
 use crate::recording::Composed;
+use starling_core::file_name::media_ending;
+use starling_core::{Plan, encrypted_tracks_error, file_name};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
 use starling_recording::Codec;
 use starling_recording::compose::{Composed as Video, Container, Progress, compose, copy_track};
 use starling_recording::manifest::{Manifest, Track};
 use starling_recording::remux::{TRACKS_FOLDER, remux};
-use starling_rooms::file_name::{self, media_ending};
-use starling_rooms::{Plan, encrypted_tracks_error};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 

@@ -4,7 +4,7 @@
 
 use crate::effect::EgressEffect;
 use crate::state::EgressState;
-use starling_rooms::{RecordingControl, set_layout};
+use starling_core::{RecordingControl, set_layout};
 
 /// `EgressInfo.details` of a paused recording: LiveKit has no status for it.
 pub const PAUSED: &str = "paused";

@@ -7,9 +7,10 @@ use crate::service::{EgressService, Recorder, now_ns};
 use crate::wire::EgressCall;
 use ractor::{Actor, ActorRef};
 use starling_cluster::member::MemberId;
+use starling_core::{Plan, PlanError, RoomInput};
 use starling_media::id::RoomKey;
 use starling_recording::remux::SEGMENTS_FOLDER;
-use starling_rooms::{Plan, PlanError, RoomMessage};
+use starling_rooms::RoomMessage;
 use std::sync::Arc;
 
 impl EgressService {
@@ -56,7 +57,7 @@ impl EgressService {
                 EgressEffect::SendTombstones { to } => self.send_tombstones(to, myself.clone()),
                 EgressEffect::UpdateRoom { room, info } => {
                     if let Some(entry) = self.shared.rooms.get(&room) {
-                        let _ = entry.actor.cast(RoomMessage::Recording { info });
+                        let _ = entry.actor.cast(RoomMessage::Input(RoomInput::Recording(info)));
                     }
                 }
             }

@@ -11,9 +11,9 @@ use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use starling_protocol::livekit::egress_info::Request;
-use starling_rooms::{EventFacts, EventKind};
 use starling_runtime::clock;
 use starling_runtime::ids::Ids;
+use starling_runtime::journal::{EventFacts, EventKind};
 use std::collections::BTreeSet;
 
 /// LiveKit's event for a change of the status.

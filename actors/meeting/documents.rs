@@ -15,7 +15,7 @@ use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use starling_runtime::blob::Blob;
+use starling_actor_types::blob::Blob;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::mem::ManuallyDrop;

@@ -4,8 +4,8 @@
 use crate::request::MeetingError;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use starling_runtime::blob::Blob;
-use starling_runtime::encoding::{decode, encode};
+use starling_actor_types::blob::Blob;
+use starling_actor_types::encoding::{decode, encode};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Bytes of all keys and values. The room's document has to fit one message between nodes, which has 8 MiB.

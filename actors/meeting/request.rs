@@ -2,7 +2,7 @@
 
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
-use starling_runtime::blob::Blob;
+use starling_actor_types::blob::Blob;
 
 /// Participant who sends a request or a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

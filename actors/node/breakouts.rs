@@ -1,15 +1,16 @@
 //! Moves the participants of meetings between the main room and its breakout rooms, which may be on other nodes.
 
 use crate::rooms::Rooms;
+use starling_core::{RoomAnswer, RoomCall};
 use starling_meeting::BreakoutEffect;
 use starling_meeting::breakouts::room_name;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::Kind;
-use starling_rooms::{BreakoutCommand, RoomAnswer, RoomCall};
+use starling_rooms::BreakoutCommand;
 use starling_runtime::blob::Blob;
 use tokio::sync::broadcast::error::RecvError;
 
-/// Index of the reliable channel in [`CHANNELS`](starling_rooms::CHANNELS).
+/// Index of the reliable channel in [`CHANNELS`](starling_core::CHANNELS).
 const RELIABLE: u8 = 0;
 
 /// Runs as long as the node.

@@ -2,8 +2,9 @@
 
 use crate::rooms::Rooms;
 use ractor::ActorRef;
+use starling_core::{ForwardMessage, RoomInput};
 use starling_media::id::RoomKey;
-use starling_rooms::{ForwardMessage, RoomMessage, WantedRoom};
+use starling_rooms::{RoomMessage, WantedRoom};
 use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -54,7 +55,7 @@ async fn bring(rooms: &Rooms, wanted: &WantedRoom) {
             Ok(()) => {
                 // A room that has ended forwards nothing.
                 let resend = ForwardMessage::Resend { room: wanted.room.clone() };
-                let _ = source.cast(RoomMessage::Forward(resend));
+                let _ = source.cast(RoomMessage::Input(RoomInput::Forward(resend)));
                 return;
             }
             Err(error) => {

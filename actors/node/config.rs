@@ -1,8 +1,8 @@
 //! Settings of a node's rooms and services.
 
 use starling_certificates::Issuer;
+use starling_core::RoomsConfig;
 use starling_egress::EgressConfig;
-use starling_rooms::RoomsConfig;
 use starling_storage::StorageConfig;
 
 /// Configuration of [`crate::Rooms`].

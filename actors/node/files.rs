@@ -1,7 +1,7 @@
 //! Files that participants send to the chat of their room.
 
 use crate::rooms::Rooms;
-use starling_rooms::RoomCall;
+use starling_core::RoomCall;
 use starling_storage::{ChatFile, FileBody, FileError, NewFile, Storage};
 
 impl Rooms {

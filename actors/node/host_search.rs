@@ -2,8 +2,8 @@
 
 use crate::relay::{JoinRoute, JoinStep, RetryReason};
 use crate::rooms::Rooms;
+use starling_core::JoinError;
 use starling_placement::{Located, RoomHints};
-use starling_rooms::JoinError;
 use std::time::Duration;
 
 /// Pause before a request asks the directory node again, multiplied by the number of attempts.

@@ -38,5 +38,5 @@ pub use node_report::{ActorCount, ActorEntry, Census, ParticipantKey};
 pub use operator::MovedRoom;
 pub use relay::operator_call::{ForgetOutcome, NodeAnswer, NodeCall, OperatorError};
 pub use rooms::Rooms;
-pub use starling_rooms::{CallRefusal, ParticipantQuality, RoomAnswer, RoomCall};
+pub use starling_core::{CallRefusal, ParticipantQuality, RoomAnswer, RoomCall};
 pub use starling_runtime::calls::Unavailable;

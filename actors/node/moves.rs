@@ -3,10 +3,10 @@
 
 use crate::room_calls::CallFailure;
 use crate::rooms::Rooms;
+use starling_core::{CallRefusal, JoinError, RoomAnswer, RoomCall};
 use starling_placement::RoomHints;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::Kind;
-use starling_rooms::{CallRefusal, JoinError, RoomAnswer, RoomCall};
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::Unavailable;
 
@@ -70,7 +70,7 @@ impl Rooms {
         };
         // Without an answer the participant may be on its way, so the reservation stays until it expires.
         let error = match self.call(from, call).await? {
-            RoomAnswer::Nothing => TransferError::NoParticipant,
+            RoomAnswer::Nothing | RoomAnswer::Refused(CallRefusal::NoParticipant) => TransferError::NoParticipant,
             RoomAnswer::Refused(refusal) => refusal.into(),
             _ => return Ok(()),
         };

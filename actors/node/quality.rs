@@ -1,7 +1,8 @@
 //! Media quality of a room's participants, for operators. The media workers of the room's host measure it.
 
 use crate::rooms::Rooms;
-use starling_rooms::ParticipantQuality;
+use starling_core::ParticipantQuality;
+use starling_media::command::PeerSnapshot;
 use std::collections::BTreeMap;
 
 impl Rooms {
@@ -12,17 +13,36 @@ impl Rooms {
         let key =
             context.rooms.iter().find(|entry| entry.actor.get_id() == actor.get_id()).map(|entry| *entry.key())?;
         let sids: BTreeMap<_, _> =
-            context.peers.iter().filter(|peer| peer.room == key).map(|peer| (*peer.key(), peer.sid.clone())).collect();
+            context.peers.of_room(key).into_iter().map(|(peer, entry)| (peer, entry.sid)).collect();
         let mut participants: BTreeMap<String, ParticipantQuality> = BTreeMap::new();
         for peer in context.peer_snapshots().await {
             if let Some(sid) = sids.get(&peer.peer) {
                 let participant = participants.entry(sid.clone()).or_default();
                 participant.sid.clone_from(sid);
-                participant.add(&peer);
+                add_peer(participant, &peer);
             }
         }
         Some(participants.into_values().collect())
     }
+}
+
+/// Adds the figures of one of the participant's peers.
+fn add_peer(quality: &mut ParticipantQuality, peer: &PeerSnapshot) {
+    quality.connected |= peer.connected;
+    quality.rtt_ms = quality.rtt_ms.or(peer.rtt_ms);
+    quality.estimate_bps = quality.estimate_bps.max(peer.bandwidth_bps);
+    let mut tracks: BTreeMap<_, BTreeMap<u8, u64>> = BTreeMap::new();
+    for layer in &peer.layers {
+        quality.received_bps += layer.bitrate_bps;
+        quality.packets += layer.packets;
+        quality.missing += layer.missing;
+        *tracks.entry(layer.track).or_default().entry(layer.layer).or_default() += layer.bitrate_bps;
+    }
+    quality.layers.extend(tracks.into_values().map(|layers| layers.into_values().collect()));
+    let sending = peer.subscriptions.iter().filter(|subscription| subscription.layer.is_some()).count();
+    quality.sending += sending;
+    quality.paused += peer.subscriptions.len() - sending;
+    quality.nacks += peer.subscriptions.iter().map(|subscription| subscription.nacks).sum::<u64>();
 }
 
 #[cfg(test)]
@@ -61,8 +81,8 @@ mod tests {
             subscriptions,
         };
         let mut participant = ParticipantQuality::default();
-        participant.add(&peer(None, vec![layer(7, 1, 300), layer(7, 0, 100), layer(8, 0, 20)], Vec::new()));
-        participant.add(&peer(Some(12.0), Vec::new(), vec![subscription(Some(0)), subscription(None)]));
+        add_peer(&mut participant, &peer(None, vec![layer(7, 1, 300), layer(7, 0, 100), layer(8, 0, 20)], Vec::new()));
+        add_peer(&mut participant, &peer(Some(12.0), Vec::new(), vec![subscription(Some(0)), subscription(None)]));
         assert_eq!((participant.received_bps, participant.packets, participant.missing), (420, 270, 30));
         assert_eq!(participant.layers, [vec![100, 300], vec![20]]);
         assert_eq!(

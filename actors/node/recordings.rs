@@ -2,10 +2,10 @@
 
 use crate::room_lists::in_time;
 use crate::rooms::Rooms;
+use starling_core::{Plan, RecordingControl, RoomAnswer, RoomCall, set_layout};
 use starling_egress::{EgressError, EgressFilter, PAUSED};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
-use starling_rooms::{Plan, RecordingControl, RoomAnswer, RoomCall, set_layout};
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::node_calls::other_nodes;

@@ -1,12 +1,15 @@
 //! Calls for a room on any node: the shell of [`CallRoute`] at the calling node, and the entry at the host.
 
-use crate::relay::{self, RetryReason};
+use crate::relay;
+use crate::relay::RetryReason;
 use crate::rooms::Rooms;
+use ractor::ActorRef;
 use starling_cluster::member::MemberId;
+use starling_core::{Attempt, CallEvent, CallRefusal, CallRoute, CallStep, HostReply, JoinError, RoomAnswer, RoomCall};
 use starling_placement::{Located, RoomHints};
-use starling_rooms::{
-    Attempt, CallEvent, CallRoute, CallStep, HostReply, JoinError, RoomAnswer, RoomCall, RoomCommand, RoomMessage,
-};
+use starling_protocol::livekit as lk;
+use starling_revocation::Revocation;
+use starling_rooms::RoomMessage;
 use starling_runtime::calls::{REQUEST_WAIT_MAX, Unavailable, ask, ask_within};
 use starling_runtime::clock;
 use starling_runtime::ids::Ids;
@@ -126,26 +129,50 @@ impl Rooms {
             Err(RetryReason::Moved(Located { host, epoch })) => return HostReply::Moved { host, epoch },
             Err(_) => return HostReply::NotHere,
         };
-        let revoked = match &call {
+        match &call {
             RoomCall::Quality => {
                 let quality = self.local_room_quality(room).await;
                 return quality.map_or(HostReply::NotHere, |quality| HostReply::Answered(RoomAnswer::Quality(quality)));
             }
-            RoomCall::RemoveParticipant { identity } => Some(Some(identity.clone())),
-            RoomCall::Delete => Some(None),
-            _ => None,
-        };
-        // Tokens are revoked first, because a removed client may join again at once, through any node.
-        if let Some(identity) = revoked {
-            let list = |reply| RoomMessage::Api(Box::new(RoomCommand::Revocations { identity, reply }));
-            let Some(revocations) = ask(&actor, list).await else { return HostReply::NotHere };
-            if !revocations.is_empty() {
-                self.actors().revoke(revocations).await;
+            RoomCall::RemoveParticipant { .. } | RoomCall::Delete | RoomCall::MoveParticipant { .. } => {
+                if let Some(reply) = self.apply_revocations(&actor, room, &call).await {
+                    return reply;
+                }
             }
+            _ => {}
         }
         let limit = REQUEST_WAIT_MAX + call.duration();
-        let perform = |reply| RoomMessage::Api(Box::new(RoomCommand::Call { attempt, call, reply }));
+        let perform = |reply| RoomMessage::Call { attempt, call, reply };
         ask_within(&actor, limit, perform).await.unwrap_or(HostReply::Interrupted)
+    }
+
+    /// Revokes the tokens of participants before a call removes them, so that they cannot return with them. Refuses a move to a room in
+    /// which the participant's token is revoked. Returns the reply if the call must not reach the room.
+    async fn apply_revocations(&self, actor: &ActorRef<RoomMessage>, room: &str, call: &RoomCall) -> Option<HostReply> {
+        let identity = match call {
+            RoomCall::RemoveParticipant { identity } | RoomCall::MoveParticipant { identity, .. } => {
+                Some(identity.clone())
+            }
+            _ => None,
+        };
+        let Some(mut tokens) = ask(actor, |reply| RoomMessage::Tokens { identity, reply }).await else {
+            return Some(HostReply::NotHere);
+        };
+        if let RoomCall::MoveParticipant { room: destination, .. } = call {
+            let (_, mut claims) = tokens.pop()?;
+            claims.video.room = destination.read::<lk::Room>().ok()?.name;
+            let refusal = RoomAnswer::Refused(CallRefusal::TokenRevoked);
+            return self.revocations().refuses(&claims).then_some(HostReply::Answered(refusal));
+        }
+        let now_s = clock::calendar().unix_ms / 1_000;
+        let of_all = matches!(call, RoomCall::Delete).then(|| Revocation::of_all(room, now_s));
+        tokens.retain(|(_, claims)| of_all.as_ref().is_none_or(|all| !all.refuses(claims)));
+        let of_sessions = tokens.iter().map(|(identity, claims)| Revocation::of_session(room, identity, claims, now_s));
+        let revocations: Vec<Revocation> = of_sessions.chain(of_all).collect();
+        if !revocations.is_empty() {
+            self.revocations().revoke(revocations).await;
+        }
+        None
     }
 
     /// Performs the call of a node that neither repeats calls nor reads other failures than `Nothing`.

@@ -1,33 +1,34 @@
 //! Interface of the rooms for the rest of the program. Joins and calls for a room are forwarded to the node that hosts
 //! it.
 
-use crate::breakouts;
-use crate::colocation;
 use crate::config::NodeConfig;
 use crate::drain::DrainController;
 use crate::host_search::HostSearch;
 use crate::inbox::ClusterConnection;
 use crate::load_history::LoadHistory;
-use crate::relay::{self, Relay, RetryReason};
-use crate::stalls::{self, Stalls};
+use crate::relay::{Relay, RetryReason};
+use crate::stalls::Stalls;
+use crate::{breakouts, colocation, relay, stalls};
 use futures_util::future::BoxFuture;
 use ractor::ActorRef;
 use starling_agents::Agents;
 use starling_certificates::Issuer;
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
+use starling_core::{Join, JoinError, RoomSettings, RoomsSnapshot, attributes_bytes, initial_metadata};
 use starling_egress::Egress;
 use starling_media::command::MediaEvent;
 use starling_media::worker::{MediaPlane, Relocation};
 use starling_placement::{AttachRefusal, Epoch, LocateError, Located, RoomHints, obstacle};
 use starling_protocol::id::NodeId;
-use starling_protocol::livekit as lk;
+use starling_revocation::Revocations;
 use starling_rooms::{
-    Join, JoinError, Journal, NodeContext, PLACEMENT_TIMEOUT, PlacementMessage, RelocateError, RoomActors, RoomMessage,
-    RoomsSnapshot, Session, StartError, SupervisorMessage, attributes_bytes, initial_metadata, preset, refused_resume,
+    NodeContext, PLACEMENT_TIMEOUT, PlacementMessage, RelocateError, RoomActors, RoomMessage, Session, StartError,
+    SupervisorMessage,
 };
 use starling_runtime::calls::{ask, ask_within};
 use starling_runtime::clock;
+use starling_runtime::journal::Journal;
 use starling_storage::{RunningRooms, Storage};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -48,6 +49,7 @@ pub struct Rooms {
     actors: RoomActors,
     egress: Egress,
     agents: Agents,
+    revocations: Arc<Revocations>,
     issuer: Option<Issuer>,
     relay: Arc<Relay>,
     drain_controller: Arc<DrainController>,
@@ -91,13 +93,15 @@ impl Rooms {
         let ClusterConnection { cluster, inbox } = cluster;
         let NodeConfig { rooms: config, egress, storage, issuer } = config;
         let storage = Arc::new(Storage::open(storage, Arc::clone(&cluster))?);
-        let actors = RoomActors::start(config, media, events, Arc::clone(&cluster), storage).await?;
+        let actors = RoomActors::start(config, media, events, Arc::clone(&cluster), Arc::clone(&storage)).await?;
+        let revocations = Revocations::start(Arc::clone(&cluster), storage).await;
         let egress = Egress::start(Arc::clone(&actors.context), egress).await?;
         let agents = Agents::start(Arc::clone(&actors.context)).await?;
         let rooms = Self {
             actors,
             egress,
             agents,
+            revocations,
             issuer,
             relay: Arc::new(Relay::new(cluster)),
             drain_controller: Arc::default(),
@@ -173,7 +177,7 @@ impl Rooms {
         let (hints, mut search) = (self.hints(join), HostSearch::default());
         loop {
             let located = match search.next(self, name, &hints, create).await {
-                Err(JoinError::RoomNotFound) if join.parameters.reconnect => return Ok(refused_resume()),
+                Err(JoinError::RoomNotFound) if join.parameters.reconnect => return Ok(Session::refused_resume()),
                 located => located?,
             };
             let result = if located.host == self.actors.context.me {
@@ -250,6 +254,7 @@ impl Rooms {
     /// other nodes.
     pub async fn shutdown(&self) {
         self.actors.context.closing.store(true, Ordering::Release);
+        self.revocations.stop();
         self.actors.context.storage.close();
         self.relay.redirect_clients();
         ask(&self.actors.supervisor, |reply| SupervisorMessage::Shutdown { reply }).await;
@@ -409,7 +414,7 @@ impl Rooms {
     }
 
     fn hints(&self, join: &Join) -> RoomHints {
-        let settings = join.claims.room_config.as_ref().and_then(preset);
+        let settings = join.claims.room_config.as_ref().map(RoomSettings::from_json);
         let max_participants = settings.map_or(0, |settings| settings.max_participants);
         RoomHints { max_participants, region: self.region() }
     }
@@ -473,17 +478,24 @@ impl Rooms {
         self.check_revocations(join)
     }
 
+    /// Tokens and meeting links that every node refuses.
+    #[must_use]
+    pub fn revocations(&self) -> &Arc<Revocations> {
+        &self.revocations
+    }
+
     /// The room settings with this name; without a name, none.
-    pub(crate) fn preset(&self, name: &str) -> Result<Option<Box<lk::RoomConfiguration>>, JoinError> {
-        if name.is_empty() {
-            return Ok(None);
+    pub(crate) fn preset(&self, name: &str) -> Result<Option<&RoomSettings>, JoinError> {
+        let settings = self.actors.context.config.room.presets.get(name).filter(|_| !name.is_empty());
+        if settings.is_none() && !name.is_empty() {
+            Err(JoinError::UnknownPreset { name: name.into() })
+        } else {
+            Ok(settings)
         }
-        let settings = self.actors.context.config.room.presets.get(name);
-        settings.map(preset).ok_or_else(|| JoinError::UnknownPreset { name: name.into() })
     }
 
     fn check_revocations(&self, join: &Join) -> Result<(), JoinError> {
-        if self.actors.context.revocations.refuses(&join.claims) { Err(JoinError::TokenRevoked) } else { Ok(()) }
+        if self.revocations.refuses(&join.claims) { Err(JoinError::TokenRevoked) } else { Ok(()) }
     }
 }
 

@@ -2,9 +2,9 @@
 
 use crate::room_calls::CallFailure;
 use crate::rooms::Rooms;
+use starling_core::{JoinError, RoomCall, RoomSettings};
 use starling_placement::{Epoch, RoomHints};
 use starling_protocol::livekit as lk;
-use starling_rooms::{JoinError, Revocation, RoomCall, TooManyLinks, with_preset};
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::Unavailable;
 
@@ -15,7 +15,7 @@ impl Rooms {
     /// [`JoinError`] if no node can host the room, or its host does not answer.
     pub async fn create_room(&self, mut request: lk::CreateRoomRequest) -> Result<lk::Room, JoinError> {
         if let Some(preset) = self.preset(&request.room_preset)? {
-            request = with_preset(request, *preset);
+            request = RoomSettings::of_request(&request).with_preset(preset.clone()).into_request(request);
         }
         let hints = RoomHints { max_participants: request.max_participants, region: self.region() };
         // Each attempt sets the epoch that placement has named.
@@ -45,20 +45,12 @@ impl Rooms {
         Ok(self.call(room, RoomCall::Delete).await?.is_done())
     }
 
-    /// Withdraws meeting links on every node.
-    ///
-    /// # Errors
-    /// [`TooManyLinks`] if the room or the cluster has too many withdrawn links.
-    pub async fn withdraw_links(&self, links: Revocation) -> Result<(), TooManyLinks> {
-        self.actors().withdraw_links(links).await
-    }
-
     /// Waits until the withdrawn links are stored, so that they survive a restart of all nodes.
     ///
     /// # Errors
     /// [`Unavailable`] if the storage fails.
     pub async fn store_withdrawn_links(&self) -> Result<(), Unavailable> {
         let reason = "the withdrawal is not stored yet, so a restart of all nodes would undo it";
-        self.actors().store_withdrawn_links().await.then_some(()).ok_or_else(|| Unavailable::new(reason))
+        self.revocations().store_links().await.then_some(()).ok_or_else(|| Unavailable::new(reason))
     }
 }

@@ -4,8 +4,8 @@ use crate::effect::{Effect, MessageRefusal, PlacementEvent, Table};
 use crate::lru_map::LruMap;
 use crate::membership::Membership;
 use crate::message::Message;
-use starling_cluster::member::MemberId;
-use starling_cluster::messaging::Urgency;
+use starling_cluster_types::Urgency;
+use starling_cluster_types::member::MemberId;
 use std::collections::VecDeque;
 use std::time::Instant;
 

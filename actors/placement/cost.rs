@@ -1,7 +1,7 @@
 //! Expected CPU and egress of a room before its load can be measured.
 
 use crate::epoch::RoomHints;
-use starling_cluster::member::{Capacity, Load};
+use starling_cluster_types::member::{Capacity, Load};
 
 /// Participants that a room is charged for when neither a hint nor a history exists.
 const PARTICIPANTS_DEFAULT: u32 = 3;

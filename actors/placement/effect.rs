@@ -3,8 +3,8 @@
 use crate::epoch::{Epoch, Located};
 use crate::message::Message;
 use serde::{Deserialize, Serialize};
-use starling_cluster::member::MemberId;
-use starling_cluster::messaging::Urgency;
+use starling_cluster_types::Urgency;
+use starling_cluster_types::member::MemberId;
 use std::time::Duration;
 
 /// An action for the caller. The caller performs effects in the order in which the core returns them.

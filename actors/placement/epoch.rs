@@ -1,7 +1,7 @@
 //! Epochs: numbered placements of a room.
 
 use serde::{Deserialize, Serialize};
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 
 /// One placement of a room. Epochs are ordered by counter, then by the deciding node, so that two directory nodes never
 /// create equal ones.

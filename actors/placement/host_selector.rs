@@ -12,7 +12,7 @@ use crate::lru_map::LruMap;
 use crate::membership::Membership;
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
-use starling_cluster::member::{Member, MemberId, MemberState};
+use starling_cluster_types::member::{Member, MemberId, MemberState};
 use std::time::Instant;
 
 /// Selects hosts; keeps the charges of recent placements and the peak of participants per room name.

@@ -2,8 +2,8 @@
 
 use crate::epoch::{Epoch, RoomHints};
 use crate::message::{Message, PrepareRefusal};
-use starling_cluster::View;
-use starling_cluster::member::MemberId;
+use starling_cluster_types::View;
+use starling_cluster_types::member::MemberId;
 use std::sync::Arc;
 
 /// An event that the caller reports to the placement core.

@@ -4,7 +4,7 @@
 //! every directory node.
 
 use crate::cost::Cost;
-use starling_cluster::member::{Capacity, Load, MemberId, NodeMetadata};
+use starling_cluster_types::member::{Capacity, Load, MemberId, NodeMetadata};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 

@@ -5,7 +5,7 @@ use crate::effect::{Effect, LocateError, MessageRefusal, Table};
 use crate::epoch::{Located, RoomHints};
 use crate::limits::{LOCATE_RETRY, LOCATE_RETRY_REFUSED, LOCATE_TIMEOUT, LOCATES_MAX};
 use crate::message::{DirectoryRefusal, Locate, Message};
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 use std::collections::BTreeMap;
 use std::time::Instant;
 

@@ -2,8 +2,8 @@
 
 use crate::rendezvous::{NodeKey, RoomKey, weight};
 use crate::standby::is_draining;
-use starling_cluster::View;
-use starling_cluster::member::{LinkState, Member, MemberId, NodeMetadata};
+use starling_cluster_types::View;
+use starling_cluster_types::member::{LinkState, Member, MemberId, NodeMetadata};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 

@@ -5,7 +5,7 @@ use crate::effect::{LocateError, MoveRefusal};
 use crate::epoch::{Epoch, Located, RoomHints};
 use crate::limits::{MESSAGE_BYTES_MAX, REGISTRATIONS_MAX, ROOM_NAME_BYTES_MAX};
 use serde::{Deserialize, Serialize};
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 
 /// Version of the encoding. New variants keep it; a change that an older node would misread raises it.
 pub const BODY_VERSION: u16 = 2;

@@ -5,7 +5,7 @@ use crate::effect::{Effect, MessageRefusal, MoveRefusal};
 use crate::epoch::Located;
 use crate::limits::{MOVE_TIMEOUT, MOVES_MAX};
 use crate::message::{Message, MoveRequest};
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 use std::collections::BTreeMap;
 use std::time::Instant;
 

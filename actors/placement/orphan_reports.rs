@@ -5,7 +5,7 @@ use crate::context::Context;
 use crate::epoch::Epoch;
 use crate::limits::{ORPHAN_REPORT_MAX, ORPHAN_RETRY, ORPHANS_MAX};
 use crate::message::Message;
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 use std::collections::BTreeMap;
 use std::time::Instant;
 

@@ -3,8 +3,8 @@
 use crate::epoch::RoomHints;
 use crate::host_selector::HostSelector;
 use crate::membership::Membership;
-use starling_cluster::View;
-use starling_cluster::member::MemberId;
+use starling_cluster_types::View;
+use starling_cluster_types::member::MemberId;
 use std::sync::Arc;
 use std::time::Instant;
 

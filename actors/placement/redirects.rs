@@ -2,7 +2,7 @@
 
 use crate::epoch::Epoch;
 use crate::limits::{REDIRECT_EXPIRY, REDIRECTS_MAX};
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 use std::collections::BTreeMap;
 use std::time::Instant;
 

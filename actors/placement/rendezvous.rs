@@ -5,7 +5,7 @@
 //! finaliser as `mix`. The greatest weight wins, then the greatest node id. The boot id is left out: a restarted node
 //! keeps its share of names. The vectors in the tests are part of the protocol.
 
-use starling_cluster::member::NodeId;
+use starling_cluster_types::member::NodeId;
 
 /// The node's part of the weight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

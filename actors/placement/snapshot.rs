@@ -2,7 +2,7 @@
 
 use crate::epoch::Epoch;
 use serde::Serialize;
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 
 /// A node's placement state, for operators.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]

@@ -1,8 +1,8 @@
 //! Selection of a room's standby and witness. Nodes with equal views select the same members.
 
 use crate::rendezvous::{NodeKey, RoomKey, weight};
-use starling_cluster::View;
-use starling_cluster::member::{LinkState, Member, MemberId, MemberState, NodeId};
+use starling_cluster_types::View;
+use starling_cluster_types::member::{LinkState, Member, MemberId, MemberState, NodeId};
 
 /// The standby of a room at `host`: the first member by rendezvous rank that accepts rooms, without the host, and
 /// without the directory node if a third member is available: the room's directory entry and its replica should not be

@@ -1,36 +1,36 @@
 //! The actors that run while a node has rooms or may get some.
 
-use crate::calls::survey::HeldRoom;
-use crate::checkpoint::{self, Checkpoints};
-use crate::config::RoomsConfig;
+use crate::continuity::checkpoint;
+use crate::continuity::checkpoint::checkpoints::Checkpoints;
+use crate::continuity::migration::datagram_relay::DatagramRelays;
+use crate::continuity::replication::message::ReplicaStoreMessage;
+use crate::continuity::replication::replica_store::{ReplicaStoreActor, ReplicaStoreArguments};
 use crate::error::StartError;
-use crate::journal::Journal;
 use crate::media_event_router;
-use crate::migration::DatagramRelays;
 use crate::node_context::{Failures, NodeContext};
-use crate::participant::ParticipantMessage;
-use crate::placement::{PlacementActor, PlacementArguments, PlacementMessage};
-use crate::replication::{ReplicaStoreActor, ReplicaStoreArguments, ReplicaStoreMessage};
-use crate::revocation::state::Revocations;
-use crate::revocation::{self, Revocation, TooManyLinks, stored_links};
-use crate::room::RoomMessage;
-use crate::supervisor::{SupervisorActor, SupervisorArguments, SupervisorMessage};
-use crate::webhook;
-use crate::webhook::backup::WebhookBackups;
-use crate::webhook::state::WebhookQueue;
+use crate::participant::message::ParticipantMessage;
+use crate::peers::Peers;
+use crate::placement::actor::{PlacementActor, PlacementArguments};
+use crate::placement::message::PlacementMessage;
+use crate::room::message::RoomMessage;
+use crate::supervisor::actor::{SupervisorActor, SupervisorArguments};
+use crate::supervisor::message::SupervisorMessage;
 use dashmap::DashMap;
 use futures_util::future::BoxFuture;
 use ractor::{Actor, ActorRef};
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::ClusterHandle;
+use starling_core::{HeldRoom, RoomsConfig};
 use starling_media::command::MediaEvent;
 use starling_media::worker::MediaPlane;
 use starling_placement::PlacementSettings;
 use starling_runtime::calls::ask;
 use starling_runtime::ids::Numbers;
 use starling_runtime::inspection::InspectedActor;
+use starling_runtime::journal::Journal;
 use starling_storage::Storage;
+use starling_webhooks::Webhooks;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, OnceLock};
@@ -92,6 +92,8 @@ impl RoomActors {
         let settings =
             PlacementSettings { rooms_max: config.limits.get().rooms, rebalance_percent: config.rebalance_percent };
         let me = cluster.view().borrow().me.clone();
+        let numbers = Numbers::default();
+        let webhooks = Webhooks::new(Arc::clone(&cluster), numbers.clone(), config.webhook_urls.clone());
         let context = Arc::new(NodeContext {
             config: Arc::new(config),
             media,
@@ -107,16 +109,14 @@ impl RoomActors {
             storage,
             recordings: watch::Sender::default(),
             closing: AtomicBool::new(false),
-            numbers: Numbers::default(),
-            peers: DashMap::new(),
+            numbers,
+            peers: Peers::default(),
             rooms: DashMap::new(),
             served: DashMap::new(),
             participants: DashMap::new(),
             datagram_relays: DatagramRelays::default(),
             checkpoints: Checkpoints::default(),
-            revocations: Revocations::default(),
-            webhook_queue: WebhookQueue::default(),
-            webhook_backups: WebhookBackups::default(),
+            webhooks,
         });
         let arguments = PlacementArguments { peers: cluster, settings, journal: Arc::clone(&context.journal) };
         let (placement, _) = Actor::spawn(None, PlacementActor, arguments).await?;
@@ -132,9 +132,6 @@ impl RoomActors {
         let _ = placement
             .cast(PlacementMessage::Bind { supervisor: supervisor.clone(), replica_store: replica_store.clone() });
         tokio::spawn(media_event_router::run(Arc::clone(&context), events));
-        stored_links::store_in_time(&context, stored_links::START_WAIT).await;
-        tokio::spawn(stored_links::keep_stored(Arc::clone(&context)));
-        tokio::spawn(revocation::resend_unacknowledged(Arc::clone(&context)));
         Ok(Self { context, supervisor, placement, replica_store })
     }
 
@@ -153,28 +150,10 @@ impl RoomActors {
         Some(by_name.into_values().collect())
     }
 
-    /// Revokes tokens on every node.
-    pub async fn revoke(&self, revocations: Vec<Revocation>) {
-        revocation::revoke(&self.context, revocations).await;
-    }
-
-    /// Withdraws meeting links on every node.
-    ///
-    /// # Errors
-    /// [`TooManyLinks`] if the room or the cluster has too many withdrawn links.
-    pub async fn withdraw_links(&self, links: Revocation) -> Result<(), TooManyLinks> {
-        revocation::withdraw(&self.context, links).await
-    }
-
-    /// Waits until the withdrawn links are stored; returns false if the storage fails. The node then keeps trying.
-    pub async fn store_withdrawn_links(&self) -> bool {
-        stored_links::store_in_time(&self.context, stored_links::REQUEST_WAIT).await
-    }
-
     /// Handles a change of the cluster's members.
     pub fn view_changed(&self, view: &View) {
         checkpoint::view_changed(&self.context, view);
-        webhook::view_changed(&self.context, view);
+        self.context.webhooks.view_changed(view);
     }
 
     /// Handles the loss of the link to a process of another node.

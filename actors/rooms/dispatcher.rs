@@ -1,22 +1,23 @@
-//! Dispatcher of other nodes' messages about placement, replicas, migrations, checkpoints and revocations.
+//! Dispatcher of other nodes' messages about placement, replicas, migrations, checkpoints and webhook events.
 
 use crate::actors::RoomActors;
-use crate::checkpoint::wire::CHECKPOINT;
-use crate::migration::wire::MIGRATION;
-use crate::placement::{PLACEMENT, PlacementMessage};
-use crate::replication::ReplicaStoreMessage;
-use crate::replication::wire::REPLICATION;
-use crate::revocation::REVOCATION;
+use crate::continuity::checkpoint::wire::CHECKPOINT;
+use crate::continuity::migration::wire::MIGRATION;
+use crate::continuity::replication::message::ReplicaStoreMessage;
+use crate::continuity::replication::send::REPLICATION;
+use crate::continuity::{checkpoint, migration};
+use crate::placement::PLACEMENT;
+use crate::placement::message::PlacementMessage;
 use crate::session::Admission;
-use crate::webhook::WEBHOOK;
-use crate::{checkpoint, migration, revocation, webhook};
 use bytes::Bytes;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{IncomingMessage, Unreadable};
 use starling_placement::Message;
+use starling_runtime::node_calls::Reply;
+use starling_runtime::node_calls::{answer, count_dropped};
+use starling_webhooks::WEBHOOK;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
-use tokio::sync::oneshot;
 
 /// Calls from other nodes that are served at a time; further ones are refused.
 const CALLS_MAX: usize = 1_024;
@@ -28,9 +29,6 @@ const REPLICATION_WAITING_MAX: usize = 4_096;
 
 /// Reason with which nodes of all versions refuse a call beyond their limit. The caller may send it again.
 pub const OVERLOADED: &str = "too many calls wait";
-
-/// Receives the answer to a call.
-pub type Reply = oneshot::Sender<Result<Bytes, Unreadable>>;
 
 /// Passes each message to the actor or service that handles it.
 #[derive(Debug)]
@@ -59,9 +57,9 @@ impl Dispatcher {
             (REPLICATION, reply) => self.replication(from, body, reply),
             (CHECKPOINT, None) => checkpoint::receive(context, &from, &body),
             (CHECKPOINT, reply) => answer(reply, checkpoint::serve(context, &from, &body)),
-            (REVOCATION, reply) => answer(reply, revocation::serve(context, &body)),
-            (WEBHOOK, None) => webhook::receive(context, &from, &body),
-            (WEBHOOK, Some(reply)) => drop(tokio::spawn(webhook::order::serve(context, &body, reply))),
+
+            (WEBHOOK, None) => context.webhooks.receive(&from, &body),
+            (WEBHOOK, Some(reply)) => drop(tokio::spawn(context.webhooks.serve(&body, reply))),
             (MIGRATION, None) => migration::receive(context, &from, &body),
             (MIGRATION, Some(reply)) => self.migration_call(from, body, reply),
             (topic, reply) => {
@@ -120,16 +118,4 @@ impl Dispatcher {
             drop(admission);
         });
     }
-}
-
-/// Sends an answer, unless the caller has stopped waiting.
-pub fn answer(reply: Option<Reply>, body: Result<Bytes, Unreadable>) {
-    if let Some(reply) = reply {
-        let _ = reply.send(body);
-    }
-}
-
-/// Counts a message of another node that is not handled.
-pub fn count_dropped(reason: &'static str) {
-    metrics::counter!("starling_relay_messages_dropped_total", "reason" => reason).increment(1);
 }

@@ -1,12 +1,16 @@
 //! Router of media events: passes each event to the room or participant that it concerns.
 
 use crate::node_context::NodeContext;
-use crate::participant::ParticipantMessage;
-use crate::room::RoomMessage;
-use crate::room::data::as_data_packet;
+use crate::participant::message::ParticipantMessage;
+use crate::room::message::{MigrationStep, RoomMessage};
 use crate::session::Admission;
+use bytes::Bytes;
+use prost::Message as _;
+use starling_core::RoomInput;
+use starling_media::codec::Channel;
 use starling_media::command::MediaEvent;
 use starling_media::id::PeerId;
+use starling_protocol::livekit as lk;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
@@ -25,14 +29,10 @@ pub(crate) async fn run(context: Arc<NodeContext>, mut events: mpsc::Receiver<Me
 /// Passes on one event. Sending fails only for actors that have ended; their events are obsolete.
 fn route(context: &NodeContext, event: MediaEvent) {
     match event {
-        MediaEvent::Speakers { room, levels } => {
-            if let Some(entry) = context.rooms.get(&room) {
-                let _ = entry.actor.cast(RoomMessage::Speakers { levels });
-            }
-        }
+        MediaEvent::Speakers { room, levels } => context.send_to_room(room, RoomInput::Speakers(levels)),
         MediaEvent::Barrier { room } => {
             if let Some(entry) = context.rooms.get(&room) {
-                let _ = entry.actor.cast(RoomMessage::ExportBarrier);
+                let _ = entry.actor.cast(RoomMessage::Migration(MigrationStep::ExportBarrier));
             }
         }
         MediaEvent::Data { peer, channel, payload, credit } => {
@@ -44,7 +44,9 @@ fn route(context: &NodeContext, event: MediaEvent) {
                 return;
             };
             let (channel, payload) = as_data_packet(channel, payload);
-            let _ = room.actor.cast(RoomMessage::Data { sid: owner.sid, channel, payload, credit, admission });
+            let _ = room
+                .actor
+                .cast(RoomMessage::Admitted(RoomInput::Data { sid: owner.sid, channel, payload, credit }, admission));
         }
         MediaEvent::PeerConnected { peer }
         | MediaEvent::PathChanged { peer, .. }
@@ -60,5 +62,28 @@ fn route(context: &NodeContext, event: MediaEvent) {
 fn to_participant(context: &NodeContext, peer: PeerId, event: MediaEvent) {
     if let Some(owner) = context.peers.get(&peer) {
         let _ = owner.participant.cast(ParticipantMessage::Media(Box::new(event)));
+    }
+}
+
+/// Turns the bytes of a channel with a custom label into a reliable user packet for all participants, as LiveKit does.
+fn as_data_packet(channel: Channel, payload: Bytes) -> (Channel, Bytes) {
+    if channel != Channel::Custom {
+        return (channel, payload);
+    }
+    let user = lk::UserPacket { payload: payload.into(), ..Default::default() };
+    let packet = lk::DataPacket { value: Some(lk::data_packet::Value::User(user)), ..Default::default() };
+    (Channel::Reliable, packet.encode_to_vec().into())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn bytes_of_a_custom_channel_become_a_reliable_user_packet() {
+        let (channel, payload) = as_data_packet(Channel::Custom, Bytes::from_static(b"raw"));
+        let packet = lk::DataPacket::decode(payload).unwrap();
+        let Some(lk::data_packet::Value::User(user)) = packet.value else { panic!("a user packet") };
+        assert_eq!((channel, &user.payload[..]), (Channel::Reliable, &b"raw"[..]));
     }
 }

@@ -2,31 +2,28 @@
 //! participants. The event router reads the tables for each media event, and the supervisor when an actor has ended. The
 //! state of a room or participant is in its actor.
 
-use crate::agents::{AgentCommand, AgentKind};
-use crate::checkpoint::Checkpoints;
-use crate::config::RoomsConfig;
-use crate::error::JoinError;
-use crate::journal::Journal;
-use crate::migration::DatagramRelays;
-use crate::participant::ParticipantMessage;
-use crate::recording::EgressCommand;
-use crate::revocation::state::Revocations;
-use crate::room::RoomMessage;
-use crate::webhook::backup::WebhookBackups;
-use crate::webhook::state::WebhookQueue;
+use crate::continuity::checkpoint::checkpoints::Checkpoints;
+use crate::continuity::migration::datagram_relay::DatagramRelays;
+use crate::participant::message::ParticipantMessage;
+use crate::peers::Peers;
+use crate::room::message::RoomMessage;
 use dashmap::DashMap;
 use ractor::{ActorId, ActorRef, DerivedActorRef};
 use starling_cluster::member::{MemberId, RecordingLoad};
 use starling_cluster::messaging::ClusterHandle;
+use starling_core::{AgentCommand, AgentKind, EgressCommand, JoinError, PendingWebhook, RoomInput, RoomsConfig};
 use starling_media::command::{MediaCommand, PeerSnapshot};
 use starling_media::id::{PeerId, RoomKey};
 use starling_media::worker::{MediaPlane, SendCommandError};
 use starling_meeting::BreakoutEffect;
+use starling_protocol::livekit as lk;
+use starling_runtime::blob::Blob;
 use starling_runtime::ids::Numbers;
+use starling_runtime::journal::Journal;
 use starling_storage::Storage;
+use starling_webhooks::Webhooks;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::AtomicU64;
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{broadcast, oneshot, watch};
@@ -80,7 +77,7 @@ pub struct NodeContext {
     /// Numbers for new rooms, peers and tracks.
     pub numbers: Numbers,
     /// Peers of the media workers.
-    pub peers: DashMap<PeerId, PeerEntry>,
+    pub peers: Peers,
     /// Rooms with an actor, also those that have moved away.
     pub rooms: DashMap<RoomKey, RoomEntry>,
     /// Rooms that this node serves, by name. Rooms that moved to another node remain only in `rooms`.
@@ -91,12 +88,8 @@ pub struct NodeContext {
     pub datagram_relays: DatagramRelays,
     /// Session checkpoints of other nodes' rooms.
     pub checkpoints: Checkpoints,
-    /// Tokens that rooms refuse.
-    pub revocations: Revocations,
-    /// Webhook events of rooms on their way to the sender.
-    pub webhook_queue: WebhookQueue,
-    /// Undelivered webhook events of closed rooms.
-    pub webhook_backups: WebhookBackups,
+    /// Webhook events on their way to the sender, and those that outlast their room.
+    pub webhooks: Webhooks,
 }
 
 /// Action of a meeting in one of its breakout rooms, or in the main room.
@@ -115,21 +108,6 @@ pub struct WantedRoom {
     pub room: String,
     /// The room that forwards participants.
     pub by: RoomKey,
-}
-
-/// Owner and worker of a peer.
-#[derive(Clone, Debug)]
-pub struct PeerEntry {
-    /// Actor of the participant.
-    pub participant: ActorRef<ParticipantMessage>,
-    /// Id of this actor.
-    pub owner: ActorId,
-    /// Room of the participant.
-    pub room: RoomKey,
-    /// Sid of the participant.
-    pub sid: String,
-    /// Media worker that has the peer.
-    pub worker: usize,
 }
 
 /// Actor and counters of a room.
@@ -159,6 +137,8 @@ pub struct ParticipantEntry {
     pub sid: String,
     /// Identity.
     pub identity: String,
+    /// Its peers.
+    pub peers: BTreeSet<PeerId>,
 }
 
 impl NodeContext {
@@ -241,13 +221,44 @@ impl NodeContext {
 
     /// Removes a participant actor from the tables and closes its peers.
     pub fn forget_participant(&self, id: ActorId) -> Option<ParticipantEntry> {
-        let peers: Vec<(PeerId, usize)> =
-            self.peers.iter().filter(|entry| entry.owner == id).map(|entry| (*entry.key(), entry.worker)).collect();
-        for (peer, worker) in peers {
-            self.peers.remove(&peer);
+        let (_, participant) = self.participants.remove(&id)?;
+        for (peer, entry) in participant.peers.iter().filter_map(|peer| Some((*peer, self.peers.remove(*peer)?))) {
             // `send` counts a command that a full worker refuses. The peer then ends by its consent timer.
-            let _ = self.send(worker, MediaCommand::ClosePeer { peer });
+            let _ = self.send(entry.worker, MediaCommand::ClosePeer { peer });
         }
-        self.participants.remove(&id).map(|(_, entry)| entry)
+        Some(participant)
+    }
+
+    /// Passes an input to a room of this node, unless that has ended.
+    pub fn send_to_room(&self, room: RoomKey, input: RoomInput) {
+        if let Some(entry) = self.rooms.get(&room) {
+            let _ = entry.actor.cast(RoomMessage::Input(input));
+        }
+    }
+
+    /// Records that a URL has received a webhook event, in its room or, after the room's end, in the backups.
+    pub fn webhook_delivered(&self, room: RoomKey, id: &str, url: &str) {
+        match self.rooms.get(&room) {
+            Some(entry) => drop(
+                entry.actor.cast(RoomMessage::Input(RoomInput::WebhookDelivered { id: id.into(), url: url.into() })),
+            ),
+            None => self.webhooks.delivered(room, id, url),
+        }
+    }
+
+    /// Sends a webhook event of a recording to the configured and the `requested` URLs, after the events of its room if that runs here.
+    pub fn send_recording_webhook(&self, event: &lk::WebhookEvent, requested: BTreeSet<String>, room: Option<RoomKey>) {
+        if self.config.webhook_urls.get().is_empty() && requested.is_empty() {
+            return;
+        }
+        let recording = event.egress_info.as_ref().map(|egress| egress.egress_id.clone()).unwrap_or_default();
+        let event =
+            PendingWebhook { id: event.id.clone(), event: Blob::of(event), requested, ..PendingWebhook::default() };
+        match room.and_then(|room| self.rooms.get(&room)) {
+            Some(entry) => drop(
+                entry.actor.cast(RoomMessage::Input(RoomInput::RecordingWebhook { recording, event: Box::new(event) })),
+            ),
+            None => self.webhooks.keep_recording_event(&recording, room, event),
+        }
     }
 }

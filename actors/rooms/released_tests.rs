@@ -2,19 +2,19 @@
 //! the body of a message that this version wrote. The current code must decode all of them, and keep all their fields
 //! when it encodes them again.
 
-use crate::{checkpoint, migration, replication};
+#[path = "../runtime/released_messages_tests.rs"]
+mod comparison;
+
+use crate::continuity::{checkpoint, migration};
 use comparison::{Check, assert_read_and_written_whole, lost};
 use starling_placement::Message as Placement;
 use std::collections::BTreeMap;
 
-#[path = "../runtime/released_messages_tests.rs"]
-mod comparison;
-
 #[test]
 fn messages_of_released_nodes_are_read_and_written_whole() {
     let checks: BTreeMap<&str, Check> = BTreeMap::from([
-        ("document.Call", lost::<replication::wire::Call> as Check),
-        ("document.Message", lost::<replication::wire::Message>),
+        ("document.Call", lost::<starling_core::continuity::wire::Call> as Check),
+        ("document.Message", lost::<starling_core::continuity::wire::Message>),
         ("handover.Call", lost::<migration::wire::Call>),
         ("handover.Cast", lost::<migration::wire::Cast>),
         ("handover.HandedSession", lost::<migration::wire::SessionTransfer>),

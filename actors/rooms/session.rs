@@ -1,13 +1,12 @@
 //! Interface of a signalling session for the WebSocket side: bounded queues of requests and responses.
 
-use crate::participant::ParticipantMessage;
+use crate::participant::message::ParticipantMessage;
 use ractor::ActorRef;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
-use starling_protocol::join::JoinParameters;
+use starling_core::refused_resume;
 use starling_protocol::livekit as lk;
-use starling_protocol::token::Claims;
-use std::net::SocketAddr;
+use starling_protocol::response::EncodedResponse;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use tokio::sync::mpsc;
@@ -29,28 +28,23 @@ pub const SESSION_REQUESTS_MAX: usize = 512;
 /// Responses that may wait for a slow WebSocket. Beyond the limit, it is closed and the SDK resumes.
 pub const SESSION_RESPONSES_MAX: usize = 1_024;
 
-/// A client's request to join or resume.
-#[derive(Clone, Debug)]
-pub struct Join {
-    /// Verified claims of the token.
-    pub claims: Claims,
-    /// Parameters from the client.
-    pub parameters: JoinParameters,
-    /// Address of the client.
-    pub remote: SocketAddr,
-    /// Whether the client joins again because a server sent it `Leave{RECONNECT}`.
-    pub rejoins: bool,
-}
-
 /// An accepted join or resume, or the `leave` that refuses a resume.
 #[derive(Debug)]
 pub struct Session {
     /// First message: `join`, `reconnect` or `leave`. No other message follows a `leave`.
-    pub first: Box<lk::SignalResponse>,
+    pub first: EncodedResponse,
     /// Queue for the client's requests.
     pub requests: SessionInput,
     /// Messages to the client. The channel closes when the session ends or is resumed with another WebSocket.
     pub responses: mpsc::Receiver<SessionOutput>,
+}
+
+impl Session {
+    /// A session that only asks the client to join again, because it cannot be resumed.
+    #[must_use]
+    pub fn refused_resume() -> Self {
+        Self { first: refused_resume(), requests: SessionInput::ended(), responses: mpsc::channel(1).1 }
+    }
 }
 
 /// The place where a session continues, for the node with the client's WebSocket. The host is a new one after a migration
@@ -69,19 +63,11 @@ pub struct Successor {
     pub taken: u64,
 }
 
-impl Successor {
-    /// Number of this WebSocket's requests that were handled. Later ones have to be sent to `host` again.
-    #[must_use]
-    pub fn taken(&self) -> u64 {
-        self.taken
-    }
-}
-
 /// Output for the WebSocket.
 #[derive(Clone, Debug, PartialEq)]
 pub enum SessionOutput {
     /// Send this message.
-    Signal(Box<lk::SignalResponse>),
+    Signal(EncodedResponse),
     /// The session waits for its WebSocket at this successor. No output follows.
     HandedOver(Box<Successor>),
     /// Close the WebSocket with code 1000.
@@ -161,11 +147,6 @@ impl SessionInput {
             // If the participant has ended, so has the session.
             let _ = actor.cast(ParticipantMessage::DetachWebSocket { websocket: *websocket });
         }
-    }
-
-    /// Reports the WebSocket as closed.
-    pub fn closed(self) {
-        drop(self);
     }
 }
 

@@ -2,13 +2,15 @@
 //! spans, settings that change while the node runs, and the encoding of messages between nodes.
 
 pub mod alarm;
-pub mod blob;
+
 pub mod calls;
 pub mod clock;
-pub mod encoding;
-pub mod ids;
+
 pub mod inspection;
-pub mod live_setting;
+
+pub mod journal;
 pub mod mailbox;
 pub mod node_calls;
 pub mod span;
+
+pub use starling_actor_types::{blob, encoding, ids, live_setting};

@@ -2,12 +2,14 @@
 
 use crate::calls::{CALL_TIMEOUT, REQUEST_WAIT_MAX, Unavailable};
 use crate::encoding;
+use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use starling_cluster::member::MemberId;
-use starling_cluster::messaging::{ClusterHandle, Topic};
+use starling_cluster::messaging::{ClusterHandle, Topic, Unreadable};
 use std::sync::Arc;
 use std::time::Duration;
+use tokio::sync::oneshot;
 
 /// Topic of all calls between services, and of relayed sessions. `relay::wire::Call` in `actors/node` lists the calls.
 pub const RELAY: Topic = Topic(0x0200);
@@ -65,4 +67,19 @@ pub async fn call_living_node<A: DeserializeOwned>(
 #[must_use]
 pub fn silent(node: &MemberId) -> Unavailable {
     Unavailable::new(format!("node {} does not answer", node.node_id))
+}
+
+/// Receives the answer to a call.
+pub type Reply = oneshot::Sender<Result<Bytes, Unreadable>>;
+
+/// Sends an answer, unless the caller has stopped waiting.
+pub fn answer(reply: Option<Reply>, body: Result<Bytes, Unreadable>) {
+    if let Some(reply) = reply {
+        let _ = reply.send(body);
+    }
+}
+
+/// Counts a message of another node that is not handled.
+pub fn count_dropped(reason: &'static str) {
+    metrics::counter!("starling_relay_messages_dropped_total", "reason" => reason).increment(1);
 }

@@ -19,7 +19,7 @@ mod maintenance;
 mod objects;
 mod probe;
 mod replicas;
-mod report;
+
 mod report_index;
 mod reports;
 mod retention;
@@ -33,7 +33,7 @@ pub use files::{ChatFile, FileBody, FileError, NewFile, UploadLimits};
 pub use maintenance::RunningRooms;
 pub use object_store::Error as ObjectError;
 pub use objects::NODE_CALL_TIMEOUT;
-pub use report::{Attendance, Report, TrackUse, merge_attendances};
+pub use starling_actor_types::report::{Attendance, Report, TrackUse, merge_attendances};
 pub use store::{ObjectInfo, ObjectPart, StorageError, Store};
 pub use upload::Upload;
 pub use wire::{StorageAnswer, StorageCall};

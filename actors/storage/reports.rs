@@ -2,13 +2,13 @@
 //! two reports are merged as soon as one node has both.
 
 use crate::failures::{failure, log_failure};
-use crate::report::Report;
 use crate::store::ObjectInfo;
 use crate::wire::{StorageAnswer, StorageCall};
 use crate::{Storage, Store};
 use bytes::Bytes;
 use futures_util::future::try_join_all;
 use object_store::Error;
+use starling_actor_types::report::Report;
 use starling_cluster::member::MemberId;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
@@ -216,7 +216,7 @@ fn to_json(report: &Report) -> Bytes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::Attendance;
+    use starling_actor_types::report::Attendance;
 
     fn report(identity: &str) -> Report {
         let person = Attendance { identity: identity.into(), present_ms: 5, ..Attendance::default() };

@@ -1,15 +1,15 @@
 //! Simulated applications: each reads its room and sends it messages through the server API, one call at a time and through any
 //! node. This is the work that `actors/node/room_calls.rs` does around [`CallRoute`].
 
+use crate::actors::{RoomRequest, numbered_message};
 use crate::bug::Bug;
 use crate::event::Event;
 use crate::payload::Payload;
 use crate::world::World;
 use rand::Rng;
-use starling_cluster::member::{LinkState, MemberId};
+use starling_cluster_types::member::{LinkState, MemberId};
+use starling_core::{Attempt, CallEvent, CallRoute, CallStep, HeldRoom, HostReply, RoomAnswer, RoomCall, Survey};
 use starling_placement::{AttachRefusal, Epoch, Input, LocateError, Located, RoomHints};
-use starling_rooms::simulation::{RoomRequest, numbered_message};
-use starling_rooms::{Attempt, CallEvent, CallRoute, CallStep, HeldRoom, HostReply, RoomAnswer, RoomCall, Survey};
 
 /// Interval at which an application starts a call or checks the pending one, milliseconds.
 const CHECK_MS: u64 = 50;

@@ -1,6 +1,6 @@
 //! A simulated client: its connection, and what it has received in its session.
 
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 use starling_placement::Epoch;
 use std::collections::{BTreeMap, BTreeSet};
 

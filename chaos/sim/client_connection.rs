@@ -1,6 +1,7 @@
 //! Connections of simulated clients: each client locates its room through any node, stays connected, follows redirects
 //! and reconnects (rules 5, 6 and 8).
 
+use crate::actors::RoomRequest;
 use crate::client::{Stage, client_of};
 use crate::crowded_run::PARTICIPANTS;
 use crate::event::Event;
@@ -8,9 +9,8 @@ use crate::membership::SLOW;
 use crate::payload::Payload;
 use crate::world::World;
 use rand::Rng;
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 use starling_placement::{AttachRefusal, Epoch, Input, LocateError, Located, RoomHints};
-use starling_rooms::simulation::RoomRequest;
 
 /// Interval at which a client checks its connection, milliseconds.
 pub(crate) const CHECK_MS: u64 = 100;
@@ -187,11 +187,12 @@ impl World {
     /// Connects the client to its room; returns whether the room still has its session.
     pub(crate) fn connect_client(&mut self, client: usize, host: usize, sid: String) -> bool {
         let (now, member, room) = (self.now, self.nodes[host].member(), self.clients[client].room.clone());
+        let instant = self.instant();
         let Some(actor) = self.nodes[host].rooms.get_mut(&room).filter(|actor| actor.core.has_session(&sid)) else {
             self.clients[client].stage = Stage::Away { until: now + REST_MS };
             return false;
         };
-        actor.core.client_connected(&sid);
+        actor.core.client_connected(&sid, instant);
         actor.participants.insert(client, sid);
         let one = &mut self.clients[client];
         one.stage = Stage::Connected { host, member };

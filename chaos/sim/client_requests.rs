@@ -1,12 +1,12 @@
 //! Requests of simulated clients in their rooms.
 
+use crate::actors::RoomRequest;
 use crate::client::{ClientSession, PendingRequest, Stage, client_of};
 use crate::event::Event;
 use crate::node::Retired;
 use crate::payload::Payload;
 use crate::world::World;
 use rand::Rng;
-use starling_rooms::simulation::RoomRequest;
 
 /// A client sends a request at one in this many checks of its connection.
 const REQUEST_ONE_IN: u32 = 12;

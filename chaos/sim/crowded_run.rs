@@ -7,8 +7,8 @@ use crate::client::Stage;
 use crate::node::egress_tenths;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
-use starling_cluster::View;
-use starling_cluster::member::{Capacity, MemberId};
+use starling_cluster_types::View;
+use starling_cluster_types::member::{Capacity, MemberId};
 use starling_placement::{Input, Message};
 
 /// Participants that each client announces for its room.

@@ -3,7 +3,9 @@
 use crate::event::Event;
 use crate::payload::Payload;
 use crate::world::World;
+use starling_core::RoomInput;
 use starling_placement::Input;
+use std::collections::BTreeSet;
 
 /// Retry interval for a payload on a link that a partition blocks, milliseconds.
 pub(crate) const HELD_MS: u64 = 50;
@@ -83,7 +85,9 @@ impl World {
             Payload::Fetched { from, room, epoch, replica } => self.fetched(node, from, &room, &epoch, replica),
             Payload::FetchEnds { room, epoch, is_last } => self.fetch_ends(node, &room, &epoch, is_last),
             Payload::Merge { from, call, room, replica } => self.merge(node, from, call, &room, replica),
-            Payload::Merged { call } => self.with_retired(node, call, |core, now| core.merged(now)),
+            Payload::Merged { call } => self.with_retired(node, call, |core, now| {
+                core.input(RoomInput::Depart { transferred: BTreeSet::new() }, now)
+            }),
         }
     }
 }

@@ -8,8 +8,9 @@ use crate::payload::Payload;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
 use rand::Rng;
-use starling_cluster::member::MemberId;
-use starling_cluster::messaging::Urgency;
+use starling_cluster_types::Urgency;
+use starling_cluster_types::member::MemberId;
+use starling_core::RoomInput;
 use starling_placement::{Effect, Input, Message, PlacementEvent, Table};
 
 /// One in this many droppable messages is dropped.
@@ -48,14 +49,14 @@ impl World {
             }
             Effect::ThawRoom { room, epoch } => {
                 self.end_frozen(node, &room, true);
-                self.with_room(node, &room, |core, now| core.thaw(&epoch, now));
+                self.with_room(node, &room, |core, now| core.input(RoomInput::Thaw(epoch.clone()), now));
             }
             Effect::Moved { request, .. } => self.moved(node, request),
             Effect::Drained => self.drained(node),
             Effect::AdoptEpoch { room, epoch } => {
                 self.judge_cancelled_epoch(node, &room, &epoch);
                 self.judge_serving(node, &room, &epoch, RoomOrigin::Running);
-                self.with_room(node, &room, |core, now| core.adopt(epoch, now));
+                self.with_room(node, &room, |core, now| core.input(RoomInput::Adopt(epoch), now));
             }
             Effect::Retire { room, winner, epoch } => {
                 self.end_frozen(node, &room, false);
@@ -165,7 +166,7 @@ impl World {
                 // In other plans the load never fills a node, so capacity is no reason for a refusal.
                 if !may_fill
                     && why.contains("of its capacity")
-                    && view.living().any(starling_cluster::member::Member::takes_rooms)
+                    && view.living().any(starling_cluster_types::member::Member::takes_rooms)
                 {
                     self.report_violation(BrokenInvariant::NotPlaced(format!("{room}: {why}")));
                 }

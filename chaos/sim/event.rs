@@ -1,9 +1,9 @@
 //! Scheduled events of a simulated world, and faults that wait for a phase of a migration.
 
+use crate::actors::Answer;
 use crate::payload::Payload;
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 use starling_placement::Epoch;
-use starling_rooms::simulation::Answer;
 use std::cmp::Ordering;
 
 /// A scheduled event. Earlier events come first, and simultaneous ones in the order in which they were scheduled.

@@ -1,12 +1,12 @@
 //! Random faults, and their repair at the end of a history.
 
+use crate::actors::ReplicaStore;
 use crate::event::Event;
 use crate::invariant::acknowledged::REPLICATED_AGAIN_MS;
 use crate::node::{DuplicateNode, Seen};
 use crate::world::World;
 use rand::Rng;
 use starling_placement::{Input, PlacementCore, PlacementSettings};
-use starling_rooms::simulation::ReplicaStore;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Time from a node's start until it is ready for rooms, milliseconds: by then it has joined the cluster.

@@ -2,10 +2,11 @@
 //! room's connections from their host, which is frozen, disconnected, killed or drained, or only suspected. No index
 //! may encrypt two packets.
 
+use crate::actors::{Connections, FencingBug, FencingMessage};
+use rand::Rng;
+use rand::SeedableRng;
 use rand::rngs::SmallRng;
-use rand::{Rng, SeedableRng};
-use starling_cluster::member::{BootId, MemberId};
-use starling_rooms::simulation::{Connections, FencingBug, FencingMessage};
+use starling_cluster_types::member::{BootId, MemberId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
 

@@ -1,13 +1,13 @@
 //! Replicas that a simulated host finds after it has started a room whose previous host was lost.
 
+use crate::actors::{Replica, RoomRequest};
 use crate::node::LateSearch;
 use crate::payload::Payload;
 use crate::retired_rooms::MERGE_CALLS;
 use crate::world::World;
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
+use starling_core::{LATE_REPLICA_SEARCH, LateReplicas, MergeSource};
 use starling_placement::Epoch;
-use starling_rooms::MergeSource;
-use starling_rooms::simulation::{LATE_REPLICA_SEARCH, LateReplicas, Replica, RoomRequest};
 use std::collections::BTreeSet;
 
 impl World {

@@ -6,6 +6,7 @@
 //! The simulation contains no sockets, foca, chitchat or media. `membership` creates the nodes' views with measured
 //! delays.
 
+mod actors;
 mod applications;
 mod balanced_run;
 mod bug;
@@ -40,6 +41,7 @@ mod trace;
 mod violation;
 mod world;
 
+pub use actors::FencingBug;
 pub use bug::Bug;
 pub use campaign::{Campaign, Failure, Outcome, shrink, summary};
 pub use command::command;

@@ -6,8 +6,8 @@ use crate::event::Event;
 use crate::node::Differs;
 use crate::world::World;
 use rand::Rng;
-use starling_cluster::View;
-use starling_cluster::member::{Capacity, LinkState, Load, Member, MemberState, NodeMetadata, Role};
+use starling_cluster_types::View;
+use starling_cluster_types::member::{Capacity, LinkState, Load, Member, MemberState, NodeMetadata, Role};
 use starling_placement::Input;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::{Ipv4Addr, SocketAddr};
@@ -199,7 +199,7 @@ impl World {
     fn member_metadata(
         &self,
         peer: usize,
-        member: starling_cluster::member::MemberId,
+        member: starling_cluster_types::member::MemberId,
         seen: crate::node::SeenMetadata,
     ) -> NodeMetadata {
         NodeMetadata {

@@ -1,14 +1,15 @@
 //! Migration of rooms between simulated nodes, and its invariants.
 
+use crate::actors::Replica;
 use crate::event::Event;
 use crate::payload::Payload;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
 use rand::Rng;
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
+use starling_core::RoomInput;
 use starling_placement::limits::FROZEN_MAX;
 use starling_placement::{Epoch, Input, PrepareRefusal};
-use starling_rooms::simulation::Replica;
 
 /// One in this many steps of a migration fails, and as many have no answer.
 const STEP_FAILS_ONE_IN: u32 = 30;
@@ -118,7 +119,7 @@ impl World {
         if let Some(actor) = self.nodes[node].rooms.get(&room) {
             self.frozen.insert((room.clone(), epoch.clone()), actor.core.document());
         }
-        self.with_room(node, &room, |core, now| core.freeze(to, epoch, now));
+        self.with_room(node, &room, |core, now| core.input(RoomInput::Freeze { to: to.clone(), epoch }, now));
     }
 
     /// A freeze ends because the room thaws or leaves.

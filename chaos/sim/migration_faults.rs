@@ -6,7 +6,7 @@ use crate::event::{Event, FaultKind, MigrationFault, Phase, Victim};
 use crate::violation::BrokenInvariant;
 use crate::world::World;
 use rand::Rng;
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 use starling_placement::Epoch;
 
 /// Number of phases.

@@ -1,9 +1,10 @@
 //! A simulated node: its placement core, its rooms, and its view of the cluster.
 
+use crate::actors::{Replica, ReplicaStore, Room};
 use crate::event::Event;
-use starling_cluster::member::{BootId, MemberId, NodeId};
+use starling_cluster_types::member::{BootId, MemberId, NodeId};
+use starling_core::LateReplicas;
 use starling_placement::{Epoch, PlacementCore};
-use starling_rooms::simulation::{LateReplicas, Replica, ReplicaStore, Room};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// A simulated node.

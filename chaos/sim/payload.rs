@@ -1,9 +1,9 @@
 //! Payloads between simulated nodes, and of a node to itself.
 
-use starling_cluster::member::MemberId;
+use crate::actors::{Replica, ReplicationMessage, RoomRequest};
+use starling_cluster_types::member::MemberId;
+use starling_core::{Attempt, HostReply, RoomCall};
 use starling_placement::{Epoch, Input};
-use starling_rooms::simulation::{Replica, ReplicationMessage, RoomRequest};
-use starling_rooms::{Attempt, HostReply, RoomCall};
 
 /// A payload between two nodes, or of a node to itself.
 #[derive(Debug)]

@@ -1,12 +1,12 @@
 //! Responses of rooms to their clients, forwarded by the signal node.
 
+use crate::actors::{Answer, Fact};
 use crate::client::{ClientSession, PendingRequest, Stage, client_of};
 use crate::delivery::HELD_MS;
 use crate::event::{Event, Response};
 use crate::retired_rooms::MERGE_CALLS;
 use crate::world::{Acknowledged, World};
 use rand::Rng;
-use starling_rooms::simulation::{Answer, Fact};
 
 impl World {
     /// Sends a room's response to its client.
@@ -19,7 +19,7 @@ impl World {
         is_acknowledged: bool,
     ) {
         debug_assert!(number < MERGE_CALLS, "the number of a client's request");
-        let standby = self.nodes[node].rooms.get(room).and_then(|actor| actor.core.standby()).cloned();
+        let standby = self.nodes[node].rooms.get(room).and_then(|actor| actor.core.hosted().standby()).cloned();
         let (at, boot) = (self.now + self.random.random_range(1..6), self.nodes[node].boot);
         let replica_store = standby.filter(|_| is_acknowledged);
         self.schedule(at, Event::Response(Response { host: node, boot, number, answer, replica_store }));

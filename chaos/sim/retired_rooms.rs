@@ -1,19 +1,19 @@
 //! Rooms that moved to another node: their actors redirect the participants, and the winner of a conflict merges the
 //! participants of the loser.
 
+use crate::actors::{Output, Replica, Room, RoomRequest};
 use crate::event::Event;
 use crate::node::{Retired, Starting};
 use crate::payload::Payload;
 use crate::world::World;
 use rand::Rng;
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
+use starling_core::{MergeSource, RoomInput};
 use starling_placement::Epoch;
-use starling_rooms::MergeSource;
-use starling_rooms::simulation::{Output, Replica, Room, RoomRequest};
 use std::time::Instant;
 
 /// Time that the loser of a conflict waits for the winner to merge its participants, milliseconds: `MERGE_TIMEOUT` of
-/// `actors/rooms/replication/replica_store.rs`.
+/// `actors/rooms/continuity/replication/replica_store.rs`.
 const MERGE_MS: u64 = 1_000;
 /// Call numbers between nodes start here, above all request numbers of clients.
 pub(crate) const MERGE_CALLS: u64 = 1 << 60;
@@ -26,11 +26,13 @@ impl World {
         }
         let Some(actor) = self.nodes[node].rooms.remove(room) else { return };
         let (number, room) = (self.next_call(), room.to_owned());
-        if !actor.core.is_frozen() {
+        if !actor.core.hosted().is_frozen() {
             self.exempt_contested(&room);
         }
         self.nodes[node].retired.insert(number, Retired { room, actor, is_transferred: false });
-        self.with_retired(node, number, |core, now| core.move_to(winner, epoch, now));
+        self.with_retired(node, number, |core, now| {
+            core.input(RoomInput::ServedElsewhere { winner: winner.clone(), epoch }, now)
+        });
     }
 
     /// The room moved away before it had started here: forwards its replica.

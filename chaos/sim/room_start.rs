@@ -1,17 +1,18 @@
 //! The start of a simulated room: from the latest replica that is found, or empty.
 
+use crate::actors::{Replica, Room};
 use crate::event::Event;
 use crate::node::{RoomActor, Starting};
 use crate::payload::Payload;
 use crate::world::World;
 use rand::Rng;
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
+use starling_core::RoomInput;
 use starling_placement::{Epoch, Input};
-use starling_rooms::simulation::{Replica, Room};
 use std::collections::BTreeSet;
 
 /// Time that a new host waits for the reported replica, milliseconds: `FETCH_TIMEOUT` of
-/// `actors/rooms/replication/replica_search.rs`.
+/// `actors/rooms/continuity/replication/replica_search.rs`.
 const FETCH_MS: u64 = 500;
 /// Time that it waits for a later replica at other nodes, milliseconds: `SEARCH_TIMEOUT` of the same file.
 const SEARCH_MS: u64 = 250;
@@ -157,6 +158,6 @@ impl World {
         };
         self.nodes[node].rooms.insert(room.to_owned(), Box::new(actor));
         let view = self.view(node);
-        self.with_room(node, room, |core, now| core.set_view(&view, now));
+        self.with_room(node, room, |core, now| core.input(RoomInput::View(view), now));
     }
 }

@@ -1,14 +1,16 @@
 //! Rooms and replica stores on simulated nodes: the work that their actors do around the cores.
 
+use crate::actors::{Links, Output, ReplicaStoreOutput, ReplicationMessage, Room};
 use crate::event::Event;
 use crate::node::RoomActor;
 use crate::payload::Payload;
 use crate::retired_rooms::MERGE_CALLS;
 use crate::world::World;
 use rand::Rng;
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
+use starling_core::{Failure, RoomInput};
 use starling_placement::{Input, PrepareRefusal};
-use starling_rooms::simulation::{Links, Output, ReplicaStoreOutput, ReplicationMessage, Room};
+use std::sync::Arc;
 use std::time::Instant;
 
 /// One in this many replication messages finds its link congested.
@@ -127,16 +129,18 @@ impl World {
     }
 
     pub(crate) fn receive_replication(&mut self, node: usize, from: &MemberId, message: ReplicationMessage) {
-        if message.is_for_replica_store() {
+        if message.0.is_for_replica_store() {
             let now = self.instant();
             self.nodes[node].replica_store.receive(from, message, now);
             self.perform_replica_store(node);
             return;
         }
-        let room = message.room().to_owned();
+        let room = message.0.room().to_owned();
         if self.nodes[node].rooms.contains_key(&room) {
-            self.with_room(node, &room, |core, now| core.receive(from, message, now));
-        } else if let Some(answer) = message.not_here() {
+            self.with_room(node, &room, |core, now| {
+                core.input(RoomInput::Replication { from: from.clone(), message: Box::new(message.0) }, now)
+            });
+        } else if let Some(answer) = message.0.not_here().map(ReplicationMessage) {
             self.cast(node, from, answer);
         }
     }
@@ -203,20 +207,23 @@ impl World {
     }
 
     /// Passes a view to the rooms and the replica store.
-    pub(crate) fn distribute_view(&mut self, node: usize, view: &starling_cluster::View) {
+    pub(crate) fn distribute_view(&mut self, node: usize, view: &starling_cluster_types::View) {
         let now = self.instant();
         self.nodes[node].replica_store.view_changed(view, now);
         self.perform_replica_store(node);
+        let shared = Arc::new(view.clone());
         let rooms: Vec<String> = self.nodes[node].rooms.keys().cloned().collect();
         for room in rooms {
-            self.with_room(node, &room, |core, now| core.set_view(view, now));
+            self.with_room(node, &room, |core, now| core.input(RoomInput::View(Arc::clone(&shared)), now));
         }
     }
 
     pub(crate) fn link_lost(&mut self, node: usize, member: &MemberId) {
         let rooms: Vec<String> = self.nodes[node].rooms.keys().cloned().collect();
         for room in rooms {
-            self.with_room(node, &room, |core, now| core.link_lost(member, now));
+            self.with_room(node, &room, |core, now| {
+                core.input(RoomInput::SendFailed { to: member.clone(), failure: Failure::NoLink }, now)
+            });
         }
         if self.plan.bug == Some(crate::bug::Bug::DiesWithOthers) {
             self.end_any_room(node);

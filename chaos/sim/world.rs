@@ -1,5 +1,6 @@
 //! The simulated world: nodes, links, clients, scheduled events, one clock and one source of random numbers.
 
+use crate::actors::{Fact, Replica, RoomKind, RoomRequest};
 use crate::applications::Application;
 use crate::client::Client;
 use crate::event::{Due, MigrationFault};
@@ -10,9 +11,8 @@ use crate::plan::{Plan, Report};
 use crate::violation::{BrokenInvariant, Violation};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
-use starling_cluster::member::{MemberId, NodeId};
+use starling_cluster_types::member::{MemberId, NodeId};
 use starling_placement::Epoch;
-use starling_rooms::simulation::{Fact, Replica, RoomKind, RoomRequest};
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 use std::time::Instant;
 

@@ -1,6 +1,6 @@
 //! Events that a media worker reports to the control plane.
 
-use super::Credit;
+use super::{Credit, Quality, SpeakerLevel};
 use crate::codec::{Channel, Codec};
 use crate::id::{PeerId, RoomKey, TrackKey};
 use bytes::Bytes;
@@ -18,28 +18,6 @@ pub enum PeerEnd {
     /// The peer cannot continue: a protocol library or the worker panicked, the worker has too many peers, the peer
     /// was exported while it was still connecting, or its client does not read its reliable messages.
     Fault,
-}
-
-/// The audio level of one active speaker.
-#[derive(Clone, Copy, Debug, PartialEq)]
-pub struct SpeakerLevel {
-    /// The audio track.
-    pub track: TrackKey,
-    /// 0.0 (silence) to 1.0, LiveKit's scale.
-    pub level: f32,
-}
-
-/// Connection quality of a peer, on LiveKit's scale.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Quality {
-    /// Nothing arrives although packets are expected.
-    Lost,
-    /// Heavy loss, or far too little bandwidth.
-    Poor,
-    /// Some loss.
-    Good,
-    /// No noticeable loss.
-    Excellent,
 }
 
 /// An event that a media worker reports to the control plane.

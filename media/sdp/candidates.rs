@@ -4,14 +4,13 @@
 //! of candidates, which begins with a resume or on another node, has a higher local preference than all before it.
 
 use crate::codec::Candidate;
+pub use crate::codec::FIRST_LOCAL_PREFERENCE;
 use crate::sdp::parse::{MAX_BYTES, MAX_CANDIDATES};
 use std::fmt::Write as _;
 use std::net::IpAddr;
 
 /// Candidates in one description; further ones are omitted.
 pub const MAX_LOCAL_CANDIDATES: u16 = 64;
-/// Local preference of the first generation. It is high enough for its last candidate to stay above 0.
-pub const FIRST_LOCAL_PREFERENCE: u16 = 1024;
 /// Difference between the local preferences of successive generations. The candidates of a generation count down from
 /// its preference, and there are fewer of them than this, so each is above the previous generation. The range lasts for
 /// 1008 generations.

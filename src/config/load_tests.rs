@@ -272,9 +272,9 @@ fn presets_have_the_fields_and_types_of_room_configuration() {
       agents: [{agent_name: notes, restart_policy: JRP_NEVER}]
       egress: {room: {audio_only: true, advanced: {key_frame_interval: 2}, file_outputs: [{file_type: MP4}]}}";
     let presets = config(&yaml(file)).room.room_configurations;
-    assert_eq!(starling_rooms::preset(&presets["bare"]), Some(Box::default()));
-    let webinar = starling_rooms::preset(&presets["webinar"]).expect("a preset");
-    assert_eq!((webinar.empty_timeout, webinar.max_participants, webinar.sync_streams), (600, 1_000, true));
+    assert_eq!(starling_core::RoomSettings::from_json(&presets["bare"]), starling_core::RoomSettings::default());
+    let webinar = starling_core::RoomSettings::from_json(&presets["webinar"]);
+    assert_eq!((webinar.empty_timeout_s, webinar.max_participants, webinar.media.sync_streams), (600, 1_000, true));
     assert_eq!(
         (&*webinar.metadata, &*webinar.tags["starling.entry"], &*webinar.tags["floor"]),
         ("007", "waiting", "3")
@@ -283,7 +283,7 @@ fn presets_have_the_fields_and_types_of_room_configuration() {
         (&*webinar.agents[0].agent_name, webinar.agents[0].restart_policy().as_str_name()),
         ("notes", "JRP_NEVER")
     );
-    assert!(webinar.egress.and_then(|egress| egress.room).is_some_and(|room| room.audio_only));
+    assert!(webinar.egress.room.is_some_and(|room| room.audio_only));
 
     let environment = [("LIVEKIT_ROOM_ROOM_CONFIGURATIONS".to_owned(), "{a: {empty_timeout: 1}}".to_owned())].into();
     assert_eq!(config(&Sources { environment, ..Sources::default() }).room.room_configurations.len(), 1);

@@ -3,13 +3,14 @@
 use super::response::text;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
+use starling_core::JoinError;
 use starling_egress::EgressError;
 use starling_node::{OperatorError, Unavailable};
 use starling_placement::MoveRefusal;
 use starling_protocol::join::JoinParseError;
 use starling_protocol::limits::LimitError;
 use starling_protocol::token::TokenError;
-use starling_rooms::{JoinError, TooManyLinks};
+use starling_revocation::TooManyLinks;
 use starling_storage::FileError;
 
 /// Time after which a client may retry a refused request: as long as a join or a placement takes.

@@ -17,7 +17,7 @@ use starling_media::worker::MediaPlane;
 use starling_node::ParticipantKey;
 use starling_protocol::keys::{KeyRing, Secret};
 use starling_protocol::limits::Limits;
-use starling_protocol::livekit::SignalResponse;
+use starling_protocol::response::EncodedResponse;
 use starling_runtime::live_setting::LiveSetting;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
@@ -165,7 +165,7 @@ impl HttpState {
 
     /// Remembers the participant if the response requests the client to rejoin.
     #[expect(clippy::disallowed_methods, reason = "the list gets the system time")]
-    pub(super) fn record_pending_rejoin(&self, response: &SignalResponse, participant: &ParticipantKey) {
+    pub(super) fn record_pending_rejoin(&self, response: &EncodedResponse, participant: &ParticipantKey) {
         if is_rejoin_request(response)
             && let Ok(mut rejoins) = self.pending_rejoins.lock()
         {

@@ -13,13 +13,15 @@ use crate::config::Webhook;
 use delivery::{DeliveryClient, loggable};
 use queue::{Entry, Event, Queue};
 use receiver::Receiver;
+use starling_core::{PendingWebhook, webhook_room_name};
 use starling_media::id::RoomKey;
 use starling_protocol::json;
 use starling_protocol::keys::KeyRing;
 use starling_protocol::livekit as lk;
-use starling_rooms::{EarlierEvents, NodeContext, OrderQuery, PendingWebhook, WebhookMessage, webhook_room_name};
+use starling_rooms::NodeContext;
 use starling_runtime::clock;
 use starling_runtime::live_setting::LiveSetting;
+use starling_webhooks::{EarlierEvents, OrderQuery, WebhookMessage};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -49,7 +51,7 @@ pub(crate) struct WebhookSender {
 
 /// Sends events until the node stops.
 pub(crate) fn start(config: Webhook, keys: LiveSetting<KeyRing>, context: Arc<NodeContext>) -> Arc<WebhookSender> {
-    let (config, messages) = (LiveSetting::new(config), context.webhook_queue.take_receiver());
+    let (config, messages) = (LiveSetting::new(config), context.webhooks.queue.take_receiver());
     let client = DeliveryClient::new(config.clone(), keys.clone());
     let sender = Arc::new(WebhookSender { client, config, keys, context, queues: Mutex::default() });
     if let Some(mut messages) = messages {

@@ -5,7 +5,7 @@
 //! a later event. If the receiver takes that one, the failing event is set aside.
 
 use starling_media::id::RoomKey;
-use starling_rooms::EarlierEvents;
+use starling_webhooks::EarlierEvents;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -32,7 +32,7 @@ pub(super) struct Event {
     pub(super) name: String,
     /// Seconds since the epoch.
     pub(super) created_at: i64,
-    /// See [`starling_rooms::PendingWebhook::room_created_ms`].
+    /// See [`starling_core::PendingWebhook::room_created_ms`].
     pub(super) room_created_ms: i64,
     pub(super) body: Vec<u8>,
     /// All URLs that receive the event.

@@ -4,8 +4,8 @@ use super::delivery::{Attempt, loggable, now_s};
 use super::queue::{Entry, Failure, Queue, Step};
 use super::{QueueKey, WebhookSender};
 use starling_cluster::member::MemberId;
-use starling_rooms::{EarlierEvents, OrderQuery};
 use starling_runtime::clock;
+use starling_webhooks::{EarlierEvents, OrderQuery};
 use std::sync::Arc;
 use tracing::Instrument;
 
@@ -53,7 +53,7 @@ impl WebhookSender {
         let query = OrderQuery { room_name, url, created_ms: entry.event.room_created_ms };
         let earlier = match is_expired(entry) {
             true => EarlierEvents::None,
-            false => self.context.earlier_webhooks(&query, awaited_nodes).await,
+            false => self.context.webhooks.earlier_events(&query, awaited_nodes).await,
         };
         self.change(key, |queue| queue.other_nodes_answered(&entry.event.id, earlier, clock::now()).then_some(()))
             .is_some()

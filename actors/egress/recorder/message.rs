@@ -1,8 +1,8 @@
 //! Messages to a recorder.
 
 use ractor::RpcReplyPort;
+use starling_core::Roster;
 use starling_recording::layout::Layout;
-use starling_rooms::Roster;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;

@@ -168,7 +168,7 @@ fn a_message_replaces_older_ones_if_others_have_filled_the_records() {
     let mut meeting = Meeting::default();
     (0..3).for_each(|number| send(&mut meeting, "ada", &[], inline(&number.to_string(), &"x".repeat(200))));
     let others = vec![0; RECORDS_BYTES_MAX - 1200];
-    meeting.records.put("notes", &starling_runtime::blob::Blob::from(others), NOW_MS).unwrap();
+    meeting.records.put("notes", &starling_actor_types::blob::Blob::from(others), NOW_MS).unwrap();
     send(&mut meeting, "ada", &[], inline("last", &"y".repeat(300)));
     assert!(texts(&mut meeting, "bob").last().unwrap().starts_with('y'));
 }

@@ -1,9 +1,10 @@
 //! Rooms of the whole cluster, collected from all living members in pages.
 
-use crate::relay::wire::{self, Call, HeldQuery, RoomsPage};
+use crate::relay::wire;
+use crate::relay::wire::{Call, HeldQuery, RoomsPage};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::ClusterHandle;
-use starling_rooms::{HeldRoom, RoomSnapshot, RoomsSnapshot};
+use starling_core::{HeldRoom, RoomSnapshot, RoomsSnapshot};
 use starling_runtime::encoding;
 use std::sync::Arc;
 use std::time::Duration;

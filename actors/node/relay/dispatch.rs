@@ -2,18 +2,18 @@
 
 use crate::inbox::{InboxItem, InboxReceiver};
 use crate::relay::silent_hosts::SilentHosts;
-use crate::relay::wire;
 use crate::relay::wire::{Call, Cast};
-use crate::relay::{Relay, cluster_rooms, host, host_failover};
+use crate::relay::{Relay, cluster_rooms, host, host_failover, wire};
 use crate::rooms::Rooms;
 use serde::Serialize;
 use starling_certificates::CertificateAnswer;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{IncomingMessage, Unreadable};
-use starling_rooms::{Dispatcher, Reply, answer, count_dropped};
-use starling_runtime::clock;
-use starling_runtime::encoding;
+use starling_revocation::REVOCATION;
+use starling_rooms::Dispatcher;
 use starling_runtime::encoding::WireError;
+use starling_runtime::node_calls::{Reply, answer, count_dropped};
+use starling_runtime::{clock, encoding};
 use std::time::Instant;
 
 /// Rooms of one silent host that are reported at a time. If the host stays silent, the next report follows after
@@ -88,6 +88,7 @@ fn dispatch(rooms: &Rooms, dispatcher: &Dispatcher, inbound: IncomingMessage) {
         IncomingMessage { from, topic: wire::RELAY, body, reply: Some(reply) } => {
             dispatch_call(rooms, dispatcher, from, &body, reply);
         }
+        IncomingMessage { topic: REVOCATION, body, reply, .. } => answer(reply, rooms.revocations().serve(&body)),
         inbound => dispatcher.dispatch(inbound),
     }
 }

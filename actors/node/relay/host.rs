@@ -8,9 +8,10 @@ use crate::relay::wire_join::WireJoin;
 use crate::relay::{HostKey, Relay, Served};
 use crate::rooms::{OpenError, Rooms};
 use starling_cluster::member::MemberId;
+use starling_core::JoinError;
 use starling_placement::{Epoch, Located};
 use starling_protocol::livekit as lk;
-use starling_rooms::{JoinError, Session, SessionOutput};
+use starling_rooms::{Session, SessionOutput};
 use starling_runtime::blob::Blob;
 use std::sync::Arc;
 
@@ -73,7 +74,7 @@ pub(crate) async fn attach(
 /// Starts forwarding the session's responses. If the signal node has closed the session meanwhile, dropping `input`
 /// informs the participant.
 fn admit(relay: &Arc<Relay>, key: HostKey, session: Session) -> OpenAnswer {
-    let first = Blob::of(&*session.first);
+    let first = Blob::from(session.first.0.clone());
     let Session { requests: input, mut responses, .. } = session;
     if input.is_over() {
         relay.close_at_host(&key);
@@ -91,7 +92,7 @@ fn admit(relay: &Arc<Relay>, key: HostKey, session: Session) -> OpenAnswer {
         let session = *session;
         let cast = |first, frames| Cast::Responses { session, first, frames };
         let read = |output| match output {
-            SessionOutput::Signal(response) => QueueItem::Frame(Blob::of(&*response)),
+            SessionOutput::Signal(response) => QueueItem::Frame(response.0.into()),
             SessionOutput::HandedOver(successor) => QueueItem::Migrated(successor),
             SessionOutput::Close => QueueItem::Close,
         };

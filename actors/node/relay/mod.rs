@@ -34,11 +34,11 @@ use retry_queue::RetryQueue;
 use session_table::SessionTable;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CastError, ClusterHandle, Urgency};
+use starling_core::signal;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
-use starling_rooms::{SessionInput, SessionOutput, signal};
-use starling_runtime::clock;
-use starling_runtime::encoding;
+use starling_rooms::{SessionInput, SessionOutput};
+use starling_runtime::{clock, encoding};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -47,7 +47,7 @@ use tokio::task::AbortHandle;
 use wire::Cast;
 
 /// Limit of relayed sessions as signal node, and again as host; further joins are refused as unavailable.
-pub(crate) const RELAY_SESSIONS_MAX: usize = starling_rooms::DOCUMENT_SESSIONS_MAX;
+pub(crate) const RELAY_SESSIONS_MAX: usize = starling_core::DOCUMENT_SESSIONS_MAX;
 
 /// Key of a session at its host: the signal node, and the session number that the signal node chose.
 type HostKey = (MemberId, u64);
@@ -97,7 +97,7 @@ impl Client {
         metrics::counter!("starling_relay_resumes_sent_total", "reason" => reason.label()).increment(1);
         let leave = signal::leave(DisconnectReason::ServerShutdown, Action::Resume);
         // If the WebSocket's queue is full, the WebSocket closes without a `Leave`, and the client resumes as well.
-        let _ = self.output.try_send(SessionOutput::Signal(signal::response(leave)));
+        let _ = self.output.try_send(SessionOutput::Signal(leave.into()));
     }
 
     /// Sends `Leave{RESUME}` and closes the WebSocket.

@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 use starling_cluster::member::Role;
 use starling_placement::MoveRefusal;
 use starling_protocol::id::NodeId;
-use starling_rooms::JournalEntry;
+use starling_runtime::journal::JournalEntry;
 use std::collections::BTreeSet;
 
 /// Request from an operator, or from another node's audit.

@@ -1,12 +1,13 @@
 //! One attempt to deliver a call of the server API to a room on another node.
 
-use crate::relay::Relay;
 use crate::relay::silent_hosts::SILENCE_REPORT_DELAY;
-use crate::relay::wire::{self, Call};
+use crate::relay::wire::Call;
+use crate::relay::{Relay, wire};
 use starling_cluster::View;
 use starling_cluster::member::{LinkState, MemberId};
 use starling_cluster::messaging::{CallError, CastError};
-use starling_rooms::{Attempt, CallEvent, OVERLOADED, RoomCall};
+use starling_core::{Attempt, CallEvent, RoomCall};
+use starling_rooms::OVERLOADED;
 use starling_runtime::calls::REQUEST_WAIT_MAX;
 use starling_runtime::encoding::{decode, encode};
 use std::sync::Arc;

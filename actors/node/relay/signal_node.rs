@@ -3,19 +3,18 @@
 use crate::relay::join_route::RetryReason;
 use crate::relay::pump::{PumpEnd, QueueItem, pump};
 use crate::relay::session_table::Arrival;
-use crate::relay::wire::{self, Call, Cast, HostCloseReason, OpenAnswer};
+use crate::relay::wire::{Call, Cast, HostCloseReason, OpenAnswer};
 use crate::relay::wire_join::WireJoin;
-use crate::relay::{Client, Relay};
+use crate::relay::{Client, Relay, wire};
 use crate::rooms::OpenError;
 use serde::de::DeserializeOwned;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CallError, CastError};
+use starling_core::{Join, JoinError, supports_migration};
 use starling_placement::Located;
 use starling_protocol::livekit as lk;
-use starling_rooms::{
-    Join, JoinError, SESSION_REQUESTS_MAX, SESSION_RESPONSES_MAX, Session, SessionInput, SessionOutput, Successor,
-    supports_migration,
-};
+use starling_protocol::response::EncodedResponse;
+use starling_rooms::{SESSION_REQUESTS_MAX, SESSION_RESPONSES_MAX, Session, SessionInput, SessionOutput, Successor};
 use starling_runtime::blob::Blob;
 use starling_runtime::encoding;
 use std::sync::Arc;
@@ -46,10 +45,10 @@ pub(crate) async fn join_remote(relay: &Arc<Relay>, located: &Located, join: &Jo
     let answer: OpenAnswer = ask(relay, &located.host, &call).await?;
     match answer {
         OpenAnswer::Opened { first, serves } => {
-            let first: lk::SignalResponse = first.read().map_err(|error| unavailable(error.to_string()))?;
+            let first = EncodedResponse(first.bytes());
             opened.store_sid(&first);
             let requests = if serves { opened.forward_requests(located.host.clone()) } else { SessionInput::ended() };
-            Ok(Session { first: Box::new(first), requests, responses })
+            Ok(Session { first, requests, responses })
         }
         OpenAnswer::Refused(error) => Err(OpenError::Join(error)),
         OpenAnswer::Moved { winner, epoch } => {
@@ -80,8 +79,8 @@ pub(crate) async fn attach_remote(relay: &Arc<Relay>, successor: &Successor) -> 
     let opened = OpenedSession::new(relay, session, &host, client)?;
     let answer: OpenAnswer = ask(relay, &host, &Call::Attach { session, room, sid, ticket }).await?;
     let OpenAnswer::Opened { first, serves: true } = answer else { return Err(OpenError::Retry(RetryReason::NotHere)) };
-    let first: lk::SignalResponse = first.read().map_err(|error| unavailable(error.to_string()))?;
-    Ok(Session { first: Box::new(first), requests: opened.forward_requests(host), responses })
+    let first = EncodedResponse(first.bytes());
+    Ok(Session { first, requests: opened.forward_requests(host), responses })
 }
 
 /// Asks the host whether it would refuse a join.
@@ -136,11 +135,11 @@ impl OpenedSession {
     }
 
     /// Stores the participant's sid from the `JoinResponse`. A client that resumes has sent it with its join.
-    fn store_sid(&self, first: &lk::SignalResponse) {
-        if let Some(lk::signal_response::Message::Join(join)) = &first.message
+    fn store_sid(&self, first: &EncodedResponse) {
+        if let Some(sid) = first.joined_sid()
             && let Some(client) = self.relay.tables().clients.get_mut(&self.session)
         {
-            client.sid = join.participant.as_ref().map(|participant| participant.sid.clone()).unwrap_or_default();
+            client.sid = sid;
         }
     }
 
@@ -238,8 +237,7 @@ impl Relay {
     }
 }
 
-/// Queues a response for the WebSocket. A full queue or an unreadable response closes the session.
+/// Queues a response for the WebSocket. A full queue closes the session.
 fn forward_response(output: &mpsc::Sender<SessionOutput>, frame: &Blob) -> Result<(), &'static str> {
-    let response: lk::SignalResponse = frame.read().map_err(|_| "unreadable")?;
-    output.try_send(SessionOutput::Signal(Box::new(response))).map_err(|_| "overflow")
+    output.try_send(SessionOutput::Signal(EncodedResponse(frame.bytes()))).map_err(|_| "overflow")
 }

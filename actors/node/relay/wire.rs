@@ -1,17 +1,19 @@
 //! Messages between signal node and host. Encoding: one byte of version, then MessagePack with field names. Names in
 //! `serde(rename)`, here and in the types of the fields, are those of released versions (`released_tests.rs`).
 
+pub(crate) use starling_runtime::node_calls::RELAY;
+
 use crate::relay::operator_call::NodeCall;
 use crate::relay::wire_join::WireJoin;
 use serde::{Deserialize, Serialize};
 use starling_agents::AgentCall;
 use starling_certificates::CertificateCall;
 use starling_cluster::member::MemberId;
+use starling_core::{Attempt, HeldRoom, JoinError, RoomCall, RoomSnapshot};
 use starling_egress::EgressCall;
 use starling_placement::Epoch;
-use starling_rooms::{Attempt, HeldRoom, JoinError, RoomCall, RoomSnapshot, Successor};
+use starling_rooms::Successor;
 use starling_runtime::blob::Blob;
-pub(crate) use starling_runtime::node_calls::RELAY;
 use starling_storage::StorageCall;
 
 /// Message without an answer. The signal node chooses `session`; each direction of a session numbers its frames from 0.
@@ -60,8 +62,8 @@ pub(crate) enum Call {
         #[serde(default)]
         held: Option<HeldQuery>,
     },
-    /// Call of the server API for a room; answered by [`HostReply`](starling_rooms::HostReply). Nodes of earlier versions
-    /// neither send nor read `attempt`; without it, the answer is a [`RoomAnswer`](starling_rooms::RoomAnswer).
+    /// Call of the server API for a room; answered by [`HostReply`](starling_core::HostReply). Nodes of earlier versions
+    /// neither send nor read `attempt`; without it, the answer is a [`RoomAnswer`](starling_core::RoomAnswer).
     Room {
         room: String,
         call: RoomCall,

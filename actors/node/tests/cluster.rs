@@ -10,7 +10,7 @@ mod websocket_reattach;
 
 use super::fake_cluster::Cluster;
 use super::*;
-use starling_rooms::{ParticipantSnapshot, RoomSnapshot};
+use starling_core::{ParticipantSnapshot, RoomSnapshot};
 use std::collections::BTreeSet;
 
 impl Cluster {
@@ -125,7 +125,7 @@ async fn participants_of_three_signal_nodes_see_joins_and_leaves() {
 
 #[tokio::test(start_paused = true)]
 async fn room_and_host_limits_apply_to_remote_joins() {
-    let cluster = Cluster::start(|config| config.room.max_participants = 2).await;
+    let cluster = Cluster::start(|config| config.room.defaults.max_participants = 2).await;
     let (name, _keeper) = cluster.room_at(1).await;
     let _alice = cluster.join(0, &name, "alice").await;
     let full = JoinError::RoomFull { limit: 2 };
@@ -174,7 +174,7 @@ async fn resume_through_another_signal_node_keeps_the_session() {
     let mut old = cluster.join(0, &name, "alice").await;
     let alice_sid = sid(&old);
     let mut new = cluster.nodes[2].rooms.join(resuming_join(&name, "alice", &alice_sid)).await.unwrap();
-    assert!(matches!(new.first.message, Some(Message::Reconnect(_))));
+    assert!(matches!(new.first.message(), Some(Message::Reconnect(_))));
     expect_close(&mut old).await;
     drop(old);
     expect_pong(&mut new).await;
@@ -182,7 +182,9 @@ async fn resume_through_another_signal_node_keeps_the_session() {
     let alice = participant(&room, "alice");
     assert_eq!((alice.sid.as_str(), alice.signal_node.as_str()), (alice_sid.as_str(), "ND_3"));
     let refused = cluster.nodes[0].rooms.join(resuming_join(&name, "alice", "PA_other")).await.unwrap();
-    assert!(matches!(&refused.first.message, Some(Message::Leave(leave)) if leave.action == Action::Reconnect as i32));
+    assert!(
+        matches!(&refused.first.message(), Some(Message::Leave(leave)) if leave.action == Action::Reconnect as i32)
+    );
     assert!(refused.requests.send(request(Request::Ping(1))).is_err());
     settle().await;
     assert_eq!(cluster.nodes[0].rooms.relayed(), (0, 0));
@@ -229,17 +231,20 @@ async fn server_api_reaches_a_room_of_another_node() {
     let cluster = Cluster::start(|_| {}).await;
     let (name, mut keeper) = cluster.room_at(1).await;
     let rooms = &cluster.nodes[0].rooms;
-    let (identity, new) = ("keeper".to_owned(), Some("New".to_owned()));
-    let change = crate::RoomCall::UpdateParticipant {
-        identity,
-        name: new,
-        metadata: None,
-        attributes: Vec::new(),
-        permission: None,
-    };
+    let request = lk::UpdateParticipantRequest { identity: "keeper".into(), name: "New".into(), ..Default::default() };
+    let change = crate::RoomCall::UpdateParticipant(request);
     let info: lk::ParticipantInfo = rooms.call(&name, change).await.unwrap().message().expect("a participant");
     assert_eq!((info.identity.as_str(), info.name.as_str()), ("keeper", "New"));
-    let room = rooms.call(&name, crate::RoomCall::UpdateMetadata { metadata: "m".into() }).await.unwrap();
+    let room = rooms
+        .call(
+            &name,
+            crate::RoomCall::UpdateMetadata(lk::UpdateRoomMetadataRequest {
+                room: String::new(),
+                metadata: "m".into(),
+            }),
+        )
+        .await
+        .unwrap();
     assert_eq!(room.message::<lk::Room>().expect("a room").metadata, "m");
     assert!(!rooms.remove_participant(&name, "nobody").await.unwrap());
     assert!(rooms.remove_participant(&name, "keeper").await.unwrap());
@@ -259,6 +264,6 @@ async fn clients_of_a_stopping_signal_node_resume_at_another() {
     cluster.nodes[0].rooms.shutdown().await;
     assert_eq!(expect_leave(&mut alice).await, (DisconnectReason::ServerShutdown, Action::Resume));
     let mut again = cluster.nodes[2].rooms.join(resuming_join(&name, "alice", &alice_sid)).await.unwrap();
-    assert!(matches!(again.first.message, Some(Message::Reconnect(_))));
+    assert!(matches!(again.first.message(), Some(Message::Reconnect(_))));
     expect_pong(&mut again).await;
 }

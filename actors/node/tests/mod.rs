@@ -9,6 +9,8 @@ mod worker_assignment;
 use crate::inbox::ClusterConnection;
 use crate::rooms::Rooms;
 use starling_cluster::member::{BootId, Capacity, Load, MemberId, NodeId, NodeMetadata, Role};
+use starling_core::signal::Message;
+use starling_core::{Join, JoinError, RoomsConfig, TokenSigner};
 use starling_media::codec::Channels;
 use starling_media::command::{MediaCommand, MediaEvent};
 use starling_media::worker::MediaPlane;
@@ -18,8 +20,7 @@ use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::livekit::signal_request::Message as Request;
 use starling_protocol::token::{Claims, VideoGrants};
-use starling_rooms::signal::Message;
-use starling_rooms::{Join, JoinError, RoomsConfig, Session, SessionOutput, TokenSigner};
+use starling_rooms::{Session, SessionOutput};
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::mpsc;
@@ -98,7 +99,7 @@ async fn expect<T>(session: &mut Session, mut pick: impl FnMut(&Message) -> Opti
         let output = tokio::time::timeout(Duration::from_secs(600), session.responses.recv()).await;
         match output.expect("a message in time").expect("a session that lives") {
             SessionOutput::Signal(response) => {
-                if let Some(found) = response.message.as_ref().and_then(&mut pick) {
+                if let Some(found) = response.message().as_ref().and_then(&mut pick) {
                     return found;
                 }
             }
@@ -121,7 +122,7 @@ fn request(message: Request) -> lk::SignalRequest {
 }
 
 fn sid(session: &Session) -> String {
-    match &session.first.message {
+    match &session.first.message() {
         Some(Message::Join(join)) => join.participant.as_ref().unwrap().sid.clone(),
         other => panic!("not a join: {other:?}"),
     }
@@ -202,7 +203,7 @@ async fn resume_keeps_the_session_and_restarts_ice() {
     back.parameters.reconnect = true;
     back.parameters.participant_sid.clone_from(&own_sid);
     let mut back = node.rooms.join(back).await.unwrap();
-    assert!(matches!(back.first.message, Some(Message::Reconnect(_))));
+    assert!(matches!(back.first.message(), Some(Message::Reconnect(_))));
     let mut order = Vec::new();
     let offer = expect(&mut back, |message| match message {
         Message::Update(_) => {
@@ -236,7 +237,7 @@ async fn resume_of_an_unknown_session_gets_leave_reconnect() {
     lost.parameters.participant_sid = "PA_unknown".into();
     for _ in 0..2 {
         let session = node.rooms.join(lost.clone()).await.unwrap();
-        let Some(Message::Leave(leave)) = &session.first.message else { panic!("not a leave") };
+        let Some(Message::Leave(leave)) = &session.first.message() else { panic!("not a leave") };
         assert_eq!((leave.reason, leave.action), (DisconnectReason::StateMismatch as i32, Action::Reconnect as i32));
         assert!(session.requests.send(request(Request::Ping(1))).is_err());
         let _other = node.join("room", "bob").await;
@@ -308,7 +309,7 @@ async fn shutdown_sends_leave_and_removes_all_sessions() {
     for session in [&mut alice, &mut bob] {
         assert_eq!(expect_leave(session).await, (DisconnectReason::ServerShutdown, Action::Disconnect));
     }
-    assert!(node.rooms.context().peers.is_empty() && node.rooms.context().participants.is_empty());
+    assert!(node.rooms.context().peers.total() == 0 && node.rooms.context().participants.is_empty());
     assert!(matches!(node.rooms.join(join("c", "carol")).await, Err(JoinError::Unavailable { .. })));
 }
 
@@ -321,7 +322,7 @@ async fn repeated_joins_and_leaves_leave_no_entries_behind() {
         settle().await;
     }
     let context = node.rooms.context();
-    assert_eq!((context.participants.len(), context.peers.len(), context.rooms.len()), (0, 0, 1));
+    assert_eq!((context.participants.len(), context.peers.total(), context.rooms.len()), (0, 0, 1));
     tokio::time::sleep(Duration::from_secs(30)).await;
     assert!(context.rooms.is_empty());
     assert!(node.rooms.snapshot().await.rooms.is_empty());

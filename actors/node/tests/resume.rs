@@ -10,7 +10,7 @@ fn resuming_join(identity: &str, sid: &str) -> Join {
 }
 
 fn is_refused(session: &Session) -> bool {
-    matches!(&session.first.message, Some(Message::Leave(leave))
+    matches!(&session.first.message(), Some(Message::Leave(leave))
         if leave.reason == DisconnectReason::StateMismatch as i32 && leave.action == Action::Reconnect as i32)
 }
 
@@ -33,7 +33,7 @@ async fn resume_closes_the_previous_websocket() {
     let mut first = node.rooms.join(first).await.unwrap();
     let alice_sid = sid(&first);
     let mut second = node.rooms.join(resuming_join("alice", &alice_sid)).await.unwrap();
-    assert!(matches!(second.first.message, Some(Message::Reconnect(_))));
+    assert!(matches!(second.first.message(), Some(Message::Reconnect(_))));
     assert!(is_closed(&mut first).await);
     drop(first);
     tokio::time::sleep(Duration::from_secs(25)).await;
@@ -60,7 +60,7 @@ async fn one_of_two_concurrent_resumes_gets_the_session() {
         let mut answered = false;
         while let Ok(output) = session.responses.try_recv() {
             answered |= matches!(&output, SessionOutput::Signal(response)
-                if matches!(response.message, Some(Message::Pong(_))));
+                if matches!(response.message(), Some(Message::Pong(_))));
         }
         sent.is_ok() && answered
     };
@@ -83,7 +83,7 @@ async fn session_of_another_identity_cannot_be_resumed() {
     let mut elsewhere = resuming_join("alice", &sid(&alice));
     elsewhere.claims.video.room = "another".into();
     let rebuilt = node.rooms.join(elsewhere).await.unwrap();
-    assert!(matches!(rebuilt.first.message, Some(Message::Reconnect(_))), "a resume creates a missing room");
+    assert!(matches!(rebuilt.first.message(), Some(Message::Reconnect(_))), "a resume creates a missing room");
     let rooms = node.rooms.snapshot().await.rooms;
     assert_eq!(rooms.len(), 2);
     assert_eq!(
@@ -117,15 +117,17 @@ async fn node_at_its_track_limit_accepts_only_resumes() {
     let alice = node.rooms.join(alice).await.unwrap();
     let alice_sid = sid(&alice);
     let entry = node.rooms.context().rooms.iter().next().unwrap().actor.clone();
-    let facts = starling_rooms::TrackFacts {
+    let facts = starling_core::TrackFacts {
         key: starling_media::id::TrackKey(900),
         kind: starling_media::codec::Kind::Audio,
         publisher_sid: alice_sid.clone(),
         info: lk::TrackInfo { sid: "TR_A".into(), ..Default::default() },
         codecs: Vec::new(),
     };
-    let message = Box::new(starling_rooms::FromParticipant::TrackChanged(Box::new(facts)));
-    entry.cast(starling_rooms::RoomMessage::From { sid: alice_sid.clone(), message }).unwrap();
+    let message = Box::new(starling_core::FromEndpoint::TrackChanged(Box::new(facts)));
+    entry
+        .cast(starling_rooms::RoomMessage::Input(starling_core::RoomInput::From { sid: alice_sid.clone(), message }))
+        .unwrap();
     settle().await;
     let error = node.rooms.join(join("elsewhere", "bob")).await.unwrap_err();
     assert_eq!((error.status(), error.to_string().as_str()), (503, "node limits reached: 1 tracks"));

@@ -1,7 +1,7 @@
 //! Webhook events at the end of a room.
 
 use super::*;
-use starling_rooms::WebhookMessage;
+use starling_webhooks::WebhookMessage;
 use std::collections::BTreeSet;
 use std::future::poll_fn;
 use std::pin::pin;
@@ -12,7 +12,7 @@ async fn recording_events_sent_while_the_room_closes_are_all_delivered() {
     let _alice = node.join("room", "alice").await;
     let context = node.rooms.context();
     let room = *context.rooms.iter().next().unwrap().key();
-    let mut sent = context.webhook_queue.take_receiver().unwrap();
+    let mut sent = context.webhooks.queue.take_receiver().unwrap();
 
     // Each poll of the call is followed by an event, before the room's actor can run.
     let mut ids = Vec::new();

@@ -7,7 +7,7 @@ use crate::effect::{LocateError, MessageRefusal, PlacementEvent, Table};
 use crate::epoch::{Epoch, Located, RoomHints};
 use crate::limits::{ASSIGN_TIMEOUT, ASSIGN_TRIES_MAX, ENTRIES_MAX, TOO_LOW_MAX};
 use crate::message::{DirectoryRefusal, Message, Registration};
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 use std::collections::BTreeSet;
 use std::time::Duration;
 

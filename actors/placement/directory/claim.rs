@@ -8,7 +8,7 @@ use crate::effect::{MessageRefusal, MoveRefusal, PlacementEvent};
 use crate::epoch::Epoch;
 use crate::limits::DECISION_REPEAT;
 use crate::message::{Message, Registration};
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 use std::cmp::Reverse;
 
 impl Directory {

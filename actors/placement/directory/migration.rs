@@ -10,7 +10,7 @@ use crate::effect::{MessageRefusal, MoveCause, MoveRefusal, PlacementEvent};
 use crate::epoch::{Epoch, Located, RoomHints};
 use crate::limits::{COMMIT_TIMEOUT, HOPS_MAX, MOVES_MAX, MOVES_PER_SOURCE, PREPARE_TIMEOUT, TOO_LOW_MAX};
 use crate::message::{FreezeRefusal, Message, MoveRequest, PrepareRefusal};
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 use std::collections::BTreeMap;
 
 impl Directory {

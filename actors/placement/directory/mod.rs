@@ -19,7 +19,7 @@ use crate::host_selector::HostSelector;
 use crate::limits::{ENTRY_STALE, SETTLE_WINDOW, WAITING_MAX};
 use crate::message::{DirectoryRefusal, Locate, Message};
 use crate::snapshot::{DirectoryEntry, MovingRoom};
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 

@@ -9,7 +9,7 @@ use crate::effect::Table;
 use crate::epoch::{Epoch, RoomHints};
 use crate::limits::{ORPHAN_BACKOFF, ORPHAN_EXPIRY, ORPHANS_MAX};
 use crate::message::Message;
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 
 impl Directory {
     /// A node with a replica reports the loss of the room's host. This directory node may still consider that host

@@ -8,7 +8,7 @@ use crate::effect::{MessageRefusal, MoveRefusal, PlacementEvent};
 use crate::epoch::{Epoch, Located};
 use crate::limits::{FAILED_HOST_EXPIRY, PROBE_RELAYS, PROBE_TIMEOUT, PROBES_MAX};
 use crate::message::{Locate, Message};
-use starling_cluster::member::{LinkState, MemberId, MemberState};
+use starling_cluster_types::member::{LinkState, MemberId, MemberState};
 
 impl Directory {
     /// Probes the host; the request waits for the result. If too many probes or requests are pending, the answer is the

@@ -11,7 +11,7 @@ use crate::effect::MoveCause;
 use crate::epoch::RoomHints;
 use crate::host_selector::HostSelector;
 use crate::limits::{REBALANCE_AFTER, REBALANCE_COOLDOWN, REBALANCE_INTERVAL};
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 use std::time::Instant;
 
 /// The state of load balancing.

@@ -4,7 +4,7 @@ use crate::effect::MoveCause;
 use crate::epoch::{Epoch, RoomHints};
 use crate::limits::{MOVE_BACKOFF, MOVE_BACKOFF_MAX};
 use crate::message::Locate;
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 

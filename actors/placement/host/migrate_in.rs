@@ -7,7 +7,7 @@ use crate::epoch::Epoch;
 use crate::host::Host;
 use crate::limits::{OFFER_EXPIRY, PREPARED_MAX};
 use crate::message::{Message, PrepareRefusal};
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 use std::time::Instant;
 
 /// A replica of a room that runs at another node.

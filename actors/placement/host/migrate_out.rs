@@ -7,7 +7,7 @@ use crate::epoch::Epoch;
 use crate::host::{Host, Phase};
 use crate::limits::{ATTACHES_MAX, FROZEN_MAX, FROZEN_ROOMS_MAX, OFFER_EXPIRY};
 use crate::message::{FreezeRefusal, Message};
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 use std::time::Instant;
 
 /// A room that migrates to another host.

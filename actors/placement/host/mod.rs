@@ -18,7 +18,7 @@ use crate::lru_map::LruMap;
 use crate::message::{FreezeRefusal, Message, Registration};
 use crate::redirects::Redirects;
 use crate::snapshot::HostedRoom;
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 use std::collections::BTreeMap;
 use std::time::Instant;
 

@@ -3,8 +3,8 @@
 use crate::context::Context;
 use crate::limits::{REGISTER_BYTES_MAX, REGISTRATIONS_MAX};
 use crate::message::{Message, Registration};
-use starling_cluster::member::MemberId;
-use starling_cluster::messaging::Urgency;
+use starling_cluster_types::Urgency;
+use starling_cluster_types::member::MemberId;
 use std::collections::BTreeMap;
 
 /// Bytes of a registration besides its room name, decider and standby: two numbers, two boot ids and MessagePack

@@ -6,7 +6,7 @@ use crate::membership::Membership;
 use crate::tests::{member, serving, view_of};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
-use starling_cluster::member::{Load, MemberId, MemberState};
+use starling_cluster_types::member::{Load, MemberId, MemberState};
 use std::time::{Duration, Instant};
 
 const SEEDS: u64 = 40;

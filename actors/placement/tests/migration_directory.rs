@@ -5,7 +5,7 @@ use crate::{
     DirectoryRefusal, Effect, Epoch, FreezeRefusal, Input, Locate, Message, MoveRefusal, PlacementEvent,
     PrepareRefusal, Registration, RoomHints,
 };
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 
 pub(super) fn three_nodes() -> [MemberId; 3] {
     [member("ND_a", 1), member("ND_b", 1), member("ND_c", 1)]

@@ -3,7 +3,7 @@
 use crate::tests::migration_directory::{epoch, set_draining, three_nodes};
 use crate::tests::{TestNode, member, sent};
 use crate::{AttachRefusal, Effect, FreezeRefusal, Input, Message, PrepareRefusal};
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 
 const ROOM: &str = "r";
 

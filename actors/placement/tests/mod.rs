@@ -16,8 +16,8 @@ use crate::{
 use serde::Deserialize;
 use serde::de::IntoDeserializer;
 use serde::de::value::Error;
-use starling_cluster::View;
-use starling_cluster::member::{
+use starling_cluster_types::View;
+use starling_cluster_types::member::{
     BootId, Capacity, LinkState, Load, Member, MemberId, MemberState, NodeId, NodeMetadata, Role,
 };
 use std::collections::BTreeSet;

@@ -2,7 +2,7 @@
 
 use crate::tests::{TestNode, member, room_of, sent, serving, view_of};
 use crate::{Effect, Epoch, Input, Locate, Message, Registration, RoomHints, standby};
-use starling_cluster::member::{Load, MemberId};
+use starling_cluster_types::member::{Load, MemberId};
 
 fn four_nodes() -> [MemberId; 4] {
     [member("ND_a", 1), member("ND_b", 1), member("ND_c", 1), member("ND_d", 1)]

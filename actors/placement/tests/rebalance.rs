@@ -5,7 +5,7 @@ use crate::tests::{TestNode, member, serving, view_of};
 use crate::{Effect, Epoch, Input, Message, PlacementEvent, PlacementSettings, Registration, RoomHints, standby};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
-use starling_cluster::member::{Load, MemberId};
+use starling_cluster_types::member::{Load, MemberId};
 use std::collections::BTreeMap;
 
 /// Capacity of each node, megabits per second and thousandths of a core.

@@ -3,7 +3,7 @@
 use crate::tests::migration_directory::{epoch, set_draining, three_nodes};
 use crate::tests::{TestNode, member, room_of, sent, serving, view_of};
 use crate::{Effect, Epoch, FreezeRefusal, Input, Message, PrepareRefusal, Registration};
-use starling_cluster::member::{Load, MemberId};
+use starling_cluster_types::member::{Load, MemberId};
 
 fn register(room: &str, epoch: &Epoch, participants: u32) -> Message {
     Message::Register {

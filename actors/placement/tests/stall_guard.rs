@@ -2,7 +2,7 @@
 
 use crate::tests::{TestNode, member, room_of, rooms_of, sent};
 use crate::{AttachRefusal, Effect, Epoch, Input, Message, Registration};
-use starling_cluster::member::MemberId;
+use starling_cluster_types::member::MemberId;
 
 fn three_nodes() -> [MemberId; 3] {
     [member("ND_a", 1), member("ND_b", 1), member("ND_c", 1)]

@@ -1,28 +1,26 @@
 //! Participant actor: performs the effects of [`ParticipantState`].
 
-use crate::migration::session_migration::SessionMigration;
-use crate::migration::{is_safari, supports_migration};
-use crate::node_context::{NodeContext, ParticipantEntry, PeerEntry};
+use crate::continuity::migration::session_migration::SessionMigration;
+use crate::node_context::{NodeContext, ParticipantEntry};
 use crate::participant::checkpoint::CheckpointSchedule;
-use crate::participant::message::{ParticipantMessage, Restored, Resume, ToParticipant};
-use crate::participant::output_commit::OutputCommit;
-use crate::participant::restore::WorkerEndpoint;
-use crate::participant::state::{ParticipantEffect, ParticipantState, Start};
-use crate::replication::ParticipantRecord;
-use crate::room::client_codecs::DisabledCodecs;
-use crate::room::info::negotiates_channels;
-use crate::room::{FromParticipant, Joined, RoomMessage};
-use crate::session::{Join, SessionOutput};
-use crate::signal::{self, Message};
+use crate::participant::message::ParticipantMessage;
+use crate::participant::state::{ParticipantEffect, ParticipantState, SessionPlace};
+use crate::peers::PeerEntry;
+use crate::room::message::RoomMessage;
+use crate::session::SessionOutput;
 use ractor::{Actor, ActorProcessingErr, ActorRef};
+use starling_core::signal::Message;
+use starling_core::{
+    FromEndpoint, OutputCommit, ParticipantRecord, Resume, RoomInput, SessionOrigin, SessionStart, ToEndpoint,
+};
 use starling_media::command::{MediaCommand, MediaEvent};
-use starling_media::id::PeerId;
+use starling_media::id::{PeerId, RoomKey};
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_runtime::alarm::Alarm;
 use starling_runtime::ids::Ids;
 use starling_runtime::{clock, span};
-use std::collections::VecDeque;
+use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Instant;
@@ -41,17 +39,11 @@ pub(crate) struct ParticipantActor;
 pub(crate) struct ParticipantArguments {
     pub context: Arc<NodeContext>,
     pub room: ActorRef<RoomMessage>,
+    pub room_key: RoomKey,
     pub worker: usize,
-    pub start: ParticipantStart,
-}
-
-/// Origin of a participant's session.
-#[derive(Debug)]
-pub(crate) enum ParticipantStart {
-    /// The client joins.
-    Joined { joined: Joined, join: Box<Join>, websocket: u64, output: mpsc::Sender<SessionOutput> },
-    /// The session was restored from its record. Its client has to return.
-    Restored(Box<Restored>),
+    pub start: SessionStart,
+    /// The WebSocket of a client that joins.
+    pub websocket: Option<(u64, mpsc::Sender<SessionOutput>)>,
 }
 
 /// State of a running participant actor.
@@ -88,39 +80,28 @@ impl Actor for ParticipantActor {
         myself: ActorRef<ParticipantMessage>,
         arguments: ParticipantArguments,
     ) -> Result<RunningParticipant, ActorProcessingErr> {
-        let ParticipantArguments { context, room, worker, start } = arguments;
-        let (room_key, sid, identity) = match &start {
-            ParticipantStart::Joined { joined, join, .. } => {
-                (joined.room_key, joined.sid.clone(), join.claims.sub.clone())
-            }
-            ParticipantStart::Restored(restored) => {
-                (restored.room_key, restored.sid.clone(), restored.info.identity.clone())
-            }
-        };
+        let ParticipantArguments { context, room, room_key, worker, start, websocket } = arguments;
+        let (sid, identity) = (start.info.sid.clone(), start.info.identity.clone());
+        let is_joining = matches!(start.origin, SessionOrigin::Joined { .. });
         let room_name = context.rooms.get(&room_key).map(|room| room.name.clone()).unwrap_or_default();
         let span = span::participant(&room_name, &identity);
         span.record("pid", &sid);
-        span.in_scope(|| match &start {
-            ParticipantStart::Joined { .. } => tracing::info!("participant joined"),
-            ParticipantStart::Restored(_) => tracing::info!("participant restored from its record"),
+        span.in_scope(|| match is_joining {
+            true => tracing::info!("participant joined"),
+            false => tracing::info!("participant restored from its record"),
         });
-        let entry = ParticipantEntry { actor: myself.clone(), room: room_key, sid, identity };
+        let entry = ParticipantEntry { actor: myself.clone(), room: room_key, sid, identity, peers: BTreeSet::new() };
         context.participants.insert(myself.get_id(), entry);
         // Without a room nothing is replicated, and the supervisor ends this session.
         let replicates = context.rooms.get(&room_key).map(|entry| Arc::clone(&entry.replicates)).unwrap_or_default();
         // The record that the room has already. The record of a restored session differs from it, because its candidates have a
         // higher priority, so the room is sent the new one.
-        let known = match &start {
-            ParticipantStart::Joined { .. } => None,
-            ParticipantStart::Restored(restored) => Some(restored.record.clone()),
-        };
-        let migration = match &start {
-            ParticipantStart::Joined { .. } => SessionMigration::default(),
-            ParticipantStart::Restored(restored) => SessionMigration::awaiting_client(restored),
-        };
-        let (state, websocket) = initial_state(&context, worker, start, clock::now());
+        let recorded = start.record.clone();
+        let migration =
+            if is_joining { SessionMigration::default() } else { SessionMigration::awaiting_client(&start) };
+        let state = initial_state(&context, room_key, worker, start);
         let mut participant = RunningParticipant {
-            recorded: known.unwrap_or_else(|| state.record()),
+            recorded,
             number: 0,
             output_commit: OutputCommit::default(),
             replicates,
@@ -149,10 +130,14 @@ impl Actor for ParticipantActor {
         let span = participant.span.clone();
         span.in_scope(|| {
             let now = clock::now();
+            // Most messages in a large room are updates, which change nothing here.
+            let is_update = matches!(&message, ParticipantMessage::Room(it) if matches!(**it, ToEndpoint::Encoded(_)));
             if let Some(message) = participant.hold_back(message, now) {
                 participant.handle(message, &myself, now);
             }
-            participant.publish_changes(now);
+            if !is_update {
+                participant.publish_changes(now);
+            }
             participant.perform(&myself);
             participant.pack_checkpoint(now);
             participant.set_alarm(&myself);
@@ -188,14 +173,7 @@ impl RunningParticipant {
                 self.websocket.take_if(|(current, _)| *current == websocket);
                 self.state.websocket_closed(websocket, now);
             }
-            ParticipantMessage::Bundled { add_tracks, offer } => {
-                for request in add_tracks {
-                    self.state.add_track(request, now);
-                }
-                if let Some(offer) = offer.filter(|offer| !offer.sdp.is_empty()) {
-                    self.state.client_offered_in_join(offer, now);
-                }
-            }
+
             ParticipantMessage::Resumed { websocket, output, resume } => self.resume(websocket, output, *resume, now),
             ParticipantMessage::Room(message) => self.handle_room(*message, now),
             ParticipantMessage::Media(event) if matches!(*event, MediaEvent::CheckpointDue { .. }) => {
@@ -263,19 +241,18 @@ impl RunningParticipant {
         self.state.resume(websocket, resume, now);
     }
 
-    fn handle_room(&mut self, message: ToParticipant, now: Instant) {
+    fn handle_room(&mut self, message: ToEndpoint, now: Instant) {
         match message {
-            ToParticipant::Recorded { number } => {
+            ToEndpoint::Recorded { number } => {
                 let released = self.output_commit.recorded(number);
                 self.release(released);
             }
-            ToParticipant::ReplaceRecord(restored) if self.websocket.is_none() => {
-                let start = ParticipantStart::Restored(restored);
-                (self.state, _) = initial_state(&self.context, self.worker, start, now);
+            ToEndpoint::ReplaceRecord(restored) if self.websocket.is_none() => {
+                self.state = initial_state(&self.context, self.state.room_key, self.worker, *restored);
             }
             message => {
                 // The room's answer to a client's request depends on the room's changes, which have to be replicated first.
-                if matches!(&message, ToParticipant::Signal(Message::RequestResponse(_))) {
+                if matches!(&message, ToEndpoint::Signal(Message::RequestResponse(_))) {
                     self.await_ack(now);
                 }
                 self.state.handle_room(message, now);
@@ -305,7 +282,7 @@ impl RunningParticipant {
     pub(crate) fn publish_record(&mut self) {
         self.number += 1;
         let record = Box::new(self.recorded.clone());
-        self.send_to_room(Box::new(FromParticipant::Record { number: self.number, record }));
+        self.send_to_room(Box::new(FromEndpoint::Record { number: self.number, record }));
     }
 
     /// Outputs from here on wait until the standby has all changes that the room has made so far.
@@ -331,9 +308,7 @@ impl RunningParticipant {
             self.worker = worker;
             let ufrag_prefix = self.context.media.new_credentials(worker).ufrag.chars().next();
             self.state.relocated(&self.context.media.candidates(worker), ufrag_prefix);
-            for mut entry in self.context.peers.iter_mut().filter(|entry| entry.sid == self.state.sid) {
-                entry.worker = worker;
-            }
+            self.state.peers().for_each(|peer| self.context.peers.set_worker(peer, worker));
             // Reservations moved with the peers, but not the notice that they run out, so a new checkpoint is due.
             self.checkpoints.mark_stale(clock::now());
         }
@@ -345,18 +320,17 @@ impl RunningParticipant {
     fn perform(&mut self, myself: &ActorRef<ParticipantMessage>) {
         while let Some(effect) = self.state.poll_effect() {
             match effect {
-                ParticipantEffect::Send(message) => {
-                    self.commit_output(SessionOutput::Signal(signal::response(*message)))
-                }
+                ParticipantEffect::Send(message) => self.commit_output(SessionOutput::Signal((*message).into())),
+                ParticipantEffect::Forward(response) => self.commit_output(SessionOutput::Signal(response)),
                 ParticipantEffect::SendToken(claims) => {
                     let token = self.context.config.token_signer.sign(&claims);
                     if !token.is_empty() {
-                        self.commit_output(SessionOutput::Signal(signal::response(Message::RefreshToken(token))));
+                        self.commit_output(SessionOutput::Signal(Message::RefreshToken(token).into()));
                     }
                 }
                 ParticipantEffect::SendRoomMoved { claims, mut moved } => {
                     moved.token = self.context.config.token_signer.sign(&claims);
-                    self.commit_output(SessionOutput::Signal(signal::response(Message::RoomMoved(*moved))));
+                    self.commit_output(SessionOutput::Signal(Message::RoomMoved(*moved).into()));
                 }
                 ParticipantEffect::CloseWebSocket => {
                     self.commit_output(SessionOutput::Close);
@@ -365,12 +339,11 @@ impl RunningParticipant {
                     self.release(held);
                     self.websocket = None;
                 }
-                ParticipantEffect::Room(message) => self.send_to_room(message),
-                ParticipantEffect::ChannelOpened(channel) => {
-                    self.checkpoints.mark_stale(clock::now());
-                    let sid = self.state.sid.clone();
-                    // The room may have ended.
-                    let _ = self.room.cast(RoomMessage::ChannelOpened { sid, channel });
+                ParticipantEffect::Room(message) => {
+                    if matches!(*message, FromEndpoint::ChannelOpened { .. }) {
+                        self.checkpoints.mark_stale(clock::now());
+                    }
+                    self.send_to_room(message);
                 }
                 ParticipantEffect::Media(command) => {
                     if let MediaCommand::OpenPeer { peer, .. } = &*command {
@@ -384,19 +357,20 @@ impl RunningParticipant {
     }
 
     /// If the room has ended, its supervisor ends this session.
-    fn send_to_room(&self, message: Box<FromParticipant>) {
-        let _ = self.room.cast(RoomMessage::From { sid: self.state.sid.clone(), message });
+    fn send_to_room(&self, message: Box<FromEndpoint>) {
+        let _ = self.room.cast(RoomMessage::Input(RoomInput::From { sid: self.state.sid.clone(), message }));
     }
 
     /// Routes the events of a new peer to this participant.
     pub(crate) fn register(&self, peer: PeerId, myself: &ActorRef<ParticipantMessage>) {
         let entry = PeerEntry {
             participant: myself.clone(),
-            owner: myself.get_id(),
+
             room: self.state.room_key,
             sid: self.state.sid.clone(),
             worker: self.worker,
         };
+        self.context.participants.get_mut(&myself.get_id()).map(|mut owner| owner.peers.insert(peer));
         self.context.peers.insert(peer, entry);
     }
 
@@ -445,50 +419,20 @@ impl RunningParticipant {
     }
 }
 
-/// Creates the initial state of a participant, and returns the WebSocket of one that joins.
+/// The first state of a session at this worker.
 pub(crate) fn initial_state(
     context: &NodeContext,
+    room_key: RoomKey,
     worker: usize,
-    start: ParticipantStart,
-    now: Instant,
-) -> (ParticipantState, Option<(u64, mpsc::Sender<SessionOutput>)>) {
-    let (config, numbers) = (Arc::clone(&context.config), context.numbers.clone());
-    let (calendar, seed) = (clock::calendar(), Ids::random().seed());
-    let place = WorkerEndpoint {
+    start: SessionStart,
+) -> ParticipantState {
+    let place = SessionPlace {
+        config: Arc::clone(&context.config),
+        room_key,
+        numbers: context.numbers.clone(),
         candidates: context.media.candidates(worker).to_vec(),
         certificate: context.media.new_certificate(),
-        publisher_ice: context.media.new_credentials(worker),
-        subscriber_ice: context.media.new_credentials(worker),
+        peers: [(); 2].map(|()| (context.numbers.peer(), context.media.new_credentials(worker))),
     };
-    match start {
-        ParticipantStart::Joined { joined, join, websocket, output } => {
-            let start = Start {
-                sid: joined.sid,
-                room_key: joined.room_key,
-                publisher: joined.publisher,
-                subscriber: joined.subscriber,
-                subscriber_primary: joined.subscriber_primary,
-                info: joined.response.participant.clone().unwrap_or_default(),
-                claims: join.claims,
-                adaptive_stream: join.parameters.adaptive_stream,
-                rejoins: join.rejoins,
-                sdk: join.parameters.client.sdk,
-                supports_migration: supports_migration(&join.parameters.client),
-                is_safari: is_safari(&join.parameters.client),
-                disabled_codecs: DisabledCodecs::of(&join.parameters.client),
-                negotiates_channels: negotiates_channels(&join.parameters),
-                media: joined.media,
-                ice_lite: config.ice_lite && !join.parameters.disable_ice_lite,
-                allow_pause: join.parameters.subscriber_allow_pause,
-                candidates: place.candidates,
-                certificate: place.certificate,
-                publisher_ice: place.publisher_ice,
-                subscriber_ice: place.subscriber_ice,
-            };
-            (ParticipantState::new(config, start, websocket, numbers, calendar, seed, now), Some((websocket, output)))
-        }
-        ParticipantStart::Restored(restored) => {
-            (ParticipantState::restore(config, *restored, place, numbers, calendar, seed, now), None)
-        }
-    }
+    ParticipantState::new(start, place, clock::calendar(), Ids::random().seed())
 }

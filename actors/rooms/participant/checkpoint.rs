@@ -1,9 +1,9 @@
 //! Checkpoints of a session for the room's standby, made again whenever the session has changed.
 
-use crate::checkpoint::wire::SessionCheckpoint;
-use crate::migration::migrate_out::EXPORT_TIMEOUT;
+use crate::continuity::checkpoint::wire::SessionCheckpoint;
+use crate::continuity::migration::migrate_out::EXPORT_TIMEOUT;
 use crate::participant::actor::RunningParticipant;
-use crate::room::{CheckpointStep, RoomMessage};
+use crate::room::message::{CheckpointStep, RoomMessage};
 use starling_media::command::MediaCommand;
 use starling_media::id::PeerId;
 use std::collections::BTreeMap;
@@ -138,8 +138,7 @@ impl RunningParticipant {
     }
 
     fn send_to_peers(&mut self, command: impl Fn(PeerId) -> MediaCommand) {
-        let subscriber = self.state.subscriber.as_ref().map(|subscriber| subscriber.transport.peer);
-        for peer in std::iter::once(self.state.publisher.peer).chain(subscriber) {
+        for peer in self.state.peers() {
             self.command(command(peer));
         }
     }

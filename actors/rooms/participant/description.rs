@@ -1,8 +1,7 @@
 //! Descriptions of a participant's published tracks: `lk::TrackInfo` for clients, and the track tables of the SDP code.
 
-use crate::legacy;
 use crate::participant::state::OwnTrack;
-use crate::track::stream_of;
+use starling_core::{legacy, stream_of};
 use starling_media::codec::{Codec, Kind};
 use starling_media::id::TrackKey;
 use starling_media::sdp::PublishedTrack;

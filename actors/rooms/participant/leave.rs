@@ -1,9 +1,8 @@
 //! The end of a session, and its deadlines.
 
-use crate::migration::session_migration::RESUME_ELSEWHERE_GRACE;
+use crate::continuity::migration::session_migration::RESUME_ELSEWHERE_GRACE;
 use crate::participant::state::{ParticipantEffect, ParticipantState, WebSocketState};
-use crate::room::FromParticipant;
-use crate::signal;
+use starling_core::{FromEndpoint, signal};
 use starling_media::command::Quality;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -27,7 +26,7 @@ impl ParticipantState {
         }
         self.effects.push_back(ParticipantEffect::CloseWebSocket);
         if tell_room {
-            self.room(FromParticipant::Left { reason });
+            self.room(FromEndpoint::Left { reason });
         }
         self.effects.push_back(ParticipantEffect::End);
     }

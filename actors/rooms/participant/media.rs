@@ -1,7 +1,7 @@
 //! Events of the media workers about this participant's peers.
 
-use crate::participant::state::{ParticipantEffect, ParticipantState, Transport, WebSocketState};
-use crate::room::FromParticipant;
+use crate::participant::state::{ParticipantState, Transport, WebSocketState};
+use starling_core::FromEndpoint;
 use starling_media::command::{MediaEvent, PeerEnd, Quality};
 use starling_media::id::PeerId;
 use starling_protocol::livekit::DisconnectReason;
@@ -19,7 +19,7 @@ impl ParticipantState {
             MediaEvent::PeerEnded { peer, end } => self.peer_ended(peer, end, now),
             MediaEvent::ChannelOpen { peer, channel } => {
                 if peer == self.data_peer() {
-                    self.effects.push_back(ParticipantEffect::ChannelOpened(channel));
+                    self.room(FromEndpoint::ChannelOpened { channel, peer });
                 }
             }
             MediaEvent::LayerStarted { track, codec, layer, ssrc, .. } => {
@@ -33,11 +33,9 @@ impl ParticipantState {
                     *at = now;
                 }
                 let (quality, score) = self.worst_quality();
-                self.room(FromParticipant::Quality { quality, score });
+                self.room(FromEndpoint::Quality { quality, score });
             }
-            MediaEvent::StreamPaused { track, paused, .. } => {
-                self.room(FromParticipant::StreamPaused { track, paused })
-            }
+            MediaEvent::StreamPaused { track, paused, .. } => self.room(FromEndpoint::StreamPaused { track, paused }),
             MediaEvent::PathChanged { peer, .. } => self.client_switched(peer, now),
             MediaEvent::Barrier { .. }
             | MediaEvent::Data { .. }
@@ -57,7 +55,7 @@ impl ParticipantState {
         if !self.was_connected && (peer == self.primary_peer() || !self.primary_is_subscriber) {
             self.was_connected = true;
             self.extend_deferral(now);
-            self.room(FromParticipant::Connected);
+            self.room(FromEndpoint::Connected);
         }
         self.announce_negotiated_tracks(now);
     }
@@ -101,7 +99,7 @@ impl ParticipantState {
     }
 
     /// The peer whose data channels carry data to the client.
-    fn data_peer(&self) -> PeerId {
+    pub(crate) fn data_peer(&self) -> PeerId {
         self.primary_peer()
     }
 

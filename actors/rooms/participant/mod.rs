@@ -12,7 +12,6 @@ pub(crate) mod media;
 pub(crate) mod message;
 pub(crate) mod mute;
 pub(crate) mod negotiate;
-pub(crate) mod output_commit;
 pub(crate) mod publish;
 pub(crate) mod record;
 pub(crate) mod rejoin;
@@ -23,8 +22,3 @@ pub(crate) mod state;
 pub(crate) mod subscribe;
 #[cfg(test)]
 mod tests;
-
-#[cfg(feature = "simulation")]
-pub(crate) use crate::participant::output_commit::OutputCommit;
-pub(crate) use actor::{ParticipantActor, ParticipantArguments, ParticipantStart};
-pub(crate) use message::{ImportedPeer, ParticipantMessage, Resume, ToParticipant};

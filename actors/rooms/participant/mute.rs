@@ -1,7 +1,7 @@
 //! Muting of the participant's tracks: by its client, by the server API, and while a host forbids unmuting.
 
 use crate::participant::state::ParticipantState;
-use crate::permission::MUTED_ATTRIBUTE;
+use starling_core::permission::MUTED_ATTRIBUTE;
 use starling_media::codec::Kind;
 use starling_media::command::MediaCommand;
 use starling_protocol::livekit as lk;

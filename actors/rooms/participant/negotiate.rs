@@ -2,15 +2,15 @@
 
 use crate::participant::state::client_return::ClientReturn;
 use crate::participant::state::{ParticipantState, Subscriber, Transport, WebSocketState};
-use crate::signal::Message;
-use starling_media::codec::IceCredentials;
+use starling_core::DisabledCodecs;
+use starling_core::signal::Message;
+use starling_media::codec::{Codec, IceCredentials};
 use starling_media::command::MediaCommand;
 use starling_media::sdp::{CodecPolicy, Offerer, SdpError, next_local_preference};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
-use std::time::Duration;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Delay of the first negotiation after a pause, so that several changes share it.
 pub(crate) const NEGOTIATION_DEBOUNCE_FIRST: Duration = Duration::from_millis(10);
@@ -177,4 +177,10 @@ pub(crate) fn next_generation(transport: &mut Transport, mut random: impl FnMut(
 /// The first ICE username fragment of a description. A new one means an ICE restart.
 pub(crate) fn ufrag_of(sdp: &str) -> Option<String> {
     sdp.lines().find_map(|line| line.trim_end().strip_prefix("a=ice-ufrag:")).map(str::to_owned)
+}
+
+/// Codecs of a client's session descriptions.
+pub(crate) fn codec_policy(disabled: &DisabledCodecs, enabled: &[Codec]) -> CodecPolicy {
+    let (enabled, receive_only) = disabled.negotiable(enabled);
+    CodecPolicy { enabled, receive_only }
 }

@@ -1,16 +1,12 @@
 //! Published tracks: announced by AddTrack, bound to media sections by SDP, and then announced to the room.
 
-use crate::legacy;
 use crate::participant::description::{
     codecs_of, layer_mode, mime_of, published_track, record_codec, record_section, set_ssrc, track_info,
 };
 use crate::participant::state::client_return::ClientReturn;
 use crate::participant::state::{OwnTrack, ParticipantState};
-use crate::permission;
-use crate::room::FromParticipant;
-use crate::room::client_codecs::replace_disabled_codecs;
-use crate::signal::Message;
-use crate::track::TrackFacts;
+use starling_core::signal::Message;
+use starling_core::{FromEndpoint, TrackFacts, legacy, permission, replace_disabled_codecs};
 use starling_media::codec::{Codec, Kind};
 use starling_media::command::MediaCommand;
 use starling_media::id::TrackKey;
@@ -222,7 +218,7 @@ impl ParticipantState {
             });
         }
         if track.announced {
-            self.room(FromParticipant::TrackUnpublished { track_sid: track_sid.into() });
+            self.room(FromEndpoint::TrackUnpublished { track_sid: track_sid.into() });
         }
     }
 
@@ -281,7 +277,7 @@ impl ParticipantState {
             info: track.info.clone(),
             codecs: codecs_of(track),
         };
-        self.room(FromParticipant::TrackChanged(Box::new(facts)));
+        self.room(FromEndpoint::TrackChanged(Box::new(facts)));
     }
 
     pub(crate) fn update_audio_track(&mut self, mut request: lk::UpdateLocalAudioTrack, now: Instant) {

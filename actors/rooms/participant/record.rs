@@ -2,7 +2,7 @@
 
 use crate::participant::description::codecs_of;
 use crate::participant::state::{OwnTrack, ParticipantState};
-use crate::replication::{ParticipantRecord, TrackRecord};
+use starling_core::{ParticipantRecord, TrackRecord};
 use starling_runtime::blob::Blob;
 
 impl ParticipantState {

@@ -1,8 +1,8 @@
 //! Requests of clients, one arm for each message of `SignalRequest`.
 
 use crate::participant::state::{ParticipantState, WebSocketState};
-use crate::room::FromParticipant;
-use crate::signal::{self, Message};
+use starling_core::signal::Message;
+use starling_core::{FromEndpoint, TRACK_CHOICES_MAX, signal};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -12,8 +12,6 @@ use starling_protocol::livekit::simulate_scenario::Scenario;
 use std::borrow::Cow;
 use std::time::Instant;
 
-/// Track sids with settings or subscription choices of one client, whether their tracks exist or not. Further ones are ignored.
-pub(crate) const TRACK_CHOICES_MAX: usize = 4_096;
 /// Bytes of an ICE candidate in a request. Longer ones are counted and ignored.
 pub(crate) const CANDIDATE_BYTES_MAX: usize = 4 * 1024;
 
@@ -33,27 +31,27 @@ impl ParticipantState {
             }
             Request::AddTrack(request) => self.add_track(request, now),
             Request::Mute(request) => self.mute_by_client(&request.sid, request.muted, now),
-            Request::Subscription(request) => self.room(FromParticipant::UpdateSubscription(request)),
+            Request::Subscription(request) => self.room(FromEndpoint::UpdateSubscription(request)),
             Request::TrackSetting(request) => self.apply_track_settings(&request),
             Request::Leave(request) => self.end(leave_reason(&request), None, true),
             #[expect(deprecated, reason = "replaced by UpdateTrackSettings and dynacast")]
             Request::UpdateLayers(_) => {}
-            Request::SubscriptionPermission(request) => self.room(FromParticipant::SubscriptionPermission(request)),
+            Request::SubscriptionPermission(request) => self.room(FromEndpoint::SubscriptionPermission(request)),
             Request::SyncState(request) => self.sync_state(&request, now),
             Request::Simulate(request) => self.simulate(&request),
             Request::Ping(_) => self.send(Message::Pong(self.calendar.unix_ms(now))),
-            Request::UpdateMetadata(request) => self.room(FromParticipant::UpdateMetadata(Box::new(request))),
+            Request::UpdateMetadata(request) => self.room(FromEndpoint::UpdateMetadata(Box::new(request))),
             Request::PingReq(ping) => self.send(Message::PongResp(lk::Pong {
                 last_ping_timestamp: ping.timestamp,
                 timestamp: self.calendar.unix_ms(now),
             })),
             Request::UpdateAudioTrack(request) => self.update_audio_track(request, now),
             Request::UpdateVideoTrack(request) => self.update_video_track(request, now),
-            Request::PublishDataTrackRequest(request) => self.room(FromParticipant::PublishDataTrack(request)),
-            Request::UnpublishDataTrackRequest(request) => self.room(FromParticipant::UnpublishDataTrack(request)),
-            Request::UpdateDataSubscription(request) => self.room(FromParticipant::UpdateDataSubscription(request)),
-            Request::StoreDataBlobRequest(request) => self.room(FromParticipant::StoreDataBlob(request)),
-            Request::GetDataBlobRequest(request) => self.room(FromParticipant::GetDataBlob(request)),
+            Request::PublishDataTrackRequest(request) => self.room(FromEndpoint::PublishDataTrack(request)),
+            Request::UnpublishDataTrackRequest(request) => self.room(FromEndpoint::UnpublishDataTrack(request)),
+            Request::UpdateDataSubscription(request) => self.room(FromEndpoint::UpdateDataSubscription(request)),
+            Request::StoreDataBlobRequest(request) => self.room(FromEndpoint::StoreDataBlob(request)),
+            Request::GetDataBlobRequest(request) => self.room(FromEndpoint::GetDataBlob(request)),
         }
     }
 
@@ -70,7 +68,7 @@ impl ParticipantState {
             return;
         }
         if let Some(subscription) = &sync.subscription {
-            self.room(FromParticipant::UpdateSubscription(subscription.clone()));
+            self.room(FromEndpoint::UpdateSubscription(subscription.clone()));
         }
         for track_sid in sync.track_sids_disabled.iter().take(TRACK_CHOICES_MAX) {
             let mut settings = self.settings.get(track_sid).cloned().unwrap_or_default();
@@ -80,12 +78,12 @@ impl ParticipantState {
         }
         let data_tracks: Vec<_> = sync.publish_data_tracks.iter().filter_map(|track| track.info.clone()).collect();
         if !data_tracks.is_empty() {
-            self.room(FromParticipant::DataTracks(data_tracks));
+            self.room(FromEndpoint::DataTracks(data_tracks));
         }
         if let Some(subscription) = &sync.data_subscription {
-            self.room(FromParticipant::UpdateDataSubscription(subscription.clone()));
+            self.room(FromEndpoint::UpdateDataSubscription(subscription.clone()));
         }
-        self.room(FromParticipant::ReceiveStates(sync.datachannel_receive_states.clone()));
+        self.room(FromEndpoint::ReceiveStates(sync.datachannel_receive_states.clone()));
         self.negotiate_soon(now);
     }
 
@@ -93,7 +91,7 @@ impl ParticipantState {
         match &request.scenario {
             Some(Scenario::SpeakerUpdate(seconds)) => {
                 let seconds = u32::try_from(*seconds).unwrap_or(0);
-                self.room(FromParticipant::SimulateSpeaker { seconds });
+                self.room(FromEndpoint::SimulateSpeaker { seconds });
             }
             Some(Scenario::ServerLeave(_)) => {
                 self.end(DisconnectReason::ServerShutdown, Some(Action::Disconnect), true);

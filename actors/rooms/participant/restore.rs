@@ -1,30 +1,21 @@
 //! Restores a session from its record at a host without its connections. When the client returns, new peers continue the sections,
 //! tracks and data channels that the client describes in its SyncState.
 
-use crate::config::RoomsConfig;
-use crate::legacy;
 use crate::participant::description::{published_track, track_info};
 use crate::participant::leave::JOIN_TIMEOUT;
-use crate::participant::message::Restored;
 use crate::participant::negotiate::{next_generation, ufrag_of};
 use crate::participant::publish::truncate;
-use crate::participant::request::TRACK_CHOICES_MAX;
 use crate::participant::state::client_return::ClientReturn;
-use crate::participant::state::{OwnTrack, ParticipantState, Start, WebSocketState};
-use crate::replication::TrackRecord;
-use crate::room::FromParticipant;
-use crate::track::TrackFacts;
-use starling_media::codec::{Candidate, Channel, Channels, Codec, IceCredentials, Kind};
+use crate::participant::state::{OwnTrack, ParticipantState, WebSocketState};
+use starling_core::{FromEndpoint, SessionOrigin, SessionStart, TRACK_CHOICES_MAX, TrackFacts, TrackRecord, legacy};
+use starling_media::codec::{Channel, Channels, Codec, Kind};
 use starling_media::command::MediaCommand;
 use starling_media::id::TrackKey;
 use starling_media::sdp::{LocalTransport, highest_local_preference, next_local_preference};
-use starling_media::transport::Certificate;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
-use starling_runtime::clock::Calendar;
 use starling_runtime::ids;
-use starling_runtime::ids::Numbers;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -32,62 +23,15 @@ use std::time::{Duration, Instant};
 /// Time for which a restored session waits for its client's SyncState. Then it continues without it.
 pub(crate) const SYNC_STATE_WAIT: Duration = Duration::from_secs(2);
 
-/// Addresses and credentials of a media worker for one session.
-#[derive(Debug)]
-pub(crate) struct WorkerEndpoint {
-    pub candidates: Vec<Candidate>,
-    pub certificate: Arc<Certificate>,
-    pub publisher_ice: IceCredentials,
-    pub subscriber_ice: IceCredentials,
-}
-
 impl ParticipantState {
-    /// Restores a session from its record, without WebSocket and peers.
-    pub(crate) fn restore(
-        config: Arc<RoomsConfig>,
-        restored: Restored,
-        place: WorkerEndpoint,
-        numbers: Numbers,
-        calendar: Calendar,
-        seed: u64,
-        now: Instant,
-    ) -> Self {
-        let Restored { sid, room_key, publisher, subscriber, info, permission, record, tracks, is_rebuilt, .. } =
-            restored;
-        let start = Start {
-            sid,
-            room_key,
-            publisher,
-            subscriber,
-            subscriber_primary: record.subscriber_primary,
-            info,
-            claims: record.claims,
-            adaptive_stream: record.adaptive_stream,
-            rejoins: false,
-            sdk: record.sdk,
-            supports_migration: record.supports_migration,
-            is_safari: record.is_safari,
-            disabled_codecs: record.disabled_codecs,
-            negotiates_channels: record.negotiates_channels,
-            media: record.media,
-            ice_lite: record.ice_lite,
-            allow_pause: record.allow_pause,
-            candidates: place.candidates,
-            certificate: place.certificate,
-            publisher_ice: place.publisher_ice,
-            subscriber_ice: place.subscriber_ice,
-        };
-        let mut state = Self::unopened(config, start, WebSocketState::Lost { at: now }, numbers, calendar, seed, now);
-        state.permission = permission;
-        (state.was_connected, state.negotiations) = (record.was_connected, record.negotiations);
-        state.client_return = Some(ClientReturn::new(is_rebuilt, subscriber.is_none()));
+    /// Takes tracks and settings from the session's record. It has no WebSocket and no peers yet.
+    pub(super) fn restore(&mut self, start: &SessionStart) {
+        let SessionStart { record, tracks, origin, .. } = start;
+        self.client_return = Some(ClientReturn::new(*origin == SessionOrigin::Rebuilt, !record.is_dual));
         let settings = record.settings.iter().take(TRACK_CHOICES_MAX);
-        state.settings = settings.filter_map(|(sid, blob)| Some((sid.clone(), blob.read().ok()?))).collect();
-        for track in &record.tracks {
-            state.restore_track(track, &tracks);
-        }
-        state.outrank_candidates(record.local_preference);
-        state
+        self.settings = settings.filter_map(|(sid, blob)| Some((sid.clone(), blob.read().ok()?))).collect();
+        record.tracks.iter().for_each(|track| self.restore_track(track, tracks));
+        self.outrank_candidates(record.local_preference);
     }
 
     /// Restores a track. Its section follows with the client's offer.
@@ -180,7 +124,7 @@ impl ParticipantState {
         }
         let adopted = self.adopt_tracks(&sync.publish_tracks, now);
         if is_rebuilt || !adopted.is_empty() {
-            self.room(FromParticipant::Rebuilt { tracks: adopted });
+            self.room(FromEndpoint::Rebuilt { tracks: adopted });
         }
         if let Some(sdp) = ours
             && !self.seed_sections(sdp)
@@ -207,7 +151,7 @@ impl ParticipantState {
         (client_return.is_synced, client_return.is_late, client_return.sync_by) = (true, true, None);
         metrics::counter!("starling_actors_sync_states_missed_total").increment(1);
         if client_return.is_rebuilt {
-            self.room(FromParticipant::Rebuilt { tracks: Vec::new() });
+            self.room(FromEndpoint::Rebuilt { tracks: Vec::new() });
         }
         self.open_publisher(self.first_channels());
         self.open_subscriber(Channels::OpenedByServer);

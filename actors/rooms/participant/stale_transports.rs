@@ -2,11 +2,11 @@
 //! node may use the same keys. New transports begin like those of a restored session.
 
 use crate::participant::description::codecs_of;
-use crate::participant::negotiate::{new_offerer, next_generation, ufrag_of};
+use crate::participant::negotiate::{codec_policy, new_offerer, next_generation, ufrag_of};
 use crate::participant::state::client_return::ClientReturn;
 use crate::participant::state::{ParticipantEffect, ParticipantState, Transport, WebSocketState};
 use crate::participant::subscribe::subscribed_track;
-use crate::signal;
+use starling_core::signal;
 use starling_media::codec::ExtensionIds;
 use starling_media::command::{MediaCommand, Quality};
 use starling_media::sdp::Answerer;
@@ -82,7 +82,7 @@ impl ParticipantState {
         self.senders.clear();
         self.sections = (ExtensionIds::default(), Vec::new());
         (self.negotiate_at, self.negotiated_at) = (None, None);
-        let policy = self.disabled_codecs.policy(&self.config.codecs);
+        let policy = codec_policy(&self.disabled_codecs, &self.config.codecs);
         self.answerer = Answerer::new(policy.clone(), self.subscriber.is_none()).avoid_section_reuse(self.is_safari);
         for track in self.tracks.values_mut() {
             track.codecs = codecs_of(track);

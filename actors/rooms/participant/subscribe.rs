@@ -1,11 +1,8 @@
 //! Received tracks, and the quality in which they are sent.
 
-use crate::legacy;
 use crate::participant::state::{ParticipantState, Subscription};
-use crate::room::FromParticipant;
-use crate::room::preset::sync_streams;
-use crate::signal::Message;
-use crate::track::{TrackFacts, temporal_layer};
+use starling_core::signal::Message;
+use starling_core::{FromEndpoint, TrackFacts, legacy, sync_streams, temporal_layer};
 use starling_media::codec::{Codec, ExtensionIds, Kind, SendSection};
 use starling_media::command::{MediaCommand, Preference};
 use starling_media::id::{PeerId, TrackKey};
@@ -70,11 +67,8 @@ impl ParticipantState {
             None => self.answerer.unsubscribe(track),
         }
         if subscription.facts.kind == Kind::Video {
-            let message = FromParticipant::RequestQuality {
-                track_sid: track_sid.into(),
-                codec: subscription.codec,
-                quality: None,
-            };
+            let message =
+                FromEndpoint::RequestQuality { track_sid: track_sid.into(), codec: subscription.codec, quality: None };
             self.room(message);
         }
         self.stop_sending(track);
@@ -145,7 +139,7 @@ impl ParticipantState {
         }
         self.senders = sections.iter().map(|section| section.track).collect();
         for track_sid in has_section {
-            self.room(FromParticipant::Subscribed { track_sid: track_sid.clone() });
+            self.room(FromEndpoint::Subscribed { track_sid: track_sid.clone() });
             self.update_preference(&track_sid);
         }
     }
@@ -203,7 +197,7 @@ impl ParticipantState {
         let want = (subscription.codec.clone(), quality);
         if subscription.wanted.as_ref() != Some(&want) {
             subscription.wanted = Some(want.clone());
-            let message = FromParticipant::RequestQuality { track_sid: track_sid.into(), codec: want.0, quality };
+            let message = FromEndpoint::RequestQuality { track_sid: track_sid.into(), codec: want.0, quality };
             self.room(message);
         }
     }

@@ -1,14 +1,15 @@
 //! The actor around the placement core. It feeds messages to the core and executes the effects.
 
-use crate::journal::{Journal, of_placement};
+use crate::continuity::replication::message::ReplicaStoreMessage;
+use crate::placement::journal::of_placement;
 use crate::placement::message::PlacementMessage;
 use crate::placement::state::Callers;
-use crate::replication::ReplicaStoreMessage;
-use crate::room::RoomMessage;
-use crate::supervisor::SupervisorMessage;
+use crate::room::message::RoomMessage;
+use crate::supervisor::message::SupervisorMessage;
 use ractor::{Actor, ActorProcessingErr, ActorRef, RpcReplyPort};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{ClusterHandle, Urgency};
+use starling_core::RoomInput;
 use starling_placement::{
     AttachRefusal, Effect, Epoch, Input, LocateError, Located, Message, MoveRefusal, PlacementCore, PlacementEvent,
     PlacementSettings, PrepareRefusal,
@@ -16,10 +17,10 @@ use starling_placement::{
 use starling_runtime::alarm::Alarm;
 use starling_runtime::clock;
 use starling_runtime::ids::Ids;
+use starling_runtime::journal::Journal;
 use std::collections::VecDeque;
 use std::sync::Arc;
-use std::time::Duration;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Time limit of requests to the placement actor. It exceeds `LOCATE_TIMEOUT` (15 s), after which the core itself answers
 /// with an error.
@@ -201,7 +202,7 @@ impl Placement {
                 }
                 Effect::AdoptEpoch { room, epoch } => {
                     tracing::info!(%room, %epoch, "room continues under a new epoch");
-                    self.send_to_room(room, RoomMessage::Adopt { epoch });
+                    self.send_to_room(room, RoomMessage::Input(RoomInput::Adopt(epoch)));
                 }
                 Effect::Retire { room, winner, epoch } => {
                     tracing::info!(%room, %winner, %epoch, "room retires, its participants move to the winner");
@@ -217,7 +218,7 @@ impl Placement {
                     self.send_to_supervisor(SupervisorMessage::Start { name: room, epoch, replica_at: None });
                 }
                 Effect::FreezeRoom { room, to, epoch } => self.send_to_room(room, RoomMessage::Freeze { to, epoch }),
-                Effect::ThawRoom { room, epoch } => self.send_to_room(room, RoomMessage::Thaw { epoch }),
+                Effect::ThawRoom { room, epoch } => self.send_to_room(room, RoomMessage::Input(RoomInput::Thaw(epoch))),
                 Effect::Moved { request, result } => {
                     let _ = self.moves.take(request).map(|reply| reply.send(result));
                 }

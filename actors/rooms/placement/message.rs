@@ -1,8 +1,8 @@
 //! Messages of the placement actor.
 
-use crate::replication::ReplicaStoreMessage;
+use crate::continuity::replication::message::ReplicaStoreMessage;
 use crate::session::Admission;
-use crate::supervisor::SupervisorMessage;
+use crate::supervisor::message::SupervisorMessage;
 use ractor::{ActorRef, RpcReplyPort};
 use starling_cluster::View;
 use starling_cluster::member::MemberId;

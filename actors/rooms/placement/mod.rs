@@ -1,11 +1,10 @@
 //! Placement actor of this node: runs the core of `starling_placement`, by which all nodes agree on the host of each room.
 
 pub(crate) mod actor;
+mod journal;
 pub(crate) mod message;
 pub(crate) mod state;
 
-pub(crate) use actor::{PlacementActor, PlacementArguments};
-pub use message::PlacementMessage;
 use starling_cluster::messaging::Topic;
 
 /// Topic of [`starling_placement::Message`].

@@ -1,24 +1,26 @@
 //! The supervisor: starts rooms and cleans up after actors that ended.
 
-use crate::journal::{EventFacts, EventKind};
+use crate::continuity::replication::message::{MERGE_TIMEOUT, ReplicaStoreMessage};
+use crate::continuity::replication::replica_search::age;
+use crate::continuity::replication::replica_search::{SearchResult, merge_late_replicas, search};
+use crate::continuity::replication::send::merge_into;
 use crate::node_context::NodeContext;
-use crate::participant::ParticipantMessage;
-use crate::placement::PlacementMessage;
-use crate::recording::EgressCommand;
-use crate::replication::late_replicas::LateReplicas;
-use crate::replication::message::MERGE_TIMEOUT;
-use crate::replication::{Document, ReplicaStoreMessage, SearchResult, age, merge_late_replicas, search};
-use crate::room::{FromParticipant, MergeSource, RoomActor, RoomArguments, RoomCommand, RoomMessage, merge_into};
+use crate::participant::message::ParticipantMessage;
+use crate::placement::message::PlacementMessage;
+use crate::room::actor::{RoomActor, RoomArguments};
+use crate::room::message::RoomMessage;
 use crate::supervisor::message::{FoundDocument, SupervisorMessage};
 use crate::supervisor::state::{RoomSlot, SupervisorState};
 use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef, ActorStatus, SupervisionEvent};
 use starling_cluster::View;
 use starling_cluster::member::{MemberId, MemberState};
+use starling_core::{Document, EgressCommand, Failure, FromEndpoint, LateReplicas, MergeSource, RoomInput};
 use starling_media::id::RoomKey;
 use starling_placement::Epoch;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_runtime::calls::{ask, ask_within};
+use starling_runtime::journal::{EventFacts, EventKind};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -80,7 +82,9 @@ impl Actor for SupervisorActor {
                 }
             }
             SupervisorMessage::View(view) => supervisor.broadcast(|| RoomMessage::View(Arc::clone(&view))),
-            SupervisorMessage::Lost(member) => supervisor.broadcast(|| RoomMessage::Lost(member.clone())),
+            SupervisorMessage::Lost(member) => supervisor.broadcast(|| {
+                RoomMessage::Input(RoomInput::SendFailed { to: member.clone(), failure: Failure::NoLink })
+            }),
             SupervisorMessage::Room { name, reply } => {
                 let _ = reply.send(supervisor.running(&name));
             }
@@ -273,10 +277,10 @@ impl Supervisor {
         for slot in self.state.rooms.values() {
             let reason = DisconnectReason::ServerShutdown;
             let command = match goes_on {
-                true => RoomCommand::Leave { reason },
-                false => RoomCommand::Close { reason, action: Action::Disconnect },
+                true => RoomInput::ResumeElsewhere { reason },
+                false => RoomInput::Close { reason, action: Action::Disconnect },
             };
-            let _ = slot.actor.cast(RoomMessage::Api(Box::new(command)));
+            let _ = slot.actor.cast(RoomMessage::Input(command));
         }
     }
 
@@ -289,7 +293,7 @@ impl Supervisor {
         if let Some(slot) = self.state.rooms.remove(name) {
             self.context.served.remove(name);
             self.state.retired.insert(slot.actor.get_id(), slot.key);
-            if slot.actor.cast(RoomMessage::ServedElsewhere { winner, epoch }).is_err() {
+            if slot.actor.cast(RoomMessage::Input(RoomInput::ServedElsewhere { winner, epoch })).is_err() {
                 self.actor_ended(slot.actor.get_id(), None);
             }
         }
@@ -313,8 +317,10 @@ impl Supervisor {
         } else if let Some(entry) = self.context.forget_participant(id)
             && let Some(room) = self.context.rooms.get(&entry.room)
         {
-            let message = Box::new(FromParticipant::Left { reason: DisconnectReason::UnknownReason });
-            let _ = room.actor.cast(RoomMessage::From { sid: entry.sid, message });
+            let _ = room.actor.cast(RoomMessage::from_endpoint(
+                entry.sid,
+                FromEndpoint::Left { reason: DisconnectReason::UnknownReason },
+            ));
         }
     }
 

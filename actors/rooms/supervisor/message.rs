@@ -1,12 +1,10 @@
 //! Messages of the supervisor, besides the ends of its child actors.
 
-use crate::calls::survey::HeldRoom;
-use crate::replication::Document;
-use crate::replication::late_replicas::LateReplicas;
-use crate::room::RoomMessage;
+use crate::room::message::RoomMessage;
 use ractor::{ActorRef, RpcReplyPort};
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
+use starling_core::{Document, HeldRoom, LateReplicas};
 use starling_placement::Epoch;
 use std::sync::Arc;
 

@@ -3,6 +3,3 @@
 pub(crate) mod actor;
 pub(crate) mod message;
 pub(crate) mod state;
-
-pub(crate) use actor::{SupervisorActor, SupervisorArguments};
-pub use message::SupervisorMessage;

@@ -1,14 +1,13 @@
 //! Rooms of this node.
 
+use crate::room::message::RoomMessage;
 use ractor::{ActorId, ActorRef};
 use serde_json::{Value, json};
 use starling_cluster::member::MemberId;
+use starling_core::HeldRoom;
 use starling_media::id::RoomKey;
-use std::collections::BTreeMap;
-
-use crate::calls::survey::HeldRoom;
-use crate::room::RoomMessage;
 use starling_placement::Epoch;
+use std::collections::BTreeMap;
 
 /// A running room.
 #[derive(Clone, Debug)]

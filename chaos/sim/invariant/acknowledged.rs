@@ -3,9 +3,9 @@
 //! This is checked at each crash and at the end. Exempt are only losses caused by two faults: the second occurred
 //! before a new replica could exist, or before the two hosts of a partition had merged.
 
+use crate::actors::{Fact, Replica};
 use crate::violation::BrokenInvariant;
 use crate::world::{Acknowledged, World};
-use starling_rooms::simulation::{Fact, Replica};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Time within which a new replica exists after a fault, milliseconds: a crash is detected after 5.2 s at the latest,
@@ -65,7 +65,8 @@ impl World {
             }
             let others = self.documents_elsewhere(node, &room);
             // The other nodes are dead, or drain and store no replicas.
-            let is_alone = self.nodes[node].rooms.get(&room).is_some_and(|actor| actor.core.standby().is_none());
+            let is_alone =
+                self.nodes[node].rooms.get(&room).is_some_and(|actor| actor.core.hosted().standby().is_none());
             let mut judged = 0;
             self.acknowledged.retain_mut(|change| {
                 if change.room != room

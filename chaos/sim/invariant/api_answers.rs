@@ -1,10 +1,10 @@
 //! The server API gives true answers: a room that exists is not reported as missing, and an acknowledged change was applied once
 //! and is at another node.
 
+use crate::actors::room_sid;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
-use starling_rooms::RoomAnswer;
-use starling_rooms::simulation::room_sid;
+use starling_core::RoomAnswer;
 
 /// Time after the start of a node in which an acknowledgement of its former process may still count, milliseconds.
 const RESTART_MS: u64 = 2_000;
@@ -61,7 +61,7 @@ impl World {
         } else if is_calm
             && !is_contested
             && self.plan.bug.is_none()
-            && actor.core.standby().is_some()
+            && actor.core.hosted().standby().is_some()
             && !is_replicated()
         {
             self.report_violation(BrokenInvariant::AcknowledgedLost(format!(

@@ -11,7 +11,7 @@ const WAITING_MORE: usize = 32;
 
 impl World {
     pub(crate) fn judge_bounds(&mut self, node: usize, room: &str, actor: &RoomActor) {
-        let waiting = actor.core.waiting() + actor.core.queued();
+        let waiting = actor.core.waiting() + actor.core.hosted().queued_inputs();
         self.report.waiting = self.report.waiting.max(waiting as u64);
         let clients = || self.clients.iter().filter(|client| client.room == room).count();
         if waiting > WAITING_MORE && waiting > clients() * WAITING_PER_CLIENT + WAITING_MORE {

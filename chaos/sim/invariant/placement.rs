@@ -5,8 +5,8 @@ use crate::client::Stage;
 use crate::migration::RoomOrigin;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
-use starling_cluster::View;
-use starling_cluster::member::{MemberId, MemberState};
+use starling_cluster_types::View;
+use starling_cluster_types::member::{MemberId, MemberState};
 use starling_placement::{Epoch, Input, Message};
 use std::collections::{BTreeMap, BTreeSet};
 

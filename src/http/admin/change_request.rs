@@ -12,7 +12,7 @@ use axum::response::{IntoResponse, Response};
 use serde::de::DeserializeOwned;
 use starling_node::NodeCall;
 use starling_protocol::id::NodeId;
-use starling_rooms::{EventFacts, EventKind};
+use starling_runtime::journal::{EventFacts, EventKind};
 use std::sync::Arc;
 
 /// A request that changes something. `target` has the names in the path.

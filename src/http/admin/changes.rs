@@ -10,11 +10,12 @@ use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use axum::response::Response;
 use starling_cluster::member::Member;
+use starling_core::RecordingControl;
 use starling_egress::EgressFilter;
 use starling_node::{DrainPlan, ForgetOutcome, NodeAnswer, NodeCall, OperatorError};
 use starling_protocol::id::NodeId;
 use starling_protocol::livekit as lk;
-use starling_rooms::{EventFacts, RecordingControl};
+use starling_runtime::journal::EventFacts;
 use std::sync::Arc;
 use std::time::Duration;
 

@@ -15,7 +15,7 @@ use axum::http::Uri;
 use axum::response::Response;
 use serde_json::{Value, json};
 use starling_cluster::member::MemberId;
-use starling_rooms::RoomsSnapshot;
+use starling_core::RoomsSnapshot;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;

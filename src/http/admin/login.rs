@@ -13,7 +13,7 @@ use axum::extract::{ConnectInfo, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use starling_protocol::token;
-use starling_rooms::{EventFacts, EventKind};
+use starling_runtime::journal::{EventFacts, EventKind};
 use std::net::SocketAddr;
 use std::sync::Arc;
 

@@ -18,7 +18,7 @@ use starling_cluster::View;
 use starling_egress::EgressFilter;
 use starling_node::{NodeAnswer, NodeCall, RoomCall, Unavailable};
 use starling_protocol::livekit as lk;
-use starling_rooms::{EventKind, JournalEntry};
+use starling_runtime::journal::{EventKind, JournalEntry};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

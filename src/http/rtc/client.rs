@@ -4,7 +4,7 @@ use super::resume_prompt::ResumeBy;
 use serde::{Deserialize, Serialize};
 use starling_node::ParticipantKey;
 use starling_protocol::frame::{Encoding, Frame, FrameError, encode};
-use starling_protocol::livekit::SignalResponse;
+use starling_protocol::response::EncodedResponse;
 use tokio_tungstenite::tungstenite::Message;
 
 /// Properties of a client. A process that takes over the WebSocket needs them too.
@@ -19,9 +19,9 @@ pub(super) struct Client {
 
 impl Client {
     /// Encodes a response for the client.
-    pub(super) fn message(&self, response: &SignalResponse) -> Result<Message, FrameError> {
+    pub(super) fn message(&self, response: &EncodedResponse) -> Result<Message, FrameError> {
         Ok(match encode(response, self.encoding)? {
-            Frame::Binary(bytes) => Message::Binary(bytes.into()),
+            Frame::Binary(bytes) => Message::Binary(bytes),
             Frame::Text(text) => Message::Text(text.into()),
         })
     }

@@ -3,9 +3,8 @@
 //! return to the same address, whereas their room may move to any node.
 
 use starling_node::ParticipantKey;
-use starling_protocol::livekit::SignalResponse;
 use starling_protocol::livekit::leave_request::Action;
-use starling_protocol::livekit::signal_response::Message;
+use starling_protocol::response::EncodedResponse;
 use std::collections::{HashMap, VecDeque};
 use std::time::{Duration, Instant};
 
@@ -50,8 +49,8 @@ impl PendingRejoins {
 }
 
 /// Whether a response requests the client to join again.
-pub(crate) fn is_rejoin_request(response: &SignalResponse) -> bool {
-    matches!(&response.message, Some(Message::Leave(leave)) if leave.action == Action::Reconnect as i32)
+pub(crate) fn is_rejoin_request(response: &EncodedResponse) -> bool {
+    response.leave().is_some_and(|leave| leave.action() == Action::Reconnect)
 }
 
 #[cfg(test)]

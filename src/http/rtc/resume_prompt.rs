@@ -4,7 +4,8 @@ use serde::{Deserialize, Serialize};
 use starling_protocol::livekit::client_info::Sdk;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::livekit::signal_response::Message as ResponseMessage;
-use starling_protocol::livekit::{DisconnectReason, LeaveRequest, SignalResponse};
+use starling_protocol::livekit::{DisconnectReason, LeaveRequest};
+use starling_protocol::response::EncodedResponse;
 use std::time::{Duration, Instant};
 
 /// Age before which a WebSocket gets no prompt to resume: its client may still be in a resume, which takes
@@ -50,14 +51,14 @@ impl ResumeBy {
 #[derive(Debug, Default)]
 pub(super) struct ResumePrompt {
     /// Message to send at `at`.
-    pub(super) leave: Option<Box<SignalResponse>>,
+    pub(super) leave: Option<EncodedResponse>,
     /// Time to send `leave`, or to close the WebSocket if it was sent.
     pub(super) at: Option<Instant>,
 }
 
 impl ResumePrompt {
     /// Schedules the first prompt; later ones are ignored.
-    pub(super) fn schedule(&mut self, leave: Box<SignalResponse>, settled: Instant) {
+    pub(super) fn schedule(&mut self, leave: EncodedResponse, settled: Instant) {
         if self.at.is_none() {
             (self.leave, self.at) = (Some(leave), Some(settled));
         }
@@ -65,27 +66,27 @@ impl ResumePrompt {
 
     /// Time of the prompt after the session has ended. A host that migrated its room forwards media longer than a
     /// resume takes, so that the prompt can wait.
-    pub(super) fn send_at(&self, leave: &SignalResponse, resume_by: ResumeBy, now: Instant) -> Instant {
+    pub(super) fn send_at(&self, leave: &EncodedResponse, resume_by: ResumeBy, now: Instant) -> Instant {
         let settled = self.at.unwrap_or(now);
-        match (&leave.message, resume_by) {
-            (Some(ResponseMessage::Leave(leave)), _) if leave.reason() == DisconnectReason::Migration => settled,
+        match (leave.leave(), resume_by) {
+            (Some(leave), _) if leave.reason() == DisconnectReason::Migration => settled,
             (_, ResumeBy::Close) => settled.min(now + RESUME_SETTLE_ENDED),
             (_, ResumeBy::Leave | ResumeBy::LeaveAndHangUp) => now,
         }
     }
 }
 
-pub(super) fn is_resume_prompt(response: &SignalResponse) -> bool {
-    matches!(&response.message, Some(ResponseMessage::Leave(leave)) if leave.action() == Action::Resume)
+pub(super) fn is_resume_prompt(response: &EncodedResponse) -> bool {
+    response.leave().is_some_and(|leave| leave.action() == Action::Resume)
 }
 
-pub(super) fn resume_request() -> SignalResponse {
+pub(super) fn resume_request() -> EncodedResponse {
     let leave = LeaveRequest {
         reason: DisconnectReason::Migration as i32,
         action: Action::Resume as i32,
         ..LeaveRequest::default()
     };
-    SignalResponse { message: Some(ResponseMessage::Leave(leave)) }
+    ResponseMessage::Leave(leave).into()
 }
 
 #[cfg(test)]
@@ -98,9 +99,9 @@ mod tests {
     fn prompt_waits_for_a_running_resume_unless_the_host_is_lost() {
         let now = Instant::now();
         let mut prompt = ResumePrompt::default();
-        prompt.schedule(Box::new(resume_request()), now + RESUME_SETTLE);
+        prompt.schedule(resume_request(), now + RESUME_SETTLE);
         let lost = LeaveRequest { reason: DisconnectReason::ServerShutdown as i32, ..LeaveRequest::default() };
-        let lost = SignalResponse { message: Some(ResponseMessage::Leave(lost)) };
+        let lost = ResponseMessage::Leave(lost).into();
         for by in [ResumeBy::Leave, ResumeBy::Close, ResumeBy::LeaveAndHangUp] {
             assert_eq!(prompt.send_at(&resume_request(), by, now), now + RESUME_SETTLE);
         }

@@ -12,8 +12,8 @@ use crate::http::state::HttpState;
 use crate::rooms::{AcceptedSession, RoomBackend};
 use futures_util::{FutureExt, SinkExt, StreamExt};
 use starling_protocol::frame::{Encoding, FrameError, decode_binary, decode_text};
-use starling_protocol::livekit::signal_response::Message as ResponseMessage;
-use starling_protocol::livekit::{SignalRequest, SignalResponse};
+use starling_protocol::livekit::SignalRequest;
+use starling_protocol::response::EncodedResponse;
 use starling_rooms::{SessionError, SessionOutput, Successor};
 use std::time::{Duration, Instant};
 use tokio::io::AsyncWriteExt;
@@ -103,7 +103,10 @@ impl<'a> SignalSession<'a> {
         metrics::gauge!("starling_http_websockets").increment(1);
         metrics::counter!("livekit_participant_join_total", "state" => "signal_connected").increment(1);
         let first = std::mem::take(&mut self.admitted.first);
-        let end = match self.respond(&first).await {
+        let sent = self.respond(&first).await;
+        // The join response of a large room is large.
+        drop(first);
+        let end = match sent {
             Ok(()) => self.run().await,
             Err(end) => end,
         };
@@ -141,14 +144,14 @@ impl<'a> SignalSession<'a> {
                         Ok(())
                     }
                     Some(SessionOutput::Signal(response)) => {
-                        if is_pong(&response) {
+                        if response.is_pong() {
                             pings.reset();
                         }
                         self.respond(&response).await
                     }
                     Some(SessionOutput::HandedOver(_)) if self.must_resume_after_restart() => {
                         // The responses of the detached session end next.
-                        prompt.schedule(Box::new(resume_request()), settled_at);
+                        prompt.schedule(resume_request(), settled_at);
                         Ok(())
                     }
                     Some(SessionOutput::HandedOver(successor)) if self.state.handoff.reserve() => {
@@ -157,7 +160,7 @@ impl<'a> SignalSession<'a> {
                     Some(SessionOutput::HandedOver(successor)) => {
                         if self.follow_session(&successor).await.is_none() {
                             // The responses of the old session end next.
-                            prompt.schedule(Box::new(resume_request()), settled_at);
+                            prompt.schedule(resume_request(), settled_at);
                         }
                         Ok(())
                     }
@@ -243,7 +246,7 @@ impl<'a> SignalSession<'a> {
 
     /// Continues the session at its new host, and sends it the requests that the old host did not handle.
     async fn follow_session(&mut self, successor: &Successor) -> Option<()> {
-        let again = self.unacked.after(successor.taken())?;
+        let again = self.unacked.after(successor.taken)?;
         self.admitted = self.rooms.follow_session(successor).await?;
         self.unacked = UnackedRequests::default();
         for (request, bytes) in again {
@@ -253,7 +256,7 @@ impl<'a> SignalSession<'a> {
         Some(())
     }
 
-    async fn respond(&mut self, response: &SignalResponse) -> Result<(), End> {
+    async fn respond(&mut self, response: &EncodedResponse) -> Result<(), End> {
         self.resumes |= is_resume_prompt(response);
         self.state.record_pending_rejoin(response, &self.client.participant);
         let sent = self.send(self.client.message(response)?).await;
@@ -318,7 +321,7 @@ impl<'a> SignalSession<'a> {
             }
         }
         let is_flushed = timeout(SEND_TIMEOUT, self.socket.flush()).await.is_ok_and(|flushed| flushed.is_ok());
-        let Some(unhandled_requests) = self.unacked.after(successor.taken()).filter(|_| is_flushed) else {
+        let Some(unhandled_requests) = self.unacked.after(successor.taken).filter(|_| is_flushed) else {
             return Some((self, End::Moved));
         };
         let unhandled_requests =
@@ -383,8 +386,4 @@ async fn close(socket: &mut Socket, code: u16, mut reason: String) {
     if timeout(SEND_TIMEOUT, socket.send(Message::Close(Some(frame)))).await.is_ok_and(|sent| sent.is_ok()) {
         let _ = timeout(CLOSE_TIMEOUT, async { while let Some(Ok(_)) = socket.next().await {} }).await;
     }
-}
-
-fn is_pong(response: &SignalResponse) -> bool {
-    matches!(response.message, Some(ResponseMessage::Pong(_) | ResponseMessage::PongResp(_)))
 }

@@ -5,6 +5,7 @@ use crate::rooms::{AcceptedSession, BoxFuture, RequestSink, RoomBackend};
 use futures_util::StreamExt;
 use serde_json::json;
 use starling_cluster::messaging::ClusterHandle;
+use starling_core::{Join, JoinError, ParticipantSnapshot, RecordingControl, RoomSnapshot, RoomsSnapshot};
 use starling_egress::{EgressError, EgressFilter, PAUSED, RecordingWork};
 use starling_media::id::PeerId;
 use starling_media::worker::Relocation;
@@ -15,11 +16,10 @@ use starling_node::{
 use starling_placement::MoveRefusal;
 use starling_protocol::id::NodeId;
 use starling_protocol::livekit as lk;
-use starling_rooms::{
-    EventFacts, EventKind, Join, JoinError, ParticipantSnapshot, RecordingControl, RelocateError, Revocation,
-    RoomSnapshot, RoomsSnapshot, SessionError, SessionOutput, Successor, TooManyLinks,
-};
+use starling_revocation::{Revocation, TooManyLinks};
+use starling_rooms::{RelocateError, SessionError, SessionOutput, Successor};
 use starling_runtime::blob::Blob;
+use starling_runtime::journal::{EventFacts, EventKind};
 use starling_storage::{ChatFile, FileBody, FileError, NewFile, ObjectPart, Report};
 use std::collections::BTreeMap;
 use std::sync::Mutex;
@@ -47,11 +47,13 @@ impl RequestSink for EchoSession {
         let output = match request.message {
             Some(lk::signal_request::Message::Leave(_)) => SessionOutput::Close,
             Some(lk::signal_request::Message::Simulate(_)) => {
-                self.0.try_send(SessionOutput::Signal(Box::new(resume()))).map_err(|_| SessionError::Busy)?;
+                self.0
+                    .try_send(SessionOutput::Signal(resume().message.unwrap().into()))
+                    .map_err(|_| SessionError::Busy)?;
                 SessionOutput::Close
             }
             Some(lk::signal_request::Message::SyncState(_)) => SessionOutput::HandedOver(Box::new(successor())),
-            _ => SessionOutput::Signal(Box::new(pong(7))),
+            _ => SessionOutput::Signal(pong(7).message.unwrap().into()),
         };
         self.0.try_send(output).map_err(|_| SessionError::Busy)
     }
@@ -63,7 +65,7 @@ struct ReattachedSession(mpsc::Sender<SessionOutput>);
 
 impl RequestSink for ReattachedSession {
     fn send(&self, _: lk::SignalRequest) -> Result<(), SessionError> {
-        self.0.try_send(SessionOutput::Signal(Box::new(pong(7)))).map_err(|_| SessionError::Busy)
+        self.0.try_send(SessionOutput::Signal(pong(7).message.unwrap().into())).map_err(|_| SessionError::Busy)
     }
 }
 
@@ -103,7 +105,11 @@ impl RoomBackend for FakeRooms {
             check_join(&join)?;
             self.joins.lock().expect("joins").push(join);
             let (sender, responses) = mpsc::channel(2_000);
-            Ok(AcceptedSession { first: Box::new(pong(1)), requests: Box::new(EchoSession(sender)), responses })
+            Ok(AcceptedSession {
+                first: pong(1).message.unwrap().into(),
+                requests: Box::new(EchoSession(sender)),
+                responses,
+            })
         })
     }
 
@@ -113,8 +119,11 @@ impl RoomBackend for FakeRooms {
 
     fn reattach_session<'a>(&'a self, _: &'a Successor) -> BoxFuture<'a, Option<AcceptedSession>> {
         let (sender, responses) = mpsc::channel(2_000);
-        let admitted =
-            AcceptedSession { first: Box::new(pong(1)), requests: Box::new(ReattachedSession(sender)), responses };
+        let admitted = AcceptedSession {
+            first: pong(1).message.unwrap().into(),
+            requests: Box::new(ReattachedSession(sender)),
+            responses,
+        };
         Box::pin(async { (!self.loses_sessions.load(Ordering::Relaxed)).then_some(admitted) })
     }
 
@@ -257,7 +266,7 @@ impl RoomBackend for FakeRooms {
             self.room_calls.lock().expect("calls").push(call.clone());
             answers(room)?;
             Ok(match (room, call) {
-                ("r", RoomCall::MuteTrack { track_sid, .. }) if track_sid == "TR_x" => RoomAnswer::Nothing,
+                ("r", RoomCall::MuteTrack(request)) if request.track_sid == "TR_x" => RoomAnswer::Nothing,
                 ("r", RoomCall::Participant { identity }) if identity != "ada" => RoomAnswer::Nothing,
                 ("r", _) => RoomAnswer::Is(Blob::from(Vec::new())),
                 _ => RoomAnswer::Nothing,

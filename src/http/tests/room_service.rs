@@ -189,10 +189,10 @@ async fn empty_fields_of_an_update_keep_the_current_values() {
     let request = json!({"room": "r", "identity": "ada", "name": "", "attributes": {"seat": "", "aB": "c"}});
     assert_eq!(call(&server, "UpdateParticipant", &administrator(), &request).await.0, 200);
     let calls = server.rooms.room_calls.lock().expect("calls");
-    let [RoomCall::UpdateParticipant { name, metadata, attributes, permission, .. }] = calls.as_slice() else {
-        panic!("{calls:?}")
-    };
-    assert_eq!((name, metadata, permission), (&None, &None, &None));
-    let attributes: std::collections::BTreeMap<_, _> = attributes.iter().cloned().collect();
-    assert_eq!(attributes, [("aB".into(), "c".into()), ("seat".into(), String::new())].into());
+    let [RoomCall::UpdateParticipant(request)] = calls.as_slice() else { panic!("{calls:?}") };
+    assert_eq!((&*request.name, &*request.metadata, &request.permission), ("", "", &None));
+    assert_eq!(
+        request.attributes,
+        std::collections::HashMap::from([("aB".into(), "c".into()), ("seat".into(), String::new())])
+    );
 }

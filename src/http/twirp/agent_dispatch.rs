@@ -3,15 +3,16 @@
 use super::call::Call;
 use super::error::{Code, TwirpError};
 use super::grants::may_administer;
-use super::room_service::{call_room, check_length};
+use super::room_service::{ask_room, check_length, list};
 use crate::http::state::HttpState;
 use crate::rooms::RoomBackend;
 use axum::response::Response;
+use starling_core::CallRefusal;
+use starling_core::check_deployment;
 use starling_node::RoomCall;
 use starling_protocol::limits::Limits;
 use starling_protocol::livekit as lk;
 use starling_protocol::token::Claims;
-use starling_rooms::check_deployment;
 use starling_runtime::blob::Blob;
 use std::collections::HashMap;
 
@@ -33,15 +34,12 @@ pub(super) async fn serve(
         "DeleteDispatch" => {
             let lk::DeleteAgentDispatchRequest { dispatch_id: id, room } = call.read()?;
             may_administer(&claims.video, &room)?;
-            let deleted =
-                call_room(rooms, &room, RoomCall::DeleteDispatch { id }).await?.message::<lk::AgentDispatch>();
-            Ok(call.answer(&deleted.ok_or_else(|| TwirpError::new(Code::NotFound, "agent dispatch does not exist"))?))
+            Ok(call.answer(&ask_room::<lk::AgentDispatch>(rooms, &room, RoomCall::DeleteDispatch { id }).await?))
         }
         "ListDispatch" => {
             let lk::ListAgentDispatchRequest { dispatch_id: id, room } = call.read()?;
             may_administer(&claims.video, &room)?;
-            let found = call_room(rooms, &room, RoomCall::Dispatches { id }).await?;
-            Ok(call.answer(&found.message::<lk::ListAgentDispatchResponse>().unwrap_or_default()))
+            Ok(call.answer(&list::<lk::ListAgentDispatchResponse>(rooms, &room, RoomCall::Dispatches { id }).await?))
         }
         _ => Err(TwirpError::new(Code::Unimplemented, format!("{method} is not supported"))),
     }
@@ -55,7 +53,7 @@ pub(super) fn check_agent(
     limits: &Limits,
 ) -> Result<(), TwirpError> {
     check_length("agent's metadata size", metadata.len(), limits.max_metadata_size)?;
-    check_length("agent's attribute size", starling_rooms::attributes_bytes(attributes), limits.max_attributes_size)?;
+    check_length("agent's attribute size", starling_core::attributes_bytes(attributes), limits.max_attributes_size)?;
     check_deployment(deployment).map_err(|error| TwirpError::new(Code::InvalidArgument, error.to_string()))
 }
 
@@ -67,13 +65,12 @@ async fn create(
 ) -> Result<lk::AgentDispatch, TwirpError> {
     let name = request.room.clone();
     let call = RoomCall::CreateDispatch { request: Blob::of(&request) };
-    if let Some(dispatch) = call_room(rooms, &name, call.clone()).await?.message() {
-        return Ok(dispatch);
-    }
-    if !auto_create {
-        return Err(TwirpError::new(Code::NotFound, "requested room does not exist"));
+    let no_room = TwirpError::from(CallRefusal::NoRoom);
+    match ask_room(rooms, &name, call.clone()).await {
+        Err(error) if auto_create && error == no_room => {}
+        answer => return answer,
     }
     rooms.create_room(lk::CreateRoomRequest { name: name.clone(), ..Default::default() }).await?;
     let ended = || TwirpError::new(Code::Unavailable, "the room has just ended, try again");
-    call_room(rooms, &name, call).await?.message().ok_or_else(ended)
+    ask_room(rooms, &name, call).await.map_err(|error| if error == no_room { ended() } else { error })
 }

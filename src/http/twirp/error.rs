@@ -5,9 +5,9 @@ use crate::webhook::WebhookError;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
+use starling_core::JoinError;
 use starling_egress::EgressError;
 use starling_node::{CallRefusal, TransferError, Unavailable};
-use starling_rooms::JoinError;
 
 /// Twirp's error codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,7 +96,10 @@ impl From<CallRefusal> for TwirpError {
         let code = match refusal {
             CallRefusal::Full | CallRefusal::TooMany => Code::ResourceExhausted,
             CallRefusal::IdentityTaken => Code::AlreadyExists,
-            CallRefusal::TokenRevoked => Code::FailedPrecondition,
+            CallRefusal::TokenRevoked | CallRefusal::UnmuteDisabled => Code::FailedPrecondition,
+            CallRefusal::NoRoom | CallRefusal::NoParticipant | CallRefusal::NoTrack | CallRefusal::NoDispatch => {
+                Code::NotFound
+            }
             CallRefusal::Unreadable => Code::Internal,
         };
         Self::new(code, refusal.to_string())

@@ -8,12 +8,13 @@ use crate::http::state::HttpState;
 use crate::rooms::RoomBackend;
 use axum::response::Response;
 use prost::Message;
+use starling_core::{CallRefusal, attributes_bytes};
 use starling_node::{RoomAnswer, RoomCall, Transfer};
 use starling_protocol::limits::Limits;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::rpc_response;
 use starling_protocol::token::Claims;
-use starling_rooms::Revocation;
+use starling_revocation::Revocation;
 use starling_runtime::blob::Blob;
 
 /// Length of a nonce, if there is one: a UUID.
@@ -62,14 +63,6 @@ struct RoomService<'a> {
     may_unmute: bool,
 }
 
-fn no_room() -> TwirpError {
-    TwirpError::new(Code::NotFound, "requested room does not exist")
-}
-
-fn no_participant() -> TwirpError {
-    TwirpError::new(Code::NotFound, "participant does not exist")
-}
-
 /// # Errors
 /// The text is longer than the limit; 0 = no limit.
 pub(super) fn check_length(what: &str, bytes: usize, limit: u32) -> Result<(), TwirpError> {
@@ -79,14 +72,37 @@ pub(super) fn check_length(what: &str, bytes: usize, limit: u32) -> Result<(), T
     Err(TwirpError::new(Code::InvalidArgument, format!("{what} exceeds limits: {bytes} bytes, at most {limit}")))
 }
 
-/// Makes a call for a room.
-///
-/// # Errors
-/// The room does not answer, or refuses the call.
+/// Has the room perform a call, and returns its answer or its error.
 pub(super) async fn call_room(rooms: &dyn RoomBackend, room: &str, call: RoomCall) -> Result<RoomAnswer, TwirpError> {
+    let not_found = call.not_found();
     match rooms.call_room(room, call).await? {
         RoomAnswer::Refused(refusal) => Err(refusal.into()),
+        RoomAnswer::Nothing => Err(not_found.into()),
         answer => Ok(answer),
+    }
+}
+
+/// The same for a call whose answer is a message.
+pub(super) async fn ask_room<M: Message + Default>(
+    rooms: &dyn RoomBackend,
+    room: &str,
+    call: RoomCall,
+) -> Result<M, TwirpError> {
+    call_room(rooms, room, call)
+        .await?
+        .message()
+        .ok_or_else(|| TwirpError::new(Code::Internal, "the room's answer is unreadable"))
+}
+
+/// The same for a list, which is empty if the room does not exist.
+pub(super) async fn list<M: Message + Default>(
+    rooms: &dyn RoomBackend,
+    room: &str,
+    call: RoomCall,
+) -> Result<M, TwirpError> {
+    match ask_room(rooms, room, call).await {
+        Err(error) if error == CallRefusal::NoRoom.into() => Ok(M::default()),
+        answer => answer,
     }
 }
 
@@ -101,7 +117,7 @@ impl RoomService<'_> {
         for agent in &request.agents {
             check_agent(&agent.metadata, &agent.attributes, &agent.deployment, self.limits)?;
         }
-        let egress = request.egress.as_ref().map_or(Ok(()), starling_rooms::check_auto_egress);
+        let egress = request.egress.as_ref().map_or(Ok(()), starling_core::check_auto_egress);
         egress.map_err(|error| TwirpError::new(Code::InvalidArgument, format!("egress: {error}")))?;
         Ok(self.rooms.create_room(request).await?)
     }
@@ -113,7 +129,7 @@ impl RoomService<'_> {
 
     async fn delete_room(&self, request: &lk::DeleteRoomRequest) -> Result<lk::DeleteRoomResponse, TwirpError> {
         may_close(&self.claims.video, &request.room)?;
-        self.change(&request.room, RoomCall::Close, no_room).await?;
+        call_room(self.rooms, &request.room, RoomCall::Close).await?;
         Ok(lk::DeleteRoomResponse {})
     }
 
@@ -122,12 +138,12 @@ impl RoomService<'_> {
         request: &lk::ListParticipantsRequest,
     ) -> Result<lk::ListParticipantsResponse, TwirpError> {
         may_administer(&self.claims.video, &request.room)?;
-        Ok(call_room(self.rooms, &request.room, RoomCall::Participants).await?.message().unwrap_or_default())
+        list(self.rooms, &request.room, RoomCall::Participants).await
     }
 
     async fn get_participant(&self, request: lk::RoomParticipantIdentity) -> Result<lk::ParticipantInfo, TwirpError> {
         may_administer(&self.claims.video, &request.room)?;
-        self.ask(&request.room, RoomCall::Participant { identity: request.identity }, no_participant).await
+        ask_room(self.rooms, &request.room, RoomCall::Participant { identity: request.identity }).await
     }
 
     async fn remove_participant(
@@ -145,7 +161,7 @@ impl RoomService<'_> {
         if revoke_token_ts > 0 && !identity.is_empty() {
             self.rooms.revoke_tokens(Revocation::of_tokens_before(&room, &identity, revoke_token_ts)).await;
         }
-        self.change(&room, RoomCall::Disconnect { identity }, no_participant).await?;
+        call_room(self.rooms, &room, RoomCall::Disconnect { identity }).await?;
         Ok(lk::RemoveParticipantResponse {})
     }
 
@@ -181,12 +197,10 @@ impl RoomService<'_> {
         request: lk::MuteRoomTrackRequest,
     ) -> Result<lk::MuteRoomTrackResponse, TwirpError> {
         may_administer(&self.claims.video, &request.room)?;
-        let lk::MuteRoomTrackRequest { room, identity, track_sid, muted } = request;
-        if !muted && !self.may_unmute {
-            return Err(TwirpError::new(Code::FailedPrecondition, "remote unmute not enabled"));
+        if !request.muted && !self.may_unmute {
+            return Err(CallRefusal::UnmuteDisabled.into());
         }
-        let no_track = || TwirpError::new(Code::NotFound, "track is not found");
-        let track = self.ask(&room, RoomCall::MuteTrack { identity, track_sid, muted }, no_track).await?;
+        let track = ask_room(self.rooms, &request.room.clone(), RoomCall::MuteTrack(request)).await?;
         Ok(lk::MuteRoomTrackResponse { track: Some(track) })
     }
 
@@ -194,31 +208,19 @@ impl RoomService<'_> {
         &self,
         request: lk::UpdateParticipantRequest,
     ) -> Result<lk::ParticipantInfo, TwirpError> {
-        let lk::UpdateParticipantRequest { room, identity, metadata, permission, name, attributes } = request;
-        may_administer(&self.claims.video, &room)?;
-        let attributes_size = attributes.iter().map(|(key, value)| key.len() + value.len()).sum();
-        check_length("name length", name.len(), self.limits.max_participant_name_length)?;
-        check_length("metadata size", metadata.len(), self.limits.max_metadata_size)?;
-        check_length("attribute size", attributes_size, self.limits.max_attributes_size)?;
-        let given = |text: String| Some(text).filter(|text| !text.is_empty());
-        let call = RoomCall::UpdateParticipant {
-            identity,
-            name: given(name),
-            metadata: given(metadata),
-            attributes: attributes.into_iter().collect(),
-            permission: permission.map(|permission| Blob::of(&permission)),
-        };
-        self.ask(&room, call, no_participant).await
+        may_administer(&self.claims.video, &request.room)?;
+        check_length("name length", request.name.len(), self.limits.max_participant_name_length)?;
+        check_length("metadata size", request.metadata.len(), self.limits.max_metadata_size)?;
+        check_length("attribute size", attributes_bytes(&request.attributes), self.limits.max_attributes_size)?;
+        ask_room(self.rooms, &request.room.clone(), RoomCall::UpdateParticipant(request)).await
     }
 
     async fn update_subscriptions(
         &self,
         request: lk::UpdateSubscriptionsRequest,
     ) -> Result<lk::UpdateSubscriptionsResponse, TwirpError> {
-        let lk::UpdateSubscriptionsRequest { room, identity, track_sids, subscribe, participant_tracks } = request;
-        may_administer(&self.claims.video, &room)?;
-        let request = Blob::of(&lk::UpdateSubscription { track_sids, subscribe, participant_tracks });
-        self.change(&room, RoomCall::UpdateSubscriptions { identity, request }, no_participant).await?;
+        may_administer(&self.claims.video, &request.room)?;
+        call_room(self.rooms, &request.room.clone(), RoomCall::UpdateSubscriptions(request)).await?;
         Ok(lk::UpdateSubscriptionsResponse {})
     }
 
@@ -229,10 +231,10 @@ impl RoomService<'_> {
             return Err(TwirpError::new(Code::InvalidArgument, text));
         }
         let room = request.room.clone();
-        // The index in `starling_rooms::CHANNELS`.
+        // The index in `starling_core::CHANNELS`.
         let channel = u8::from(request.kind() == lk::data_packet::Kind::Lossy);
         let call = RoomCall::SendData { packet: Blob::of(&data_packet(request)), channel };
-        self.change(&room, call, no_room).await?;
+        call_room(self.rooms, &room, call).await?;
         Ok(lk::SendDataResponse {})
     }
 
@@ -255,7 +257,7 @@ impl RoomService<'_> {
         }
         let (room, timeout_ms) = (request.room.clone(), request.response_timeout_ms);
         let call = RoomCall::PerformRpc { request: Blob::of(&request), timeout_ms };
-        let response: lk::RpcResponse = self.ask(&room, call, no_participant).await?;
+        let response: lk::RpcResponse = ask_room(self.rooms, &room, call).await?;
         match response.value {
             Some(rpc_response::Value::Payload(payload)) => Ok(lk::PerformRpcResponse { payload }),
             Some(rpc_response::Value::Error(error)) => Err(rpc_error(&error)),
@@ -266,21 +268,7 @@ impl RoomService<'_> {
     async fn update_room_metadata(&self, request: lk::UpdateRoomMetadataRequest) -> Result<lk::Room, TwirpError> {
         may_administer(&self.claims.video, &request.room)?;
         check_length("metadata size", request.metadata.len(), self.limits.max_metadata_size)?;
-        self.ask(&request.room, RoomCall::UpdateMetadata { metadata: request.metadata }, no_room).await
-    }
-
-    /// Makes a call that is answered with a message, or with nothing if the room or its part does not exist.
-    async fn ask<M: Message + Default>(
-        &self,
-        room: &str,
-        call: RoomCall,
-        missing: fn() -> TwirpError,
-    ) -> Result<M, TwirpError> {
-        call_room(self.rooms, room, call).await?.message().ok_or_else(missing)
-    }
-
-    async fn change(&self, room: &str, call: RoomCall, missing: fn() -> TwirpError) -> Result<(), TwirpError> {
-        if call_room(self.rooms, room, call).await?.is_done() { Ok(()) } else { Err(missing()) }
+        ask_room(self.rooms, &request.room.clone(), RoomCall::UpdateMetadata(request)).await
     }
 }
 

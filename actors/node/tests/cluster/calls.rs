@@ -2,11 +2,11 @@
 
 use super::*;
 use crate::{CallRefusal, RoomAnswer, RoomCall, Transfer, TransferError};
-use starling_rooms::JoinError;
+use starling_core::JoinError;
 use tokio::time::timeout;
 
 fn set_metadata() -> RoomCall {
-    RoomCall::UpdateMetadata { metadata: "new".into() }
+    RoomCall::UpdateMetadata(lk::UpdateRoomMetadataRequest { room: String::new(), metadata: "new".into() })
 }
 
 impl Cluster {
@@ -66,7 +66,11 @@ async fn data_reach_clients_only_when_the_standby_has_logged_the_call() {
     let (name, keeper) = cluster.room_at(1).await;
     let room = cluster.nodes[1].rooms.room(&name).await.unwrap();
     let channel = starling_media::codec::Channel::Reliable;
-    room.cast(starling_rooms::RoomMessage::ChannelOpened { sid: sid(&keeper), channel }).unwrap();
+    room.cast(starling_rooms::RoomMessage::from_endpoint(
+        sid(&keeper),
+        starling_core::FromEndpoint::ChannelOpened { channel, peer: starling_media::id::PeerId(0) },
+    ))
+    .unwrap();
     let standby = cluster.standby_of(&name).await;
     let (rooms, mut commands) = (cluster.nodes[1].rooms.clone(), cluster.nodes[1].commands.remove(0));
     let mut sent = || {
@@ -88,7 +92,7 @@ async fn data_reach_clients_only_when_the_standby_has_logged_the_call() {
 
 #[tokio::test(start_paused = true)]
 async fn validate_has_the_refusal_of_the_join() {
-    let cluster = Cluster::start(|config| config.room.max_participants = 1).await;
+    let cluster = Cluster::start(|config| config.room.defaults.max_participants = 1).await;
     let (name, _keeper) = cluster.room_at(1).await;
     let rooms = &cluster.nodes[0].rooms;
     assert_eq!(rooms.validate(&resuming_join(&name, "bob", "PA_unknown")).await, Ok(()), "a resume gets a WebSocket");
@@ -126,7 +130,7 @@ async fn participant_whose_token_the_destination_refuses_stays() {
     let cluster = Cluster::start(|_| {}).await;
     let _ada = cluster.join(0, "lobby", "ada").await;
     let rooms = &cluster.nodes[0].rooms;
-    rooms.actors().revoke(vec![starling_rooms::Revocation::of_tokens_before("booth", "ada", 1)]).await;
+    rooms.revocations().revoke(vec![starling_revocation::Revocation::of_tokens_before("booth", "ada", 1)]).await;
     for _ in 0..2 {
         let result = rooms.transfer("lobby", "ada", "booth", Transfer::Move).await;
         assert_eq!(result, Err(TransferError::Refused(CallRefusal::TokenRevoked)), "the reservation was cancelled");

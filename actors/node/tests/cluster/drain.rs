@@ -38,7 +38,7 @@ async fn stopping_signal_node_moves_its_clients_until_undrained() {
     let mut carol = cluster.join(entry, "room", "carol").await;
     assert_eq!(expect_leave(&mut carol).await, (DisconnectReason::ServerShutdown, Action::Resume));
     let mut again = cluster.nodes[third].rooms.join(resuming_join("room", "alice", &alice_sid)).await.unwrap();
-    assert!(matches!(again.first.message, Some(Message::Reconnect(_))));
+    assert!(matches!(again.first.message(), Some(Message::Reconnect(_))));
     expect_pong(&mut again).await;
     assert_eq!(
         stage(&cluster, host, &node, NodeCall::Drain(STAYS)).await,

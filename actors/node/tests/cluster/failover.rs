@@ -2,8 +2,10 @@
 #![expect(clippy::disallowed_methods, reason = "measures virtual time")]
 
 use super::*;
+use starling_core::REPLICA_LAG_MAX;
+use starling_core::RoomInput;
 use starling_placement::Epoch;
-use starling_rooms::{REPLICA_LAG_MAX, RoomMessage, SupervisorMessage};
+use starling_rooms::{RoomMessage, SupervisorMessage};
 
 impl Cluster {
     fn node_index(&self, node: &str) -> usize {
@@ -20,7 +22,7 @@ impl Cluster {
 
     async fn resume(&self, node: usize, room: &str, identity: &str, participant_sid: &str) -> Session {
         let session = self.nodes[node].rooms.join(resuming_join(room, identity, participant_sid)).await.unwrap();
-        assert!(matches!(session.first.message, Some(Message::Reconnect(_))), "{:?}", session.first.message);
+        assert!(matches!(session.first.message(), Some(Message::Reconnect(_))), "{:?}", session.first.message());
         session
     }
 }
@@ -147,10 +149,14 @@ async fn late_message_at_the_old_host_is_forwarded_to_the_new_host() {
     let packet = lk::DataPacket { sequence: 5, value, ..Default::default() };
     let admission = starling_rooms::Admission::take(&Arc::default(), 1).unwrap();
     let (channel, payload) = (starling_media::codec::Channel::Reliable, prost::Message::encode_to_vec(&packet).into());
-    old.cast(RoomMessage::Data { sid: keeper_sid.clone(), channel, payload, credit: None, admission }).unwrap();
+    old.cast(RoomMessage::Admitted(
+        RoomInput::Data { sid: keeper_sid.clone(), channel, payload, credit: None },
+        admission,
+    ))
+    .unwrap();
     settle().await;
     let again = cluster.resume(0, &name, "keeper", &keeper_sid).await;
-    let Some(Message::Reconnect(response)) = &again.first.message else { panic!("not resumed") };
+    let Some(Message::Reconnect(response)) = &again.first.message() else { panic!("not resumed") };
     assert_eq!(response.last_message_seq, 5);
 }
 
@@ -204,7 +210,7 @@ async fn frozen_room_handles_joins_after_it_thaws() {
     tokio::time::sleep(Duration::from_millis(300)).await;
     assert!(!joins.is_finished());
     assert_eq!(cluster.room_from(0, &name).await.participants.len(), 1);
-    room.cast(RoomMessage::Thaw { epoch }).unwrap();
+    room.cast(RoomMessage::Input(RoomInput::Thaw(epoch))).unwrap();
     let mut alice = joins.await.unwrap().unwrap();
     expect_pong(&mut alice).await;
     assert_eq!(cluster.room_from(0, &name).await.participants.len(), 2);

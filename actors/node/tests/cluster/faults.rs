@@ -14,7 +14,7 @@ async fn session_can_be_resumed_after_its_signal_node_is_lost() {
     settle().await;
     assert_eq!(cluster.nodes[1].rooms.relayed(), (0, 0));
     let mut returned = cluster.nodes[2].rooms.join(resuming_join(&name, "alice", &alice_sid)).await.unwrap();
-    assert!(matches!(returned.first.message, Some(Message::Reconnect(_))));
+    assert!(matches!(returned.first.message(), Some(Message::Reconnect(_))));
     tokio::time::sleep(Duration::from_secs(25)).await;
     expect_pong(&mut returned).await;
     let rooms = cluster.nodes[1].rooms.snapshot().await.rooms;
@@ -62,7 +62,7 @@ async fn permanently_full_window_ends_the_session_on_both_sides() {
         settle().await;
         assert_eq!((cluster.nodes[0].rooms.relayed(), cluster.nodes[1].rooms.relayed()), ((0, 0), (0, 0)));
         let mut again = cluster.nodes[0].rooms.join(resuming_join(&name, "alice", &alice_sid)).await.unwrap();
-        assert!(matches!(again.first.message, Some(Message::Reconnect(_))), "the session waited for its resume");
+        assert!(matches!(again.first.message(), Some(Message::Reconnect(_))), "the session waited for its resume");
         expect_pong(&mut again).await;
     }
 }
@@ -95,7 +95,7 @@ async fn client_resumes_over_a_restored_link() {
     expect_close(&mut alice).await;
     cluster.restore(0, 1);
     let mut again = cluster.nodes[0].rooms.join(resuming_join(&name, "alice", &alice_sid)).await.unwrap();
-    assert!(matches!(again.first.message, Some(Message::Reconnect(_))));
+    assert!(matches!(again.first.message(), Some(Message::Reconnect(_))));
     expect_pong(&mut again).await;
 }
 

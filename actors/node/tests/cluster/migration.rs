@@ -67,7 +67,7 @@ pub(crate) fn ping(timestamp: i64) -> lk::SignalRequest {
 pub(crate) async fn pongs(session: &mut Session, received: &mut Vec<i64>) -> Option<Box<Successor>> {
     loop {
         match tokio::time::timeout(Duration::from_secs(5), session.responses.recv()).await.ok()?? {
-            SessionOutput::Signal(response) => match response.message {
+            SessionOutput::Signal(response) => match response.message() {
                 Some(Message::PongResp(pong)) => received.push(pong.last_ping_timestamp),
                 Some(Message::Leave(leave)) => panic!("unexpected leave: {leave:?}"),
                 _ => {}
@@ -99,7 +99,7 @@ async fn migrated_session_loses_no_requests_at_any_signal_node() {
         let successor = pongs(&mut alice, &mut received).await.expect("a successor of the session");
         let mut there = cluster.nodes[entry].rooms.follow_session(&successor).await.expect("its session");
         assert!(cluster.nodes[entry].rooms.follow_session(&successor).await.is_none(), "a ticket is good once");
-        for timestamp in i64::try_from(successor.taken()).unwrap()..sent + 3 {
+        for timestamp in i64::try_from(successor.taken).unwrap()..sent + 3 {
             there.requests.send(ping(timestamp)).unwrap();
         }
         drop(alice);
@@ -152,7 +152,7 @@ async fn clients_that_cannot_migrate_resume() {
         cluster.nodes[0].rooms.move_room(&name, Some("ND_3")).await.unwrap();
         assert_eq!(expect_leave(&mut alice).await, (DisconnectReason::Migration, Action::Resume), "case {case}");
         let mut again = cluster.nodes[0].rooms.join(resuming_join(&name, "alice", &alice_sid)).await.unwrap();
-        assert!(matches!(again.first.message, Some(Message::Reconnect(_))));
+        assert!(matches!(again.first.message(), Some(Message::Reconnect(_))));
         super::expect_pong(&mut again).await;
         assert_eq!(cluster.room(&name).await.host.as_str(), "ND_3");
     }
@@ -169,7 +169,7 @@ async fn client_can_resume_instead_of_attaching_to_its_session() {
     let successor = pongs(&mut alice, &mut Vec::new()).await.expect("a successor of the session");
     drop(alice);
     let mut again = cluster.nodes[0].rooms.join(resuming_join(&name, "alice", &alice_sid)).await.unwrap();
-    assert!(matches!(again.first.message, Some(Message::Reconnect(_))));
+    assert!(matches!(again.first.message(), Some(Message::Reconnect(_))));
     super::expect_pong(&mut again).await;
     assert!(cluster.nodes[0].rooms.follow_session(&successor).await.is_none(), "the session is the resumed one's");
     super::expect_pong(&mut again).await;

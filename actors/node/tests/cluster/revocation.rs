@@ -36,7 +36,7 @@ async fn participant_removed_while_disconnected_needs_a_new_token() {
     cluster.refuses(&[0, 1, 2], &old).await;
     cluster.nodes[0].rooms.join(issued(v1_join(&name, "bob"), 600)).await.unwrap();
     let new = cluster.nodes[0].rooms.join(issued(v1_join(&name, "alice"), 0)).await.unwrap();
-    assert!(matches!(new.first.message, Some(Message::Join(_))));
+    assert!(matches!(new.first.message(), Some(Message::Join(_))));
 }
 
 #[tokio::test(start_paused = true)]

@@ -32,7 +32,7 @@ async fn next_process_reattaches_websockets_without_losing_requests() {
         cluster.restore(0, 1);
     };
     let mut there = tokio::join!(returning, mended).0.expect("its session");
-    (i64::try_from(successor.taken()).unwrap()..70).for_each(|sent| there.requests.send(ping(sent)).unwrap());
+    (i64::try_from(successor.taken).unwrap()..70).for_each(|sent| there.requests.send(ping(sent)).unwrap());
     expect(&mut there, |message| match message {
         Message::Update(update) => update.participants.iter().any(|info| info.sid == bob).then_some(()),
         _ => None,
@@ -47,7 +47,7 @@ async fn next_process_reattaches_websockets_without_losing_requests() {
     assert_eq!((participant(&room, "alice").sid.as_str(), room.participants.len()), (alice_sid.as_str(), 3));
     while let Ok(output) = keeper.responses.try_recv() {
         let SessionOutput::Signal(response) = output else { panic!("{output:?}") };
-        let Some(Message::Update(update)) = response.message else { continue };
+        let Some(Message::Update(update)) = response.message() else { continue };
         let gone = lk::participant_info::State::Disconnected as i32;
         assert!(update.participants.iter().all(|info| info.state != gone), "{update:?}");
     }
@@ -55,7 +55,7 @@ async fn next_process_reattaches_websockets_without_losing_requests() {
 
 #[tokio::test(start_paused = true)]
 async fn detached_session_can_be_resumed_and_expires() {
-    let cluster = Cluster::start(|config| config.room.departure_timeout_s = 1).await;
+    let cluster = Cluster::start(|config| config.room.defaults.departure_timeout_s = 1).await;
     let (name, _keeper) = cluster.room_at(1).await;
     let mut alice = cluster.join(0, &name, "alice").await;
     let alice_sid = sid(&alice);
@@ -63,7 +63,7 @@ async fn detached_session_can_be_resumed_and_expires() {
     let successor = detach_alice(&cluster, &mut alice, &mut Vec::new()).await;
     drop(alice);
     let resumed = cluster.nodes[2].rooms.join(resuming_join(&name, "alice", &alice_sid)).await.unwrap();
-    assert!(matches!(resumed.first.message, Some(Message::Reconnect(_))), "{:?}", resumed.first);
+    assert!(matches!(resumed.first.message(), Some(Message::Reconnect(_))), "{:?}", resumed.first);
     assert!(cluster.nodes[0].rooms.reattach_session(&successor).await.is_none(), "the client has resumed elsewhere");
     drop(resumed);
 

@@ -1,6 +1,6 @@
 //! Tracks whose subscriptions are delayed because their client rejoins.
 
-use crate::track::TrackFacts;
+use starling_core::TrackFacts;
 use starling_protocol::livekit::client_info::Sdk;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};

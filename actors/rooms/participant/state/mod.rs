@@ -5,19 +5,15 @@ pub(crate) mod client_return;
 pub(crate) mod deferred_subscriptions;
 pub(crate) mod relayed_peer;
 
-use crate::config::{MediaSettings, RoomsConfig};
-use crate::participant::message::{Resume, ToParticipant};
-use crate::participant::negotiate::new_offerer;
+use crate::participant::negotiate::{codec_policy, new_offerer};
 use crate::participant::state::client_return::ClientReturn;
 use crate::participant::state::deferred_subscriptions::DeferredSubscriptions;
 use crate::participant::state::relayed_peer::RelayedPeer;
-use crate::permission;
-use crate::room::FromParticipant;
-use crate::room::client_codecs::DisabledCodecs;
-use crate::room::entry::is_waiting;
-use crate::signal::{self, Message};
-use crate::token_values::TokenValues;
-use crate::track::TrackFacts;
+use starling_core::signal::Message;
+use starling_core::{
+    DisabledCodecs, FromEndpoint, MediaSettings, Resume, RoomsConfig, SessionOrigin, SessionStart, ToEndpoint,
+    TokenValues, TrackFacts, is_waiting, permission, signal,
+};
 use starling_media::codec::{Candidate, Channels, Codec, ExtensionIds, IceCredentials, SendSection};
 use starling_media::command::{MediaCommand, Preference, Quality};
 use starling_media::id::{PeerId, RoomKey, TrackKey};
@@ -28,13 +24,13 @@ use starling_media::transport::Certificate;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
+use starling_protocol::response::EncodedResponse;
 use starling_protocol::token::Claims;
 use starling_runtime::clock::Calendar;
 use starling_runtime::ids::{Ids, Numbers};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
-use std::time::Duration;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Interval between refresh tokens.
 pub(crate) const TOKEN_REFRESH_INTERVAL: Duration = Duration::from_secs(300);
@@ -46,6 +42,8 @@ pub(crate) const TOKEN_VALIDITY_MIN_S: i64 = 600;
 pub(crate) enum ParticipantEffect {
     /// Send a message to the client.
     Send(Box<Message>),
+    /// Send an encoded message to the client.
+    Forward(EncodedResponse),
     /// Sign these claims and send them as a refresh token.
     SendToken(Box<Claims>),
     /// Sign these claims, and send them with the room to which the client has to move.
@@ -53,42 +51,24 @@ pub(crate) enum ParticipantEffect {
     /// Close the WebSocket.
     CloseWebSocket,
     /// Send a message to the room.
-    Room(Box<FromParticipant>),
-    /// A data channel to the client is open.
-    ChannelOpened(starling_media::codec::Channel),
+    Room(Box<FromEndpoint>),
+
     /// Send a command to the media worker.
     Media(Box<MediaCommand>),
     /// End the actor, which closes all peers.
     End,
 }
 
-/// Arguments of a new session.
+/// The place of a session on this node: its room, and a media worker with its addresses and credentials.
 #[derive(Debug)]
-pub(crate) struct Start {
-    pub sid: String,
+pub(crate) struct SessionPlace {
+    pub config: Arc<RoomsConfig>,
     pub room_key: RoomKey,
-    pub publisher: PeerId,
-    pub subscriber: Option<PeerId>,
-    pub subscriber_primary: bool,
-    pub info: lk::ParticipantInfo,
-    pub claims: Claims,
-    pub adaptive_stream: bool,
-    /// Whether the client rejoins after `Leave{RECONNECT}`, and its SDK.
-    pub rejoins: bool,
-    pub sdk: i32,
-    /// Whether the client's SDK follows its server to another address.
-    pub supports_migration: bool,
-    pub is_safari: bool,
-    pub disabled_codecs: DisabledCodecs,
-    pub negotiates_channels: bool,
-    pub media: MediaSettings,
-    pub ice_lite: bool,
-    /// Whether congestion may pause received tracks; `None` if the client does not specify it.
-    pub allow_pause: Option<bool>,
+    pub numbers: Numbers,
     pub candidates: Vec<Candidate>,
     pub certificate: Arc<Certificate>,
-    pub publisher_ice: IceCredentials,
-    pub subscriber_ice: IceCredentials,
+    /// Id and credentials of the publisher's peer and of the subscriber's.
+    pub peers: [(PeerId, IceCredentials); 2],
 }
 
 /// One WebRTC connection of the client.
@@ -220,38 +200,30 @@ pub(crate) struct ParticipantState {
 }
 
 impl ParticipantState {
-    /// A participant that joins.
-    pub(crate) fn new(
-        config: Arc<RoomsConfig>,
-        start: Start,
-        websocket: u64,
-        numbers: Numbers,
-        calendar: Calendar,
-        seed: u64,
-        now: Instant,
-    ) -> Self {
-        let mut state = Self::unopened(config, start, WebSocketState::Open(websocket), numbers, calendar, seed, now);
-        state.open_peers(now);
+    /// A session that starts at the calendar's time. A client that joins gets its peers at once, others when they return.
+    pub(crate) fn new(start: SessionStart, place: SessionPlace, calendar: Calendar, seed: u64) -> Self {
+        let mut state = Self::unopened(&start, place, calendar, seed);
+        match start.origin {
+            SessionOrigin::Joined { websocket, rejoins } => {
+                state.websocket = WebSocketState::Open(websocket);
+                state.deferred = DeferredSubscriptions::new(rejoins, state.sdk, calendar.at);
+                state.open_peers(calendar.at);
+            }
+            SessionOrigin::Restored | SessionOrigin::Rebuilt => state.restore(&start),
+        }
         state
     }
 
-    /// A session whose peers are not open yet.
-    pub(crate) fn unopened(
-        config: Arc<RoomsConfig>,
-        start: Start,
-        websocket: WebSocketState,
-        numbers: Numbers,
-        calendar: Calendar,
-        seed: u64,
-        now: Instant,
-    ) -> Self {
-        let policy = start.disabled_codecs.policy(&config.codecs);
-        let transport = |peer: PeerId, ice: IceCredentials| Transport {
+    fn unopened(session: &SessionStart, place: SessionPlace, calendar: Calendar, seed: u64) -> Self {
+        let SessionPlace { config, room_key, numbers, candidates, certificate, peers: [publisher, subscriber] } = place;
+        let (start, now) = (&session.record, calendar.at);
+        let policy = codec_policy(&start.disabled_codecs, &config.codecs);
+        let transport = |(peer, ice): (PeerId, IceCredentials)| Transport {
             peer,
             local: LocalTransport {
                 ice,
-                fingerprint: start.certificate.fingerprint(),
-                candidates: start.candidates.clone(),
+                fingerprint: certificate.fingerprint(),
+                candidates: candidates.clone(),
                 local_preference: FIRST_LOCAL_PREFERENCE,
                 ice_lite: start.ice_lite,
             },
@@ -262,28 +234,28 @@ impl ParticipantState {
             closed_at: None,
             quality: (Quality::Excellent, 5.0),
         };
-        let publisher = transport(start.publisher, start.publisher_ice.clone());
-        let subscriber = start.subscriber.map(|peer| Subscriber {
-            transport: transport(peer, start.subscriber_ice.clone()),
+        let publisher = transport(publisher);
+        let subscriber = start.is_dual.then(|| Subscriber {
+            transport: transport(subscriber),
             offerer: new_offerer(policy.clone(), start.is_safari, start.sdk),
             offer_id: 0,
             offered_at: None,
         });
         Self {
             answerer: Answerer::new(policy, subscriber.is_none()).avoid_section_reuse(start.is_safari),
-            certificate: start.certificate,
-            permission: start.info.permission.clone().unwrap_or_default(),
+            certificate,
+            permission: session.permission.clone(),
             config,
             calendar,
             ids: Ids::from_seed(seed),
             numbers,
-            sid: start.sid,
-            info: start.info,
-            claims: start.claims,
+            sid: session.info.sid.clone(),
+            info: session.info.clone(),
+            claims: start.claims.clone(),
             adaptive_stream: start.adaptive_stream,
-            websocket,
+            websocket: WebSocketState::Lost { at: now },
             started_at: now,
-            was_connected: false,
+            was_connected: start.was_connected,
             ended: false,
             refresh_at: now,
             disconnect_on_resume: false,
@@ -294,19 +266,19 @@ impl ParticipantState {
             subscriber,
             negotiate_at: None,
             negotiated_at: None,
-            negotiations: 0,
+            negotiations: start.negotiations,
             tracks: BTreeMap::new(),
             queued_tracks: VecDeque::new(),
             subscriptions: BTreeMap::new(),
-            deferred: DeferredSubscriptions::new(start.rejoins, start.sdk, now),
+            deferred: None,
             settings: BTreeMap::new(),
             senders: BTreeSet::new(),
             sections: (ExtensionIds::default(), Vec::new()),
-            room_key: start.room_key,
+            room_key,
             sdk: start.sdk,
             supports_migration: start.supports_migration,
             is_safari: start.is_safari,
-            disabled_codecs: start.disabled_codecs,
+            disabled_codecs: start.disabled_codecs.clone(),
             negotiates_channels: start.negotiates_channels,
             media_settings: start.media,
             allow_pause: start.allow_pause,
@@ -351,39 +323,51 @@ impl ParticipantState {
         }
     }
 
+    /// Ids of the session's peers.
+    pub(crate) fn peers(&self) -> impl Iterator<Item = PeerId> + use<> {
+        std::iter::once(self.publisher.peer).chain(self.subscriber.as_ref().map(|subscriber| subscriber.transport.peer))
+    }
+
     /// Returns the next effect.
     pub(crate) fn poll_effect(&mut self) -> Option<ParticipantEffect> {
         self.effects.pop_front()
     }
 
     /// Handles a message of the room.
-    pub(crate) fn handle_room(&mut self, message: ToParticipant, now: Instant) {
+    pub(crate) fn handle_room(&mut self, message: ToEndpoint, now: Instant) {
         if self.ended {
             return;
         }
         match message {
-            ToParticipant::Signal(message) => self.send(message),
-            ToParticipant::Subscribe(facts) => {
+            ToEndpoint::Signal(message) => self.send(message),
+            ToEndpoint::Encoded(response) => self.effects.push_back(ParticipantEffect::Forward(response)),
+            ToEndpoint::Bundled { add_tracks, offer } => {
+                add_tracks.into_iter().for_each(|request| self.add_track(request, now));
+                if let Some(offer) = offer.filter(|offer| !offer.sdp.is_empty()) {
+                    self.client_offered_in_join(offer, now);
+                }
+            }
+            ToEndpoint::Subscribe(facts) => {
                 if let Some(facts) = self.defer_subscription(*facts) {
                     self.subscribe(facts, now);
                 }
             }
-            ToParticipant::TrackChanged(facts) => self.subscribed_track_changed(*facts, now),
-            ToParticipant::Unsubscribe { track_sid } => self.unsubscribe(&track_sid, now),
-            ToParticipant::PermissionChanged(permission) => self.set_permission(*permission, now),
-            ToParticipant::HostGranted { may_record } => {
+            ToEndpoint::TrackChanged(facts) => self.subscribed_track_changed(*facts, now),
+            ToEndpoint::Unsubscribe { track_sid } => self.unsubscribe(&track_sid, now),
+            ToEndpoint::PermissionChanged(permission) => self.set_permission(*permission, now),
+            ToEndpoint::HostGranted { may_record } => {
                 self.claims.video.room_admin = true;
                 self.claims.video.room_record |= may_record;
                 self.send_token(now);
             }
-            ToParticipant::InfoChanged(info) => self.set_info(*info, now),
-            ToParticipant::MuteTrack { track_sid, muted } => self.mute_by_server(&track_sid, muted, now),
+            ToEndpoint::InfoChanged(info) => self.set_info(*info, now),
+            ToEndpoint::MuteTrack { track_sid, muted } => self.mute_by_server(&track_sid, muted, now),
             // Handled by the actor.
-            ToParticipant::Recorded { .. } | ToParticipant::ReplaceRecord(_) => {}
-            ToParticipant::ClientReturning => self.client_returning(now),
-            ToParticipant::ResumeElsewhere { reason } => self.resume_elsewhere(reason, now),
-            ToParticipant::MoveToRoom(room) => self.move_to_room(*room, now),
-            ToParticipant::Leave { reason, action } => self.end(reason, Some(action), false),
+            ToEndpoint::Recorded { .. } | ToEndpoint::ReplaceRecord(_) => {}
+            ToEndpoint::ClientReturning => self.client_returning(now),
+            ToEndpoint::ResumeElsewhere { reason } => self.resume_elsewhere(reason, now),
+            ToEndpoint::MoveToRoom(room) => self.move_to_room(*room, now),
+            ToEndpoint::Leave { reason, action } => self.end(reason, Some(action), false),
         }
     }
 
@@ -405,9 +389,7 @@ impl ParticipantState {
         self.websocket = WebSocketState::Open(websocket);
         self.restart_closed_grace(now);
         self.claims.renew(&resume.claims);
-        for message in resume.updates {
-            self.send(message);
-        }
+        self.effects.extend(resume.updates.into_iter().map(ParticipantEffect::Forward));
         if std::mem::take(&mut self.disconnect_on_resume) {
             self.effects.push_back(ParticipantEffect::CloseWebSocket);
             self.websocket = WebSocketState::Lost { at: now };
@@ -430,7 +412,7 @@ impl ParticipantState {
     pub(crate) fn websocket_closed(&mut self, websocket: u64, now: Instant) {
         if self.websocket == WebSocketState::Open(websocket) {
             self.websocket = WebSocketState::Lost { at: now };
-            self.room(FromParticipant::WebSocketClosed { websocket });
+            self.room(FromEndpoint::WebSocketClosed { websocket });
         }
     }
 
@@ -488,7 +470,7 @@ impl ParticipantState {
         self.effects.push_back(ParticipantEffect::Send(Box::new(message)));
     }
 
-    pub(crate) fn room(&mut self, message: FromParticipant) {
+    pub(crate) fn room(&mut self, message: FromEndpoint) {
         self.effects.push_back(ParticipantEffect::Room(Box::new(message)));
     }
 

@@ -2,8 +2,8 @@
 
 use super::restore::{description, media, publishing, restore};
 use super::*;
-use crate::migration::address_switch::ADDRESS_SWITCH_TIMEOUT;
-use crate::migration::wire::SessionTransfer;
+use crate::continuity::migration::address_switch::ADDRESS_SWITCH_TIMEOUT;
+use crate::continuity::migration::wire::SessionTransfer;
 use crate::participant::state::relayed_peer::{CANDIDATES_DELAY, TCP_CANDIDATES_DELAY};
 use proptest::prelude::*;
 use starling_media::codec::Candidate;
@@ -65,7 +65,7 @@ fn an_ice_restart_after_a_migration_names_the_new_worker() {
 #[test]
 fn a_migrated_subscription_keeps_ssrc_and_section_or_ends() {
     let mut client = Client::v1();
-    client.state.handle_room(ToParticipant::Subscribe(Box::new(bobs(31, Kind::Audio))), client.now);
+    client.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(31, Kind::Audio))), client.now);
     client.offer(&offer("aaaa", None));
     client.state.handle_media(MediaEvent::PeerConnected { peer: PUBLISHER }, client.now);
     client.seen();
@@ -74,7 +74,7 @@ fn a_migrated_subscription_keeps_ssrc_and_section_or_ends() {
     assert_eq!(session.sections.1.len(), 1);
     let mut there = restore(&client, |_| {});
     let facts = TrackFacts { key: TrackKey(531), ..bobs(31, Kind::Audio) };
-    there.state.handle_room(ToParticipant::Subscribe(Box::new(facts)), there.now);
+    there.state.handle_room(ToEndpoint::Subscribe(Box::new(facts)), there.now);
     there.state.import(session.clone(), &numbers(&session), there.now).unwrap();
     let kept = &there.state.subscriptions["TR_31"];
     assert_eq!((kept.ssrcs, kept.has_section, kept.facts.key), (ssrcs, true, TrackKey(531)));
@@ -224,7 +224,7 @@ proptest! {
             there.state.websocket_attached(1, there.now);
             // The descriptions in the session come from the other node and may contain anything.
             there.pass(ADDRESS_SWITCH_TIMEOUT);
-            there.state.handle_room(ToParticipant::Subscribe(Box::new(bobs(31, Kind::Audio))), there.now);
+            there.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(31, Kind::Audio))), there.now);
             there.state.pack(3);
         }
     }

@@ -9,22 +9,23 @@ mod resume;
 mod session;
 mod video;
 
-use super::ToParticipant;
-use super::message::Resume;
-use super::state::{ParticipantEffect, ParticipantState, Start};
-use crate::config::{RoomsConfig, TokenSigner};
-use crate::room::FromParticipant;
-use crate::room::client_codecs::DisabledCodecs;
-use crate::signal::Message;
-use crate::track::TrackFacts;
+use super::state::{ParticipantEffect, ParticipantState};
+use crate::participant::state::SessionPlace;
+use starling_core::Resume;
+use starling_core::ToEndpoint;
+use starling_core::signal::Message;
+use starling_core::{DisabledCodecs, FromEndpoint, RoomsConfig, TokenSigner, TrackFacts};
+use starling_core::{Join, ParticipantRecord, SessionOrigin, SessionStart};
 use starling_media::codec::{Codec, IceCredentials, Kind};
 use starling_media::command::{MediaCommand, MediaEvent, PeerEnd};
 use starling_media::id::{PeerId, RoomKey, TrackKey};
 use starling_media::transport::Certificate;
+use starling_protocol::join::JoinParameters;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::livekit::signal_request::Message as Request;
 use starling_protocol::token::Claims;
+use starling_protocol::token::VideoGrants;
 use starling_runtime::clock::Calendar;
 use starling_runtime::ids::Numbers;
 use std::sync::Arc;
@@ -51,7 +52,7 @@ struct Client {
 #[derive(Debug, PartialEq)]
 enum Seen {
     Send(Message),
-    Room(FromParticipant),
+    Room(FromEndpoint),
     Media(&'static str),
     /// The room to which the client moves, and the one of its new token.
     Moved(String, String),
@@ -59,8 +60,23 @@ enum Seen {
     End,
 }
 
-fn certificate() -> Arc<Certificate> {
-    Arc::new(Certificate::generate().unwrap())
+fn place(room_key: RoomKey, peers: [PeerId; 2], ice: &IceCredentials) -> SessionPlace {
+    SessionPlace {
+        config: Arc::new(RoomsConfig::new(Arc::new(NoSigner))),
+        room_key,
+        numbers: Numbers::default(),
+        candidates: Vec::new(),
+        certificate: Arc::new(Certificate::generate().unwrap()),
+        peers: peers.map(|peer| (peer, ice.clone())),
+    }
+}
+
+fn join(room: &str, identity: &str) -> Join {
+    let video = VideoGrants { room_join: true, room: room.into(), ..Default::default() };
+    let claims = Claims { sub: identity.into(), name: identity.into(), video, ..Default::default() };
+    let client = lk::ClientInfo { protocol: 17, client_protocol: 2, ..Default::default() };
+    let parameters = JoinParameters { client, auto_subscribe: true, ..Default::default() };
+    Join { claims, parameters, remote: ([127, 0, 0, 1], 1).into(), rejoins: false }
 }
 
 impl Client {
@@ -82,39 +98,28 @@ impl Client {
     #[expect(clippy::disallowed_methods, reason = "a base for virtual time")]
     fn state(dual: bool, allow_pause: Option<bool>, rejoins: bool) -> (ParticipantState, Instant) {
         let now = Instant::now();
-        let join = crate::tests::join("room", "alice");
+        let join = join("room", "alice");
         let info = lk::ParticipantInfo {
             sid: "PA_alice".into(),
-            permission: Some(crate::permission::from_grants(&join.claims.video)),
+            permission: Some(starling_core::permission::from_grants(&join.claims.video)),
             ..Default::default()
         };
-        let ice = || IceCredentials { ufrag: "0abcdefghij".into(), pwd: "p".repeat(24) };
-        let start = Start {
+        let record = ParticipantRecord {
             supports_migration: true,
-            is_safari: false,
-            disabled_codecs: DisabledCodecs::default(),
-            negotiates_channels: false,
-            media: crate::config::MediaSettings::default(),
-            sid: "PA_alice".into(),
-            room_key: RoomKey(1),
-            publisher: PUBLISHER,
-            subscriber: dual.then_some(SUBSCRIBER),
+            is_dual: dual,
             subscriber_primary: dual,
-            info,
             claims: join.claims,
             adaptive_stream: true,
-            rejoins,
             sdk: lk::client_info::Sdk::Js as i32,
             ice_lite: true,
             allow_pause,
-            candidates: Vec::new(),
-            certificate: certificate(),
-            publisher_ice: ice(),
-            subscriber_ice: ice(),
+            ..ParticipantRecord::default()
         };
+        let (permission, origin) = (info.permission.clone().unwrap(), SessionOrigin::Joined { websocket: 1, rejoins });
+        let start = SessionStart { info, permission, record, tracks: [].into(), origin };
+        let ice = IceCredentials { ufrag: "0abcdefghij".into(), pwd: "p".repeat(24) };
         let calendar = Calendar { at: now, unix_ms: 1_000_000 };
-        let config = Arc::new(RoomsConfig::new(Arc::new(NoSigner)));
-        (ParticipantState::new(config, start, 1, Numbers::default(), calendar, 3, now), now)
+        (ParticipantState::new(start, place(RoomKey(1), [PUBLISHER, SUBSCRIBER], &ice), calendar, 3), now)
     }
 
     fn ask(&mut self, request: Request) -> Vec<Seen> {
@@ -154,7 +159,8 @@ impl Client {
             }
             ParticipantEffect::CloseWebSocket => Some(Seen::Close),
             ParticipantEffect::End => Some(Seen::End),
-            ParticipantEffect::SendToken(_) | ParticipantEffect::ChannelOpened(_) => None,
+            ParticipantEffect::Forward(response) => response.message().map(Seen::Send),
+            ParticipantEffect::SendToken(_) => None,
         });
         seen.collect()
     }

@@ -8,7 +8,7 @@ fn a_v1_subscription_takes_a_free_section_of_the_next_offer() {
     let mut client = Client::v1();
     client.offer(&offer("aaaa", None));
     client.pass(Duration::from_secs(1));
-    client.state.handle_room(ToParticipant::Subscribe(Box::new(bobs(50, Kind::Audio))), client.now);
+    client.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(50, Kind::Audio))), client.now);
     assert!(client.seen().is_empty(), "the negotiation waits for further changes");
     let seen = client.pass(Duration::from_millis(10));
     let Some(Seen::Send(Message::MediaSectionsRequirement(required))) = seen.first() else { panic!("{seen:?}") };
@@ -25,9 +25,9 @@ fn a_v1_subscription_takes_a_free_section_of_the_next_offer() {
     let answer = answer.unwrap();
     assert_eq!(answer.mid_to_track_id["0"], "TR_50");
     assert!(answer.sdp.contains("a=msid:PA_bob|TR_50"));
-    assert!(seen.contains(&Seen::Room(FromParticipant::Subscribed { track_sid: "TR_50".into() })));
-    client.state.handle_room(ToParticipant::Subscribe(Box::new(bobs(51, Kind::Audio))), client.now);
-    client.state.handle_room(ToParticipant::Subscribe(Box::new(bobs(52, Kind::Video))), client.now);
+    assert!(seen.contains(&Seen::Room(FromEndpoint::Subscribed { track_sid: "TR_50".into() })));
+    client.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(51, Kind::Audio))), client.now);
+    client.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(52, Kind::Video))), client.now);
     let seen = client.pass(Duration::from_millis(200));
     let asked = lk::MediaSectionsRequirement { num_audios: 1, num_videos: 1 };
     assert!(seen.contains(&Seen::Send(Message::MediaSectionsRequirement(asked))));
@@ -38,7 +38,7 @@ fn v0_has_one_pending_offer_and_ignores_answers_to_earlier_ones() {
     let mut client = Client::v0();
     let seen = client.pass(Duration::from_millis(10));
     assert!(matches!(&seen[..], [Seen::Send(Message::Offer(offer))] if offer.id == 1), "{seen:?}");
-    client.state.handle_room(ToParticipant::Subscribe(Box::new(bobs(50, Kind::Audio))), client.now);
+    client.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(50, Kind::Audio))), client.now);
     assert!(client.pass(Duration::from_secs(1)).is_empty(), "the first offer is unanswered");
     let stale = lk::SessionDescription { id: 9, sdp: "v=0".into(), ..Default::default() };
     assert!(client.ask(Request::Answer(stale)).is_empty());
@@ -88,10 +88,10 @@ fn an_invalid_description_ends_the_session_with_a_reason() {
 #[test]
 fn track_settings_set_the_preference_and_the_wanted_quality() {
     let mut client = Client::v1();
-    client.state.handle_room(ToParticipant::Subscribe(Box::new(bobs(50, Kind::Video))), client.now);
+    client.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(50, Kind::Video))), client.now);
     let want = |quality| {
         let codec = "vp8".to_owned();
-        Seen::Room(FromParticipant::RequestQuality { track_sid: "TR_50".into(), codec, quality })
+        Seen::Room(FromEndpoint::RequestQuality { track_sid: "TR_50".into(), codec, quality })
     };
     assert_eq!(client.seen(), [want(Some(0))], "an adaptive stream begins with the lowest layer");
     assert!(client.state.subscriptions["TR_50"].preference.is_provisional, "the key frame request waits for settings");

@@ -12,7 +12,7 @@ fn a_negotiated_track_is_announced_once_its_connection_is_up() {
     let Some(Seen::Send(Message::Answer(answer))) = seen.last() else { panic!("{seen:?}") };
     assert_eq!(answer.id, 4);
     let seen = client.connect();
-    let [Seen::Room(FromParticipant::Connected), Seen::Room(FromParticipant::TrackChanged(facts))] = &seen[..] else {
+    let [Seen::Room(FromEndpoint::Connected), Seen::Room(FromEndpoint::TrackChanged(facts))] = &seen[..] else {
         panic!("{seen:?}")
     };
     assert_eq!((facts.info.mid.as_str(), facts.info.mime_type.as_str()), ("0", "audio/opus"));
@@ -29,9 +29,7 @@ fn a_muted_track_is_announced_by_its_section() {
     client.publish(lk::AddTrackRequest { muted: true, ..microphone() });
     let seen = client.offer(&offer("aaaa", Some("mic")));
     assert!(seen.contains(&Seen::Media("muted")));
-    assert!(
-        seen.iter().any(|seen| matches!(seen, Seen::Room(FromParticipant::TrackChanged(facts)) if facts.info.muted))
-    );
+    assert!(seen.iter().any(|seen| matches!(seen, Seen::Room(FromEndpoint::TrackChanged(facts)) if facts.info.muted)));
 }
 
 #[test]
@@ -44,7 +42,7 @@ fn a_section_that_ends_unpublishes_its_track_and_admits_the_queued_one() {
     let queued = |response: &lk::RequestResponse| response.reason == lk::request_response::Reason::Queued as i32;
     assert!(matches!(&seen[..], [Seen::Send(Message::RequestResponse(response))] if queued(response)));
     let seen = client.offer(&offer("aaaa", None));
-    assert!(seen.contains(&Seen::Room(FromParticipant::TrackUnpublished { track_sid: info.sid.clone() })));
+    assert!(seen.contains(&Seen::Room(FromEndpoint::TrackUnpublished { track_sid: info.sid.clone() })));
     assert!(
         seen.iter().any(|seen| matches!(seen, Seen::Send(Message::TrackPublished(_)))),
         "the queued track is published"
@@ -84,11 +82,11 @@ fn a_revoked_publish_permission_unpublishes_the_track() {
     let info = client.publish(lk::AddTrackRequest { muted: true, ..microphone() });
     client.offer(&offer("aaaa", Some("mic")));
     let permission = Box::new(lk::ParticipantPermission { can_subscribe: true, ..Default::default() });
-    client.state.handle_room(ToParticipant::PermissionChanged(permission), client.now);
+    client.state.handle_room(ToEndpoint::PermissionChanged(permission), client.now);
     let seen = client.seen();
     let gone = lk::TrackUnpublishedResponse { track_sid: info.sid.clone() };
     assert!(seen.contains(&Seen::Send(Message::TrackUnpublished(gone))));
-    assert!(seen.contains(&Seen::Room(FromParticipant::TrackUnpublished { track_sid: info.sid })));
+    assert!(seen.contains(&Seen::Room(FromEndpoint::TrackUnpublished { track_sid: info.sid })));
 }
 
 #[test]

@@ -6,9 +6,8 @@ use crate::participant::state::deferred_subscriptions::REJOIN_SUBSCRIPTION_WAIT;
 
 /// Whether the room was sent a wanted quality for this track.
 fn is_wanted(seen: &[Seen], wanted: &str) -> bool {
-    seen.iter().any(
-        |seen| matches!(seen, Seen::Room(FromParticipant::RequestQuality { track_sid, .. }) if track_sid == wanted),
-    )
+    seen.iter()
+        .any(|seen| matches!(seen, Seen::Room(FromEndpoint::RequestQuality { track_sid, .. }) if track_sid == wanted))
 }
 
 fn rejoined() -> Client {
@@ -19,7 +18,7 @@ fn rejoined() -> Client {
 }
 
 fn subscribe(client: &mut Client, key: u64) -> Vec<Seen> {
-    client.state.handle_room(ToParticipant::Subscribe(Box::new(bobs(key, Kind::Video))), client.now);
+    client.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(key, Kind::Video))), client.now);
     client.seen()
 }
 
@@ -56,11 +55,11 @@ fn delayed_tracks_follow_changes_and_ends() {
     connect(&mut client);
     subscribe(&mut client, 50);
     subscribe(&mut client, 51);
-    client.state.handle_room(ToParticipant::Unsubscribe { track_sid: "TR_50".into() }, client.now);
+    client.state.handle_room(ToEndpoint::Unsubscribe { track_sid: "TR_50".into() }, client.now);
     let mut changed = bobs(51, Kind::Video);
     changed.codecs = vec![(Codec::H264, String::new())];
     changed.info.mime_type = Codec::H264.mime();
-    client.state.handle_room(ToParticipant::TrackChanged(Box::new(changed)), client.now);
+    client.state.handle_room(ToEndpoint::TrackChanged(Box::new(changed)), client.now);
     let seen = client.pass(REJOIN_SUBSCRIPTION_WAIT);
     assert!(!is_wanted(&seen, "TR_50") && is_wanted(&seen, "TR_51"));
     assert_eq!(client.state.subscriptions["TR_51"].codec, "h264");

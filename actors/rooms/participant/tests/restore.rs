@@ -1,50 +1,38 @@
 //! Sessions restored from their record at another host.
 
 use super::*;
-use crate::migration::session_migration::RESUME_ELSEWHERE_GRACE;
+use crate::continuity::migration::session_migration::RESUME_ELSEWHERE_GRACE;
 use crate::participant::early_offer::RESTART_OFFER_WAIT;
 use crate::participant::leave::JOIN_TIMEOUT;
-use crate::participant::message::Restored;
-use crate::participant::restore::{SYNC_STATE_WAIT, WorkerEndpoint};
-use crate::replication::ParticipantRecord;
+use crate::participant::restore::SYNC_STATE_WAIT;
+use starling_core::{ParticipantRecord, SessionStart};
 use std::collections::BTreeMap;
 
 const PUBLISHER_THERE: PeerId = PeerId(11);
 const SUBSCRIBER_THERE: PeerId = PeerId(12);
 
-pub(super) fn restore(from: &Client, change: impl FnOnce(&mut Restored)) -> Client {
+pub(super) fn restore(from: &Client, change: impl FnOnce(&mut SessionStart)) -> Client {
     let record = from.state.record();
     let tracks = record.tracks.iter().enumerate().filter(|(_, track)| track.is_announced);
     let key = |index: usize| TrackKey(70 + u64::try_from(index).unwrap());
-    let mut restored = Restored {
-        sid: from.state.sid.clone(),
-        room_key: RoomKey(2),
-        publisher: PUBLISHER_THERE,
-        subscriber: record.is_dual.then_some(SUBSCRIBER_THERE),
+    let mut restored = SessionStart {
         info: from.state.info.clone(),
         permission: from.state.permission.clone(),
         tracks: tracks.map(|(index, it)| (it.info.read::<lk::TrackInfo>().unwrap().sid, key(index))).collect(),
         record,
-        signal_node: None,
-        is_rebuilt: false,
+        origin: SessionOrigin::Restored,
     };
     change(&mut restored);
-    let ice = || IceCredentials { ufrag: "1zyxwvutsrq".into(), pwd: "q".repeat(24) };
-    let place = WorkerEndpoint {
-        candidates: Vec::new(),
-        certificate: certificate(),
-        publisher_ice: ice(),
-        subscriber_ice: ice(),
-    };
+    let ice = IceCredentials { ufrag: "1zyxwvutsrq".into(), pwd: "q".repeat(24) };
     let calendar = Calendar { at: from.now, unix_ms: 2_000_000 };
-    let config = Arc::new(RoomsConfig::new(Arc::new(NoSigner)));
-    let state = ParticipantState::restore(config, restored, place, Numbers::default(), calendar, 4, from.now);
+    let state =
+        ParticipantState::new(restored, place(RoomKey(2), [PUBLISHER_THERE, SUBSCRIBER_THERE], &ice), calendar, 4);
     Client { state, now: from.now }
 }
 
 pub(super) fn back() -> Resume {
-    let join = crate::tests::join("room", "alice");
-    let updates = vec![Message::RoomUpdate(lk::RoomUpdate::default())];
+    let join = join("room", "alice");
+    let updates = vec![Message::RoomUpdate(lk::RoomUpdate::default()).into()];
     Resume { claims: join.claims, parameters: join.parameters, updates }
 }
 
@@ -69,7 +57,7 @@ fn candidate(local_preference: u32) -> String {
 }
 
 fn unpublished(seen: &[Seen]) -> bool {
-    seen.iter().any(|seen| matches!(seen, Seen::Room(FromParticipant::TrackUnpublished { .. })))
+    seen.iter().any(|seen| matches!(seen, Seen::Room(FromEndpoint::TrackUnpublished { .. })))
 }
 
 pub(super) fn media(seen: &[Seen]) -> Vec<&'static str> {
@@ -115,7 +103,7 @@ fn a_restored_session_has_the_same_record_and_higher_candidates() {
 #[test]
 fn the_first_record_equals_the_one_that_the_room_creates() {
     let client = Client::v0();
-    let mut join = crate::tests::join("room", "alice");
+    let mut join = join("room", "alice");
     join.parameters.adaptive_stream = true;
     join.parameters.client.sdk = lk::client_info::Sdk::Js as i32;
     join.parameters.client.browser = "Chrome".into();
@@ -123,7 +111,7 @@ fn the_first_record_equals_the_one_that_the_room_creates() {
     config.ice_lite = true;
     assert_eq!(
         client.state.record(),
-        crate::room::own_record(&join, &config, crate::config::MediaSettings::default(), true)
+        starling_core::first_record(&join, &config, starling_core::MediaSettings::default())
     );
 }
 
@@ -131,7 +119,7 @@ fn the_first_record_equals_the_one_that_the_room_creates() {
 fn a_v1_client_continues_a_restored_session_with_all_ids() {
     let (client, sid, answer) = publishing();
     let mut there = restore(&client, |_| {});
-    there.state.handle_room(ToParticipant::Subscribe(Box::new(bobs(50, Kind::Video))), there.now);
+    there.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(50, Kind::Video))), there.now);
     assert!(media(&there.seen()).is_empty(), "no peer opens before the client resumes");
     there.state.resume(2, back(), there.now);
     let seen = there.seen();
@@ -145,7 +133,7 @@ fn a_v1_client_continues_a_restored_session_with_all_ids() {
     assert!(answer.id == 5 && answer.sdp.contains(&ours) && !answer.sdp.contains(&before), "{}", answer.sdp);
     assert!(!unpublished(&seen), "{seen:?}");
     let told = seen.iter().find_map(|seen| match seen {
-        Seen::Room(FromParticipant::TrackChanged(facts)) => Some((facts.info.sid.clone(), facts.key)),
+        Seen::Room(FromEndpoint::TrackChanged(facts)) => Some((facts.info.sid.clone(), facts.key)),
         _ => None,
     });
     assert_eq!(told, Some((sid, TrackKey(70))));
@@ -179,11 +167,11 @@ fn candidates_outrank_those_in_the_last_answer() {
 #[test]
 fn a_v0_client_gets_an_offer_after_its_sync_state() {
     let mut client = Client::v0();
-    client.state.handle_room(ToParticipant::Subscribe(Box::new(bobs(50, Kind::Video))), client.now);
+    client.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(50, Kind::Video))), client.now);
     let before = description(&client.pass(Duration::from_millis(10))).expect("our offer");
     for is_told in [true, false] {
         let mut there = restore(&client, |_| {});
-        there.state.handle_room(ToParticipant::Subscribe(Box::new(bobs(50, Kind::Video))), there.now);
+        there.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(50, Kind::Video))), there.now);
         there.state.resume(2, back(), there.now);
         there.seen();
         let seen = there.pass(SYNC_STATE_WAIT - Duration::from_millis(1));
@@ -219,7 +207,7 @@ fn a_late_sync_state_restores_the_data_channels() {
 fn receiving() -> (Client, lk::SessionDescription, lk::SessionDescription) {
     let mut client = Client::v1();
     for key in [50, 51] {
-        client.state.handle_room(ToParticipant::Subscribe(Box::new(bobs(key, Kind::Audio))), client.now);
+        client.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(key, Kind::Audio))), client.now);
     }
     let sdp = receiving_offer("aaaa");
     let Request::Offer(current) = offered(sdp.clone()) else { unreachable!() };
@@ -251,7 +239,7 @@ fn an_offer_before_sync_state_waits_and_keeps_all_sections() {
         let mut there = restore(&client, |_| {});
         // In the reverse order, which the sections would have without SyncState.
         for key in [51, 50] {
-            there.state.handle_room(ToParticipant::Subscribe(Box::new(bobs(key, Kind::Audio))), there.now);
+            there.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(key, Kind::Audio))), there.now);
         }
         there.state.resume(2, back(), there.now);
         there.seen();
@@ -288,7 +276,7 @@ fn a_restored_client_that_never_returns_leaves_the_room() {
     let (client, ..) = publishing();
     let mut there = restore(&client, |_| {});
     assert!(there.pass(Duration::from_secs(19)).is_empty());
-    let left = FromParticipant::Left { reason: lk::DisconnectReason::ConnectionTimeout };
+    let left = FromEndpoint::Left { reason: lk::DisconnectReason::ConnectionTimeout };
     assert_eq!(there.pass(Duration::from_secs(1)), [Seen::Close, Seen::Room(left), Seen::End]);
 }
 
@@ -307,7 +295,7 @@ fn unrecorded_tracks_are_restored_if_the_client_may_publish_them() {
     for (sid, may_publish, is_taken) in cases {
         let client = Client::v1();
         let mut there = restore(&client, |restored| {
-            restored.is_rebuilt = true;
+            restored.origin = SessionOrigin::Rebuilt;
             restored.permission.can_publish = may_publish;
         });
         there.state.resume(2, back(), there.now);
@@ -317,7 +305,7 @@ fn unrecorded_tracks_are_restored_if_the_client_may_publish_them() {
         let rebuilt: BTreeMap<String, bool> = seen
             .iter()
             .filter_map(|seen| match seen {
-                Seen::Room(FromParticipant::Rebuilt { tracks }) => Some(tracks),
+                Seen::Room(FromEndpoint::Rebuilt { tracks }) => Some(tracks),
                 _ => None,
             })
             .flatten()
@@ -332,7 +320,7 @@ fn unrecorded_tracks_are_restored_if_the_client_may_publish_them() {
 fn a_client_sent_to_another_host_keeps_its_peers_until_it_closes_them() {
     let leave = |client: &mut Client| {
         let reason = lk::DisconnectReason::Migration;
-        client.state.handle_room(ToParticipant::ResumeElsewhere { reason }, client.now);
+        client.state.handle_room(ToEndpoint::ResumeElsewhere { reason }, client.now);
         let seen = client.seen();
         assert!(
             matches!(&seen[..], [Seen::Send(Message::Leave(leave)), Seen::Close]
@@ -340,7 +328,7 @@ fn a_client_sent_to_another_host_keeps_its_peers_until_it_closes_them() {
             "{seen:?}"
         );
     };
-    let ended = [Seen::Close, Seen::Room(FromParticipant::Left { reason: lk::DisconnectReason::Migration }), Seen::End];
+    let ended = [Seen::Close, Seen::Room(FromEndpoint::Left { reason: lk::DisconnectReason::Migration }), Seen::End];
     let (mut client, ..) = publishing();
     leave(&mut client);
     assert!(client.pass(RESUME_ELSEWHERE_GRACE - Duration::from_millis(1)).is_empty());
@@ -354,7 +342,7 @@ fn a_client_sent_to_another_host_keeps_its_peers_until_it_closes_them() {
 #[test]
 fn a_v1_client_back_from_another_host_gets_a_new_transport() {
     let (mut client, sid, answer) = publishing();
-    client.state.handle_room(ToParticipant::Subscribe(Box::new(bobs(50, Kind::Audio))), client.now);
+    client.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(50, Kind::Audio))), client.now);
     client.state.websocket_closed(1, client.now);
     client.seen();
     let mut there = restore(&client, |_| {});
@@ -385,10 +373,10 @@ fn a_v1_client_back_from_another_host_gets_a_new_transport() {
 #[test]
 fn a_v0_client_back_from_another_host_gets_new_transports() {
     let mut client = Client::v0();
-    client.state.handle_room(ToParticipant::Subscribe(Box::new(bobs(50, Kind::Video))), client.now);
+    client.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(50, Kind::Video))), client.now);
     let here = description(&client.pass(Duration::from_millis(10))).expect("our offer");
     let mut there = restore(&client, |_| {});
-    there.state.handle_room(ToParticipant::Subscribe(Box::new(bobs(50, Kind::Video))), there.now);
+    there.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(50, Kind::Video))), there.now);
     there.state.resume(2, back(), there.now);
     let sync = lk::SyncState { offer: Some(here.clone()), ..Default::default() };
     tell(&mut there, Request::SyncState(sync));

@@ -3,8 +3,8 @@
 use super::*;
 use crate::participant::state::TOKEN_VALIDITY_MIN_S;
 
-fn resume_with(change: impl FnOnce(&mut crate::session::Join)) -> Resume {
-    let mut join = crate::tests::join("room", "alice");
+fn resume_with(change: impl FnOnce(&mut starling_core::Join)) -> Resume {
+    let mut join = join("room", "alice");
     change(&mut join);
     Resume { claims: join.claims, parameters: join.parameters, updates: Vec::new() }
 }
@@ -18,7 +18,7 @@ fn is_reconnect(seen: &Seen) -> bool {
 fn sync_state_is_applied_before_the_offer_is_answered() {
     let mut client = Client::v1();
     client.offer(&offer("aaaa", None));
-    client.state.handle_room(ToParticipant::Subscribe(Box::new(bobs(50, Kind::Video))), client.now);
+    client.state.handle_room(ToEndpoint::Subscribe(Box::new(bobs(50, Kind::Video))), client.now);
     client.offer(&offer("aaaa", None));
     client.state.websocket_closed(1, client.now);
     client.seen();
@@ -39,9 +39,9 @@ fn sync_state_is_applied_before_the_offer_is_answered() {
     client.state.resume(2, resume, client.now);
     let seen = client.seen();
     let place = |wanted: &dyn Fn(&Seen) -> bool| seen.iter().position(wanted).unwrap_or_else(|| panic!("{seen:?}"));
-    let subscribed = place(&|seen| *seen == Seen::Room(FromParticipant::UpdateSubscription(subscription.clone())));
-    let disabled = place(&|seen| matches!(seen, Seen::Room(FromParticipant::RequestQuality { quality: None, .. })));
-    let replayed = place(&|seen| *seen == Seen::Room(FromParticipant::ReceiveStates(states.clone())));
+    let subscribed = place(&|seen| *seen == Seen::Room(FromEndpoint::UpdateSubscription(subscription.clone())));
+    let disabled = place(&|seen| matches!(seen, Seen::Room(FromEndpoint::RequestQuality { quality: None, .. })));
+    let replayed = place(&|seen| *seen == Seen::Room(FromEndpoint::ReceiveStates(states.clone())));
     let restarted = place(&|seen| *seen == Seen::Media("restart"));
     let answered = place(&|seen| matches!(seen, Seen::Send(Message::Answer(answer)) if answer.id == 9));
     assert!(subscribed < disabled && disabled < replayed && replayed < restarted && restarted < answered);
@@ -121,8 +121,8 @@ fn a_session_without_websocket_and_media_ends_after_its_grace_period() {
     assert!(!client.pass(Duration::from_secs(60)).contains(&Seen::End), "the client resumed in time");
     client.state.websocket_closed(2, client.now);
     let seen = client.pass(Duration::from_secs(20));
-    let left = FromParticipant::Left { reason: lk::DisconnectReason::ConnectionTimeout };
-    let lost = Seen::Room(FromParticipant::WebSocketClosed { websocket: 2 });
+    let left = FromEndpoint::Left { reason: lk::DisconnectReason::ConnectionTimeout };
+    let lost = Seen::Room(FromEndpoint::WebSocketClosed { websocket: 2 });
     assert_eq!(seen, [lost, Seen::Close, Seen::Room(left), Seen::End]);
 }
 
@@ -140,9 +140,9 @@ fn a_refresh_token_has_the_grants_and_the_current_permissions() {
         attributes: [("mood".to_owned(), "good".to_owned())].into(),
         ..client.state.info.clone()
     };
-    client.state.handle_room(ToParticipant::InfoChanged(Box::new(info)), client.now);
+    client.state.handle_room(ToEndpoint::InfoChanged(Box::new(info)), client.now);
     let permission = lk::ParticipantPermission { can_subscribe: true, can_publish_data: true, ..Default::default() };
-    client.state.handle_room(ToParticipant::PermissionChanged(Box::new(permission)), client.now);
+    client.state.handle_room(ToEndpoint::PermissionChanged(Box::new(permission)), client.now);
     let claims = client.claims().expect("a changed permission makes a token");
     assert_eq!((claims.sub.as_str(), claims.name.as_str(), claims.metadata.as_str()), ("alice", "Alice", "now"));
     assert_eq!(claims.attributes["mood"], "good");

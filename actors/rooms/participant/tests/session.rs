@@ -16,7 +16,7 @@ fn sync_state_with_an_unknown_track_asks_for_a_full_reconnect() {
             ..Default::default()
         })
     };
-    assert_eq!(client.ask(sync(&info.sid)), [Seen::Room(FromParticipant::ReceiveStates(Vec::new()))]);
+    assert_eq!(client.ask(sync(&info.sid)), [Seen::Room(FromEndpoint::ReceiveStates(Vec::new()))]);
     assert!(client.state.settings["TR_50"].disabled);
     let seen = client.ask(sync("TR_unknown"));
     assert!(matches!(&seen[0], Seen::Send(Message::Leave(leave)) if leave.action == Action::Reconnect as i32));
@@ -25,7 +25,7 @@ fn sync_state_with_an_unknown_track_asks_for_a_full_reconnect() {
 #[test]
 fn requests_of_a_replaced_websocket_are_ignored() {
     let mut client = Client::v1();
-    let join = crate::tests::join("room", "alice");
+    let join = join("room", "alice");
     let resume = Resume { claims: join.claims, parameters: join.parameters, updates: Vec::new() };
     client.state.resume(2, resume, client.now);
     client.seen();
@@ -38,7 +38,7 @@ fn requests_of_a_replaced_websocket_are_ignored() {
 fn a_lost_peer_requires_a_rejoin_and_a_closed_one_has_a_grace_period() {
     let mut client = Client::v1();
     client.state.handle_media(MediaEvent::PeerConnected { peer: PUBLISHER }, client.now);
-    assert_eq!(client.seen(), [Seen::Room(FromParticipant::Connected)]);
+    assert_eq!(client.seen(), [Seen::Room(FromEndpoint::Connected)]);
     client.state.handle_media(MediaEvent::PeerEnded { peer: PUBLISHER, end: PeerEnd::Closed }, client.now);
     assert!(client.pass(Duration::from_secs(4)).is_empty());
     let seen = client.pass(Duration::from_secs(1));
@@ -57,7 +57,7 @@ fn a_client_back_from_the_other_partition_has_a_new_grace_period() {
     client.state.handle_media(MediaEvent::PeerEnded { peer: PUBLISHER, end: PeerEnd::Closed }, client.now);
     client.seen();
     assert!(client.pass(Duration::from_secs(4)).is_empty());
-    client.state.handle_room(ToParticipant::ClientReturning, client.now);
+    client.state.handle_room(ToEndpoint::ClientReturning, client.now);
     assert!(client.pass(Duration::from_secs(4)).is_empty());
     client.state.resume(2, back(), client.now);
     client.seen();
@@ -84,7 +84,7 @@ fn participant_without_websocket_stays_while_its_media_flow() {
 fn moved_participant_joins_the_other_room_with_a_token_for_it() {
     let mut client = Client::v1();
     let room = Box::new(lk::Room { name: "other".into(), ..Default::default() });
-    client.state.handle_room(ToParticipant::MoveToRoom(room), client.now);
+    client.state.handle_room(ToEndpoint::MoveToRoom(room), client.now);
     let seen = client.seen();
     assert_eq!(seen[0], Seen::Moved("other".into(), "other".into()));
     assert!(matches!(&seen[1], Seen::Send(Message::Leave(leave)) if leave.action == Action::Reconnect as i32));
@@ -94,7 +94,7 @@ fn moved_participant_joins_the_other_room_with_a_token_for_it() {
 fn a_leave_request_ends_the_session_without_an_answer() {
     let mut client = Client::v1();
     let seen = client.ask(Request::Leave(lk::LeaveRequest::default()));
-    let left = FromParticipant::Left { reason: lk::DisconnectReason::ClientInitiated };
+    let left = FromEndpoint::Left { reason: lk::DisconnectReason::ClientInitiated };
     assert_eq!(seen, [Seen::Close, Seen::Room(left), Seen::End]);
 }
 
@@ -103,7 +103,7 @@ fn leave_keeps_a_clients_reason_but_not_one_of_the_server() {
     use lk::DisconnectReason::{ClientInitiated, ParticipantRemoved, UserRejected};
     for (given, reason) in [(UserRejected, UserRejected), (ParticipantRemoved, ClientInitiated)] {
         let seen = Client::v1().ask(Request::Leave(lk::LeaveRequest { reason: given as i32, ..Default::default() }));
-        assert_eq!(seen[1], Seen::Room(FromParticipant::Left { reason }));
+        assert_eq!(seen[1], Seen::Room(FromEndpoint::Left { reason }));
     }
 }
 

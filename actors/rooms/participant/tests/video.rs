@@ -1,7 +1,7 @@
 //! Video tracks: layers, codecs, and their descriptions for other participants.
 
 use super::*;
-use crate::legacy;
+use starling_core::legacy;
 use starling_protocol::livekit::video_layer::Mode;
 
 /// A camera of 720p in three layers, as livekit-client announces it.
@@ -59,7 +59,7 @@ impl Client {
         self.state.handle_media(event, self.now);
         let seen = self.seen();
         let told = seen.into_iter().find_map(|seen| match seen {
-            Seen::Room(FromParticipant::TrackChanged(facts)) => Some(*facts),
+            Seen::Room(FromEndpoint::TrackChanged(facts)) => Some(*facts),
             _ => None,
         });
         told.expect("the room hears of each layer")
@@ -126,7 +126,7 @@ fn a_new_video_size_is_sent_to_the_room() {
     let resize = lk::UpdateLocalVideoTrack { track_sid: info.sid.clone(), width: 640, height: 480 };
     let seen = client.ask(Request::UpdateVideoTrack(resize));
     assert!(
-        matches!(&seen[..], [Seen::Room(FromParticipant::TrackChanged(facts))] if (facts.info.width, facts.info.height) == (640, 480))
+        matches!(&seen[..], [Seen::Room(FromEndpoint::TrackChanged(facts))] if (facts.info.width, facts.info.height) == (640, 480))
     );
     let unknown = lk::UpdateLocalVideoTrack { track_sid: "TR_VCnone".into(), ..Default::default() };
     let seen = client.ask(Request::UpdateVideoTrack(unknown));
@@ -160,7 +160,7 @@ fn a_backup_codec_extends_its_track_and_has_its_own_section_and_layers() {
     assert_eq!(legacy::layers(&told)[0].ssrc, 100, "layers of the backup codec do not replace those of the first");
     // When the backup codec ends, the track stays.
     let seen = client.offer(&video(&[("0", "cam", 45, "AV1", &[])]));
-    assert!(!seen.iter().any(|seen| matches!(seen, Seen::Room(FromParticipant::TrackUnpublished { .. }))));
+    assert!(!seen.iter().any(|seen| matches!(seen, Seen::Room(FromEndpoint::TrackUnpublished { .. }))));
     assert_eq!(client.state.tracks[&info.sid].sections.len(), 1);
 }
 
@@ -181,16 +181,16 @@ fn a_subscriber_without_the_first_codec_gets_the_backup() {
     facts.info.codecs = vec![codec("video/AV1"), codec("video/VP8")];
     facts.codecs = vec![(Codec::Av1, String::new())];
     let key = facts.key;
-    client.state.handle_room(ToParticipant::Subscribe(Box::new(facts.clone())), client.now);
+    client.state.handle_room(ToEndpoint::Subscribe(Box::new(facts.clone())), client.now);
     client.seen();
     client.state.refuse_incompatible(&[key]);
     let seen = client.seen();
     let is_unsupported =
         lk::SubscriptionResponse { track_sid: "TR_50".into(), err: lk::SubscriptionError::SeCodecUnsupported as i32 };
-    let want = FromParticipant::RequestQuality { track_sid: "TR_50".into(), codec: "vp8".into(), quality: Some(0) };
+    let want = FromEndpoint::RequestQuality { track_sid: "TR_50".into(), codec: "vp8".into(), quality: Some(0) };
     assert_eq!(seen, [Seen::Room(want), Seen::Send(Message::SubscriptionResponse(is_unsupported))]);
     facts.codecs.push((Codec::Vp8, String::new()));
-    client.state.handle_room(ToParticipant::TrackChanged(Box::new(facts)), client.now);
+    client.state.handle_room(ToEndpoint::TrackChanged(Box::new(facts)), client.now);
     assert!(!client.state.subscriptions["TR_50"].is_unsupported, "the new codec is negotiated");
 }
 
@@ -231,7 +231,7 @@ fn only_simulcast_and_video_of_go_wait_for_their_first_packet() {
         client.connect();
         client.publish(lk::AddTrackRequest { muted, ..camera(&[("vp8", "cam")]) });
         let seen = client.offer(&video(&[("0", "cam", 96, "VP8", rids)]));
-        let announces = |seen: &Seen| matches!(seen, Seen::Room(FromParticipant::TrackChanged(_)));
+        let announces = |seen: &Seen| matches!(seen, Seen::Room(FromEndpoint::TrackChanged(_)));
         assert_eq!(seen.iter().any(announces), is_announced, "{sdk:?} {rids:?} {muted}");
     }
 }
@@ -241,7 +241,8 @@ fn a_disabled_codec_is_replaced_in_the_track_and_left_out_of_the_answer() {
     let mut client = Client::v1();
     let firefox = lk::ClientInfo { browser: "firefox".into(), os: "linux".into(), ..Default::default() };
     client.state.disabled_codecs = DisabledCodecs::of(&firefox);
-    let policy = client.state.disabled_codecs.policy(&client.state.config.codecs);
+    let policy =
+        crate::participant::negotiate::codec_policy(&client.state.disabled_codecs, &client.state.config.codecs);
     client.state.answerer = starling_media::sdp::Answerer::new(policy, true);
     let info = client.publish(camera(&[("h264", "cam"), ("vp8", "")]));
     let codecs: Vec<_> = info.codecs.iter().map(|codec| (codec.mime_type.as_str(), codec.cid.as_str())).collect();
@@ -268,7 +269,7 @@ fn receives_vp8() -> String {
 #[test]
 fn a_subscriber_without_the_codec_gets_an_error_and_no_other_codec() {
     let mut client = Client::v1();
-    client.state.handle_room(ToParticipant::Subscribe(bobs_video(Codec::H264)), client.now);
+    client.state.handle_room(ToEndpoint::Subscribe(bobs_video(Codec::H264)), client.now);
     let seen = client.offer(&receives_vp8());
     let err = lk::SubscriptionError::SeCodecUnsupported as i32;
     let response = lk::SubscriptionResponse { track_sid: "TR_7".into(), err };
@@ -279,11 +280,11 @@ fn a_subscriber_without_the_codec_gets_an_error_and_no_other_codec() {
 #[test]
 fn a_subscriber_negotiates_again_if_the_publisher_sends_another_codec() {
     let mut client = Client::v1();
-    client.state.handle_room(ToParticipant::Subscribe(bobs_video(Codec::Vp8)), client.now);
+    client.state.handle_room(ToEndpoint::Subscribe(bobs_video(Codec::Vp8)), client.now);
     client.offer(&receives_vp8());
     let asks = |seen: &Seen| matches!(seen, Seen::Send(Message::MediaSectionsRequirement(_)));
     assert!(!client.pass(Duration::from_secs(1)).iter().any(asks));
-    client.state.handle_room(ToParticipant::TrackChanged(bobs_video(Codec::H264)), client.now);
+    client.state.handle_room(ToEndpoint::TrackChanged(bobs_video(Codec::H264)), client.now);
     assert!(client.pass(Duration::from_secs(1)).iter().any(asks));
 }
 
@@ -308,7 +309,7 @@ fn trailers_are_stripped_only_for_a_client_that_cannot_read_them() {
 #[test]
 fn offers_list_all_video_codecs_with_the_tracks_own_first() {
     let mut client = Client::v0();
-    client.state.handle_room(ToParticipant::Subscribe(bobs_video(Codec::H264)), client.now);
+    client.state.handle_room(ToEndpoint::Subscribe(bobs_video(Codec::H264)), client.now);
     let seen = client.pass(Duration::from_secs(1));
     let Some(Seen::Send(Message::Offer(offer))) = seen.last() else { panic!("{seen:?}") };
     let position = |codec: &str| offer.sdp.find(codec).unwrap();

@@ -2,7 +2,7 @@
 
 use super::name_of;
 use serde::Serialize;
-use starling_rooms::JournalEntry;
+use starling_runtime::journal::JournalEntry;
 use utoipa::ToSchema;
 
 /// Events of the cluster.

@@ -1,8 +1,8 @@
 //! Responses about rooms and participants.
 
 use serde::Serialize;
+use starling_core::{ParticipantSnapshot, RoomSnapshot};
 use starling_node::ParticipantQuality;
-use starling_rooms::{ParticipantSnapshot, RoomSnapshot};
 use utoipa::ToSchema;
 
 /// Rooms of the cluster.

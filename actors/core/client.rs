@@ -1,0 +1,51 @@
+//! A client's request to join, and the abilities of its SDK.
+
+use starling_protocol::id::NodeId;
+use starling_protocol::join::JoinParameters;
+use starling_protocol::livekit::ClientInfo;
+use starling_protocol::livekit::client_info::Sdk;
+use starling_protocol::token::Claims;
+use std::net::SocketAddr;
+
+/// A client's request to join or resume.
+#[derive(Clone, Debug)]
+pub struct Join {
+    /// Verified claims of the token.
+    pub claims: Claims,
+    /// Parameters from the client.
+    pub parameters: JoinParameters,
+    /// Address of the client.
+    pub remote: SocketAddr,
+    /// Whether the client joins again because a server sent it `Leave{RECONNECT}`.
+    pub rejoins: bool,
+}
+
+/// A client's WebSocket.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct WebSocket {
+    /// Number of the WebSocket in this process. The end of an older one is ignored.
+    pub number: u64,
+    /// The node where it ends.
+    pub signal_node: NodeId,
+}
+
+/// Whether a client keeps its connections when its room migrates. These SDKs and browsers use libwebrtc, and tests with them
+/// have shown that they switch to the target's address. Unity's SDK contains the one for Rust. All other clients resume.
+pub fn supports_migration(client: &ClientInfo) -> bool {
+    match client.sdk() {
+        Sdk::Rust | Sdk::Python | Sdk::Node | Sdk::Cpp | Sdk::Unity => true,
+        Sdk::Js => client.browser.eq_ignore_ascii_case("chrome") || client.browser.eq_ignore_ascii_case("edge"),
+        _ => false,
+    }
+}
+
+/// Whether the client is a page in Safari, or in another browser of an iPhone or iPad.
+pub(crate) fn is_safari(client: &ClientInfo) -> bool {
+    client.sdk() == Sdk::Js && client.browser.eq_ignore_ascii_case("safari")
+}
+
+/// Whether a client continues its DTLS session although the server's certificate has changed. At another host it would connect,
+/// but receive nothing, so it has to join again.
+pub(crate) fn keeps_dtls_session(client: &ClientInfo) -> bool {
+    client.browser.eq_ignore_ascii_case("firefox")
+}

@@ -1,0 +1,110 @@
+//! Messages that arrive for a room before the room starts here: its former host may be faster than placement.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+use std::time::Instant;
+
+/// Messages that wait for rooms to start. Further ones are dropped and counted.
+pub(crate) const EARLY_KEPT_MAX: usize = 256;
+/// Time for which messages wait, from the first one on. Placement notifies both hosts at once, so the room normally starts
+/// within milliseconds.
+pub(crate) const EARLY_WAIT: Duration = Duration::from_secs(1);
+
+/// Waiting messages, by room.
+#[derive(Debug)]
+pub struct EarlyMessages<T> {
+    rooms: BTreeMap<String, Waiting<T>>,
+    kept: usize,
+}
+
+#[derive(Debug)]
+struct Waiting<T> {
+    until: Instant,
+    messages: Vec<T>,
+}
+
+impl<T> Default for EarlyMessages<T> {
+    fn default() -> Self {
+        Self { rooms: BTreeMap::new(), kept: 0 }
+    }
+}
+
+impl<T> EarlyMessages<T> {
+    /// Queues a message. Returns it if the limit is reached.
+    pub fn keep(&mut self, room: &str, message: T, now: Instant) -> Result<(), T> {
+        if self.kept >= EARLY_KEPT_MAX {
+            return Err(message);
+        }
+        self.kept += 1;
+        let begin = || Waiting { until: now + EARLY_WAIT, messages: Vec::new() };
+        self.rooms.entry(room.into()).or_insert_with(begin).messages.push(message);
+        Ok(())
+    }
+
+    /// The room has started: returns its messages, oldest first.
+    pub fn take(&mut self, room: &str) -> Vec<T> {
+        let messages = self.rooms.remove(room).map(|waiting| waiting.messages).unwrap_or_default();
+        self.kept -= messages.len();
+        messages
+    }
+
+    /// Drops messages of rooms that did not start. Returns their number.
+    pub fn tick(&mut self, now: Instant) -> usize {
+        let gone: usize = self
+            .rooms
+            .extract_if(.., |_, waiting| waiting.until <= now)
+            .map(|(_, waiting)| waiting.messages.len())
+            .sum();
+        self.kept -= gone;
+        gone
+    }
+
+    /// When to call [`EarlyMessages::tick`].
+    pub fn next_deadline(&self) -> Option<Instant> {
+        self.rooms.values().map(|waiting| waiting.until).min()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::time::Duration;
+
+    #[expect(clippy::disallowed_methods, reason = "a base for virtual time")]
+    fn start() -> Instant {
+        Instant::now()
+    }
+
+    #[test]
+    fn early_messages_wait_in_order_for_their_room() {
+        let (mut early, now) = (EarlyMessages::default(), start());
+        for (room, message) in [("a", 1), ("b", 2), ("a", 3)] {
+            early.keep(room, message, now).unwrap();
+        }
+        assert_eq!((early.take("a"), early.take("a"), early.take("c")), (vec![1, 3], vec![], vec![]));
+        assert_eq!(early.take("b"), [2]);
+        assert_eq!(early.next_deadline(), None);
+    }
+
+    #[test]
+    fn early_messages_of_a_room_that_never_starts_are_dropped() {
+        let (mut early, now) = (EarlyMessages::default(), start());
+        early.keep("a", 1, now).unwrap();
+        early.keep("a", 2, now + EARLY_WAIT - Duration::from_millis(1)).unwrap();
+        assert_eq!(early.tick(now + EARLY_WAIT - Duration::from_millis(1)), 0);
+        assert_eq!(early.next_deadline(), Some(now + EARLY_WAIT));
+        assert_eq!(early.tick(now + EARLY_WAIT), 2);
+        assert!(early.take("a").is_empty());
+    }
+
+    #[test]
+    fn delivered_early_messages_make_room_for_others() {
+        let (mut early, now) = (EarlyMessages::default(), start());
+        for number in 0..EARLY_KEPT_MAX {
+            early.keep(if number % 2 == 0 { "a" } else { "b" }, number, now).unwrap();
+        }
+        assert_eq!(early.keep("c", 7, now), Err(7));
+        assert_eq!(early.take("b").len(), EARLY_KEPT_MAX / 2);
+        assert_eq!(early.keep("c", 7, now), Ok(()));
+    }
+}

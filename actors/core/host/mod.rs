@@ -1,0 +1,207 @@
+//! A room at its host: the decisions of [`RoomState`], the replication of their results, replies that wait for the standby, and the
+//! stages of a migration. The room's actor and the simulation of clusters both run this state machine.
+
+mod calls;
+mod replication;
+mod stage;
+#[cfg(test)]
+mod tests;
+
+use crate::agents::{AgentEvent, JobAcceptance};
+use crate::continuity::replicator::Replicator;
+use crate::effect::{RequestId, RoomEffect, RoomReply};
+use crate::endpoint::message::FromEndpoint;
+use crate::input::RoomInput;
+use crate::room::RoomState;
+use crate::snapshot::RoomSnapshot;
+use serde_json::{Value, json};
+use starling_cluster_types::member::MemberId;
+use starling_placement::Epoch;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Instant;
+
+/// A room at its host. Pass it inputs with [`HostedRoom::handle`], then perform everything that [`HostedRoom::poll_effect`] returns.
+#[derive(Debug)]
+pub struct HostedRoom {
+    room: RoomState,
+    me: MemberId,
+    replicator: Replicator,
+    stage: stage::Stage,
+    /// Outputs that wait for the standby, for `REPLICA_LAG_MAX` at most.
+    held: replication::Held,
+    /// Outputs of the server API, which wait for the standby without a limit.
+    held_for_calls: replication::Held,
+    /// Calls that wait for a client's response, by their id.
+    rpcs: BTreeMap<String, RequestId>,
+    reported_load: usize,
+    effects: VecDeque<RoomEffect>,
+}
+
+impl HostedRoom {
+    /// Hosts a new or restored room on the node `me`. The first input should be the view of the cluster.
+    #[must_use]
+    pub fn new(room: RoomState, me: MemberId, epoch: Epoch) -> Self {
+        Self {
+            room,
+            me,
+            replicator: Replicator::new(epoch),
+            stage: stage::Stage::Serving,
+            held: replication::Held::default(),
+            held_for_calls: replication::Held::default(),
+            rpcs: BTreeMap::new(),
+            reported_load: 0,
+            effects: VecDeque::new(),
+        }
+    }
+
+    /// Handles an input, or queues it while the room migrates.
+    pub fn handle(&mut self, input: RoomInput, now: Instant) {
+        let mut due = VecDeque::from([input]);
+        while let Some(input) = due.pop_front() {
+            if let Some(input) = self.hold_back(input) {
+                due.extend(self.apply(input, now));
+            }
+            self.finish_input(now);
+            due.extend(self.enforce_stage_limits(now));
+        }
+    }
+
+    /// Returns the next effect.
+    pub fn poll_effect(&mut self) -> Option<RoomEffect> {
+        self.effects.pop_front().or_else(|| self.room.poll_effect())
+    }
+
+    /// When to pass [`RoomInput::Timeout`].
+    #[must_use]
+    pub fn poll_timeout(&self) -> Option<Instant> {
+        let room = self.is_serving().then(|| self.room.poll_timeout()).flatten();
+        [room, self.stage.deadline(), self.replicator.next_deadline()].into_iter().flatten().min()
+    }
+
+    /// Applies an input. Returns the queued inputs that can be handled now.
+    fn apply(&mut self, input: RoomInput, now: Instant) -> VecDeque<RoomInput> {
+        match input {
+            RoomInput::Join { join, websocket } => {
+                let first = self.room.open_session(*join, &websocket, now);
+                self.reply_after_commit(websocket.number, RoomReply::Session(first));
+            }
+            RoomInput::From { sid, message } => self.handle_endpoint(sid, *message, now),
+            RoomInput::Data { sid, channel, payload, credit } => {
+                self.room.data_from(&sid, channel, &payload, now);
+                self.room.attach_credit(credit);
+            }
+            RoomInput::Speakers(levels) => self.room.speakers(&levels),
+            RoomInput::Call { request, attempt, call, is_node_full } => {
+                self.call(request, attempt, call, is_node_full, now)
+            }
+            RoomInput::Applied { request, id, answer } => self.call_applied(request, id, answer, now),
+            RoomInput::Forward(message) => self.room.handle_forward(message, now),
+            RoomInput::Agent(AgentEvent::Kinds(kinds)) => self.room.set_agent_kinds(kinds, now),
+            RoomInput::Agent(AgentEvent::Report(report)) => self.room.job_reported(report, now),
+            RoomInput::AcceptJob { request, acceptance: JobAcceptance { job_id, worker_id, identity } } => {
+                let is_waiting = self.room.job_accepted(&job_id, worker_id, identity, now);
+                self.reply_after_commit(request, RoomReply::Done(is_waiting));
+            }
+            RoomInput::Recording(info) => self.room.recording_updated(*info, now),
+            RoomInput::RecordingWebhook { event, .. } if !self.room.is_retired() => self.room.push_webhook(*event),
+            RoomInput::RecordingWebhook { recording, event } => {
+                self.emit(RoomEffect::KeepRecordingWebhook { recording, event })
+            }
+            RoomInput::WebhookDelivered { id, url } => self.room.webhook_delivered(&id, &url),
+            RoomInput::Close { reason, action } => self.room.close(reason, action, now),
+            RoomInput::ResumeElsewhere { reason } => self.room.resume_elsewhere(reason, &BTreeSet::new()),
+            RoomInput::Timeout => self.handle_timeout(now),
+            RoomInput::View(view) => self.update_standby(&view, now),
+            RoomInput::Replication { from, message } => self.handle_replication(&from, *message, now),
+            RoomInput::SendFailed { to, failure } => self.replicator.send_failed(&to, failure, now),
+            RoomInput::Adopt(epoch) => self.replicator.set_epoch(epoch, now),
+            RoomInput::Merge { request, document, source } => {
+                self.room.merge_from(source, *document, now);
+                // The losing host drops its sessions after this reply. If this node failed before the standby has them, they
+                // would be lost.
+                self.reply_after_commit(request, RoomReply::Done(true));
+            }
+            RoomInput::Freeze { to, epoch } => self.freeze(&to, epoch, now),
+            RoomInput::Thaw(epoch) => return self.thaw(&epoch),
+            RoomInput::ServedElsewhere { winner, epoch } => self.served_elsewhere(winner, epoch),
+            RoomInput::Exporting => self.begin_export(),
+            RoomInput::Depart { transferred } => return self.depart(&transferred, now),
+            RoomInput::SessionsImported { sessions, late } => {
+                self.room.sessions_imported(sessions, now);
+                self.room.late_data(late, now);
+            }
+            RoomInput::WebSocketAttached { sid, websocket } => self.room.websocket_attached(&sid, &websocket),
+        }
+        VecDeque::new()
+    }
+
+    fn handle_endpoint(&mut self, sid: String, message: FromEndpoint, now: Instant) {
+        let record = if let FromEndpoint::Record { number, .. } = &message { Some(*number) } else { None };
+        self.room.handle_endpoint(&sid, message, now);
+        if let Some(number) = record {
+            self.held.push(RoomEffect::Recorded { sid, number, is_replicated: false });
+        }
+    }
+
+    fn handle_timeout(&mut self, now: Instant) {
+        if self.is_serving() {
+            self.room.handle_timeout(now);
+        }
+        self.replicator.tick(now);
+        self.check_freeze_timeout(now);
+    }
+
+    /// Completes an input: reports the load, replicates the changes, and releases the outputs that the standby allows.
+    fn finish_input(&mut self, now: Instant) {
+        self.room.finish_input(now);
+        let load = self.room.connected_count();
+        if !self.room.is_retired() && std::mem::replace(&mut self.reported_load, load) != load {
+            self.emit(RoomEffect::Load { participants: u32::try_from(load).unwrap_or(u32::MAX) });
+        }
+        self.answer_finished_rpcs();
+        if self.room.is_closed() {
+            self.replicator.end();
+        }
+        self.replicate(now);
+    }
+
+    /// Adds an effect after those of the room so far.
+    fn emit(&mut self, effect: RoomEffect) {
+        self.collect_effects();
+        self.effects.push_back(effect);
+    }
+
+    fn collect_effects(&mut self) {
+        self.effects.extend(std::iter::from_fn(|| self.room.poll_effect()));
+    }
+
+    /// Replies at once, to a request that depends on no change.
+    fn reply(&mut self, request: RequestId, reply: RoomReply) {
+        self.emit(RoomEffect::Reply { request, reply, is_replicated: false });
+    }
+
+    /// The room's decisions, for questions.
+    #[must_use]
+    pub fn room(&self) -> &RoomState {
+        &self.room
+    }
+
+    /// A summary for operators.
+    #[must_use]
+    pub fn snapshot(&self, worker: usize) -> RoomSnapshot {
+        self.room.snapshot(&self.me.node_id, self.standby().map(|standby| standby.node_id.clone()), worker)
+    }
+
+    /// The complete state for operators.
+    #[must_use]
+    pub fn describe(&self, worker: usize, now: Instant) -> Value {
+        let mut state = self.room.describe(now);
+        state["stage"] = json!(self.stage.name());
+        state["epoch"] = json!(self.epoch().to_string());
+        state["standby"] = json!(self.standby());
+        state["copy_version"] = json!(self.replicator.version());
+        state["copy_received"] = json!(self.replicator.released());
+        state["worker"] = json!(worker);
+        state
+    }
+}

@@ -1,0 +1,120 @@
+//! Output commit, the stages of a migration, and the cost of updates.
+
+use super::*;
+use crate::host::stage::{LINGER, QUEUED_INPUTS_MAX};
+
+fn metadata() -> RoomCall {
+    RoomCall::UpdateMetadata(lk::UpdateRoomMetadataRequest { room: String::new(), metadata: "new".into() })
+}
+
+fn frozen() -> (Host, String) {
+    let mut host = Host::new();
+    let sid = host.join("ada");
+    host.replicate();
+    host.effects.clear();
+    host.input(RoomInput::Freeze { to: member("ND_standby"), epoch: epoch(2) });
+    host.replicate();
+    assert_eq!(host.count(|effect| matches!(effect, RoomEffect::TargetCaughtUp { .. })), 1);
+    (host, sid)
+}
+
+#[test]
+fn join_waits_briefly_for_the_standby_and_a_call_without_limit() {
+    let mut host = Host::new();
+    let (joined, called) = (host.join_with(join("room", "ada")), host.call(metadata()));
+    assert!(host.reply(joined).is_none() && host.reply(called).is_none());
+    host.pass(REPLICA_LAG_MAX);
+    assert!(host.reply(joined).is_some() && host.reply(called).is_none());
+    host.replicate();
+    assert!(matches!(host.reply(called), Some(RoomReply::Call(HostReply::Answered(RoomAnswer::Is(_))))));
+}
+
+#[test]
+fn frozen_room_changes_nothing_until_it_thaws() {
+    let (mut host, _) = frozen();
+    let document = host.room.room().document();
+    let (joined, called) = (host.join_with(join("room", "bob")), host.call(metadata()));
+    host.input(RoomInput::Thaw(epoch(3)));
+    assert_eq!(
+        (host.room.room().document(), host.room.queued_inputs()),
+        (document, 2),
+        "the thaw is that of another migration"
+    );
+    host.input(RoomInput::Thaw(epoch(2)));
+    host.replicate();
+    assert!(matches!(host.reply(joined), Some(RoomReply::Session(Ok(_)))) && host.reply(called).is_some());
+}
+
+#[test]
+fn full_queue_cancels_the_migration() {
+    let (mut host, sid) = frozen();
+    (0..=QUEUED_INPUTS_MAX).for_each(|_| host.send(&sid, Channel::Lossy, 0, Vec::new()));
+    assert_eq!(host.count(|effect| matches!(effect, RoomEffect::FreezeFailed { .. })), 1);
+    assert!(host.room.is_serving());
+}
+
+#[test]
+fn departed_room_answers_every_request_and_forwards_late_data() {
+    let (mut host, sid) = frozen();
+    let (joined, called) = (host.join_with(join("room", "bob")), host.call(metadata()));
+    host.send(&sid, Channel::Reliable, 1, Vec::new());
+    host.input(RoomInput::ServedElsewhere { winner: member("ND_standby"), epoch: epoch(2) });
+    assert_eq!(host.count(|effect| matches!(effect, RoomEffect::TransferSessions { .. })), 1);
+    host.input(RoomInput::Depart { transferred: [].into() });
+    host.send(&sid, Channel::Reliable, 2, Vec::new());
+
+    assert!(matches!(host.reply(joined), Some(RoomReply::Dropped)));
+    assert!(matches!(host.reply(called), Some(RoomReply::Call(HostReply::NotHere))));
+    assert_eq!(
+        host.count(
+            |it| matches!(it, RoomEffect::Replicate { message, .. } if matches!(**message, Message::LateData { .. }))
+        ),
+        2
+    );
+    assert_eq!(
+        host.count(
+            |it| matches!(it, RoomEffect::To { message, .. } if matches!(**message, ToEndpoint::ResumeElsewhere { .. }))
+        ),
+        1
+    );
+    host.pass(LINGER);
+    host.pass(LINGER);
+    assert_eq!(host.count(|effect| matches!(effect, RoomEffect::Stop)), 1);
+}
+
+#[test]
+fn loser_of_a_conflict_has_its_document_merged() {
+    let mut host = Host::new();
+    let sid = host.join("ada");
+    host.input(RoomInput::ServedElsewhere { winner: member("ND_standby"), epoch: epoch(2) });
+    assert_eq!(
+        host.count(|it| matches!(it, RoomEffect::MergeInto { document, .. } if document.sessions.contains_key(&sid))),
+        1
+    );
+}
+
+#[test]
+fn members_of_a_large_room_share_the_bytes_of_each_update() {
+    let mut host = Host::new();
+    (0..200).for_each(|number| drop(host.join(&format!("listener {number}"))));
+    host.pass(Duration::from_secs(10));
+    host.effects.clear();
+    host.join("late");
+    assert!(
+        host.count(|effect| matches!(effect, RoomEffect::To { .. })) == 0,
+        "a join reaches nobody before the batch"
+    );
+    host.pass(Duration::from_secs(3));
+    let updates = host.effects.iter().filter_map(|effect| match effect {
+        RoomEffect::To { message, .. } => {
+            if let ToEndpoint::Encoded(update) = &**message {
+                Some(update.0.as_ptr())
+            } else {
+                None
+            }
+        }
+        _ => None,
+    });
+    let updates: Vec<_> = updates.collect();
+    assert!(updates.len() == 200 && updates.iter().all(|bytes| *bytes == updates[0]));
+}

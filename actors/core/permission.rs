@@ -1,0 +1,132 @@
+//! Conversion between token grants and LiveKit's `ParticipantPermission`.
+
+use crate::legacy;
+use starling_protocol::livekit as lk;
+use starling_protocol::livekit::participant_info::{Kind, KindDetail};
+use starling_protocol::token::{Claims, VideoGrants};
+
+/// Attribute of a participant that a host keeps muted. The room sets it, and the participant's actor enforces it.
+pub const MUTED_ATTRIBUTE: &str = "starling.muted";
+
+/// The permission for a token's grants.
+pub fn from_grants(grants: &VideoGrants) -> lk::ParticipantPermission {
+    let can_publish = grants.can_publish.unwrap_or(true);
+    let mut permission = lk::ParticipantPermission {
+        can_subscribe: grants.can_subscribe.unwrap_or(true),
+        can_publish,
+        can_publish_data: grants.can_publish_data.unwrap_or(can_publish),
+        can_publish_sources: grants.can_publish_sources.iter().map(|name| source(name) as i32).collect(),
+        hidden: grants.hidden,
+        can_update_metadata: grants.can_update_own_metadata.unwrap_or(false),
+        can_subscribe_metrics: grants.can_subscribe_metrics.unwrap_or(false),
+        can_manage_agent_session: grants.can_manage_agent_session.unwrap_or(false),
+        ..Default::default()
+    };
+    legacy::set_roles(&mut permission, grants.recorder, grants.agent);
+    permission
+}
+
+/// Sets the grants of a refresh token to match `permission`.
+pub fn into_grants(permission: &lk::ParticipantPermission, grants: &mut VideoGrants) {
+    grants.can_subscribe = Some(permission.can_subscribe);
+    grants.can_publish = Some(permission.can_publish);
+    grants.can_publish_data = Some(permission.can_publish_data);
+    grants.can_publish_sources =
+        permission.can_publish_sources.iter().map(|source| source_name(*source).into()).collect();
+    grants.can_update_own_metadata = Some(permission.can_update_metadata);
+    grants.hidden = permission.hidden;
+    // `agent` stays as it is: that grant also lets a token register workers for all rooms.
+    grants.recorder = legacy::is_recorder(permission);
+    grants.can_subscribe_metrics = Some(permission.can_subscribe_metrics);
+    grants.can_manage_agent_session = Some(permission.can_manage_agent_session);
+}
+
+/// Whether a track of this source may be published.
+pub fn may_publish(permission: &lk::ParticipantPermission, source: i32) -> bool {
+    let sources = &permission.can_publish_sources;
+    permission.can_publish && (sources.is_empty() || sources.contains(&source))
+}
+
+/// The participant's kind.
+pub(crate) fn kind(claims: &Claims) -> Kind {
+    match claims.kind.to_ascii_lowercase().as_str() {
+        "ingress" => Kind::Ingress,
+        "egress" => Kind::Egress,
+        "sip" => Kind::Sip,
+        "agent" => Kind::Agent,
+        "connector" => Kind::Connector,
+        "bridge" => Kind::Bridge,
+        _ if claims.video.agent => Kind::Agent,
+        _ => Kind::Standard,
+    }
+}
+
+/// Whether the participant is an agent or a recorder. Such participants neither keep a room open nor count for its
+/// limit.
+pub(crate) fn is_dependent(claims: &Claims) -> bool {
+    claims.video.agent || claims.video.recorder || matches!(kind(claims), Kind::Agent | Kind::Egress)
+}
+
+/// Details of the participant's kind. Unknown ones are ignored.
+pub(crate) fn kind_details(claims: &Claims) -> Vec<i32> {
+    let detail = |name: &String| KindDetail::from_str_name(&name.to_ascii_uppercase()).map(|detail| detail as i32);
+    claims.kind_details.iter().filter_map(detail).collect()
+}
+
+/// Other names stay in the list as the unknown source, because an empty list would allow every source.
+fn source(name: &str) -> lk::TrackSource {
+    match name.to_ascii_lowercase().as_str() {
+        "camera" => lk::TrackSource::Camera,
+        "microphone" => lk::TrackSource::Microphone,
+        "screen_share" => lk::TrackSource::ScreenShare,
+        "screen_share_audio" => lk::TrackSource::ScreenShareAudio,
+        _ => lk::TrackSource::Unknown,
+    }
+}
+
+/// The name of a track source in the grant `canPublishSources`.
+pub fn source_name(source: i32) -> &'static str {
+    match lk::TrackSource::try_from(source).unwrap_or_default() {
+        lk::TrackSource::Camera => "camera",
+        lk::TrackSource::Microphone => "microphone",
+        lk::TrackSource::ScreenShare => "screen_share",
+        lk::TrackSource::ScreenShareAudio => "screen_share_audio",
+        lk::TrackSource::Unknown => "unknown",
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missing_grants_allow_media_but_not_metadata_changes() {
+        let permission = from_grants(&VideoGrants::default());
+        assert!(permission.can_publish && permission.can_subscribe && permission.can_publish_data);
+        assert!(!permission.can_update_metadata);
+        let mute = from_grants(&VideoGrants { can_publish: Some(false), ..Default::default() });
+        assert!(!mute.can_publish_data, "without a grant for data, the grant to publish decides");
+    }
+
+    #[test]
+    fn unknown_source_does_not_lift_the_restriction() {
+        for name in ["unknown", "mikrophone"] {
+            let mut grants = VideoGrants { can_publish_sources: vec![name.into()], ..Default::default() };
+            let permission = from_grants(&grants);
+            assert!(!may_publish(&permission, lk::TrackSource::Camera as i32));
+            into_grants(&permission, &mut grants);
+            assert_eq!(grants.can_publish_sources, ["unknown"]);
+        }
+    }
+
+    #[test]
+    fn listed_sources_exclude_all_others() {
+        let grants = VideoGrants { can_publish_sources: vec!["microphone".into()], ..Default::default() };
+        let permission = from_grants(&grants);
+        assert!(may_publish(&permission, lk::TrackSource::Microphone as i32));
+        assert!(!may_publish(&permission, lk::TrackSource::Camera as i32));
+        let mut back = VideoGrants::default();
+        into_grants(&permission, &mut back);
+        assert_eq!(back.can_publish_sources, ["microphone"]);
+    }
+}

@@ -1,0 +1,328 @@
+//! Name of a recording's file, from the template of the request. The name is text for users: no node opens a file by it.
+
+use crate::recording::RosterParticipant;
+use crate::recording::plan::Plan;
+use starling_media_types::codec::{Codec, Kind};
+use starling_protocol::livekit as lk;
+use starling_protocol::livekit::egress_info::Request;
+use starling_recording::Source;
+use starling_recording::manifest::Manifest;
+
+/// Longest part of a path on common file systems, in bytes. Longer parts are cut.
+const PART_BYTES_MAX: usize = 255;
+/// Endings of media files, which are replaced if they do not fit. Any other text after a dot belongs to the name.
+const MEDIA_ENDINGS: [&str; 21] = [
+    "aac", "avi", "flac", "flv", "ivf", "m3u8", "m4a", "m4v", "mka", "mkv", "mov", "mp3", "mp4", "oga", "ogg", "ogv",
+    "opus", "raw", "ts", "wav", "webm",
+];
+
+/// A placeholder with its braces, and the text that replaces it.
+type Placeholder = (&'static str, String);
+
+/// What placeholders say about a track.
+struct NamedTrack {
+    publisher: String,
+    is_video: bool,
+    source: String,
+}
+
+/// Name of the file of a recording that starts now. Empty if it depends on a track that is not published yet.
+pub(crate) fn planned(egress: &lk::EgressInfo, roster: &[RosterParticipant]) -> String {
+    let Ok(plan) = Plan::of_request(egress.request.as_ref()) else { return String::new() };
+    let mut tracks = roster.iter().flat_map(|publisher| publisher.tracks.iter().map(move |track| (publisher, track)));
+    let sids = track_sids(egress);
+    let found = sids.first().and_then(|sid| tracks.find(|(_, track)| track.info.sid == *sid));
+    if found.is_none() && !sids.is_empty() {
+        return String::new();
+    }
+    let codec = found.and_then(|(_, track)| track.codecs.first()).map(|(codec, _)| *codec);
+    let ending = match (codec.filter(|_| plan.composition.is_none()), &*media_ending(&plan.filepath)) {
+        (Some(Codec::H264), "mkv") => "mkv",
+        (Some(Codec::H264) | None, _) => "mp4",
+        (Some(Codec::Opus | Codec::Red), "oga" | "ogg" | "opus") => "ogg",
+        (Some(_), _) => "webm",
+    };
+    let track = found.map(|(publisher, track)| NamedTrack {
+        publisher: publisher.identity.clone(),
+        is_video: track.kind == Kind::Video,
+        source: track.info.source().as_str_name().to_ascii_lowercase(),
+    });
+    from_template(&plan.filepath, egress, track, ending)
+}
+
+/// Name of a composed file whose content has the usual ending `ending`, such as `mp4`. It is the planned one, if there is one.
+#[must_use]
+pub fn composed(template: &str, egress: &lk::EgressInfo, manifest: &Manifest, ending: &str) -> String {
+    if let Some(file) = egress.file_results.first().filter(|file| !file.filename.is_empty()) {
+        return path_with_ending(&file.filename, ending);
+    }
+    let track = track_sids(egress).into_iter().find_map(|sid| manifest.tracks.iter().find(|track| track.sid == sid));
+    let track = track.map(|track| {
+        let publisher = manifest.participants.iter().find(|participant| participant.sid == track.participant);
+        NamedTrack {
+            publisher: publisher.map(|publisher| publisher.identity.clone()).unwrap_or_default(),
+            is_video: track.codec.is_video(),
+            source: source_name(track.source).to_owned(),
+        }
+    });
+    from_template(template, egress, track, ending)
+}
+
+/// The tracks that a request names. The first one that exists fills the placeholders.
+fn track_sids(egress: &lk::EgressInfo) -> Vec<&str> {
+    let sids = match &egress.request {
+        Some(Request::TrackComposite(request)) => vec![&*request.video_track_id, &*request.audio_track_id],
+        Some(Request::Track(request)) => vec![&*request.track_id],
+        _ => Vec::new(),
+    };
+    sids.into_iter().filter(|sid| !sid.is_empty()).collect()
+}
+
+fn from_template(template: &str, egress: &lk::EgressInfo, track: Option<NamedTrack>, ending: &str) -> String {
+    let placeholders = placeholders(egress, track);
+    let mut path = safe_path(&fill(template, &placeholders));
+    if path.is_empty() || path.ends_with('/') {
+        path += &safe_path(&fill(default_template(egress), &placeholders));
+    }
+    path_with_ending(&path, ending)
+}
+
+fn path_with_ending(path: &str, ending: &str) -> String {
+    let (folder, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
+    format!("{folder}{}", with_ending(name, ending))
+}
+
+/// LiveKit's default for each kind of request.
+fn default_template(egress: &lk::EgressInfo) -> &'static str {
+    match &egress.request {
+        Some(Request::Participant(_)) => "{publisher_identity}-{time}",
+        Some(Request::Track(_)) => "{track_id}-{time}",
+        _ => "{room_name}-{time}",
+    }
+}
+
+/// The placeholders that LiveKit has for this kind of request. Times are those of the start.
+fn placeholders(egress: &lk::EgressInfo, track: Option<NamedTrack>) -> Vec<Placeholder> {
+    let mut placeholders = vec![
+        ("{room_name}", egress.room_name.clone()),
+        ("{room_id}", egress.room_id.clone()),
+        ("{time}", Time::of(egress.started_at).readable()),
+        ("{utc}", Time::of(egress.started_at).digits()),
+    ];
+    let identity = match &egress.request {
+        Some(Request::Participant(request)) => Some(request.identity.clone()),
+        Some(Request::TrackComposite(_)) => track.map(|track| track.publisher),
+        Some(Request::Track(request)) => {
+            let kind = track.as_ref().map(|track| if track.is_video { "video" } else { "audio" });
+            placeholders.extend([
+                ("{track_id}", request.track_id.clone()),
+                ("{track_type}", kind.unwrap_or_default().to_owned()),
+                ("{track_source}", track.as_ref().map(|track| track.source.clone()).unwrap_or_default()),
+            ]);
+            track.map(|track| track.publisher)
+        }
+        _ => return placeholders,
+    };
+    placeholders.push(("{publisher_identity}", identity.unwrap_or_default()));
+    placeholders
+}
+
+const fn source_name(source: Source) -> &'static str {
+    match source {
+        Source::Camera => "camera",
+        Source::Microphone => "microphone",
+        Source::ScreenShare => "screen_share",
+        Source::ScreenShareAudio => "screen_share_audio",
+        Source::Unknown => "unknown",
+    }
+}
+
+/// Replaces placeholders. Braces in their values, such as those of a room's name, stay as they are.
+fn fill(template: &str, placeholders: &[Placeholder]) -> String {
+    let (mut filled, mut rest) = (String::new(), template);
+    while let Some(brace) = rest.find('{') {
+        let (before, from) = rest.split_at(brace);
+        let known = placeholders.iter().find(|(placeholder, _)| from.starts_with(placeholder));
+        let (length, value) = known.map_or((1, "{"), |(placeholder, value)| (placeholder.len(), value.as_str()));
+        filled += before;
+        filled += value;
+        rest = &from[length..];
+    }
+    filled + rest
+}
+
+/// Removes the parts `.` and `..`, which could lead out of a folder into which an application saves the file, and control characters.
+fn safe_path(path: &str) -> String {
+    let parts = path.split('/').filter(|part| !matches!(*part, "" | "." | ".."));
+    let without_controls = |part: &str| part.replace(char::is_control, "_");
+    let parts: Vec<String> = parts.map(|part| cut(&without_controls(part), PART_BYTES_MAX).to_owned()).collect();
+    let start = if path.starts_with('/') { "/" } else { "" };
+    let end = if path.ends_with('/') && !parts.is_empty() { "/" } else { "" };
+    format!("{start}{}{end}", parts.join("/"))
+}
+
+/// Appends the ending, in place of that of another media format.
+fn with_ending(name: &str, ending: &str) -> String {
+    let given = media_ending(name);
+    let is_right = match ending {
+        "mp4" => matches!(&*given, "mp4" | "m4a" | "m4v"),
+        "ogg" => matches!(&*given, "ogg" | "oga" | "opus"),
+        ending => given == ending,
+    };
+    if is_right {
+        return name.to_owned();
+    }
+    let stem = if given.is_empty() { name } else { &name[..name.len() - given.len() - 1] };
+    format!("{}.{ending}", cut(stem, PART_BYTES_MAX - ending.len() - 1))
+}
+
+/// The ending of a media file in lower case; empty if the name has none.
+#[must_use]
+pub fn media_ending(name: &str) -> String {
+    let ending = name.rsplit_once('.').map(|(_, ending)| ending.to_ascii_lowercase());
+    ending.filter(|ending| MEDIA_ENDINGS.contains(&ending.as_str())).unwrap_or_default()
+}
+
+/// The start of a text, at most `bytes` long.
+fn cut(text: &str, bytes: usize) -> &str {
+    &text[..text.floor_char_boundary(bytes)]
+}
+
+/// A time in UTC.
+struct Time {
+    /// Year, month and day.
+    date: (i64, i64, i64),
+    /// Hour, minute and second.
+    clock: (i64, i64, i64),
+    ms: i64,
+}
+
+impl Time {
+    /// `unix_ns`: nanoseconds since 1970.
+    fn of(unix_ns: i64) -> Self {
+        let unix_s = unix_ns.div_euclid(1_000_000_000);
+        let (days, second) = (unix_s.div_euclid(86_400), unix_s.rem_euclid(86_400));
+        // Howard Hinnant's civil_from_days: years of 400-year eras that begin in March.
+        let shifted = days + 719_468;
+        let (era, day_of_era) = (shifted.div_euclid(146_097), shifted.rem_euclid(146_097));
+        let year_of_era = (day_of_era - day_of_era / 1_460 + day_of_era / 36_524 - day_of_era / 146_096) / 365;
+        let day_of_year = day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
+        let month_from_march = (5 * day_of_year + 2) / 153;
+        let day = day_of_year - (153 * month_from_march + 2) / 5 + 1;
+        let month = if month_from_march < 10 { month_from_march + 3 } else { month_from_march - 9 };
+        let year = year_of_era + era * 400 + i64::from(month <= 2);
+        Self {
+            date: (year, month, day),
+            clock: (second / 3_600, second / 60 % 60, second % 60),
+            ms: unix_ns.rem_euclid(1_000_000_000) / 1_000_000,
+        }
+    }
+
+    /// Such as `2026-12-17T181500`.
+    fn readable(&self) -> String {
+        let ((year, month, day), (hour, minute, second)) = (self.date, self.clock);
+        format!("{year:04}-{month:02}-{day:02}T{hour:02}{minute:02}{second:02}")
+    }
+
+    /// Such as `20261217181500250`, with milliseconds.
+    fn digits(&self) -> String {
+        let ((year, month, day), (hour, minute, second)) = (self.date, self.clock);
+        format!("{year:04}{month:02}{day:02}{hour:02}{minute:02}{second:02}{:03}", self.ms)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use serde_json::json;
+
+    /// A room `s.v` in which Ada shares her screen (`TR_v`, VP8) and Bob speaks (`TR_a`).
+    fn manifest() -> Manifest {
+        let participant =
+            |sid| json!({ "sid": sid, "identity": format!("{sid}@x"), "name": "", "from_us": 0, "to_us": 9 });
+        let track = |sid, participant, codec, source| {
+            json!({ "sid": sid, "epoch": 1, "number": 0, "participant": participant, "codec": codec, "source": source,
+                "from_us": 0, "to_us": 9, "lost_packets": 0 })
+        };
+        let manifest = json!({
+            "version": 1, "started_unix_us": 0, "duration_us": 9, "segments": [], "gaps": [], "speakers": [],
+            "participants": [participant("ada"), participant("bob")],
+            "tracks": [track("TR_v", "ada", "vp8", "screen_share"), track("TR_a", "bob", "opus", "microphone")],
+        });
+        Manifest::parse(manifest.to_string().as_bytes()).unwrap()
+    }
+
+    fn name(request: Request, template: &str, ending: &str) -> String {
+        let started_at = 1_797_527_701_250_000_000;
+        let (room_name, room_id) = ("s.v".to_owned(), "RM_1".to_owned());
+        let egress = lk::EgressInfo { started_at, room_name, room_id, request: Some(request), ..Default::default() };
+        composed(template, &egress, &manifest(), ending)
+    }
+
+    fn room() -> Request {
+        Request::RoomComposite(lk::RoomCompositeEgressRequest::default())
+    }
+
+    fn track() -> Request {
+        Request::Track(lk::TrackEgressRequest { track_id: "TR_v".into(), ..Default::default() })
+    }
+
+    fn tracks(audio: &str, video: &str) -> Request {
+        let (audio_track_id, video_track_id) = (audio.to_owned(), video.to_owned());
+        Request::TrackComposite(lk::TrackCompositeEgressRequest {
+            audio_track_id,
+            video_track_id,
+            ..Default::default()
+        })
+    }
+
+    #[test]
+    fn each_kind_of_request_has_livekits_placeholders_and_default() {
+        let ada = Request::Participant(lk::ParticipantEgressRequest { identity: "ada".into(), ..Default::default() });
+        let all_of_track = "{track_id} {track_type} {track_source} {publisher_identity}";
+        for (request, template, expected) in [
+            (room(), "", "s.v-2026-12-17T171501.mp4"),
+            (room(), "{room_name}", "s.v.mp4"),
+            (room(), "{room_id}-{utc}-{track_id}", "RM_1-20261217171501250-{track_id}.mp4"),
+            (ada.clone(), "a/", "a/ada-2026-12-17T171501.mp4"),
+            (ada, "{publisher_identity}/{time}", "ada/2026-12-17T171501.mp4"),
+            (track(), "", "TR_v-2026-12-17T171501.mp4"),
+            (track(), all_of_track, "TR_v video screen_share ada@x.mp4"),
+            (tracks("TR_a", "TR_v"), "{publisher_identity}", "ada@x.mp4"),
+            (tracks("TR_a", ""), "{publisher_identity}", "bob@x.mp4"),
+        ] {
+            assert_eq!(name(request, template, "mp4"), expected, "{template}");
+        }
+    }
+
+    #[test]
+    fn ending_fits_the_content() {
+        for (template, ending, expected) in [
+            ("film.webm", "mp4", "film.mp4"),
+            ("film.MP4", "mp4", "film.MP4"),
+            ("talk.m4a", "mp4", "talk.m4a"),
+            ("camera.mp4", "webm", "camera.webm"),
+            ("camera.mp4", "mkv", "camera.mkv"),
+            ("voice.opus", "ogg", "voice.opus"),
+            ("v1.2", "webm", "v1.2.webm"),
+            ("v1.2/film", "mp4", "v1.2/film.mp4"),
+        ] {
+            assert_eq!(name(room(), template, ending), expected, "{template}");
+        }
+    }
+
+    #[test]
+    fn name_is_safe_to_save_and_readable() {
+        for (template, expected) in [
+            ("../../etc/./x", "etc/x.mp4"),
+            ("..", "s.v-2026-12-17T171501.mp4"),
+            ("/out//x.mp4", "/out/x.mp4"),
+            ("a\r\nb\0.mp4", "a__b_.mp4"),
+        ] {
+            assert_eq!(name(room(), template, "mp4"), expected, "{template:?}");
+        }
+        let long = name(room(), &format!("{0}/{0}.mp4", "ü".repeat(200)), "mp4");
+        let lengths: Vec<usize> = long.split('/').map(str::len).collect();
+        assert!(lengths == [254, 254] && long.ends_with("ü.mp4"), "{lengths:?}");
+    }
+}

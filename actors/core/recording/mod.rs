@@ -1,0 +1,101 @@
+//! Recordings as rooms see them: requests, changes, and the messages of a room to the egress service of its node.
+
+mod encoding;
+pub mod file_name;
+pub(crate) mod plan;
+pub(crate) mod selection;
+
+use crate::track::TrackFacts;
+use serde::{Deserialize, Serialize};
+use starling_media_types::id::RoomKey;
+use starling_protocol::livekit as lk;
+use std::sync::Arc;
+
+/// A message from a room to the egress service of its node.
+#[derive(Debug)]
+pub enum EgressCommand {
+    /// Record the room.
+    Record {
+        /// The room.
+        room: RoomKey,
+        /// Its home worker.
+        worker: usize,
+        /// Request and status of the recording.
+        info: Box<lk::EgressInfo>,
+        /// Whether the recording is paused.
+        is_paused: bool,
+    },
+    /// Participants and tracks of a recorded room have changed.
+    Roster {
+        /// The room.
+        room: RoomKey,
+        /// All participants.
+        roster: Arc<Roster>,
+    },
+    /// Active speakers of a recorded room have changed.
+    Speakers {
+        /// The room.
+        room: RoomKey,
+        /// Their sids, the loudest first.
+        sids: Arc<Vec<String>>,
+    },
+    /// Stop, pause or resume a recording, or change its layout.
+    Control {
+        /// The recording's id.
+        id: String,
+        /// The change.
+        control: RecordingControl,
+    },
+    /// The room has closed on this node.
+    RoomClosed {
+        /// The room.
+        room: RoomKey,
+        /// Whether it continues on another node, with its recordings.
+        is_elsewhere: bool,
+    },
+}
+
+/// A change to a running recording.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub enum RecordingControl {
+    /// End it and compose the file.
+    Stop,
+    /// Leave out the following part.
+    Pause,
+    /// Continue after a pause.
+    Resume,
+    /// Arrange the participants' pictures in another way from now on.
+    #[serde(rename = "Arrange")]
+    UpdateLayout {
+        /// LiveKit's name of the layout.
+        layout: String,
+    },
+}
+
+/// Error of a recording whose tracks are all encrypted.
+pub fn encrypted_tracks_error<'a>(sids: impl Iterator<Item = &'a str>) -> String {
+    let sids = Vec::from_iter(sids).join(", ");
+    format!("nothing to record: {sids} cannot be decoded because of end-to-end encryption")
+}
+
+/// Participants of a room, with their tracks.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Roster {
+    /// In the order in which they joined.
+    pub participants: Vec<RosterParticipant>,
+}
+
+/// A participant that other participants can see.
+#[derive(Clone, Debug, PartialEq)]
+pub struct RosterParticipant {
+    /// `PA_…`.
+    pub sid: String,
+    /// Identity.
+    pub identity: String,
+    /// Display name.
+    pub name: String,
+    /// Whether it is an agent.
+    pub is_agent: bool,
+    /// Published tracks.
+    pub tracks: Vec<TrackFacts>,
+}

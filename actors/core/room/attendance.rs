@@ -1,0 +1,29 @@
+//! Attendance of participants for the room's report. It is part of the room document, so that a room that changes its
+//! host still has one report. Joins, leaves and new tracks are recorded at once, durations every ten seconds.
+
+use crate::room::RoomState;
+use starling_actor_types::report::Report;
+use std::time::Instant;
+
+impl RoomState {
+    /// The report of an ended room; `None` if nobody joined.
+    pub(crate) fn report(&mut self, now: Instant) -> Option<Report> {
+        self.record_attendances(now, true);
+        let participants = self.attendances.participants();
+        let ended_ms = participants.values().map(|attendance| attendance.left_ms).max()?;
+        Some(Report {
+            sid: self.room.sid.clone(),
+            room: self.room.name.clone(),
+            started_ms: self.room.creation_time_ms,
+            ended_ms,
+            participants: participants.values().cloned().collect(),
+        })
+    }
+
+    /// Counts the time of the participants that may have changed; with `all`, of everybody.
+    pub(super) fn record_attendances(&mut self, now: Instant, all: bool) {
+        let mut sids = self.members.take_touched();
+        sids.append(&mut self.speakers.changed);
+        self.attendances.record(sids, (&self.members, &self.speakers), (now, self.calendar.unix_ms(now)), all);
+    }
+}

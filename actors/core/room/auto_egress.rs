@@ -1,0 +1,117 @@
+//! Automatic egress of single participants and tracks, as configured by the token that created the room. Each recording
+//! ends with its participant or track.
+
+use crate::recording::plan::{Plan, PlanError};
+use crate::room::RoomState;
+use starling_protocol::livekit as lk;
+use starling_protocol::livekit::egress_info::Request;
+use starling_protocol::livekit::{
+    auto_participant_egress, auto_track_egress, direct_file_output, participant_egress_request,
+};
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+/// State of automatic egress.
+#[derive(Debug, Default)]
+pub(super) struct AutoEgress {
+    /// Recordings whose participant or track was in the room at the last check.
+    present: BTreeSet<String>,
+    /// Participants whose recording was started automatically. It does not start again after it was stopped.
+    pub started: BTreeSet<String>,
+}
+
+impl RoomState {
+    /// Starts the configured recordings for a newly published track and its participant.
+    pub(crate) fn start_auto_egress(&mut self, sid: &str, track_sid: &str, now: Instant) {
+        if self.room.settings.egress.participant.is_none() && self.room.settings.egress.tracks.is_none() {
+            return;
+        }
+        let Some(member) = self.members.get(sid).filter(|member| member.visible() && !member.dependent) else { return };
+        let (identity, is_first) = (member.info.identity.clone(), member.tracks().len() == 1);
+        let room_name = self.room.name.clone();
+        let participant = self
+            .room
+            .settings
+            .egress
+            .participant
+            .clone()
+            .filter(|_| is_first && self.auto_egress.started.insert(sid.into()));
+        let track = self.room.settings.egress.tracks.clone();
+        let requests = [
+            participant.map(|template| participant_request(template, room_name.clone(), identity)),
+            track.map(|template| track_request(template, room_name, track_sid.into())),
+        ];
+        for request in requests.into_iter().flatten() {
+            self.start_auto_recording(request, now);
+        }
+    }
+
+    /// Stops recordings whose participant has left or whose track has ended.
+    pub(crate) fn stop_ended_auto_egress(&mut self, now: Instant) {
+        let has = |track: &String| self.members.publisher_of(track).is_some();
+        let mut ended = Vec::new();
+        for (id, info) in &self.room.recordings {
+            let is_there = match &info.request {
+                Some(Request::Participant(request)) => self.members.has_identity(&request.identity),
+                Some(Request::TrackComposite(request)) => has(&request.audio_track_id) || has(&request.video_track_id),
+                Some(Request::Track(request)) => has(&request.track_id),
+                _ => continue,
+            };
+            if is_there {
+                self.auto_egress.present.insert(id.clone());
+            } else if self.auto_egress.present.remove(id) {
+                ended.push(id.clone());
+            }
+        }
+        self.auto_egress.present.retain(|id| self.room.recordings.contains_key(id));
+        for id in ended {
+            self.stop_recording(&id, now);
+        }
+    }
+}
+
+/// Checks that the automatic recordings of a room can start.
+///
+/// # Errors
+/// [`PlanError`] for the first option that would keep one of them from starting.
+pub fn check_auto_egress(egress: &lk::RoomEgress) -> Result<(), PlanError> {
+    let any = || "any".to_owned();
+    let lk::RoomEgress { room, participant, tracks } = egress.clone();
+    let requests = [
+        room.map(|request| Request::RoomComposite(lk::RoomCompositeEgressRequest { room_name: any(), ..request })),
+        participant.map(|template| participant_request(template, any(), any())),
+        tracks.map(|template| track_request(template, any(), any())),
+    ];
+    requests.iter().flatten().try_for_each(|request| Plan::of_request(Some(request)).map(drop))
+}
+
+fn participant_request(template: lk::AutoParticipantEgress, room_name: String, identity: String) -> Request {
+    use auto_participant_egress::Options as Template;
+    let options = template.options.map(|options| match options {
+        Template::Preset(preset) => participant_egress_request::Options::Preset(preset),
+        Template::Advanced(options) => participant_egress_request::Options::Advanced(options),
+    });
+    Request::Participant(lk::ParticipantEgressRequest {
+        room_name,
+        identity,
+        options,
+        file_outputs: template.file_outputs,
+        segment_outputs: template.segment_outputs,
+        ..Default::default()
+    })
+}
+
+fn track_request(template: lk::AutoTrackEgress, room_name: String, track_id: String) -> Request {
+    use auto_track_egress::Output as Template;
+    let output = template.output.map(|output| match output {
+        Template::S3(upload) => direct_file_output::Output::S3(upload),
+        Template::Gcp(upload) => direct_file_output::Output::Gcp(upload),
+        Template::Azure(upload) => direct_file_output::Output::Azure(upload),
+        Template::AliOss(upload) => direct_file_output::Output::AliOss(upload),
+    });
+    // LiveKit's default.
+    let filepath = if template.filepath.is_empty() { "{track_id}-{time}".to_owned() } else { template.filepath };
+    let file = lk::DirectFileOutput { filepath, disable_manifest: template.disable_manifest, output };
+    let output = Some(lk::track_egress_request::Output::File(file));
+    Request::Track(lk::TrackEgressRequest { room_name, track_id, output, ..Default::default() })
+}

@@ -1,0 +1,68 @@
+//! Changes of a room's settings: by the token of its first participant, and by the server API.
+
+use crate::room::RoomState;
+use crate::settings::RoomSettings;
+use starling_protocol::livekit as lk;
+use starling_protocol::token::Claims;
+use std::time::{Duration, Instant};
+
+impl RoomState {
+    /// Applies the room settings of the first token. Later tokens change nothing.
+    pub(super) fn configure(&mut self, claims: &Claims, now: Instant) {
+        if self.room.is_configured {
+            return;
+        }
+        self.room.is_configured = true;
+        let rules = &self.config.room;
+        let settings =
+            RoomSettings::of_token(claims, &rules.presets).except_chosen(&self.room.settings, &rules.defaults);
+        let is_set = settings != RoomSettings::default();
+        let agents = self.apply_settings(settings);
+        self.dispatch_configured(agents, now);
+        if is_set {
+            self.restart_empty_timeout(self.calendar.at);
+        }
+    }
+
+    /// Changes the room's settings for the server API, where the request has any.
+    pub(super) fn create(&mut self, request: &lk::CreateRoomRequest, now: Instant) -> lk::Room {
+        let before = self.info();
+        let agents = self.apply_settings(RoomSettings::of_request(request));
+        self.report_start(now);
+        if !self.room.is_configured || !agents.is_empty() {
+            self.dispatch_configured(agents, now);
+        }
+        if request.empty_timeout > 0 {
+            self.restart_empty_timeout(now);
+        }
+        self.apply_meeting_effects(now);
+        if self.info() != before {
+            self.broadcast_room();
+        }
+        self.info()
+    }
+
+    /// Changes the room's metadata for the server API and informs all participants at once.
+    pub(super) fn update_room_metadata(&mut self, metadata: String) -> lk::Room {
+        self.room.settings.metadata = metadata;
+        self.metadata_changed = true;
+        self.broadcast_room();
+        self.info()
+    }
+
+    /// Replaces the settings for which there is a new value. Returns the agents to dispatch.
+    fn apply_settings(&mut self, mut settings: RoomSettings) -> Vec<lk::RoomAgentDispatch> {
+        let (agents, tags) = (std::mem::take(&mut settings.agents), std::mem::take(&mut settings.tags));
+        if let Some(delay) = &mut settings.media.playout_delay {
+            delay.max_ms = delay.max_ms.max(delay.min_ms);
+        }
+        self.metadata_changed |= !settings.metadata.is_empty();
+        self.room.settings = settings.or(self.room.settings.clone());
+        self.configure_entry(&tags);
+        agents
+    }
+
+    fn restart_empty_timeout(&mut self, since: Instant) {
+        self.closes_at = self.closes_at.map(|_| since + Duration::from_secs(self.room.settings.empty_timeout_s.into()));
+    }
+}

@@ -1,0 +1,334 @@
+//! Data messages between participants. The server sets the sender, the sender chooses the destinations. Participants
+//! that join or resume meanwhile receive every reliable message exactly once.
+
+use crate::continuity::document::{RELIABLE_CACHE_MESSAGES, ReliableMessage, ReliableMessageBody, record_nonce};
+use crate::continuity::wire::{CHANNELS, LateMessage};
+use crate::effect::RoomEffect;
+use crate::legacy;
+use crate::room::RoomState;
+use crate::state::member::Member;
+use bytes::Bytes;
+use prost::Message as _;
+use starling_actor_types::blob::Blob;
+use starling_actor_types::calendar::millis;
+use starling_media_types::codec::Channel;
+use starling_media_types::credit::Credit;
+use starling_media_types::id::PeerId;
+use starling_protocol::livekit as lk;
+use starling_protocol::livekit::data_packet::Value;
+use starling_protocol::livekit::data_stream::header::ContentHeader;
+use starling_protocol::livekit::participant_info::Kind;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+/// Age up to which reliable messages are replayed to participants that join (LiveKit's 2 s).
+pub(crate) const RELIABLE_REPLAY_AGE: Duration = Duration::from_secs(2);
+/// Destinations of one data message. A message with more is dropped.
+pub(crate) const DATA_DESTINATIONS_MAX: usize = 1_024;
+
+/// Destinations of a message; both lists empty = all participants.
+#[derive(Clone, Debug, Default)]
+struct Destinations {
+    identities: Vec<String>,
+    sids: Vec<String>,
+}
+
+/// Reason for dropping a data message; label of the metric.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DropReason {
+    Malformed,
+    NotAllowed,
+    Repeated,
+    NotForParticipants,
+    TooManyDestinations,
+}
+
+impl DropReason {
+    fn label(self) -> &'static str {
+        match self {
+            Self::Malformed => "malformed",
+            Self::NotAllowed => "not_allowed",
+            Self::Repeated => "repeated",
+            Self::NotForParticipants => "not_for_participants",
+            Self::TooManyDestinations => "too_many_destinations",
+        }
+    }
+
+    pub(crate) fn count(result: Result<(), Self>) {
+        if let Err(dropped) = result {
+            metrics::counter!("starling_actors_data_dropped_total", "reason" => dropped.label()).increment(1);
+        }
+    }
+}
+
+impl RoomState {
+    /// Handles a data message of a participant.
+    pub(crate) fn data_from(&mut self, sid: &str, channel: Channel, payload: &Bytes, now: Instant) {
+        DropReason::count(self.route(sid, channel, payload, now));
+        self.forward_reordered(sid, now);
+    }
+
+    /// Has the deliveries that a message has caused hold its credit, so that slow receivers slow its sender.
+    pub(crate) fn attach_credit(&mut self, credit: Option<Credit>) {
+        let Some(credit) = credit else { return };
+        for effect in &mut self.effects {
+            if let RoomEffect::SendData { payload, .. } = effect {
+                *payload = credit.attach(std::mem::take(payload));
+            }
+        }
+    }
+
+    fn route(&mut self, sid: &str, channel: Channel, payload: &Bytes, now: Instant) -> Result<(), DropReason> {
+        let member = self.members.get_mut(sid).ok_or(DropReason::NotAllowed)?;
+        if !member.permission.can_publish_data {
+            return Err(DropReason::NotAllowed);
+        }
+        if channel == Channel::DataTrack {
+            return self.forward_data_track(sid, payload);
+        }
+        let packet = lk::DataPacket::decode(payload.clone()).map_err(|_| DropReason::Malformed)?;
+        if channel != Channel::Reliable || packet.sequence == 0 {
+            return self.forward(sid, channel, packet, now);
+        }
+        match member.reorder_buffer.insert(member.reliable_sequence, packet, now) {
+            Some(packet) => self.forward(sid, channel, packet, now),
+            None => Ok(()),
+        }
+    }
+
+    /// Delivers a message in its turn to its destinations.
+    pub(crate) fn forward(
+        &mut self,
+        sid: &str,
+        channel: Channel,
+        mut packet: lk::DataPacket,
+        now: Instant,
+    ) -> Result<(), DropReason> {
+        let member = self.members.get_mut(sid).ok_or(DropReason::NotAllowed)?;
+        let is_agent = member.info.kind == Kind::Agent as i32;
+        let sequence = if channel == Channel::Reliable { packet.sequence } else { 0 };
+        if sequence > 0 {
+            if sequence <= member.reliable_sequence {
+                return Err(DropReason::Repeated);
+            }
+            member.reliable_sequence = sequence;
+        }
+        if self.answers_server(sid, &packet, now) {
+            self.log.sequence_used(sid, sequence, Blob::default());
+            return Ok(());
+        }
+        let member = self.members.get_mut(sid).ok_or(DropReason::NotAllowed)?;
+        let nonce = match &packet.value {
+            Some(Value::User(user)) => Blob::from(user.nonce.clone()),
+            _ => Blob::default(),
+        };
+        let is_new = refusal(&packet, is_agent).map_or_else(|| Ok(record_nonce(&mut member.nonces, &nonce)), Err);
+        // As in LiveKit, messages of a hidden participant do not reveal who it is.
+        let identity = if member.visible() { member.info.identity.as_str() } else { "" };
+        set_sender(&mut packet, sid, identity, is_agent);
+        legacy::complete_packet(&mut packet, channel);
+        if is_new.is_ok() && matches!(packet.value, Some(Value::Metrics(_))) {
+            self.log.sequence_used(sid, sequence, nonce);
+            self.forward_metrics(sid, channel, &packet);
+            return Ok(());
+        }
+        let destinations = is_new.and_then(|is_new| match is_new {
+            true => destinations(&packet),
+            false => Err(DropReason::Repeated),
+        });
+        match destinations {
+            Ok(destinations) => {
+                if channel == Channel::Reliable {
+                    self.observe_message(sid, &packet, now);
+                }
+                let payload = Bytes::from(packet.encode_to_vec());
+                let sender = (sid, sequence, nonce);
+                self.send_to(sender, channel, destinations, payload, now);
+                Ok(())
+            }
+            Err(dropped) => {
+                // A dropped message has used its sequence number all the same.
+                let nonce = if is_new == Ok(true) { nonce } else { Blob::default() };
+                self.log.sequence_used(sid, sequence, nonce);
+                Err(dropped)
+            }
+        }
+    }
+
+    /// Delivers metrics of a client to the participants that may receive them.
+    fn forward_metrics(&mut self, sid: &str, channel: Channel, packet: &lk::DataPacket) {
+        let (sender, payload) = (sid.to_owned(), Blob::from(packet.encode_to_vec()));
+        let message = ReliableMessage::from(ReliableMessageBody { sender, payload, ..ReliableMessageBody::default() });
+        self.deliver(&message, channel, |member| member.permission.can_subscribe_metrics);
+    }
+
+    /// Delivers a message of the server.
+    pub(crate) fn send_data(&mut self, packet: &lk::DataPacket, channel: Channel, now: Instant) {
+        self.send_data_once("", packet, channel, now);
+    }
+
+    /// Delivers the message of a call. If a host that was replaced meanwhile has applied the call too, the merge of its
+    /// document recognises the message by the call's id.
+    pub(crate) fn send_data_once(&mut self, call_id: &str, packet: &lk::DataPacket, channel: Channel, now: Instant) {
+        if let Ok(destinations) = destinations(packet) {
+            let sender = ("", 0, Blob::from(call_id.as_bytes().to_vec()));
+            self.send_to(sender, channel, destinations, Bytes::from(packet.encode_to_vec()), now);
+        }
+    }
+
+    fn send_to(
+        &mut self,
+        (sender, sequence, nonce): (&str, u32, Blob),
+        channel: Channel,
+        destinations: Destinations,
+        payload: Bytes,
+        now: Instant,
+    ) {
+        let Destinations { identities, sids } = destinations;
+        let at_ms = self.calendar.unix_ms(now);
+        let (sender, payload) = (sender.to_owned(), Blob::from(payload));
+        let message =
+            ReliableMessage::from(ReliableMessageBody { at_ms, sender, sequence, nonce, identities, sids, payload });
+        self.deliver(&message, channel, |_| true);
+        if channel == Channel::Reliable {
+            self.log.keep(message);
+        } else {
+            self.log.sequence_used(&message.sender, 0, message.nonce.clone());
+        }
+    }
+
+    /// Sends a message to its destinations, if their channel is open and `wants` selects them.
+    pub(crate) fn deliver(&mut self, message: &ReliableMessage, channel: Channel, wants: impl Fn(&Member) -> bool) {
+        let receivers: Vec<&Member> = if message.identities.is_empty() && message.sids.is_empty() {
+            self.members.participants().collect()
+        } else {
+            let named = message.identities.iter().filter_map(|identity| self.members.sid_of(identity));
+            let sids: BTreeSet<&String> = named.chain(&message.sids).collect();
+            sids.into_iter().filter_map(|sid| self.members.get(sid)).collect()
+        };
+        let receivers = receivers.into_iter().filter(|it| it.info.sid != message.sender && !it.waits && wants(it));
+        let peers: Vec<PeerId> = receivers.filter_map(|member| member.data_peer(channel)).collect();
+        if !peers.is_empty() {
+            self.effects.push_back(RoomEffect::SendData { peers, channel, payload: message.payload.bytes() });
+        }
+    }
+
+    /// Marks a participant's data channel as open. Reliable messages that it missed while it joined or resumed follow.
+    pub(crate) fn channel_opened(&mut self, sid: &str, channel: Channel, peer: PeerId, now: Instant) {
+        let Some(joined_ms) = self.members.get(sid).map(|member| member.info.joined_at_ms) else { return };
+        let Some(session) = self.members.session_mut(sid) else { return };
+        if session.channels.insert(channel, peer).is_some() || channel != Channel::Reliable {
+            return;
+        }
+        match session.receive_states.take() {
+            Some(states) => self.replay_since(sid, &states, now),
+            None => {
+                // A client that joins again may have received older messages in its previous session.
+
+                let young_ms = self.calendar.unix_ms(now).saturating_sub(millis(RELIABLE_REPLAY_AGE));
+                self.replay(sid, |message| message.at_ms >= young_ms.max(joined_ms));
+            }
+        }
+    }
+
+    /// Replays what a resuming client has not received, once its channel is open. Messages of the server have no
+    /// sequence number; they are repeated only if this node cannot have sent them to the client before.
+    pub(crate) fn replay_since(&mut self, sid: &str, states: &[lk::DataChannelReceiveState], now: Instant) {
+        let Some(joined_ms) = self.members.get(sid).map(|member| member.info.joined_at_ms) else { return };
+        let Some(session) = self.members.session_mut(sid) else { return };
+        if !session.channels.contains_key(&Channel::Reliable) {
+            session.receive_states = Some(states.iter().take(RELIABLE_CACHE_MESSAGES).cloned().collect());
+            return;
+        }
+        let away_ms = session.restored_at.take().map(|at| self.calendar.unix_ms(at));
+        // If the session was never restored, the client has lost only what was in flight. Messages from before a
+        // participant joined are never replayed to it.
+        let replay_ms = millis(RELIABLE_REPLAY_AGE);
+        let since_ms = away_ms.map_or(self.calendar.unix_ms(now), |_| joined_ms) - replay_ms;
+        let last: BTreeMap<&str, u32> =
+            states.iter().map(|state| (state.publisher_sid.as_str(), state.last_seq)).collect();
+        self.replay(sid, |message| match last.get(message.sender.as_str()) {
+            Some(last) if message.sequence > 0 => message.sequence > *last,
+            None if message.sequence > 0 => message.at_ms >= since_ms,
+            _ => away_ms.is_some_and(|away_ms| message.at_ms >= away_ms),
+        });
+    }
+
+    /// Sends a participant the recent reliable messages that were meant for it and that `wanted` selects.
+    pub(super) fn replay(&mut self, sid: &str, wanted: impl Fn(&ReliableMessage) -> bool) {
+        let channel = Channel::Reliable;
+        let Some(member) = self.members.get(sid).filter(|member| !member.waits) else { return };
+        let Some(peer) = member.data_peer(channel) else { return };
+        let is_meant = |message: &&ReliableMessage| message.sender != sid && message.is_for(sid, &member.info.identity);
+        for message in self.log.messages().iter().filter(is_meant).filter(|message| wanted(message)) {
+            self.effects.push_back(RoomEffect::SendData {
+                peers: vec![peer],
+                channel,
+                payload: message.payload.bytes(),
+            });
+        }
+    }
+
+    /// Handles data messages that reached the room's former host after its last version.
+    pub(crate) fn late_data(&mut self, messages: Vec<LateMessage>, now: Instant) {
+        for LateMessage { sid, channel, payload } in messages {
+            if let Some(channel) = CHANNELS.get(usize::from(channel)) {
+                self.data_from(&sid, *channel, &payload.bytes(), now);
+            }
+        }
+    }
+}
+
+/// Reason to drop a message because of its kind.
+fn refusal(packet: &lk::DataPacket, is_agent: bool) -> Option<DropReason> {
+    match &packet.value {
+        None => Some(DropReason::NotForParticipants),
+        Some(Value::Transcription(_)) if !is_agent => Some(DropReason::NotAllowed),
+        #[expect(deprecated, reason = "only the server reports speakers, by SpeakersChanged")]
+        Some(Value::Speaker(_)) => Some(DropReason::NotAllowed),
+        Some(_) => None,
+    }
+}
+
+/// Sets the true sender. An agent may name another participant in chat, text streams and transcriptions.
+fn set_sender(packet: &mut lk::DataPacket, sid: &str, identity: &str, is_agent: bool) {
+    let may_speak_for_others = is_agent
+        && matches!(
+            packet.value,
+            Some(
+                Value::ChatMessage(_)
+                    | Value::Transcription(_)
+                    | Value::StreamHeader(_)
+                    | Value::StreamChunk(_)
+                    | Value::StreamTrailer(_)
+            )
+        );
+    if !may_speak_for_others || packet.participant_identity.is_empty() {
+        packet.participant_identity = identity.into();
+    }
+    packet.participant_sid = sid.into();
+    let speaks_for_other = packet.participant_identity != identity;
+    match &mut packet.value {
+        // SDKs look the sender of a user packet up by this sid.
+        Some(Value::User(user)) => legacy::stamp(user, if identity.is_empty() { "" } else { sid }, identity),
+        Some(Value::ChatMessage(message)) => message.generated |= speaks_for_other,
+        Some(Value::StreamHeader(header)) => {
+            if let Some(ContentHeader::TextHeader(text)) = &mut header.content_header {
+                text.generated |= speaks_for_other;
+            }
+        }
+        _ => {}
+    }
+}
+
+fn destinations(packet: &lk::DataPacket) -> Result<Destinations, DropReason> {
+    let identities = packet.destination_identities.clone();
+    let sids = match &packet.value {
+        Some(Value::User(user)) => legacy::destination_sids(user).to_vec(),
+        _ => Vec::new(),
+    };
+    if identities.len() + sids.len() > DATA_DESTINATIONS_MAX {
+        return Err(DropReason::TooManyDestinations);
+    }
+    Ok(Destinations { identities, sids })
+}

@@ -1,0 +1,156 @@
+//! Participants who wait until a host admits them: connected, without permissions, and invisible to the others, whom they do not see.
+//! `starling_meeting` decides who waits.
+
+use crate::client::Join;
+use crate::endpoint::message::ToEndpoint;
+use crate::error::JoinError;
+use crate::permission;
+use crate::room::{RoomState, meeting};
+use crate::state::member::Member;
+use starling_meeting::{Caller, People};
+use starling_protocol::livekit as lk;
+use starling_protocol::token::Claims;
+use std::collections::{BTreeMap, HashMap};
+use std::time::Instant;
+
+/// Attribute of a participant who waits: `waiting`, or `locked` while hosts are not asked. Clients show it to their users. Also the
+/// tag by which a new room has a waiting room.
+pub(crate) const ENTRY_ATTRIBUTE: &str = "starling.entry";
+
+/// Whether the participant's refresh tokens keep the grants of its first one, because it has no permissions only for now.
+pub fn is_waiting(info: &lk::ParticipantInfo, permission: &lk::ParticipantPermission) -> bool {
+    info.attributes.contains_key(ENTRY_ATTRIBUTE) && *permission == waiting_permission()
+}
+
+fn waiting_permission() -> lk::ParticipantPermission {
+    lk::ParticipantPermission { hidden: true, ..Default::default() }
+}
+
+fn caller(claims: &Claims) -> Caller {
+    let (identity, name) = (claims.sub.clone(), claims.name.clone());
+    Caller { identity, name, is_host: claims.video.room_admin, may_write: false }
+}
+
+impl RoomState {
+    /// Sets the rule for participants who join, if a tag of the room's settings has one.
+    pub(crate) fn configure_entry(&mut self, tags: &HashMap<String, String>) {
+        let Some(mode) = tags.get(ENTRY_ATTRIBUTE) else { return };
+        self.meeting.set_people(self.people());
+        if !self.meeting.configure_entry(mode, self.calendar.unix_ms(self.calendar.at)) {
+            tracing::warn!(
+                mode,
+                "the tag starling.entry of the room is neither open, waiting nor locked, and has no effect"
+            );
+        }
+    }
+
+    /// Whether a participant who joins has to wait.
+    pub(crate) fn must_wait(&self, join: &Join) -> Result<bool, JoinError> {
+        let waits = !permission::is_dependent(&join.claims) && self.meeting.must_wait(&caller(&join.claims))?;
+        Ok(waits)
+    }
+
+    /// Permission of a participant who joins, and whether it waits. Its token's permission applies when it is admitted.
+    pub(crate) fn enter(&mut self, join: &Join, now: Instant) -> Result<(lk::ParticipantPermission, bool), JoinError> {
+        let waits = !permission::is_dependent(&join.claims)
+            && self.meeting.enter(&caller(&join.claims), self.calendar.unix_ms(now))?;
+        let permission = if waits { waiting_permission() } else { permission::from_grants(&join.claims.video) };
+        Ok((permission, waits))
+    }
+
+    /// Sets the attribute of a participant who waits, and removes it from the others.
+    pub(crate) fn mark_waiting(&self, info: &mut lk::ParticipantInfo, waits: bool) {
+        info.attributes.remove(ENTRY_ATTRIBUTE);
+        if waits {
+            info.attributes.insert(ENTRY_ATTRIBUTE.into(), self.meeting.entry_mode().name().into());
+        }
+    }
+
+    /// Grants the host's rights to a co-host who joins with its first token again.
+    pub(crate) fn restore_role(&self, claims: &mut Claims) {
+        claims.video.room_admin |= self.meeting.is_cohost(&claims.sub);
+    }
+
+    /// The participants as the meeting needs them.
+    pub(crate) fn people(&self) -> People {
+        let entered = self.members.participants().filter(|member| member.takes_place());
+        let present: BTreeMap<String, Caller> =
+            entered.map(|member| (member.info.identity.clone(), meeting::caller(member))).collect();
+        let max = self.room.settings.max_participants as usize;
+        let free_places = (max > 0).then(|| (max.saturating_sub(present.len()), max));
+        People { present, free_places }
+    }
+
+    /// Gives a participant who waits the permissions of its token.
+    pub(crate) fn admit(&mut self, identity: &str, now: Instant) {
+        let Some(member) = self.members.by_identity(identity) else { return };
+        let permission = permission::from_grants(&member.claims().video);
+        self.grant(identity, permission, now);
+    }
+
+    /// Ends the wait of a participant before its permission changes. Returns `false` if it did not wait.
+    pub(crate) fn end_waiting(&mut self, sid: &str, now: Instant) -> bool {
+        let Some(member) = self.members.get_mut(sid).filter(|member| member.waits) else { return false };
+        member.waits = false;
+        let identity = member.info.identity.clone();
+        if self.meeting.is_waiting(&identity) {
+            self.meeting.admit_by_api(&identity, self.calendar.unix_ms(now));
+            self.apply_meeting_effects(now);
+        }
+        // The client has received nothing about the others yet.
+        self.send_resume_updates(sid, &self.roster_updates());
+        // Clients publish when the attribute is gone, and need the new permission then: both are in the next update.
+        if let Some(member) = self.members.get_mut(sid) {
+            member.info.attributes.remove(ENTRY_ATTRIBUTE);
+        }
+        true
+    }
+
+    /// Starts what the room does for each participant that enters.
+    pub(crate) fn entered(&mut self, sid: &str, now: Instant) {
+        self.start_configured_recording(now);
+        self.create_jobs(Some(sid), now);
+    }
+
+    /// Shows those who wait whether hosts are asked.
+    pub(crate) fn announce_entry_mode(&mut self, now: Instant) {
+        for sid in self.members.select(|member| member.waits) {
+            let mode = self.meeting.entry_mode().name().to_owned();
+            if let Some(member) = self.members.get_mut(&sid) {
+                member.info.attributes.insert(ENTRY_ATTRIBUTE.into(), mode);
+            }
+            self.announce(&sid, false, now);
+        }
+    }
+
+    /// Gives a participant the host's grants of another one.
+    pub(crate) fn make_host(&mut self, identity: &str, by: &str) {
+        let grants = |member: &Member| member.claims().video.room_record;
+        let may_record = self.members.by_identity(by).is_some_and(grants);
+        let Some(sid) = self.members.sid_of(identity).cloned() else { return };
+        if let Some(session) = self.members.session_mut(&sid) {
+            session.record.claims.video.room_admin = true;
+        }
+        self.to(&sid, ToEndpoint::HostGranted { may_record });
+    }
+
+    /// Makes participants and records agree after the records of another host were added.
+    pub(crate) fn settle_entries(&mut self, now: Instant) {
+        for sid in self.members.sids() {
+            let Some(member) = self.members.get(&sid) else { continue };
+            let identity = member.info.identity.clone();
+            let has_attribute = member.info.attributes.contains_key(ENTRY_ATTRIBUTE);
+            match (self.meeting.is_waiting(&identity), member.waits || has_attribute) {
+                (false, true) => {
+                    if let Some(member) = self.members.get_mut(&sid) {
+                        member.waits = true;
+                    }
+                    self.admit(&identity, now);
+                }
+                (true, false) => self.meeting.admit_by_api(&identity, self.calendar.unix_ms(now)),
+                _ => {}
+            }
+        }
+        self.apply_meeting_effects(now);
+    }
+}

@@ -1,0 +1,113 @@
+//! The shell of the meeting page's features: passes requests, messages and timeouts to [`starling_meeting::Meeting`], and its effects to the
+//! participants.
+
+use crate::effect::RoomEffect;
+use crate::room::RoomState;
+use crate::state::member::Member;
+use starling_media_types::codec::Channel;
+use starling_meeting::{Caller, Meeting, MeetingEffect, Reply, TOPIC};
+use starling_protocol::livekit as lk;
+use starling_protocol::livekit::DisconnectReason;
+use starling_protocol::livekit::data_packet::Value;
+use starling_protocol::livekit::leave_request::Action;
+use std::time::{Duration, Instant};
+
+impl RoomState {
+    /// Performs a request of a meeting page. `None` if its sender is not in the room.
+    pub(crate) fn meeting_request(&mut self, from: &Caller, path: &str, body: &[u8], now: Instant) -> Option<Reply> {
+        let member = self.members.by_identity(&from.identity);
+        // People in breakout rooms, and applications with a host's token, are not in this room.
+        let absent = || self.meeting.away(&from.identity).or_else(|| from.is_host.then(|| from.clone()));
+        let mut caller = member.map(caller).or_else(absent)?;
+        caller.is_host |= from.is_host;
+        if Meeting::needs_people(path) {
+            self.meeting.set_people(self.people());
+        }
+        let reply = self.meeting.handle_request(&caller, path, body, self.calendar.unix_ms(now));
+        self.apply_meeting_effects(now);
+        Some(reply)
+    }
+
+    /// Shows the meeting a reliable message that other participants receive.
+    pub(crate) fn observe_message(&mut self, sid: &str, packet: &lk::DataPacket, now: Instant) {
+        let Some(member) = self.members.get(sid) else { return };
+        self.meeting.observe(&caller(member), packet, self.calendar.unix_ms(now));
+        self.apply_meeting_effects(now);
+    }
+
+    /// Shows the meeting a message of the server API.
+    pub(crate) fn observe_server_message(&mut self, packet: &lk::DataPacket, channel: Channel, now: Instant) {
+        if channel == Channel::Reliable {
+            self.meeting.observe(&Caller::default(), packet, self.calendar.unix_ms(now));
+            self.apply_meeting_effects(now);
+        }
+    }
+
+    /// Shows the meeting the recent messages that the previous host received: some may be the first part of a longer one.
+    pub(crate) fn repeat_recent_messages(&mut self) {
+        for message in self.log.messages() {
+            let Some(member) = self.members.get(&message.sender) else { continue };
+            if let Ok(packet) = message.payload.read() {
+                self.meeting.observe_again(&caller(member), &packet);
+            }
+        }
+    }
+
+    /// Time of the meeting's next deadline.
+    pub(crate) fn next_meeting_deadline(&self) -> Option<Instant> {
+        let wait_ms = self.meeting.poll_timeout()?.saturating_sub(self.calendar.unix_ms(self.calendar.at));
+        Some(self.calendar.at + Duration::from_millis(u64::try_from(wait_ms).unwrap_or_default()))
+    }
+
+    /// Performs what is due in the meeting.
+    pub(crate) fn update_meeting(&mut self, now: Instant) {
+        if self.next_meeting_deadline().is_some_and(|at| at <= now) {
+            self.meeting.handle_timeout(self.calendar.unix_ms(now));
+            self.apply_meeting_effects(now);
+        }
+    }
+
+    pub(crate) fn apply_meeting_effects(&mut self, now: Instant) {
+        while let Some(effect) = self.meeting.poll_effect() {
+            match effect {
+                MeetingEffect::Send { to, payload } => self.send_event(to, payload, now),
+                MeetingEffect::SendToHosts { payload } => {
+                    let hosts: Vec<String> = self.members.hosts().map(|host| host.info.identity.clone()).collect();
+                    // Without destinations, the message would be for everybody.
+                    if !hosts.is_empty() {
+                        self.send_event(hosts, payload, now);
+                    }
+                }
+                MeetingEffect::Admit { identity } => self.admit(&identity, now),
+                MeetingEffect::Remove { identity } => {
+                    if let Some(sid) = self.members.sid_of(&identity).cloned() {
+                        self.disconnect(&sid, DisconnectReason::ParticipantRemoved, Action::Disconnect, now);
+                    }
+                }
+                MeetingEffect::MakeHost { identity, by } => {
+                    self.make_host(&identity, &by);
+                    self.apply_microphone_rules(now);
+                }
+                MeetingEffect::MicrophoneRulesChanged => self.apply_microphone_rules(now),
+                MeetingEffect::Breakout(effect) => self.effects.push_back(RoomEffect::Breakout(effect)),
+                MeetingEffect::EntryModeChanged => self.announce_entry_mode(now),
+            }
+        }
+    }
+
+    fn send_event(&mut self, to: Vec<String>, payload: Vec<u8>, now: Instant) {
+        let user = lk::UserPacket { payload, topic: Some(TOPIC.into()), ..Default::default() };
+        let packet =
+            lk::DataPacket { destination_identities: to, value: Some(Value::User(user)), ..Default::default() };
+        self.send_data(&packet, Channel::Reliable, now);
+    }
+}
+
+pub(crate) fn caller(member: &Member) -> Caller {
+    Caller {
+        identity: member.info.identity.clone(),
+        name: member.info.name.clone(),
+        is_host: member.claims().video.room_admin,
+        may_write: member.permission.can_publish_data,
+    }
+}

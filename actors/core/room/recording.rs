@@ -1,0 +1,236 @@
+//! Recordings of the room. Their requests are part of the room document, so that they continue on the next host.
+
+use crate::effect::RoomEffect;
+use crate::endpoint::{Endpoint, Recorder};
+use crate::legacy;
+use crate::recording::plan::Plan;
+use crate::recording::{RecordingControl, Roster, RosterParticipant, encrypted_tracks_error, file_name};
+use crate::room::RoomState;
+use crate::state::member::Member;
+use crate::track::TrackFacts;
+use starling_protocol::livekit as lk;
+use starling_protocol::livekit::EgressStatus;
+use starling_protocol::livekit::egress_info::Request;
+use std::sync::Arc;
+use std::time::Instant;
+
+/// Recordings of one room at a time. Further requests are refused.
+const RECORDINGS_MAX: usize = 64;
+/// Sid of the member that the recorders share.
+const RECORDERS: &str = "recorders";
+
+impl RoomState {
+    /// Starts a recording for the server API. If everything that it would record is encrypted, it does not start, and the returned status
+    /// is `EGRESS_FAILED` with the reason. Returns `None` if the room has too many.
+    pub(crate) fn request_recording(&mut self, info: lk::EgressInfo, now: Instant) -> Option<lk::EgressInfo> {
+        let Some(error) = self.encryption_error(info.request.as_ref()) else { return self.start_recording(info, now) };
+        Some(lk::EgressInfo { status: EgressStatus::EgressFailed as i32, error, ..info })
+    }
+
+    /// The reason why nothing could be recorded now; `None` if the request includes a track that is not encrypted, or no track yet.
+    fn encryption_error(&self, request: Option<&Request>) -> Option<String> {
+        let selection = Plan::of_request(request).ok()?.selection;
+        let roster = self.roster();
+        let included: Vec<&TrackFacts> = roster
+            .iter()
+            .flat_map(|participant| participant.tracks.iter().map(move |track| (participant, track)))
+            .filter(|(participant, track)| selection.includes_track(participant, track))
+            .map(|(_, track)| track)
+            .collect();
+        let is_nothing_left = !included.is_empty() && included.iter().all(|track| track.is_encrypted());
+        is_nothing_left.then(|| encrypted_tracks_error(included.iter().map(|track| track.info.sid.as_str())))
+    }
+
+    /// Starts a recording. Returns `None` if the room has too many.
+    pub(crate) fn start_recording(&mut self, info: lk::EgressInfo, now: Instant) -> Option<lk::EgressInfo> {
+        if self.closed || self.room.recordings.len() >= RECORDINGS_MAX {
+            return None;
+        }
+        let source_type = match &info.request {
+            Some(Request::RoomComposite(request)) if !request.audio_only || !request.layout.is_empty() => {
+                lk::EgressSourceType::Web
+            }
+            _ => lk::EgressSourceType::Sdk,
+        };
+        let now_ns = self.unix_ns(now);
+        let mut info = lk::EgressInfo {
+            egress_id: self.ids.sid("EG_"),
+            source_type: source_type as i32,
+            room_id: self.room.sid.clone(),
+            room_name: self.room.name.clone(),
+            started_at: now_ns,
+            updated_at: now_ns,
+            ..info
+        };
+        info.file_results =
+            vec![lk::FileInfo { filename: file_name::planned(&info, &self.roster()), ..Default::default() }];
+        self.room.recordings.insert(info.egress_id.clone(), info.clone());
+        self.effects.push_back(RoomEffect::Record { info: Box::new(info.clone()), is_paused: false });
+        self.admit_recorders();
+        Some(info)
+    }
+
+    /// Starts the room recording that the creating token configures, with the first participant.
+    pub(crate) fn start_configured_recording(&mut self, now: Instant) {
+        let Some(request) = self.room.settings.egress.room.clone() else { return };
+        self.room.settings.egress.room = None;
+        let request = lk::RoomCompositeEgressRequest { room_name: self.room.name.clone(), ..request };
+        self.start_auto_recording(Request::RoomComposite(request), now);
+    }
+
+    /// Starts an automatic recording. Failures are logged, because there is no caller to report them to.
+    pub(crate) fn start_auto_recording(&mut self, request: Request, now: Instant) {
+        let room = self.room.name.clone();
+        let request = Some(request);
+        let plan = Plan::of_request(request.as_ref());
+        if let Some(error) = plan.as_ref().ok().and_then(|plan| plan.refused.as_ref()) {
+            tracing::warn!(room, %error, "automatic recording ignores an option");
+        }
+        match plan {
+            Ok(_) if self.start_recording(lk::EgressInfo { request, ..Default::default() }, now).is_some() => {}
+            Ok(_) => {
+                tracing::warn!(
+                    room,
+                    limit = RECORDINGS_MAX,
+                    "automatic recording not started: the room has too many recordings"
+                )
+            }
+            Err(error) => tracing::warn!(room, %error, "automatic recording not started"),
+        }
+    }
+
+    /// Controls a recording. Returns whether it exists.
+    pub(crate) fn order_recording(&mut self, id: &str, order: RecordingControl, now: Instant) -> bool {
+        match order {
+            RecordingControl::Stop => self.stop_recording(id, now),
+            RecordingControl::Pause => self.pause_recording(id, true, now),
+            RecordingControl::Resume => self.pause_recording(id, false, now),
+            RecordingControl::UpdateLayout { .. } => {
+                let is_there = self.room.recordings.contains_key(id);
+                if is_there {
+                    // The egress actor reports the new layout.
+                    self.effects.push_back(RoomEffect::OrderRecording { id: id.into(), order });
+                }
+                is_there
+            }
+        }
+    }
+
+    /// Stops a recording. Returns whether it existed.
+    pub(crate) fn stop_recording(&mut self, id: &str, now: Instant) -> bool {
+        if self.room.recordings.remove(id).is_none() {
+            return false;
+        }
+        self.room.paused.remove(id);
+        self.effects.push_back(RoomEffect::OrderRecording { id: id.into(), order: RecordingControl::Stop });
+        self.recordings_changed(now);
+        true
+    }
+
+    /// Pauses or continues a recording. Returns whether it exists.
+    pub(crate) fn pause_recording(&mut self, id: &str, is_paused: bool, now: Instant) -> bool {
+        if !self.room.recordings.contains_key(id) {
+            return false;
+        }
+        let is_news = if is_paused { self.room.paused.insert(id.into()) } else { self.room.paused.remove(id) };
+        if is_news {
+            // The next recorder starts without speaker state.
+            if let Some(recorder) = self.recorder() {
+                recorder.speakers.clear();
+            }
+            let order = if is_paused { RecordingControl::Pause } else { RecordingControl::Resume };
+            self.effects.push_back(RoomEffect::OrderRecording { id: id.into(), order });
+            self.recordings_changed(now);
+        }
+        true
+    }
+
+    /// Handles the new status of a recording.
+    pub(crate) fn recording_updated(&mut self, info: lk::EgressInfo, now: Instant) {
+        let is_over = info.status() >= EgressStatus::EgressEnding;
+        match self.room.recordings.get_mut(&info.egress_id) {
+            Some(_) if is_over => {
+                self.room.recordings.remove(&info.egress_id);
+                self.room.paused.remove(&info.egress_id);
+            }
+            Some(known) => *known = info,
+            None => return,
+        }
+        self.admit_recorders();
+        self.recordings_changed(now);
+    }
+
+    fn recordings_changed(&mut self, now: Instant) {
+        if self.room.recordings.is_empty() && self.members.remove(RECORDERS).is_some() {
+            self.remove_quality_requests(RECORDERS, now);
+        }
+        self.count_participants(now);
+    }
+
+    /// Continues the recordings of a restored room.
+    pub(super) fn continue_recordings(&mut self) {
+        for (id, info) in &self.room.recordings {
+            let is_paused = self.room.paused.contains(id);
+            self.effects.push_back(RoomEffect::Record { info: Box::new(info.clone()), is_paused });
+        }
+        self.admit_recorders();
+    }
+
+    /// Makes the recorders a hidden member that subscribes to every track. A recorder that has just started needs the roster.
+    fn admit_recorders(&mut self) {
+        if !self.room.recordings.is_empty() && !self.members.contains(RECORDERS) {
+            let mut permission = lk::ParticipantPermission { can_subscribe: true, hidden: true, ..Default::default() };
+            legacy::set_roles(&mut permission, true, false);
+            let info =
+                lk::ParticipantInfo { sid: RECORDERS.into(), permission: Some(permission), ..Default::default() };
+            let mut member = Member::new(info, Endpoint::Recorder(Recorder::default()));
+            member.dependent = true;
+            self.members.insert(member);
+            self.reconcile_subscriber(RECORDERS);
+        }
+        if let Some(recorder) = self.recorder() {
+            recorder.needs_roster = true;
+        }
+    }
+
+    fn recorder(&mut self) -> Option<&mut Recorder> {
+        let Endpoint::Recorder(recorder) = &mut self.members.get_mut(RECORDERS)?.endpoint else { return None };
+        Some(recorder)
+    }
+
+    /// Whether a recording is active and not paused.
+    pub(crate) fn is_recorded(&self) -> bool {
+        let is_at_work = |(id, info): (&String, &lk::EgressInfo)| {
+            info.status() == EgressStatus::EgressActive && !self.room.paused.contains(id)
+        };
+        self.room.recordings.iter().any(is_at_work)
+    }
+
+    /// Sends the recorders the roster and the speakers, loudest first, if they have changed.
+    pub(super) fn update_recorders(&mut self) {
+        let Some(levels) = self.members.get(RECORDERS).map(|member| &member.sent.speakers) else { return };
+        let mut speakers: Vec<String> = levels.keys().cloned().collect();
+        speakers.sort_by(|one, other| levels[other].total_cmp(&levels[one]));
+        let Some(recorder) = self.recorder() else { return };
+        let (needs_roster, is_news) = (std::mem::take(&mut recorder.needs_roster), recorder.speakers != speakers);
+        recorder.speakers.clone_from(&speakers);
+        if needs_roster && !self.closed {
+            self.effects.push_back(RoomEffect::Roster(Arc::new(Roster { participants: self.roster() })));
+        }
+        self.effects.extend(is_news.then(|| RoomEffect::Speaking(Arc::new(speakers))));
+    }
+
+    /// The visible participants in the order in which they joined.
+    fn roster(&self) -> Vec<RosterParticipant> {
+        let mut visible: Vec<_> = self.members.participants().filter(|member| member.visible()).collect();
+        visible.sort_by_key(|member| member.info.joined_at_ms);
+        let describe = |member: &Member| RosterParticipant {
+            sid: member.info.sid.clone(),
+            identity: member.info.identity.clone(),
+            name: member.info.name.clone(),
+            is_agent: member.info.kind == lk::participant_info::Kind::Agent as i32,
+            tracks: member.tracks().values().map(|track| track.facts.clone()).collect(),
+        };
+        visible.into_iter().map(describe).collect()
+    }
+}

@@ -1,0 +1,34 @@
+//! Restores the order of one sender's reliable messages. Its association keeps them in order except during a migration:
+//! then some arrive directly and some through the former host, which takes longer. Receivers drop messages that arrive
+//! after a later one.
+
+use crate::room::RoomState;
+use crate::room::data::DropReason;
+use crate::state::member::Member;
+use starling_media_types::codec::Channel;
+use std::time::Instant;
+
+impl RoomState {
+    /// Forwards messages whose predecessor has arrived or is no longer waited for.
+    pub(crate) fn forward_reordered(&mut self, sid: &str, now: Instant) {
+        let next = |member: &mut Member| member.reorder_buffer.pop(member.reliable_sequence, now);
+        while let Some(packet) = self.members.get_mut(sid).and_then(next) {
+            DropReason::count(self.forward(sid, Channel::Reliable, packet, now));
+        }
+    }
+
+    /// Forwards all waiting messages of a participant.
+    pub(crate) fn flush_reorder_buffer(&mut self, sid: &str, now: Instant) {
+        if self.members.get(sid).is_some_and(|member| member.reorder_buffer.deadline.is_some())
+            && let Some(member) = self.members.get_mut(sid)
+        {
+            member.reorder_buffer.deadline = Some(now);
+            self.forward_reordered(sid, now);
+        }
+    }
+
+    /// Forwards the waiting messages of all participants.
+    pub(crate) fn flush_reorder_buffers(&mut self, now: Instant) {
+        self.members.sids().iter().for_each(|sid| self.flush_reorder_buffer(sid, now));
+    }
+}

@@ -1,0 +1,146 @@
+//! Rooms and sessions that continue at this host: from a document, with their connections, or from a client's `SyncState`. Ids stay
+//! the same, and participants are disconnected until their clients resume or their connections are imported.
+
+use crate::continuity::document::{Document, SessionRecord};
+use crate::continuity::wire::CHANNELS;
+use crate::endpoint::message::SessionOrigin;
+use crate::input::ImportedSession;
+use crate::room::RoomState;
+use crate::state::member::{Member, RoomTrack};
+use crate::state::message_log::MessageLog;
+use crate::state::room_data::RoomData;
+use crate::track::TrackFacts;
+use starling_actor_types::calendar::millis;
+use starling_media_types::id::TrackKey;
+use starling_meeting::Meeting;
+use starling_protocol::livekit as lk;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+/// Increase of participants' versions in a restored room. It exceeds the number of changes that can be lost with the
+/// former host; clients ignore updates with a lower version.
+pub(super) const RESTORED_VERSION_STEP: u32 = 1_000;
+
+/// Reliable messages up to this age are sent again after an import, because some may have been in flight. Clients drop
+/// duplicates by their sequence numbers.
+const IN_FLIGHT_REPLAY_AGE: Duration = Duration::from_secs(1);
+
+impl RoomState {
+    /// Turns a new room into the one that another node hosted. All participants are disconnected.
+    #[must_use]
+    pub fn restore(mut self, document: Document) -> Self {
+        let (now, now_ms) = (self.calendar.at, self.calendar.unix_ms);
+        let Document { room, sessions, reliable_messages, attendances, meeting, calls, version: _ } = document;
+        self.log = MessageLog::restore(reliable_messages, calls.restored(room.logs_calls, now_ms), now_ms);
+        if let Some(room) = RoomData::restore(&self.room.name, room, now) {
+            *self.room = room;
+        }
+        self.attendances.merge(attendances);
+        self.meeting = Meeting::restore(meeting);
+        self.restore_server_calls(now);
+        self.resend_webhooks();
+        let restored = self.restore_sessions(sessions, now);
+        self.continue_recordings();
+        self.continue_jobs(now);
+        self.repeat_recent_messages();
+        restored.iter().for_each(|sid| self.reconcile_subscriber(sid));
+        let settings = &self.room.settings;
+        let wait_s = if self.room.is_configured { settings.departure_timeout_s } else { settings.empty_timeout_s };
+        self.closes_at = self.is_deserted().then(|| now + Duration::from_secs(wait_s.into()));
+        restored.iter().for_each(|sid| self.update_forwards(sid));
+        self.check();
+        self
+    }
+
+    /// Adds the sessions of a document as disconnected, and returns their sids. Those whose identity or sid exists are left out.
+    pub(super) fn restore_sessions(&mut self, sessions: BTreeMap<String, SessionRecord>, now: Instant) -> Vec<String> {
+        let mut restored = Vec::new();
+        for (sid, record) in sessions {
+            if self.restore_session(&sid, record, &BTreeMap::new(), now) {
+                self.start_session(&sid, SessionOrigin::Restored);
+                restored.push(sid);
+            } else {
+                metrics::counter!("starling_rooms_sessions_not_restored_total").increment(1);
+            }
+        }
+        self.count_participants(now);
+        restored
+    }
+
+    /// Adds the member of a record. Its tracks get the given `keys`, or new ones. Returns `false` if the record is unusable.
+    pub(super) fn restore_session(
+        &mut self,
+        sid: &str,
+        record: SessionRecord,
+        keys: &BTreeMap<String, TrackKey>,
+        now: Instant,
+    ) -> bool {
+        let tracks = record.own.tracks.iter().filter(|track| track.is_announced).filter_map(|track| {
+            let info = track.info.read::<lk::TrackInfo>().ok().filter(|info| !info.sid.is_empty())?;
+            let key = keys.get(&info.sid).copied().unwrap_or_else(|| self.numbers.track());
+            Some(TrackFacts { key, kind: track.kind, publisher_sid: sid.into(), info, codecs: track.codecs.clone() })
+        });
+        let tracks = tracks.collect();
+        let Some(mut member) = Member::restore(record, now) else { return false };
+        let identity = &member.info.identity;
+        if self.members.contains(sid)
+            || self.members.has_identity(identity)
+            || member.info.sid != sid
+            || identity.is_empty()
+        {
+            return false;
+        }
+        member.waits = self.meeting.is_waiting(identity);
+        member.info.version = member.info.version.saturating_add(RESTORED_VERSION_STEP);
+        self.members.insert(member);
+        self.adopt_tracks(sid, tracks, now);
+        self.members.get_mut(sid).map(Member::list_tracks).is_some()
+    }
+
+    /// Adds tracks that were published at another host, except those whose sid is taken. Returns the sids of the added ones.
+    fn adopt_tracks(&mut self, sid: &str, mut tracks: Vec<TrackFacts>, now: Instant) -> Vec<String> {
+        tracks.retain(|facts| self.members.publisher_of(&facts.info.sid).is_none());
+        let track_sids = tracks.iter().map(|facts| facts.info.sid.clone()).collect();
+        for facts in tracks {
+            self.members.insert_track(sid, RoomTrack::new(facts, true, self.config.dynacast_pause_delay, now));
+        }
+        track_sids
+    }
+
+    /// Creates the subscriptions from and to a restored member.
+    pub(super) fn subscribe_restored(&mut self, sid: &str) {
+        self.reconcile_subscriber(sid);
+        self.reconcile_publisher(sid);
+    }
+
+    /// Adds the tracks of a rebuilt session and announces all of them in one update.
+    pub(super) fn publish_rebuilt(&mut self, sid: &str, tracks: Vec<TrackFacts>, now: Instant) {
+        let adopted = self.adopt_tracks(sid, tracks, now);
+        let Some(member) = self.members.get_mut(sid) else { return };
+        if std::mem::take(&mut member.concealed) || !adopted.is_empty() {
+            self.announce(sid, false, now);
+            self.count_participants(now);
+            adopted.iter().for_each(|track_sid| self.reconcile_track(sid, track_sid));
+        }
+    }
+
+    /// Continues sessions whose connections have arrived, and delivers the messages that were in flight.
+    pub(crate) fn sessions_imported(&mut self, imported: Vec<ImportedSession>, now: Instant) {
+        let since_ms = self.calendar.unix_ms(now).saturating_sub(millis(IN_FLIGHT_REPLAY_AGE));
+        let roster = self.roster_updates();
+        for ImportedSession { sid, data_peer, open_channels, is_rescued } in imported {
+            let Some(session) = self.members.session_mut(&sid) else { continue };
+            (session.awaits_resume, session.is_websocket_closed) = (false, false);
+            let channels = open_channels.into_iter().filter_map(|number| CHANNELS.get(usize::from(number)));
+            session.channels = channels.map(|channel| (*channel, data_peer)).collect();
+            // Messages of the server have no sequence number. The client lacks those that were sent here before its import.
+            let restored_ms = session.restored_at.take().map_or(i64::MAX, |at| self.calendar.unix_ms(at));
+            self.schedule_speaker_resync(&sid, now);
+            if is_rescued {
+                // The lost host may have sent updates that the client never received.
+                self.send_resume_updates(&sid, &roster);
+            }
+            self.replay(&sid, |message| message.at_ms >= if message.sequence > 0 { since_ms } else { restored_ms });
+        }
+    }
+}

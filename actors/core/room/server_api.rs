@@ -1,0 +1,210 @@
+//! Calls of the server API: performs each once, and logs the changes with their answers.
+
+use crate::calls::call_log::LoggedCall;
+use crate::calls::wire::{Attempt, CallRefusal, HostReply, RoomAnswer, RoomCall};
+use crate::continuity::wire::CHANNELS;
+use crate::endpoint::message::ToEndpoint;
+use crate::permission;
+use crate::room::RoomState;
+use crate::state::member::Member;
+use prost::Message;
+use starling_actor_types::blob::Blob;
+use starling_actor_types::encoding::{decode, encode};
+use starling_protocol::livekit as lk;
+use starling_protocol::livekit::DisconnectReason;
+use starling_protocol::livekit::leave_request::Action;
+use starling_protocol::token::Claims;
+use std::time::Instant;
+
+/// Result of a call in the room.
+#[derive(Debug, PartialEq)]
+pub(crate) enum CallProgress {
+    /// The reply, which depends on no change.
+    Read(HostReply),
+    /// The answer, which waits until the standby has the room's changes.
+    Changed(RoomAnswer),
+    /// The change is complete once this participant's actor has handled the room's messages. [`RoomState::log_call`] follows.
+    AwaitsParticipant { sid: String, answer: RoomAnswer },
+    /// A client answers; see [`RoomState::take_finished_rpcs`].
+    AwaitsClient,
+}
+
+impl RoomState {
+    /// Performs a call, unless an earlier attempt has.
+    pub(crate) fn handle_call(&mut self, attempt: &Attempt, call: RoomCall, now: Instant) -> CallProgress {
+        if call.only_reads() {
+            return CallProgress::Read(HostReply::Answered(self.read(&call).unwrap_or_else(RoomAnswer::Refused)));
+        }
+        if let Some(progress) = self.recognize(attempt, &call, now) {
+            return progress;
+        }
+        let awaited = match &call {
+            RoomCall::MuteTrack(lk::MuteRoomTrackRequest { identity, .. })
+            | RoomCall::UpdateParticipant(lk::UpdateParticipantRequest { identity, .. }) => {
+                self.members.sid_of(identity).cloned()
+            }
+            _ => None,
+        };
+        let is_rpc = matches!(call, RoomCall::PerformRpc { .. });
+        let answer = self.change(&attempt.id, call, now).unwrap_or_else(RoomAnswer::Refused);
+        if is_rpc && answer.is_done() {
+            return CallProgress::AwaitsClient;
+        }
+        // Many requests of meeting pages only read, and their replies can be large.
+
+        if !answer.is_done() || (matches!(answer, RoomAnswer::Meeting(_)) && !self.has_changes()) {
+            return CallProgress::Read(HostReply::Answered(answer));
+        }
+        if let Some(sid) = awaited {
+            return CallProgress::AwaitsParticipant { sid, answer };
+        }
+        self.log_call(attempt.id.clone(), &answer, now);
+        CallProgress::Changed(answer)
+    }
+
+    /// The result of a call that must not be performed again.
+    fn recognize(&self, attempt: &Attempt, call: &RoomCall, now: Instant) -> Option<CallProgress> {
+        if self.awaits_client(&attempt.id) {
+            return Some(CallProgress::AwaitsClient);
+        }
+        let forgotten = CallProgress::Read(HostReply::Forgotten);
+        if let Some(logged) = self.log.calls().find(&attempt.id) {
+            return Some(decode(&logged.answer.bytes()).map_or(forgotten, CallProgress::Changed));
+        }
+        let first_ms = self.calendar.unix_ms(now) - i64::from(attempt.repeats_after_ms?);
+        // A younger room may be the successor of one that applied the call.
+        let is_new = self.log.calls().reaches_back_to(first_ms) && self.room.creation_time_ms <= first_ms;
+        (!is_new && !call.is_idempotent()).then_some(forgotten)
+    }
+
+    /// Whether an attempt of the call with this id has changed the room.
+    pub(crate) fn has_logged(&self, id: &str) -> bool {
+        self.log.calls().find(id).is_some()
+    }
+
+    /// Logs a change with its answer.
+    pub(crate) fn log_call(&mut self, id: String, answer: &RoomAnswer, now: Instant) {
+        // An answer that cannot be encoded cannot be sent to another node either.
+        let answer = encode(answer).map(Blob::from).unwrap_or_default();
+        self.log.log_call(LoggedCall { id, at_ms: self.calendar.unix_ms(now), answer, awaits: None });
+    }
+
+    fn read(&self, call: &RoomCall) -> Result<RoomAnswer, CallRefusal> {
+        Ok(match call {
+            RoomCall::Room => RoomAnswer::of(&self.info()),
+            RoomCall::Participants => {
+                let participants = self.members.participants().map(|member| member.info.clone()).collect();
+                RoomAnswer::of(&lk::ListParticipantsResponse { participants })
+            }
+            RoomCall::Participant { identity } => RoomAnswer::of(&self.participant(identity)?.info),
+            RoomCall::Dispatches { id } => {
+                RoomAnswer::of(&lk::ListAgentDispatchResponse { agent_dispatches: self.dispatches(id) })
+            }
+            RoomCall::MayWrite { identity } => {
+                RoomAnswer::done(self.participant(identity)?.permission.can_publish_data)
+            }
+            // The media workers answer `Quality`.
+            _ => return Err(CallRefusal::Unreadable),
+        })
+    }
+
+    /// Applies the change of the call with this id.
+    fn change(&mut self, id: &str, call: RoomCall, now: Instant) -> Result<RoomAnswer, CallRefusal> {
+        match call {
+            RoomCall::Create { request, .. } => return Ok(RoomAnswer::of(&self.create(&read(&request)?, now))),
+            RoomCall::UpdateMetadata(request) => {
+                return Ok(RoomAnswer::of(&self.update_room_metadata(request.metadata)));
+            }
+            RoomCall::MuteTrack(request) => return Ok(RoomAnswer::of(&self.mute_track(request)?)),
+            RoomCall::UpdateParticipant(request) => return Ok(RoomAnswer::of(&self.update_participant(request, now)?)),
+            RoomCall::Record { info, reuse } => {
+                let info: lk::EgressInfo = read(&info)?;
+                let running =
+                    self.room.recordings.values().find(|running| reuse && running.request == info.request).cloned();
+                return Ok(RoomAnswer::of(
+                    &running.or_else(|| self.request_recording(info, now)).ok_or(CallRefusal::TooMany)?,
+                ));
+            }
+            RoomCall::OrderRecording { id, order } => {
+                return Ok(RoomAnswer::done(self.order_recording(&id, order, now)));
+            }
+            RoomCall::CreateDispatch { request } => {
+                return Ok(RoomAnswer::of(&self.create_dispatch(read(&request)?, now).ok_or(CallRefusal::TooMany)?));
+            }
+            RoomCall::DeleteDispatch { id } => {
+                return Ok(RoomAnswer::of(&self.delete_dispatch(&id, now).ok_or(CallRefusal::NoDispatch)?));
+            }
+            RoomCall::Meeting { from, path, body } => {
+                return self
+                    .meeting_request(&from, &path, &body.bytes(), now)
+                    .map(RoomAnswer::Meeting)
+                    .ok_or(CallRefusal::NoParticipant);
+            }
+            RoomCall::Delete | RoomCall::Close => self.close(DisconnectReason::RoomDeleted, Action::Disconnect, now),
+            RoomCall::SendData { packet, channel } => {
+                let (packet, channel) =
+                    (read(&packet)?, *CHANNELS.get(usize::from(channel)).ok_or(CallRefusal::Unreadable)?);
+                self.observe_server_message(&packet, channel, now);
+                self.send_data_once(id, &packet, channel, now);
+            }
+            RoomCall::PerformRpc { request, .. } => self.perform_rpc(id, read(&request)?, now)?,
+            RoomCall::RemoveParticipant { identity } | RoomCall::Disconnect { identity } => {
+                self.disconnect(&self.sid(&identity)?, DisconnectReason::ParticipantRemoved, Action::Disconnect, now);
+            }
+            RoomCall::UpdateSubscriptions(lk::UpdateSubscriptionsRequest {
+                identity,
+                track_sids,
+                subscribe,
+                participant_tracks,
+                ..
+            }) => {
+                self.update_subscription(
+                    &self.sid(&identity)?,
+                    &lk::UpdateSubscription { track_sids, subscribe, participant_tracks },
+                    now,
+                );
+            }
+            RoomCall::MoveParticipant { identity, room } => {
+                let sid = self.sid(&identity)?;
+                self.to(&sid, ToEndpoint::MoveToRoom(Box::new(read(&room)?)));
+                self.remove(&sid, DisconnectReason::Migration, now);
+            }
+            RoomCall::ForwardParticipant { identity, room } => self.forward_participant(&identity, room)?,
+            RoomCall::Reserve { identity, takes_place, participant } => {
+                self.reserve(identity, takes_place, now)?;
+                if let Some(Ok(info)) = participant.map(|info| info.read()) {
+                    self.keep_omitted_values(&info, &Claims::default(), now);
+                }
+            }
+            RoomCall::CancelReservation { identity } => self.end_reservation(&identity),
+            call => return self.read(&call),
+        }
+        Ok(RoomAnswer::Done)
+    }
+
+    /// Has a participant's endpoint mute or unmute a track. Returns the track as it will be.
+    pub(super) fn mute_track(&mut self, request: lk::MuteRoomTrackRequest) -> Result<lk::TrackInfo, CallRefusal> {
+        let lk::MuteRoomTrackRequest { identity, track_sid, muted, .. } = request;
+        let member = self.participant(&identity)?;
+        let mut info = member.tracks().get(&track_sid).ok_or(CallRefusal::NoTrack)?.facts.info.clone();
+        if info.muted && !muted && !self.config.room.enable_remote_unmute {
+            return Err(CallRefusal::UnmuteDisabled);
+        }
+        let is_forbidden = member.info.attributes.contains_key(permission::MUTED_ATTRIBUTE);
+        info.muted = muted || (is_forbidden && info.r#type() == lk::TrackType::Audio);
+        self.to(&member.info.sid.clone(), ToEndpoint::MuteTrack { track_sid, muted });
+        Ok(info)
+    }
+
+    fn participant(&self, identity: &str) -> Result<&Member, CallRefusal> {
+        self.members.by_identity(identity).ok_or(CallRefusal::NoParticipant)
+    }
+
+    pub(super) fn sid(&self, identity: &str) -> Result<String, CallRefusal> {
+        Ok(self.participant(identity)?.info.sid.clone())
+    }
+}
+
+fn read<M: Message + Default>(blob: &Blob) -> Result<M, CallRefusal> {
+    blob.read().map_err(|_| CallRefusal::Unreadable)
+}

@@ -1,0 +1,203 @@
+//! Subscriptions: requests of subscribers, restrictions of publishers, and requested tracks that do not exist yet.
+
+use crate::config::{Limits, TRACK_CHOICES_MAX};
+use crate::endpoint::message::ToEndpoint;
+use crate::legacy;
+use crate::room::RoomState;
+use crate::signal::Message;
+use crate::state::member::{Member, Subscribed};
+use starling_media_types::codec::Kind;
+use starling_protocol::livekit as lk;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
+
+/// Time to wait for a requested track that does not exist. After it, the client receives SE_TRACK_NOTFOUND.
+pub(crate) const SUBSCRIPTION_WAIT: Duration = Duration::from_secs(10);
+
+impl RoomState {
+    /// Handles a client's request to subscribe or unsubscribe, by track or by participant.
+    pub(crate) fn update_subscription(&mut self, sid: &str, request: &lk::UpdateSubscription, now: Instant) {
+        let by_participant = request.participant_tracks.iter().flat_map(|tracks| tracks.track_sids.iter());
+        let wanted: Vec<String> =
+            request.track_sids.iter().chain(by_participant).take(TRACK_CHOICES_MAX).cloned().collect();
+        for track_sid in wanted {
+            let owner = self.members.publisher_of(&track_sid).cloned();
+            let Some(member) = self.members.get_mut(sid) else { return };
+            if member.choices.len() >= TRACK_CHOICES_MAX && !member.choices.contains_key(&track_sid) {
+                metrics::counter!("starling_actors_subscriptions_refused_total").increment(1);
+                continue;
+            }
+            member.choices.insert(track_sid.clone(), request.subscribe);
+            match owner {
+                Some(owner) => self.reconcile(sid, &owner, &track_sid),
+                None if request.subscribe => {
+                    member.awaited.entry(track_sid).or_insert(now + SUBSCRIPTION_WAIT);
+                }
+                None => {
+                    member.awaited.remove(&track_sid);
+                    member.choices.remove(&track_sid);
+                }
+            }
+        }
+    }
+
+    /// Restricts the subscribers of a publisher's tracks.
+    pub(crate) fn set_audience(&mut self, sid: &str, audience: lk::SubscriptionPermission) {
+        let Some(member) = self.members.get_mut(sid) else { return };
+        if audience.track_permissions.len() > TRACK_CHOICES_MAX {
+            metrics::counter!("starling_actors_subscriptions_refused_total").increment(1);
+            return;
+        }
+        member.audience = audience;
+        self.reconcile_publisher(sid);
+        self.reconcile_data_tracks();
+    }
+
+    /// Updates all subscriptions of one participant.
+    pub(crate) fn reconcile_subscriber(&mut self, sid: &str) {
+        let tracks =
+            self.members.publishers().flat_map(|owner| owner.tracks().keys().map(|track| (&owner.info.sid, track)));
+        let tracks: Vec<(String, String)> = tracks.map(|(owner, track)| (owner.clone(), track.clone())).collect();
+        for (owner, track_sid) in tracks {
+            self.reconcile(sid, &owner, &track_sid);
+        }
+        self.reconcile_data_subscriber(sid);
+    }
+
+    /// Updates all subscriptions to the tracks of one participant.
+    pub(super) fn reconcile_publisher(&mut self, sid: &str) {
+        let tracks: Vec<String> =
+            self.members.get(sid).into_iter().flat_map(|it| it.tracks().keys()).cloned().collect();
+        tracks.iter().for_each(|track_sid| self.reconcile_track(sid, track_sid));
+    }
+
+    /// Updates all subscriptions to one track.
+    pub(crate) fn reconcile_track(&mut self, owner: &str, track_sid: &str) {
+        self.members.select(|_| true).iter().for_each(|sid| self.reconcile(sid, owner, track_sid));
+    }
+
+    /// Starts or ends one subscription, depending on request, permission and limits.
+    fn reconcile(&mut self, sid: &str, owner: &str, track_sid: &str) {
+        if sid == owner {
+            return;
+        }
+        let Some(publisher) = self.members.get(owner) else { return };
+        let Some(track) = publisher.tracks().get(track_sid) else { return };
+        let kind = track.facts.kind;
+        let Some(subscriber) = self.members.get(sid) else { return };
+        let allowed = is_allowed(publisher, subscriber, track_sid);
+        let limits = self.config.limits.get();
+        let Some(member) = self.members.get_mut(sid) else { return };
+        member.awaited.remove(track_sid);
+        let wanted = wants(member, track_sid);
+        let has = member.subscribed.contains_key(track_sid);
+        let fits = has || !member.endpoint.is_participant() || fits_limits(member, kind, &limits);
+        let was_refused = member.refused.contains(track_sid);
+        let is_refused = wanted && !allowed;
+        if is_refused {
+            member.refused.insert(track_sid.into());
+        } else {
+            member.refused.remove(track_sid);
+        }
+        let subscribe = wanted && allowed && fits;
+        if subscribe {
+            let subscribed = Subscribed { publisher: owner.into(), kind };
+            member.subscribed.insert(track_sid.into(), subscribed);
+        } else {
+            member.subscribed.remove(track_sid);
+        }
+        if wanted && allowed && !fits {
+            member.crowded_out.insert(track_sid.into());
+        } else {
+            member.crowded_out.remove(track_sid);
+        }
+        if is_refused != was_refused {
+            let update = lk::SubscriptionPermissionUpdate {
+                participant_sid: owner.into(),
+                track_sid: track_sid.into(),
+                allowed,
+            };
+            self.to(sid, ToEndpoint::Signal(Message::SubscriptionPermissionUpdate(update)));
+        }
+        match (has, subscribe) {
+            (false, true) => {
+                let facts = self.members.get(owner).and_then(|member| member.tracks().get(track_sid));
+                if let Some(facts) = facts.map(|track| Box::new(track.facts.clone())) {
+                    self.to(sid, ToEndpoint::Subscribe(facts));
+                }
+            }
+            (true, false) => {
+                self.to(sid, ToEndpoint::Unsubscribe { track_sid: track_sid.into() });
+                self.retry_crowded_out(sid);
+            }
+            _ => {}
+        }
+    }
+
+    /// Retries tracks that exceeded the limits, after a subscription ended.
+    pub(crate) fn retry_crowded_out(&mut self, sid: &str) {
+        let Some(member) = self.members.get(sid) else { return };
+        let waiting: Vec<String> = member.crowded_out.iter().cloned().collect();
+        for track_sid in waiting {
+            match self.members.publisher_of(&track_sid).cloned() {
+                Some(owner) => self.reconcile(sid, &owner, &track_sid),
+                None => {
+                    if let Some(member) = self.members.get_mut(sid) {
+                        member.crowded_out.remove(&track_sid);
+                    }
+                }
+            }
+        }
+    }
+
+    /// Fails a participant's requests for tracks that were not published in time.
+    pub(super) fn expire_awaited_tracks(&mut self, sid: &str, now: Instant) {
+        let Some(member) = self.members.get_mut(sid) else { return };
+        let missing: BTreeMap<String, Instant> = member.awaited.extract_if(.., |_, at| *at <= now).collect();
+        member.choices.retain(|track_sid, _| !missing.contains_key(track_sid));
+        for track_sid in missing.into_keys() {
+            let response = lk::SubscriptionResponse { track_sid, err: lk::SubscriptionError::SeTrackNotfound as i32 };
+            self.to(sid, ToEndpoint::Signal(Message::SubscriptionResponse(response)));
+        }
+    }
+
+    /// Informs the publisher when the first subscription to its track is negotiated.
+    pub(crate) fn first_subscribed(&mut self, sid: &str, track_sid: &str) {
+        let Some(subscribed) = self.members.get(sid).and_then(|member| member.subscribed.get(track_sid)) else {
+            return;
+        };
+        let owner = subscribed.publisher.clone();
+        let track = self.members.get_mut(&owner).and_then(|member| member.track_mut(track_sid));
+        if let Some(track) = track.filter(|track| !track.subscribed_once) {
+            track.subscribed_once = true;
+            let message = Message::TrackSubscribed(lk::TrackSubscribed { track_sid: track_sid.into() });
+            self.to(&owner, ToEndpoint::Signal(message));
+        }
+    }
+}
+
+/// Whether the member can subscribe to one more track of this kind.
+fn fits_limits(member: &Member, kind: Kind, limits: &Limits) -> bool {
+    let of_kind = || member.subscribed.values().filter(|subscribed| subscribed.kind == kind).count();
+    let kind_limit = match kind {
+        Kind::Audio => limits.audio_subscriptions,
+        Kind::Video => limits.video_subscriptions,
+    };
+    let total_limit = limits.subscriptions_per_participant;
+    (kind_limit == 0 || of_kind() < kind_limit) && (total_limit == 0 || member.subscribed.len() < total_limit)
+}
+
+fn wants(member: &Member, track_sid: &str) -> bool {
+    member.permission.can_subscribe && member.choices.get(track_sid).copied().unwrap_or(member.auto_subscribe)
+}
+
+/// Whether a publisher lets a participant subscribe to one of its tracks or data tracks. As in LiveKit, recorders always may.
+pub(super) fn is_allowed(publisher: &Member, subscriber: &Member, track_sid: &str) -> bool {
+    let (audience, lk::ParticipantInfo { sid, identity, .. }) = (&publisher.audience, &subscriber.info);
+    audience.all_participants
+        || legacy::is_recorder(&subscriber.permission)
+        || audience.track_permissions.iter().any(|permission| {
+            let names = permission.participant_sid == *sid || permission.participant_identity == *identity;
+            names && (permission.all_tracks || permission.track_sids.iter().any(|track| track == track_sid))
+        })
+}

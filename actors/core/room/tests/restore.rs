@@ -1,0 +1,180 @@
+//! Rooms and sessions restored on another node.
+
+use super::change_tracker::restored;
+use super::*;
+use crate::continuity::document::{ParticipantRecord, TrackRecord};
+use crate::room::join::REBUILD_AGE;
+use starling_actor_types::blob::Blob;
+
+/// Alice publishes a track that Bob is subscribed to. The record of Alice's actor matches.
+fn meeting() -> (Room, String, String) {
+    let mut room = Room::new();
+    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    room.publish(&alice, 1, Kind::Video);
+    room.handle(&alice, own(&room, &alice, &[facts(&alice, 1, Kind::Video)]));
+    room.open(&alice);
+    room.open(&bob);
+    (room, alice, bob)
+}
+
+fn own(room: &Room, sid: &str, tracks: &[TrackFacts]) -> FromEndpoint {
+    let tracks = tracks.iter().map(|facts| TrackRecord {
+        info: Blob::of(&facts.info),
+        request: Blob::default(),
+        kind: facts.kind,
+        is_announced: true,
+        codecs: facts.codecs.clone(),
+    });
+    let record =
+        ParticipantRecord { tracks: tracks.collect(), ..room.state.members[sid].session().unwrap().record.clone() };
+    FromEndpoint::Record { number: 1, record: Box::new(record) }
+}
+
+fn back(identity: &str, sid: &str) -> Join {
+    let mut join = crate::tests::join("room", identity);
+    join.parameters.reconnect = true;
+    join.parameters.participant_sid = sid.into();
+    join
+}
+
+#[test]
+fn firefox_resumes_only_a_session_that_was_not_restored() {
+    let (mut room, alice, _) = meeting();
+    let mut join = back("alice", &alice);
+    join.parameters.client.browser = "Firefox".into();
+    let document = room.state.document();
+    assert!(room.resume(&join).is_some());
+    let mut room = restored(&room, document);
+    assert!(room.resume(&join).is_none(), "it has to join again");
+}
+
+#[test]
+fn restored_room_keeps_ids_and_sends_no_updates() {
+    let (mut room, alice, bob) = meeting();
+    room.state.update_room_metadata("locked".into());
+    let before = room.state.document();
+    let mut room = restored(&room, before.clone());
+    let messages = room.messages();
+    assert!(
+        message_names(&messages, &alice).iter().chain(&message_names(&messages, &bob)).all(|name| *name == "subscribe"),
+        "{messages:?}"
+    );
+    assert_eq!(message_names(&messages, &bob), ["subscribe"]);
+    let after = room.state.document();
+    assert_eq!(after.room, before.room);
+    assert_eq!(
+        after.sessions.keys().collect::<Vec<_>>(),
+        [&alice, &bob].into_iter().collect::<std::collections::BTreeSet<_>>().into_iter().collect::<Vec<_>>()
+    );
+    assert_eq!(
+        (room.state.info().num_participants, room.state.connected_count()),
+        (2, 0),
+        "disconnected participants count for clients"
+    );
+    let found = room.resume(&back("alice", &alice)).expect("the record is restored");
+    assert_eq!(found.sid, alice);
+    let Some(Message::Update(update)) = found.updates.first() else { panic!("participants first") };
+    let own = update.participants.iter().find(|info| info.sid == alice).unwrap();
+    assert_eq!(own.tracks[0].sid, "TR_1");
+    assert!(room.state.members[&bob].awaits_resume() && !room.state.members[&alice].awaits_resume());
+    room.resume(&back("alice", &alice)).expect("the session exists");
+    assert_eq!(room.state.connected_count(), 1);
+    room.join("carol");
+    assert_eq!(room.state.connected_count(), 2);
+    room.handle(&alice, FromEndpoint::Left { reason: DisconnectReason::ClientInitiated });
+    assert_eq!(room.state.connected_count(), 1);
+}
+
+#[test]
+fn resumed_client_gets_missed_messages_exactly_once() {
+    let (mut room, alice, bob) = meeting();
+    for sequence in 1..=3 {
+        room.send(&alice, &user(sequence, &[]));
+    }
+    room.pass(Duration::from_secs(5));
+    let mut room = restored(&room, room.state.document());
+    assert_eq!(room.resume(&back("alice", &alice)).unwrap().response.last_message_seq, 3);
+    room.open(&alice);
+    room.resume(&back("bob", &bob)).unwrap();
+    let states = vec![lk::DataChannelReceiveState { publisher_sid: alice.clone(), last_seq: 1 }];
+    room.state.handle_endpoint(&bob, FromEndpoint::ReceiveStates(states), room.now);
+    assert!(room.sent().is_empty(), "the channel is not open yet");
+    assert!(room.send(&alice, &user(3, &[])).is_empty(), "the client repeats a known message");
+    assert!(room.send(&alice, &user(4, &[])).is_empty());
+    room.state.send_data(&user(0, &[]), Channel::Reliable, room.now);
+    room.effects();
+    room.open_channel(&bob, Channel::Reliable);
+    let sequences = |room: &mut Room| room.sent().iter().map(|(_, packet)| packet.sequence).collect::<Vec<_>>();
+    assert_eq!(sequences(&mut room), [2, 3, 4, 0]);
+    assert_eq!(room.send(&alice, &user(5, &[])).len(), 1, "later messages are sent as usual");
+    room.open_channel(&bob, Channel::Reliable);
+    assert!(sequences(&mut room).is_empty());
+}
+
+#[test]
+fn newcomer_of_restored_room_gets_only_recent_messages() {
+    let (mut room, alice, _) = meeting();
+    room.send(&alice, &user(1, &[]));
+    room.pass(Duration::from_secs(3));
+    room.send(&alice, &user(2, &[]));
+    let mut room = restored(&room, room.state.document());
+    let carol = room.join("carol");
+    room.open_channel(&carol, Channel::Reliable);
+    let sequences: Vec<u32> = room.sent().iter().map(|(_, packet)| packet.sequence).collect();
+    assert_eq!(sequences, [2]);
+}
+
+#[test]
+fn restored_room_closes_when_no_client_resumes() {
+    let (room, alice, bob) = meeting();
+    let mut room = restored(&room, room.state.document());
+    room.effects();
+    let left = || FromEndpoint::Left { reason: DisconnectReason::ConnectionTimeout };
+    let messages = room.handle(&alice, left());
+    assert_eq!(message_names(&messages, &bob), ["unsubscribe", "update"]);
+    room.handle(&bob, left());
+    room.pass(Duration::from_secs(21));
+    assert!(room.state.closed);
+}
+
+#[test]
+fn young_room_rebuilds_unknown_session_with_its_tracks() {
+    let mut room = Room::new();
+    let bob = room.join("bob");
+    let sid = "PA_abcdefghijkl";
+    room.state.rebuild(&back("alice", sid), room.now).expect("the room is young");
+    let rebuilt = room.started().remove(0);
+    assert!(rebuilt.origin == crate::endpoint::message::SessionOrigin::Rebuilt && rebuilt.info.sid == sid);
+    assert!(room.messages().is_empty(), "hidden until its tracks are known");
+    let tracks = vec![facts(sid, 7, Kind::Video), facts(sid, 8, Kind::Audio)];
+    let messages = room.handle(sid, FromEndpoint::Rebuilt { tracks });
+    assert_eq!(message_names(&messages, &bob), ["update", "subscribe", "subscribe"]);
+    assert!(room.resume(&back("alice", sid)).is_some());
+    assert!(room.state.rebuild(&back("alice", "PA_mnopqrstuvwx"), room.now).is_none(), "the identity is taken");
+    assert!(room.state.rebuild(&back("carol", sid), room.now).is_none(), "the sid is taken");
+    assert!(room.state.rebuild(&back("carol", "PA_short"), room.now).is_none(), "not a valid sid");
+    let now = room.now + REBUILD_AGE;
+    assert!(room.state.rebuild(&back("carol", "PA_mnopqrstuvwx"), now).is_none(), "the room is too old");
+}
+
+#[test]
+fn rebuilt_session_cannot_claim_track_of_another() {
+    let (mut room, alice, bob) = meeting();
+    let sid = "PA_abcdefghijkl";
+    room.state.rebuild(&back("carol", sid), room.now).unwrap();
+    room.effects();
+    let messages = room.handle(sid, FromEndpoint::Rebuilt { tracks: vec![facts(sid, 1, Kind::Video)] });
+    assert_eq!(message_names(&messages, &bob), ["update"]);
+    assert!(room.state.members[&alice].tracks().contains_key("TR_1") && room.state.members[sid].tracks().is_empty());
+}
+
+#[test]
+fn retired_room_sends_nothing_and_closes_with_last_participant() {
+    let (mut room, alice, bob) = meeting();
+    room.state.retire();
+    let left = || FromEndpoint::Left { reason: DisconnectReason::Migration };
+    assert!(room.handle(&alice, left()).is_empty() && !room.state.closed);
+    assert!(room.resume(&back("bob", &bob)).is_none());
+    room.handle(&bob, left());
+    assert!(room.state.closed && room.state.take_changes().is_empty());
+}

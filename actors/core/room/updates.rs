@@ -1,0 +1,94 @@
+//! Updates about participants. Changes of publishers are sent at once. In a large room, changes of other participants
+//! are batched, because each would be a message to every client.
+
+use crate::endpoint::message::ToEndpoint;
+use crate::room::RoomState;
+use crate::signal;
+use crate::state::member::Member;
+use crate::state::updates::Update;
+use starling_protocol::response::EncodedResponse;
+use std::collections::BTreeSet;
+use std::time::Instant;
+
+/// Number of participants above which changes of those without tracks are batched.
+pub(crate) const LARGE_ROOM_PARTICIPANTS: usize = 50;
+/// Participants in a batch. A full batch is sent at once.
+pub(crate) const UPDATE_BATCH_MAX: usize = 1_024;
+
+impl RoomState {
+    /// Sends the current info of a participant, with a higher version, to itself and, unless it is hidden, to the
+    /// others.
+    pub(crate) fn announce(&mut self, sid: &str, is_join: bool, now: Instant) {
+        let Some(member) = self.members.get_mut(sid) else { return };
+        let had_tracks = !member.info.tracks.is_empty();
+        if !is_join {
+            member.info.version += 1;
+        }
+        member.list_tracks();
+        let (identity, info) = (member.info.identity.clone(), member.encoded_info().clone());
+        let (is_visible, is_urgent) = (member.visible(), had_tracks || member.info.is_publisher);
+        if !is_join {
+            self.to(sid, ToEndpoint::Encoded(EncodedResponse::update(&[info.as_ref()])));
+        }
+        if is_visible {
+            self.broadcast_participant(Update { sid: sid.into(), identity, info }, is_urgent, now);
+        }
+        self.update_forwards(sid);
+    }
+
+    /// Sends an update to the other members, at once or with the next batch.
+    pub(crate) fn broadcast_participant(&mut self, update: Update, is_urgent: bool, now: Instant) {
+        if !is_urgent && self.members.counts().participants > LARGE_ROOM_PARTICIPANTS {
+            self.updates.add(update, now);
+            if self.updates.waiting.len() >= UPDATE_BATCH_MAX {
+                self.send_batch();
+            }
+            return;
+        }
+        let earlier = self.updates.take_earlier_sessions(&update);
+        let infos: Vec<&[u8]> = earlier.iter().chain([&update]).map(|update| update.info.as_ref()).collect();
+        self.broadcast(&EncodedResponse::update(&infos), Some(&update.sid));
+    }
+
+    /// Updates with all visible participants.
+    pub(super) fn roster_updates(&self) -> Vec<EncodedResponse> {
+        signal::updates(self.members.all().filter(|member| member.visible()).map(Member::encoded_info))
+    }
+
+    /// Updates that a returning client may have missed: the `roster`, itself, the room, and the requested video qualities.
+    pub(super) fn resume_updates(&self, sid: &str, roster: &[EncodedResponse]) -> Vec<EncodedResponse> {
+        let Some(member) = self.members.get(sid) else { return Vec::new() };
+        let mut updates = if member.waits { Vec::new() } else { roster.to_vec() };
+        updates.extend(signal::updates((!member.visible()).then(|| member.encoded_info())));
+        updates.push(self.room_update());
+        let qualities = member.tracks().iter().filter_map(|(track_sid, track)| track.wanted_update(track_sid));
+        updates.into_iter().chain(qualities.map(EncodedResponse::from)).collect()
+    }
+
+    pub(super) fn send_resume_updates(&mut self, sid: &str, roster: &[EncodedResponse]) {
+        self.resume_updates(sid, roster).into_iter().for_each(|update| self.to(sid, ToEndpoint::Encoded(update)));
+    }
+
+    /// Sends the batch if its time has come.
+    pub(crate) fn send_due_batch(&mut self, now: Instant) {
+        if self.updates.due.is_some_and(|at| at <= now) {
+            self.send_batch();
+        }
+    }
+
+    /// Sends the batch. Participants receive no updates about their own identity: their own changes were sent at once,
+    /// and clients would mistake the end of an earlier session for their own.
+    fn send_batch(&mut self) {
+        self.updates.due = None;
+        let batch = std::mem::take(&mut self.updates.waiting);
+        let except =
+            |identity: &str| signal::updates(batch.iter().filter(|it| it.identity != identity).map(|it| &it.info));
+        let (shared, identities) = (except(""), batch.iter().map(|update| &update.identity).collect::<BTreeSet<_>>());
+        for sid in self.members.select(|member| !member.waits) {
+            let own = self.members.get(&sid).map(|member| &member.info.identity).filter(|own| identities.contains(own));
+            for message in own.map_or_else(|| shared.clone(), |own| except(own)) {
+                self.to(&sid, ToEndpoint::Encoded(message));
+            }
+        }
+    }
+}

@@ -1,0 +1,214 @@
+//! Attendance of the room's participants, for its report.
+
+use crate::state::member::Member;
+use crate::state::members::Members;
+use crate::state::speakers::Speakers;
+use starling_actor_types::report::Attendance;
+use starling_actor_types::report::merge_attendances;
+use starling_media_types::measurement::Quality;
+use starling_protocol::livekit::TrackSource;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+/// Participants in one report. Further ones are left out.
+pub(crate) const ATTENDANCES_MAX: usize = 2_000;
+/// Interval at which durations are recorded.
+const INTERVAL: Duration = Duration::from_secs(10);
+
+/// Attendance of all participants of the room.
+#[derive(Debug, Default)]
+pub(crate) struct Attendances {
+    /// Recorded attendance by identity.
+    participants: BTreeMap<String, Attendance>,
+    /// Identities whose attendance is not replicated yet.
+    unreplicated: BTreeSet<String>,
+    /// Current sessions by sid.
+    live: BTreeMap<String, LiveSession>,
+    /// Time at which the durations of all sessions are recorded next.
+    due: Option<Instant>,
+}
+
+/// Durations of a session that are not recorded yet.
+#[derive(Debug)]
+struct LiveSession {
+    identity: String,
+    /// Unix time in milliseconds up to which durations are counted.
+    at_ms: i64,
+    now: Activity,
+    present_ms: i64,
+    spoke_ms: i64,
+    quality_ms: BTreeMap<&'static str, i64>,
+    /// Time for which each source was published and not muted.
+    on_ms: BTreeMap<&'static str, i64>,
+    /// Tracks that are already counted.
+    tracks: BTreeSet<String>,
+}
+
+/// Activity of a participant at one moment.
+#[derive(Clone, Debug, PartialEq)]
+pub(crate) struct Activity {
+    speaks: bool,
+    quality: Quality,
+    /// Sources with a published track that is not muted.
+    on: BTreeSet<&'static str>,
+}
+
+impl Attendances {
+    pub(crate) fn participants(&self) -> &BTreeMap<String, Attendance> {
+        &self.participants
+    }
+
+    /// Whether the durations of all sessions have to be recorded.
+    pub(crate) fn is_due(&self, now: Instant) -> bool {
+        self.due.is_none_or(|due| due <= now)
+    }
+
+    /// Adds the attendance that another host of this room has recorded.
+    pub(crate) fn merge(&mut self, others: BTreeMap<String, Attendance>) {
+        self.unreplicated.extend(others.keys().cloned());
+        merge_attendances(&mut self.participants, others);
+    }
+
+    /// The attendances that changed since the last call.
+    pub(crate) fn take_changes(&mut self) -> Vec<Attendance> {
+        let identities = std::mem::take(&mut self.unreplicated);
+        identities.iter().filter_map(|identity| self.participants.get(identity)).cloned().collect()
+    }
+
+    /// Counts the time of the sessions whose activity may have changed, and records it for new and ended ones and those with new
+    /// tracks; with `all`, for every session. `now_ms` is the same moment in Unix time.
+    pub(crate) fn record(
+        &mut self,
+        mut sids: BTreeSet<String>,
+        (members, speakers): (&Members, &Speakers),
+        (now, now_ms): (Instant, i64),
+        all: bool,
+    ) {
+        if all {
+            self.due = Some(now + INTERVAL);
+            sids.extend(self.live.keys().cloned());
+        }
+        for member in sids.iter().filter_map(|sid| members.get(sid)).filter(|member| !member.dependent) {
+            let sid = &member.info.sid;
+            let activity = Activity::of(member, speakers.is_speaking(sid));
+            let is_new = !self.live.contains_key(sid);
+            if is_new && !self.begin_session(sid, member, &activity, now_ms) {
+                continue;
+            }
+            let Some(live) = self.live.get_mut(sid) else { continue };
+            live.advance(now_ms, activity);
+            let has_news = member.tracks.keys().any(|track| !live.tracks.contains(track));
+            if (is_new || all || has_news)
+                && let Some(attendance) = self.participants.get_mut(&live.identity)
+            {
+                live.write_to(attendance, Some(member));
+                self.unreplicated.insert(live.identity.clone());
+            }
+        }
+        for mut live in sids.iter().filter(|sid| !members.contains(sid)).filter_map(|sid| self.live.remove(sid)) {
+            live.advance(now_ms, live.now.clone());
+            if let Some(attendance) = self.participants.get_mut(&live.identity) {
+                live.write_to(attendance, None);
+                self.unreplicated.insert(live.identity);
+            }
+        }
+    }
+
+    /// Starts to count a session. Returns false if the report has too many participants.
+    fn begin_session(&mut self, sid: &str, member: &Member, activity: &Activity, now_ms: i64) -> bool {
+        let identity = &member.info.identity;
+        if !self.participants.contains_key(identity) && self.participants.len() >= ATTENDANCES_MAX {
+            return false;
+        }
+        let attendance = self.participants.entry(identity.clone()).or_default();
+        // The session continues from the room's previous host.
+        let goes_on = attendance.sid == sid;
+        if !goes_on {
+            attendance.sid = sid.into();
+            attendance.sessions += 1;
+            attendance.identity.clone_from(identity);
+        }
+        if attendance.joined_ms == 0 {
+            attendance.joined_ms = now_ms;
+        }
+        let at_ms = if goes_on { attendance.left_ms.min(now_ms) } else { now_ms };
+        let tracks = if goes_on { member.tracks.keys().cloned().collect() } else { BTreeSet::new() };
+        let live = LiveSession {
+            identity: identity.clone(),
+            at_ms,
+            now: activity.clone(),
+            present_ms: 0,
+            spoke_ms: 0,
+            quality_ms: BTreeMap::new(),
+            on_ms: BTreeMap::new(),
+            tracks,
+        };
+        self.live.insert(sid.into(), live);
+        true
+    }
+}
+
+impl LiveSession {
+    /// Counts the time since the last call for the current activity, then switches to `next`.
+    fn advance(&mut self, now_ms: i64, next: Activity) {
+        let passed = (now_ms - self.at_ms).max(0);
+        let was = std::mem::replace(&mut self.now, next);
+        self.at_ms = now_ms;
+        self.present_ms += passed;
+        self.spoke_ms += if was.speaks { passed } else { 0 };
+        *self.quality_ms.entry(quality_name(was.quality)).or_default() += passed;
+        for source in was.on {
+            *self.on_ms.entry(source).or_default() += passed;
+        }
+    }
+
+    /// Adds the durations to the recorded attendance.
+    fn write_to(&mut self, attendance: &mut Attendance, member: Option<&Member>) {
+        attendance.left_ms = attendance.left_ms.max(self.at_ms);
+        attendance.present_ms += std::mem::take(&mut self.present_ms);
+        attendance.spoke_ms += std::mem::take(&mut self.spoke_ms);
+        for (quality, length) in std::mem::take(&mut self.quality_ms) {
+            *attendance.quality_ms.entry(quality.to_owned()).or_default() += length;
+        }
+        for (source, length) in std::mem::take(&mut self.on_ms) {
+            attendance.tracks.entry(source.to_owned()).or_default().on_ms += length;
+        }
+        let Some(member) = member else { return };
+        self.tracks.retain(|sid| member.tracks.contains_key(sid));
+        attendance.name.clone_from(&member.info.name);
+        for (sid, track) in &member.tracks {
+            if self.tracks.insert(sid.clone()) {
+                attendance.tracks.entry(source_name(track.facts.info.source).to_owned()).or_default().count += 1;
+            }
+        }
+    }
+}
+
+impl Activity {
+    fn of(member: &Member, speaks: bool) -> Self {
+        let tracks = member.tracks.values().map(|track| &track.facts.info);
+        let on = tracks.filter(|info| !info.muted).map(|info| source_name(info.source)).collect();
+        Self { speaks, quality: member.quality.0, on }
+    }
+}
+
+/// Name of a track source in reports.
+fn source_name(source: i32) -> &'static str {
+    match TrackSource::try_from(source) {
+        Ok(TrackSource::Camera) => "camera",
+        Ok(TrackSource::Microphone) => "microphone",
+        Ok(TrackSource::ScreenShare) => "screen_share",
+        Ok(TrackSource::ScreenShareAudio) => "screen_share_audio",
+        Ok(TrackSource::Unknown) | Err(_) => "other",
+    }
+}
+
+/// Name of a connection quality in reports.
+fn quality_name(quality: Quality) -> &'static str {
+    match quality {
+        Quality::Excellent => "excellent",
+        Quality::Good => "good",
+        Quality::Poor => "poor",
+        Quality::Lost => "lost",
+    }
+}

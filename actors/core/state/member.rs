@@ -1,0 +1,247 @@
+//! One member of a room.
+
+use crate::continuity::document::{DataRecord, SessionRecord};
+use crate::endpoint::{Endpoint, Session};
+use crate::legacy;
+use crate::state::dynacast::Dynacast;
+use crate::state::reorder_buffer::ReorderBuffer;
+use crate::track::TrackFacts;
+use starling_actor_types::blob::Blob;
+use starling_media_types::codec::{Channel, Kind};
+use starling_media_types::id::PeerId;
+use starling_media_types::measurement::Quality;
+use starling_protocol::livekit as lk;
+use starling_protocol::livekit::participant_info::Kind as ParticipantKind;
+use starling_protocol::token::Claims;
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::{LazyLock, OnceLock};
+use std::time::{Duration, Instant};
+
+/// A participant, or the room's recorders.
+#[derive(Debug)]
+pub(crate) struct Member {
+    pub endpoint: Endpoint,
+    pub info: lk::ParticipantInfo,
+    /// `info` as clients receive it, encoded when it is first needed after a change.
+    pub(super) encoded_info: OnceLock<Blob>,
+    pub permission: lk::ParticipantPermission,
+    /// Whether the participant waits until a host admits it. Until then its permission is not that of its token.
+    pub waits: bool,
+    /// Whether the member is an agent, a recorder or forwarded. These do not keep the room open.
+    pub dependent: bool,
+    /// Hidden from the others until the tracks of the rebuilt session are known.
+    pub concealed: bool,
+    pub auto_subscribe: bool,
+    /// Tracks that the client explicitly subscribed to or unsubscribed from.
+    pub choices: BTreeMap<String, bool>,
+    /// Requested tracks that do not exist yet, with the time at which the request fails.
+    pub awaited: BTreeMap<String, Instant>,
+    /// Current subscriptions by track.
+    pub subscribed: BTreeMap<String, Subscribed>,
+    /// Requested tracks that exceed the subscription limits.
+    pub crowded_out: BTreeSet<String>,
+    /// Requested tracks that their publisher does not allow.
+    pub refused: BTreeSet<String>,
+    /// Participants that may subscribe to the tracks of this one.
+    pub audience: lk::SubscriptionPermission,
+    /// Published tracks. `Members` adds and removes them, because it has an index of them.
+    pub(super) tracks: BTreeMap<String, RoomTrack>,
+    /// Sequence number of the participant's last accepted reliable message.
+    pub reliable_sequence: u32,
+    /// Messages that arrived before an earlier one.
+    pub reorder_buffer: ReorderBuffer,
+    /// Nonces of the participant's last messages, by which repetitions are dropped.
+    pub nonces: VecDeque<Blob>,
+    /// Data tracks and data blobs.
+    pub data: DataRecord,
+    /// Quality and score of the participant's own connection.
+    pub quality: (Quality, f32),
+    pub sent: Sent,
+}
+
+/// The last updates about others that a member was sent.
+#[derive(Debug, Default)]
+pub(crate) struct Sent {
+    /// Connection qualities by sid.
+    pub qualities: BTreeMap<String, i32>,
+    /// Levels of the active speakers by sid.
+    pub speakers: BTreeMap<String, f32>,
+}
+
+/// One subscription.
+#[derive(Clone, Debug)]
+pub(crate) struct Subscribed {
+    /// Sid of the publisher.
+    pub publisher: String,
+    pub kind: Kind,
+}
+
+/// One published track.
+#[derive(Debug)]
+pub(crate) struct RoomTrack {
+    pub facts: TrackFacts,
+    pub dynacast: Dynacast,
+    /// Whether the publisher was notified of its first subscriber.
+    pub subscribed_once: bool,
+}
+
+impl RoomTrack {
+    pub(crate) fn new(facts: TrackFacts, subscribed_once: bool, pause_delay: Duration, now: Instant) -> Self {
+        Self { facts, dynacast: Dynacast::new(now, pause_delay), subscribed_once }
+    }
+}
+
+impl Member {
+    /// A member without tracks or subscriptions.
+    pub(crate) fn new(info: lk::ParticipantInfo, endpoint: Endpoint) -> Self {
+        Self {
+            endpoint,
+            encoded_info: OnceLock::new(),
+            permission: info.permission.clone().unwrap_or_default(),
+            waits: false,
+            dependent: false,
+            concealed: false,
+            auto_subscribe: true,
+            choices: BTreeMap::new(),
+            awaited: BTreeMap::new(),
+            subscribed: BTreeMap::new(),
+            crowded_out: BTreeSet::new(),
+            refused: BTreeSet::new(),
+            audience: lk::SubscriptionPermission { all_participants: true, ..Default::default() },
+            tracks: BTreeMap::new(),
+            reliable_sequence: 0,
+            reorder_buffer: ReorderBuffer::default(),
+            nonces: VecDeque::new(),
+            data: DataRecord::default(),
+            quality: (Quality::Excellent, 5.0),
+            sent: Sent::default(),
+            info,
+        }
+    }
+
+    /// The member of a session in a room document, disconnected and without its tracks.
+    pub(crate) fn restore(record: SessionRecord, now: Instant) -> Option<Self> {
+        let SessionRecord {
+            info,
+            permission,
+            is_dependent,
+            protocol,
+            auto_subscribe,
+            choices,
+            audience,
+            reliable_sequence,
+            nonces,
+            signal_node,
+            data,
+            own,
+        } = record;
+        let session = Session {
+            record: own,
+            protocol,
+            signal_node,
+            awaits_resume: true,
+            restored_at: Some(now),
+            ..Session::default()
+        };
+        Some(Self {
+            permission: permission.read().ok()?,
+            dependent: is_dependent,
+            auto_subscribe,
+            choices,
+            audience: audience.read().ok()?,
+            reliable_sequence,
+            nonces,
+            data,
+            ..Self::new(info.read().ok()?, Endpoint::Session(Box::new(session)))
+        })
+    }
+
+    /// The record in the room document. Only sessions have one: other members return by themselves after a change of the host.
+    pub(crate) fn record(&self) -> Option<SessionRecord> {
+        let session = self.session()?;
+        Some(SessionRecord {
+            info: self.encoded_info().clone(),
+            permission: Blob::of(&self.permission),
+            is_dependent: self.dependent,
+            protocol: session.protocol,
+            auto_subscribe: self.auto_subscribe,
+            choices: self.choices.clone(),
+            audience: Blob::of(&self.audience),
+            reliable_sequence: self.reliable_sequence,
+            nonces: self.nonces.clone(),
+            signal_node: session.signal_node.clone(),
+            data: self.data.clone(),
+            own: session.record.clone(),
+        })
+    }
+
+    pub(crate) fn encoded_info(&self) -> &Blob {
+        self.encoded_info.get_or_init(|| Blob::of(&self.info))
+    }
+
+    pub(crate) fn session(&self) -> Option<&Session> {
+        if let Endpoint::Session(session) = &self.endpoint { Some(session) } else { None }
+    }
+
+    pub(crate) fn session_mut(&mut self) -> Option<&mut Session> {
+        if let Endpoint::Session(session) = &mut self.endpoint { Some(session) } else { None }
+    }
+
+    /// The claims of the member's token; without a session, none that grant anything.
+    pub(crate) fn claims(&self) -> &Claims {
+        static NONE: LazyLock<Claims> = LazyLock::new(Claims::default);
+        self.session().map_or(&NONE, |session| &session.record.claims)
+    }
+
+    /// The peer on which this data channel to the member is open.
+    pub(crate) fn data_peer(&self, channel: Channel) -> Option<PeerId> {
+        self.session()?.channels.get(&channel).copied()
+    }
+
+    pub(crate) fn awaits_resume(&self) -> bool {
+        self.session().is_some_and(|session| session.awaits_resume)
+    }
+
+    pub(crate) fn is_disconnected(&self) -> bool {
+        self.session().is_some_and(Session::is_disconnected)
+    }
+
+    pub(crate) fn visible(&self) -> bool {
+        !self.permission.hidden && !self.concealed
+    }
+
+    /// Whether the member takes one of the places of `max_participants`.
+    pub(crate) fn takes_place(&self) -> bool {
+        !self.dependent && !self.waits
+    }
+
+    /// Whether the member records the room, as LiveKit's own egress does.
+    pub(crate) fn records(&self) -> bool {
+        legacy::is_recorder(&self.permission) || self.info.kind == ParticipantKind::Egress as i32
+    }
+
+    pub(crate) fn tracks(&self) -> &BTreeMap<String, RoomTrack> {
+        &self.tracks
+    }
+
+    pub(crate) fn track_mut(&mut self, track_sid: &str) -> Option<&mut RoomTrack> {
+        self.tracks.get_mut(track_sid)
+    }
+
+    pub(crate) fn tracks_mut(&mut self) -> impl Iterator<Item = &mut RoomTrack> {
+        self.tracks.values_mut()
+    }
+
+    /// Lists the current tracks in the info. As in LiveKit, a participant stays a publisher after its last track, until it loses the
+    /// permission.
+    pub(crate) fn list_tracks(&mut self) {
+        self.info.tracks = self.tracks.values().map(|track| track.facts.info.clone()).collect();
+        self.info.is_publisher |= !self.tracks.is_empty();
+    }
+
+    /// The earliest timeout of this member.
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        let dynacast = self.tracks.values().filter_map(|track| track.dynacast.poll_timeout());
+        self.awaited.values().copied().chain(dynacast).chain(self.reorder_buffer.deadline).min()
+    }
+}

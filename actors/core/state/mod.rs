@@ -1,0 +1,15 @@
+//! The parts of a room's state. Those that are replicated record their own changes: [`room_data::Tracked`], [`members::Members`],
+//! [`message_log::MessageLog`] and [`attendances::Attendances`].
+
+pub(crate) mod agents;
+pub(crate) mod attendances;
+pub(crate) mod dynacast;
+pub(crate) mod member;
+pub(crate) mod members;
+pub(crate) mod message_log;
+pub(crate) mod reorder_buffer;
+pub(crate) mod reservations;
+pub(crate) mod room_data;
+pub(crate) mod server_calls;
+pub(crate) mod speakers;
+pub(crate) mod updates;

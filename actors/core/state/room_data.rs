@@ -1,0 +1,139 @@
+//! The replicated state of a room apart from its members, messages and attendance.
+
+use crate::continuity::document::{OmittedValues, RoomRecord};
+use crate::settings::RoomSettings;
+use crate::state::agents::{AGENT_LEAVE_TIME, Agents};
+use crate::state::reservations::Reservations;
+use crate::webhook::PendingWebhook;
+use starling_actor_types::blob::Blob;
+use starling_protocol::livekit as lk;
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::{Deref, DerefMut};
+use std::time::Instant;
+
+/// A value that records every mutable access as a possible change.
+#[derive(Debug)]
+pub(crate) struct Tracked<T> {
+    value: T,
+    is_changed: bool,
+}
+
+impl<T> Tracked<T> {
+    pub(crate) fn new(value: T) -> Self {
+        Self { value, is_changed: true }
+    }
+
+    pub(crate) fn is_changed(&self) -> bool {
+        self.is_changed
+    }
+
+    /// Returns whether the value may have changed since the last call.
+    pub(crate) fn take_change(&mut self) -> bool {
+        std::mem::take(&mut self.is_changed)
+    }
+}
+
+impl<T> Deref for Tracked<T> {
+    type Target = T;
+
+    fn deref(&self) -> &T {
+        &self.value
+    }
+}
+
+impl<T> DerefMut for Tracked<T> {
+    fn deref_mut(&mut self) -> &mut T {
+        self.is_changed = true;
+        &mut self.value
+    }
+}
+
+/// Everything in a [`RoomRecord`].
+#[derive(Debug, Default)]
+pub(crate) struct RoomData {
+    pub sid: String,
+    pub name: String,
+    pub creation_time_ms: i64,
+    pub codecs: Vec<lk::Codec>,
+    pub settings: RoomSettings,
+    /// Whether the settings of the first participant's token were applied.
+    pub is_configured: bool,
+    /// Whether the room is new, and `room_started` waits for the request that configures it.
+    pub start_is_unreported: bool,
+    /// LiveKit's `sif_trailer`: clients with end-to-end encryption do not decrypt frames that end with these bytes.
+    pub sif_trailer: Vec<u8>,
+    /// Recordings by `EG_…`.
+    pub recordings: BTreeMap<String, lk::EgressInfo>,
+    /// Paused recordings.
+    pub paused: BTreeSet<String>,
+    /// Undelivered webhook events, oldest first.
+    pub webhooks: Vec<PendingWebhook>,
+    /// Values of participants who have left with a token that lacks them, oldest first.
+    pub omitted_values: Vec<OmittedValues>,
+    /// Rooms to which participants are forwarded, by identity.
+    pub forwards: BTreeMap<String, BTreeSet<String>>,
+    pub reservations: Reservations,
+    pub agents: Agents,
+}
+
+impl RoomData {
+    /// The room for clients, without the numbers that follow from its members.
+    pub(crate) fn info(&self) -> lk::Room {
+        lk::Room {
+            sid: self.sid.clone(),
+            name: self.name.clone(),
+            creation_time: self.creation_time_ms / 1_000,
+            creation_time_ms: self.creation_time_ms,
+            enabled_codecs: self.codecs.clone(),
+            ..self.settings.to_room()
+        }
+    }
+
+    pub(crate) fn record(&self) -> RoomRecord {
+        RoomRecord {
+            room: Blob::of(&self.info()),
+            is_settled: self.is_configured,
+            start_is_unreported: self.start_is_unreported,
+            sif_trailer: self.sif_trailer.clone().into(),
+            recordings: self.recordings.iter().map(|(id, info)| (id.clone(), Blob::of(info))).collect(),
+            paused: self.paused.clone(),
+            egress: Blob::of(&self.settings.egress),
+            webhooks: self.webhooks.clone(),
+            media: self.settings.media,
+            omitted_values: self.omitted_values.clone(),
+            forwards: self.forwards.clone(),
+            reservations: self.reservations.record(),
+            logs_calls: true,
+            dispatches: self.agents.dispatches.iter().map(|(id, it)| (id.clone(), Blob::of(it))).collect(),
+            dismissed_agents: self.agents.dismissed.keys().cloned().collect(),
+        }
+    }
+
+    /// The data of a record; `None` if it describes no room. Timers start again.
+    pub(crate) fn restore(name: &str, record: RoomRecord, now: Instant) -> Option<Self> {
+        let info = record.room.read::<lk::Room>().ok().filter(|info| !info.sid.is_empty())?;
+        let dispatches = read_all(record.dispatches);
+        let dismissed = record.dismissed_agents.into_iter().map(|sid| (sid, now + AGENT_LEAVE_TIME)).collect();
+        Some(Self {
+            settings: RoomSettings::of_room(&info, record.media, record.egress.read().unwrap_or_default()),
+            sid: info.sid,
+            name: name.into(),
+            creation_time_ms: info.creation_time_ms,
+            codecs: info.enabled_codecs,
+            is_configured: record.is_settled,
+            start_is_unreported: record.start_is_unreported,
+            sif_trailer: record.sif_trailer.bytes().to_vec(),
+            recordings: read_all(record.recordings),
+            paused: record.paused,
+            webhooks: record.webhooks,
+            omitted_values: record.omitted_values,
+            forwards: record.forwards,
+            reservations: Reservations::restore(record.reservations, now),
+            agents: Agents { dispatches, dismissed, ..Agents::default() },
+        })
+    }
+}
+
+fn read_all<M: prost::Message + Default>(blobs: BTreeMap<String, Blob>) -> BTreeMap<String, M> {
+    blobs.into_iter().filter_map(|(id, blob)| Some((id, blob.read().ok()?))).collect()
+}

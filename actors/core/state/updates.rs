@@ -1,0 +1,58 @@
+//! Batched changes of participants.
+
+use starling_actor_types::blob::Blob;
+use starling_protocol::livekit as lk;
+use std::time::{Duration, Instant};
+
+/// Interval of batches (LiveKit's 3 s).
+pub(crate) const UPDATE_BATCH_INTERVAL: Duration = Duration::from_secs(3);
+
+/// Batched changes, in the order of each session's first one. Only the latest change of a session is kept.
+#[derive(Debug, Default)]
+pub(crate) struct Updates {
+    pub waiting: Vec<Update>,
+    pub due: Option<Instant>,
+}
+
+/// The change of one session.
+#[derive(Debug)]
+pub(crate) struct Update {
+    pub sid: String,
+    pub identity: String,
+    /// `lk::ParticipantInfo`.
+    pub info: Blob,
+}
+
+impl Update {
+    pub(crate) fn of(info: &lk::ParticipantInfo) -> Self {
+        Self { sid: info.sid.clone(), identity: info.identity.clone(), info: Blob::of(info) }
+    }
+}
+
+impl Updates {
+    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
+        self.due
+    }
+
+    /// Drops the batched change of a session.
+    pub(crate) fn forget(&mut self, sid: &str) {
+        self.waiting.retain(|info| info.sid != sid);
+    }
+
+    /// Adds a change to the batch. It keeps the place of the session's first change, so that the end of an older
+    /// session stays before the start of the next one.
+    pub(crate) fn add(&mut self, info: Update, now: Instant) {
+        self.due.get_or_insert(now + UPDATE_BATCH_INTERVAL);
+        match self.waiting.iter_mut().find(|waiting| waiting.sid == info.sid) {
+            Some(waiting) => *waiting = info,
+            None => self.waiting.push(info),
+        }
+    }
+
+    /// Removes the batched changes of an identity. Returns the ends of its earlier sessions, which must be sent before
+    /// this update.
+    pub(crate) fn take_earlier_sessions(&mut self, update: &Update) -> Vec<Update> {
+        let of_identity = self.waiting.extract_if(.., |waiting| waiting.identity == update.identity);
+        of_identity.filter(|waiting| waiting.sid != update.sid).collect()
+    }
+}

@@ -1,0 +1,31 @@
+//! Checkpoints that this node stores as a standby, and its decisions as a witness.
+
+use starling_cluster::member::MemberId;
+use starling_core::{CheckpointStore, Side, Witness};
+use starling_runtime::clock;
+use std::sync::{Mutex, MutexGuard, PoisonError};
+
+/// The checkpoints that this node stores, and its decisions as witness.
+#[derive(Debug, Default)]
+pub struct Checkpoints {
+    pub(crate) store: Mutex<CheckpointStore>,
+    pub(crate) witness: Mutex<Witness>,
+}
+
+impl Checkpoints {
+    /// A poisoned lock is safe to use: the store is consistent after every statement that could panic.
+    pub(crate) fn store(&self) -> MutexGuard<'_, CheckpointStore> {
+        self.store.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(crate) fn decide(&self, host: MemberId, term: u64, side: Side) -> Option<Side> {
+        let mut witness = self.witness.lock().unwrap_or_else(PoisonError::into_inner);
+        witness.decide(host, term, side, clock::now())
+    }
+
+    pub(crate) fn change(&self, act: impl FnOnce(&mut CheckpointStore)) {
+        let mut store = self.store();
+        act(&mut store);
+        metrics::gauge!("starling_spares_kept").set(store.sessions() as f64);
+    }
+}

@@ -1,0 +1,183 @@
+//! Checkpoints of a room's sessions at its standby. They allow the standby to continue the connections when this host
+//! fails.
+
+use crate::continuity::checkpoint;
+use crate::continuity::checkpoint::wire::{Cast, SessionCheckpoint};
+use crate::continuity::migration::migrate_out::PACK_TIMEOUT;
+use crate::participant::message::ParticipantMessage;
+use crate::room::message::{CheckpointStep, RoomMessage};
+use crate::room::state::RunningRoom;
+use crate::session::{Successor, SuccessorAnswer};
+use starling_cluster::View;
+use starling_core::{Fencing, FencingEffect};
+use starling_placement::witness;
+use starling_runtime::calls::ask_within;
+use starling_runtime::clock;
+use starling_runtime::encoding::encode;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// Time for a room to move to the node that took over its connections. After it, clients resume here with new
+/// connections.
+pub(crate) const TAKEOVER_GRACE: Duration = Duration::from_secs(10);
+
+/// Checkpoints of the room's connections, and connections taken over from the previous host.
+#[derive(Debug, Default)]
+pub(crate) struct Connections {
+    pub fencing: Fencing,
+    /// Whether the claim for the previous host's connections is pending.
+    pub is_claiming: bool,
+    /// The standby has taken over the connections. The room should move there by this time.
+    must_move_by: Option<Instant>,
+}
+
+impl Connections {
+    pub(crate) fn next_deadline(&self) -> Option<Instant> {
+        [self.fencing.next_deadline(), self.must_move_by].into_iter().flatten().min()
+    }
+}
+
+impl RunningRoom {
+    /// Updates standby and witness after a change of the cluster.
+    pub(crate) fn update_fencing_nodes(&mut self, view: &View, now: Instant) {
+        if !(self.context.config.handover && self.context.config.takeover && self.core.is_serving())
+            || self.core.room().is_retired()
+        {
+            return;
+        }
+        let standby = self.core.standby().filter(|standby| view.alive(standby).is_some()).cloned();
+        let wanted = standby.and_then(|standby| {
+            let witness = witness(view, &self.entry.name, [&self.context.me, &standby])?;
+            Some((standby, witness))
+        });
+        let effect = self.connections.fencing.set_candidates(wanted, self.context.numbers.next(), now);
+        self.apply_fencing(effect);
+    }
+
+    fn apply_fencing(&mut self, effect: Option<FencingEffect>) {
+        match effect {
+            None => {}
+            Some(FencingEffect::Begin(term)) => self.set_checkpoint_term(Some(term.number)),
+            Some(FencingEffect::Revoke(term)) => {
+                let (context, room, myself) = (Arc::clone(&self.context), self.name(), self.myself.clone());
+                tokio::spawn(async move {
+                    let outcome = checkpoint::revoke(&context, room, &term).await;
+                    let _ = myself
+                        .cast(RoomMessage::Checkpoint(CheckpointStep::RevokeFinished { term: term.number, outcome }));
+                });
+            }
+            Some(FencingEffect::Revoked) => {
+                self.set_checkpoint_term(None);
+                let next = self.connections.fencing.begin(self.context.numbers.next());
+                self.apply_fencing(next);
+            }
+            Some(FencingEffect::TakenOver) => {
+                tracing::info!(room = %self.entry.name, "another node has taken over the connections");
+                self.connections.must_move_by = Some(clock::now() + TAKEOVER_GRACE);
+                self.replace_connections(false);
+            }
+        }
+    }
+
+    fn set_checkpoint_term(&self, term: Option<u64>) {
+        self.send_to_all(|| ParticipantMessage::SetCheckpointTerm { term });
+    }
+
+    /// Ends all checkpoints. The room migrates with the connections themselves.
+    pub(crate) fn end_checkpoints(&mut self) {
+        self.connections.fencing = Fencing::default();
+        self.set_checkpoint_term(None);
+    }
+
+    /// Deletes the checkpoint, with its keys, of a participant that left.
+    pub(crate) fn forget_checkpoint(&self, sid: &str) {
+        if let Some(term) = self.connections.fencing.active() {
+            let (room, sid) = (self.name(), sid.to_owned());
+            // If this message is lost, the standby deletes the checkpoint together with the room's.
+            let _ = checkpoint::send(&self.context, &term.standby, &Cast::Forget { room, term: term.number, sid });
+        }
+    }
+
+    pub(crate) fn checkpoints_due(&mut self, now: Instant) {
+        let effect = self.connections.fencing.tick(now);
+        self.apply_fencing(effect);
+        if self.connections.must_move_by.take_if(|at| *at <= now).is_some() && self.core.is_serving() {
+            tracing::info!(room = %self.entry.name, "another node has the connections but not the room: clients get new connections");
+            self.replace_connections(true);
+            self.connections.fencing = Fencing::default();
+            let view = Arc::clone(&self.context.cluster.view().borrow());
+            self.update_fencing_nodes(&view, now);
+        }
+    }
+
+    /// Replaces connections that another node may use now. Disconnected clients get new ones when they resume. With `all`,
+    /// connected clients have to resume as well; without it, their connections continue within the reserved SRTP indices.
+    fn replace_connections(&self, all: bool) {
+        self.send_to_all(|| ParticipantMessage::ReplaceConnections { all });
+    }
+
+    /// Asks whether the connections of the failed previous host continue on this node.
+    pub(crate) fn claim_connections(&mut self) {
+        self.connections.is_claiming = true;
+        let (context, room, myself) = (Arc::clone(&self.context), self.name(), self.myself.clone());
+        tokio::spawn(async move {
+            let claimed = checkpoint::claim(&context, &room).await.map(|(host, handed)| (host, Box::new(handed)));
+            let _ = myself.cast(RoomMessage::Checkpoint(CheckpointStep::Claimed(claimed)));
+        });
+    }
+
+    pub(crate) async fn checkpoint_step(&mut self, step: CheckpointStep) {
+        match step {
+            CheckpointStep::Packed { term, serial, checkpoint } => self.send_checkpoint(term, serial, *checkpoint),
+            CheckpointStep::Stored { term, sid, serial } => {
+                if self.connections.fencing.active().is_some_and(|standing| standing.number == term) {
+                    self.send_to(&sid, ParticipantMessage::CheckpointStored { serial });
+                }
+            }
+            CheckpointStep::RevokeFinished { term, outcome } => {
+                let effect = self.connections.fencing.revoke_finished(term, outcome);
+                self.apply_fencing(effect);
+            }
+            CheckpointStep::Claimed(claimed) => {
+                self.connections.is_claiming = false;
+                if let Some((host, handed)) = claimed {
+                    let (room, sessions) = (self.name(), handed.sessions.len());
+                    let taken = self.import_sessions(&host, *handed).await.len();
+                    metrics::counter!("starling_spares_used_total").increment(taken as u64);
+                    tracing::info!(%room, %host, sessions, taken, "connections of a failed host continue here");
+                }
+            }
+            CheckpointStep::Successor { sid, reply } => {
+                let _ = reply.send(self.successor(sid).await);
+            }
+        }
+    }
+
+    /// Sends a checkpoint to the standby. One that was packed under an earlier fencing term is dropped: this host uses
+    /// its SRTP indices again.
+    fn send_checkpoint(&self, term: u64, serial: u64, mut checkpoint: SessionCheckpoint) {
+        let sid = checkpoint.session.sid.clone();
+        let standing = self.connections.fencing.active().filter(|standing| standing.number == term);
+        let Some(term) = standing.filter(|_| self.participants.contains_key(&sid)) else { return };
+        let (room, standby) = (self.name(), term.standby.clone());
+        checkpoint.session.open_channels = self.core.room().open_channels(&sid);
+        let Ok(checkpoint) = encode(&checkpoint) else { return };
+        let keep = Cast::Store { room, term: term.clone(), sid, serial, checkpoint: checkpoint.into() };
+        if let Ok(bytes) = checkpoint::send(&self.context, &standby, &keep) {
+            metrics::counter!("starling_spares_sent_total").increment(1);
+            metrics::counter!("starling_spares_sent_bytes_total").increment(bytes as u64);
+        }
+    }
+
+    #[expect(clippy::needless_pass_by_ref_mut, reason = "a context reference to the room is not Send")]
+    async fn successor(&mut self, sid: String) -> SuccessorAnswer {
+        if self.connections.is_claiming {
+            return SuccessorAnswer::Wait;
+        }
+        let Some(actor) = self.participants.get(&sid) else { return SuccessorAnswer::Nowhere };
+        let ticket = ask_within(actor, PACK_TIMEOUT, |reply| ParticipantMessage::Ticket { reply }).await.flatten();
+        let Some((ticket, taken)) = ticket else { return SuccessorAnswer::Nowhere };
+        let (host, room) = (self.context.me.clone(), self.name());
+        SuccessorAnswer::Here(Box::new(Successor { host, room, sid, ticket, taken }))
+    }
+}

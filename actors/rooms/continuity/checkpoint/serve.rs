@@ -1,0 +1,129 @@
+//! Messages about checkpoints between host, standby and witness, and this node's part in each role.
+
+use crate::continuity::checkpoint::wire::{CHECKPOINT, Call, Cast, SessionCheckpoint};
+use crate::continuity::migration::wire::TransferBatch;
+use crate::node_context::NodeContext;
+use crate::room::message::{CheckpointStep, RoomMessage};
+use bytes::Bytes;
+use serde::de::DeserializeOwned;
+use starling_cluster::View;
+use starling_cluster::member::{LinkState, MemberId};
+use starling_cluster::messaging::{Unreadable, Urgency};
+use starling_core::{CheckpointRefusal, FencingTerm, RevokeOutcome, Side};
+use starling_runtime::clock;
+use starling_runtime::encoding::{decode, encode};
+use std::sync::Arc;
+use std::time::Duration;
+
+/// Timeout for one answer of a standby or a witness.
+pub(crate) const REVOKE_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// Handles a change of the cluster: checkpoints of a host that is gone are deleted after a while.
+pub(crate) fn view_changed(context: &Arc<NodeContext>, view: &View) {
+    if let Some(wait) = context.checkpoints.store().view_changed(view, clock::now()) {
+        let context = Arc::clone(context);
+        tokio::spawn(async move {
+            tokio::time::sleep(wait).await;
+            context.checkpoints.change(|store| store.sweep(clock::now()));
+        });
+    }
+}
+
+/// Handles messages without a reply.
+pub(crate) fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
+    match decode::<Cast>(body) {
+        Ok(Cast::Store { room, term, sid, serial, checkpoint }) => {
+            let (number, bytes) = (term.number, checkpoint.len());
+            context.checkpoints.change(|store| {
+                let kept = store.keep((from, term), (&room, sid.clone()), (checkpoint, bytes), clock::now());
+                if let Err(refusal) = &kept {
+                    tracing::debug!(%from, room, %refusal, "session checkpoint not stored");
+                }
+                // The acknowledgement raises the limit of the indices that the host may use. It is also sent after `TooMuch`,
+                // because the session's earlier checkpoint, which set that limit, is deleted.
+                if matches!(kept, Ok(()) | Err(CheckpointRefusal::TooMuch)) {
+                    // Without this message the host sends a new checkpoint.
+                    let _ = send(context, from, &Cast::Stored { room, term: number, sid, serial });
+                }
+            });
+        }
+        Ok(Cast::Forget { room, term, sid }) => {
+            context.checkpoints.change(|store| store.forget(from, &room, term, &sid));
+        }
+        Ok(Cast::Stored { room, term, sid, serial }) => {
+            if let Some(actor) = context.served.get(&room) {
+                let _ = actor.cast(RoomMessage::Checkpoint(CheckpointStep::Stored { term, sid, serial }));
+            }
+        }
+        Err(error) => tracing::debug!(%from, %error, "checkpoint message dropped"),
+    }
+}
+
+/// Answers requests of other nodes.
+pub(crate) fn serve(context: &NodeContext, from: &MemberId, body: &[u8]) -> Result<Bytes, Unreadable> {
+    let answer = match decode::<Call>(body) {
+        Ok(Call::DiscardTerm { room, term }) => {
+            encode(&context.checkpoints.store().discard_term(from, &room, term, clock::now()))
+        }
+        // Only the host itself may ask as the host.
+        Ok(Call::Decide { host, side: Side::Host, .. }) if host != *from => encode(&None::<Side>),
+        Ok(Call::Decide { host, term, side }) => encode(&context.checkpoints.decide(host, term, side)),
+        Err(error) => Err(error),
+    };
+    answer.map_err(|error| Unreadable { why: error.to_string() })
+}
+
+/// Sends a message to a standby or host. Returns its size.
+pub(crate) fn send(context: &NodeContext, to: &MemberId, cast: &Cast) -> Result<usize, ()> {
+    let body = encode(cast).map_err(|error| tracing::debug!(%error, "session checkpoint not sent"))?;
+    let bytes = body.len();
+    context.cluster.cast(to, CHECKPOINT, Urgency::Needed, body).map(|()| bytes).map_err(drop)
+}
+
+/// Ends a fencing term of this host: the standby deletes its checkpoints, or else the witness decides.
+pub(crate) async fn revoke(context: &NodeContext, room: String, term: &FencingTerm) -> RevokeOutcome {
+    let (host, number) = (context.me.clone(), term.number);
+    if ask(context, &term.standby, &Call::DiscardTerm { room, term: number }).await == Some(true) {
+        return RevokeOutcome::Revoked;
+    }
+    match ask::<Option<Side>>(context, &term.witness, &Call::Decide { host, term: number, side: Side::Host }).await {
+        Some(Some(Side::Host)) => RevokeOutcome::Revoked,
+        Some(Some(Side::Standby)) => RevokeOutcome::TakenOver,
+        Some(None) | None => RevokeOutcome::Unknown,
+    }
+}
+
+/// Returns the connections of a room whose host has ended, if this node has checkpoints and the witness agrees. Clients of a
+/// host that is only silent resume instead: the host may still serve them, and their SDKs repeat what was lost meanwhile.
+pub(crate) async fn claim(context: &NodeContext, room: &str) -> Option<(MemberId, TransferBatch)> {
+    let view = Arc::clone(&context.cluster.view().borrow());
+    let has_ended = |host: &MemberId| {
+        let host = view.members.get(&host.node_id).filter(|member| member.id == *host);
+        host.is_some_and(|host| host.link == LinkState::Closed)
+    };
+    let claimed = context.checkpoints.store().claim(room, has_ended, clock::now())?;
+    let (host, term) = (claimed.host, claimed.term);
+    let decide = Call::Decide { host: host.clone(), term: term.number, side: Side::Standby };
+    let verdict = ask::<Option<Side>>(context, &term.witness, &decide).await;
+    if verdict != Some(Some(Side::Standby)) {
+        tracing::info!(room, %host, witness = %term.witness, ?verdict, "witness does not let this node continue the connections");
+        return None;
+    }
+    let mut handed = TransferBatch::default();
+    for (checkpoint, age) in claimed.sessions {
+        match decode::<SessionCheckpoint>(&checkpoint.bytes()) {
+            Ok(SessionCheckpoint { mut session, tracks }) => {
+                session.checkpoint_age = Some(age);
+                handed.tracks.extend(tracks);
+                handed.sessions.push(session);
+            }
+            Err(error) => tracing::warn!(room, %host, %error, "session checkpoint not readable"),
+        }
+    }
+    Some((host, handed))
+}
+
+async fn ask<T: DeserializeOwned>(context: &NodeContext, of: &MemberId, call: &Call) -> Option<T> {
+    let body = encode(call).ok()?;
+    decode(&context.cluster.call(of, CHECKPOINT, body, REVOKE_TIMEOUT).await.ok()?).ok()
+}

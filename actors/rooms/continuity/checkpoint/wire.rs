@@ -1,0 +1,75 @@
+//! Messages between host, standby and witness about session checkpoints: one byte of version, then MessagePack with field
+//! names. Nodes of earlier releases read and write the names in the `serde` attributes.
+
+use crate::continuity::migration::wire::SessionTransfer;
+use serde::{Deserialize, Serialize};
+use starling_cluster::member::MemberId;
+use starling_cluster::messaging::Topic;
+use starling_core::{FencingTerm, Side};
+use starling_media::id::TrackKey;
+use starling_runtime::blob::Blob;
+use std::collections::BTreeMap;
+
+/// Bodies of [`Cast`] and [`Call`].
+pub(crate) const CHECKPOINT: Topic = Topic(0x0500);
+
+/// Everything that the standby needs to continue one session with its connections.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub struct SessionCheckpoint {
+    pub session: SessionTransfer,
+    /// The host's keys of the session's own and received tracks, by track sid.
+    pub tracks: BTreeMap<String, TrackKey>,
+}
+
+/// Messages without a reply.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Cast {
+    /// Host to standby: store this encoded [`SessionCheckpoint`] in place of the session's previous one.
+    #[serde(rename = "Keep")]
+    Store {
+        room: String,
+        #[serde(rename = "pact")]
+        term: FencingTerm,
+        sid: String,
+        serial: u64,
+        #[serde(rename = "spare")]
+        checkpoint: Blob,
+    },
+    /// Host to standby: the session has ended; delete its checkpoint and the keys in it.
+    Forget {
+        room: String,
+        #[serde(rename = "pact")]
+        term: u64,
+        sid: String,
+    },
+    /// Standby to host: earlier checkpoints of the session are deleted. This one is stored, unless the standby has reached its
+    /// limit for all checkpoints.
+    #[serde(rename = "Kept")]
+    Stored {
+        room: String,
+        #[serde(rename = "pact")]
+        term: u64,
+        sid: String,
+        serial: u64,
+    },
+}
+
+/// Messages with a reply.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) enum Call {
+    /// Host to standby: delete every checkpoint of this term. The reply is a `bool`: `false` once the standby has begun to
+    /// use them.
+    #[serde(rename = "GiveUp")]
+    DiscardTerm {
+        room: String,
+        #[serde(rename = "pact")]
+        term: u64,
+    },
+    /// Host or standby to witness: which of the two continues the connections? The reply is an `Option<Side>`.
+    Decide {
+        host: MemberId,
+        #[serde(rename = "pact")]
+        term: u64,
+        side: Side,
+    },
+}

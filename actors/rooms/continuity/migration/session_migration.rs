@@ -1,0 +1,320 @@
+//! Migration of one session, participant actor: the source queues requests and packs the session, the target imports it and
+//! attaches the client's WebSocket. A WebSocket also detaches and attaches when the node where it ends restarts.
+
+use crate::continuity::migration::wire::SessionTransfer;
+use crate::participant::actor::{RunningParticipant, initial_state};
+use crate::participant::message::{ImportedPeer, ParticipantMessage};
+use crate::participant::state::Transport;
+use crate::session::{Admission, SessionOutput, Successor};
+use ractor::ActorRef;
+use rand::Rng;
+use starling_core::SessionStart;
+use starling_media::id::{PeerId, TrackKey};
+use starling_protocol::livekit as lk;
+use starling_protocol::livekit::DisconnectReason;
+use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+use tokio::sync::mpsc;
+
+/// Peers of a client that was sent to another host stay until the client closes them, and for this time at most.
+pub(crate) const RESUME_ELSEWHERE_GRACE: Duration = Duration::from_secs(10);
+/// Longest pause of a client's requests. It is longer than steps 2 to 5 of a migration with all their timeouts, because a
+/// participant that has handled its queue cannot migrate any more.
+pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(4);
+/// A session does not migrate within this time after a resume, because the client may still be restarting ICE. A resume of
+/// livekit-client takes at least 2 s.
+pub(crate) const RESUME_SETTLE: Duration = Duration::from_secs(3);
+/// Requests that are queued during a pause. If there are more, the pause ends.
+pub(crate) const PAUSED_REQUESTS_MAX: usize = 256;
+/// A detached session waits this long for the next process of its WebSocket's node. No client waits longer for a pong, neither
+/// with LiveKit's default timeout nor with this server's shorter one.
+pub const DETACHED_MAX: Duration = Duration::from_secs(15);
+/// Outputs that are queued until the WebSocket is attached. If there are more, the client resumes.
+pub(crate) const PENDING_OUTPUTS_MAX: usize = 256;
+
+/// Requests that are queued while the room may leave.
+#[derive(Debug)]
+struct PausedRequests {
+    requests: VecDeque<(u64, Box<lk::SignalRequest>, Admission)>,
+    /// The participant handles the requests at this time even if the room never answers.
+    until: Instant,
+    /// The WebSocket to detach if the room stays.
+    detach_client: Option<u64>,
+}
+
+/// Progress of a session that leaves this node or has arrived at it.
+#[derive(Debug, Default)]
+pub(crate) struct SessionMigration {
+    /// Source: `Some` while requests are queued.
+    paused: Option<PausedRequests>,
+    /// Number of handled requests from the current WebSocket.
+    handled_requests: u64,
+    /// Source: the WebSocket whose session is packed. The session does not change any more.
+    packed_websocket: Option<u64>,
+    /// Time of the last resume. Soon after it the client may still be negotiating, so the session cannot migrate.
+    resumed_at: Option<Instant>,
+    /// The detached WebSocket, and how long the session waits for the next one.
+    detached: Option<(u64, Instant)>,
+    /// Secret by which a WebSocket attaches to the packed, imported or detached session; 0 if none may.
+    ticket: u64,
+    /// Target: the record from which the session was restored, until its client is back.
+    restored: Option<Box<SessionStart>>,
+    /// Outputs for the client until its WebSocket is attached.
+    pending_outputs: Option<VecDeque<SessionOutput>>,
+}
+
+impl SessionMigration {
+    /// A session restored from its record. Its connections may follow by import.
+    pub(crate) fn awaiting_client(restored: &SessionStart) -> Self {
+        Self { restored: Some(Box::new(restored.clone())), pending_outputs: Some(VecDeque::new()), ..Self::default() }
+    }
+
+    /// Whether the session is packed for a target.
+    pub(crate) fn is_packed(&self) -> bool {
+        self.packed_websocket.is_some()
+    }
+
+    /// When queued requests have waited long enough, or a detached session for its WebSocket.
+    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
+        let paused = self.paused.as_ref().map(|paused| paused.until);
+        let detached = self.detached.map(|(_, until)| until);
+        paused.into_iter().chain(detached).min().filter(|_| self.packed_websocket.is_none())
+    }
+
+    /// Whether this WebSocket is detached. The next one repeats the requests that arrive late from it.
+    fn is_detached_from(&self, websocket: u64) -> bool {
+        self.detached.is_some_and(|(detached, _)| detached == websocket)
+    }
+
+    /// Number of handled requests from the current WebSocket.
+    pub(crate) fn handled_requests(&self) -> u64 {
+        self.handled_requests
+    }
+
+    /// The ticket of an imported or detached session that waits for its WebSocket, and the number of handled requests.
+    pub(crate) fn ticket(&self) -> Option<(u64, u64)> {
+        let is_here = self.restored.is_none() && self.pending_outputs.is_some() && self.ticket != 0;
+        is_here.then_some((self.ticket, self.handled_requests))
+    }
+
+    /// The client has resumed by itself, so no WebSocket attaches any more.
+    pub(crate) fn client_resumed(&mut self, now: Instant) {
+        self.resumed_at = Some(now);
+        (self.restored, self.pending_outputs, self.handled_requests, self.ticket) = (None, None, 0, 0);
+        self.detached = None;
+    }
+
+    /// Queues an output for a client whose WebSocket is not attached yet. If too many wait, the client has to resume.
+    pub(crate) fn queue_output(&mut self, output: SessionOutput) {
+        if let Some(outputs) = &mut self.pending_outputs {
+            outputs.push_back(output);
+            if outputs.len() > PENDING_OUTPUTS_MAX {
+                self.pending_outputs = None;
+            }
+        }
+    }
+}
+
+impl RunningParticipant {
+    pub(crate) fn handle_request(&mut self, websocket: u64, request: lk::SignalRequest, now: Instant) {
+        if self.websocket.as_ref().is_some_and(|(current, _)| *current == websocket) {
+            self.migration.handled_requests += 1;
+        }
+        self.state.handle_request(websocket, request, now);
+    }
+
+    /// Handles the messages of a migration, and queues or drops others while the session may leave. Returns a message that is
+    /// to be handled now.
+    pub(crate) fn hold_back(&mut self, message: ParticipantMessage, now: Instant) -> Option<ParticipantMessage> {
+        match message {
+            ParticipantMessage::PauseRequests { reply } => {
+                let until = now + PAUSE_MAX;
+                self.migration
+                    .paused
+                    .get_or_insert_with(|| PausedRequests { requests: VecDeque::new(), until, detach_client: None })
+                    .until = until;
+                // The room may have stopped waiting.
+                let _ = reply.send(());
+            }
+            ParticipantMessage::ContinueRequests => self.continue_requests(now),
+            ParticipantMessage::PackSession { reply } => {
+                let session = self.pack_session(now);
+                let _ = reply.send(session);
+            }
+            ParticipantMessage::MigrationFinished { successor } => self.migration_finished(successor, now),
+            ParticipantMessage::WebSocketClosed { websocket } if self.migration.packed_websocket == Some(websocket) => {
+                self.websocket = None;
+                self.state.end(DisconnectReason::Migration, None, true);
+            }
+            // These two end a packed session; the other messages must not change it.
+            message @ (ParticipantMessage::Wake | ParticipantMessage::RoomFailed) => {
+                if self.migration.poll_timeout().is_some_and(|at| at <= now) {
+                    self.continue_requests(now);
+                }
+                return Some(message);
+            }
+            _ if self.migration.packed_websocket.is_some() => {}
+            ParticipantMessage::WebSocketClosed { websocket } | ParticipantMessage::Request { websocket, .. }
+                if self.migration.is_detached_from(websocket) => {}
+            ParticipantMessage::DetachWebSocket { websocket } => match &mut self.migration.paused {
+                Some(paused) => paused.detach_client = Some(websocket),
+                None => self.detach_websocket(websocket, now),
+            },
+            ParticipantMessage::Request { websocket, request, admission } => match &mut self.migration.paused {
+                Some(paused) if paused.requests.len() < PAUSED_REQUESTS_MAX => {
+                    paused.requests.push_back((websocket, request, admission));
+                }
+                _ => {
+                    self.continue_requests(now);
+                    return Some(ParticipantMessage::Request { websocket, request, admission });
+                }
+            },
+            message => return Some(message),
+        }
+        None
+    }
+
+    fn continue_requests(&mut self, now: Instant) {
+        let Some(paused) = self.migration.paused.take() else { return };
+        for (websocket, request, admission) in paused.requests {
+            drop(admission);
+            self.handle_request(websocket, *request, now);
+        }
+        if let Some(websocket) = paused.detach_client {
+            self.detach_websocket(websocket, now);
+        }
+    }
+
+    /// Detaches the WebSocket. The session waits for the next process of the WebSocket's node; other participants see no
+    /// change.
+    fn detach_websocket(&mut self, websocket: u64, now: Instant) {
+        if self.websocket.as_ref().is_none_or(|(current, _)| *current != websocket) || self.state.ended {
+            return;
+        }
+        let Some(room) = self.context.rooms.get(&self.state.room_key).map(|entry| entry.name.clone()) else { return };
+        let (host, sid, ticket) = (self.context.me.clone(), self.state.sid.clone(), rand::rng().random());
+        let successor = Successor { host, room, sid, ticket, taken: self.migration.handled_requests };
+        // Sent before the WebSocket is removed. Outputs that wait for an acknowledgement go to the next WebSocket.
+        self.send_to_client(SessionOutput::HandedOver(Box::new(successor)));
+        if self.websocket.take().is_some() {
+            self.migration.detached = Some((websocket, now + DETACHED_MAX));
+            (self.migration.ticket, self.migration.pending_outputs) = (ticket, Some(VecDeque::new()));
+        }
+    }
+
+    /// Treats the client as disconnected if no WebSocket attached in time.
+    pub(crate) fn end_detached(&mut self, now: Instant) {
+        if let Some((websocket, _)) = self.migration.detached.take_if(|(_, until)| *until <= now) {
+            (self.migration.ticket, self.migration.pending_outputs) = (0, None);
+            self.state.websocket_closed(websocket, now);
+        }
+    }
+
+    /// Step 6: packs the session, if it can migrate.
+    fn pack_session(&mut self, now: Instant) -> Option<Box<SessionTransfer>> {
+        let websocket = self.websocket.as_ref().map(|(websocket, _)| *websocket)?;
+        // The next host repeats queued requests. Without the queue, answers to them could already be on their way.
+        self.migration.paused.as_ref()?;
+        let is_back = |at: Instant| now.saturating_duration_since(at) >= RESUME_SETTLE;
+        if !self.migration.resumed_at.is_none_or(is_back) {
+            return None;
+        }
+        let ticket = rand::rng().random();
+        let session = self.state.pack(ticket)?;
+        (self.migration.packed_websocket, self.migration.ticket) = (Some(websocket), ticket);
+        self.state.departs_at = Some(now + RESUME_ELSEWHERE_GRACE);
+        Some(Box::new(session))
+    }
+
+    /// End of step 7: the target continues the packed session, or the client has to resume there (`None`).
+    fn migration_finished(&mut self, successor: Option<Box<Successor>>, now: Instant) {
+        let held = self.output_commit.flush();
+        self.release(held);
+        let Some(mut successor) = successor else {
+            (self.migration.packed_websocket, self.migration.paused) = (None, None);
+            self.state.resume_elsewhere(DisconnectReason::Migration, now);
+            return;
+        };
+        (successor.taken, successor.ticket) = (self.migration.handled_requests, self.migration.ticket);
+        self.send_to_client(SessionOutput::HandedOver(successor));
+        self.websocket = None;
+    }
+
+    /// Step 8: continues a packed session, unless the client has resumed by itself.
+    pub(crate) fn import_session(
+        &mut self,
+        session: SessionTransfer,
+        tracks: &Arc<BTreeMap<TrackKey, TrackKey>>,
+        myself: &ActorRef<ParticipantMessage>,
+        now: Instant,
+    ) -> Option<(PeerId, Vec<ImportedPeer>)> {
+        self.migration.restored.as_ref()?;
+        if self.websocket.is_some() || self.state.ended {
+            return None;
+        }
+        // The lost host could not announce its ticket, so any new one will do.
+        let ticket = if session.checkpoint_age.is_some() { rand::rng().random() } else { session.ticket };
+        let theirs: Vec<PeerId> = session.peers().map(|peer| peer.peer).collect();
+        if let Err(error) = self.state.import(session, tracks, now) {
+            tracing::warn!(sid = %self.state.sid, %error, "packed session not imported, its client resumes");
+            self.restart_from_record(now);
+            return None;
+        }
+        self.migration.ticket = ticket;
+        let subscriber = self.state.subscriber.as_ref().map(|subscriber| &subscriber.transport);
+        let ours = std::iter::once(&self.state.publisher).chain(subscriber);
+        let taken = |(theirs, ours): (PeerId, &Transport)| ImportedPeer {
+            theirs,
+            ours: ours.peer,
+            worker: self.worker,
+            generation: ours.local.local_preference,
+        };
+        let peers: Vec<ImportedPeer> = theirs.into_iter().zip(ours).map(taken).collect();
+        for peer in &peers {
+            self.register(peer.ours, myself);
+        }
+        Some((self.state.data_peer(), peers))
+    }
+
+    /// End of step 8: all peers of the session run here, or the session starts again from its record.
+    pub(crate) fn import_finished(&mut self, is_complete: bool, is_rescued: bool, now: Instant) {
+        if is_complete {
+            self.migration.handled_requests =
+                self.migration.restored.take().map_or(0, |restored| restored.record.handled_requests);
+            let was_here = self.context.datagram_relays.has_abandoned_address(&self.state.sid);
+            self.state.peers_imported(is_rescued, was_here, now);
+        } else {
+            self.restart_from_record(now);
+        }
+    }
+
+    fn restart_from_record(&mut self, now: Instant) {
+        let Some(restored) = self.migration.restored.clone() else { return };
+        self.migration.ticket = 0;
+        let subscriptions = std::mem::take(&mut self.state.subscriptions);
+        self.state = initial_state(&self.context, self.state.room_key, self.worker, *restored);
+        for subscription in subscriptions.into_values() {
+            self.state.subscribe(subscription.facts, now);
+        }
+    }
+
+    /// Step 9: the client's WebSocket has followed its session.
+    pub(crate) fn attach_websocket(
+        &mut self,
+        websocket: u64,
+        output: mpsc::Sender<SessionOutput>,
+        ticket: u64,
+        now: Instant,
+    ) -> bool {
+        let is_meant = self.websocket.is_none() && ticket != 0 && self.migration.ticket == ticket && !self.state.ended;
+        let Some(outputs) = self.migration.pending_outputs.take().filter(|_| is_meant) else { return false };
+        (self.migration.ticket, self.migration.handled_requests, self.migration.detached) = (0, 0, None);
+        self.websocket = Some((websocket, output));
+        self.state.websocket_attached(websocket, now);
+        for output in outputs {
+            self.send_to_client(output);
+        }
+        true
+    }
+}

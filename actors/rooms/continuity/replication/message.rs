@@ -1,0 +1,46 @@
+//! Messages of the replica store.
+
+use crate::session::Admission;
+use bytes::Bytes;
+use ractor::RpcReplyPort;
+use starling_cluster::View;
+use starling_cluster::member::MemberId;
+use starling_cluster::messaging::Unreadable;
+use starling_core::{Document, HeldRoom};
+use starling_placement::Epoch;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// Timeout for the winner of a conflict to merge this node's document. Then clients are sent there in any case, and those whose
+/// sessions the winner lacks have to rejoin.
+pub(crate) const MERGE_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// Messages to the replica store.
+#[derive(Debug)]
+pub enum ReplicaStoreMessage {
+    /// A message from another node.
+    Received { from: MemberId, body: Bytes, admission: Admission },
+    /// A request from another node.
+    Request { from: MemberId, body: Bytes, reply: oneshot::Sender<Result<Bytes, Unreadable>>, admission: Admission },
+    /// The room at `from` may migrate to this node: request a replica.
+    PrepareMigration { room: String, epoch: Epoch, from: MemberId },
+    /// The migration is cancelled.
+    CancelMigration { room: String, epoch: Epoch },
+    /// The room has left this node for `winner`: keep its last document for a while.
+    KeepDeparted { room: String, epoch: Epoch, winner: MemberId, document: Box<Document> },
+    /// A room starts on this node: remove and return its replica. `is_rescued`: the room's host was lost.
+    TakeReplica { room: String, is_rescued: bool, reply: RpcReplyPort<Option<(Epoch, Document)>> },
+    /// The room runs on this node: deliver the messages that arrived early.
+    RoomStarted { room: String },
+    /// Lists the replica of one room, or of all.
+    Held { name: Option<String>, reply: RpcReplyPort<Vec<HeldRoom>> },
+    /// Returns the replicas for operators.
+    Describe { reply: RpcReplyPort<serde_json::Value> },
+    /// The cluster changed.
+    View(Arc<View>),
+    /// A deadline may have passed.
+    Wake,
+}
+
+starling_runtime::message!(ReplicaStoreMessage);

@@ -1,0 +1,137 @@
+//! Search for the latest replica of a room whose host was lost, before and after the room starts on this node.
+
+use crate::continuity::replication::message::MERGE_TIMEOUT;
+use crate::continuity::replication::send::REPLICATION;
+use crate::node_context::NodeContext;
+use crate::room::message::RoomMessage;
+use futures_util::future::join_all;
+use starling_cluster::View;
+use starling_cluster::member::{LinkState, MemberId};
+use starling_core::continuity::wire::Call;
+use starling_core::{Document, LATE_REPLICA_SEARCH, LateReplicas, MergeSource};
+use starling_placement::{Epoch, ranked};
+use starling_runtime::calls::ask_within;
+use starling_runtime::encoding::{decode, encode};
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// First-ranked nodes (`starling_placement::ranked`) that are asked for a replica of a room whose host was lost, besides the node
+/// that reported the loss. Hosts choose the standby by the same rank, and may have missed some nodes during a partition.
+pub(crate) const SEARCH_FIRST: usize = 6;
+/// Timeout for fetching a replica from the node that reported one. Then the room starts without it.
+pub(crate) const FETCH_TIMEOUT: Duration = Duration::from_millis(500);
+/// Timeout for nodes that may have another replica.
+pub(crate) const SEARCH_TIMEOUT: Duration = Duration::from_millis(250);
+const _: () = assert!(
+    FETCH_TIMEOUT.as_millis() + SEARCH_TIMEOUT.as_millis() < starling_placement::limits::ASSIGN_TIMEOUT.as_millis()
+);
+
+/// A replica, with the epoch under which its host served the room.
+type Replica = (Epoch, Document);
+
+/// Result of a search.
+#[derive(Debug, Default)]
+pub(crate) struct SearchResult {
+    /// The latest replica.
+    pub replica: Option<Replica>,
+    /// Linked nodes, except those that did not answer.
+    pub answered: BTreeSet<MemberId>,
+}
+
+/// Finds the latest replica of a room whose host was lost: `own`, or that of another node. Several nodes may have one, and after
+/// a partition an outdated node may report the loss. So the nodes that are most likely the standby are asked as well as
+/// `copy_at`, and the others only if none of these has a replica.
+pub(crate) async fn search(
+    context: &NodeContext,
+    room: &str,
+    copy_at: &MemberId,
+    own: Option<Replica>,
+) -> SearchResult {
+    let linked = linked_nodes(&context.cluster.view().borrow(), room);
+    let mut result = SearchResult { replica: own, answered: linked.iter().cloned().collect() };
+    let ranks = linked.into_iter().enumerate();
+    let (first, others): (Vec<_>, Vec<_>) = ranks.partition(|(rank, peer)| *rank < SEARCH_FIRST || peer == copy_at);
+    for nodes in [first, others] {
+        let fetched = |(_, peer): (usize, MemberId)| async move {
+            let within = if peer == *copy_at { FETCH_TIMEOUT } else { SEARCH_TIMEOUT };
+            let answer = fetch(context, &peer, (room, None), within).await;
+            (peer, answer)
+        };
+        for (peer, answer) in join_all(nodes.into_iter().map(fetched)).await {
+            match answer {
+                Some(replica) => result.replica = result.replica.into_iter().chain(replica).max_by_key(age),
+                None => drop(result.answered.remove(&peer)),
+            }
+        }
+        if result.replica.is_some() {
+            break;
+        }
+    }
+    result
+}
+
+/// Asks nodes that appear after the start of a room for their replicas, and merges later ones into the room. Ends after
+/// [`LATE_REPLICA_SEARCH`], or once the room has left this node.
+pub(crate) async fn merge_late_replicas(context: Arc<NodeContext>, room: String, mut late: LateReplicas) {
+    let mut view = context.cluster.view();
+    let search = async {
+        while context.served.contains_key(&room) {
+            let linked = linked_nodes(&view.borrow_and_update(), &room);
+            for node in late.unasked(linked) {
+                let Some(replica) = fetch(&context, &node, (&room, Some(late.started())), SEARCH_TIMEOUT).await else {
+                    continue;
+                };
+                if late.answered(node, replica.as_ref().map(age))
+                    && let Some(replica) = replica
+                {
+                    merge_late(&context, &room, replica).await;
+                }
+            }
+            if view.changed().await.is_err() {
+                return;
+            }
+        }
+    };
+    // The end of the search is regular.
+    let _ = timeout(LATE_REPLICA_SEARCH, search).await;
+}
+
+async fn merge_late(context: &NodeContext, room: &str, (epoch, document): Replica) {
+    let Some(actor) = context.served.get(room).map(|entry| entry.clone()) else { return };
+    tracing::info!(%room, %epoch, sessions = document.sessions.len(), "later replica merged");
+    let document = Box::new(document);
+    let merge = |reply| RoomMessage::Merge { document, source: MergeSource::FormerHost, reply };
+    ask_within(&actor, MERGE_TIMEOUT, merge).await;
+}
+
+/// The nodes with a link to this one, first those that are most likely the room's standby.
+fn linked_nodes(view: &View, room: &str) -> Vec<MemberId> {
+    ranked(view, room, |member| member.link == LinkState::Up)
+}
+
+/// The order of replicas: the latest epoch, and of these the latest version.
+pub(crate) fn age((epoch, document): &Replica) -> (Epoch, u64) {
+    (epoch.clone(), document.version)
+}
+
+/// Waits until a node has handled the request to drop its replica: the link keeps the order. A node that does not answer in time
+/// handles the request when it continues.
+pub(crate) async fn await_drop(context: &NodeContext, node: &MemberId, room: &str) {
+    fetch(context, node, (room, None), FETCH_TIMEOUT).await;
+}
+
+/// Fetches another node's replica of a room. Returns `None` if the node does not answer, and `Some(None)` if it has no replica.
+async fn fetch(
+    context: &NodeContext,
+    from: &MemberId,
+    (room, started): (&str, Option<&Epoch>),
+    within: Duration,
+) -> Option<Option<Replica>> {
+    let call = encode(&Call::Fetch { room: room.to_owned(), started: started.cloned() }).ok()?;
+    let answer = context.cluster.call(from, REPLICATION, call, within).await;
+    let answer =
+        answer.inspect_err(|error| tracing::info!(%room, keeper = %from, %error, "replica of a room not fetched"));
+    decode(&answer.ok()?).ok()
+}

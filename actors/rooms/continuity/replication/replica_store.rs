@@ -1,0 +1,270 @@
+//! Replica store: keeps replicas of other nodes' rooms, and forwards the messages of other replica stores to this node's rooms.
+
+use crate::continuity::replication::message::{MERGE_TIMEOUT, ReplicaStoreMessage};
+use crate::continuity::replication::send::REPLICATION;
+use crate::node_context::NodeContext;
+use crate::placement::message::PlacementMessage;
+use crate::room::message::RoomMessage;
+use crate::session::Admission;
+use bytes::Bytes;
+use ractor::{Actor, ActorProcessingErr, ActorRef};
+use starling_cluster::member::MemberId;
+use starling_cluster::messaging::{CastError, Unreadable, Urgency};
+use starling_core::continuity::wire::{Call, Message};
+use starling_core::{Document, EarlyMessages, MergeSource, ReplicaEffect, Replicas, RoomInput};
+use starling_placement::Epoch;
+use starling_runtime::alarm::Alarm;
+use starling_runtime::calls::ask_within;
+use starling_runtime::clock;
+use starling_runtime::encoding::{decode, encode};
+use std::sync::Arc;
+use std::sync::atomic::AtomicUsize;
+use std::time::Instant;
+use tokio::sync::oneshot;
+
+/// Messages of other replica stores that wait for rooms of this node. Further ones are dropped and counted.
+pub(crate) const RECEIPTS_WAITING_MAX: usize = 16_384;
+/// Concurrent requests about documents. Further ones are refused.
+pub(crate) const DOCUMENT_CALLS_MAX: usize = 256;
+
+/// Actor around [`Replicas`].
+#[derive(Debug)]
+pub(crate) struct ReplicaStoreActor;
+
+/// Arguments of the replica store.
+#[derive(Debug)]
+pub(crate) struct ReplicaStoreArguments {
+    pub context: Arc<NodeContext>,
+    pub placement: ActorRef<PlacementMessage>,
+}
+
+/// State of the running replica store.
+#[derive(Debug)]
+pub(crate) struct RunningReplicaStore {
+    replicas: Replicas,
+    early: EarlyMessages<(MemberId, Message)>,
+    context: Arc<NodeContext>,
+    placement: ActorRef<PlacementMessage>,
+    receipts: Arc<AtomicUsize>,
+    calls: Arc<AtomicUsize>,
+    alarm: Alarm,
+}
+
+impl Actor for ReplicaStoreActor {
+    type Msg = ReplicaStoreMessage;
+    type State = RunningReplicaStore;
+    type Arguments = ReplicaStoreArguments;
+
+    async fn pre_start(
+        &self,
+        myself: ActorRef<ReplicaStoreMessage>,
+        arguments: ReplicaStoreArguments,
+    ) -> Result<RunningReplicaStore, ActorProcessingErr> {
+        let ReplicaStoreArguments { context, placement } = arguments;
+        let mut view = context.cluster.view();
+        tokio::spawn(async move {
+            while view.changed().await.is_ok() {
+                let changed = Arc::clone(&view.borrow_and_update());
+                if myself.cast(ReplicaStoreMessage::View(changed)).is_err() {
+                    return;
+                }
+            }
+        });
+        let (receipts, calls) = (Arc::default(), Arc::default());
+        let (replicas, early, alarm) = (Replicas::default(), EarlyMessages::default(), Alarm::default());
+        Ok(RunningReplicaStore { replicas, early, context, placement, receipts, calls, alarm })
+    }
+
+    async fn handle(
+        &self,
+        myself: ActorRef<ReplicaStoreMessage>,
+        message: ReplicaStoreMessage,
+        replica_store: &mut RunningReplicaStore,
+    ) -> Result<(), ActorProcessingErr> {
+        let now = clock::now();
+        match message {
+            ReplicaStoreMessage::Received { from, body, admission } => {
+                replica_store.hear(from, &body);
+                drop(admission);
+            }
+            ReplicaStoreMessage::Request { from, body, reply, admission } => {
+                replica_store.called(&from, &body, reply);
+                drop(admission);
+            }
+            ReplicaStoreMessage::PrepareMigration { room, epoch, from } => {
+                replica_store.replicas.prepare_migration(&room, &epoch, &from, now)
+            }
+            ReplicaStoreMessage::CancelMigration { room, epoch } => {
+                replica_store.replicas.end_migration(&room, &epoch, false)
+            }
+            ReplicaStoreMessage::KeepDeparted { room, epoch, winner, document } => {
+                replica_store.replicas.keep_departed(&room, &epoch, &winner, *document, now);
+            }
+            ReplicaStoreMessage::TakeReplica { room, is_rescued, reply } => {
+                // The supervisor may have stopped waiting and started the room without a replica.
+                let _ = reply.send(replica_store.replicas.take(&room, is_rescued));
+            }
+            ReplicaStoreMessage::RoomStarted { room } => {
+                for (from, message) in replica_store.early.take(&room) {
+                    replica_store.pass_on(&room, from, message);
+                }
+            }
+            ReplicaStoreMessage::Held { name, reply } => {
+                let _ = reply.send(replica_store.replicas.held(name.as_deref(), now));
+            }
+            ReplicaStoreMessage::Describe { reply } => {
+                let _ = reply.send(replica_store.replicas.describe(now));
+            }
+            ReplicaStoreMessage::View(view) => replica_store.replicas.view_changed(&view, now),
+            ReplicaStoreMessage::Wake => {
+                replica_store.alarm.clear();
+                replica_store.replicas.tick(now);
+                replica_store.forget_early(now);
+            }
+        }
+        replica_store.perform();
+        let deadlines = [replica_store.replicas.next_deadline(), replica_store.early.next_deadline()];
+        replica_store.alarm.set(deadlines.into_iter().flatten().min(), &myself, || ReplicaStoreMessage::Wake);
+        Ok(())
+    }
+}
+
+impl RunningReplicaStore {
+    /// Handles a message from another node: those of hosts go to the replicas, and all others to this node's rooms.
+    fn hear(&mut self, from: MemberId, body: &Bytes) {
+        let message = match decode::<Message>(body) {
+            Ok(message) => message,
+            Err(error) => {
+                dropped("unreadable");
+                tracing::warn!(%from, %error, "replication message dropped");
+                return;
+            }
+        };
+        if !message.is_for_replica_store() {
+            let room = message.room().to_owned();
+            self.pass_on(&room, from, message);
+        } else if let Err(refusal) = self.replicas.receive(&from, message, clock::now()) {
+            dropped("refused");
+            tracing::debug!(host = %from, %refusal, "replica of a room not stored");
+        }
+    }
+
+    /// Forwards a message to its room. If the room does not run here, replicas of it are dropped, and late data waits for the
+    /// room to start.
+    fn pass_on(&mut self, room: &str, from: MemberId, message: Message) {
+        let Some(actor) = self.context.served.get(room).map(|entry| entry.clone()) else {
+            if let Some(answer) = message.not_here() {
+                // A replica whose store does not receive this is dropped there by its age.
+                let _ = self.cast(&from, &answer);
+            } else if matches!(message, Message::LateData { .. })
+                && self.early.keep(room, (from, message), clock::now()).is_err()
+            {
+                dropped("overload");
+            }
+            return;
+        };
+        let Some(admission) = Admission::take(&self.receipts, RECEIPTS_WAITING_MAX) else {
+            dropped("overload");
+            return;
+        };
+        let _ =
+            actor.cast(RoomMessage::Admitted(RoomInput::Replication { from, message: Box::new(message) }, admission));
+    }
+
+    fn forget_early(&mut self, now: Instant) {
+        for _ in 0..self.early.tick(now) {
+            dropped("room_gone");
+        }
+    }
+
+    /// Answers a request of another node.
+    fn called(&self, from: &MemberId, body: &Bytes, reply: oneshot::Sender<Result<Bytes, Unreadable>>) {
+        // The caller may have stopped waiting.
+        let unreadable = |why: String| Err(Unreadable { why });
+        match decode::<Call>(body) {
+            Ok(Call::Fetch { room, started }) => {
+                let replica = match started {
+                    Some(started) => self.replicas.fetch_before(&room, &started),
+                    None => self.replicas.fetch(&room),
+                };
+                let body = encode(&replica).or_else(|_| encode(&None::<(Epoch, Document)>));
+                let _ = reply.send(body.map_err(|error| Unreadable { why: error.to_string() }));
+            }
+            Ok(Call::Merge { room, document, .. }) => {
+                let actor = self.context.served.get(&room).map(|entry| entry.clone());
+                let Some(admission) = Admission::take(&self.calls, DOCUMENT_CALLS_MAX) else {
+                    let _ = reply.send(unreadable("too many rooms are being merged".into()));
+                    return;
+                };
+                tokio::spawn(async move {
+                    let merged = match actor {
+                        Some(actor) => {
+                            ask_within(&actor, MERGE_TIMEOUT, |reply| RoomMessage::Merge {
+                                document,
+                                source: MergeSource::LosingHost,
+                                reply,
+                            })
+                            .await
+                        }
+                        None => None,
+                    };
+                    let body = encode(&merged.unwrap_or(false));
+                    let _ = reply.send(body.map_err(|error| Unreadable { why: error.to_string() }));
+                    drop(admission);
+                });
+            }
+            Err(error) => {
+                dropped("unreadable");
+                tracing::warn!(%from, %error, "replication request refused");
+                let _ = reply.send(unreadable(error.to_string()));
+            }
+        }
+    }
+
+    fn perform(&mut self) {
+        loop {
+            let effects = self.replicas.take_effects();
+            if effects.is_empty() {
+                break;
+            }
+            for effect in effects {
+                self.act(effect);
+            }
+        }
+        let (replicas, bytes) = self.replicas.size();
+        metrics::gauge!("starling_rooms_copies").set(replicas as f64);
+        metrics::gauge!("starling_rooms_copies_bytes").set(bytes as f64);
+    }
+
+    fn act(&mut self, effect: ReplicaEffect) {
+        // Placement runs as long as the replica store.
+        match effect {
+            ReplicaEffect::Send { to, message } => {
+                let sent = self.cast(&to, &message).is_ok();
+                if !sent && let Message::NeedSnapshot { room, epoch } = &message {
+                    self.replicas.end_migration(room, epoch, true);
+                }
+            }
+            ReplicaEffect::Orphaned { room, epoch, host } => {
+                tracing::info!(%room, %epoch, %host, "host of a replicated room is gone");
+                let _ = self.placement.cast(PlacementMessage::Orphaned { room, epoch, host });
+            }
+            ReplicaEffect::Prepared { room, epoch } => {
+                let _ = self.placement.cast(PlacementMessage::Prepared { room, epoch });
+            }
+            ReplicaEffect::PrepareFailed { room, epoch } => {
+                let _ = self.placement.cast(PlacementMessage::PrepareFailed { room, epoch });
+            }
+        }
+    }
+
+    fn cast(&self, to: &MemberId, message: &Message) -> Result<(), CastError> {
+        // These messages never exceed the size limit.
+        let body = encode(message).unwrap_or_default();
+        self.context.cluster.cast(to, REPLICATION, Urgency::Needed, body).inspect_err(|_| dropped("unsent"))
+    }
+}
+
+fn dropped(reason: &'static str) {
+    metrics::counter!("starling_rooms_document_messages_dropped_total", "reason" => reason).increment(1);
+}

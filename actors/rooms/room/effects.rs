@@ -1,0 +1,186 @@
+//! Performs the effects of a room's core.
+
+use crate::continuity::replication::message::ReplicaStoreMessage;
+use crate::continuity::replication::replica_search::await_drop;
+use crate::continuity::replication::send::{merge_into, send_replication};
+use crate::node_context::{BreakoutCommand, WantedRoom};
+use crate::participant::message::ParticipantMessage;
+use crate::placement::message::PlacementMessage;
+use crate::room::message::RoomMessage;
+use crate::room::state::{Caller, RunningRoom};
+use crate::room::worker_assignment;
+use crate::session::Session;
+use starling_cluster::member::MemberId;
+use starling_core::{
+    AgentCommand, Document, EgressCommand, ForwardMessage, ForwardedParticipant, HostReply, PendingWebhook, RequestId,
+    RoomAnswer, RoomEffect, RoomInput, RoomReply, ToEndpoint,
+};
+use starling_placement::Epoch;
+use starling_runtime::calls::{ask, respond};
+use starling_storage::Report;
+use starling_webhooks::WebhookMessage;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+impl RunningRoom {
+    /// Performs all effects, and reports the numbers that participants and the node's limits need.
+    pub(crate) async fn perform_effects(&mut self) {
+        while let Some(effect) = self.core.poll_effect() {
+            match effect {
+                RoomEffect::StartSession(start) => self.start_session(*start).await,
+                effect => self.perform(effect),
+            }
+        }
+        self.entry.replicates.store(self.core.replicates(), Ordering::Release);
+        self.entry.tracks.store(self.core.room().track_count(), Ordering::Relaxed);
+    }
+
+    // Placement, the replica store and the receivers of broadcasts live as long as the rooms.
+    fn perform(&mut self, effect: RoomEffect) {
+        let (context, room) = (&self.context, self.key());
+        match effect {
+            RoomEffect::StartSession(_) => {}
+            RoomEffect::ResumeSession { sid, websocket, resume } => self.resume_session(&sid, websocket, resume),
+            RoomEffect::To { sid, message } => self.send_to(&sid, ParticipantMessage::Room(message)),
+            RoomEffect::Recorded { sid, number, .. } => {
+                self.send_to(&sid, ParticipantMessage::Room(Box::new(ToEndpoint::Recorded { number })));
+            }
+            RoomEffect::SessionEnded { sid } => {
+                self.forget_checkpoint(&sid);
+                self.participants.remove(&sid);
+            }
+            RoomEffect::SendData { peers, channel, payload } => {
+                worker_assignment::send_data(context, self.worker, peers, channel, &payload)
+            }
+            RoomEffect::Reply { request, reply, .. } => self.reply(request, reply),
+            RoomEffect::AwaitSession { sid, request, id, answer } => self.await_session(&sid, request, id, answer),
+            RoomEffect::Load { participants } => {
+                drop(self.placement.cast(PlacementMessage::Load { room: self.name(), participants }))
+            }
+            RoomEffect::Record { info, is_paused } => {
+                context.send_to_egress(EgressCommand::Record { room, worker: self.worker, info, is_paused })
+            }
+            RoomEffect::OrderRecording { id, order } => {
+                context.send_to_egress(EgressCommand::Control { id, control: order })
+            }
+            RoomEffect::Roster(roster) => context.send_to_egress(EgressCommand::Roster { room, roster }),
+            RoomEffect::Speaking(sids) => context.send_to_egress(EgressCommand::Speakers { room, sids }),
+            RoomEffect::Forward { room, participant } => self.forward(room, participant),
+            RoomEffect::ToForwardingRoom { source, message } => {
+                context.send_to_room(source, RoomInput::Forward(message))
+            }
+            RoomEffect::Breakout(effect) => {
+                drop(context.breakout_commands.send(BreakoutCommand { main: self.name(), effect }))
+            }
+            RoomEffect::Agent(command) => context.send_to_agents(command),
+            RoomEffect::Webhook(event) => context.webhooks.queue.push(WebhookMessage::Send { room, event }),
+            RoomEffect::StopWebhooks { ids } => {
+                context.webhooks.queue.push(WebhookMessage::Stop { room_name: self.name(), ids })
+            }
+            RoomEffect::KeepRecordingWebhook { recording, event } => {
+                context.webhooks.keep_recording_event(&recording, None, *event)
+            }
+            RoomEffect::Replicate { to, message } => {
+                if let Some(failure) = send_replication(context, &to, *message) {
+                    self.input(RoomInput::SendFailed { to, failure });
+                }
+            }
+            RoomEffect::TargetCaughtUp { epoch } => {
+                drop(self.placement.cast(PlacementMessage::Synced { room: self.name(), epoch }))
+            }
+            RoomEffect::FreezeFailed { epoch } => {
+                drop(self.placement.cast(PlacementMessage::FreezeFailed { room: self.name(), epoch }))
+            }
+            RoomEffect::ContinueRequests => self.send_to_all(|| ParticipantMessage::ContinueRequests),
+            RoomEffect::KeepDeparted { winner, epoch, document } => {
+                let _ = self.replica_store.cast(ReplicaStoreMessage::KeepDeparted {
+                    room: self.name(),
+                    epoch,
+                    winner,
+                    document,
+                });
+            }
+            RoomEffect::TransferSessions { winner, epoch } => self.ask_target(winner, epoch),
+            RoomEffect::MergeInto { winner, epoch, document } => self.merge_into(winner, epoch, document),
+            RoomEffect::Departed { .. } => {
+                context.send_to_egress(EgressCommand::RoomClosed { room, is_elsewhere: true })
+            }
+            RoomEffect::Closed { is_elsewhere, report, webhooks } => self.close(is_elsewhere, report, webhooks),
+            RoomEffect::AnswerAfterDrop { standby, answers } => self.answer_after_drop(standby, answers),
+            RoomEffect::Stop => self.myself.stop(None),
+        }
+    }
+
+    /// A caller whose port is dropped repeats its request. A client that timed out drops its session, which is a closed WebSocket.
+    fn reply(&mut self, request: RequestId, reply: RoomReply) {
+        match (self.callers.remove(&request), reply) {
+            (Some(Caller::Client { reply, responses, requests, .. }), RoomReply::Session(first)) => {
+                respond(reply, first.map(|first| Session { first, requests, responses }));
+            }
+            (Some(Caller::Call(port)), RoomReply::Call(reply)) => respond(port, reply),
+            (Some(Caller::Done(port)), RoomReply::Done(is_done)) => respond(port, is_done),
+            _ => {}
+        }
+    }
+
+    fn await_session(&mut self, sid: &str, request: RequestId, id: String, answer: RoomAnswer) {
+        let Some(Caller::Call(reply)) = self.callers.remove(&request) else { return };
+        let (actor, myself) = (self.participants.get(sid).cloned(), self.myself.clone());
+        tokio::spawn(async move {
+            // Without an answer the reply is dropped, and the caller repeats the call.
+            if let Some(actor) = actor {
+                ask(&actor, |reply| ParticipantMessage::Barrier { reply }).await?;
+            }
+            myself.cast(RoomMessage::Applied { id, answer, reply }).ok()
+        });
+    }
+
+    /// Sends a participant to another room of this node. A room on another node is requested from there.
+    fn forward(&self, room: String, participant: Box<ForwardedParticipant>) {
+        let actor = self.context.served.get(&room).map(|actor| actor.clone());
+        match actor {
+            Some(actor) => {
+                drop(actor.cast(RoomMessage::Input(RoomInput::Forward(ForwardMessage::Participant(participant)))))
+            }
+            None => drop(self.context.wanted_rooms.send(WantedRoom { room, by: self.key() })),
+        }
+    }
+
+    fn merge_into(&self, winner: MemberId, epoch: Epoch, document: Box<Document>) {
+        let (context, room, myself) = (Arc::clone(&self.context), self.name(), self.myself.clone());
+        tokio::spawn(async move {
+            merge_into(&context, &winner, room, epoch, document).await;
+            let _ = myself.cast(RoomMessage::Input(RoomInput::Depart { transferred: BTreeSet::new() }));
+        });
+    }
+
+    /// The actor ends after the messages that have arrived so far.
+    fn close(&self, is_elsewhere: bool, report: Option<Report>, webhooks: Vec<PendingWebhook>) {
+        let (context, room) = (&self.context, self.key());
+        context.webhooks.keep(room, webhooks);
+        context.rooms.remove(&room);
+        if let Some(report) = report {
+            context.storage.write_report(report);
+        }
+        context.send_to_egress(EgressCommand::RoomClosed { room, is_elsewhere });
+        context.send_to_agents(AgentCommand::RoomClosed { room });
+        let _ = self.myself.drain();
+    }
+
+    fn answer_after_drop(&mut self, standby: Option<MemberId>, answers: Vec<(RequestId, RoomAnswer)>) {
+        let answers: Vec<_> =
+            answers.into_iter().map(|(request, answer)| (self.callers.remove(&request), answer)).collect();
+        let (context, room) = (Arc::clone(&self.context), self.name());
+        tokio::spawn(async move {
+            if let Some(standby) = standby {
+                await_drop(&context, &standby, &room).await;
+            }
+            for (caller, answer) in answers {
+                if let Some(Caller::Call(reply)) = caller {
+                    respond(reply, HostReply::Answered(answer));
+                }
+            }
+        });
+    }
+}

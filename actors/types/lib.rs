@@ -1,0 +1,9 @@
+//! Values that actors and their state machines share, without a runtime.
+
+pub mod blob;
+pub mod calendar;
+pub mod encoding;
+pub mod ids;
+pub mod live_setting;
+pub mod report;
+pub mod unavailable;

@@ -1,0 +1,87 @@
+//! Order of events between rooms with the same name. Before a new room's first event is sent, all nodes are asked whether they
+//! still have events of an earlier room.
+
+use crate::queue::{EarlierEvents, OrderQuery, WebhookMessage};
+use crate::{WEBHOOK, Webhooks};
+use futures_util::future::join_all;
+use serde::{Deserialize, Serialize};
+use starling_cluster::member::MemberId;
+use starling_cluster::messaging::{CallError, Unreadable};
+use starling_runtime::encoding::{decode, encode};
+use starling_runtime::node_calls::other_nodes;
+use starling_runtime::node_calls::{Reply, answer};
+use std::time::Duration;
+use tokio::sync::oneshot;
+
+/// Time for a node to answer. A frozen node delays each `room_started` by this time, until it counts as dead.
+const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+struct OrderAnswer {
+    /// Events that the node is sending.
+    earlier: EarlierEvents,
+    /// Nodes for which it keeps a copy of such events.
+    copies_of: Vec<MemberId>,
+}
+
+impl Webhooks {
+    /// Asks the cluster for events of earlier rooms. `awaited` has the nodes with such events from one call to the next, so
+    /// that the others are asked only at the start and at the end of the wait.
+    pub async fn earlier_events(&self, query: &OrderQuery, awaited: &mut Vec<MemberId>) -> EarlierEvents {
+        let living = other_nodes(&*self.cluster);
+        if !awaited.is_empty() {
+            let answers = join_all(awaited.iter().map(|node| self.ask_node(node, query))).await;
+            // A living node that had such events still has them if it does not answer in time.
+            let still_waits = |(node, answer): (&MemberId, &Option<OrderAnswer>)| {
+                answer.as_ref().map_or(living.contains(node), |answer| answer.earlier == EarlierEvents::Waiting)
+            };
+            if awaited.iter().zip(&answers).any(still_waits) {
+                return EarlierEvents::Waiting;
+            }
+        }
+        let nodes: Vec<MemberId> = living.into_iter().chain([self.me.clone()]).collect();
+        let answers = join_all(nodes.iter().map(|node| self.ask_node(node, query))).await;
+        let answered = || nodes.iter().zip(&answers).filter_map(|(node, answer)| Some((node, answer.as_ref()?)));
+        let with_events = answered().filter(|(_, answer)| answer.earlier != EarlierEvents::None);
+        *awaited = with_events.map(|(node, _)| node.clone()).collect();
+        // The node with the copy sends the events of a silent node once that counts as dead.
+        let mut owners = answered().flat_map(|(_, answer)| &answer.copies_of);
+        if owners.any(|owner| answered().all(|(node, _)| node != owner)) {
+            return EarlierEvents::Waiting;
+        }
+        answered().map(|(_, answer)| answer.earlier).max().unwrap_or_default()
+    }
+
+    /// `None` if the node is silent.
+    async fn ask_node(&self, node: &MemberId, query: &OrderQuery) -> Option<OrderAnswer> {
+        if *node == self.me {
+            return Some(self.answer_order_query(query.clone()).await);
+        }
+        match self.cluster.call(node, WEBHOOK, encode(query).ok()?, QUERY_TIMEOUT).await {
+            Ok(body) => Some(decode(&body).unwrap_or_default()),
+            // Older nodes do not have this call.
+            Err(CallError::Unreadable { .. }) => Some(OrderAnswer::default()),
+            Err(_) => None,
+        }
+    }
+
+    /// Looks at the copies, then at the sender's queues: in the order in which events of a lost node pass through them.
+    fn answer_order_query(&self, query: OrderQuery) -> impl Future<Output = OrderAnswer> + use<> {
+        let copies_of = self.backups.state().owners_of_copies(&query.room_name, query.created_ms);
+        let (reply, earlier) = oneshot::channel();
+        self.queue.push(WebhookMessage::Query { query, reply });
+        async move { OrderAnswer { earlier: earlier.await.unwrap_or_default(), copies_of } }
+    }
+
+    /// Answers the call of another node.
+    pub fn serve(&self, body: &[u8], reply: Reply) -> impl Future<Output = ()> + use<> {
+        let found = decode(body).map(|query| self.answer_order_query(query));
+        async move {
+            let body = match found {
+                Ok(found) => encode(&found.await),
+                Err(error) => Err(error),
+            };
+            answer(Some(reply), body.map_err(|error| Unreadable { why: error.to_string() }));
+        }
+    }
+}

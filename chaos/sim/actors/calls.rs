@@ -1,0 +1,48 @@
+//! Calls of the server API that simulated applications make, and their traces in replicas.
+
+use super::{Replica, ReplicaStore};
+use starling_actor_types::blob::Blob;
+use starling_core::{HeldRoom, RoomAnswer, RoomCall};
+use starling_protocol::livekit as lk;
+use std::time::Instant;
+
+/// A call that sends a reliable message with this number to an identity that no client has.
+#[must_use]
+pub(crate) fn numbered_message(number: u64) -> RoomCall {
+    RoomCall::SendData { packet: packet(number), channel: 0 }
+}
+
+/// The room's sid from the answer to [`RoomCall::Room`].
+#[must_use]
+pub(crate) fn room_sid(answer: RoomAnswer) -> Option<String> {
+    answer.message::<lk::Room>().map(|room| room.sid)
+}
+
+fn packet(number: u64) -> Blob {
+    let user = lk::UserPacket { payload: number.to_be_bytes().to_vec(), ..Default::default() };
+    let (value, destination_identities) = (Some(lk::data_packet::Value::User(user)), vec!["nobody".to_owned()]);
+    Blob::of(&lk::DataPacket { value, destination_identities, ..Default::default() })
+}
+
+impl Replica {
+    /// Times that the document has the message of [`numbered_message`].
+    #[must_use]
+    pub(crate) fn count_message(&self, number: u64) -> usize {
+        let payload = packet(number);
+        self.document.reliable_messages.iter().filter(|message| message.payload == payload).count()
+    }
+
+    /// Whether the document has logged the call with this id.
+    #[must_use]
+    pub(crate) fn has_call(&self, id: &str) -> bool {
+        self.document.calls.find(id).is_some()
+    }
+}
+
+impl ReplicaStore {
+    /// This store's part of the answer to a survey.
+    #[must_use]
+    pub(crate) fn held(&self, room: &str, now: Instant) -> Vec<HeldRoom> {
+        self.replicas.held(Some(room), now)
+    }
+}
