@@ -16,8 +16,7 @@ use starling_runtime::blob::Blob;
 use starling_runtime::calls::ask;
 use starling_runtime::clock;
 use starling_runtime::node_calls::other_nodes;
-use std::hash::DefaultHasher;
-use std::hash::{Hash, Hasher};
+use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Result of [`Agents::ask_worker`].
 enum Answer {

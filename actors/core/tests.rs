@@ -2,8 +2,9 @@
 
 use crate::client::Join;
 use starling_cluster_types::View;
-use starling_cluster_types::member::{BootId, Capacity, Load, MemberId, NodeId, NodeMetadata, Role};
-use starling_cluster_types::member::{LinkState, Member, MemberState};
+use starling_cluster_types::member::{
+    BootId, Capacity, LinkState, Load, Member, MemberId, MemberState, NodeId, NodeMetadata, Role,
+};
 use starling_protocol::join::JoinParameters;
 use starling_protocol::livekit as lk;
 use starling_protocol::token::{Claims, VideoGrants};

@@ -48,8 +48,7 @@ fn add_peer(quality: &mut ParticipantQuality, peer: &PeerSnapshot) {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use starling_media::command::PeerSnapshot;
-    use starling_media::command::{LayerSnapshot, SubscriptionSnapshot};
+    use starling_media::command::{LayerSnapshot, PeerSnapshot, SubscriptionSnapshot};
     use starling_media::id::{PeerId, TrackKey};
 
     #[test]

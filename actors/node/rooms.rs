@@ -404,11 +404,6 @@ impl Rooms {
         &self.actors.placement
     }
 
-    /// Actor that starts and supervises the rooms.
-    pub fn supervisor(&self) -> &ActorRef<SupervisorMessage> {
-        &self.actors.supervisor
-    }
-
     fn may_create(&self, join: &Join) -> bool {
         self.actors.context.config.room.auto_create || join.claims.video.room_create
     }

@@ -1,9 +1,8 @@
 //! Withdrawn meeting links in the object storage, so that they survive a restart of all nodes. The nodes merge their
 //! revocations with the stored ones, so that the order of their writes does not matter.
 
-use crate::Revocations;
-use crate::now_s;
 use crate::state::Revocation;
+use crate::{Revocations, now_s};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;

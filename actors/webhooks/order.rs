@@ -8,8 +8,7 @@ use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CallError, Unreadable};
 use starling_runtime::encoding::{decode, encode};
-use starling_runtime::node_calls::other_nodes;
-use starling_runtime::node_calls::{Reply, answer};
+use starling_runtime::node_calls::{Reply, answer, other_nodes};
 use std::time::Duration;
 use tokio::sync::oneshot;
 

@@ -4,13 +4,12 @@
     reason = "sendmmsg, recvmmsg, ppoll, UDP_SEGMENT, sched_setaffinity and setrlimit have no safe wrapper"
 )]
 
-use std::io;
 use std::mem::zeroed;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
 use std::ops::Deref;
 use std::os::fd::AsRawFd;
-use std::ptr;
 use std::time::Duration;
+use std::{io, ptr};
 
 /// Most datagrams of one `recvmmsg` call.
 pub(crate) const RECEIVE_BATCH: usize = 64;

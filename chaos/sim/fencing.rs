@@ -3,9 +3,8 @@
 //! may encrypt two packets.
 
 use crate::actors::{Connections, FencingBug, FencingMessage};
-use rand::Rng;
-use rand::SeedableRng;
 use rand::rngs::SmallRng;
+use rand::{Rng, SeedableRng};
 use starling_cluster_types::member::{BootId, MemberId};
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::{Duration, Instant};

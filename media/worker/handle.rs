@@ -201,9 +201,6 @@ pub(crate) fn worker_of_ufrag(ufrag: &[u8], workers: usize) -> Option<usize> {
     (0..workers.min(62)).find(|worker| worker_prefix(*worker) as u32 == u32::from(first))
 }
 
-/// The queue for a worker's events.
-pub type EventSender = mpsc::Sender<MediaEvent>;
-
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -33,7 +33,7 @@ pub use address_updater::AddressUpdater;
 pub use capture::{CAPTURE_BYTES_MAX, Capture, CaptureWriter, Packets, capture};
 pub use config::{MediaConfig, MediaStartError, TurnRequest};
 pub use external::external_ips;
-pub use handle::{CONTROL_TO_WORKER_CAPACITY, EventSender, MediaPlane, SendCommandError, WORKER_TO_CONTROL_CAPACITY};
+pub use handle::{CONTROL_TO_WORKER_CAPACITY, MediaPlane, SendCommandError, WORKER_TO_CONTROL_CAPACITY};
 pub use relocate::Relocation;
 pub use start::start;
 pub use worker_addresses::NodeAddresses;

@@ -1,8 +1,7 @@
 //! Messages that arrive for a room before the room starts here: its former host may be faster than placement.
 
 use std::collections::BTreeMap;
-use std::time::Duration;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Messages that wait for rooms to start. Further ones are dropped and counted.
 pub(crate) const EARLY_KEPT_MAX: usize = 256;

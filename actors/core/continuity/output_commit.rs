@@ -2,8 +2,7 @@
 //! receive the result of a change that is then lost with the host.
 
 use std::collections::VecDeque;
-use std::time::Duration;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Outputs wait this long for the standby's acknowledgement. Then they are sent and counted as unreplicated.
 pub(crate) const OUTPUT_COMMIT_TIMEOUT: Duration = Duration::from_millis(250);

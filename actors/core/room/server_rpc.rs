@@ -1,8 +1,7 @@
 //! Remote procedure calls of the server API: the room calls a method of a participant's client through its data channel.
 
 use crate::calls::call_log::LoggedCall;
-use crate::calls::wire::CallRefusal;
-use crate::calls::wire::RoomAnswer;
+use crate::calls::wire::{CallRefusal, RoomAnswer};
 use crate::room::RoomState;
 use crate::state::server_calls::{RPC_ACK_TIMEOUT, SERVER_CALLS_MAX, ServerCall};
 use starling_actor_types::blob::Blob;

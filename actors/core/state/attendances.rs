@@ -3,8 +3,7 @@
 use crate::state::member::Member;
 use crate::state::members::Members;
 use crate::state::speakers::Speakers;
-use starling_actor_types::report::Attendance;
-use starling_actor_types::report::merge_attendances;
+use starling_actor_types::report::{Attendance, merge_attendances};
 use starling_media_types::measurement::Quality;
 use starling_protocol::livekit::TrackSource;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,8 +1,7 @@
 //! The supervisor: starts rooms and cleans up after actors that ended.
 
 use crate::continuity::replication::message::{MERGE_TIMEOUT, ReplicaStoreMessage};
-use crate::continuity::replication::replica_search::age;
-use crate::continuity::replication::replica_search::{SearchResult, merge_late_replicas, search};
+use crate::continuity::replication::replica_search::{SearchResult, age, merge_late_replicas, search};
 use crate::continuity::replication::send::merge_into;
 use crate::node_context::NodeContext;
 use crate::participant::message::ParticipantMessage;

@@ -1,8 +1,7 @@
 //! Replication state of one node that follows a room: its last acknowledged version, and the changes in flight.
 
 use std::collections::VecDeque;
-use std::time::Duration;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Versions in flight to one node. Beyond this a snapshot follows once they are acknowledged.
 pub(crate) const REPLICA_WINDOW_VERSIONS: usize = 256;

@@ -2,8 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "measures virtual time")]
 
 use super::*;
-use starling_core::REPLICA_LAG_MAX;
-use starling_core::RoomInput;
+use starling_core::{REPLICA_LAG_MAX, RoomInput};
 use starling_placement::Epoch;
 use starling_rooms::{RoomMessage, SupervisorMessage};
 
@@ -291,10 +290,10 @@ async fn retiring_room_forwards_its_replica_to_the_winner() {
     let epoch = |counter| Epoch { counter, decider: cluster.nodes[1].id.clone() };
     let start =
         |counter, replica_at| SupervisorMessage::Start { name: name.clone(), epoch: epoch(counter), replica_at };
-    loser.rooms.supervisor().cast(start(97, Some(loser.id.clone()))).unwrap();
-    winner.rooms.supervisor().cast(start(98, None)).unwrap();
+    loser.rooms.actors().supervisor.cast(start(97, Some(loser.id.clone()))).unwrap();
+    winner.rooms.actors().supervisor.cast(start(98, None)).unwrap();
     let retire = SupervisorMessage::Retire { name: name.clone(), winner: winner.id.clone(), epoch: epoch(98) };
-    loser.rooms.supervisor().cast(retire).unwrap();
+    loser.rooms.actors().supervisor.cast(retire).unwrap();
     tokio::time::sleep(Duration::from_secs(1)).await;
     let rooms = winner.rooms.snapshot().await.rooms;
     let room = rooms.iter().find(|room| room.name == name).expect("the room of the winner");

@@ -7,8 +7,9 @@ use starling_core::signal;
 use starling_core::signal::Message;
 use starling_media::command::MediaCommand;
 use starling_media::id::{ConnectionId, PeerId};
-use starling_media::sdp::MAX_LOCAL_CANDIDATES;
-use starling_media::sdp::{GENERATION_STRIDE, candidate_line, candidate_line_with_generation, next_local_preference};
+use starling_media::sdp::{
+    GENERATION_STRIDE, MAX_LOCAL_CANDIDATES, candidate_line, candidate_line_with_generation, next_local_preference,
+};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;

@@ -11,11 +11,11 @@ mod video;
 
 use super::state::{ParticipantEffect, ParticipantState};
 use crate::participant::state::SessionPlace;
-use starling_core::Resume;
-use starling_core::ToEndpoint;
 use starling_core::signal::Message;
-use starling_core::{DisabledCodecs, FromEndpoint, RoomsConfig, TokenSigner, TrackFacts};
-use starling_core::{Join, ParticipantRecord, SessionOrigin, SessionStart};
+use starling_core::{
+    DisabledCodecs, FromEndpoint, Join, ParticipantRecord, Resume, RoomsConfig, SessionOrigin, SessionStart,
+    ToEndpoint, TokenSigner, TrackFacts,
+};
 use starling_media::codec::{Codec, IceCredentials, Kind};
 use starling_media::command::{MediaCommand, MediaEvent, PeerEnd};
 use starling_media::id::{PeerId, RoomKey, TrackKey};
@@ -24,8 +24,7 @@ use starling_protocol::join::JoinParameters;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::livekit::signal_request::Message as Request;
-use starling_protocol::token::Claims;
-use starling_protocol::token::VideoGrants;
+use starling_protocol::token::{Claims, VideoGrants};
 use starling_runtime::clock::Calendar;
 use starling_runtime::ids::Numbers;
 use std::sync::Arc;
