@@ -1,7 +1,7 @@
 //! The control plane's interface to the media workers: bounded queues for commands and events.
 
 use crate::codec::{Candidate, Channels, IceCredentials};
-use crate::command::{MediaCommand, MediaEvent};
+use crate::command::MediaCommand;
 use crate::id::{PeerId, RoomKey};
 use crate::transport::Certificate;
 use crate::worker::capture::{Capture, capture};

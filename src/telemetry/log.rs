@@ -28,6 +28,8 @@ const CRATES: [&str; 15] = [
     "starling_storage",
     "starling_turn",
 ];
+/// Crates that a filter for `starling_rooms` covers too, unless it names them.
+const PARTS_OF_ROOMS: [&str; 3] = ["starling_core", "starling_revocation", "starling_webhooks"];
 
 /// Replaces the filter of the running log; returns whether it did.
 type ReplaceFilter = Box<dyn Fn(EnvFilter) -> bool + Send + Sync>;
@@ -51,14 +53,18 @@ pub struct LevelError {
 /// crates, and write only errors.
 pub fn log_filter(level: &str) -> Result<EnvFilter, LevelError> {
     let failed = || LevelError { level: level.to_owned() };
-    let mut parts = Vec::new();
+    let mut parts: Vec<String> = Vec::new();
     for part in level.split(',').map(str::trim).filter(|part| !part.is_empty()) {
         let lower = part.to_ascii_lowercase();
         let livekit = LIVEKIT_LEVELS.iter().find(|(name, _)| *name == lower).map(|(_, level)| *level);
         if livekit.is_none() && part.parse::<LevelFilter>().is_err() && !is_directive(part) {
             return Err(failed());
         }
-        parts.push(livekit.unwrap_or(part));
+        parts.push(livekit.unwrap_or(part).to_owned());
+        if let Some(rest) = part.strip_prefix("starling_rooms").filter(|rest| !rest.starts_with(':')) {
+            let unnamed = PARTS_OF_ROOMS.iter().filter(|name| !level.contains(**name));
+            parts.extend(unnamed.map(|name| format!("{name}{rest}")));
+        }
     }
     let level = if parts.is_empty() { "info".to_owned() } else { parts.join(",") };
     EnvFilter::try_new(with_crate_filters(&level)).map_err(|_| failed())
@@ -68,8 +74,9 @@ pub fn log_filter(level: &str) -> Result<EnvFilter, LevelError> {
 fn is_directive(part: &str) -> bool {
     let target = part.split(['=', '[']).next().unwrap_or_default();
     let name = target.split("::").next().unwrap_or_default();
-    let is_module = !name.contains([':', ' ']) && (!name.starts_with("starling") || CRATES.contains(&name));
-    is_module && (part.contains(['=', '[']) || target.contains("::") || CRATES.contains(&name))
+    let is_ours = CRATES.contains(&name) || PARTS_OF_ROOMS.contains(&name);
+    let is_module = !name.contains([':', ' ']) && (!name.starts_with("starling") || is_ours);
+    is_module && (part.contains(['=', '[']) || target.contains("::") || is_ours)
 }
 
 /// Starts the log on stderr. Lines that cannot be written are dropped. A second call has no effect.
@@ -157,6 +164,12 @@ mod tests {
                 "{error}"
             );
         }
+    }
+
+    #[test]
+    fn filter_for_rooms_covers_their_core_and_webhooks() {
+        let filter = log_filter("warn,starling_rooms=debug,starling_webhooks=error").unwrap().to_string();
+        assert!(filter.contains("starling_core=debug") && filter.contains("starling_webhooks=error"), "{filter}");
     }
 
     #[test]
