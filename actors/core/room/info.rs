@@ -244,6 +244,9 @@ impl RoomState {
             let gone = lk::ParticipantInfo { state: State::Disconnected as i32, ..member.info.clone() };
             self.updates.forget(&sid);
             self.broadcast(&EncodedResponse::update(&[Blob::of(&gone).as_ref()]), Some(&sid));
+            self.drop_client_subscribers(&sid);
+        } else if !was_visible && member.visible() {
+            self.reconcile_publisher(&sid);
         }
         Ok(info)
     }

@@ -71,6 +71,17 @@ impl RoomState {
         tracks.iter().for_each(|track_sid| self.reconcile_track(sid, track_sid));
     }
 
+    /// Ends the subscriptions to a publisher that has become hidden. Clients forget its tracks, and need a new offer when it is back.
+    pub(super) fn drop_client_subscribers(&mut self, owner: &str) {
+        for sid in self.members.select(|member| member.session().is_some()) {
+            let Some(member) = self.members.get_mut(&sid) else { continue };
+            let ended: Vec<_> = member.subscribed.extract_if(.., |_, it| it.publisher == owner).collect();
+            for (track_sid, _) in ended {
+                self.to(&sid, ToEndpoint::Unsubscribe { track_sid });
+            }
+        }
+    }
+
     /// Updates all subscriptions to one track.
     pub(crate) fn reconcile_track(&mut self, owner: &str, track_sid: &str) {
         self.members.select(|_| true).iter().for_each(|sid| self.reconcile(sid, owner, track_sid));

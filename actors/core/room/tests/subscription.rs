@@ -93,3 +93,15 @@ fn dynacast_informs_publisher_of_needed_qualities() {
     assert_eq!(update.subscribed_codecs[0].codec, "vp8");
     assert!(update.subscribed_codecs[0].qualities.iter().all(|quality| !quality.enabled));
 }
+
+#[test]
+fn publisher_that_is_hidden_and_shown_again_is_subscribed_again() {
+    let mut room = Room::new();
+    let (ada, bob) = (room.join("ada"), room.join("bob"));
+    room.publish(&ada, 7, Kind::Audio);
+    let permission = room.state.members[&ada].permission.clone();
+    room.state.grant("ada", lk::ParticipantPermission { hidden: true, ..permission.clone() }, room.now);
+    assert!(message_names(&room.messages(), &bob).contains(&"unsubscribe"));
+    room.state.grant("ada", permission, room.now);
+    assert_eq!(message_names(&room.messages(), &bob).last(), Some(&"subscribe"));
+}
