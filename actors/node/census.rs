@@ -90,11 +90,17 @@ impl Rooms {
     /// Lists this node's rooms, and the participants in them whose WebSocket is at node `entry`.
     pub async fn census(&self, signal_node: &NodeId) -> Census {
         let mut census = Census::default();
-        for room in self.snapshot().await.rooms {
-            let there = room
-                .participants
-                .into_iter()
-                .filter(|participant| participant.connected && participant.signal_node == *signal_node);
+        let (rooms, context) = (self.snapshot().await.rooms, self.context());
+        // A forwarded participant has its actor and its WebSocket in another room.
+        let homes = context.participants.iter().map(|entry| (entry.sid.clone(), entry.room));
+        let homes: BTreeMap<String, RoomKey> = homes.collect();
+        for room in rooms {
+            let is_forwarded = |sid: &str| {
+                homes.get(sid).and_then(|key| context.rooms.get(key)).is_some_and(|home| home.name != room.name)
+            };
+            let there = room.participants.into_iter().filter(|participant| {
+                participant.connected && participant.signal_node == *signal_node && !is_forwarded(&participant.sid)
+            });
             census.participants.extend(there.map(|participant| (room.name.clone(), participant.identity)));
             census.rooms.insert(room.name);
         }

@@ -24,7 +24,9 @@ impl Rooms {
     /// [`Unavailable`] if a room could be missing from the list.
     pub async fn list_rooms(&self, names: Vec<String>) -> Result<Vec<lk::Room>, Unavailable> {
         in_time(async {
-            let names = if names.is_empty() { Vec::from_iter(self.complete_survey().await.names()) } else { names };
+            let mut names = if names.is_empty() { Vec::from_iter(self.complete_survey().await.names()) } else { names };
+            let mut seen = std::collections::BTreeSet::new();
+            names.retain(|name| seen.insert(name.clone()));
             self.read_rooms(names).await
         })
         .await

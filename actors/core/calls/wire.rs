@@ -134,6 +134,9 @@ pub enum CallRefusal {
     /// The host cannot decode the request.
     #[error("the room's node cannot read the request")]
     Unreadable,
+    /// The participant belongs to another room, whose next update would undo the change.
+    #[error("the participant is forwarded from another room; change it there")]
+    Forwarded,
 }
 
 /// One of the attempts to deliver a call to the room's host.

@@ -3,6 +3,7 @@
 use crate::calls::call_log::LoggedCall;
 use crate::calls::wire::{Attempt, CallRefusal, HostReply, RoomAnswer, RoomCall};
 use crate::continuity::wire::CHANNELS;
+use crate::endpoint::Endpoint;
 use crate::endpoint::message::ToEndpoint;
 use crate::permission;
 use crate::room::RoomState;
@@ -51,7 +52,6 @@ impl RoomState {
             return CallProgress::AwaitsClient;
         }
         // Many requests of meeting pages only read, and their replies can be large.
-
         if !answer.is_done() || (matches!(answer, RoomAnswer::Meeting(_)) && !self.has_changes()) {
             return CallProgress::Read(HostReply::Answered(answer));
         }
@@ -110,6 +110,14 @@ impl RoomState {
 
     /// Applies the change of the call with this id.
     fn change(&mut self, id: &str, call: RoomCall, now: Instant) -> Result<RoomAnswer, CallRefusal> {
+        if let RoomCall::MuteTrack(lk::MuteRoomTrackRequest { identity, .. })
+        | RoomCall::UpdateParticipant(lk::UpdateParticipantRequest { identity, .. })
+        | RoomCall::UpdateSubscriptions(lk::UpdateSubscriptionsRequest { identity, .. })
+        | RoomCall::MoveParticipant { identity, .. } = &call
+            && matches!(self.participant(identity)?.endpoint, Endpoint::Forwarded { .. })
+        {
+            return Err(CallRefusal::Forwarded);
+        }
         match call {
             RoomCall::Create { request, .. } => return Ok(RoomAnswer::of(&self.create(&read(&request)?, now))),
             RoomCall::UpdateMetadata(request) => {

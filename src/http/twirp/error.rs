@@ -96,7 +96,9 @@ impl From<CallRefusal> for TwirpError {
         let code = match refusal {
             CallRefusal::Full | CallRefusal::TooMany => Code::ResourceExhausted,
             CallRefusal::IdentityTaken => Code::AlreadyExists,
-            CallRefusal::TokenRevoked | CallRefusal::UnmuteDisabled => Code::FailedPrecondition,
+            CallRefusal::TokenRevoked | CallRefusal::UnmuteDisabled | CallRefusal::Forwarded => {
+                Code::FailedPrecondition
+            }
             CallRefusal::NoRoom | CallRefusal::NoParticipant | CallRefusal::NoTrack | CallRefusal::NoDispatch => {
                 Code::NotFound
             }

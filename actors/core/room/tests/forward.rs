@@ -1,7 +1,9 @@
 //! Participants that are forwarded to another room.
 
+use crate::calls::wire::{CallRefusal, HostReply, RoomAnswer, RoomCall};
 use crate::effect::RoomEffect;
 use crate::endpoint::message::{ForwardMessage, ForwardedParticipant};
+use crate::room::server_api::CallProgress;
 use crate::room::tests::*;
 use starling_protocol::livekit::participant_info::KindDetail;
 
@@ -88,4 +90,24 @@ fn document_has_the_forwarding_and_no_forwarded_participants() {
     let state = RoomState::new(config, RoomKey(3), "room", Numbers::default(), calendar, 8).restore(document);
     let mut continued = Room { state, now: from.now };
     assert_eq!(continued.forwarded().unwrap().source, RoomKey(3));
+}
+
+#[test]
+fn changes_of_a_forwarded_participant_are_refused() {
+    let (_, mut to, ..) = rooms();
+    let identity = || "ada".to_owned();
+    for call in [
+        RoomCall::MuteTrack(lk::MuteRoomTrackRequest {
+            identity: identity(),
+            track_sid: "TR_7".into(),
+            muted: true,
+            room: String::new(),
+        }),
+        RoomCall::UpdateParticipant(lk::UpdateParticipantRequest { identity: identity(), ..Default::default() }),
+        RoomCall::UpdateSubscriptions(lk::UpdateSubscriptionsRequest { identity: identity(), ..Default::default() }),
+        RoomCall::MoveParticipant { identity: identity(), room: Default::default() },
+    ] {
+        let refusal = HostReply::Answered(RoomAnswer::Refused(CallRefusal::Forwarded));
+        assert_eq!(to.call("1", None, call), CallProgress::Read(refusal));
+    }
 }

@@ -10,7 +10,7 @@ use starling_actor_types::blob::Blob;
 const DONE: CallProgress = CallProgress::Changed(RoomAnswer::Done);
 
 impl Room {
-    fn call(&mut self, id: &str, repeats_after_ms: Option<u32>, call: RoomCall) -> CallProgress {
+    pub(super) fn call(&mut self, id: &str, repeats_after_ms: Option<u32>, call: RoomCall) -> CallProgress {
         self.state.handle_call(&Attempt { id: id.into(), epoch: None, repeats_after_ms }, call, self.now)
     }
 

@@ -137,3 +137,21 @@ async fn participant_whose_token_the_destination_refuses_stays() {
     }
     assert_eq!(cluster.room("lobby").await.participants.len(), 1);
 }
+
+#[tokio::test(start_paused = true)]
+async fn forwarded_participant_is_audited_in_its_own_room_only() {
+    let cluster = Cluster::start(|_| {}).await;
+    let _ada = cluster.join(0, "lobby", "ada").await;
+    let rooms = &cluster.nodes[0].rooms;
+    rooms.transfer("lobby", "ada", "stage", Transfer::Forward).await.unwrap();
+    tokio::time::sleep(std::time::Duration::from_secs(5)).await;
+    assert_eq!(cluster.room("stage").await.participants.len(), 1);
+    assert_eq!(Vec::from_iter(rooms.cluster_census().await.participants), [("lobby".into(), "ada".into())]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn room_that_is_named_twice_is_listed_once() {
+    let cluster = Cluster::start(|_| {}).await;
+    let _ada = cluster.join(0, "lobby", "ada").await;
+    assert_eq!(cluster.nodes[1].rooms.list_rooms(vec!["lobby".into(); 2]).await.unwrap().len(), 1);
+}
