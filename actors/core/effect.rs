@@ -4,6 +4,7 @@
 use crate::agents::AgentCommand;
 use crate::calls::wire::{HostReply, RoomAnswer};
 use crate::continuity::document::Document;
+use crate::continuity::replicas::DepartedRoom;
 use crate::continuity::wire::Message;
 use crate::endpoint::message::{ForwardMessage, ForwardedParticipant, Resume, SessionStart, ToEndpoint};
 use crate::error::JoinError;
@@ -77,8 +78,8 @@ pub enum RoomEffect {
     FreezeFailed { epoch: Epoch },
     /// Migration: the room stays, so its sessions handle the requests that they have queued.
     ContinueRequests,
-    /// Have the replica store keep the document, in case `winner` is lost before other nodes have a replica.
-    KeepDeparted { winner: MemberId, epoch: Epoch, document: Box<Document> },
+    /// Have the replica store keep the document, in case the new host is lost before other nodes have a replica.
+    KeepDeparted(Box<DepartedRoom>),
     /// Migration: transfer the sessions with their connections to `winner`. `RoomInput::Depart` follows in any case.
     TransferSessions { winner: MemberId, epoch: Epoch },
     /// Have `winner` merge this document. `RoomInput::Depart` follows in any case.

@@ -8,7 +8,7 @@ use crate::payload::Payload;
 use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::member::MemberId;
-use starling_core::{MergeSource, RoomInput};
+use starling_core::{DepartedRoom, MergeSource, RoomInput};
 use starling_placement::Epoch;
 use std::time::Instant;
 
@@ -45,7 +45,9 @@ impl World {
         replica: Replica,
     ) {
         let (now, number) = (self.instant(), self.next_call());
-        self.nodes[node].replica_store.keep_departed(room, epoch, winner, replica.clone(), now);
+        let (epoch, document) = (epoch.clone(), (*replica.document).clone());
+        let departed = DepartedRoom { room: room.into(), winner: winner.clone(), epoch, document, is_migrated: false };
+        self.nodes[node].replica_store.keep_departed(departed, now);
         self.perform_replica_store(node);
         self.call_merge(node, number, winner, room, replica);
     }
@@ -71,8 +73,8 @@ impl World {
             match output {
                 Output::Cast { to, message } => self.cast(node, &to, message),
                 Output::Merge { winner, replica } => self.call_merge(node, number, &winner, &room, replica),
-                Output::StoreReplica { winner, epoch, replica } => {
-                    self.nodes[node].replica_store.keep_departed(&room, &epoch, &winner, replica, now);
+                Output::KeepDeparted(departed) => {
+                    self.nodes[node].replica_store.keep_departed(*departed, now);
                     self.perform_replica_store(node);
                 }
                 Output::Redirect { winner, epoch } => {

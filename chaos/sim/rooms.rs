@@ -109,7 +109,7 @@ impl World {
             }
             Output::Closed => self.room_closed(node, room),
             // Only retired rooms return these.
-            Output::Merge { .. } | Output::StoreReplica { .. } | Output::Redirect { .. } => {}
+            Output::Merge { .. } | Output::KeepDeparted(_) | Output::Redirect { .. } => {}
         }
     }
 

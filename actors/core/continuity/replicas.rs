@@ -80,6 +80,21 @@ pub enum ReplicaRefusal {
     },
 }
 
+/// The last document of a room that has left this node.
+#[derive(Clone, Debug, PartialEq)]
+pub struct DepartedRoom {
+    /// The room's name.
+    pub room: String,
+    /// The new host.
+    pub winner: MemberId,
+    /// The room's epoch there.
+    pub epoch: Epoch,
+    /// The document.
+    pub document: Document,
+    /// `winner` continues from this document. Otherwise it won a conflict, and has a document of its own.
+    pub is_migrated: bool,
+}
+
 #[derive(Debug)]
 struct Copy {
     host: MemberId,
@@ -340,21 +355,24 @@ impl Replicas {
         self.send(from, Message::NeedSnapshot { room: room.to_owned(), epoch: epoch.clone() });
     }
 
-    /// Keeps the last document of a room that has left for `winner`. If `winner` is lost before another node has a replica, the
-    /// room continues from this one.
-    pub fn keep_departed(&mut self, room: &str, epoch: &Epoch, winner: &MemberId, document: Document, now: Instant) {
-        if self.replicas.get(room).is_some_and(|copy| copy.epoch >= *epoch) {
+    /// Keeps the last document of a room that has left. If its new host is lost before another node has a replica, the room
+    /// continues from this one.
+    pub fn keep_departed(&mut self, departed: DepartedRoom, now: Instant) {
+        let DepartedRoom { room, winner, epoch, document, is_migrated } = departed;
+        // The loser of a conflict may be the winner's standby, and has then acknowledged changes that only that replica contains.
+        let is_standby = |copy: &Copy| !is_migrated && copy.host == winner && !copy.is_left;
+        if self.replicas.get(&room).is_some_and(|copy| copy.epoch >= epoch || is_standby(copy)) {
             return;
         }
-        self.forget(room);
+        self.forget(&room);
         let bytes = document.estimated_bytes();
         if bytes > REPLICA_BYTES_MAX || self.bytes + bytes > REPLICAS_BYTES_MAX || self.replicas.len() >= REPLICAS_MAX {
             return;
         }
         self.bytes += bytes;
         let copy = Copy {
-            host: winner.clone(),
-            epoch: epoch.clone(),
+            host: winner,
+            epoch,
             document,
             bytes,
             heard_at: now,
@@ -362,7 +380,7 @@ impl Replicas {
             is_wanting: false,
             is_left: true,
         };
-        self.replicas.insert(room.to_owned(), copy);
+        self.replicas.insert(room, copy);
         self.sweep_at.get_or_insert(now + REPLICA_SWEEP_INTERVAL);
     }
 

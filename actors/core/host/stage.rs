@@ -3,6 +3,7 @@
 
 use crate::calls::wire::HostReply;
 use crate::client::WebSocket;
+use crate::continuity::replicas::DepartedRoom;
 use crate::continuity::wire::{LateMessage, Message, channel_number};
 use crate::effect::{RoomEffect, RoomReply};
 use crate::host::HostedRoom;
@@ -207,13 +208,14 @@ impl HostedRoom {
         self.replicator.end_migration();
         self.room.stop_webhooks();
         self.stage = Stage::Leaving { winner: winner.clone(), epoch: epoch.clone(), is_exporting: false, queued };
-        let document = || Box::new(self.room.document());
-        let keep = RoomEffect::KeepDeparted { winner: winner.clone(), epoch: epoch.clone(), document: document() };
+        let (room, document) = (self.room.name().to_owned(), self.room.document());
+        let departed =
+            DepartedRoom { room, winner: winner.clone(), epoch: epoch.clone(), document, is_migrated: target_has_all };
         let next = match target_has_all {
             true => RoomEffect::TransferSessions { winner, epoch },
-            false => RoomEffect::MergeInto { winner, epoch, document: document() },
+            false => RoomEffect::MergeInto { winner, epoch, document: Box::new(departed.document.clone()) },
         };
-        self.emit(keep);
+        self.emit(RoomEffect::KeepDeparted(Box::new(departed)));
         self.emit(next);
     }
 

@@ -93,14 +93,7 @@ impl RunningRoom {
                 drop(self.placement.cast(PlacementMessage::FreezeFailed { room: self.name(), epoch }))
             }
             RoomEffect::ContinueRequests => self.send_to_all(|| ParticipantMessage::ContinueRequests),
-            RoomEffect::KeepDeparted { winner, epoch, document } => {
-                let _ = self.replica_store.cast(ReplicaStoreMessage::KeepDeparted {
-                    room: self.name(),
-                    epoch,
-                    winner,
-                    document,
-                });
-            }
+            RoomEffect::KeepDeparted(room) => drop(self.replica_store.cast(ReplicaStoreMessage::KeepDeparted(room))),
             RoomEffect::TransferSessions { winner, epoch } => self.ask_target(winner, epoch),
             RoomEffect::MergeInto { winner, epoch, document } => self.merge_into(winner, epoch, document),
             RoomEffect::Departed { .. } => {

@@ -13,6 +13,7 @@ use crate::supervisor::state::{RoomSlot, SupervisorState};
 use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef, ActorStatus, SupervisionEvent};
 use starling_cluster::View;
 use starling_cluster::member::{MemberId, MemberState};
+use starling_core::DepartedRoom;
 use starling_core::{Document, EgressCommand, Failure, FromEndpoint, LateReplicas, MergeSource, RoomInput};
 use starling_media::id::RoomKey;
 use starling_placement::Epoch;
@@ -198,9 +199,10 @@ impl Supervisor {
     fn forward_document(&mut self, name: String, (winner, epoch): (MemberId, Epoch), document: Box<Document>) {
         let running = self.running(&name);
         if running.is_none() {
-            let (room, winner, epoch, document) = (name.clone(), winner.clone(), epoch.clone(), document.clone());
+            let (room, winner, document) = (name.clone(), winner.clone(), (*document).clone());
+            let departed = DepartedRoom { room, winner, epoch: epoch.clone(), document, is_migrated: false };
             // The replica store lives as long as the rooms.
-            let _ = self.replica_store.cast(ReplicaStoreMessage::KeepDeparted { room, epoch, winner, document });
+            let _ = self.replica_store.cast(ReplicaStoreMessage::KeepDeparted(Box::new(departed)));
         }
         let context = Arc::clone(&self.context);
         tokio::spawn(async move {

@@ -66,7 +66,7 @@ impl std::fmt::Display for ReplicationMessage {
 #[derive(Clone, Debug)]
 pub(crate) struct Replica {
     epoch: Epoch,
-    document: Box<Document>,
+    pub(crate) document: Box<Document>,
 }
 
 impl Replica {

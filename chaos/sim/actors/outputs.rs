@@ -74,14 +74,7 @@ pub(crate) enum Output {
         replica: Replica,
     },
     /// Store a replica of the room, which moved to another node.
-    StoreReplica {
-        /// The new host.
-        winner: MemberId,
-        /// The room's epoch there.
-        epoch: Epoch,
-        /// The room's document.
-        replica: Replica,
-    },
+    KeepDeparted(Box<starling_core::DepartedRoom>),
     /// Redirect all participants.
     Redirect {
         /// The new host.

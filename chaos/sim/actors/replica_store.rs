@@ -3,7 +3,7 @@
 use super::{Replica, ReplicationMessage};
 use starling_cluster_types::View;
 use starling_cluster_types::member::MemberId;
-use starling_core::{ReplicaEffect, Replicas};
+use starling_core::{DepartedRoom, ReplicaEffect, Replicas};
 use starling_placement::Epoch;
 use std::time::Instant;
 
@@ -60,16 +60,9 @@ impl ReplicaStore {
         self.replicas.prepare_migration(room, epoch, from, now);
     }
 
-    /// Stores a replica of a room that moved from this node to `winner`.
-    pub(crate) fn keep_departed(
-        &mut self,
-        room: &str,
-        epoch: &Epoch,
-        winner: &MemberId,
-        replica: Replica,
-        now: Instant,
-    ) {
-        self.replicas.keep_departed(room, epoch, winner, *replica.document, now);
+    /// Stores the document of a room that left this node.
+    pub(crate) fn keep_departed(&mut self, departed: DepartedRoom, now: Instant) {
+        self.replicas.keep_departed(departed, now);
     }
 
     /// Ends the migration of a room to this node.

@@ -243,9 +243,7 @@ impl Room {
             RoomEffect::Load { participants } => Output::Load(participants),
             RoomEffect::TargetCaughtUp { epoch } => Output::Synced { epoch },
             RoomEffect::FreezeFailed { epoch } => Output::FreezeFailed { epoch },
-            RoomEffect::KeepDeparted { winner, epoch, document } => {
-                Output::StoreReplica { winner, epoch, replica: replica(document) }
-            }
+            RoomEffect::KeepDeparted(departed) => Output::KeepDeparted(departed),
             RoomEffect::MergeInto { winner, document, .. } => Output::Merge { winner, replica: replica(document) },
             RoomEffect::Departed { winner, epoch } => Output::Redirect { winner, epoch },
             _ => return None,

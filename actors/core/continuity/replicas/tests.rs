@@ -20,6 +20,11 @@ fn document(protocol: i32) -> Document {
     document
 }
 
+fn departed(counter: u64, version: i32) -> DepartedRoom {
+    let (winner, epoch) = (member("ND_a"), epoch(counter));
+    DepartedRoom { room: "r".into(), winner, epoch, document: document(version), is_migrated: true }
+}
+
 fn snapshot(counter: u64, version: u64) -> Message {
     let document = Box::new(document(i32::try_from(version).unwrap()));
     Message::Snapshot { room: "r".into(), epoch: epoch(counter), version, document }
@@ -237,24 +242,24 @@ fn the_replica_of_a_lost_host_yields_to_a_living_earlier_epoch() {
 #[test]
 fn a_departed_rooms_document_is_kept_for_a_while() {
     let (mut replicas, now) = (Replicas::default(), crate::tests::now());
-    replicas.keep_departed("r", &epoch(2), &member("ND_a"), document(7), now);
+    replicas.keep_departed(departed(2, 7), now);
     replicas.view_changed(&view(&["ND_me"]), now);
     assert!(replicas.take_effects().is_empty(), "the standby reports the loss");
     assert_eq!(replicas.fetch("r"), Some((epoch(2), document(7))));
     replicas.receive(&member("ND_b"), snapshot(1, 3), now).unwrap();
     assert_eq!(replicas.fetch("r"), Some((epoch(1), document(3))), "the departed document yields to a living host");
-    replicas.keep_departed("r", &epoch(3), &member("ND_a"), document(8), now);
+    replicas.keep_departed(departed(3, 8), now);
     assert_eq!(replicas.fetch("r"), Some((epoch(3), document(8))));
     assert_eq!(replicas.take("r", false), None, "the room has ended, and this is a new one");
-    replicas.keep_departed("r", &epoch(3), &member("ND_a"), document(8), now);
+    replicas.keep_departed(departed(3, 8), now);
     assert_eq!(replicas.take("r", true), Some((epoch(3), document(8))));
-    replicas.keep_departed("r", &epoch(3), &member("ND_a"), document(8), now);
+    replicas.keep_departed(departed(3, 8), now);
     replicas.view_changed(&view(&["ND_me", "ND_a"]), now);
     assert_eq!(replicas.take("r", false), None, "the new host is alive");
-    replicas.keep_departed("r", &epoch(3), &member("ND_a"), document(8), now);
+    replicas.keep_departed(departed(3, 8), now);
     replicas.view_changed(&view(&["ND_me"]), now);
     assert_eq!(replicas.take("r", false), Some((epoch(3), document(8))), "the new host is lost");
-    replicas.keep_departed("r", &epoch(3), &member("ND_a"), document(8), now);
+    replicas.keep_departed(departed(3, 8), now);
     replicas.tick(now + DEPARTED_DOCUMENT_KEPT);
     assert_eq!(replicas.size().0, 0);
     replicas.tick(now + LATE_REPLICA_SEARCH + REPLICA_SWEEP_INTERVAL);
@@ -271,4 +276,14 @@ fn replaced_replica_stays_for_the_new_host() {
     assert_eq!(replicas.fetch_before("r", &epoch(1)), None);
     replicas.tick(now + LATE_REPLICA_SEARCH + REPLICA_SWEEP_INTERVAL);
     assert_eq!(replicas.fetch_before("r", &epoch(2)), None, "the search is over");
+}
+
+#[test]
+fn the_loser_of_a_conflict_keeps_the_winners_replica() {
+    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    replicas.receive(&member("ND_a"), snapshot(1, 5), now).unwrap();
+    replicas.keep_departed(DepartedRoom { is_migrated: false, ..departed(4, 8) }, now);
+    assert_eq!(replicas.fetch("r"), Some((epoch(1), document(5))));
+    replicas.keep_departed(departed(4, 8), now);
+    assert_eq!(replicas.fetch("r"), Some((epoch(4), document(8))), "the target of a migration has no later changes");
 }

@@ -6,7 +6,7 @@ use ractor::RpcReplyPort;
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::Unreadable;
-use starling_core::{Document, HeldRoom};
+use starling_core::{DepartedRoom, Document, HeldRoom};
 use starling_placement::Epoch;
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,8 +27,8 @@ pub enum ReplicaStoreMessage {
     PrepareMigration { room: String, epoch: Epoch, from: MemberId },
     /// The migration is cancelled.
     CancelMigration { room: String, epoch: Epoch },
-    /// The room has left this node for `winner`: keep its last document for a while.
-    KeepDeparted { room: String, epoch: Epoch, winner: MemberId, document: Box<Document> },
+    /// The room has left this node: keep its last document for a while.
+    KeepDeparted(Box<DepartedRoom>),
     /// A room starts on this node: remove and return its replica. `is_rescued`: the room's host was lost.
     TakeReplica { room: String, is_rescued: bool, reply: RpcReplyPort<Option<(Epoch, Document)>> },
     /// The room runs on this node: deliver the messages that arrived early.

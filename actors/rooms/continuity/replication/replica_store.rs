@@ -97,9 +97,7 @@ impl Actor for ReplicaStoreActor {
             ReplicaStoreMessage::CancelMigration { room, epoch } => {
                 replica_store.replicas.end_migration(&room, &epoch, false)
             }
-            ReplicaStoreMessage::KeepDeparted { room, epoch, winner, document } => {
-                replica_store.replicas.keep_departed(&room, &epoch, &winner, *document, now);
-            }
+            ReplicaStoreMessage::KeepDeparted(room) => replica_store.replicas.keep_departed(*room, now),
             ReplicaStoreMessage::TakeReplica { room, is_rescued, reply } => {
                 // The supervisor may have stopped waiting and started the room without a replica.
                 let _ = reply.send(replica_store.replicas.take(&room, is_rescued));
