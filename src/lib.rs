@@ -22,6 +22,7 @@ mod member_events;
 mod node;
 pub mod reload;
 mod restart;
+pub mod room_backend;
 pub mod rooms;
 mod start_check;
 pub mod telemetry;

@@ -11,7 +11,8 @@ use crate::http_servers::{HttpPorts, HttpServers, ListenError};
 use crate::https_certificate::HttpsCertificate;
 use crate::media::{self, MediaConfig};
 use crate::reload::{ChangedSettings, adopt};
-use crate::rooms::{BoxFuture, rooms_config, set_limits, webhook_urls};
+use crate::room_backend::BoxFuture;
+use crate::rooms::{rooms_config, set_limits, webhook_urls};
 use crate::telemetry::LevelError;
 use crate::turn::{BuiltInTurn, media_addresses, urls_by_name};
 use crate::turn_port::TurnPort;
@@ -19,7 +20,7 @@ use crate::{VERSION, audit, load, machine, member_events, restart, telemetry, wa
 use starling_certificates::FileError;
 use starling_cluster::identity::{Identity, IdentityError};
 use starling_cluster::key::KeyError;
-use starling_cluster::member::{Load, NodeMetadata};
+use starling_cluster::member::NodeMetadata;
 use starling_cluster::messaging::ClusterHandle;
 use starling_cluster::{Cluster, JoinError};
 use starling_media::worker::MediaStartError;
@@ -367,16 +368,12 @@ fn identity(config: &Config) -> Result<Identity, IdentityError> {
 
 fn node_metadata(config: &Config, identity: &Identity) -> NodeMetadata {
     NodeMetadata {
-        member: identity.member(),
         region: config.region.clone(),
         version: VERSION.to_owned(),
         roles: config.roles.iter().copied().collect(),
         capacity: capacity(config.capacity),
-        load: Load::default(),
-        http: String::new(),
-        media: Vec::new(),
         ready: false,
-        draining: false,
+        ..NodeMetadata::new(identity.member())
     }
 }
 

@@ -173,7 +173,7 @@ fn loopback(family: IpAddr) -> IpAddr {
 mod tests {
     use super::*;
     use starling_cluster::SingleNode;
-    use starling_cluster::member::{BootId, Capacity, Load, MemberId, NodeMetadata};
+    use starling_cluster::member::{BootId, MemberId, NodeMetadata};
     use starling_cluster::messaging::ClusterHandle;
     use starling_protocol::id::NodeId;
 
@@ -184,19 +184,12 @@ mod tests {
     /// Peers of a node with the interface address 10.0.0.1 and these media addresses.
     fn peers(media: &[&str]) -> ClusterPeers {
         let alone = SingleNode::new(NodeMetadata {
-            member: MemberId {
+            roles: [].into(),
+            media: MediaAddresses::ranges(media.iter().map(|text| address(text)).collect()),
+            ..NodeMetadata::new(MemberId {
                 node_id: NodeId::try_from("one".to_owned()).expect("node id"),
                 boot_id: BootId::after(None, 1),
-            },
-            region: String::new(),
-            version: String::new(),
-            roles: [].into(),
-            capacity: Capacity::default(),
-            load: Load::default(),
-            http: String::new(),
-            media: MediaAddresses::ranges(media.iter().map(|text| address(text)).collect()),
-            ready: true,
-            draining: false,
+            })
         });
         let view = OnceLock::new();
         view.set(alone.view()).expect("the first view");

@@ -26,11 +26,6 @@ use tokio::sync::mpsc;
 #[derive(Debug)]
 pub(crate) struct AgentActor;
 
-#[derive(Debug)]
-pub(crate) struct AgentArguments {
-    pub context: Arc<NodeContext>,
-}
-
 /// The agent service of a node.
 #[derive(Debug)]
 pub(crate) struct AgentService {
@@ -47,12 +42,12 @@ pub(crate) struct AgentService {
 impl Actor for AgentActor {
     type Msg = AgentMessage;
     type State = AgentService;
-    type Arguments = AgentArguments;
+    type Arguments = Arc<NodeContext>;
 
     async fn pre_start(
         &self,
         _: ActorRef<AgentMessage>,
-        AgentArguments { context }: AgentArguments,
+        context: Arc<NodeContext>,
     ) -> Result<AgentService, ActorProcessingErr> {
         let state = AgentsState::new(context.me.clone());
         let (outputs, asked) = (BTreeMap::new(), BTreeMap::new());

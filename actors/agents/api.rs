@@ -1,6 +1,6 @@
 //! Interface of the agent service: workers that connect to this node, and calls of other nodes.
 
-use crate::actor::{AgentActor, AgentArguments};
+use crate::actor::AgentActor;
 use crate::message::AgentMessage;
 use crate::wire::{AgentAnswer, AgentCall, NodeCall};
 use ractor::{Actor, ActorRef, SpawnErr};
@@ -56,7 +56,7 @@ impl Agents {
     /// # Errors
     /// [`SpawnErr`] if the actor does not start.
     pub async fn start(context: Arc<NodeContext>) -> Result<Self, SpawnErr> {
-        let (service, _) = Actor::spawn(None, AgentActor, AgentArguments { context: Arc::clone(&context) }).await?;
+        let (service, _) = Actor::spawn(None, AgentActor, Arc::clone(&context)).await?;
         // The cell is empty: it is set only here.
         let _ = context.agents.set(service.get_derived());
         Ok(Self { context, service })

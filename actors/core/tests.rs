@@ -3,7 +3,7 @@
 use crate::client::Join;
 use starling_cluster_types::View;
 use starling_cluster_types::member::{
-    BootId, Capacity, LinkState, Load, Member, MemberId, MemberState, NodeId, NodeMetadata, Role,
+    BootId, Capacity, LinkState, Member, MemberId, MemberState, NodeId, NodeMetadata,
 };
 use starling_protocol::join::JoinParameters;
 use starling_protocol::livekit as lk;
@@ -28,16 +28,8 @@ pub(crate) fn join(room: &str, identity: &str) -> Join {
 pub(crate) fn node_metadata(node_id: &str) -> NodeMetadata {
     let node_id: NodeId = serde_json::from_value(node_id.into()).unwrap();
     NodeMetadata {
-        member: MemberId { node_id, boot_id: BootId::after(None, 1) },
-        region: String::new(),
-        version: String::new(),
-        roles: [Role::Room].into(),
         capacity: Capacity { cpu_millicores: 4_000, egress_mbps: 1_000 },
-        load: Load::default(),
-        http: String::new(),
-        media: Vec::new(),
-        ready: true,
-        draining: false,
+        ..NodeMetadata::new(MemberId { node_id, boot_id: BootId::after(None, 1) })
     }
 }
 

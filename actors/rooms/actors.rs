@@ -13,8 +13,9 @@ use crate::peers::Peers;
 use crate::placement::actor::{PlacementActor, PlacementArguments};
 use crate::placement::message::PlacementMessage;
 use crate::room::message::RoomMessage;
-use crate::supervisor::actor::{SupervisorActor, SupervisorArguments};
+use crate::supervisor::actor::{Supervisor, SupervisorActor};
 use crate::supervisor::message::SupervisorMessage;
+use crate::supervisor::state::SupervisorState;
 use dashmap::DashMap;
 use futures_util::future::BoxFuture;
 use ractor::{Actor, ActorRef};
@@ -122,7 +123,8 @@ impl RoomActors {
         let (placement, _) = Actor::spawn(None, PlacementActor, arguments).await?;
         let arguments = ReplicaStoreArguments { context: Arc::clone(&context), placement: placement.clone() };
         let (replica_store, _) = Actor::spawn(None, ReplicaStoreActor, arguments).await?;
-        let arguments = SupervisorArguments {
+        let arguments = Supervisor {
+            state: SupervisorState::default(),
             context: Arc::clone(&context),
             placement: placement.clone(),
             replica_store: replica_store.clone(),

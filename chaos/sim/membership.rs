@@ -7,9 +7,9 @@ use crate::node::Differs;
 use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::View;
-use starling_cluster_types::member::{Capacity, LinkState, Load, Member, MemberState, NodeMetadata, Role};
+use starling_cluster_types::member::{Capacity, LinkState, Load, Member, MemberState, NodeMetadata};
 use starling_placement::Input;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 
@@ -203,10 +203,6 @@ impl World {
         seen: crate::node::SeenMetadata,
     ) -> NodeMetadata {
         NodeMetadata {
-            member,
-            region: String::new(),
-            version: String::new(),
-            roles: BTreeSet::from([Role::Room]),
             capacity: self.capacity(peer),
             load: Load {
                 cpu_millicores: seen.participants * 2,
@@ -215,10 +211,9 @@ impl World {
                 participants: seen.participants,
                 ..Load::default()
             },
-            http: String::new(),
-            media: Vec::new(),
             ready: seen.ready,
             draining: seen.draining,
+            ..NodeMetadata::new(member)
         }
     }
 

@@ -306,18 +306,7 @@ mod tests {
     fn without_keys() -> ClusterConfig {
         let node_id = serde_json::from_value(serde_json::json!("n")).expect("a plain name is a node id");
         let member = MemberId { node_id, boot_id: BootId::after(None, 1) };
-        let metadata = NodeMetadata {
-            member,
-            region: String::new(),
-            version: String::new(),
-            roles: BTreeSet::from([crate::member::Role::Room]),
-            capacity: Capacity::default(),
-            load: Load::default(),
-            http: String::new(),
-            media: Vec::new(),
-            ready: false,
-            draining: false,
-        };
+        let metadata = NodeMetadata { ready: false, ..NodeMetadata::new(member) };
         ClusterConfig {
             name: "alone".to_owned(),
             keys: None,

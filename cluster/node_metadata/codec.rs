@@ -60,18 +60,7 @@ pub fn decode<'a>(
     pairs: impl Iterator<Item = (&'a str, &'a str)>,
     unreadable: &mut u64,
 ) -> Option<NodeMetadata> {
-    let mut metadata = NodeMetadata {
-        member: member.clone(),
-        region: String::new(),
-        version: String::new(),
-        roles: BTreeSet::new(),
-        capacity: Capacity::default(),
-        load: Load::default(),
-        http: String::new(),
-        media: Vec::new(),
-        ready: false,
-        draining: false,
-    };
+    let mut metadata = NodeMetadata { roles: BTreeSet::new(), ready: false, ..NodeMetadata::new(member.clone()) };
     let mut complete = false;
     for (key, value) in pairs {
         let readable = match key {

@@ -16,18 +16,7 @@ fn address(last: u8) -> SocketAddr {
 }
 
 fn metadata(member: &MemberId) -> NodeMetadata {
-    NodeMetadata {
-        member: member.clone(),
-        region: String::new(),
-        version: "1".to_owned(),
-        roles: BTreeSet::from([Role::Room]),
-        capacity: Capacity::default(),
-        load: Load::default(),
-        http: String::new(),
-        media: Vec::new(),
-        ready: true,
-        draining: false,
-    }
+    NodeMetadata { version: "1".to_owned(), ..NodeMetadata::new(member.clone()) }
 }
 
 /// A roster with a simulated clock, and the effects of its last input.

@@ -159,6 +159,25 @@ pub struct NodeMetadata {
     pub draining: bool,
 }
 
+impl NodeMetadata {
+    /// Metadata of a ready node with the role `room`, without capacity, load or addresses.
+    #[must_use]
+    pub fn new(member: MemberId) -> Self {
+        Self {
+            member,
+            region: String::new(),
+            version: String::new(),
+            roles: BTreeSet::from([Role::Room]),
+            capacity: Capacity::default(),
+            load: Load::default(),
+            http: String::new(),
+            media: Vec::new(),
+            ready: true,
+            draining: false,
+        }
+    }
+}
+
 /// State of a member, derived from foca, its metadata, and the link to it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]

@@ -10,7 +10,7 @@ use super::twirp::error::{Code, TwirpError};
 use super::twirp::grants::{may_record, may_record_room};
 use super::watch::{find, has_link};
 use super::{access, clock};
-use crate::rooms::RoomBackend;
+use crate::room_backend::RoomBackend;
 use crate::webhook::check_webhooks;
 use axum::Router;
 use axum::extract::{ConnectInfo, Path, State};

@@ -35,9 +35,11 @@ mod tests;
 pub use admin::openapi;
 pub use state::HttpState;
 
+use axum::Extension;
 use axum::Router;
 use axum::middleware::map_request_with_state;
 use axum::routing::{any, get, post};
+use rtc::PeerMode;
 use std::sync::Arc;
 
 /// Routes of the HTTP port.
@@ -66,13 +68,12 @@ pub fn router(state: Arc<HttpState>) -> Router {
         .route("/assets/{*path}", get(assets::file));
     // Clients whose URL ends with a slash send `//rtc`.
     for start in ["", "/"] {
-        router = router
-            .route(&format!("{start}/rtc"), any(rtc::dual_peer))
-            .route(&format!("{start}/rtc/v1"), any(rtc::single_peer))
-            .route(&format!("{start}/rtc/validate"), any(rtc::validate_dual_peer))
-            .route(&format!("{start}/rtc/v1/validate"), any(rtc::validate_single_peer))
-            .route(&format!("{start}/agent"), any(agents::connect))
-            .merge(twirp::router(start));
+        for (path, mode) in [("rtc", PeerMode::DualPeer), ("rtc/v1", PeerMode::SinglePeer)] {
+            router = router
+                .route(&format!("{start}/{path}"), any(rtc::open).layer(Extension(mode)))
+                .route(&format!("{start}/{path}/validate"), any(rtc::validate).layer(Extension(mode)));
+        }
+        router = router.route(&format!("{start}/agent"), any(agents::connect)).merge(twirp::router(start));
     }
     if state.development {
         router = router

@@ -10,7 +10,7 @@ use super::rtc::pending_rejoins::{PendingRejoins, is_rejoin_request};
 use super::rtc::websocket_handoff::HandoffQueue;
 use super::start_wait::StartWait;
 use crate::config::{Config, Upload};
-use crate::rooms::RoomBackend;
+use crate::room_backend::RoomBackend;
 use metrics_exporter_prometheus::PrometheusHandle;
 use starling_cluster::View;
 use starling_media::worker::MediaPlane;

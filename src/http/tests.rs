@@ -18,7 +18,7 @@ mod websocket_handoff;
 
 use super::*;
 use crate::config::Config;
-use crate::rooms::RoomBackend;
+use crate::room_backend::RoomBackend;
 use fake_rooms::FakeRooms;
 use futures_util::{SinkExt, StreamExt};
 use prost::Message as _;
@@ -83,19 +83,16 @@ async fn serve(state: Arc<HttpState>, rooms: Arc<FakeRooms>) -> Server {
 fn alone() -> SingleNode {
     let now_ms = 1_700_000_000_000;
     SingleNode::new(NodeMetadata {
-        member: MemberId {
-            node_id: NodeId::try_from("one".to_owned()).expect("node id"),
-            boot_id: BootId::after(None, now_ms),
-        },
         region: "eu".into(),
         version: "0.1.0".into(),
         roles: [Role::Room, Role::Record].into(),
         capacity: Capacity { cpu_millicores: 2_000, egress_mbps: 1_000 },
         load: Load { rooms: 4, ..Load::default() },
         http: "http://127.0.0.1:7880".into(),
-        media: Vec::new(),
-        ready: true,
-        draining: false,
+        ..NodeMetadata::new(MemberId {
+            node_id: NodeId::try_from("one".to_owned()).expect("node id"),
+            boot_id: BootId::after(None, now_ms),
+        })
     })
 }
 

@@ -10,7 +10,7 @@ use super::response::{json, open_to_pages, preflight};
 use super::state::HttpState;
 use super::twirp::grants::may_record_room;
 use crate::derived_keys::derive_all;
-use crate::rooms::RoomBackend;
+use crate::room_backend::RoomBackend;
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{Path, State};

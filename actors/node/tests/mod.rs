@@ -8,7 +8,7 @@ mod worker_assignment;
 
 use crate::inbox::ClusterConnection;
 use crate::rooms::Rooms;
-use starling_cluster::member::{BootId, Capacity, Load, MemberId, NodeId, NodeMetadata, Role};
+use starling_cluster::member::{BootId, Capacity, MemberId, NodeId, NodeMetadata};
 use starling_core::signal::Message;
 use starling_core::{Join, JoinError, RoomsConfig, TokenSigner};
 use starling_media::codec::Channels;
@@ -53,16 +53,8 @@ impl TokenSigner for Signer {
 pub(crate) fn node_metadata(node_id: &str) -> NodeMetadata {
     let node_id: NodeId = serde_json::from_value(node_id.into()).unwrap();
     NodeMetadata {
-        member: MemberId { node_id, boot_id: BootId::after(None, 1) },
-        region: String::new(),
-        version: String::new(),
-        roles: [Role::Room].into(),
         capacity: Capacity { cpu_millicores: 4_000, egress_mbps: 1_000 },
-        load: Load::default(),
-        http: String::new(),
-        media: Vec::new(),
-        ready: true,
-        draining: false,
+        ..NodeMetadata::new(MemberId { node_id, boot_id: BootId::after(None, 1) })
     }
 }
 

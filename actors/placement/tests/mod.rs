@@ -18,9 +18,8 @@ use serde::de::IntoDeserializer;
 use serde::de::value::Error;
 use starling_cluster_types::View;
 use starling_cluster_types::member::{
-    BootId, Capacity, LinkState, Load, Member, MemberId, MemberState, NodeId, NodeMetadata, Role,
+    BootId, Capacity, LinkState, Load, Member, MemberId, MemberState, NodeId, NodeMetadata,
 };
-use std::collections::BTreeSet;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -32,16 +31,9 @@ pub(super) fn member(node: &str, boot: u64) -> MemberId {
 
 pub(super) fn serving(me: &MemberId, id: &MemberId, capacity: u32, load: Load) -> Member {
     let metadata = NodeMetadata {
-        member: id.clone(),
-        region: String::new(),
-        version: String::new(),
-        roles: BTreeSet::from([Role::Room]),
         capacity: Capacity { cpu_millicores: capacity, egress_mbps: capacity },
         load,
-        http: String::new(),
-        media: Vec::new(),
-        ready: true,
-        draining: false,
+        ..NodeMetadata::new(id.clone())
     };
     let link = if me == id { LinkState::Own } else { LinkState::Up };
     let address = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 7946);

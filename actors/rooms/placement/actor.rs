@@ -15,6 +15,7 @@ use starling_placement::{
     PlacementSettings, PrepareRefusal,
 };
 use starling_runtime::alarm::Alarm;
+use starling_runtime::calls::forward_changes;
 use starling_runtime::clock;
 use starling_runtime::ids::Ids;
 use starling_runtime::journal::Journal;
@@ -85,14 +86,7 @@ impl Actor for PlacementActor {
         };
         placement.handle_input(Input::View(first), clock::now());
         placement.perform(&myself);
-        tokio::spawn(async move {
-            while view.changed().await.is_ok() {
-                let changed = Arc::clone(&view.borrow_and_update());
-                if myself.cast(PlacementMessage::View(changed)).is_err() {
-                    return;
-                }
-            }
-        });
+        forward_changes(view, myself, PlacementMessage::View);
         Ok(placement)
     }
 

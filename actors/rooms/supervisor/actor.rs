@@ -13,13 +13,14 @@ use crate::supervisor::state::{RoomSlot, SupervisorState};
 use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef, ActorStatus, SupervisionEvent};
 use starling_cluster::View;
 use starling_cluster::member::{MemberId, MemberState};
-use starling_core::DepartedRoom;
-use starling_core::{Document, EgressCommand, Failure, FromEndpoint, LateReplicas, MergeSource, RoomInput};
+use starling_core::{
+    DepartedRoom, Document, EgressCommand, Failure, FromEndpoint, LateReplicas, MergeSource, RoomInput,
+};
 use starling_media::id::RoomKey;
 use starling_placement::Epoch;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
-use starling_runtime::calls::{ask, ask_within};
+use starling_runtime::calls::{ask, ask_within, respond};
 use starling_runtime::journal::{EventFacts, EventKind};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -29,36 +30,27 @@ use tokio::sync::watch;
 #[derive(Debug)]
 pub(crate) struct SupervisorActor;
 
-/// Start arguments of the supervisor.
+/// State of the supervisor.
 #[derive(Debug)]
-pub(crate) struct SupervisorArguments {
+pub(crate) struct Supervisor {
+    pub state: SupervisorState,
     pub context: Arc<NodeContext>,
     pub placement: ActorRef<PlacementMessage>,
     pub replica_store: ActorRef<ReplicaStoreMessage>,
 }
 
-/// State of the supervisor.
-#[derive(Debug)]
-pub(crate) struct Supervisor {
-    state: SupervisorState,
-    context: Arc<NodeContext>,
-    placement: ActorRef<PlacementMessage>,
-    replica_store: ActorRef<ReplicaStoreMessage>,
-}
-
 impl Actor for SupervisorActor {
     type Msg = SupervisorMessage;
     type State = Supervisor;
-    type Arguments = SupervisorArguments;
+    type Arguments = Supervisor;
 
     async fn pre_start(
         &self,
         myself: ActorRef<SupervisorMessage>,
-        arguments: SupervisorArguments,
+        supervisor: Supervisor,
     ) -> Result<Supervisor, ActorProcessingErr> {
-        let SupervisorArguments { context, placement, replica_store } = arguments;
-        tokio::spawn(forward_views(context.cluster.view(), myself));
-        Ok(Supervisor { state: SupervisorState::default(), context, placement, replica_store })
+        tokio::spawn(forward_views(supervisor.context.cluster.view(), myself));
+        Ok(supervisor)
     }
 
     async fn handle(
@@ -85,19 +77,13 @@ impl Actor for SupervisorActor {
             SupervisorMessage::Lost(member) => supervisor.broadcast(|| {
                 RoomMessage::Input(RoomInput::SendFailed { to: member.clone(), failure: Failure::NoLink })
             }),
-            SupervisorMessage::Room { name, reply } => {
-                let _ = reply.send(supervisor.running(&name));
-            }
+            SupervisorMessage::Room { name, reply } => respond(reply, supervisor.running(&name)),
             SupervisorMessage::Rooms { reply } => {
                 let rooms = supervisor.state.rooms.iter().map(|(name, slot)| (name.clone(), slot.actor.clone()));
                 let _ = reply.send(rooms.collect());
             }
-            SupervisorMessage::Held { name, reply } => {
-                let _ = reply.send(supervisor.state.held(name.as_deref()));
-            }
-            SupervisorMessage::Describe { reply } => {
-                let _ = reply.send(supervisor.state.describe());
-            }
+            SupervisorMessage::Held { name, reply } => respond(reply, supervisor.state.held(name.as_deref())),
+            SupervisorMessage::Describe { reply } => respond(reply, supervisor.state.describe()),
             SupervisorMessage::Shutdown { reply } => {
                 supervisor.shut_down();
                 let _ = reply.send(());

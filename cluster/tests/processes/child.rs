@@ -81,16 +81,12 @@ async fn run_node(setting: NodeSetting) {
 
 fn config(setting: &NodeSetting, member: MemberId) -> ClusterConfig {
     let metadata = NodeMetadata {
-        member,
         region: "here".to_owned(),
         version: "test".to_owned(),
-        roles: BTreeSet::from([Role::Room]),
         capacity: Capacity { cpu_millicores: 2_000, egress_mbps: 1_000 },
-        load: Load::default(),
         http: "http://127.0.0.1:7880".to_owned(),
-        media: Vec::new(),
         ready: false,
-        draining: false,
+        ..NodeMetadata::new(member)
     };
     ClusterConfig {
         name: setting.cluster.clone(),

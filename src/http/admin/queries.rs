@@ -9,7 +9,7 @@ use super::body::{
 use crate::http::access;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::rooms::RoomBackend;
+use crate::room_backend::RoomBackend;
 use axum::extract::{Path, State};
 use axum::http::Uri;
 use axum::response::Response;

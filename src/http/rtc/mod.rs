@@ -17,11 +17,12 @@ use super::clock;
 use super::refusal::Refusal;
 use super::response::text;
 use super::state::HttpState;
+use axum::Extension;
 use axum::extract::{ConnectInfo, Request, State};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use client::Client;
-use join::PeerMode;
+pub(super) use join::PeerMode;
 use resume_prompt::ResumeBy;
 use session::SignalSession;
 use socket::Upgrade;
@@ -33,48 +34,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 use tracing::Instrument;
 
-/// `/rtc`.
-pub(super) async fn dual_peer(
+/// `/rtc` and `/rtc/v1`: starts a session and then opens its WebSocket, or refuses the request.
+pub(super) async fn open(
+    Extension(mode): Extension<PeerMode>,
     State(state): State<Arc<HttpState>>,
     ConnectInfo(remote): ConnectInfo<SocketAddr>,
-    request: Request,
+    mut parts: Request,
 ) -> Response {
-    open(PeerMode::DualPeer, state, remote, request).await
-}
-
-/// `/rtc/v1`.
-pub(super) async fn single_peer(
-    State(state): State<Arc<HttpState>>,
-    ConnectInfo(remote): ConnectInfo<SocketAddr>,
-    request: Request,
-) -> Response {
-    open(PeerMode::SinglePeer, state, remote, request).await
-}
-
-/// `/rtc/validate`.
-pub(super) async fn validate_dual_peer(
-    State(state): State<Arc<HttpState>>,
-    ConnectInfo(remote): ConnectInfo<SocketAddr>,
-    method: Method,
-    uri: Uri,
-    headers: HeaderMap,
-) -> Response {
-    validate(PeerMode::DualPeer, &state, remote, &method, &uri, &headers).await
-}
-
-/// `/rtc/v1/validate`.
-pub(super) async fn validate_single_peer(
-    State(state): State<Arc<HttpState>>,
-    ConnectInfo(remote): ConnectInfo<SocketAddr>,
-    method: Method,
-    uri: Uri,
-    headers: HeaderMap,
-) -> Response {
-    validate(PeerMode::SinglePeer, &state, remote, &method, &uri, &headers).await
-}
-
-/// Starts a session and then opens its WebSocket, or refuses the request.
-async fn open(mode: PeerMode, state: Arc<HttpState>, remote: SocketAddr, mut parts: Request) -> Response {
     let Some(upgrade) = Upgrade::of(&mut parts) else { return StatusCode::NOT_FOUND.into_response() };
     let (parts, _) = parts.into_parts();
     let mut participant = ParticipantKey::default();
@@ -121,20 +87,24 @@ async fn open(mode: PeerMode, state: Arc<HttpState>, remote: SocketAddr, mut par
 
 /// Checks a join without starting a session. Clients request this after a refused WebSocket, because browsers do not
 /// show them its HTTP status.
-async fn validate(
-    mode: PeerMode,
-    state: &HttpState,
-    remote: SocketAddr,
-    method: &Method,
-    uri: &Uri,
-    headers: &HeaderMap,
+pub(super) async fn validate(
+    Extension(mode): Extension<PeerMode>,
+    State(state): State<Arc<HttpState>>,
+    ConnectInfo(remote): ConnectInfo<SocketAddr>,
+    method: Method,
+    uri: Uri,
+    headers: HeaderMap,
 ) -> Response {
-    let mut response = if *method == Method::OPTIONS {
+    let mut response = if method == Method::OPTIONS {
         StatusCode::NO_CONTENT.into_response()
     } else {
-        match checked(mode, state, remote, uri, headers).await {
+        let checked = async {
+            let join = request(mode, &state, remote, &uri, &headers)?;
+            Ok::<_, Refusal>(state.services_after_start().await?.rooms.validate(&join).await?)
+        };
+        match checked.await {
             Ok(()) => text(StatusCode::OK, "success"),
-            Err(refusal) => join::refusal_response(&refusal, uri, headers),
+            Err(refusal) => join::refusal_response(&refusal, &uri, &headers),
         }
     };
     // Pages of other sites request this route; without these headers they could not read the status.
@@ -144,17 +114,6 @@ async fn validate(
     cors.insert(header::ACCESS_CONTROL_ALLOW_HEADERS, HeaderValue::from_static("Authorization, Content-Type"));
     cors.insert(header::ACCESS_CONTROL_MAX_AGE, HeaderValue::from_static("86400"));
     response
-}
-
-async fn checked(
-    mode: PeerMode,
-    state: &HttpState,
-    remote: SocketAddr,
-    uri: &Uri,
-    headers: &HeaderMap,
-) -> Result<(), Refusal> {
-    let join = request(mode, state, remote, uri, headers)?;
-    Ok(state.services_after_start().await?.rooms.validate(&join).await?)
 }
 
 fn request(

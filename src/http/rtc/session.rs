@@ -9,7 +9,7 @@ use super::socket::Socket;
 use super::unacked_requests::UnackedRequests;
 use super::websocket_handoff::DetachedSession;
 use crate::http::state::HttpState;
-use crate::rooms::{AcceptedSession, RoomBackend};
+use crate::room_backend::{AcceptedSession, RoomBackend};
 use futures_util::{FutureExt, SinkExt, StreamExt};
 use starling_protocol::frame::{Encoding, FrameError, decode_binary, decode_text};
 use starling_protocol::livekit::SignalRequest;

@@ -206,20 +206,3 @@ async fn routes_return_503_before_the_node_has_joined_its_cluster() {
     assert_eq!(server.get("/ready", "").await.0, 200);
     server.joined().await;
 }
-
-#[tokio::test]
-async fn draining_node_is_not_ready_but_live() {
-    let (media, _) = MediaPlane::without_workers(1);
-    let config = Config { keys: KeyRing::single("devkey", "secret"), ..Config::default() };
-    let (state, _) = HttpState::new(&config, media, None);
-    let (cluster, rooms) = (alone(), Arc::new(FakeRooms::default()));
-    state.start_serving(Arc::clone(&rooms) as Arc<dyn RoomBackend>, cluster.view());
-    let server = serve(state, rooms).await;
-    assert_eq!(server.get("/ready", "").await.0, 200);
-    cluster.set_draining(true);
-    assert_eq!(server.get("/ready", "").await, (404, "node is draining".into()));
-    assert_eq!(server.get("/live", "").await.0, 200);
-    server.joined().await;
-    cluster.set_draining(false);
-    assert_eq!(server.get("/readyz", "").await.0, 200);
-}

@@ -1,7 +1,7 @@
 //! Fake of the rooms.
 
 use super::pong;
-use crate::rooms::{AcceptedSession, BoxFuture, RequestSink, RoomBackend};
+use crate::room_backend::{AcceptedSession, BoxFuture, RequestSink, RoomBackend};
 use futures_util::StreamExt;
 use serde_json::json;
 use starling_cluster::messaging::ClusterHandle;

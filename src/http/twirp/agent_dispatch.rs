@@ -5,7 +5,7 @@ use super::error::{Code, TwirpError};
 use super::grants::may_administer;
 use super::room_service::{ask_room, check_length, list};
 use crate::http::state::HttpState;
-use crate::rooms::RoomBackend;
+use crate::room_backend::RoomBackend;
 use axum::response::Response;
 use starling_core::{CallRefusal, check_deployment};
 use starling_node::RoomCall;

@@ -10,7 +10,7 @@ use super::refusal::Refusal;
 use super::response::{open_to_pages, preflight};
 use super::state::HttpState;
 use super::{access, clock, egress};
-use crate::rooms::RoomBackend;
+use crate::room_backend::RoomBackend;
 use axum::Router;
 use axum::body::Bytes;
 use axum::extract::{DefaultBodyLimit, FromRequest, Path, Request, State};

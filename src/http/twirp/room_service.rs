@@ -5,7 +5,7 @@ use super::call::Call;
 use super::error::{Code, TwirpError};
 use super::grants::{may_administer, may_close, may_create, may_list, may_move};
 use crate::http::state::HttpState;
-use crate::rooms::RoomBackend;
+use crate::room_backend::RoomBackend;
 use axum::response::Response;
 use prost::Message;
 use starling_core::{CallRefusal, attributes_bytes};

@@ -290,10 +290,10 @@ async fn retiring_room_forwards_its_replica_to_the_winner() {
     let epoch = |counter| Epoch { counter, decider: cluster.nodes[1].id.clone() };
     let start =
         |counter, replica_at| SupervisorMessage::Start { name: name.clone(), epoch: epoch(counter), replica_at };
-    loser.rooms.actors().supervisor.cast(start(97, Some(loser.id.clone()))).unwrap();
-    winner.rooms.actors().supervisor.cast(start(98, None)).unwrap();
+    loser.rooms.actors.supervisor.cast(start(97, Some(loser.id.clone()))).unwrap();
+    winner.rooms.actors.supervisor.cast(start(98, None)).unwrap();
     let retire = SupervisorMessage::Retire { name: name.clone(), winner: winner.id.clone(), epoch: epoch(98) };
-    loser.rooms.actors().supervisor.cast(retire).unwrap();
+    loser.rooms.actors.supervisor.cast(retire).unwrap();
     tokio::time::sleep(Duration::from_secs(1)).await;
     let rooms = winner.rooms.snapshot().await.rooms;
     let room = rooms.iter().find(|room| room.name == name).expect("the room of the winner");

@@ -14,7 +14,7 @@ use starling_core::continuity::wire::{Call, Message};
 use starling_core::{Document, EarlyMessages, MergeSource, ReplicaEffect, Replicas, RoomInput};
 use starling_placement::Epoch;
 use starling_runtime::alarm::Alarm;
-use starling_runtime::calls::ask_within;
+use starling_runtime::calls::{ask_within, forward_changes, respond};
 use starling_runtime::clock;
 use starling_runtime::encoding::{decode, encode};
 use std::sync::Arc;
@@ -61,15 +61,7 @@ impl Actor for ReplicaStoreActor {
         arguments: ReplicaStoreArguments,
     ) -> Result<RunningReplicaStore, ActorProcessingErr> {
         let ReplicaStoreArguments { context, placement } = arguments;
-        let mut view = context.cluster.view();
-        tokio::spawn(async move {
-            while view.changed().await.is_ok() {
-                let changed = Arc::clone(&view.borrow_and_update());
-                if myself.cast(ReplicaStoreMessage::View(changed)).is_err() {
-                    return;
-                }
-            }
-        });
+        forward_changes(context.cluster.view(), myself, ReplicaStoreMessage::View);
         let (receipts, calls) = (Arc::default(), Arc::default());
         let (replicas, early, alarm) = (Replicas::default(), EarlyMessages::default(), Alarm::default());
         Ok(RunningReplicaStore { replicas, early, context, placement, receipts, calls, alarm })
@@ -108,11 +100,9 @@ impl Actor for ReplicaStoreActor {
                 }
             }
             ReplicaStoreMessage::Held { name, reply } => {
-                let _ = reply.send(replica_store.replicas.held(name.as_deref(), now));
+                respond(reply, replica_store.replicas.held(name.as_deref(), now))
             }
-            ReplicaStoreMessage::Describe { reply } => {
-                let _ = reply.send(replica_store.replicas.describe(now));
-            }
+            ReplicaStoreMessage::Describe { reply } => respond(reply, replica_store.replicas.describe(now)),
             ReplicaStoreMessage::View(view) => replica_store.replicas.view_changed(&view, now),
             ReplicaStoreMessage::Wake => {
                 replica_store.alarm.clear();
