@@ -194,6 +194,7 @@ impl RoomState {
             self.broadcast_room();
         }
         self.send_due_batch(now);
+        self.send_due_rosters(now);
         for sid in self.members.due(now) {
             self.forward_reordered(&sid, now);
             self.expire_awaited_tracks(&sid, now);

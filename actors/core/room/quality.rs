@@ -57,12 +57,12 @@ impl RoomState {
 
     /// Schedules a full speaker update for a client that resumed or migrated. It may have missed the end of a speech.
     pub(crate) fn schedule_speaker_resync(&mut self, sid: &str, now: Instant) {
-        self.speakers.resyncs.insert(sid.into(), now + SPEAKERS_RESYNC_DELAY);
+        self.speakers.resyncs.insert((now + SPEAKERS_RESYNC_DELAY, sid.into()));
     }
 
     /// Sends due clients the state of every publisher that they are subscribed to, and their own.
     pub(crate) fn resync_speakers(&mut self, now: Instant) {
-        let due: Vec<String> = self.speakers.resyncs.extract_if(.., |_, at| *at <= now).map(|(sid, _)| sid).collect();
+        let due: Vec<String> = self.speakers.resyncs.extract_if(.., |(at, _)| *at <= now).map(|(_, sid)| sid).collect();
         for sid in due {
             let Some(member) = self.members.get(&sid) else { continue };
             let publishers: BTreeSet<&String> = member.subscribed.values().map(|track| &track.publisher).collect();
@@ -111,7 +111,7 @@ impl RoomState {
     /// Removes a participant that left. Clients remove it from their speakers by themselves.
     pub(crate) fn forget_speaker(&mut self, sid: &str) {
         self.speakers.simulated.remove(sid);
-        self.speakers.resyncs.remove(sid);
+
         if self.speakers.current.remove(sid).is_some() {
             for listener in self.members.select(|member| member.sent.speakers.contains_key(sid)) {
                 self.members.update_sent(&listener, |sent| sent.speakers.retain(|speaker, _| speaker != sid));

@@ -127,8 +127,8 @@ impl RoomState {
     /// Continues sessions whose connections have arrived, and delivers the messages that were in flight.
     pub(crate) fn sessions_imported(&mut self, imported: Vec<ImportedSession>, now: Instant) {
         let since_ms = self.calendar.unix_ms(now).saturating_sub(millis(IN_FLIGHT_REPLAY_AGE));
-        let roster = self.roster_updates();
-        for ImportedSession { sid, data_peer, open_channels, is_rescued } in imported {
+        self.repeat_updates(imported.iter().filter(|it| it.is_rescued).map(|it| it.sid.clone()).collect(), now);
+        for ImportedSession { sid, data_peer, open_channels, .. } in imported {
             let Some(session) = self.members.session_mut(&sid) else { continue };
             (session.awaits_resume, session.is_websocket_closed) = (false, false);
             let channels = open_channels.into_iter().filter_map(|number| CHANNELS.get(usize::from(number)));
@@ -136,10 +136,7 @@ impl RoomState {
             // Messages of the server have no sequence number. The client lacks those that were sent here before its import.
             let restored_ms = session.restored_at.take().map_or(i64::MAX, |at| self.calendar.unix_ms(at));
             self.schedule_speaker_resync(&sid, now);
-            if is_rescued {
-                // The lost host may have sent updates that the client never received.
-                self.send_resume_updates(&sid, &roster);
-            }
+
             self.replay(&sid, |message| message.at_ms >= if message.sequence > 0 { since_ms } else { restored_ms });
         }
     }

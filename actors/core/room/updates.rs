@@ -8,12 +8,18 @@ use crate::state::member::Member;
 use crate::state::updates::Update;
 use starling_protocol::response::EncodedResponse;
 use std::collections::BTreeSet;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// Number of participants above which changes of those without tracks are batched.
 pub(crate) const LARGE_ROOM_PARTICIPANTS: usize = 50;
 /// Participants in a batch. A full batch is sent at once.
 pub(crate) const UPDATE_BATCH_MAX: usize = 1_024;
+
+/// After a takeover, a large room sends its roster this late. All rosters together grow with the square of its size, and would take the
+/// CPU from the connections that are switching to this node.
+const ROSTER_DELAY: Duration = Duration::from_secs(1);
+/// Clients that receive the roster at one time, and the pause before the next ones.
+const ROSTER_PACE: (usize, Duration) = (25, Duration::from_millis(100));
 
 impl RoomState {
     /// Sends the current info of a participant, with a higher version, to itself and, unless it is hidden, to the
@@ -67,6 +73,35 @@ impl RoomState {
 
     pub(super) fn send_resume_updates(&mut self, sid: &str, roster: &[EncodedResponse]) {
         self.resume_updates(sid, roster).into_iter().for_each(|update| self.to(sid, ToEndpoint::Encoded(update)));
+    }
+
+    /// Repeats the updates that clients may have missed because the previous host has failed. In a large room, only those of publishers
+    /// are sent at once.
+    pub(super) fn repeat_updates(&mut self, sids: Vec<String>, now: Instant) {
+        let is_large = self.members.counts().participants > LARGE_ROOM_PARTICIPANTS;
+        let urgent = self.members.all().filter(|member| member.visible() && (!is_large || member.info.is_publisher));
+        let roster = signal::updates(urgent.map(Member::encoded_info));
+        sids.iter().for_each(|sid| self.send_resume_updates(sid, &roster));
+        if is_large && !sids.is_empty() {
+            self.updates.lacking_roster.extend(sids);
+            self.updates.roster_due.get_or_insert(now + ROSTER_DELAY);
+        }
+    }
+
+    /// Sends the roster to the next clients that lack it.
+    pub(super) fn send_due_rosters(&mut self, now: Instant) {
+        if self.updates.roster_due.take_if(|at| *at <= now).is_none() {
+            return;
+        }
+        let (roster, (count, pause)) = (self.roster_updates(), ROSTER_PACE);
+        let lacking = &mut self.updates.lacking_roster;
+        let sids: Vec<String> = lacking.drain(..count.min(lacking.len())).collect();
+        self.updates.roster_due = (!lacking.is_empty()).then_some(now + pause);
+        for sid in sids {
+            if self.members.get(&sid).is_some_and(|member| !member.waits) {
+                roster.iter().for_each(|update| self.to(&sid, ToEndpoint::Encoded(update.clone())));
+            }
+        }
     }
 
     /// Sends the batch if its time has come.

@@ -12,7 +12,7 @@ pub(crate) struct Speakers {
     pub simulated: BTreeMap<String, Instant>,
     /// Clients whose speaker state may be outdated after a resume or migration, with the time at which they receive all
     /// states.
-    pub resyncs: BTreeMap<String, Instant>,
+    pub resyncs: BTreeSet<(Instant, String)>,
 }
 
 impl Speakers {
@@ -29,6 +29,6 @@ impl Speakers {
     }
 
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
-        self.simulated.values().chain(self.resyncs.values()).copied().min()
+        self.simulated.values().chain(self.resyncs.first().map(|(at, _)| at)).copied().min()
     }
 }

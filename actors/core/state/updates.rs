@@ -2,6 +2,7 @@
 
 use starling_actor_types::blob::Blob;
 use starling_protocol::livekit as lk;
+use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
 /// Interval of batches (LiveKit's 3 s).
@@ -12,6 +13,10 @@ pub(crate) const UPDATE_BATCH_INTERVAL: Duration = Duration::from_secs(3);
 pub(crate) struct Updates {
     pub waiting: Vec<Update>,
     pub due: Option<Instant>,
+    /// Clients that may have missed updates of participants without tracks, because the previous host has failed.
+    pub lacking_roster: VecDeque<String>,
+    /// When the next of these clients receive the roster.
+    pub roster_due: Option<Instant>,
 }
 
 /// The change of one session.
@@ -31,7 +36,7 @@ impl Update {
 
 impl Updates {
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
-        self.due
+        self.due.into_iter().chain(self.roster_due).min()
     }
 
     /// Drops the batched change of a session.

@@ -8,7 +8,8 @@ use crate::rooms::Rooms;
 use starling_cluster::member::MemberId;
 use starling_rooms::{SessionOutput, SuccessorAnswer};
 use starling_runtime::clock;
-use std::time::Duration;
+use std::collections::BTreeMap;
+use std::time::{Duration, Instant};
 
 /// Time limit for finding the session at a new host; then the client resumes.
 pub(crate) const SUCCESSOR_TIMEOUT: Duration = Duration::from_millis(2_500);
@@ -17,44 +18,73 @@ pub(crate) const SUCCESSOR_RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Attaches each client to its session at the room's new host, or makes it resume.
 pub(super) fn fail_over(rooms: &Rooms, lost: &MemberId, clients: Vec<Client>) {
+    let mut by_room = BTreeMap::<String, Vec<Client>>::new();
     for client in clients {
+        by_room.entry(client.room.clone()).or_default().push(client);
+    }
+    for clients in by_room.into_values() {
         let (rooms, lost) = (rooms.clone(), lost.clone());
-        tokio::spawn(async move { fail_over_client(&rooms, &lost, client).await });
+        tokio::spawn(async move {
+            let deadline = clock::now() + SUCCESSOR_TIMEOUT;
+            // One client asks for all until the room runs again. Many would slow down the node that restores it.
+            let mut host = None;
+            if let Some(first) = clients.first() {
+                await_session(&rooms, &lost, first, &mut host, deadline).await;
+            }
+            for client in clients {
+                let (rooms, lost, mut host) = (rooms.clone(), lost.clone(), host.clone());
+                tokio::spawn(async move {
+                    let answer = await_session(&rooms, &lost, &client, &mut host, deadline).await;
+                    continue_client(&client, answer);
+                });
+            }
+        });
     }
 }
 
-async fn fail_over_client(rooms: &Rooms, lost: &MemberId, client: Client) {
-    let deadline = clock::now() + SUCCESSOR_TIMEOUT;
-    let mut why = "no other node took over the room in time";
-    while clock::now() < deadline && !client.output.is_closed() {
-        match find_session(rooms, lost, &client).await {
-            SuccessorAnswer::Here(successor) => {
-                metrics::counter!("starling_relay_sessions_followed_total").increment(1);
-                // If the WebSocket's queue is full, the WebSocket closes once the queue is empty, and the client
-                // resumes.
-                let _ = client.output.try_send(SessionOutput::HandedOver(successor));
-                return;
-            }
-            SuccessorAnswer::Wait => tokio::time::sleep(SUCCESSOR_RETRY_INTERVAL).await,
-            SuccessorAnswer::Nowhere => {
-                why = "its connections have no usable checkpoint";
-                break;
-            }
+fn continue_client(client: &Client, answer: SuccessorAnswer) {
+    let why = match answer {
+        SuccessorAnswer::Here(successor) => {
+            metrics::counter!("starling_relay_sessions_followed_total").increment(1);
+            // If the WebSocket's queue is full, the WebSocket closes once the queue is empty, and the client resumes.
+            let _ = client.output.try_send(SessionOutput::HandedOver(successor));
+            return;
         }
-    }
+        SuccessorAnswer::Wait => "no other node took over the room in time",
+        SuccessorAnswer::Nowhere => "its connections have no usable checkpoint",
+    };
     tracing::info!(room = %client.room, sid = %client.sid, why, "a client whose host is lost has to resume");
     client.resume(ResumeReason::LinkLost);
 }
 
-async fn find_session(rooms: &Rooms, lost: &MemberId, client: &Client) -> SuccessorAnswer {
-    let Some(located) = rooms.locate_without(&client.room, lost).await else { return SuccessorAnswer::Wait };
-    let (room, sid) = (client.room.clone(), client.sid.clone());
-    if located.host == *lost {
-        // Only the link is lost; the host still has the room.
-        return SuccessorAnswer::Nowhere;
+/// Asks for the client's session until the answer is final or the time is over. `host` is asked first, and is the node that gave the
+/// final answer afterwards.
+async fn await_session(
+    rooms: &Rooms,
+    lost: &MemberId,
+    client: &Client,
+    host: &mut Option<MemberId>,
+    deadline: Instant,
+) -> SuccessorAnswer {
+    while host.is_some() || clock::now() < deadline {
+        if host.is_none() {
+            *host = rooms.locate_without(&client.room, lost).await.map(|located| located.host);
+        }
+        let (room, sid) = (client.room.clone(), client.sid.clone());
+        let answer = match host {
+            None => SuccessorAnswer::Wait,
+            // Only the link is lost; the host still has the room.
+            Some(host) if host == lost => SuccessorAnswer::Nowhere,
+            Some(host) if *host == rooms.context().me => rooms.find_successor(&room, sid).await,
+            Some(host) => {
+                ask(rooms.relay(), host, &Call::Successor { room, sid }).await.unwrap_or(SuccessorAnswer::Wait)
+            }
+        };
+        if !matches!(answer, SuccessorAnswer::Wait) {
+            return answer;
+        }
+        *host = None;
+        tokio::time::sleep(SUCCESSOR_RETRY_INTERVAL).await;
     }
-    if located.host == rooms.context().me {
-        return rooms.find_successor(&room, sid).await;
-    }
-    ask(rooms.relay(), &located.host, &Call::Successor { room, sid }).await.unwrap_or(SuccessorAnswer::Wait)
+    SuccessorAnswer::Wait
 }

@@ -15,10 +15,10 @@ use starling_core::{
 };
 use starling_media::command::{MediaCommand, MediaEvent};
 use starling_media::id::{PeerId, RoomKey};
+use starling_media::transport::Certificate;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_runtime::alarm::Alarm;
-use starling_runtime::ids::Ids;
 use starling_runtime::{clock, span};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -42,6 +42,8 @@ pub(crate) struct ParticipantArguments {
     pub room_key: RoomKey,
     pub worker: usize,
     pub start: SessionStart,
+    /// A certificate that the client has not seen.
+    pub certificate: Arc<Certificate>,
     /// The WebSocket of a client that joins.
     pub websocket: Option<(u64, mpsc::Sender<SessionOutput>)>,
 }
@@ -80,7 +82,7 @@ impl Actor for ParticipantActor {
         myself: ActorRef<ParticipantMessage>,
         arguments: ParticipantArguments,
     ) -> Result<RunningParticipant, ActorProcessingErr> {
-        let ParticipantArguments { context, room, room_key, worker, start, websocket } = arguments;
+        let ParticipantArguments { context, room, room_key, worker, start, certificate, websocket } = arguments;
         let (sid, identity) = (start.info.sid.clone(), start.info.identity.clone());
         let is_joining = matches!(start.origin, SessionOrigin::Joined { .. });
         let room_name = context.rooms.get(&room_key).map(|room| room.name.clone()).unwrap_or_default();
@@ -88,7 +90,7 @@ impl Actor for ParticipantActor {
         span.record("pid", &sid);
         span.in_scope(|| match is_joining {
             true => tracing::info!("participant joined"),
-            false => tracing::info!("participant restored from its record"),
+            false => tracing::debug!("participant restored from its record"),
         });
         let entry = ParticipantEntry { actor: myself.clone(), room: room_key, sid, identity, peers: BTreeSet::new() };
         context.participants.insert(myself.get_id(), entry);
@@ -99,7 +101,7 @@ impl Actor for ParticipantActor {
         let recorded = start.record.clone();
         let migration =
             if is_joining { SessionMigration::default() } else { SessionMigration::awaiting_client(&start) };
-        let state = initial_state(&context, room_key, worker, start);
+        let state = initial_state(&context, room_key, worker, start, certificate);
         let mut participant = RunningParticipant {
             recorded,
             number: 0,
@@ -248,7 +250,8 @@ impl RunningParticipant {
                 self.release(released);
             }
             ToEndpoint::ReplaceRecord(restored) if self.websocket.is_none() => {
-                self.state = initial_state(&self.context, self.state.room_key, self.worker, *restored);
+                let certificate = self.context.media.new_certificate();
+                self.state = initial_state(&self.context, self.state.room_key, self.worker, *restored, certificate);
             }
             message => {
                 // The room's answer to a client's request depends on the room's changes, which have to be replicated first.
@@ -425,14 +428,15 @@ pub(crate) fn initial_state(
     room_key: RoomKey,
     worker: usize,
     start: SessionStart,
+    certificate: Arc<Certificate>,
 ) -> ParticipantState {
     let place = SessionPlace {
         config: Arc::clone(&context.config),
         room_key,
         numbers: context.numbers.clone(),
         candidates: context.media.candidates(worker).to_vec(),
-        certificate: context.media.new_certificate(),
+        certificate,
         peers: [(); 2].map(|()| (context.numbers.peer(), context.media.new_credentials(worker))),
     };
-    ParticipantState::new(start, place, clock::calendar(), Ids::random().seed())
+    ParticipantState::new(start, place, clock::calendar(), rand::random())
 }

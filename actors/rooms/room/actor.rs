@@ -97,11 +97,12 @@ impl Actor for RoomActor {
             alarm: Alarm::default(),
             span,
         };
-        room.input(RoomInput::Agent(AgentEvent::Kinds(kinds)));
-        room.handle(RoomMessage::View(view)).await;
         if is_rescued {
+            // Runs while the sessions start.
             room.claim_connections();
         }
+        room.input(RoomInput::Agent(AgentEvent::Kinds(kinds)));
+        room.handle(RoomMessage::View(view)).await;
         Ok(room)
     }
 

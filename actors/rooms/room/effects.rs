@@ -26,9 +26,14 @@ use std::sync::atomic::Ordering;
 impl RunningRoom {
     /// Performs all effects, and reports the numbers that participants and the node's limits need.
     pub(crate) async fn perform_effects(&mut self) {
+        // Sessions that start together share a certificate: creating one for each would delay the takeover of a large room.
+        let mut certificate = None;
         while let Some(effect) = self.core.poll_effect() {
             match effect {
-                RoomEffect::StartSession(start) => self.start_session(*start).await,
+                RoomEffect::StartSession(start) => {
+                    let certificate = certificate.get_or_insert_with(|| self.context.media.new_certificate());
+                    self.start_session(*start, Arc::clone(certificate)).await;
+                }
                 effect => self.perform(effect),
             }
         }

@@ -8,13 +8,14 @@ use crate::session::{Session, SessionInput, SessionOutput};
 use ractor::{Actor, ActorRef};
 use starling_core::{FromEndpoint, JoinError, Resume, RoomInput, SessionOrigin, SessionStart};
 use starling_media::command::MediaCommand;
+use starling_media::transport::Certificate;
 use starling_protocol::livekit::DisconnectReason;
 use starling_runtime::calls::respond;
 use std::sync::Arc;
 use tokio::sync::mpsc;
 
 impl RunningRoom {
-    pub(super) async fn start_session(&mut self, start: SessionStart) {
+    pub(super) async fn start_session(&mut self, start: SessionStart, certificate: Arc<Certificate>) {
         let sid = start.info.sid.clone();
         let websocket = if let SessionOrigin::Joined { websocket, .. } = start.origin { Some(websocket) } else { None };
         let output = websocket.and_then(|websocket| self.take_output(websocket));
@@ -25,6 +26,7 @@ impl RunningRoom {
             room_key: self.key(),
             worker,
             start,
+            certificate,
             websocket: websocket.zip(output),
         };
         let Ok((actor, _)) = Actor::spawn_linked(None, ParticipantActor, arguments, self.supervisor.clone()).await

@@ -161,3 +161,29 @@ fn hidden_participant_of_large_room_stays_hidden() {
     room.pass(UPDATE_BATCH_INTERVAL);
     assert_eq!(count(&room.messages()), 0);
 }
+
+#[test]
+fn takeover_of_a_large_room_repeats_publishers_at_once_and_others_in_steps() {
+    let (mut room, _) = large_room(100);
+    let speaker = room.join("speaker");
+    room.publish(&speaker, 1, Kind::Audio);
+    room.pass(UPDATE_BATCH_INTERVAL);
+    room.effects();
+    let sids = room.state.members.select(|_| true);
+    let rescued = |sid: &String| crate::ImportedSession {
+        sid: sid.clone(),
+        data_peer: peer(sid),
+        open_channels: Vec::new(),
+        is_rescued: true,
+    };
+    room.state.sessions_imported(sids.iter().map(rescued).collect(), room.now);
+    let mut known_after = |time| {
+        room.pass(time);
+        let messages = room.messages();
+        sids.iter().map(|sid| updates(&messages, sid).concat().len()).collect::<Vec<_>>()
+    };
+    assert_eq!(known_after(Duration::ZERO), vec![1; sids.len()]);
+    let (first, rest) = (known_after(Duration::from_secs(1)), known_after(Duration::from_secs(1)));
+    assert_eq!(first.iter().filter(|count| **count > 0).count(), 25);
+    assert!(first.iter().zip(rest).all(|(first, rest)| first + rest == sids.len()));
+}

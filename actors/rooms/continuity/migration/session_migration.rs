@@ -293,7 +293,8 @@ impl RunningParticipant {
         let Some(restored) = self.migration.restored.clone() else { return };
         self.migration.ticket = 0;
         let subscriptions = std::mem::take(&mut self.state.subscriptions);
-        self.state = initial_state(&self.context, self.state.room_key, self.worker, *restored);
+        let certificate = self.context.media.new_certificate();
+        self.state = initial_state(&self.context, self.state.room_key, self.worker, *restored, certificate);
         for subscription in subscriptions.into_values() {
             self.state.subscribe(subscription.facts, now);
         }
