@@ -23,6 +23,9 @@ const RECENT_MS: u64 = 400;
 /// Chat interval of listeners. At the usual one, a thousand of them would receive 200,000 messages per second.
 const NO_CHAT: Duration = Duration::from_secs(24 * 3_600);
 
+/// Listeners do not decode longer participant updates. The speaker's are shorter.
+const ROSTER_BYTES: usize = 4 << 10;
+
 /// Options of the benchmark.
 #[derive(Args, Debug)]
 pub(crate) struct KilledHostArguments {
@@ -63,6 +66,7 @@ async fn measure(arguments: &KilledHostArguments, folder: &Path) -> Result<Strin
     let bot = |identity, tracks| BotOptions { identity, room: "hall".into(), tracks, is_migratable: true };
     testbed.bots.join(bot("speaker".into(), &[MediaKind::Audio]));
     testbed.bots.set_chat_interval(NO_CHAT);
+    testbed.bots.skip_updates_above(ROSTER_BYTES);
     for number in 0..listeners {
         sleep(JOIN_PAUSE).await;
         testbed.bots.join(bot(format!("listener-{number}"), &[]));

@@ -83,13 +83,25 @@ impl BotPool {
                 tokio::select! { () = stall_measurement => {}, _ = ended => {} }
             });
         })?;
-        let context = Arc::new(BotContext { clock, load_balancer, identity, chat_interval: CHAT_INTERVAL });
+        let context = Arc::new(BotContext {
+            clock,
+            load_balancer,
+            identity,
+            chat_interval: CHAT_INTERVAL,
+            update_bytes_max: usize::MAX,
+        });
         Ok(Self { context, handle, bots: BTreeMap::new(), stalls, end: Some(end), thread: Some(thread) })
     }
 
     /// Sets the time between two chat messages of the bots that join from now on.
     pub fn set_chat_interval(&mut self, chat_interval: Duration) {
         self.context = Arc::new(BotContext { chat_interval, ..BotContext::clone(&self.context) });
+    }
+
+    /// Bots that start from now on discard longer participant updates. All bots share a thread, on which a thousand rosters of a thousand
+    /// participants would delay the sound for seconds.
+    pub fn skip_updates_above(&mut self, update_bytes_max: usize) {
+        self.context = Arc::new(BotContext { update_bytes_max, ..BotContext::clone(&self.context) });
     }
 
     /// Starts a bot; a previous bot with this identity leaves.

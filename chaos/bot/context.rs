@@ -55,6 +55,7 @@ pub(super) struct BotContext {
     pub(super) load_balancer: Arc<LoadBalancer>,
     pub(super) identity: Arc<DtlsIdentity>,
     pub(super) chat_interval: Duration,
+    pub(super) update_bytes_max: usize,
 }
 
 impl BotContext {

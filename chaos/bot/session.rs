@@ -17,6 +17,8 @@ use tokio::time::{MissedTickBehavior, interval, sleep, timeout};
 
 /// Interval of the timers, and so of published packets.
 const TICK: Duration = Duration::from_millis(20);
+/// The same for a bot without tracks. At the shorter interval, a thousand listeners would take half of a core.
+const LISTENER_TICK: Duration = Duration::from_millis(100);
 /// Timeout for a WebSocket and its first message: a load balancer closes connections to a dead node sooner than TCP
 /// does.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
@@ -77,8 +79,8 @@ pub(super) async fn run_bot(
     mut leave: oneshot::Receiver<()>,
 ) {
     let Ok(socket) = UdpSocket::bind("0.0.0.0:0").await else { return };
+    let mut ticks = interval(if options.tracks.is_empty() { LISTENER_TICK } else { TICK });
     let mut session = Session::new(options, context, log);
-    let mut ticks = interval(TICK);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     let mut buffer = [0; DATAGRAM_BYTES];
     loop {
@@ -148,7 +150,8 @@ impl Session {
         match event {
             SignalEvent::Received(Ok(message)) => self.handle_message(message),
             SignalEvent::Received(Err(error)) => self.resume(&error.to_string()),
-            SignalEvent::ConnectResult(Ok((connection, first))) => {
+            SignalEvent::ConnectResult(Ok((mut connection, first))) => {
+                connection.update_bytes_max = self.context.update_bytes_max;
                 self.signal = Signal::Open(Box::new(connection));
                 self.client.signal_opened(Instant::now());
                 self.log_join(&first);

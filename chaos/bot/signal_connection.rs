@@ -6,13 +6,17 @@ use futures_util::{SinkExt, StreamExt};
 use prost::Message as _;
 use starling_protocol::livekit::{self as proto, signal_request, signal_response};
 use tokio::net::TcpStream;
+use tokio_tungstenite::tungstenite::protocol::WebSocketConfig;
 use tokio_tungstenite::tungstenite::{Error as SocketError, Message};
-use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async};
+use tokio_tungstenite::{MaybeTlsStream, WebSocketStream, connect_async_with_config};
 
 /// LiveKit protocol version on `/rtc`.
 const PROTOCOL: u32 = 16;
 /// First bytes of the responses that list participants: the protobuf keys of `join` (field 1) and `update` (field 5).
 const ROSTER_KEYS: [u8; 2] = [1 << 3 | 2, 5 << 3 | 2];
+
+/// Bytes that are read from a WebSocket at once.
+const READ_BYTES: usize = 8 << 10;
 
 /// Failure of a signal connection.
 #[derive(Debug, thiserror::Error)]
@@ -59,6 +63,8 @@ impl From<SocketError> for SignalError {
 pub struct SignalConnection {
     socket: WebSocketStream<MaybeTlsStream<TcpStream>>,
     skips_rosters: bool,
+    /// Participant updates of more bytes are discarded without decoding them.
+    pub(super) update_bytes_max: usize,
 }
 
 impl SignalConnection {
@@ -83,7 +89,7 @@ impl SignalConnection {
         let base = url.trim_end_matches('/');
         let address =
             format!("{base}/rtc?access_token={token}&auto_subscribe=1&sdk=rust&protocol={PROTOCOL}&version=0.1.0");
-        Ok(Self { socket: connect_async(address).await?.0, skips_rosters: true })
+        Ok(Self { socket: connect(address).await?, skips_rosters: true, update_bytes_max: usize::MAX })
     }
 
     /// Opens a WebSocket for one peer connection (`/rtc/v1`), to join or to resume.
@@ -95,7 +101,7 @@ impl SignalConnection {
         let base = url.trim_end_matches('/');
         let request = URL_SAFE.encode(wrapped.encode_to_vec());
         let address = format!("{base}/rtc/v1?access_token={token}&join_request={request}");
-        Ok(Self { socket: connect_async(address).await?.0, skips_rosters: false })
+        Ok(Self { socket: connect(address).await?, skips_rosters: false, update_bytes_max: usize::MAX })
     }
 
     /// Sends one request.
@@ -116,6 +122,8 @@ impl SignalConnection {
             match self.socket.next().await.ok_or(SignalError::Closed)?? {
                 Message::Binary(frame)
                     if self.skips_rosters && ROSTER_KEYS.iter().any(|key| frame.starts_with(&[*key])) => {}
+                Message::Binary(frame)
+                    if frame.len() > self.update_bytes_max && frame.starts_with(&ROSTER_KEYS[1..]) => {}
                 Message::Binary(frame) => {
                     if let Some(message) = proto::SignalResponse::decode(frame)?.message {
                         return Ok(message);
@@ -135,6 +143,12 @@ impl SignalConnection {
         self.send(signal_request::Message::Leave(proto::LeaveRequest::default())).await?;
         Ok(self.socket.close(None).await?)
     }
+}
+
+/// Opens a WebSocket with a small buffer: tungstenite clears all of it whenever the socket is polled.
+async fn connect(address: String) -> Result<WebSocketStream<MaybeTlsStream<TcpStream>>, SocketError> {
+    let config = WebSocketConfig::default().read_buffer_size(READ_BYTES);
+    Ok(connect_async_with_config(address, Some(config), false).await?.0)
 }
 
 /// Candidate line of a trickled candidate.
