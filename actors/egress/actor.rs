@@ -13,6 +13,7 @@ use starling_cluster::member::{Member, MemberId, Role};
 use starling_core::EgressCommand;
 use starling_media::id::RoomKey;
 use starling_rooms::NodeContext;
+use starling_runtime::calls::respond;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -104,9 +105,7 @@ impl EgressService {
         match message {
             EgressMessage::Room(command) => self.handle_command(command, now_ns),
             EgressMessage::Event(event) => self.handle_event(event, now_ns),
-            EgressMessage::Request { request, reply } => {
-                let _ = reply.send(self.handle_request(request, now_ns));
-            }
+            EgressMessage::Request { request, reply } => respond(reply, self.handle_request(request, now_ns)),
             EgressMessage::Query(query) => self.answer_query(query),
             EgressMessage::Tick => self.tick(now_ns, myself),
             EgressMessage::MeasureRoundTrips => self.measure_round_trips(myself.clone()),
@@ -219,17 +218,15 @@ impl EgressService {
         let recordings = self.state.recordings();
         match query {
             EgressQuery::List { reply } => {
-                let _ = reply.send(recordings.values().map(|recording| recording.egress.clone()).collect());
+                respond(reply, recordings.values().map(|recording| recording.egress.clone()).collect())
             }
-            EgressQuery::Work { reply } => {
-                let _ = reply.send(self.state.current_work());
-            }
+            EgressQuery::Work { reply } => respond(reply, self.state.current_work()),
             EgressQuery::Recorders { reply } => {
                 let actors = self.recorders.iter().map(|(id, recorder)| (id.clone(), recorder.actor.clone()));
                 let _ = reply.send(actors.collect());
             }
             EgressQuery::Describe { reply } => {
-                let _ = reply.send(json!({ "recordings": recordings, "slots": self.slots() }));
+                respond(reply, json!({ "recordings": recordings, "slots": self.slots() }))
             }
         }
     }

@@ -47,7 +47,7 @@ impl Rooms {
             let (id, waiting) = (actor.id().to_string(), depth(actor.id()));
             (ActorEntry { id, kind: kind.into(), name, room, waiting }, actor)
         };
-        let of_rooms = self.actors().inspect().into_iter();
+        let of_rooms = self.actors.inspect().into_iter();
         let mut all: Vec<_> = of_rooms.map(|it| entry_of(it.kind, it.name, it.room, it.actor)).collect();
         all.push(entry_of("agents", "agents".into(), None, self.agents().inspect()));
         all.push(entry_of("archive", "archive".into(), None, self.egress().inspect()));

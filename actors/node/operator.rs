@@ -33,7 +33,7 @@ impl Rooms {
         if member == self.context().me {
             return Ok(self.handle_node_call(call).await);
         }
-        relay::call_node(self.relay(), &member, call).await
+        relay::call_node(&self.relay, &member, call).await
     }
 
     /// Moves a room to the given node, or to the best one. A room that is there already stays.
@@ -55,7 +55,7 @@ impl Rooms {
     #[expect(clippy::disallowed_methods, reason = "the history has the system time")]
     pub fn record_load(&self, load: &Load) {
         let now_s = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_secs());
-        self.load_history().add(load, now_s);
+        self.load_history.add(load, now_s);
     }
 
     /// Performs a request of an operator at this node.
@@ -74,7 +74,7 @@ impl Rooms {
             }
             NodeCall::Actors { search } => return self.list_actors(&search).await,
             NodeCall::Actor { id } => return NodeAnswer::Actor(self.actor_state(&id).await),
-            NodeCall::LoadHistory => return NodeAnswer::LoadHistory(self.load_history().minutes()),
+            NodeCall::LoadHistory => return NodeAnswer::LoadHistory(self.load_history.minutes()),
             NodeCall::Roles(roles) => {
                 tracing::info!(?roles, "an operator changed the roles of this node");
                 self.context().cluster.set_roles(roles);

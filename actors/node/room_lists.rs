@@ -82,7 +82,7 @@ impl Rooms {
         let asked = view.living().map(|member| async move {
             let name = name.map(str::to_owned);
             let held = match member.link {
-                LinkState::Own => self.actors().held_rooms(name).await,
+                LinkState::Own => self.actors.held_rooms(name).await,
                 LinkState::Up => relay::held_rooms(&*self.context().cluster, &member.id, name).await,
                 LinkState::Down | LinkState::Closed | LinkState::Silent => None,
             };

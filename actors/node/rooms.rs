@@ -46,14 +46,14 @@ const SHUTDOWN_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// Rooms of this node, and access to the rooms of all other nodes. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Rooms {
-    actors: RoomActors,
+    pub(crate) actors: RoomActors,
     egress: Egress,
     agents: Agents,
     revocations: Arc<Revocations>,
-    issuer: Option<Issuer>,
-    relay: Arc<Relay>,
-    drain_controller: Arc<DrainController>,
-    load_history: Arc<LoadHistory>,
+    pub(crate) issuer: Option<Issuer>,
+    pub(crate) relay: Arc<Relay>,
+    pub(crate) drain_controller: Arc<DrainController>,
+    pub(crate) load_history: Arc<LoadHistory>,
     pub(crate) stalls: Arc<Stalls>,
 }
 
@@ -314,9 +314,7 @@ impl Rooms {
         if worker >= self.actors.context.media.worker_count() {
             return Err(RelocateError::NoWorker { worker });
         }
-        let rooms = ask(&self.actors.supervisor, |reply| SupervisorMessage::Rooms { reply }).await.unwrap_or_default();
-        let room = rooms.into_iter().find(|(other, _)| other == name).map(|(_, room)| room);
-        let room = room.ok_or(RelocateError::NoRoom)?;
+        let room = self.room(name).await.ok_or(RelocateError::NoRoom)?;
         ask(&room, |reply| RoomMessage::Relocate { worker, reply }).await.unwrap_or(Err(RelocateError::NoRoom))
     }
 
@@ -346,11 +344,6 @@ impl Rooms {
         &self.actors.context.journal
     }
 
-    /// Actors of this node's rooms.
-    pub fn actors(&self) -> &RoomActors {
-        &self.actors
-    }
-
     /// Recordings of the cluster.
     #[must_use]
     pub fn egress(&self) -> &Egress {
@@ -361,25 +354,6 @@ impl Rooms {
     #[must_use]
     pub fn agents(&self) -> &Agents {
         &self.agents
-    }
-
-    /// Orders the certificate of the HTTPS port, if this node does.
-    pub(crate) fn issuer(&self) -> Option<&Issuer> {
-        self.issuer.as_ref()
-    }
-
-    /// Relay for sessions whose WebSocket and room are on different nodes.
-    pub fn relay(&self) -> &Arc<Relay> {
-        &self.relay
-    }
-
-    /// State of this node's drain.
-    pub fn drain_controller(&self) -> &DrainController {
-        &self.drain_controller
-    }
-
-    pub(crate) fn load_history(&self) -> &LoadHistory {
-        &self.load_history
     }
 
     /// Subscribes to the members of the cluster.

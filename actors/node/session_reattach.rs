@@ -22,7 +22,7 @@ impl Rooms {
     /// Continues a session whose room has moved to another node; `None` if the client has to resume.
     pub async fn follow_session(&self, successor: &Successor) -> Option<Session> {
         if successor.host != self.context().me {
-            let attached = relay::attach_remote(self.relay(), successor);
+            let attached = relay::attach_remote(&self.relay, successor);
             return tokio::time::timeout(ATTACH_TIMEOUT, attached).await.ok()?.ok();
         }
         self.attach_websocket(&successor.room, &successor.sid, successor.ticket, self.context().me.node_id.clone())
@@ -33,7 +33,7 @@ impl Rooms {
     /// [`SessionOutput::HandedOver`](starling_rooms::SessionOutput::HandedOver); the node's next process continues it
     /// with [`Rooms::reattach_session`].
     pub fn detach_websockets(&self) {
-        self.relay().detach_clients();
+        self.relay.detach_clients();
     }
 
     /// Continues a session that the node's previous process has detached. Waits until its host can be reached; `None`
@@ -41,7 +41,7 @@ impl Rooms {
     pub async fn reattach_session(&self, successor: &Successor) -> Option<Session> {
         let deadline = clock::now() + REATTACH_TIMEOUT;
         loop {
-            match relay::attach_remote(self.relay(), successor).await {
+            match relay::attach_remote(&self.relay, successor).await {
                 Ok(session) => return Some(session),
                 Err(OpenError::Retry(RetryReason::Unreachable | RetryReason::Congested)) if clock::now() < deadline => {
                     tokio::time::sleep(REATTACH_RETRY_INTERVAL).await;

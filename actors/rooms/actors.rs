@@ -25,6 +25,7 @@ use starling_cluster::messaging::ClusterHandle;
 use starling_core::{HeldRoom, RoomsConfig};
 use starling_media::command::MediaEvent;
 use starling_media::worker::MediaPlane;
+use starling_placement::Input;
 use starling_placement::PlacementSettings;
 use starling_runtime::calls::ask;
 use starling_runtime::ids::Numbers;
@@ -162,7 +163,7 @@ impl RoomActors {
     pub fn link_lost(&self, member: MemberId) {
         // Both actors run as long as the rooms.
         let _ = self.supervisor.cast(SupervisorMessage::Lost(member.clone()));
-        let _ = self.placement.cast(PlacementMessage::Lost(member));
+        let _ = self.placement.cast(PlacementMessage::Input(Input::LinkLost(member)));
     }
 
     /// All actors, for operators.

@@ -94,14 +94,9 @@ mod tests {
     use super::*;
     use std::time::Duration;
 
-    #[expect(clippy::disallowed_methods, reason = "a base for virtual time")]
-    fn start() -> Instant {
-        Instant::now()
-    }
-
     #[test]
     fn outputs_wait_in_order_for_the_acknowledgement_of_their_record() {
-        let (mut gate, now) = (OutputCommit::default(), start());
+        let (mut gate, now) = (OutputCommit::default(), crate::tests::now());
         assert_eq!(gate.push('a'), ['a'], "no record is unacknowledged");
         gate.wait_for(1, now);
         assert!(gate.push('b').is_empty());
@@ -116,7 +111,7 @@ mod tests {
 
     #[test]
     fn an_acknowledgement_covers_earlier_records_and_no_later_ones() {
-        let (mut gate, now) = (OutputCommit::default(), start());
+        let (mut gate, now) = (OutputCommit::default(), crate::tests::now());
         gate.wait_for(1, now);
         gate.push('a');
         gate.wait_for(2, now);
@@ -127,7 +122,7 @@ mod tests {
 
     #[test]
     fn outputs_are_sent_after_the_limit_and_counted() {
-        let (mut gate, now) = (OutputCommit::default(), start());
+        let (mut gate, now) = (OutputCommit::default(), crate::tests::now());
         gate.wait_for(1, now);
         gate.push('a');
         let later = now + Duration::from_millis(100);
@@ -142,7 +137,7 @@ mod tests {
 
     #[test]
     fn outputs_beyond_the_limit_release_all_held_ones() {
-        let (mut gate, now) = (OutputCommit::default(), start());
+        let (mut gate, now) = (OutputCommit::default(), crate::tests::now());
         gate.wait_for(1, now);
         let released: Vec<usize> = (0..=HELD_OUTPUTS_MAX).flat_map(|output| gate.push(output)).collect();
         assert_eq!(released, (0..=HELD_OUTPUTS_MAX).collect::<Vec<_>>());

@@ -91,14 +91,9 @@ impl Dynacast {
 mod tests {
     use super::*;
 
-    #[expect(clippy::disallowed_methods, reason = "a base for virtual time")]
-    fn start() -> Instant {
-        Instant::now()
-    }
-
     #[test]
     fn higher_quality_is_requested_at_once_and_lower_after_delay() {
-        let now = start();
+        let now = crate::tests::now();
         let delay = Duration::from_secs(5);
         let mut dynacast = Dynacast::new(now, delay);
         assert!(dynacast.set("PA_b", Some(("vp8".into(), 2)), now));
@@ -112,7 +107,7 @@ mod tests {
 
     #[test]
     fn request_repeated_within_delay_changes_nothing() {
-        let now = start();
+        let now = crate::tests::now();
         let mut dynacast = Dynacast::new(now, Duration::from_secs(5));
         dynacast.set("PA_b", Some(("vp8".into(), 2)), now);
         dynacast.raise(now);

@@ -21,7 +21,7 @@ pub(crate) const DRAIN_ROOMS_LISTED_MAX: usize = 1_000;
 
 /// State of this node's drain, if one is running.
 #[derive(Debug)]
-pub struct DrainController {
+pub(crate) struct DrainController {
     running: Mutex<Option<Running>>,
     stage: watch::Sender<DrainStage>,
 }
@@ -48,10 +48,10 @@ impl Rooms {
     /// Starts to drain this node. If it is draining already, the deadline starts again.
     pub fn drain(&self, plan: DrainPlan) {
         let now = clock::now();
-        let mut running = self.drain_controller().running();
+        let mut running = self.drain_controller.running();
         if let Some(running) = running.as_mut() {
             running.drain.restart(plan, now);
-            self.drain_controller().stage.send_replace(running.drain.stage);
+            self.drain_controller.stage.send_replace(running.drain.stage);
             return;
         }
         tracing::info!(deadline = ?plan.deadline, "the node starts to drain");
@@ -59,7 +59,7 @@ impl Rooms {
         let why = Some(format!("deadline {} s", plan.deadline.as_secs()));
         self.record_event(EventKind::DrainStarted, why, None);
         self.context().cluster.set_draining(true);
-        self.drain_controller().stage.send_replace(DrainStage::Moving);
+        self.drain_controller.stage.send_replace(DrainStage::Moving);
         let rooms = self.clone();
         let task = tokio::spawn(async move { rooms.run_drain().await }).abort_handle();
         *running = Some(Running { drain: Drain::new(plan, now), task });
@@ -67,20 +67,20 @@ impl Rooms {
 
     /// Cancels the drain: this node accepts rooms again, and keeps those that it still has.
     pub fn undrain(&self) {
-        let Some(running) = self.drain_controller().running().take() else { return };
+        let Some(running) = self.drain_controller.running().take() else { return };
         running.task.abort();
         tracing::info!("the drain is cancelled");
         metrics::counter!("starling_drain_ended_total", "result" => "cancelled").increment(1);
         self.record_event(EventKind::DrainCancelled, None, None);
         self.context().cluster.set_draining(false);
-        self.drain_controller().stage.send_replace(DrainStage::Serving);
+        self.drain_controller.stage.send_replace(DrainStage::Serving);
     }
 
     /// Waits until the rooms have left this node, or cannot leave it: the node does not drain, the drain's deadline has
     /// passed, or no other node accepts rooms. The ports of the node should close then: [`DRAIN_CHECK_INTERVAL`] later, its
     /// clients start to resume at other nodes.
     pub async fn drained(&self) {
-        let (mut stage, mut view) = (self.drain_controller().stage.subscribe(), self.view());
+        let (mut stage, mut view) = (self.drain_controller.stage.subscribe(), self.view());
         loop {
             let is_over = !matches!(*stage.borrow_and_update(), DrainStage::Moving | DrainStage::Drained);
             view.mark_unchanged();
@@ -106,7 +106,7 @@ impl Rooms {
             websockets: self.relayed().0,
             datagram_relays: self.context().datagram_relays.active_peers(),
         };
-        self.drain_controller()
+        self.drain_controller
             .running()
             .as_ref()
             .is_some_and(|running| running.drain.must_wait_for_clients(clients, clock::now()))
@@ -116,13 +116,13 @@ impl Rooms {
     /// rooms.
     async fn run_drain(&self) {
         loop {
-            if self.drain_controller().running().as_ref().is_some_and(|running| running.drain.disconnects_clients()) {
-                self.relay().redirect_clients();
+            if self.drain_controller.running().as_ref().is_some_and(|running| running.drain.disconnects_clients()) {
+                self.relay.redirect_clients();
             }
             let placed = self.placement_snapshot().await;
             let left = placed.rooms.len() + placed.prepared;
             let stage = {
-                let mut running = self.drain_controller().running();
+                let mut running = self.drain_controller.running();
                 let Some(running) = running.as_mut() else { return };
                 let now = clock::now();
                 running.drain.update(left, now).then(|| (running.drain.stage, running.drain.age(now)))
@@ -151,7 +151,7 @@ impl Rooms {
             DrainStage::Disconnecting => tracing::info!("the node disconnects its clients"),
             DrainStage::Serving | DrainStage::Moving => {}
         }
-        self.drain_controller().stage.send_replace(stage);
+        self.drain_controller.stage.send_replace(stage);
     }
 
     fn record_event(&self, kind: EventKind, why: Option<String>, took: Option<Duration>) {
@@ -163,7 +163,7 @@ impl Rooms {
     /// Progress of the drain, with the rooms that are left.
     pub async fn drain_progress(&self) -> DrainProgress {
         let placed = self.placement_snapshot().await;
-        let stage = *self.drain_controller().stage.borrow();
+        let stage = *self.drain_controller.stage.borrow();
         let planned = self.planned_hosts(&placed.rooms);
         let left = placed.rooms.iter().zip(planned).take(DRAIN_ROOMS_LISTED_MAX);
         let rooms = left.map(|(hosted, to)| RemainingRoom {

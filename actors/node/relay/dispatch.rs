@@ -2,6 +2,7 @@
 
 use crate::inbox::{InboxItem, InboxReceiver};
 use crate::relay::silent_hosts::SilentHosts;
+use crate::relay::wire::HostCloseReason;
 use crate::relay::wire::{Call, Cast};
 use crate::relay::{Relay, cluster_rooms, host, host_failover, wire};
 use crate::rooms::Rooms;
@@ -11,6 +12,7 @@ use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{IncomingMessage, Unreadable};
 use starling_revocation::REVOCATION;
 use starling_rooms::Dispatcher;
+use starling_rooms::SessionOutput;
 use starling_runtime::encoding::WireError;
 use starling_runtime::node_calls::{Reply, answer, count_dropped};
 use starling_runtime::{clock, encoding};
@@ -23,11 +25,11 @@ pub(crate) const SILENT_HOST_ROOMS_MAX: usize = 1_024;
 
 /// Runs until the cluster closes the inbox. Never waits for an actor, since that would delay all other messages.
 pub(crate) async fn run(rooms: Rooms, mut inbox: InboxReceiver) {
-    let dispatcher = Dispatcher::new(rooms.actors().clone());
+    let dispatcher = Dispatcher::new(rooms.actors.clone());
     let (mut silent_hosts, mut view) = (SilentHosts::default(), rooms.view());
     silent_hosts.update(&view.borrow_and_update(), clock::now());
     loop {
-        let relay = rooms.relay();
+        let relay = &rooms.relay;
         let retry_at = relay.tables().retries.next_deadline();
         tokio::select! {
             biased;
@@ -41,7 +43,7 @@ pub(crate) async fn run(rooms: Rooms, mut inbox: InboxReceiver) {
             Ok(()) = view.changed() => {
                 let view = view.borrow_and_update();
                 silent_hosts.update(&view, clock::now());
-                rooms.actors().view_changed(&view);
+                rooms.actors.view_changed(&view);
                 rooms.agents().view_changed(&view);
             }
             () = relay.retry_added.notified() => {}
@@ -49,7 +51,7 @@ pub(crate) async fn run(rooms: Rooms, mut inbox: InboxReceiver) {
                 Some(InboxItem::Message(inbound)) => dispatch(&rooms, &dispatcher, inbound),
                 Some(InboxItem::LinkLost(member)) => {
                     host_failover::fail_over(&rooms, &member, relay.link_lost(&member));
-                    rooms.actors().link_lost(member);
+                    rooms.actors.link_lost(member);
                 }
                 None => return,
             }
@@ -61,13 +63,13 @@ pub(crate) async fn run(rooms: Rooms, mut inbox: InboxReceiver) {
 /// another one if there is no answer; then this node's clients of the room resume.
 fn report_silent_hosts(rooms: &Rooms, silent: Vec<MemberId>) {
     for host in silent {
-        let names = rooms.relay().rooms_at_host(&host);
+        let names = rooms.relay.rooms_at_host(&host);
         tracing::info!(%host, rooms = names.len(), "a host is silent, other hosts are sought for its rooms");
         for room in names.into_iter().take(SILENT_HOST_ROOMS_MAX) {
             let (rooms, host) = (rooms.clone(), host.clone());
             tokio::spawn(async move {
                 if rooms.locate_without(&room, &host).await.is_some_and(|located| located.host != host) {
-                    rooms.relay().room_moved(&room, &host);
+                    rooms.relay.room_moved(&room, &host);
                 }
             });
         }
@@ -84,7 +86,7 @@ async fn sleep_until(at: Option<Instant>) {
 /// Handles messages about relayed sessions and calls between nodes; passes on all others.
 fn dispatch(rooms: &Rooms, dispatcher: &Dispatcher, inbound: IncomingMessage) {
     match inbound {
-        IncomingMessage { from, topic: wire::RELAY, body, reply: None } => dispatch_cast(rooms.relay(), &from, &body),
+        IncomingMessage { from, topic: wire::RELAY, body, reply: None } => dispatch_cast(&rooms.relay, &from, &body),
         IncomingMessage { from, topic: wire::RELAY, body, reply: Some(reply) } => {
             dispatch_call(rooms, dispatcher, from, &body, reply);
         }
@@ -127,7 +129,7 @@ async fn serve(rooms: &Rooms, from: MemberId, call: Call, reply: Reply) {
         Call::Rooms { after, held: None } => {
             respond(reply, &cluster_rooms::page(rooms.snapshot().await.rooms, after.as_deref()));
         }
-        Call::Rooms { after, held: Some(query) } => match rooms.actors().held_rooms(query.name).await {
+        Call::Rooms { after, held: Some(query) } => match rooms.actors.held_rooms(query.name).await {
             Some(held) => respond(reply, &cluster_rooms::page_of_names(held, after.as_deref())),
             None => answer(Some(reply), Err(Unreadable { why: "the node's rooms do not answer".into() })),
         },
@@ -138,7 +140,7 @@ async fn serve(rooms: &Rooms, from: MemberId, call: Call, reply: Reply) {
         Call::Archive { call } => respond(reply, &rooms.egress().answer_call(&from, call).await),
         Call::Agents { call } => respond(reply, &rooms.agents().answer_call(&from, call).await),
         Call::Certificates { call } => {
-            let answer = rooms.issuer().map(|issuer| issuer.answer_call(&from, call));
+            let answer = rooms.issuer.as_ref().map(|issuer| issuer.answer_call(&from, call));
             respond(reply, &answer.unwrap_or(CertificateAnswer::Unused));
         }
         Call::Storage { call } => respond(reply, &rooms.storage().answer_storage_call(&from, call).await),
@@ -157,8 +159,12 @@ fn dispatch_cast(relay: &Relay, from: &MemberId, body: &[u8]) {
         Ok(Cast::Responses { session, first, frames }) => relay.receive_responses(from, session, first, &frames),
         Ok(Cast::WebSocketClosed { session }) => relay.websocket_closed(from, session),
         Ok(Cast::Detach { session }) => relay.detach_session(from, session),
-        Ok(Cast::HandedOver { session, frames, successor }) => relay.session_migrated(from, session, frames, successor),
-        Ok(Cast::HostClosed { session, frames, end }) => relay.host_closed(from, session, frames, end),
+        Ok(Cast::HandedOver { session, frames, successor }) => {
+            relay.session_ended(from, session, frames, Some(SessionOutput::HandedOver(successor)))
+        }
+        Ok(Cast::HostClosed { session, frames, end }) => {
+            relay.session_ended(from, session, frames, (end == HostCloseReason::Close).then_some(SessionOutput::Close))
+        }
         Err(error) => unreadable(from, &error, None),
     }
 }

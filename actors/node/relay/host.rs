@@ -25,7 +25,7 @@ pub(crate) async fn open(rooms: &Rooms, entry: MemberId, session: u64, epoch: Ep
             return OpenAnswer::Refused(JoinError::Unavailable { reason });
         }
     };
-    let relay = rooms.relay();
+    let relay = &rooms.relay;
     let key = (entry, session);
     if relay.tables().host_sessions.open(key.clone(), key.0.clone()).is_err() {
         return OpenAnswer::Refused(JoinError::Unavailable {
@@ -57,7 +57,7 @@ pub(crate) async fn attach(
     sid: &str,
     ticket: u64,
 ) -> OpenAnswer {
-    let relay = rooms.relay();
+    let relay = &rooms.relay;
     let key = (entry, session);
     if relay.tables().host_sessions.open(key.clone(), key.0.clone()).is_err() {
         return OpenAnswer::NotHere;
@@ -124,7 +124,7 @@ fn count_ended(reason: &'static str) {
 
 impl Relay {
     /// Forwards requests from a WebSocket at another node to the participant.
-    pub fn receive_requests(&self, from: &MemberId, session: u64, first: u64, frames: &[Blob]) {
+    pub(crate) fn receive_requests(&self, from: &MemberId, session: u64, first: u64, frames: &[Blob]) {
         let key = (from.clone(), session);
         let mut tables = self.tables();
         let arrival = tables.host_sessions.check_frames(&key, from, first, frames.len() as u64);
@@ -150,14 +150,14 @@ impl Relay {
     }
 
     /// Detaches a session from its WebSocket at another node.
-    pub fn detach_session(&self, from: &MemberId, session: u64) {
+    pub(crate) fn detach_session(&self, from: &MemberId, session: u64) {
         if let Some(served) = self.tables().served.get(&(from.clone(), session)) {
             served.input.detach();
         }
     }
 
     /// Closes a session whose WebSocket at another node is closed.
-    pub fn websocket_closed(&self, from: &MemberId, session: u64) {
+    pub(crate) fn websocket_closed(&self, from: &MemberId, session: u64) {
         self.close_at_host(&(from.clone(), session));
     }
 }

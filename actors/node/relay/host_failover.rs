@@ -77,7 +77,7 @@ async fn await_session(
             Some(host) if host == lost => SuccessorAnswer::Nowhere,
             Some(host) if *host == rooms.context().me => rooms.find_successor(&room, sid).await,
             Some(host) => {
-                ask(rooms.relay(), host, &Call::Successor { room, sid }).await.unwrap_or(SuccessorAnswer::Wait)
+                ask(&rooms.relay, host, &Call::Successor { room, sid }).await.unwrap_or(SuccessorAnswer::Wait)
             }
         };
         if !matches!(answer, SuccessorAnswer::Wait) {

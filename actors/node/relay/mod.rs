@@ -54,7 +54,7 @@ type HostKey = (MemberId, u64);
 
 /// Relayed sessions of this node, as signal node and as host.
 #[derive(Debug)]
-pub struct Relay {
+pub(crate) struct Relay {
     cluster: Arc<dyn ClusterHandle>,
     session_numbers: AtomicU64,
     tables: Mutex<Tables>,
@@ -144,7 +144,7 @@ impl Drop for Served {
 }
 
 impl Relay {
-    pub fn new(cluster: Arc<dyn ClusterHandle>) -> Self {
+    pub(crate) fn new(cluster: Arc<dyn ClusterHandle>) -> Self {
         let tables = Tables {
             signal_sessions: SessionTable::new(RELAY_SESSIONS_MAX),
             clients: BTreeMap::new(),
@@ -165,7 +165,7 @@ impl Relay {
     }
 
     /// Numbers of relayed sessions: as signal node and as host.
-    pub fn sessions(&self) -> (usize, usize) {
+    pub(crate) fn sessions(&self) -> (usize, usize) {
         let tables = self.tables();
         (tables.signal_sessions.len(), tables.host_sessions.len())
     }
@@ -260,7 +260,7 @@ impl Relay {
     /// Asks the hosts to detach the sessions of all WebSockets at this node, which the node's next process takes over.
     /// Each host answers with a [`Successor`](starling_rooms::Successor), which reaches the WebSocket as
     /// [`SessionOutput::HandedOver`].
-    pub fn detach_clients(&self) {
+    pub(crate) fn detach_clients(&self) {
         let mut tables = self.tables();
         let Tables { clients, signal_sessions, .. } = &mut *tables;
         let mut hosts = Vec::new();
@@ -277,7 +277,7 @@ impl Relay {
 
     /// Makes all clients of this draining signal node resume through another one. The node serves their old sessions
     /// until then, so that no request is lost.
-    pub fn redirect_clients(&self) {
+    pub(crate) fn redirect_clients(&self) {
         for client in self.tables().clients.values_mut().filter(|client| !client.is_redirected) {
             client.is_redirected = true;
             client.send_resume(ResumeReason::EntryDrains);

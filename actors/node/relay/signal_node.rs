@@ -3,7 +3,7 @@
 use crate::relay::join_route::RetryReason;
 use crate::relay::pump::{PumpEnd, QueueItem, pump};
 use crate::relay::session_table::Arrival;
-use crate::relay::wire::{Call, Cast, HostCloseReason, OpenAnswer};
+use crate::relay::wire::{Call, Cast, OpenAnswer};
 use crate::relay::wire_join::WireJoin;
 use crate::relay::{Client, Relay, wire};
 use crate::rooms::OpenError;
@@ -178,7 +178,7 @@ fn count_ended(reason: &'static str) {
 
 impl Relay {
     /// Forwards a host's responses to the client's WebSocket.
-    pub fn receive_responses(&self, from: &MemberId, session: u64, first: u64, frames: &[Blob]) {
+    pub(crate) fn receive_responses(&self, from: &MemberId, session: u64, first: u64, frames: &[Blob]) {
         let mut tables = self.tables();
         let arrival = tables.signal_sessions.check_frames(&session, from, first, frames.len() as u64);
         let broken = match arrival {
@@ -204,8 +204,8 @@ impl Relay {
         }
     }
 
-    /// Ends the relay of a migrated or detached session, and passes its successor to the WebSocket.
-    pub fn session_migrated(&self, from: &MemberId, session: u64, frames: u64, successor: Box<Successor>) {
+    /// Ends a session at the host's request. Its WebSocket receives `last` if all `frames` responses have arrived.
+    pub(crate) fn session_ended(&self, from: &MemberId, session: u64, frames: u64, last: Option<SessionOutput>) {
         let mut tables = self.tables();
         let arrival = tables.signal_sessions.check_frames(&session, from, frames, 0);
         if arrival == Arrival::Unknown {
@@ -214,25 +214,9 @@ impl Relay {
         tables.signal_sessions.ended(&session, from);
         let client = tables.clients.remove(&session);
         drop(tables);
-        if let (Some(client), Arrival::InOrder) = (client, arrival) {
+        if let (Some(client), Some(last), Arrival::InOrder) = (client, last, arrival) {
             // If the WebSocket's queue is full, the WebSocket closes once the queue is empty, and the client resumes.
-            let _ = client.output.try_send(SessionOutput::HandedOver(successor));
-        }
-    }
-
-    /// Closes a session that its host has closed.
-    pub fn host_closed(&self, from: &MemberId, session: u64, frames: u64, end: HostCloseReason) {
-        let mut tables = self.tables();
-        let arrival = tables.signal_sessions.check_frames(&session, from, frames, 0);
-        if arrival == Arrival::Unknown {
-            return;
-        }
-        tables.signal_sessions.ended(&session, from);
-        let client = tables.clients.remove(&session);
-        drop(tables);
-        if let (Some(client), HostCloseReason::Close, Arrival::InOrder) = (client, end, arrival) {
-            // If the WebSocket's queue is full, the WebSocket closes anyway once the queue is empty.
-            let _ = client.output.try_send(SessionOutput::Close);
+            let _ = client.output.try_send(last);
         }
     }
 }

@@ -37,7 +37,7 @@ pub(crate) enum Cast {
 
 /// Reason why a host ended a session.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub enum HostCloseReason {
+pub(crate) enum HostCloseReason {
     /// The participant's session ended: close the WebSocket.
     Close,
     /// Another WebSocket has resumed the session, or the participant has left.

@@ -19,6 +19,7 @@ use starling_media::transport::Certificate;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_runtime::alarm::Alarm;
+use starling_runtime::calls::respond;
 use starling_runtime::{clock, span};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -185,9 +186,7 @@ impl RunningParticipant {
             ParticipantMessage::SetCheckpointTerm { term } => self.set_checkpoint_term(term, now),
             ParticipantMessage::ReplaceConnections { all } => self.state.replace_connections(all, now),
             ParticipantMessage::CheckpointStored { serial } => self.checkpoint_stored(serial),
-            ParticipantMessage::Ticket { reply } => {
-                let _ = reply.send(self.migration.ticket());
-            }
+            ParticipantMessage::Ticket { reply } => respond(reply, self.migration.ticket()),
             ParticipantMessage::ImportSession { session, tracks, reply } => {
                 // The room may have stopped waiting; then it restores the session from its record.
                 let _ = reply.send(self.import_session(*session, &tracks, myself, now));
@@ -196,7 +195,7 @@ impl RunningParticipant {
                 self.import_finished(is_complete, is_rescued, now)
             }
             ParticipantMessage::AttachWebSocket { websocket, output, ticket, reply } => {
-                let _ = reply.send(self.attach_websocket(websocket, output, ticket, now));
+                respond(reply, self.attach_websocket(websocket, output, ticket, now))
             }
             ParticipantMessage::RelayLost { peer } => self.state.relay_lost(peer, now),
             // Handled by `hold_back`.
@@ -211,12 +210,8 @@ impl RunningParticipant {
                 let _ = reply.send(());
             }
             ParticipantMessage::Relocated { worker } => self.relocated(worker),
-            ParticipantMessage::Barrier { reply } => {
-                let _ = reply.send(());
-            }
-            ParticipantMessage::Describe { reply } => {
-                let _ = reply.send(self.describe());
-            }
+            ParticipantMessage::Barrier { reply } => respond(reply, ()),
+            ParticipantMessage::Describe { reply } => respond(reply, self.describe()),
             ParticipantMessage::Wake => {
                 self.alarm.clear();
                 self.end_detached(now);

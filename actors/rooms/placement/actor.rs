@@ -12,10 +12,11 @@ use starling_cluster::messaging::{ClusterHandle, Urgency};
 use starling_core::RoomInput;
 use starling_placement::{
     AttachRefusal, Effect, Epoch, Input, LocateError, Located, Message, MoveRefusal, PlacementCore, PlacementEvent,
-    PlacementSettings, PrepareRefusal,
+    PlacementSettings,
 };
 use starling_runtime::alarm::Alarm;
 use starling_runtime::calls::forward_changes;
+use starling_runtime::calls::respond;
 use starling_runtime::clock;
 use starling_runtime::ids::Ids;
 use starling_runtime::journal::Journal;
@@ -86,7 +87,7 @@ impl Actor for PlacementActor {
         };
         placement.handle_input(Input::View(first), clock::now());
         placement.perform(&myself);
-        forward_changes(view, myself, PlacementMessage::View);
+        forward_changes(view, myself, |view| PlacementMessage::Input(Input::View(view)));
         Ok(placement)
     }
 
@@ -112,15 +113,12 @@ impl Placement {
             PlacementMessage::Locate { room, create, hints, failed_host, reply } => match self.locates.add(reply) {
                 Ok(request) => self.handle_input(Input::Locate { request, room, create, hints, failed_host }, now),
                 Err(reply) => {
-                    let _ =
-                        reply.send(Err(LocateError::Unavailable { why: "too many joins wait for placement".into() }));
+                    respond(reply, Err(LocateError::Unavailable { why: "too many joins wait for placement".into() }))
                 }
             },
             PlacementMessage::Attach { room, epoch, reply } => match self.attaches.add(reply) {
                 Ok(request) => self.handle_input(Input::Attach { request, room, epoch }, now),
-                Err(reply) => {
-                    let _ = reply.send(Err(AttachRefusal::NotHere));
-                }
+                Err(reply) => respond(reply, Err(AttachRefusal::NotHere)),
             },
             PlacementMessage::Move { room, to, reply } => match self.moves.add(reply) {
                 Ok(request) => self.handle_input(Input::Move { request, room, to }, now),
@@ -129,35 +127,17 @@ impl Placement {
                     let _ = reply.send(Err(MoveRefusal::Aborted { why }));
                 }
             },
-            PlacementMessage::Orphaned { room, epoch, host } => {
-                self.handle_input(Input::Orphaned { room, epoch, host }, now)
-            }
+            PlacementMessage::Input(input) => self.handle_input(input, now),
             PlacementMessage::Bind { supervisor, replica_store } => {
                 (self.supervisor, self.replica_store) = (Some(supervisor), Some(replica_store));
             }
-            PlacementMessage::Prepared { room, epoch } => self.handle_input(Input::Prepared { room, epoch }, now),
-            PlacementMessage::PrepareFailed { room, epoch } => {
-                self.handle_input(Input::PrepareRefused { room, epoch, why: PrepareRefusal::Failed }, now);
-            }
-            PlacementMessage::Synced { room, epoch } => self.handle_input(Input::Synced { room, epoch }, now),
-            PlacementMessage::FreezeFailed { room, epoch } => {
-                self.handle_input(Input::FreezeFailed { room, epoch }, now)
-            }
-            PlacementMessage::View(view) => self.handle_input(Input::View(view), now),
+
             PlacementMessage::Received { from, message, admission } => {
                 drop(admission);
                 self.handle_input(Input::Received { from, message: *message }, now);
             }
-            PlacementMessage::Started { room, epoch } => self.handle_input(Input::RoomStarted { room, epoch }, now),
-            PlacementMessage::Refused { room, epoch } => self.handle_input(Input::RoomRefused { room, epoch }, now),
-            PlacementMessage::Load { room, participants } => {
-                self.handle_input(Input::RoomLoad { room, participants }, now)
-            }
-            PlacementMessage::Ended { room } => self.handle_input(Input::RoomEnded { room }, now),
-            PlacementMessage::Lost(member) => self.handle_input(Input::LinkLost(member), now),
-            PlacementMessage::Inspect { reply } => {
-                let _ = reply.send(self.core.snapshot());
-            }
+
+            PlacementMessage::Inspect { reply } => respond(reply, self.core.snapshot()),
             PlacementMessage::Wake => {
                 self.alarm.clear();
                 self.handle_input(Input::Tick, now);

@@ -16,6 +16,7 @@ use starling_core::{
     RoomAnswer, RoomEffect, RoomInput, RoomReply, ToEndpoint,
 };
 use starling_placement::Epoch;
+use starling_placement::Input;
 use starling_runtime::calls::{ask, respond};
 use starling_storage::Report;
 use starling_webhooks::WebhookMessage;
@@ -61,7 +62,7 @@ impl RunningRoom {
             RoomEffect::Reply { request, reply, .. } => self.reply(request, reply),
             RoomEffect::AwaitSession { sid, request, id, answer } => self.await_session(&sid, request, id, answer),
             RoomEffect::Load { participants } => {
-                drop(self.placement.cast(PlacementMessage::Load { room: self.name(), participants }))
+                drop(self.placement.cast(PlacementMessage::Input(Input::RoomLoad { room: self.name(), participants })))
             }
             RoomEffect::Record { info, is_paused } => {
                 context.send_to_egress(EgressCommand::Record { room, worker: self.worker, info, is_paused })
@@ -92,10 +93,10 @@ impl RunningRoom {
                 }
             }
             RoomEffect::TargetCaughtUp { epoch } => {
-                drop(self.placement.cast(PlacementMessage::Synced { room: self.name(), epoch }))
+                drop(self.placement.cast(PlacementMessage::Input(Input::Synced { room: self.name(), epoch })))
             }
             RoomEffect::FreezeFailed { epoch } => {
-                drop(self.placement.cast(PlacementMessage::FreezeFailed { room: self.name(), epoch }))
+                drop(self.placement.cast(PlacementMessage::Input(Input::FreezeFailed { room: self.name(), epoch })))
             }
             RoomEffect::ContinueRequests => self.send_to_all(|| ParticipantMessage::ContinueRequests),
             RoomEffect::KeepDeparted(room) => drop(self.replica_store.cast(ReplicaStoreMessage::KeepDeparted(room))),

@@ -18,6 +18,7 @@ use starling_core::{
 };
 use starling_media::id::RoomKey;
 use starling_placement::Epoch;
+use starling_placement::Input;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_runtime::calls::{ask, ask_within, respond};
@@ -211,8 +212,8 @@ impl Supervisor {
         let room = name.to_owned();
         // Placement lives as long as the supervisor.
         let _ = self.placement.cast(match runs {
-            true => PlacementMessage::Started { room, epoch },
-            false => PlacementMessage::Refused { room, epoch },
+            true => PlacementMessage::Input(Input::RoomStarted { room, epoch }),
+            false => PlacementMessage::Input(Input::RoomRefused { room, epoch }),
         });
     }
 
@@ -296,7 +297,7 @@ impl Supervisor {
             self.context.served.remove(&name);
             self.context.send_to_egress(EgressCommand::RoomClosed { room: slot.key, is_elsewhere: false });
             // Placement lives as long as the supervisor.
-            let _ = self.placement.cast(PlacementMessage::Ended { room: name });
+            let _ = self.placement.cast(PlacementMessage::Input(Input::RoomEnded { room: name }));
             self.end_participants_of(slot.key);
         } else if let Some(key) = self.state.retired.remove(&id) {
             self.context.rooms.remove(&key);

@@ -12,6 +12,7 @@ use starling_cluster::View;
 use starling_core::{Fencing, FencingEffect};
 use starling_placement::witness;
 use starling_runtime::calls::ask_within;
+use starling_runtime::calls::respond;
 use starling_runtime::clock;
 use starling_runtime::encoding::encode;
 use std::sync::Arc;
@@ -147,9 +148,7 @@ impl RunningRoom {
                     tracing::info!(%room, %host, sessions, taken, "connections of a failed host continue here");
                 }
             }
-            CheckpointStep::Successor { sid, reply } => {
-                let _ = reply.send(self.successor(sid).await);
-            }
+            CheckpointStep::Successor { sid, reply } => respond(reply, self.successor(sid).await),
         }
     }
 

@@ -13,6 +13,8 @@ use starling_cluster::messaging::{CastError, Unreadable, Urgency};
 use starling_core::continuity::wire::{Call, Message};
 use starling_core::{Document, EarlyMessages, MergeSource, ReplicaEffect, Replicas, RoomInput};
 use starling_placement::Epoch;
+use starling_placement::Input;
+use starling_placement::PrepareRefusal;
 use starling_runtime::alarm::Alarm;
 use starling_runtime::calls::{ask_within, forward_changes, respond};
 use starling_runtime::clock;
@@ -235,13 +237,17 @@ impl RunningReplicaStore {
             }
             ReplicaEffect::Orphaned { room, epoch, host } => {
                 tracing::info!(%room, %epoch, %host, "host of a replicated room is gone");
-                let _ = self.placement.cast(PlacementMessage::Orphaned { room, epoch, host });
+                let _ = self.placement.cast(PlacementMessage::Input(Input::Orphaned { room, epoch, host }));
             }
             ReplicaEffect::Prepared { room, epoch } => {
-                let _ = self.placement.cast(PlacementMessage::Prepared { room, epoch });
+                let _ = self.placement.cast(PlacementMessage::Input(Input::Prepared { room, epoch }));
             }
             ReplicaEffect::PrepareFailed { room, epoch } => {
-                let _ = self.placement.cast(PlacementMessage::PrepareFailed { room, epoch });
+                let _ = self.placement.cast(PlacementMessage::Input(Input::PrepareRefused {
+                    room,
+                    epoch,
+                    why: PrepareRefusal::Failed,
+                }));
             }
         }
     }
