@@ -1,14 +1,18 @@
 //! The benchmark of a killed host: the silence that each listener of one large room hears. The room has one speaker, and its
 //! WebSockets end at all of three complete nodes.
+//!
+//! A thousand listeners fill their thread, and their silence includes the time in which they wait for each other. Real clients do
+//! not, so the speaker and a few *probes*, further listeners, run on a thread of their own.
 
 use crate::process_usage;
 use crate::udp_batch::allow_open_files;
 use clap::Args;
-use starling_chaos::bot::{BotOptions, GAP_MS, MediaKind};
+use starling_chaos::bot::{BotOptions, BotPool, GAP_MS, LoadBalancer, MediaKind};
 use starling_chaos::fault_cost::percentile;
 use starling_chaos::testbed::{Signal, Testbed, TestbedOptions};
 use std::error::Error;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
@@ -26,6 +30,9 @@ const NO_CHAT: Duration = Duration::from_secs(24 * 3_600);
 /// Listeners do not decode longer participant updates. The speaker's are shorter.
 const ROSTER_BYTES: usize = 4 << 10;
 
+/// Listeners on the speaker's thread.
+const PROBES: u16 = 12;
+
 /// Options of the benchmark.
 #[derive(Args, Debug)]
 pub(crate) struct KilledHostArguments {
@@ -33,7 +40,7 @@ pub(crate) struct KilledHostArguments {
     #[arg(long)]
     starling: PathBuf,
     /// Number of listeners.
-    #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u16).range(1..))]
+    #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u16).range(1..=60_000))]
     listeners: u16,
     /// File to which the results are appended.
     #[arg(long)]
@@ -64,14 +71,18 @@ async fn measure(arguments: &KilledHostArguments, folder: &Path) -> Result<Strin
     let mut testbed = Testbed::open(options)?;
     testbed.start_all(TIMEOUT).await?;
     let bot = |identity, tracks| BotOptions { identity, room: "hall".into(), tracks, is_migratable: true };
-    testbed.bots.join(bot("speaker".into(), &[MediaKind::Audio]));
+    let urls = testbed.nodes.iter().map(|node| (node.name.clone(), format!("ws://{}", node.http())));
+    let mut probes = BotPool::start(testbed.clock, Arc::new(LoadBalancer::new(urls)))?;
+    probes.set_chat_interval(NO_CHAT);
+    probes.join(bot("speaker".into(), &[MediaKind::Audio]));
     testbed.bots.set_chat_interval(NO_CHAT);
     testbed.bots.skip_updates_above(ROSTER_BYTES);
     for number in 0..listeners {
         sleep(JOIN_PAUSE).await;
         testbed.bots.join(bot(format!("listener-{number}"), &[]));
     }
-    await_sound(&testbed, listeners, "before the kill").await?;
+    (0..PROBES).for_each(|number| probes.join(bot(format!("probe-{number}"), &[])));
+    await_sound(&testbed, &probes, listeners + PROBES, "before the kill").await?;
     let reports = testbed.request_reports().await;
     let room = reports.iter().flat_map(|report| &report.rooms).next().ok_or("no node lists the room")?;
     let host = testbed.nodes.iter().position(|node| node.name == room.host).ok_or("the room has an unknown host")?;
@@ -80,35 +91,43 @@ async fn measure(arguments: &KilledHostArguments, folder: &Path) -> Result<Strin
     testbed.unresponsive.insert(host);
     testbed.nodes[host].signal(Signal::Kill);
     sleep(SETTLE).await;
-    await_sound(&testbed, listeners, "after the kill").await?;
-    let mut silences = Vec::new();
-    testbed.bots.for_each_log(|log| {
-        let gaps = log.tracks.values().flat_map(|track| &track.gaps).filter(|gap| gap.to_ms >= killed_ms);
-        silences.extend(log.is_listener.then(|| gaps.map(|gap| gap.length_ms()).max().unwrap_or(0)));
-    });
-    silences.sort_unstable();
-    let [p50, p95, longest] = [0.5, 0.95, 1.0].map(|share| percentile(&silences, share).unwrap_or(0));
-    let stalls = testbed.bots.stalls().into_iter().filter(|stall| stall.to_ms >= killed_ms);
+    await_sound(&testbed, &probes, listeners + PROBES, "after the kill").await?;
     Ok(format!(
-        "\nKilled host of one speaker and {listeners} listeners, longest silence of each listener (0 below {GAP_MS} ms): p50 {p50} ms, \
-         p95 {p95} ms, at most {longest} ms. The listeners' own thread stalled for at most {} ms. {}; load average {}.",
-        stalls.map(|stall| stall.to_ms - stall.from_ms).max().unwrap_or(0),
+        "\nKilled host of one speaker and {listeners} listeners, longest silence of each listener (0 below {GAP_MS} ms). Probes: {}. \
+         Listeners that share a thread: {}. {}; load average {}.",
+        silences(&probes, killed_ms),
+        silences(&testbed.bots, killed_ms),
         process_usage::machine(),
         process_usage::load_average(),
     ))
 }
 
+/// Percentiles of the listeners' longest silences since the kill.
+fn silences(bots: &BotPool, killed_ms: u64) -> String {
+    let mut silences = Vec::new();
+    bots.for_each_log(|log| {
+        let gaps = log.tracks.values().flat_map(|track| &track.gaps).filter(|gap| gap.to_ms >= killed_ms);
+        silences.extend(log.is_listener.then(|| gaps.map(|gap| gap.length_ms()).max().unwrap_or(0)));
+    });
+    silences.sort_unstable();
+    let [p50, longest] = [0.5, 1.0].map(|share| percentile(&silences, share).unwrap_or(0));
+    format!("p50 {p50} ms, at most {longest} ms")
+}
+
 /// Waits until all listeners receive the speaker.
-async fn await_sound(testbed: &Testbed, listeners: u16, when: &str) -> Result<(), String> {
+async fn await_sound(testbed: &Testbed, probes: &BotPool, listeners: u16, when: &str) -> Result<(), String> {
     let mut receiving = 0;
     let all = timeout(TIMEOUT, async {
         while receiving < listeners {
             sleep(Duration::from_millis(RECENT_MS)).await;
             let now_ms = testbed.clock.now_ms();
             receiving = 0;
-            testbed.bots.for_each_log(|log| {
-                receiving += u16::from(log.is_listener && log.recent_publishers(now_ms, RECENT_MS).next().is_some());
-            });
+            for bots in [&testbed.bots, probes] {
+                bots.for_each_log(|log| {
+                    receiving +=
+                        u16::from(log.is_listener && log.recent_publishers(now_ms, RECENT_MS).next().is_some());
+                });
+            }
         }
     });
     let result = all.await;
