@@ -6,7 +6,7 @@ use std::time::Duration;
 /// CPU time and memory of one process.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Usage {
-    /// CPU time of all threads (`/proc/PID/task/*/schedstat`), nanoseconds.
+    /// CPU time of all threads, nanoseconds.
     pub(crate) cpu_ns: u64,
     /// Resident memory (`VmRSS`), kB.
     pub(crate) rss_kb: u64,
@@ -14,11 +14,7 @@ pub(crate) struct Usage {
 
 /// Reads the usage of a process; zero if the process does not exist.
 pub(crate) fn usage(pid: u32) -> Usage {
-    let tasks = fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
-    let cpu_ns = tasks
-        .filter_map(|task| fs::read_to_string(task.path().join("schedstat")).ok())
-        .filter_map(|text| text.split_whitespace().next()?.parse::<u64>().ok())
-        .sum();
+    let cpu_ns = cpu_ns(pid).unwrap_or(0);
     let status = fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
     let rss_kb = status
         .lines()
@@ -26,6 +22,17 @@ pub(crate) fn usage(pid: u32) -> Usage {
         .and_then(|value| value.split_whitespace().next()?.parse().ok())
         .unwrap_or(0);
     Usage { cpu_ns, rss_kb }
+}
+
+/// Reads the CPU clock of a process. A sum over `/proc/PID/task` would lose the time of threads that end during a measurement.
+#[expect(unsafe_code, reason = "the CPU clock of another process has no safe wrapper")]
+fn cpu_ns(pid: u32) -> Option<u64> {
+    let (pid, mut clock, mut time) = (i32::try_from(pid).ok()?, 0, libc::timespec { tv_sec: 0, tv_nsec: 0 });
+    // SAFETY: both calls only write to the variables, which outlive them.
+    let is_read = unsafe {
+        libc::clock_getcpuclockid(pid, &raw mut clock) == 0 && libc::clock_gettime(clock, &raw mut time) == 0
+    };
+    u64::try_from(time.tv_sec * 1_000_000_000 + time.tv_nsec).ok().filter(|_| is_read)
 }
 
 /// CPU time of all child processes that ended.
