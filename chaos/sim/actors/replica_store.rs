@@ -83,6 +83,12 @@ impl ReplicaStore {
         Some(Replica { epoch, document: Box::new(document) })
     }
 
+    /// The replica that one with a later epoch has replaced.
+    pub(crate) fn superseded(&self, room: &str) -> Option<Replica> {
+        let (epoch, document) = self.replicas.fetch_before(room, &self.replicas.fetch(room)?.0)?;
+        Some(Replica { epoch, document: Box::new(document) })
+    }
+
     /// The cluster changed.
     pub(crate) fn view_changed(&mut self, view: &View, now: Instant) {
         self.replicas.view_changed(view, now);

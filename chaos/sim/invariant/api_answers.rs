@@ -53,8 +53,11 @@ impl World {
         let times = actor.core.document().count_message(number);
         let is_calm = self.nodes.iter().all(|node| node.up && node.ready_at + RESTART_MS < self.now);
         let others = (0..self.nodes.len()).filter(|other| *other != host);
-        let is_replicated =
-            || others.flat_map(|other| self.documents_at(other, room)).any(|it| it.has_call(&number.to_string()));
+        // The last snapshot of a conflict's loser can arrive just after the standby has acknowledged the winner's change.
+        let held = |other: usize| {
+            self.documents_at(other, room).into_iter().chain(self.nodes[other].replica_store.superseded(room))
+        };
+        let is_replicated = || others.flat_map(held).any(|it| it.has_call(&number.to_string()));
         let is_contested = self.nodes.iter().filter(|node| node.rooms.contains_key(room)).count() > 1;
         if times > 1 && !had_two_hosts {
             self.report_violation(BrokenInvariant::AppliedTwice(format!("{room} has message {number} {times} times")));
