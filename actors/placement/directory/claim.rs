@@ -75,8 +75,12 @@ impl Directory {
             send_decision(context, from, &room, entry);
             return;
         }
-        let claims = (participants, &epoch, Reverse(from));
-        let holds = (entry.participants, &entry.epoch, Reverse(&entry.host));
+        // A draining host with the earlier epoch has probably given the room away, under another directory node. It would not take the
+        // room back, and no host would remain.
+        let has_left = |host, own: &Epoch, other: &Epoch| context.cluster.is_member_draining(host) && own < other;
+        let claims = (!has_left(from, &epoch, &entry.epoch), participants, &epoch, Reverse(from));
+        let holds =
+            (!has_left(&entry.host, &entry.epoch, &epoch), entry.participants, &entry.epoch, Reverse(&entry.host));
         let wins = claims > holds;
         let loser = if wins { entry.host.clone() } else { from.clone() };
         if wins {

@@ -196,15 +196,15 @@ impl Host {
         }
         context.floors.raise(&room, &epoch.counter);
         if winner == *context.me {
-            let has_copy = self.is_prepared(&room, &epoch) || self.redirects.get(&room, context.now).is_some();
             self.redirects.remove(&room);
+            let has_copy = self.is_prepared(&room, &epoch);
             match self.rooms.get_mut(&room) {
                 Some(hosted) => {
                     raise_epoch(context, &mut self.served, &room, hosted, epoch);
                     self.cancel_if_overtaken(context, &room);
                 }
-                // A draining node too serves a complete replica, or a room that has just left it: the other host retires the
-                // room at the same time, so no host would remain. The drain moves the room on later.
+                // A draining node too serves a complete replica: the source retires the room at the same time, so no
+                // other copy remains. The drain moves the room on later.
                 None if context.cluster.is_draining() && !has_copy => {
                     self.served.raise(&room, &epoch);
                     context.send(from, Message::Unregister { room, epoch });

@@ -261,15 +261,3 @@ fn rule_12_a_drained_node_is_reported_once_per_drain() {
     assert!(!node.snapshot().draining);
     assert_eq!(said(&set_draining(&mut node, &[&a, &b, &c], &[&a])), 1, "the next drain is reported again");
 }
-
-#[test]
-fn a_drained_node_takes_back_a_room_whose_new_host_loses_a_conflict_with_it() {
-    let (mut node, [a, b, c]) = source();
-    set_draining(&mut node, &[&a, &b, &c], &[&a]);
-    node.receive(&b, Message::Decision { room: room(), winner: c.clone(), epoch: epoch(2, &b) });
-    // `c` has become the directory node, and its entry still names `a`.
-    let effects = node.receive(&c, Message::Decision { room: room(), winner: a.clone(), epoch: epoch(3, &c) });
-    assert!(effects.iter().any(|effect| matches!(effect, Effect::StartRoom { .. })), "{effects:?}");
-    let unknown = Message::Decision { room: "other".to_owned(), winner: a, epoch: epoch(1, &c) };
-    assert!(matches!(sent(&node.receive(&c, unknown))[..], [(_, Message::Unregister { .. })]));
-}

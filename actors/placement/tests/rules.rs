@@ -174,6 +174,22 @@ fn rule_4_the_room_with_more_participants_wins_a_conflict() {
 }
 
 #[test]
+fn rule_4_a_draining_host_with_the_earlier_epoch_loses_a_conflict() {
+    let [a, b, c] = three_nodes();
+    let room = room_of(&a, &[&a, &b, &c]);
+    for hosts in [[(&b, 3, 9), (&c, 4, 0)], [(&c, 4, 0), (&b, 3, 9)]] {
+        let mut directory = TestNode::settled(&a, &[&b, &c]);
+        crate::tests::migration_directory::set_draining(&mut directory, &[&a, &b, &c], &[&b]);
+        let [_, effects] =
+            hosts.map(|(host, counter, people)| directory.receive(host, register(&room, &epoch(counter, &c), people)));
+        assert!(
+            sent(&effects).iter().any(|(_, it)| matches!(it, Message::Decision { winner, .. } if *winner == c)),
+            "{effects:?}"
+        );
+    }
+}
+
+#[test]
 fn rule_4_a_host_follows_only_the_greatest_decision() {
     let [a, b, c] = three_nodes();
     let mut host = TestNode::settled(&a, &[&b, &c]);
