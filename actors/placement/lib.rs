@@ -174,6 +174,14 @@ impl PlacementCore {
         [self.tick_at, self.roles.host.next_deadline(), self.roles.directory.sweep_at()].into_iter().flatten().min()
     }
 
+    /// Rooms that have just left this node, and that their new host has not reported to serve. It may never have received the decision.
+    #[must_use]
+    pub fn unconfirmed(&self, now: Instant) -> Vec<String> {
+        // The loss of a target shows in the replicas.
+        let pending = self.roles.host.unconfirmed(now).filter(|(_, target)| self.cluster.is_alive(target));
+        pending.map(|(room, _)| room.clone()).collect()
+    }
+
     /// The current state, for operators.
     #[must_use]
     pub fn snapshot(&self) -> PlacementSnapshot {

@@ -145,3 +145,7 @@ const _: () = assert!(PREPARE_TIMEOUT.as_millis() + COMMIT_TIMEOUT.as_millis() <
 const _: () = assert!(MOVE_TIMEOUT.as_millis() < PREPARED_MAX.as_millis());
 const _: () = assert!(ORPHAN_EXPIRY.as_millis() > 2 * ORPHAN_RETRY.as_millis());
 const _: () = assert!(TICK.as_millis() < LOCATE_RETRY_REFUSED.as_millis());
+
+/// A room whose migration the target has not confirmed counts as existing for this long: longer than its source keeps the document from
+/// which a client can start it again.
+pub(crate) const UNCONFIRMED_MAX: Duration = Duration::from_secs(12);

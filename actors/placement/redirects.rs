@@ -1,7 +1,7 @@
 //! Redirects: the new hosts of rooms that left this node.
 
 use crate::epoch::Epoch;
-use crate::limits::{REDIRECT_EXPIRY, REDIRECTS_MAX};
+use crate::limits::{REDIRECT_EXPIRY, REDIRECTS_MAX, UNCONFIRMED_MAX};
 use starling_cluster_types::member::MemberId;
 use std::collections::BTreeMap;
 use std::time::Instant;
@@ -20,6 +20,8 @@ struct Redirect {
     winner: MemberId,
     epoch: Epoch,
     place: (Instant, u64),
+    /// A migration was committed, but its target has not reported that it serves the room.
+    is_unconfirmed: bool,
 }
 
 impl Redirects {
@@ -37,10 +39,23 @@ impl Redirects {
         self.made += 1;
         let place = (now, self.made);
         self.order.insert(place, room.to_owned());
-        self.rooms.insert(room.to_owned(), Redirect { winner, epoch, place });
+        self.rooms.insert(room.to_owned(), Redirect { winner, epoch, place, is_unconfirmed: false });
         while self.rooms.len() > REDIRECTS_MAX {
             self.remove_oldest();
         }
+    }
+
+    /// Records whether `winner` has yet to confirm the migration under `epoch`.
+    pub(super) fn set_unconfirmed(&mut self, room: &str, winner: &MemberId, epoch: &Epoch, is_unconfirmed: bool) {
+        if let Some(redirect) = self.rooms.get_mut(room).filter(|it| it.winner == *winner && it.epoch == *epoch) {
+            redirect.is_unconfirmed = is_unconfirmed;
+        }
+    }
+
+    /// The rooms and targets of recent migrations that are not confirmed.
+    pub(super) fn unconfirmed(&self, now: Instant) -> impl Iterator<Item = (&String, &MemberId)> {
+        let recent = self.order.iter().rev().take_while(move |((at, _), _)| now < *at + UNCONFIRMED_MAX);
+        recent.filter_map(|(_, room)| Some((room, &self.rooms.get(room).filter(|it| it.is_unconfirmed)?.winner)))
     }
 
     pub(super) fn remove(&mut self, room: &str) {

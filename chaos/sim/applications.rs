@@ -151,7 +151,8 @@ impl World {
         let answers = linked.filter_map(|member| {
             let peer = self.node_of(&member.id).filter(|peer| self.reaches(node, *peer))?;
             let peer = &self.nodes[peer];
-            let is_starting = peer.starting.contains_key(room);
+            let mut unconfirmed = peer.core.iter().flat_map(|core| core.unconfirmed(self.instant()));
+            let is_starting = peer.starting.contains_key(room) || unconfirmed.any(|it| it == room);
             let mut held = peer.replica_store.held(room, self.instant());
             if is_starting || peer.rooms.contains_key(room) {
                 held = vec![HeldRoom { name: room.into(), replica_of: None, is_starting }];

@@ -14,7 +14,7 @@ pub struct HeldRoom {
     pub name: String,
     /// The room's host, if this node only has a replica.
     pub replica_of: Option<MemberId>,
-    /// This node is the host, and still searches for the room's document.
+    /// This node is the host, and still searches for the room's document; or it was, and the new host has not confirmed its start.
     pub is_starting: bool,
 }
 

@@ -123,6 +123,7 @@ impl Host {
 
     /// The target serves the room. This replaces the directory node's decision if that is lost.
     pub(crate) fn migrated(&mut self, context: &mut Context<'_>, from: &MemberId, room: String, epoch: Epoch) {
+        self.redirects.set_unconfirmed(&room, from, &epoch, false);
         let offered = self.outgoing.get(&room).is_some_and(|hand| hand.to == *from && hand.epoch == epoch);
         let is_greater = self.served.get(&room).is_none_or(|served| epoch > *served);
         if offered && is_greater && context.cluster.is_alive(from) {

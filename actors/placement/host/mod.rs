@@ -213,7 +213,13 @@ impl Host {
             }
             return;
         }
-        self.retire(context, room, winner, epoch);
+        let is_migration = self.outgoing.get(&room).is_some_and(|outgoing| *outgoing.epoch() == epoch);
+        self.retire(context, room.clone(), winner.clone(), epoch.clone());
+        self.redirects.set_unconfirmed(&room, &winner, &epoch, is_migration);
+    }
+
+    pub(super) fn unconfirmed(&self, now: Instant) -> impl Iterator<Item = (&String, &MemberId)> {
+        self.redirects.unconfirmed(now)
     }
 
     /// The room continues at another node.

@@ -261,3 +261,20 @@ fn rule_12_a_drained_node_is_reported_once_per_drain() {
     assert!(!node.snapshot().draining);
     assert_eq!(said(&set_draining(&mut node, &[&a, &b, &c], &[&a])), 1, "the next drain is reported again");
 }
+
+#[test]
+fn a_migration_is_unconfirmed_until_the_target_reports_it_or_time_runs_out() {
+    for is_reported in [true, false] {
+        let (mut node, [_, b, c]) = source();
+        let unconfirmed = |node: &TestNode| node.core.unconfirmed(node.now);
+        freeze(&mut node, &b, 2, &c);
+        node.receive(&b, Message::Decision { room: room(), winner: c.clone(), epoch: epoch(2, &b) });
+        node.advance(11_000);
+        assert_eq!(unconfirmed(&node), [room()]);
+        match is_reported {
+            true => node.receive(&c, Message::Migrated { room: room(), epoch: epoch(2, &b) }),
+            false => node.advance(1_000),
+        };
+        assert!(unconfirmed(&node).is_empty());
+    }
+}

@@ -137,6 +137,7 @@ impl Placement {
                 self.handle_input(Input::Received { from, message: *message }, now);
             }
 
+            PlacementMessage::Unconfirmed { reply } => respond(reply, self.core.unconfirmed(now)),
             PlacementMessage::Inspect { reply } => respond(reply, self.core.snapshot()),
             PlacementMessage::Wake => {
                 self.alarm.clear();

@@ -31,6 +31,8 @@ pub enum PlacementMessage {
     Bind { supervisor: ActorRef<SupervisorMessage>, replica_store: ActorRef<ReplicaStoreMessage> },
     /// A placement message from another node.
     Received { from: MemberId, message: Box<Message>, admission: Admission },
+    /// Lists the rooms that have left this node and may have no host.
+    Unconfirmed { reply: RpcReplyPort<Vec<String>> },
     /// Returns the state of the placement core.
     Inspect { reply: RpcReplyPort<PlacementSnapshot> },
     /// A deadline of the core may have passed.
