@@ -291,7 +291,7 @@ fn record_caller(callers: &watch::Sender<BTreeSet<SocketAddr>>, address: SocketA
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::member::{BootId, Capacity, MemberState};
+    use crate::member::{BootId, MemberState};
     use crate::messaging::IncomingMessage;
 
     #[derive(Debug)]

@@ -2,8 +2,7 @@
 
 use super::*;
 use crate::limits::{DEAD_MEMBER_KEPT, DEAD_MEMBERS_MAX, LEFT_MEMBER_KEPT};
-use crate::member::{BootId, Capacity, Load, Role};
-use std::collections::BTreeSet;
+use crate::member::{BootId, Load};
 use std::time::Duration;
 
 fn id(node: &str, boot: u64) -> MemberId {
