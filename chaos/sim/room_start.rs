@@ -59,7 +59,7 @@ impl World {
     }
 
     pub(crate) fn fetch(&mut self, node: usize, from: &MemberId, room: String, epoch: Epoch) {
-        let replica = self.nodes[node].replica_store.copy_before(&room, &epoch);
+        let replica = self.nodes[node].replica_store.copy_before(&room, &epoch, from);
         let peer = self.nodes.iter().position(|peer| peer.node_id == from.node_id);
         if let Some(peer) = peer {
             self.relay(node, peer, from.boot_id.number(), Payload::Fetched { from: node, room, epoch, replica });

@@ -40,7 +40,7 @@ impl LateReplicas {
     pub fn answered(&mut self, node: MemberId, replica: Option<(Epoch, u64)>) -> bool {
         self.answered.insert(node);
         // Replicas of the started epoch come from this host itself.
-        let is_later = replica.as_ref().is_some_and(|(epoch, _)| *epoch < self.started) && replica > self.latest;
+        let is_later = replica.as_ref().is_some_and(|(epoch, _)| *epoch != self.started) && replica > self.latest;
         if is_later {
             self.latest = replica;
         }

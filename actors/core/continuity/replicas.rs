@@ -412,12 +412,13 @@ impl Replicas {
         (!copy.is_left || is_lost).then_some((copy.epoch, copy.document))
     }
 
-    /// Returns a clone of the latest replica from before the placement `started`, for the room's new host. The original stays until it
-    /// expires.
-    pub fn fetch_before(&self, room: &str, started: &Epoch) -> Option<(Epoch, Document)> {
+    /// Returns a clone of the latest replica that `host`, which started the room under `started`, may lack. The original stays until it
+    /// expires. That of a lost host counts whatever its epoch: a new directory node may not have known it.
+    pub fn fetch_before(&self, room: &str, started: &Epoch, host: &MemberId) -> Option<(Epoch, Document)> {
         let superseded = self.superseded.get(room).map(|(copy, _)| copy);
         let copies = self.replicas.get(room).into_iter().chain(superseded);
-        let latest = copies.filter(|copy| copy.epoch < *started).max_by(|one, other| one.age().cmp(&other.age()))?;
+        let is_former = |copy: &&Copy| copy.epoch < *started || (copy.orphaned_at.is_some() && copy.host != *host);
+        let latest = copies.filter(is_former).max_by(|one, other| one.age().cmp(&other.age()))?;
         Some((latest.epoch.clone(), latest.document.clone()))
     }
 

@@ -1,6 +1,7 @@
 //! Changes that a client received as done, and whether a room document contains them.
 
 use super::{Replica, ReplicaStore, Room};
+use starling_cluster_types::member::MemberId;
 use starling_core::Document;
 use starling_placement::Epoch;
 use starling_protocol::livekit as lk;
@@ -122,8 +123,8 @@ impl ReplicaStore {
 
     /// The latest replica from before the placement `started`.
     #[must_use]
-    pub(crate) fn copy_before(&self, room: &str, started: &Epoch) -> Option<Replica> {
-        let (epoch, document) = self.replicas.fetch_before(room, started)?;
+    pub(crate) fn copy_before(&self, room: &str, started: &Epoch, host: &MemberId) -> Option<Replica> {
+        let (epoch, document) = self.replicas.fetch_before(room, started, host)?;
         Some(Replica { epoch, document: Box::new(document) })
     }
 }

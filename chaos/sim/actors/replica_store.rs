@@ -83,10 +83,9 @@ impl ReplicaStore {
         Some(Replica { epoch, document: Box::new(document) })
     }
 
-    /// The replica that one with a later epoch has replaced.
-    pub(crate) fn superseded(&self, room: &str) -> Option<Replica> {
-        let (epoch, document) = self.replicas.fetch_before(room, &self.replicas.fetch(room)?.0)?;
-        Some(Replica { epoch, document: Box::new(document) })
+    /// The replica of `host` that one with a later epoch has replaced.
+    pub(crate) fn superseded(&self, room: &str, host: &MemberId) -> Option<Replica> {
+        self.copy_before(room, &self.replicas.fetch(room)?.0, host)
     }
 
     /// The cluster changed.

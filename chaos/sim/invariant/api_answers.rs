@@ -4,7 +4,7 @@
 use crate::actors::room_sid;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
-use starling_core::RoomAnswer;
+use starling_core::{HeldRoom, RoomAnswer};
 
 /// Time after the start of a node in which an acknowledgement of its former process may still count, milliseconds.
 const RESTART_MS: u64 = 2_000;
@@ -36,9 +36,16 @@ impl World {
             *peer == caller || (self.reaches(caller, *peer) && seen.linked && seen.boot == Some(self.nodes[*peer].boot))
         };
         let near: Vec<usize> = (0..self.nodes.len()).filter(is_near).collect();
+        // A leftover replica of a former host says nothing about a host that is out of reach.
+        let is_hosted_far_away =
+            (0..self.nodes.len()).any(|node| !near.contains(&node) && self.nodes[node].rooms.contains_key(room));
         let has_room = |peer: &usize| {
             let node = &self.nodes[*peer];
-            node.rooms.contains_key(room) || !node.replica_store.held(room, self.instant()).is_empty()
+            let is_usable = |held: &HeldRoom| {
+                let host = held.replica_of.as_ref().and_then(|host| self.node_of(host));
+                !is_hosted_far_away || host.is_none_or(|host| !near.contains(&host))
+            };
+            node.rooms.contains_key(room) || node.replica_store.held(room, self.instant()).iter().any(is_usable)
         };
         near.len() + 1 >= self.nodes.len() && near.iter().any(has_room)
     }
@@ -55,7 +62,9 @@ impl World {
         let others = (0..self.nodes.len()).filter(|other| *other != host);
         // The last snapshot of a conflict's loser can arrive just after the standby has acknowledged the winner's change.
         let held = |other: usize| {
-            self.documents_at(other, room).into_iter().chain(self.nodes[other].replica_store.superseded(room))
+            self.documents_at(other, room)
+                .into_iter()
+                .chain(self.nodes[other].replica_store.superseded(room, &self.nodes[host].member()))
         };
         let is_replicated = || others.flat_map(held).any(|it| it.has_call(&number.to_string()));
         let is_contested = self.nodes.iter().filter(|node| node.rooms.contains_key(room)).count() > 1;

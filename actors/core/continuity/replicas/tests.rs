@@ -272,10 +272,10 @@ fn replaced_replica_stays_for_the_new_host() {
     replicas.receive(&member("ND_a"), snapshot(1, 5), now).unwrap();
     replicas.receive(&member("ND_b"), snapshot(2, 1), now).unwrap();
     assert_eq!(replicas.fetch("r"), Some((epoch(2), document(1))));
-    assert_eq!(replicas.fetch_before("r", &epoch(2)), Some((epoch(1), document(5))));
-    assert_eq!(replicas.fetch_before("r", &epoch(1)), None);
+    assert_eq!(replicas.fetch_before("r", &epoch(2), &member("ND_b")), Some((epoch(1), document(5))));
+    assert_eq!(replicas.fetch_before("r", &epoch(1), &member("ND_b")), None);
     replicas.tick(now + LATE_REPLICA_SEARCH + REPLICA_SWEEP_INTERVAL);
-    assert_eq!(replicas.fetch_before("r", &epoch(2)), None, "the search is over");
+    assert_eq!(replicas.fetch_before("r", &epoch(2), &member("ND_b")), None, "the search is over");
 }
 
 #[test]
@@ -286,4 +286,14 @@ fn the_loser_of_a_conflict_keeps_the_winners_replica() {
     assert_eq!(replicas.fetch("r"), Some((epoch(1), document(5))));
     replicas.keep_departed(departed(4, 8), now);
     assert_eq!(replicas.fetch("r"), Some((epoch(4), document(8))), "the target of a migration has no later changes");
+}
+
+#[test]
+fn a_lost_hosts_document_reaches_a_new_host_with_an_earlier_epoch() {
+    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    replicas.keep_departed(departed(4, 8), now);
+    assert_eq!(replicas.fetch_before("r", &epoch(1), &member("ND_b")), None, "its host is alive");
+    replicas.view_changed(&view(&["ND_me", "ND_b"]), now);
+    replicas.receive(&member("ND_b"), snapshot(1, 2), now).unwrap();
+    assert_eq!(replicas.fetch_before("r", &epoch(1), &member("ND_b")), Some((epoch(4), document(8))));
 }

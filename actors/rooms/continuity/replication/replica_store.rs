@@ -174,7 +174,7 @@ impl RunningReplicaStore {
         match decode::<Call>(body) {
             Ok(Call::Fetch { room, started }) => {
                 let replica = match started {
-                    Some(started) => self.replicas.fetch_before(&room, &started),
+                    Some(started) => self.replicas.fetch_before(&room, &started, from),
                     None => self.replicas.fetch(&room),
                 };
                 let body = encode(&replica).or_else(|_| encode(&None::<(Epoch, Document)>));
