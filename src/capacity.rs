@@ -11,12 +11,17 @@ const EGRESS_MBPS_DEFAULT: u32 = 1_000;
 /// The configured capacity; parts that are not set are detected.
 pub(crate) fn capacity(configured: ConfiguredCapacity) -> Capacity {
     Capacity {
-        cpu_millicores: configured.cpu_millicores.unwrap_or_else(|| {
-            let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
-            u32::try_from(cores).unwrap_or(1).saturating_mul(1_000)
-        }),
+        cpu_millicores: configured.cpu_millicores.unwrap_or_else(cpu_millicores),
         egress_mbps: configured.egress_mbps.or_else(link_speed).unwrap_or(EGRESS_MBPS_DEFAULT),
     }
+}
+
+/// The cores on which this process may run, or its CPU limit if that is lower.
+fn cpu_millicores() -> u32 {
+    // `available_parallelism` would round the limit to whole cores.
+    let cores = rustix::thread::sched_getaffinity(None).map_or(1, |cores| cores.count());
+    let limit = crate::cgroup::cpu_limit(|path| std::fs::read_to_string(path).ok());
+    cores.saturating_mul(1_000).min(limit.unwrap_or(u32::MAX))
 }
 
 /// Speed of the interface with the default route, megabits per second.

@@ -5,8 +5,10 @@
 
 mod audit;
 mod capacity;
+mod cgroup;
 mod cluster;
 pub mod config;
+mod cpu_time;
 mod derived_keys;
 pub mod fd_store;
 pub mod http;

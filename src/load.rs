@@ -2,6 +2,7 @@
 //! converts counters to rates; [`report`] reads the counters and publishes the load.
 #![expect(clippy::disallowed_methods, reason = "the meter gets the system time")]
 
+use crate::cpu_time::{CpuTime, running_children_ms};
 use crate::lag::ControlLag;
 use crate::media_metrics::{count_traffic, export_tracks};
 use crate::turn::media_addresses;
@@ -18,8 +19,6 @@ use tokio::time::{MissedTickBehavior, interval, timeout};
 const INTERVAL: Duration = Duration::from_secs(1);
 /// Time limit for the answer of a media worker; without an answer, its last values count.
 const WORKER_TIMEOUT: Duration = Duration::from_millis(500);
-/// Linux reports CPU time in hundredths of a second on every architecture (USER_HZ).
-const MILLISECONDS_PER_TICK: u64 = 10;
 /// The CPU load is rounded to multiples of this, so that an idle node has nothing new to publish. Gossip rounds it once
 /// more, to `LOAD_CPU_STEP` of the crate `starling-cluster`.
 const CPU_STEP_MILLICORES: u32 = 20;
@@ -32,6 +31,8 @@ const EGRESS_STEP_KBPS_MIN: u32 = 32;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 struct Counters {
     cpu_ms: u64,
+    /// CPU time of child processes, which are ffmpeg.
+    children_cpu_ms: u64,
     bytes_out: u64,
 }
 
@@ -41,25 +42,31 @@ struct LoadMeter {
     at: Instant,
     counters: Counters,
     cpu_millicores: u32,
+    ffmpeg_millicores: u32,
     egress_mbps: u32,
     egress_kbps: u32,
 }
 
 impl LoadMeter {
     fn new(counters: Counters, now: Instant) -> Self {
-        Self { at: now, counters, cpu_millicores: 0, egress_mbps: 0, egress_kbps: 0 }
+        Self { at: now, counters, cpu_millicores: 0, ffmpeg_millicores: 0, egress_mbps: 0, egress_kbps: 0 }
     }
 
     /// Measures the rates since the last call.
     fn measure(&mut self, counters: Counters, now: Instant) {
         let elapsed_ms = u64::try_from(now.saturating_duration_since(self.at).as_millis()).unwrap_or(u64::MAX).max(1);
         let cpu = counters.cpu_ms.saturating_sub(self.counters.cpu_ms).saturating_mul(1_000) / elapsed_ms;
+        // A child that ends during a measurement is missing from it, and must not count twice in the next one.
+        let counters =
+            Counters { children_cpu_ms: counters.children_cpu_ms.max(self.counters.children_cpu_ms), ..counters };
+        let ffmpeg = (counters.children_cpu_ms - self.counters.children_cpu_ms).saturating_mul(1_000) / elapsed_ms;
         let bits = counters.bytes_out.saturating_sub(self.counters.bytes_out).saturating_mul(8);
         let kbps = bits / elapsed_ms;
         *self = Self {
             at: now,
             counters,
             cpu_millicores: rounded(self.cpu_millicores, cpu, CPU_STEP_MILLICORES),
+            ffmpeg_millicores: rounded(self.ffmpeg_millicores, ffmpeg, CPU_STEP_MILLICORES),
             egress_mbps: rounded(self.egress_mbps, kbps / 1_000, EGRESS_STEP_MBPS),
             egress_kbps: rounded(self.egress_kbps, kbps, kbps_step(kbps)),
         };
@@ -98,14 +105,15 @@ pub(crate) async fn report(cluster: Cluster, rooms: Rooms, media: MediaPlane, ca
 
 async fn publish(cluster: &Cluster, rooms_here: &Rooms, media: &MediaPlane, control: &ControlLag) {
     let mut workers = vec![WorkerLoad::default(); media.worker_count()];
-    let mut meter = LoadMeter::new(read(media, &mut workers).await, Instant::now());
+    let mut meter = LoadMeter::new(read(media, &mut workers, true).await, Instant::now());
     let mut load = Load::default();
     let mut ticks = interval(INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
     ticks.reset();
     loop {
         ticks.tick().await;
-        meter.measure(read(media, &mut workers).await, Instant::now());
+        let recordings = rooms_here.recording_load();
+        meter.measure(read(media, &mut workers, recordings.composing > 0).await, Instant::now());
         let (rooms, participants) = rooms_here.counts();
         let slowest = workers.iter().map(|worker| worker.lag).max().unwrap_or_default();
         let lag = (control.take(), slowest);
@@ -117,7 +125,7 @@ async fn publish(cluster: &Cluster, rooms_here: &Rooms, media: &MediaPlane, cont
             participants,
             control_lag_ms: decayed(load.control_lag_ms, lag.0),
             media_lag_ms: decayed(load.media_lag_ms, lag.1),
-            recordings: rooms_here.recording_load(),
+            recordings: RecordingLoad { ffmpeg_millicores: meter.ffmpeg_millicores, ..recordings },
         };
         export(&load, lag, &workers);
         rooms_here.record_load(&load);
@@ -128,6 +136,7 @@ async fn publish(cluster: &Cluster, rooms_here: &Rooms, media: &MediaPlane, cont
 
 fn export(load: &Load, (control, media): (Duration, Duration), workers: &[WorkerLoad]) {
     metrics::gauge!("starling_node_cpu_millicores").set(f64::from(load.cpu_millicores));
+    metrics::gauge!("starling_node_ffmpeg_cpu_millicores").set(f64::from(load.recordings.ffmpeg_millicores));
     metrics::gauge!("starling_node_egress_mbps").set(f64::from(load.egress_mbps));
     metrics::gauge!("starling_node_rooms").set(f64::from(load.rooms));
     metrics::gauge!("starling_node_participants").set(f64::from(load.participants));
@@ -146,7 +155,7 @@ fn export(load: &Load, (control, media): (Duration, Duration), workers: &[Worker
 }
 
 /// Reads the counters; `workers` has the last values of each worker.
-async fn read(media: &MediaPlane, workers: &mut [WorkerLoad]) -> Counters {
+async fn read(media: &MediaPlane, workers: &mut [WorkerLoad], has_children: bool) -> Counters {
     for (worker, last) in workers.iter_mut().enumerate() {
         let (reply, answer) = oneshot::channel();
         if media.send(worker, MediaCommand::Measure { reply }).is_ok()
@@ -159,17 +168,13 @@ async fn read(media: &MediaPlane, workers: &mut [WorkerLoad]) -> Counters {
             last.lag = last.lag.max(WORKER_TIMEOUT);
         }
     }
-    let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
-    Counters { cpu_ms: cpu_ms(&stat).unwrap_or(0), bytes_out: workers.iter().map(|worker| worker.bytes_sent).sum() }
-}
-
-/// User and system time of the process, milliseconds, from the text of `/proc/self/stat` (proc(5): fields 14 and 15).
-fn cpu_ms(stat: &str) -> Option<u64> {
-    // The program's name, field 2, may contain spaces and parentheses.
-    let (_, rest) = stat.rsplit_once(')')?;
-    let mut times = rest.split_whitespace().skip(11).take(2).map(str::parse::<u64>);
-    let ticks = times.next()?.ok()? + times.next()?.ok()?;
-    Some(ticks * MILLISECONDS_PER_TICK)
+    let CpuTime { own_ms, ended_children_ms } = CpuTime::of_process("self");
+    let running_ms = if has_children { running_children_ms() } else { 0 };
+    Counters {
+        cpu_ms: own_ms,
+        children_cpu_ms: ended_children_ms + running_ms,
+        bytes_out: workers.iter().map(|worker| worker.bytes_sent).sum(),
+    }
 }
 
 #[cfg(test)]
@@ -179,18 +184,32 @@ mod tests {
     #[test]
     fn rates_are_rounded_to_steps() {
         let start = Instant::now();
-        let mut meter = LoadMeter::new(Counters { cpu_ms: 1_000, bytes_out: 5_000_000 }, start);
+        let mut meter = LoadMeter::new(Counters { cpu_ms: 1_000, bytes_out: 5_000_000, children_cpu_ms: 0 }, start);
         let second = Duration::from_secs(1);
         let mut measure = |counters, now| {
             meter.measure(counters, now);
             (meter.cpu_millicores, meter.egress_mbps, meter.egress_kbps)
         };
-        let busy = Counters { cpu_ms: 1_750, bytes_out: 17_700_000 };
+        let busy = Counters { cpu_ms: 1_750, bytes_out: 17_700_000, children_cpu_ms: 0 };
         assert_eq!(measure(busy, start + second), (760, 100, 98_304));
-        let slow = Counters { cpu_ms: 1_755, bytes_out: busy.bytes_out + 50_000 };
+        let slow = Counters { cpu_ms: 1_755, bytes_out: busy.bytes_out + 50_000, children_cpu_ms: 0 };
         assert_eq!(measure(slow, start + second * 2), (0, 0, 384));
         // The counters of a restarted worker begin at zero.
-        assert_eq!(measure(Counters { cpu_ms: 1_755, bytes_out: 0 }, start + second * 3), (0, 0, 0));
+        assert_eq!(
+            measure(Counters { cpu_ms: 1_755, bytes_out: 0, children_cpu_ms: 0 }, start + second * 3),
+            (0, 0, 0)
+        );
+    }
+
+    #[test]
+    fn child_that_is_missing_from_one_measurement_counts_once() {
+        let (start, counters) = (Instant::now(), |children_cpu_ms| Counters { children_cpu_ms, ..Counters::default() });
+        let mut meter = LoadMeter::new(counters(60_000), start);
+        let measured = [(1, 61_500), (2, 0), (3, 62_000)].map(|(second, children_cpu_ms)| {
+            meter.measure(counters(children_cpu_ms), start + Duration::from_secs(second));
+            (meter.cpu_millicores, meter.ffmpeg_millicores)
+        });
+        assert_eq!(measured, [(0, 1_500), (0, 0), (0, 500)]);
     }
 
     #[test]
@@ -209,13 +228,5 @@ mod tests {
             Some(*published)
         });
         assert_eq!(published.collect::<Vec<_>>(), [300, 150, 75, 200, 100]);
-    }
-
-    #[test]
-    fn cpu_time_is_parsed_for_any_program_name() {
-        let stat = "7 (a) b) S 1 7 7 0 -1 4194560 100 0 0 0 250 50 0 0 20 0 8 0 100 0 0";
-        assert_eq!(cpu_ms(stat), Some(3_000));
-        assert_eq!(cpu_ms(""), None);
-        assert_eq!(cpu_ms("7 (a) S 1"), None);
     }
 }

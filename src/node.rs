@@ -265,7 +265,7 @@ impl Node {
         self.cluster.address()
     }
 
-    /// Moves the rooms to other nodes and closes the WebSockets, within the configured deadline. Returns at once if no
+    /// Moves the rooms and data to other nodes and closes the WebSockets, within the configured deadline. Returns at once if no
     /// other node could host a room.
     pub async fn drain(&self) {
         self.rooms.drain(self.drain);
@@ -275,6 +275,7 @@ impl Node {
             self.http_servers.close_ports().await;
         }
         self.rooms.clients_left().await;
+        self.rooms.secure_data().await;
     }
 
     /// Adopts the changed settings that need no restart. `running` is the configuration of this node.

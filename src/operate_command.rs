@@ -156,7 +156,7 @@ fn describe_forget(node: &str, forgotten: &Value) -> String {
     )
 }
 
-/// Error message with every room that did not move, and the reason; `None` after a complete drain.
+/// Error message with the rooms and the data that did not move, and the reasons; `None` after a complete drain.
 fn left(progress: &Value) -> Option<String> {
     if progress["stage"] == "drained" || progress["stage"] == "away" {
         return None;
@@ -164,7 +164,15 @@ fn left(progress: &Value) -> Option<String> {
     let rooms = list(&progress["rooms"]).iter();
     let rooms = rooms.map(|left| format!("\n  {}: {}", text(&left["room"]), text(&left["why"])));
     let (count, stage) = (text(&progress["rooms_left"]), text(&progress["stage"]));
-    Some(format!("{count} rooms did not move (drain is {stage}):{}", rooms.collect::<String>()))
+    let rooms = (progress["rooms_left"] != 0)
+        .then(|| format!("{count} rooms did not move (drain is {stage}):{}", rooms.collect::<String>()));
+    let data = progress["data_why"].as_str().map(|_| text(&progress["data_why"]));
+    let reasons: Vec<String> = rooms.into_iter().chain(data).collect();
+    Some(if reasons.is_empty() {
+        format!("the drain is {stage}: the node has not copied all of its data")
+    } else {
+        reasons.join("\n")
+    })
 }
 
 fn preview_table(planned: &Value) -> String {

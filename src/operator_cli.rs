@@ -9,7 +9,7 @@ use std::time::Duration;
 pub(crate) enum NodeCommand {
     /// List the nodes of the cluster.
     List(ApiFlags),
-    /// Move the node's rooms to other nodes; returns when the drain has ended.
+    /// Move the node's rooms and data to other nodes; returns when the drain has ended.
     Drain {
         /// Id of the node.
         node: String,

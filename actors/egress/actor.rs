@@ -4,6 +4,7 @@ use crate::config::EgressConfig;
 use crate::disk_store::DiskStore;
 use crate::message::{EgressEvent, EgressMessage, EgressQuery, EgressRequest};
 use crate::recorder::RecorderMessage;
+use crate::recording::Recording;
 use crate::service::{EgressService, Recorder, now_ns};
 use crate::shared_store::FirstScan;
 use crate::state::EgressState;
@@ -181,7 +182,7 @@ impl EgressService {
             EgressEvent::TombstonesNotSent { member } => state.tombstones.not_sent(&member),
             EgressEvent::Replicated { complete } => {
                 self.is_replicating = false;
-                complete.iter().for_each(|(id, updated_at)| state.replicated(id, *updated_at));
+                complete.into_iter().for_each(|(id, updated_at, node)| state.replicated(&id, updated_at, node));
             }
             EgressEvent::DiskUsageMeasured { disk_usage } => {
                 state.apply_retention(&self.retention, &disk_usage, now_ns);
@@ -221,6 +222,11 @@ impl EgressService {
                 respond(reply, recordings.values().map(|recording| recording.egress.clone()).collect())
             }
             EgressQuery::Work { reply } => respond(reply, self.state.current_work()),
+            EgressQuery::Stored { reply } => {
+                let has_bucket = self.shared.storage.shared().is_some();
+                let is_wanted = |it: &Recording| !has_bucket || it.awaits_upload(self.uploads.is_complete(&it.egress));
+                respond(reply, self.state.stored_here(now_ns(), is_wanted));
+            }
             EgressQuery::Recorders { reply } => {
                 let actors = self.recorders.iter().map(|(id, recorder)| (id.clone(), recorder.actor.clone()));
                 let _ = reply.send(actors.collect());
@@ -239,6 +245,7 @@ impl EgressService {
         self.state.update_members(&living, now_ns);
         self.state.send_tombstones(&living.into_iter().filter(|member| *member != self.shared.me).collect());
         self.state.offer_compositions(&composing);
+        self.state.leave_log_nodes(&self.replaceable_log_nodes());
         self.shared.recordings.send_replace(self.state.workload());
         self.replicate(myself);
         self.upload_to_shared_store();

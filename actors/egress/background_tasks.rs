@@ -8,6 +8,7 @@ use crate::message::{EgressEvent, EgressMessage};
 use crate::node_calls::{call_node, latest_status};
 use crate::recording::{Recording, Stage};
 use crate::service::EgressService;
+use crate::service::now_ns;
 use crate::shared_store::FirstScan;
 use crate::wire::{EgressAnswer, EgressCall};
 use crate::{replication, shared_store};
@@ -56,7 +57,8 @@ impl EgressService {
 
     /// Replicates one recording after the other, unless the previous round is still running.
     pub(crate) fn replicate(&mut self, myself: &ActorRef<EgressMessage>) {
-        let unreplicated = self.state.unreplicated();
+        let has_others = self.shared.cluster.view().borrow().living().nth(1).is_some();
+        let unreplicated = if has_others { self.state.unreplicated(now_ns()) } else { Vec::new() };
         let disk_store = self.disk_store.clone().filter(|_| !unreplicated.is_empty() && !self.is_replicating);
         let Some(disk_store) = disk_store else { return };
         self.is_replicating = true;
@@ -64,8 +66,8 @@ impl EgressService {
         tokio::spawn(async move {
             let mut complete = Vec::new();
             for egress in unreplicated {
-                if replication::replicate(&shared, &disk_store, &egress).await {
-                    complete.push((egress.egress_id, egress.updated_at));
+                if let Some(node) = replication::replicate(&shared, &disk_store, &egress).await {
+                    complete.push((egress.egress_id, egress.updated_at, node));
                 }
             }
             let _ = myself.cast(EgressMessage::Event(EgressEvent::Replicated { complete }));

@@ -4,7 +4,7 @@
 //! - `service`, `actor` (with `perform_effects`, `background_tasks`, `node_selection`): carries out what `state` decides
 //! - `recorder`: captures one room
 //! - `disk_store`, `shared_store`: recordings on this node's disk, and in the store that all nodes share
-//! - `replication`, `fetch_segments`, `node_calls`, `node_answers`: recordings on other nodes
+//! - `replication`, `evacuation`, `fetch_segments`, `node_calls`, `node_answers`: recordings on other nodes
 //! - `report`: fields of `EgressInfo` that follow from the stored ones
 //! - `api`: recordings of all nodes, for the server API and operators
 
@@ -17,6 +17,7 @@ mod config;
 mod control;
 mod disk_store;
 mod effect;
+mod evacuation;
 mod fetch_segments;
 mod message;
 mod node_answers;
@@ -43,6 +44,7 @@ mod wire;
 pub use crate::api::{Egress, EgressError, EgressFilter};
 pub use crate::config::{CaptureLimits, EgressConfig, Retention};
 pub use crate::control::PAUSED;
+pub use crate::evacuation::RecordingEvacuation;
 pub use crate::progress::RecordingWork;
 pub use crate::report::reported;
 pub use crate::webhooks::requested_webhooks;

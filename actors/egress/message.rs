@@ -1,6 +1,7 @@
 //! Messages to the egress service of a node.
 
 use crate::disk_store::DiskUsage;
+use crate::evacuation::StoredHere;
 use crate::progress::RecordingWork;
 use crate::recorder::RecorderMessage;
 use crate::recording::Composed;
@@ -63,8 +64,8 @@ pub enum EgressEvent {
     CaptureNotDeleted { id: String },
     /// A list of deleted recordings did not reach another node.
     TombstonesNotSent { member: MemberId },
-    /// A round of replication is over. `complete`: recordings that the other node has completely, with their `updated_at`.
-    Replicated { complete: Vec<(String, i64)> },
+    /// A round of replication is over. `complete`: recordings that the other node has completely, with their `updated_at` and that node.
+    Replicated { complete: Vec<(String, i64, MemberId)> },
     /// Disk usage of each recording; empty if `Retention::bytes` is not set.
     DiskUsageMeasured { disk_usage: BTreeMap<String, DiskUsage> },
     /// Recordings in the shared store that are not complete here. `is_leader`: this node continues those without a living node.
@@ -101,6 +102,8 @@ pub enum EgressQuery {
     List { reply: RpcReplyPort<Vec<lk::EgressInfo>> },
     /// List the recordings that this node captures or composes.
     Work { reply: RpcReplyPort<Vec<(String, RecordingWork)>> },
+    /// List the recordings on this disk that the bucket, if there is one, may lack.
+    Stored { reply: RpcReplyPort<Vec<StoredHere>> },
     /// List the recorders of this node.
     Recorders { reply: RpcReplyPort<Vec<(String, ActorRef<RecorderMessage>)>> },
     /// Describe the service's state for operators.

@@ -67,6 +67,11 @@ impl Egress {
             }
         };
         match request {
+            Some(request @ EgressRequest::StoreReplica { .. }) => {
+                let answer = self.request(request).await;
+                // The sender must not rely on a node that leaves.
+                if self.shared.storage.is_leaving() { EgressAnswer::Nothing } else { answer }
+            }
             Some(request) => self.request(request).await,
             None => EgressAnswer::Nothing,
         }

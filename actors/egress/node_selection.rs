@@ -12,6 +12,7 @@ use starling_cluster::member::{LinkState, Member, MemberId, MemberState, Role};
 use starling_placement::{ranked, standby};
 use starling_protocol::livekit as lk;
 use starling_runtime::blob::Blob;
+use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -26,11 +27,12 @@ fn is_available(member: &Member, roles: &[Role]) -> bool {
         && metadata.is_some_and(|metadata| !metadata.draining && roles.iter().any(|role| metadata.roles.contains(role)))
 }
 
-/// The node that stores replicas of a room's recordings: the room's standby if it has a recording role, otherwise the first that has one.
-pub(crate) fn replica_node(view: &View, room: &str, me: &MemberId) -> Option<MemberId> {
+/// The nodes that can store replicas of a room's recordings, the best first: the room's standby if it has a recording role.
+pub(crate) fn replica_nodes(view: &View, room: &str, me: &MemberId) -> Vec<MemberId> {
     let is_candidate = |member: &Member| member.id != *me && is_available(member, &[Role::Record, Role::Transcode]);
-    let candidates = ranked(view, room, is_candidate);
-    standby(view, room, me).filter(|standby| candidates.contains(standby)).or_else(|| candidates.into_iter().next())
+    let (mut candidates, standby) = (ranked(view, room, is_candidate), standby(view, room, me));
+    candidates.sort_by_key(|candidate| Some(candidate) != standby.as_ref());
+    candidates
 }
 
 impl EgressService {
@@ -40,6 +42,14 @@ impl EgressService {
         let view = view.borrow();
         let metadata = view.members.get(&view.me.node_id).and_then(|member| member.metadata.as_ref());
         metadata.is_none_or(|metadata| metadata.roles.contains(&role))
+    }
+
+    /// The draining nodes, if another node can store logs in their place.
+    pub(crate) fn replaceable_log_nodes(&self) -> BTreeSet<MemberId> {
+        let view = Arc::clone(&self.shared.cluster.view().borrow());
+        let has_other = view.living().any(|member| member.id != view.me && is_available(member, &[Role::Record]));
+        let draining = view.living().filter(|member| has_other && member.state == MemberState::Draining);
+        draining.map(|member| member.id.clone()).collect()
     }
 
     /// The folder for a recording's log; `None` if this node does not store any.

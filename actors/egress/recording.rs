@@ -80,9 +80,12 @@ pub(crate) struct Recording {
     /// The other node that requested the composition here and has not received the result.
     #[serde(default, rename = "made_for", skip_serializing_if = "Option::is_none")]
     pub requested_by: Option<MemberId>,
-    /// `updated_at` of the version that was replicated completely.
+    /// `updated_at` of the version that was replicated completely, and the node that has it.
     #[serde(skip)]
-    pub replicated_version: Option<i64>,
+    pub replicated: Option<(i64, MemberId)>,
+    /// Since when the other node with this recording has been missing, nanoseconds since the epoch.
+    #[serde(skip)]
+    pub single_copy_since: Option<i64>,
     /// The room to record, and its media worker; `None` once the recording has ended or moved.
     #[serde(skip)]
     pub room: Option<(RoomKey, usize)>,
@@ -138,7 +141,8 @@ impl Recording {
             node_lost_at: None,
             composing_node: None,
             requested_by: None,
-            replicated_version: None,
+            replicated: None,
+            single_copy_since: None,
             room: None,
             webhook_room: None,
             has_recorder: false,

@@ -8,6 +8,7 @@ use crate::state::EgressState;
 use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
+use std::collections::BTreeSet;
 
 /// [`lk::EgressInfo::details`] of a recording that no node can store yet.
 const WAITING: &str = "waits for a node that records";
@@ -91,6 +92,17 @@ impl EgressState {
         }
     }
 
+    /// Ends the recorders whose log goes to one of these nodes. Each continues with a new recorder and another log node.
+    pub(crate) fn leave_log_nodes(&mut self, leaving: &BTreeSet<MemberId>) {
+        for (id, recording) in
+            self.recordings.iter().filter(|(_, it)| it.has_recorder && it.room.is_some() && !it.is_paused)
+        {
+            if recording.log_node.as_ref().is_some_and(|node| leaving.contains(node)) {
+                self.effects.push_back(EgressEffect::FinishRecorder { id: id.clone(), is_paused: false });
+            }
+        }
+    }
+
     /// The log node has taken over the recording.
     pub(crate) fn recording_transferred(&mut self, id: &str, to: &MemberId) {
         let transferred = self
@@ -135,13 +147,22 @@ mod tests {
     }
 
     #[test]
+    fn recorder_leaves_a_draining_log_node() {
+        let (mut host, _) = host_and_log_node();
+        host.leave_log_nodes(&BTreeSet::from([member("ND_other")]));
+        assert!(drive(&mut host, 101 * S).is_empty());
+        host.leave_log_nodes(&BTreeSet::from([member("ND_log")]));
+        assert_eq!(drive(&mut host, 101 * S), ["finish", "start 101"]);
+    }
+
+    #[test]
     fn log_node_takes_over_a_recording_that_has_ended() {
         let (mut host, mut log_node) = host_and_log_node();
         host.tick(101 * S);
         assert_eq!(drive(&mut host, 101 * S), ["log a at ND_log"]);
         assert_eq!((host.workload().capturing, log_node.workload().capturing), (0, 1));
         assert!(
-            host.unreplicated().is_empty() && log_node.unreplicated().len() == 1,
+            host.unreplicated(101 * S).is_empty() && log_node.unreplicated(101 * S).len() == 1,
             "the log node replicates the recording"
         );
         host.stop("a", 110 * S);

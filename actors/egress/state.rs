@@ -19,6 +19,9 @@ const RECORDINGS_MAX: usize = 10_000;
 /// Time after which the other nodes are asked for a recording whose node is missing, or that this node's previous process was capturing.
 pub(crate) const NODE_LOST_AFTER_NS: i64 = 30_000_000_000;
 
+/// Time after which a recording gets a new second copy if the other node with it is missing: longer than a reboot takes.
+pub(crate) const SECOND_COPY_AFTER_NS: i64 = 300_000_000_000;
+
 /// State of all recordings of a node.
 #[derive(Debug, Default)]
 pub(crate) struct EgressState {
@@ -54,6 +57,7 @@ impl EgressState {
             waiting: count(captured.saturating_sub(self.composing.len())),
             composing: count(self.composing.len()),
             slots: count(self.slots),
+            ..RecordingLoad::default()
         }
     }
 
@@ -115,26 +119,35 @@ impl EgressState {
     }
 
     /// Recordings whose replica is not complete. Those that are being captured are always among them, and first.
-    pub(crate) fn unreplicated(&self) -> Vec<lk::EgressInfo> {
-        let (running, rest): (Vec<&Recording>, Vec<&Recording>) = self
-            .recordings
-            .values()
-            .filter(|recording| recording.stage != Stage::Replica && recording.log_node.is_none())
-            .filter(|recording| recording.replicated_version != Some(recording.egress.updated_at))
-            .partition(|recording| recording.is_captured_here());
+    pub(crate) fn unreplicated(&self, now_ns: i64) -> Vec<lk::EgressInfo> {
+        let is_due = |recording: &&Recording| {
+            let is_changed =
+                recording.replicated.as_ref().is_none_or(|(version, _)| *version != recording.egress.updated_at);
+            // A replica that has not ended is taken over instead.
+            let is_single = recording.single_copy_since.is_some_and(|since| now_ns - since >= SECOND_COPY_AFTER_NS)
+                && (recording.stage != Stage::Replica || recording.egress.status() >= EgressStatus::EgressComplete);
+            recording.log_node.is_none() && (is_single || recording.stage != Stage::Replica && is_changed)
+        };
+        let (running, rest): (Vec<&Recording>, Vec<&Recording>) =
+            self.recordings.values().filter(is_due).partition(|recording| recording.is_captured_here());
         running.into_iter().chain(rest).map(|recording| recording.egress.clone()).collect()
     }
 
     /// The replica node has all files of this version of a recording.
-    pub(crate) fn replicated(&mut self, id: &str, updated_at: i64) {
+    pub(crate) fn replicated(&mut self, id: &str, updated_at: i64, node: MemberId) {
         if let Some(recording) = self.recordings.get_mut(id).filter(|recording| !recording.is_captured_here()) {
-            recording.replicated_version = Some(updated_at);
+            (recording.replicated, recording.single_copy_since) = (Some((updated_at, node)), None);
         }
     }
 
     /// Takes the living members of the cluster. If a recording's node stays missing, the other nodes are asked for the recording.
     pub(crate) fn update_members(&mut self, living: &BTreeSet<MemberId>, now_ns: i64) {
+        let nodes: BTreeSet<_> = living.iter().map(|member| &member.node_id).collect();
         for recording in self.recordings.values_mut() {
+            // A node that has restarted still has its disk.
+            let other = recording.replicated.as_ref().map(|(_, node)| node).or(recording.origin.as_ref());
+            let is_single = other.is_some_and(|other| !nodes.contains(&other.node_id));
+            recording.single_copy_since = is_single.then(|| recording.single_copy_since.unwrap_or(now_ns));
             // Without the lost node, the recording waits for a composer again.
             recording.composing_node.take_if(|to| !living.contains(to));
             recording.log_node.take_if(|to| !living.contains(to) && !recording.has_recorder);

@@ -266,6 +266,19 @@ fn replica_is_composed_once_no_other_node_has_the_recording() {
     assert_eq!((drive(&mut state, 33 * S), state.has_original("a")), (vec!["compose a".to_owned()], true));
 }
 
+#[test]
+fn a_recording_gets_a_new_copy_when_the_other_node_with_it_stays_away() {
+    let (gone, later) = (member("ND_gone"), 100 * S + crate::state::SECOND_COPY_AFTER_NS);
+    let mut state = finished(&[("own", 1)]);
+    let own = state.recordings()["own"].egress.clone();
+    state.replicated("own", own.updated_at, gone.clone());
+    state.store_replica(lk::EgressInfo { egress_id: "replica".into(), ..own }, gone.clone());
+    state.update_members(&BTreeSet::new(), 100 * S);
+    assert_eq!((state.unreplicated(later - S).len(), state.unreplicated(later).len()), (0, 2));
+    state.update_members(&BTreeSet::from([gone]), later);
+    assert!(state.unreplicated(later).is_empty(), "the node has returned");
+}
+
 /// Recordings that were composed at these times.
 fn finished(at: &[(&str, i64)]) -> EgressState {
     let mut state = EgressState::default();

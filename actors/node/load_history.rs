@@ -39,7 +39,7 @@ impl LoadHistory {
             minutes.pop_front();
         }
         if let Some(minute) = minutes.back_mut() {
-            minute.cpu_millicores = minute.cpu_millicores.max(load.cpu_millicores);
+            minute.cpu_millicores = minute.cpu_millicores.max(load.total_cpu_millicores());
             minute.egress_kbps = minute.egress_kbps.max(load.egress_kbps);
             minute.lag_ms = minute.lag_ms.max(load.control_lag_ms).max(load.media_lag_ms);
             minute.participants = minute.participants.max(load.participants);

@@ -14,6 +14,10 @@ pub(crate) struct Backlog {
 }
 
 impl Backlog {
+    pub(crate) fn may_contain(&self, key: &str) -> bool {
+        self.has_overflowed || self.keys.iter().any(|waiting| waiting == key)
+    }
+
     pub(crate) fn push(&mut self, key: String) {
         if self.keys.len() < BACKLOG_MAX { self.keys.push_back(key) } else { self.has_overflowed = true }
     }

@@ -4,13 +4,15 @@
 //! - `s3_client`: the client of a bucket, also on a machine without root certificates
 //! - `conditional`, `upload`: writes that depend on what is stored, and writes in parts
 //! - `objects`: objects of all nodes. Without a shared store, each object is on two nodes
-//! - `maintenance`: background task for `replicas` with their `backlog`, and for `retention` with its queue `expiry`
+//! - `maintenance`: background task for `replicas` with their `replication_progress` and `backlog`, and for `retention` with its queue `expiry`
+//! - `evacuation`: copies the objects of a node that leaves
 //! - `probe`: tests whether a shared store creates objects atomically
 //! - `files`, `reports`: the objects' contents
 //! - `report_index`: the reports that ended last; `index_writers` knows whether all nodes keep it
 
 mod backlog;
 mod conditional;
+mod evacuation;
 mod expiry;
 mod failures;
 mod files;
@@ -19,6 +21,7 @@ mod maintenance;
 mod objects;
 mod probe;
 mod replicas;
+mod replication_progress;
 
 mod report_index;
 mod reports;
@@ -28,6 +31,7 @@ mod store;
 mod upload;
 mod wire;
 
+pub use evacuation::{FolderEvacuation, Unsecured, stays};
 pub use failures::{failure, log_failure};
 pub use files::{ChatFile, FileBody, FileError, NewFile, UploadLimits};
 pub use maintenance::RunningRooms;
@@ -44,7 +48,7 @@ use index_writers::IndexWriters;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::ClusterHandle;
 use std::path::PathBuf;
-use std::sync::atomic::{AtomicBool, AtomicI64, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
@@ -80,6 +84,12 @@ pub struct Storage {
     index: ReportIndex,
     /// Objects that were written into this node's folder since the last round of the maintenance.
     unreplicated: Mutex<Backlog>,
+    /// Progress of the replication; locked during a round.
+    replicas: tokio::sync::Mutex<replication_progress::Replicas>,
+    /// Number of objects that this process has written into its folder.
+    writes: AtomicU64,
+    /// See [`Storage::set_leaving`].
+    is_leaving: AtomicBool,
     /// Messaging with other nodes.
     cluster: Arc<dyn ClusterHandle>,
     /// Id of this process of the node.
@@ -128,6 +138,9 @@ impl Storage {
             uploads,
             index: ReportIndex::default(),
             unreplicated: Mutex::default(),
+            replicas: tokio::sync::Mutex::default(),
+            writes: AtomicU64::new(0),
+            is_leaving: AtomicBool::new(false),
             cluster,
             me,
             opened_ms: starling_runtime::clock::calendar().unix_ms,

@@ -2,7 +2,6 @@
 
 use crate::failures::log_failure;
 use crate::files::UPLOADS;
-use crate::replicas::Replicas;
 use crate::reports::REPORTS;
 use crate::{Storage, Store, probe};
 use futures_util::future::BoxFuture;
@@ -59,9 +58,8 @@ impl Storage {
                 [UPLOADS, REPORTS].map(|it| delete_partial_files(&root.join(it), before))
             });
         }
-        let mut replicas = Replicas::default();
         while self.is_open() {
-            self.replicate(store, &mut replicas).await;
+            self.replicate(store, &mut *self.replicas.lock().await).await;
             tokio::time::sleep(interval).await;
         }
     }

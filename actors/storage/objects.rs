@@ -5,7 +5,7 @@ use crate::files::uploaded_ms;
 use crate::report_index::INDEX;
 use crate::reports::{self, REPORTS};
 use crate::store::{ObjectInfo, ObjectPart};
-use crate::wire::{NodeCall, StorageAnswer, StorageCall};
+use crate::wire::{NodeCall, STAYING, StorageAnswer, StorageCall};
 use crate::{Storage, Store, locked};
 use bytes::{Bytes, BytesMut};
 use futures_util::future::join_all;
@@ -16,6 +16,7 @@ use starling_runtime::calls::Unavailable;
 use starling_runtime::node_calls::{call_living_node, call_node, other_nodes};
 use std::collections::{BTreeMap, VecDeque};
 use std::io;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 /// Time for another node to answer a request about recordings or objects, with at most 1 MiB of a file.
@@ -124,6 +125,7 @@ impl Storage {
             let retention = if reports::is_report(key) { &self.report_retention } else { &self.file_retention };
             retention.queue().add((since_ms, key.into()));
             locked(&self.unreplicated).push(key.into());
+            self.writes.fetch_add(1, Ordering::SeqCst);
         }
     }
 
@@ -167,6 +169,17 @@ impl Storage {
             let is_about_index = matches!(call, StorageCall::List { folder } if folder == INDEX);
             return if is_about_index { StorageAnswer::Objects(Vec::new()) } else { StorageAnswer::Nothing };
         };
+        let promises_to_stay = match &call {
+            StorageCall::List { folder } => folder == STAYING,
+            StorageCall::Copy { .. } | StorageCall::Report { .. } => true,
+            StorageCall::Read { .. } => false,
+        };
+        let answer = self.answer_from_folder(store, from, call).await;
+        // Checked afterwards: this node's evacuation may have passed the object before it was complete.
+        if promises_to_stay && self.is_leaving() { StorageAnswer::Nothing } else { answer }
+    }
+
+    async fn answer_from_folder(&self, store: &Store, from: &MemberId, call: StorageCall) -> StorageAnswer {
         match call {
             StorageCall::List { folder } => {
                 self.list_own(store, &folder).await.map_or(StorageAnswer::Failed, StorageAnswer::Objects)

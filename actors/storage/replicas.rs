@@ -1,27 +1,17 @@
 //! Copies of a folder's objects on a second node. A round sends new objects and repeats failed attempts; only a change of the cluster's
 //! members needs a scan of all objects.
 
-use crate::backlog::Backlog;
 use crate::failures::log_failure;
 use crate::files::UPLOADS;
+use crate::replication_progress::Replicas;
 use crate::reports::REPORTS;
 use crate::{Storage, Store, locked};
 use futures_util::StreamExt;
-use starling_cluster::member::{Member, MemberId};
+use starling_cluster::member::Member;
 use starling_cluster::view::View;
 use starling_placement::standby;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
-
-/// Progress of the replication, kept between rounds.
-#[derive(Debug, Default)]
-pub(crate) struct Replicas {
-    /// By this view, each object is on its replica node or in `missing`.
-    view: Option<Arc<View>>,
-    missing: BTreeMap<MemberId, Backlog>,
-    /// Nodes that have refused an object in this round: they have no storage, or are starting or stopping.
-    refusing: BTreeSet<MemberId>,
-}
 
 impl Storage {
     /// Sends the objects that their replica nodes lack.

@@ -4,6 +4,9 @@ use crate::store::ObjectInfo;
 use serde::{Deserialize, Serialize};
 use starling_runtime::blob::Blob;
 
+/// A folder without objects. A node with a folder of its own lists it unless it leaves, and so do older nodes.
+pub(crate) const STAYING: &str = "staying";
+
 /// A request to another node.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum StorageCall {

@@ -94,7 +94,10 @@ pub fn quantised(load: Load) -> Load {
         participants: load.participants,
         control_lag_ms: rounded_lag(load.control_lag_ms),
         media_lag_ms: rounded_lag(load.media_lag_ms),
-        recordings: load.recordings,
+        recordings: RecordingLoad {
+            ffmpeg_millicores: rounded_to_step(load.recordings.ffmpeg_millicores, LOAD_CPU_STEP),
+            ..load.recordings
+        },
     }
 }
 
@@ -168,20 +171,27 @@ fn format_load(load: Load) -> String {
         media_lag_ms,
         recordings,
     } = load;
-    let RecordingLoad { capturing, waiting, composing, slots } = recordings;
+    let RecordingLoad { capturing, waiting, composing, slots, ffmpeg_millicores } = recordings;
     let numbers = [
         [cpu_millicores, egress_mbps, rooms, participants, control_lag_ms],
         [media_lag_ms, capturing, waiting, composing, slots],
     ];
-    numbers.as_flattened().iter().chain([&egress_kbps]).map(u32::to_string).collect::<Vec<_>>().join(",")
+    numbers
+        .as_flattened()
+        .iter()
+        .chain([&egress_kbps, &ffmpeg_millicores])
+        .map(u32::to_string)
+        .collect::<Vec<_>>()
+        .join(",")
 }
 
-/// Parses a load. Earlier versions publish no lags, no recordings and no kilobits.
+/// Parses a load. Earlier versions publish no lags, no recordings, no kilobits and no CPU of ffmpeg.
 fn load(value: &str) -> Option<Load> {
     let [cpu_millicores, egress_mbps, rooms, participants] = numbers(value)?;
     let [_, _, _, _, control_lag_ms, media_lag_ms] = numbers(value).unwrap_or_default();
     let [_, _, _, _, _, _, capturing, waiting, composing, slots] = numbers(value).unwrap_or_default();
-    let recordings = RecordingLoad { capturing, waiting, composing, slots };
+    let [.., ffmpeg_millicores] = numbers::<12>(value).unwrap_or_default();
+    let recordings = RecordingLoad { capturing, waiting, composing, slots, ffmpeg_millicores };
     let [.., egress_kbps] = numbers::<11>(value).unwrap_or_default();
     Some(Load {
         cpu_millicores,

@@ -28,7 +28,7 @@ fn metadata(member: &MemberId) -> NodeMetadata {
             participants: 17,
             control_lag_ms: 0,
             media_lag_ms: 64,
-            recordings: RecordingLoad { capturing: 5, waiting: 2, composing: 1, slots: 1 },
+            recordings: RecordingLoad { capturing: 5, waiting: 2, composing: 1, slots: 1, ffmpeg_millicores: 900 },
         },
         http: "http://10.0.0.1:7880".to_owned(),
         media: MediaAddresses::ranges(

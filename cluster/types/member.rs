@@ -85,7 +85,15 @@ pub struct Load {
     pub recordings: RecordingLoad,
 }
 
-/// Number of recordings that a node works on.
+impl Load {
+    /// CPU of the node with its ffmpeg processes. Placement counts only the node's own, because ffmpeg runs at a lower priority.
+    #[must_use]
+    pub fn total_cpu_millicores(&self) -> u32 {
+        self.cpu_millicores.saturating_add(self.recordings.ffmpeg_millicores)
+    }
+}
+
+/// A node's work on recordings.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct RecordingLoad {
     /// Rooms that are being captured.
@@ -96,6 +104,9 @@ pub struct RecordingLoad {
     pub composing: u32,
     /// Recordings that the node composes at the same time at most; 0 without the role `transcode`.
     pub slots: u32,
+    /// Thousandths of a CPU core that the ffmpeg processes of compositions use. 0 from nodes of earlier versions.
+    #[serde(default)]
+    pub ffmpeg_millicores: u32,
 }
 
 /// Consecutive UDP ports of the media workers at one IP address.

@@ -257,6 +257,12 @@ pub const METRICS: &[Metric] = &[
     ("starling_node_disk_bytes", Gauge, &[], "Size of the file system with the data directory"),
     ("starling_node_disk_free_bytes", Gauge, &[], "Free space in the file system with the data directory"),
     ("starling_node_egress_mbps", Gauge, &[], "Outgoing media of this node, megabits per second"),
+    (
+        "starling_node_ffmpeg_cpu_millicores",
+        Gauge,
+        &[],
+        "CPU usage of this node's ffmpeg processes, thousandths of a core",
+    ),
     ("starling_node_info", Gauge, &["version"], "Always 1; the label has the version"),
     (
         "starling_node_lag_distribution_seconds",

@@ -2,6 +2,7 @@
 
 use super::state::{Drain, DrainStage, TransitClients};
 use super::{DrainPlan, DrainProgress, PlannedMove, RemainingRoom};
+use crate::drain::data::{DataLeft, Evacuation};
 use crate::rooms::Rooms;
 use starling_cluster::member::MemberId;
 use starling_placement::{HostedRoom, PlacementSnapshot, preview};
@@ -19,11 +20,18 @@ pub(crate) const DRAIN_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 /// Rooms that the progress and the preview of a drain list by name; `rooms_left` counts all of them.
 pub(crate) const DRAIN_ROOMS_LISTED_MAX: usize = 1_000;
 
+/// Time for which a stopping node copies the data that has arrived after its drain.
+const LAST_COPIES_TIMEOUT: Duration = Duration::from_secs(5);
+/// Pause between two passes over the data if the first has left some.
+const EVACUATION_RETRY: Duration = Duration::from_millis(500);
+
 /// State of this node's drain, if one is running.
 #[derive(Debug)]
 pub(crate) struct DrainController {
     running: Mutex<Option<Running>>,
     stage: watch::Sender<DrainStage>,
+    /// Locked during a pass over the data.
+    evacuation: tokio::sync::Mutex<Evacuation>,
 }
 
 #[derive(Debug)]
@@ -34,7 +42,11 @@ struct Running {
 
 impl Default for DrainController {
     fn default() -> Self {
-        Self { running: Mutex::default(), stage: watch::Sender::new(DrainStage::Serving) }
+        Self {
+            running: Mutex::default(),
+            stage: watch::Sender::new(DrainStage::Serving),
+            evacuation: tokio::sync::Mutex::default(),
+        }
     }
 }
 
@@ -58,10 +70,11 @@ impl Rooms {
         metrics::counter!("starling_drain_started_total").increment(1);
         let why = Some(format!("deadline {} s", plan.deadline.as_secs()));
         self.record_event(EventKind::DrainStarted, why, None);
+        self.storage().set_leaving(true);
         self.context().cluster.set_draining(true);
         self.drain_controller.stage.send_replace(DrainStage::Moving);
         let rooms = self.clone();
-        let task = tokio::spawn(async move { rooms.run_drain().await }).abort_handle();
+        let task = tokio::spawn(async move { tokio::join!(rooms.run_drain(), rooms.run_evacuation()) }).abort_handle();
         *running = Some(Running { drain: Drain::new(plan, now), task });
     }
 
@@ -72,6 +85,7 @@ impl Rooms {
         tracing::info!("the drain is cancelled");
         metrics::counter!("starling_drain_ended_total", "result" => "cancelled").increment(1);
         self.record_event(EventKind::DrainCancelled, None, None);
+        self.storage().set_leaving(false);
         self.context().cluster.set_draining(false);
         self.drain_controller.stage.send_replace(DrainStage::Serving);
     }
@@ -112,6 +126,40 @@ impl Rooms {
             .is_some_and(|running| running.drain.must_wait_for_clients(clients, clock::now()))
     }
 
+    /// Copies the data that has arrived since the last pass, before the node stops. Logs what remains only here, if the node has a cluster.
+    pub async fn secure_data(&self) {
+        if self.view().borrow().members.len() < 2 {
+            return;
+        }
+        let pass = async { self.drain_controller.evacuation.lock().await.pass(self).await };
+        match tokio::time::timeout(LAST_COPIES_TIMEOUT, pass).await {
+            Ok(data) if data.is_empty() => {}
+            Ok(data) => tracing::warn!("keep the data directory: {data}"),
+            Err(_) => {
+                tracing::warn!("keep the data directory: the node stops before all of its data is on other nodes")
+            }
+        }
+    }
+
+    /// Passes over the data until the drain is cancelled.
+    async fn run_evacuation(&self) {
+        *self.drain_controller.evacuation.lock().await = Evacuation::default();
+        loop {
+            // Rooms add reports and recordings until they have left.
+            let has_rooms = !self.placement_snapshot().await.rooms.is_empty();
+            let data = self.drain_controller.evacuation.lock().await.pass(self).await;
+            match self.drain_controller.running().as_mut() {
+                Some(running) => running.drain.data = Some(data).filter(|data| !has_rooms || !data.is_empty()),
+                None => return,
+            }
+            tokio::time::sleep(if data.is_empty() { DRAIN_CHECK_INTERVAL } else { EVACUATION_RETRY }).await;
+        }
+    }
+
+    fn data_left(&self) -> Option<DataLeft> {
+        self.drain_controller.running().as_ref().and_then(|running| running.drain.data)
+    }
+
     /// Counts the remaining rooms and updates the stage until the drain is cancelled. The placement core moves the
     /// rooms.
     async fn run_drain(&self) {
@@ -136,7 +184,14 @@ impl Rooms {
 
     /// Reports a new stage in log, metrics and journal, and wakes the tasks that wait for it.
     fn enter_stage(&self, stage: DrainStage, left: &[HostedRoom], age: Duration) {
+        let data = self.data_left().filter(|data| !data.is_empty()).map(|data| data.to_string());
         match stage {
+            DrainStage::Late if left.is_empty() => {
+                let why = data.unwrap_or_else(|| "the data is still being copied".to_owned());
+                tracing::warn!("the drain is not complete: {why}");
+                metrics::counter!("starling_drain_ended_total", "result" => "late").increment(1);
+                self.record_event(EventKind::DrainLate, Some(why), Some(age));
+            }
             DrainStage::Late => {
                 let names: Vec<&str> = left.iter().map(|room| room.room.as_str()).collect();
                 tracing::warn!(rooms = ?names, "the drain's deadline has passed and rooms are left");
@@ -146,7 +201,7 @@ impl Rooms {
             DrainStage::Drained => {
                 tracing::info!("the drain is complete: no rooms are left");
                 metrics::counter!("starling_drain_ended_total", "result" => "empty").increment(1);
-                self.record_event(EventKind::Drained, None, Some(age));
+                self.record_event(EventKind::Drained, data, Some(age));
             }
             DrainStage::Disconnecting => tracing::info!("the node disconnects its clients"),
             DrainStage::Serving | DrainStage::Moving => {}
@@ -177,6 +232,7 @@ impl Rooms {
             rooms_left: placed.rooms.len(),
             rooms: rooms.collect(),
             entries: self.relayed().0,
+            data: self.data_left(),
         }
     }
 

@@ -1,10 +1,12 @@
-//! Drain of a node: its rooms move to other nodes. If the node is to stop, the clients of its WebSockets then resume at
+//! Drain of a node: its rooms and data move to other nodes. If the node is to stop, the clients of its WebSockets then resume at
 //! other nodes. `state` decides, `controller` performs.
 
 pub(crate) mod controller;
+pub(crate) mod data;
 pub(crate) mod state;
 
 pub(crate) use controller::DrainController;
+pub use data::DataLeft;
 pub use state::DrainStage;
 
 use serde::{Deserialize, Serialize};
@@ -37,6 +39,9 @@ pub struct DrainProgress {
     pub rooms: Vec<RemainingRoom>,
     /// Number of WebSockets at the node whose room is on another node.
     pub entries: usize,
+    /// Data that only the node has; `None` until it is counted, and from older nodes.
+    #[serde(default)]
+    pub data: Option<DataLeft>,
 }
 
 /// Room that has not moved yet.

@@ -1,6 +1,7 @@
 //! State machine of a drain. Pure.
 
 use super::DrainPlan;
+use crate::drain::DataLeft;
 use serde::{Deserialize, Serialize};
 use std::time::{Duration, Instant};
 
@@ -15,17 +16,20 @@ pub(crate) const DATAGRAM_RELAYS_END_MAX: Duration = Duration::from_secs(37);
 /// Longest deadline of a drain; longer ones are shortened.
 pub(crate) const DRAIN_DEADLINE_MAX: Duration = Duration::from_secs(24 * 3_600);
 
+/// Time beyond the deadline in which the data of a node without rooms may still be counted.
+const DATA_COUNT_GRACE: Duration = Duration::from_secs(1);
+
 /// Stage of a node's drain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum DrainStage {
     /// The node does not drain.
     Serving,
-    /// Rooms are moving to other nodes.
+    /// Rooms or data are moving to other nodes.
     Moving,
-    /// The deadline has passed, and rooms are left. The node continues to move them.
+    /// The deadline has passed, and rooms or data are left. The node continues to move them.
     Late,
-    /// No rooms are left.
+    /// No rooms are left, and the data is on other nodes, unless the node stops and cannot wait for that.
     Drained,
     /// The node is about to stop: its ports close, and its clients resume at other nodes.
     #[serde(rename = "away")]
@@ -36,6 +40,8 @@ pub enum DrainStage {
 #[derive(Debug)]
 pub(crate) struct Drain {
     pub stage: DrainStage,
+    /// Data that only this node has; `None` until it is counted, and while rooms may add to a count of nothing.
+    pub data: Option<DataLeft>,
     began: Instant,
     plan: DrainPlan,
     /// Time at which the node started to disconnect its WebSockets.
@@ -53,7 +59,7 @@ pub(crate) struct TransitClients {
 
 impl Drain {
     pub(crate) fn new(plan: DrainPlan, now: Instant) -> Self {
-        Self { stage: DrainStage::Moving, began: now, plan, disconnecting_since: None }
+        Self { stage: DrainStage::Moving, data: None, began: now, plan, disconnecting_since: None }
     }
 
     /// Restarts the deadline. Completed work is not repeated, and a node that is about to stop still stops.
@@ -78,13 +84,19 @@ impl Drain {
     /// Updates the stage after counting the node's rooms; returns whether the stage has changed.
     pub(crate) fn update(&mut self, rooms: usize, now: Instant) -> bool {
         let age = self.age(now);
+        let grace = if rooms == 0 && self.data.is_none() { DATA_COUNT_GRACE } else { Duration::ZERO };
+        let is_late = age >= self.plan.deadline.min(DRAIN_DEADLINE_MAX) + grace;
+        let is_hopeless = rooms == 0 && self.data.is_some_and(|data| data.lacks_target);
+        // A node that has to stop does so in order, and leaves its data on its disk.
+        let stops_anyway = self.plan.notice.is_some() && (is_hopeless || is_late);
+        let is_empty = rooms == 0 && (self.data.is_some_and(|data| data.is_empty()) || stops_anyway);
         let next = match self.stage {
             DrainStage::Serving | DrainStage::Disconnecting => self.stage,
-            DrainStage::Drained if rooms == 0 && self.plan.notice.is_some_and(|notice| age >= notice) => {
+            DrainStage::Drained if is_empty && self.plan.notice.is_some_and(|notice| age >= notice) => {
                 DrainStage::Disconnecting
             }
-            _ if rooms == 0 => DrainStage::Drained,
-            _ if age >= self.plan.deadline.min(DRAIN_DEADLINE_MAX) => DrainStage::Late,
+            _ if is_empty => DrainStage::Drained,
+            _ if is_late || is_hopeless => DrainStage::Late,
             _ => DrainStage::Moving,
         };
         if next == DrainStage::Disconnecting {
@@ -116,11 +128,35 @@ mod tests {
         }
     }
 
+    fn without_data(plan: DrainPlan, now: Instant) -> Drain {
+        Drain { data: Some(DataLeft::default()), ..Drain::new(plan, now) }
+    }
+
+    #[test]
+    fn data_delays_a_drain_and_only_a_stopping_node_goes_on_without_it() {
+        let start = starling_runtime::clock::now();
+        let left = |lacks_target| Some(DataLeft { objects: 1, recordings: 0, lacks_target });
+        let (stopping, operators) = (plan(60, 2), DrainPlan { notice: None, ..plan(60, 0) });
+        for (plan, data, seconds, expected) in [
+            (stopping, None, 60, DrainStage::Moving),
+            (stopping, left(false), 59, DrainStage::Moving),
+            (stopping, left(false), 60, DrainStage::Drained),
+            (stopping, left(true), 0, DrainStage::Drained),
+            (operators, left(false), 60, DrainStage::Late),
+            (operators, left(true), 0, DrainStage::Late),
+            (operators, None, 61, DrainStage::Late),
+        ] {
+            let mut drain = Drain { data, ..Drain::new(plan, start) };
+            drain.update(0, start + Duration::from_secs(seconds));
+            assert_eq!(drain.stage, expected, "{plan:?} with {data:?} after {seconds} s");
+        }
+    }
+
     #[test]
     fn clients_are_disconnected_after_the_rooms_and_the_notice() {
         let start = starling_runtime::clock::now();
         let at = |seconds| start + Duration::from_secs(seconds);
-        let mut drain = Drain::new(plan(60, 2), start);
+        let mut drain = without_data(plan(60, 2), start);
         assert!(!drain.update(3, at(1)));
         assert!(drain.update(0, at(1)) && drain.stage == DrainStage::Drained);
         assert!(drain.update(1, at(1)) && drain.stage == DrainStage::Moving, "one came back");
@@ -134,12 +170,12 @@ mod tests {
         let start = starling_runtime::clock::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         let operators = DrainPlan { notice: None, ..plan(60, 0) };
-        let mut drain = Drain::new(operators, start);
+        let mut drain = without_data(operators, start);
         assert!(drain.update(0, at(1)) && drain.stage == DrainStage::Drained);
         assert!(!drain.update(0, at(1_000)));
         drain.restart(plan(60, 2), at(1_000));
         assert!(!drain.update(0, at(1_001)) && drain.update(0, at(1_002)) && drain.stage == DrainStage::Disconnecting);
-        let mut stopping = Drain::new(plan(60, 2), start);
+        let mut stopping = without_data(plan(60, 2), start);
         stopping.restart(operators, at(1));
         assert!(stopping.update(0, at(3)) && stopping.update(0, at(3)) && stopping.stage == DrainStage::Disconnecting);
     }
@@ -149,7 +185,7 @@ mod tests {
         let start = starling_runtime::clock::now();
         let at = |seconds| start + Duration::from_secs(seconds);
         let through = |websockets, datagram_relays| TransitClients { websockets, datagram_relays };
-        let mut drain = Drain::new(plan(60, 2), start);
+        let mut drain = without_data(plan(60, 2), start);
         assert!(!drain.must_wait_for_clients(through(1, 1), at(1)), "no client was asked to leave");
         drain.update(0, at(2));
         drain.update(0, at(2));
@@ -161,7 +197,7 @@ mod tests {
             "its client follows in half a minute"
         );
         assert!(!drain.must_wait_for_clients(through(0, 1), at(2) + DATAGRAM_RELAYS_END_MAX));
-        let mut hurried = Drain::new(plan(10, 2), start);
+        let mut hurried = without_data(plan(10, 2), start);
         hurried.update(0, at(2));
         hurried.update(0, at(2));
         assert!(
@@ -173,7 +209,7 @@ mod tests {
     #[test]
     fn websockets_kept_for_the_next_process_do_not_delay_the_end() {
         let start = starling_runtime::clock::now();
-        let mut drain = Drain::new(DrainPlan { keeps_websockets: true, ..plan(60, 0) }, start);
+        let mut drain = without_data(DrainPlan { keeps_websockets: true, ..plan(60, 0) }, start);
         drain.update(0, start);
         drain.update(0, start);
         assert_eq!((drain.stage, drain.disconnects_clients()), (DrainStage::Disconnecting, false));
@@ -188,7 +224,7 @@ mod tests {
     fn late_drain_is_reported_once_and_can_still_complete() {
         let start = starling_runtime::clock::now();
         let at = |seconds| start + Duration::from_secs(seconds);
-        let mut drain = Drain::new(plan(10, 0), start);
+        let mut drain = without_data(plan(10, 0), start);
         assert!(drain.update(3, at(10)) && drain.stage == DrainStage::Late);
         assert!(!drain.update(2, at(20)));
         drain.restart(plan(10, 0), at(20));

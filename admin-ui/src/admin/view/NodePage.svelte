@@ -14,7 +14,7 @@
   import RolesDialog from './RolesDialog.svelte';
   import Scroll from './Scroll.svelte';
 
-  interface Drain { stage: string; rooms_left: number; entries: number; rooms: { room: string; why: string | null }[] }
+  interface Drain { stage: string; rooms_left: number; entries: number; data_why?: string | null; rooms: { room: string; why: string | null }[] }
 
   let { name }: { name: string } = $props();
   let drain = $state.raw<Drain | undefined>();
@@ -81,8 +81,10 @@
     }
     if (status === 'cordoned') return operation.message || 'Serves its rooms and accepts no new ones.';
     if (!member || !drain || drain.stage === 'serving') return operation.message;
-    const stage = isDrained ? 'Drained' : drain.stage === 'late' ? 'The deadline has passed' : 'Draining';
-    return `${stage}: ${roomCount(drain.rooms_left)} and ${drain.entries} WebSockets left.`;
+    const late = drain.rooms_left > 0 ? 'The deadline has passed' : 'Not safe to remove';
+    const stage = isDrained ? 'Drained' : drain.stage === 'late' ? late : 'Draining';
+    const data = drain.data_why ? ` ${drain.data_why}.` : '';
+    return `${stage}: ${roomCount(drain.rooms_left)} and ${drain.entries} WebSockets left.${data}`;
   });
 </script>
 

@@ -86,6 +86,10 @@ pub(super) struct DrainBody {
     rooms: Vec<LeftBody>,
     /// WebSockets at this node whose room is on another node.
     entries: usize,
+    /// Chat files, reports and recordings that may exist only on this node; `null` until they are counted, and from older nodes.
+    data_left: Option<usize>,
+    /// The same as a sentence with the reason; `null` if there are none.
+    data_why: Option<String>,
 }
 
 /// A room that has not moved.
@@ -109,6 +113,8 @@ impl DrainBody {
             rooms_left: progress.rooms_left,
             rooms: left.collect(),
             entries: progress.entries,
+            data_left: progress.data.map(|data| data.objects + data.recordings),
+            data_why: progress.data.filter(|data| !data.is_empty()).map(|data| data.to_string()),
         }
     }
 }

@@ -95,7 +95,7 @@ pub(crate) struct CapacityBody {
 /// Load of a node.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct LoadBody {
-    /// CPU, thousandths of a core.
+    /// CPU of the node and its ffmpeg processes, thousandths of a core.
     cpu_millicores: u32,
     /// Outgoing media, megabits per second.
     egress_mbps: u32,
@@ -222,7 +222,7 @@ impl LoadBody {
     fn of(metadata: &NodeMetadata) -> Self {
         let load = metadata.load;
         Self {
-            cpu_millicores: load.cpu_millicores,
+            cpu_millicores: load.total_cpu_millicores(),
             egress_mbps: load.egress_mbps,
             egress_kbps: load.egress_kbps,
             rooms: load.rooms,
@@ -236,7 +236,7 @@ impl LoadBody {
 
 impl RecordingLoadBody {
     fn of(load: RecordingLoad) -> Self {
-        let RecordingLoad { capturing, waiting, composing, slots } = load;
+        let RecordingLoad { capturing, waiting, composing, slots, .. } = load;
         Self { capturing, waiting, composing, slots }
     }
 }
