@@ -6,6 +6,7 @@ use crate::disk_store::DiskStore;
 use crate::fetch_segments::fetch_missing_segments;
 use crate::message::{EgressEvent, EgressMessage};
 use crate::node_calls::{call_node, latest_status};
+use crate::node_selection::replica_nodes;
 use crate::recording::{Recording, Stage};
 use crate::service::EgressService;
 use crate::service::now_ns;
@@ -57,7 +58,7 @@ impl EgressService {
 
     /// Replicates one recording after the other, unless the previous round is still running.
     pub(crate) fn replicate(&mut self, myself: &ActorRef<EgressMessage>) {
-        let has_others = self.shared.cluster.view().borrow().living().nth(1).is_some();
+        let has_others = !replica_nodes(&self.shared.cluster.view().borrow(), "", &self.shared.me).is_empty();
         let unreplicated = if has_others { self.state.unreplicated(now_ns()) } else { Vec::new() };
         let disk_store = self.disk_store.clone().filter(|_| !unreplicated.is_empty() && !self.is_replicating);
         let Some(disk_store) = disk_store else { return };

@@ -1,6 +1,6 @@
 //! Egress: recordings of rooms. A recorder captures a room as a log of segments, a composer makes a video file of them.
 //!
-//! - `state` (with `composition_state`, `control`, `remote_log`, `retention`, `shared_store_state`, `webhooks`): decides, without I/O
+//! - `state` (with `composition_state`, `control`, `remote_log`, `retention`, `shared_store_state`, `stored_here`, `webhooks`): decides, without I/O
 //! - `service`, `actor` (with `perform_effects`, `background_tasks`, `node_selection`): carries out what `state` decides
 //! - `recorder`: captures one room
 //! - `disk_store`, `shared_store`: recordings on this node's disk, and in the store that all nodes share
@@ -35,6 +35,7 @@ mod service;
 mod shared_store;
 mod shared_store_state;
 mod state;
+mod stored_here;
 #[cfg(test)]
 mod tests;
 mod tombstones;

@@ -1,11 +1,11 @@
 //! Messages to the egress service of a node.
 
 use crate::disk_store::DiskUsage;
-use crate::evacuation::StoredHere;
 use crate::progress::RecordingWork;
 use crate::recorder::RecorderMessage;
 use crate::recording::Composed;
 use crate::shared_store::StoredRecording;
+use crate::stored_here::StoredHere;
 use ractor::{ActorRef, RpcReplyPort};
 use starling_cluster::member::MemberId;
 use starling_core::EgressCommand;

@@ -1,0 +1,41 @@
+//! The recordings on this node's disk, as its evacuation needs to know them.
+
+use crate::recording::{Recording, Stage};
+use crate::state::EgressState;
+use starling_cluster::member::MemberId;
+use starling_protocol::livekit as lk;
+
+/// A remote recorder renews its log each second. After this time without a renewal it has ended, or moved to another log node.
+const REMOTE_LOG_QUIET_NS: i64 = 3_000_000_000;
+
+/// A recording that may be on this node only.
+#[derive(Debug)]
+pub struct StoredHere {
+    pub(crate) egress: lk::EgressInfo,
+    /// Its log still grows.
+    pub(crate) is_growing: bool,
+    /// A node that probably has it.
+    pub(crate) holder: Option<MemberId>,
+}
+
+impl EgressState {
+    /// The recordings for which `is_wanted` holds.
+    pub(crate) fn stored_here(&self, now_ns: i64, is_wanted: impl Fn(&Recording) -> bool) -> Vec<StoredHere> {
+        let stored = |recording: &Recording| {
+            let is_renewed = recording.node_lost_at.is_none_or(|at| now_ns - at < REMOTE_LOG_QUIET_NS);
+            StoredHere {
+                egress: recording.egress.clone(),
+                is_growing: recording.has_recorder || recording.has_remote_recorder() && is_renewed,
+                holder: recording.replicated.clone().map(|(_, node)| node).or_else(|| recording.origin.clone()),
+            }
+        };
+        self.recordings.values().filter(|recording| is_wanted(recording)).map(stored).collect()
+    }
+}
+
+impl Recording {
+    /// Whether the bucket lacks something that is on this disk. `is_uploaded`: it has this version.
+    pub(crate) fn awaits_upload(&self, is_uploaded: bool) -> bool {
+        self.stage != Stage::Replica && (!is_uploaded || self.has_remote_recorder())
+    }
+}
