@@ -131,7 +131,7 @@ impl Rooms {
         if self.view().borrow().members.len() < 2 {
             return;
         }
-        let pass = async { self.drain_controller.evacuation.lock().await.pass(self).await };
+        let pass = async { self.drain_controller.evacuation.lock().await.pass(self.storage(), self.egress()).await };
         match tokio::time::timeout(LAST_COPIES_TIMEOUT, pass).await {
             Ok(data) if data.is_empty() => {}
             Ok(data) => tracing::warn!("keep the data directory: {data}"),
@@ -147,7 +147,7 @@ impl Rooms {
         loop {
             // Rooms add reports and recordings until they have left.
             let has_rooms = !self.placement_snapshot().await.rooms.is_empty();
-            let data = self.drain_controller.evacuation.lock().await.pass(self).await;
+            let data = self.drain_controller.evacuation.lock().await.pass(self.storage(), self.egress()).await;
             match self.drain_controller.running().as_mut() {
                 Some(running) => running.drain.data = Some(data).filter(|data| !has_rooms || !data.is_empty()),
                 None => return,

@@ -1,9 +1,8 @@
 //! The data of a draining node: chat files, reports and recordings must be elsewhere before it leaves.
 
-use crate::rooms::Rooms;
 use serde::{Deserialize, Serialize};
-use starling_egress::RecordingEvacuation;
-use starling_storage::FolderEvacuation;
+use starling_egress::{Egress, RecordingEvacuation};
+use starling_storage::{FolderEvacuation, Storage};
 use std::fmt;
 
 /// Data that would be lost with this node's disk.
@@ -49,9 +48,9 @@ pub(crate) struct Evacuation {
 
 impl Evacuation {
     /// Copies what no staying node has, and returns the rest.
-    pub(crate) async fn pass(&mut self, rooms: &Rooms) -> DataLeft {
+    pub(crate) async fn pass(&mut self, storage: &Storage, egress: &Egress) -> DataLeft {
         let (objects, recordings) =
-            tokio::join!(rooms.storage().evacuate(&mut self.folder), rooms.egress().evacuate(&mut self.recordings));
+            tokio::join!(storage.evacuate(&mut self.folder), egress.evacuate(&mut self.recordings));
         DataLeft {
             objects: objects.count,
             recordings: recordings.count,
