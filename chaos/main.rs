@@ -1,7 +1,6 @@
 //! `starling-chaos`: runs scenarios on real nodes, judges them and writes the report.
 #![expect(clippy::print_stdout, reason = "a command-line tool writes to standard output")]
 
-mod measure_bots;
 mod publisher;
 
 use clap::{Args, Parser, Subcommand};
@@ -59,8 +58,6 @@ enum Command {
         #[arg(long)]
         near: Vec<std::net::Ipv4Addr>,
     },
-    /// Connects bots to a running node and prints their CPU usage.
-    Bots(measure_bots::Bots),
     /// Publishes prepared simulcast from files until it is ended.
     Publish(publisher::Publish),
 }
@@ -118,7 +115,6 @@ fn main() -> Result<ExitCode, Box<dyn Error>> {
             std::io::stdin().read_to_end(&mut Vec::new())?;
             Ok(ExitCode::SUCCESS)
         }
-        Command::Bots(arguments) => measure_bots::run(&arguments).map(|()| ExitCode::SUCCESS),
         Command::Publish(arguments) => match publisher::run(&arguments) {
             Ok(()) => Ok(ExitCode::SUCCESS),
             Err(error) => Err(error),

@@ -2,6 +2,7 @@
 //! because flags may contain secrets.
 
 use crate::key_flags::KeyFlags;
+use crate::load_test_command::LoadTest;
 use crate::meeting_command::MeetingCommand;
 use crate::operator_cli::{ApiFlags, Events, NodeCommand, ParticipantCommand, RoomCommand};
 use crate::recording_command::RecordingCommand;
@@ -65,6 +66,8 @@ pub(crate) enum Command {
         #[command(subcommand)]
         command: RecordingCommand,
     },
+    /// Fill a cluster, or LiveKit's server, with synthetic people, and report what they experience.
+    LoadTest(Box<LoadTest>),
     /// Read a password from standard input and print its hash for admin.users and meetings.users.
     PasswordHash,
     /// Print the ports that a node with these settings uses.

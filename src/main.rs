@@ -5,6 +5,7 @@ mod cli;
 mod config_command;
 mod key_flags;
 mod livekit_flags;
+mod load_test_command;
 mod meeting_command;
 mod operate_command;
 mod operator_cli;
@@ -90,6 +91,7 @@ fn run(cli: Cli) -> Result<(), AnyError> {
         Command::Meeting { command } => meeting_command::run(&command, now_s),
         Command::Events(arguments) => query_command::events(&arguments, now_s),
         Command::Recording { command } => recording_command::run(&command, now_s),
+        Command::LoadTest(arguments) => load_test_command::run(&arguments),
         Command::PasswordHash => print_password_hash(),
         Command::Ports(arguments) => {
             config_command::print_ports(&config_command::load_configuration(&arguments)?.config);

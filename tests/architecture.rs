@@ -43,7 +43,7 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it.
-const CRATES: [(&str, &str); 21] = [
+const CRATES: [(&str, &str); 23] = [
     ("protocol", ""),
     ("cluster/types", "protocol"),
     ("cluster", "cluster-types protocol"),
@@ -67,6 +67,8 @@ const CRATES: [(&str, &str); 21] = [
         "actors/node",
         "agents certificates cluster core egress media meeting placement protocol revocation rooms runtime storage",
     ),
+    ("chaos/client", "media protocol"),
+    ("chaos/load", "certificates client protocol"),
     (".", ANY),
 ];
 const ANY: &str = "*";
@@ -93,7 +95,7 @@ const STATE_MACHINES: [&str; 5] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 45] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 47] = [
     ("protocol", &["starling_"]),
     ("cluster/types", EFFECTS),
     ("media/types", EFFECTS),
@@ -131,6 +133,8 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 45] = [
     ("actors/node", &["axum"]),
     ("src", &["HostedRoom", "starling_media::transport"]),
     ("src/http", &["HostedRoom", "starling_media::transport"]),
+    ("chaos/client", &["starling_rooms", "starling_node", "starling_media::transport", "str0m"]),
+    ("chaos/load", &["starling_rooms", "starling_node", "starling_media"]),
     ("chaos/bot", &["crate::fault"]),
     ("chaos/testbed", &["crate::invariant"]),
     ("chaos/fault", &["crate::invariant"]),
@@ -229,7 +233,7 @@ fn no_circle_of_modules_exceeds_five_files() {
 #[test]
 fn third_party_crates_stay_in_their_layer() {
     let fences: [(&str, &[&str]); 7] = [
-        ("rtc-", &["media", "media/turn"]),
+        ("rtc-", &["media", "media/turn", "chaos/client"]),
         ("axum", &["."]),
         ("ractor", &["actors/runtime", "actors/rooms", "actors/egress", "actors/agents", "actors/node", "cluster"]),
         ("ractor_cluster", &["cluster"]),

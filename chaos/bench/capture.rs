@@ -1,11 +1,8 @@
 //! The recording benchmark: CPU and memory that a node needs to record many rooms at once. Real participants join a
 //! complete node, and its recordings are checked for missing packets.
-#![expect(clippy::disallowed_methods, reason = "the benchmark measures real time")]
 
-use crate::participant::{Participant, Receives};
-use crate::participants::{Participants, TICK};
+use crate::people::{People, Publishes};
 use crate::process_usage::{self, usage};
-use crate::published_track::Publishes;
 use clap::Args;
 use starling_chaos::bot::{development_token, join_claims};
 use starling_chaos::testbed::Server;
@@ -14,7 +11,7 @@ use starling_recording::remux::{SEGMENTS_FOLDER, remux};
 use std::error::Error;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Time of sending before the measurement starts.
 const WARM_UP: Duration = Duration::from_secs(5);
@@ -70,31 +67,25 @@ pub(crate) fn run(arguments: &CaptureArguments) -> Result<(), Box<dyn Error>> {
     let data_dir = format!("--data-dir={}", folder.0.display());
     let node = Server::starling(&arguments.starling, &[&data_dir, "--roles=room,record", "--set=logging.level=warn"])?;
     let recordings = folder.0.join("recordings");
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
     let idle = usage(node.pid());
 
-    let mut load = Participants::new();
-    let publishes = Publishes { camera: true, microphone: true };
+    let mut people = People::start(&node.url, arguments.rooms * arguments.participants)?;
     for room in 0..arguments.rooms {
-        for number in 0..arguments.participants {
-            let token = token(&format!("capture-{room}"), &format!("person-{number}"));
-            let join = Participant::join(&node.url, &token, publishes, Receives::Completely);
-            load.add(runtime.block_on(join).map_err(|error| error as Box<dyn Error>)?);
+        for identity in (0..arguments.participants).map(|number| format!("person-{number}")) {
+            let token = token(&format!("capture-{room}"), &identity);
+            people.add(identity, token, Publishes { camera: true, microphone: true }, None);
         }
-        load.drive(Instant::now() + TICK);
     }
-    load.drive_until("all participants are connected", Participants::are_connected)?;
-    load.drive_until("all rooms are being recorded", |_| recording_count(&recordings) == arguments.rooms)?;
-    load.drive(Instant::now() + WARM_UP);
+    people.run_until_connected()?;
+    people.run_until("all rooms are being recorded", |_| recording_count(&recordings) == arguments.rooms)?;
+    people.run_for(WARM_UP)?;
 
-    let (before, sent, start) = (usage(node.pid()), load.packets_sent(), Instant::now());
-    load.drive(start + Duration::from_secs(arguments.seconds));
-    let (after, packets, seconds) = (usage(node.pid()), load.packets_sent() - sent, start.elapsed().as_secs_f64());
+    let (before, length) = (usage(node.pid()), Duration::from_secs(arguments.seconds));
+    let (packets, after, seconds) = (people.run_for(length)?.packets_sent, usage(node.pid()), length.as_secs_f64());
     let load_average = process_usage::load_average();
 
-    load.all.iter_mut().for_each(Participant::leave);
-    load.drive_until("all recordings have ended", |_| open_segment_count(&recordings) == 0)?;
-    drop(load);
+    people.leave();
+    people.run_until("all recordings have ended", |_| open_segment_count(&recordings) == 0)?;
     let totals = read_back(&recordings)?;
     let line = format!(
         "\nCapture of {} rooms at once, {} participants with camera and microphone: {:.0} packets/s, {:.0} Mbit/s written; \

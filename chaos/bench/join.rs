@@ -4,8 +4,9 @@
 
 use crate::webrtc_client::Client;
 use clap::{Args, ValueEnum};
-use starling_chaos::bot::{SignalConnection, candidate_of, join_claims};
+use starling_chaos::bot::join_claims;
 use starling_chaos::testbed::Server;
+use starling_client::{Dialer, SignalConnection, candidate_of};
 use starling_protocol::keys::Secret;
 use starling_protocol::livekit::{self as proto, signal_request, signal_response};
 use starling_protocol::token::sign;
@@ -125,7 +126,7 @@ pub(crate) type ParticipantTask = tokio::task::JoinHandle<Result<(), Failure>>;
 /// Joins a room and returns the time it took. The participant stays until the returned task is aborted.
 async fn join_once(url: &str, token: &str) -> Result<(Duration, ParticipantTask), Failure> {
     let start = Instant::now();
-    let (signalling, _) = SignalConnection::join(url, token).await?;
+    let signalling = Dialer::default().join_with_two_peers(url, token).await?;
     let participant = connect(signalling, None).await?;
     Ok((start.elapsed(), participant))
 }

@@ -5,11 +5,11 @@
 //! not, so the speaker and a few *probes*, further listeners, run on a thread of their own.
 
 use crate::process_usage;
-use crate::udp_batch::allow_open_files;
 use clap::Args;
 use starling_chaos::bot::{BotOptions, BotPool, GAP_MS, LoadBalancer, MediaKind};
 use starling_chaos::fault_cost::percentile;
 use starling_chaos::testbed::{Signal, Testbed, TestbedOptions};
+use starling_client::allow_open_files;
 use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

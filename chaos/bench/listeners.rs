@@ -6,10 +6,10 @@
 
 use crate::join::{ParticipantTask, connect};
 use crate::process_usage::{self, usage};
-use crate::udp_batch::allow_open_files;
 use clap::Args;
-use starling_chaos::bot::{SignalConnection, access_token};
+use starling_chaos::bot::access_token;
 use starling_chaos::testbed::Server;
+use starling_client::{Dialer, Rosters, allow_open_files};
 use starling_protocol::livekit::{ParticipantUpdate, participant_info::State};
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -178,7 +178,8 @@ struct Listeners {
 impl Listeners {
     async fn start(url: &str, pid: u32, room_size: usize) -> Result<Self, Failure> {
         let (empty_kb, (sender, updates)) = (usage(pid).rss_kb, unbounded_channel());
-        let (signalling, _) = timeout(JOIN_TIMEOUT, SignalConnection::join(url, &token(0, room_size))).await??;
+        let signalling =
+            timeout(JOIN_TIMEOUT, Dialer::default().join_with_two_peers(url, &token(0, room_size))).await??;
         let (tasks, roster) = (vec![connect(signalling, Some(sender)).await?], BTreeSet::from([identity(0)]));
         Ok(Self { url: url.into(), pid, room_size, empty_kb, tasks, updates, roster })
     }
@@ -227,7 +228,8 @@ impl Listeners {
             due += pause;
             let (url, token) = (self.url.clone(), token(number, self.room_size));
             joins.spawn(async move {
-                let join = async { connect(SignalConnection::join_without_rosters(&url, &token).await?, None).await };
+                let dialer = Dialer { tls: None, rosters: Rosters::None };
+                let join = async { connect(dialer.join_with_two_peers(&url, &token).await?, None).await };
                 let joined = timeout(JOIN_TIMEOUT, join).await.unwrap_or_else(|elapsed| Err(elapsed.into()));
                 joined.map_err(|error| format!("{} cannot join: {error}", identity(number)))
             });

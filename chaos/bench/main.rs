@@ -8,21 +8,17 @@ mod capture;
 mod compose;
 mod join;
 mod killed_host;
-mod light_receiver;
 mod listeners;
 mod load;
 mod load_client;
-mod participant;
-mod participants;
+mod people;
 mod process_usage;
-mod published_track;
 mod room;
 mod room_floor;
 mod run;
 mod sfu_starling;
 mod sfu_str0m;
 mod signalling;
-mod srtp_keys;
 mod standby;
 mod table;
 mod udp_batch;
@@ -82,16 +78,10 @@ fn main() -> Result<(), Box<dyn Error>> {
         Command::Join(arguments) => join::run(&arguments)?,
         Command::Listeners(arguments) => listeners::run(&arguments)?,
         Command::KilledHost(arguments) => killed_host::run(&arguments)?,
-        Command::Capture(arguments) => {
-            str0m::crypto::from_feature_flags().install_process_default();
-            capture::run(&arguments)?;
-        }
+        Command::Capture(arguments) => capture::run(&arguments)?,
         Command::Compose(arguments) => compose::run(&arguments)?,
         Command::Standby(arguments) => standby::run(&arguments)?,
-        Command::Room(arguments) => {
-            str0m::crypto::from_feature_flags().install_process_default();
-            room::run(&arguments)?;
-        }
+        Command::Room(arguments) => room::run(&arguments)?,
         Command::SfuStarling(arguments) => {
             pin(arguments.core)?;
             sfu_starling::run(announce)?;

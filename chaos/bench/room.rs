@@ -1,11 +1,8 @@
 //! The room benchmark: CPU and memory of a complete node, as users run it, while clients meet in rooms. LiveKit's server and a
 //! bare sending loop run in turn with it.
-#![expect(clippy::disallowed_methods, reason = "the benchmark measures real time")]
 
-use crate::participant::{Participant, Receives};
-use crate::participants::{Participants, TICK};
+use crate::people::{People, Publishes};
 use crate::process_usage::{self, usage};
-use crate::published_track::Publishes;
 use crate::room_floor;
 use clap::Args;
 use starling_chaos::bot::access_token;
@@ -14,7 +11,7 @@ use std::error::Error;
 use std::fmt::Write as _;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// Time of sending before each measurement, in which congestion control reaches the full rate.
 const WARM_UP: Duration = Duration::from_secs(6);
@@ -61,8 +58,8 @@ pub(crate) struct Scenario {
     /// The first members of each room publish.
     pub(crate) publishers: usize,
     pub(crate) publishes: Publishes,
-    /// Reception of the members that do not publish.
-    viewers: Receives,
+    /// Bits per second of a simulated line to each member that does not publish.
+    line_bps: Option<u32>,
 }
 
 pub(crate) const SCENARIOS: [Scenario; 9] = [
@@ -73,7 +70,7 @@ pub(crate) const SCENARIOS: [Scenario; 9] = [
         members: 60,
         publishers: 1,
         publishes: Publishes { camera: true, microphone: true },
-        viewers: Receives::Completely,
+        line_bps: None,
     },
     Scenario {
         name: "calls",
@@ -82,7 +79,7 @@ pub(crate) const SCENARIOS: [Scenario; 9] = [
         members: 6,
         publishers: 6,
         publishes: Publishes { camera: false, microphone: true },
-        viewers: Receives::Completely,
+        line_bps: None,
     },
     Scenario {
         name: "meetings",
@@ -91,7 +88,7 @@ pub(crate) const SCENARIOS: [Scenario; 9] = [
         members: 5,
         publishers: 5,
         publishes: Publishes { camera: true, microphone: true },
-        viewers: Receives::Completely,
+        line_bps: None,
     },
     Scenario {
         name: "pairs",
@@ -100,7 +97,7 @@ pub(crate) const SCENARIOS: [Scenario; 9] = [
         members: 2,
         publishers: 2,
         publishes: Publishes { camera: true, microphone: true },
-        viewers: Receives::Completely,
+        line_bps: None,
     },
     Scenario {
         name: "small",
@@ -109,7 +106,7 @@ pub(crate) const SCENARIOS: [Scenario; 9] = [
         members: 4,
         publishers: 4,
         publishes: Publishes { camera: true, microphone: true },
-        viewers: Receives::Completely,
+        line_bps: None,
     },
     Scenario {
         name: "hall",
@@ -118,7 +115,7 @@ pub(crate) const SCENARIOS: [Scenario; 9] = [
         members: 400,
         publishers: 3,
         publishes: Publishes { camera: false, microphone: true },
-        viewers: Receives::Completely,
+        line_bps: None,
     },
     Scenario {
         name: "lecture",
@@ -127,7 +124,7 @@ pub(crate) const SCENARIOS: [Scenario; 9] = [
         members: 500,
         publishers: 1,
         publishes: Publishes { camera: true, microphone: true },
-        viewers: Receives::Completely,
+        line_bps: None,
     },
     Scenario {
         name: "core",
@@ -136,7 +133,7 @@ pub(crate) const SCENARIOS: [Scenario; 9] = [
         members: 60,
         publishers: 1,
         publishes: Publishes { camera: true, microphone: true },
-        viewers: Receives::Headers { line_bps: None },
+        line_bps: None,
     },
     Scenario {
         name: "paced",
@@ -145,7 +142,7 @@ pub(crate) const SCENARIOS: [Scenario; 9] = [
         members: 10,
         publishers: 1,
         publishes: Publishes { camera: true, microphone: true },
-        viewers: Receives::Headers { line_bps: Some(1_800_000) },
+        line_bps: Some(1_800_000),
     },
 ];
 
@@ -228,27 +225,23 @@ fn measure_starling(
 }
 
 fn measure(url: &str, pid: u32, scenario: &Scenario, length: Duration) -> Result<Measurement, Box<dyn Error>> {
-    let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-    let mut load = Participants::new();
+    let mut people = People::start(url, scenario.rooms * scenario.members)?;
     for room in 0..scenario.rooms {
         for member in 0..scenario.members {
-            let silent = Publishes { camera: false, microphone: false };
-            let (publishes, receives) = if member < scenario.publishers {
-                (scenario.publishes, Receives::Completely)
+            let (publishes, line_bps) = if member < scenario.publishers {
+                (scenario.publishes, None)
             } else {
-                (silent, scenario.viewers)
+                (Publishes::default(), scenario.line_bps)
             };
-            let token = access_token(&format!("person-{member}"), &format!("{}-{room}", scenario.name));
-            let join = Participant::join(url, &token, publishes, receives);
-            load.add(runtime.block_on(join).map_err(|error| error as Box<dyn Error>)?);
-            load.drive(Instant::now() + TICK);
+            let identity = format!("person-{member}");
+            let token = access_token(&identity, &format!("{}-{room}", scenario.name));
+            people.add(identity, token, publishes, line_bps);
         }
     }
-    load.drive_until("all participants are connected", Participants::are_connected)?;
-    load.drive(Instant::now() + WARM_UP);
-    let (before, sent, received) = (usage(pid), load.packets_sent(), load.packets_received());
-    load.drive(Instant::now() + length);
-    let (after, sent, received) = (usage(pid), load.packets_sent() - sent, load.packets_received() - received);
+    people.run_until_connected()?;
+    people.run_for(WARM_UP)?;
+    let (before, counts, after) = (usage(pid), people.run_for(length)?, usage(pid));
+    let (sent, received) = (counts.packets_sent, counts.packets_received);
     let expected = (sent * (scenario.members as u64 - 1)).max(1) as f64;
     Ok(Measurement {
         cpu_us: (after.cpu_ns - before.cpu_ns) as f64 / 1_000.0 / received.max(1) as f64,

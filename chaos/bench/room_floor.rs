@@ -3,7 +3,7 @@
 //! for one receiver one message (GSO). On loopback, its CPU time contains the kernel's work for the receivers, as a server's does.
 #![expect(clippy::disallowed_methods, reason = "the loop sends at real times")]
 
-use crate::published_track::{AUDIO_BYTES, AUDIO_INTERVAL, FRAME_INTERVAL, FRAME_PACKETS, PACKET_BYTES};
+use crate::people::{AUDIO_BYTES, AUDIO_INTERVAL, FRAME_INTERVAL, FRAME_PACKETS, PACKET_BYTES};
 use crate::room::Scenario;
 use crate::udp_batch::{GsoBatch, ReceiveBatch, Waiter, enlarge_buffers};
 use std::fs;

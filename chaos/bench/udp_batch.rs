@@ -1,8 +1,5 @@
-//! Batched UDP, CPU affinity and the limit of open files. Only this file of the benchmark calls the C library.
-#![expect(
-    unsafe_code,
-    reason = "sendmmsg, recvmmsg, ppoll, UDP_SEGMENT, sched_setaffinity and setrlimit have no safe wrapper"
-)]
+//! Batched UDP and CPU affinity. Only this file of the benchmark calls the C library.
+#![expect(unsafe_code, reason = "sendmmsg, recvmmsg, ppoll, UDP_SEGMENT and sched_setaffinity have no safe wrapper")]
 
 use std::mem::zeroed;
 use std::net::{Ipv4Addr, SocketAddr, SocketAddrV4, UdpSocket};
@@ -33,20 +30,6 @@ pub(crate) fn pin(core: usize) -> io::Result<()> {
         libc::sched_setaffinity(0, size_of_val(&set), &raw const set)
     };
     if result == 0 { Ok(()) } else { Err(io::Error::last_os_error()) }
-}
-
-/// Allows this process and its future children at least so many open files.
-pub(crate) fn allow_open_files(count: usize) -> io::Result<()> {
-    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
-    // SAFETY: `limit` outlives both calls.
-    let is_set = unsafe {
-        libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit);
-        limit.rlim_max = limit.rlim_max.max(count as libc::rlim_t);
-        limit.rlim_cur = limit.rlim_max;
-        libc::setrlimit(libc::RLIMIT_NOFILE, &raw const limit) == 0
-    };
-    let refused = || format!("cannot raise the limit of open files to {count}: {}", io::Error::last_os_error());
-    if is_set { Ok(()) } else { Err(io::Error::other(refused())) }
 }
 
 /// Requests large socket buffers. Without CAP_NET_ADMIN the kernel limits them to its maximum.

@@ -9,7 +9,7 @@ use rtc::peer_connection::configuration::media_engine::MediaEngine;
 use rtc::peer_connection::configuration::setting_engine::SettingEngineBuilder;
 use rtc::peer_connection::sdp::RTCSessionDescription;
 use rtc::peer_connection::transport::{RTCDtlsRole, RTCIceCandidateInit};
-use starling_chaos::bot::{SignalConnection, SignalError, candidate_of};
+use starling_client::{Dialer, SignalConnection, SignalError, candidate_of};
 use starling_protocol::livekit::{self as proto, signal_request, signal_response};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -57,7 +57,7 @@ impl Client {
     /// is connected.
     pub(crate) async fn join(url: &str, token: &str) -> Result<(Self, Duration), JoinFailure> {
         let start = Instant::now();
-        let (signalling, _) = SignalConnection::join(url, token).await?;
+        let signalling = Dialer::default().join_with_two_peers(url, token).await?;
         let (sender, mut states) = mpsc::unbounded_channel();
         let mut client = Self { signalling, subscriber: open(sender).await? };
         let connected = async {

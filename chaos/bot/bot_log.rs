@@ -1,7 +1,7 @@
 //! Log of one bot: what it sent and received, with times in milliseconds of the run.
 
-use super::media::MediaKind;
 use serde::{Deserialize, Serialize};
+use starling_client::MediaKind;
 use std::collections::BTreeMap;
 
 /// Shortest silence of a track that is recorded, milliseconds: five audio packets.

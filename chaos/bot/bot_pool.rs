@@ -2,12 +2,12 @@
 #![expect(clippy::disallowed_methods, reason = "it measures stalls of the bots' thread")]
 
 use super::bot_log::BotLog;
-use super::client::BotOptions;
 use super::context::{BotContext, Clock};
 use super::load_balancer::LoadBalancer;
-use super::peer::DtlsIdentity;
+use super::options::BotOptions;
 use super::session::run_bot;
 use serde::{Deserialize, Serialize};
+use starling_client::DtlsIdentity;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};

@@ -1,9 +1,9 @@
 //! Context that all bots of a run share: the clock, the load balancer, the API key and the DTLS certificate.
 #![expect(clippy::disallowed_methods, reason = "it provides the clock of a run")]
 
-use super::client::BotOptions;
 use super::load_balancer::LoadBalancer;
-use super::peer::DtlsIdentity;
+use super::options::BotOptions;
+use starling_client::DtlsIdentity;
 use starling_protocol::keys::Secret;
 use starling_protocol::token::{Claims, VideoGrants, sign};
 use std::sync::Arc;

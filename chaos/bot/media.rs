@@ -1,6 +1,7 @@
 //! RTP packets of a bot: numbered, time-stamped and small. Servers and SDKs accept them as Opus and VP8, though
 //! nothing is encoded. Each video frame is a key frame, so receivers never have to request one.
 
+use starling_client::MediaKind;
 use std::time::Duration;
 
 /// Prefix of a bot's payload. In an audio packet an Opus TOC byte for 20 ms precedes it.
@@ -14,59 +15,9 @@ const FRAME_BYTES: usize = 200;
 /// RTP header without extensions (RFC 3550 §5.1).
 const HEADER_BYTES: usize = 12;
 
-/// Media type of a track.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
-pub enum MediaKind {
-    /// 50 packets per second.
-    Audio,
-    /// 10 frames per second, one packet each.
-    Video,
-}
-
-impl MediaKind {
-    pub(super) const fn name(self) -> &'static str {
-        match self {
-            Self::Audio => "audio",
-            Self::Video => "video",
-        }
-    }
-
-    pub(super) const fn payload_type(self) -> u8 {
-        match self {
-            Self::Audio => 111,
-            Self::Video => 96,
-        }
-    }
-
-    pub(super) const fn encoding(self) -> &'static str {
-        match self {
-            Self::Audio => "opus/48000/2",
-            Self::Video => "VP8/90000",
-        }
-    }
-
-    /// Time between packets.
-    pub const fn interval(self) -> Duration {
-        match self {
-            Self::Audio => Duration::from_millis(20),
-            Self::Video => Duration::from_millis(100),
-        }
-    }
-
-    /// RTP clock ticks between packets.
-    const fn ticks(self) -> u32 {
-        match self {
-            Self::Audio => 960,
-            Self::Video => 9_000,
-        }
-    }
-
-    const fn offset(self) -> usize {
-        match self {
-            Self::Audio => 1,
-            Self::Video => VIDEO_OFFSET,
-        }
-    }
+/// Time between the packets of a track. A frame is one packet.
+pub(super) const fn interval(kind: MediaKind) -> Duration {
+    Duration::from_millis(if matches!(kind, MediaKind::Audio) { 20 } else { 100 })
 }
 
 /// Received packet.
@@ -86,7 +37,8 @@ pub(super) fn write_packet(kind: MediaKind, ssrc: u32, number: u32, now_ms: u64)
     let marker = if kind == MediaKind::Video { 0x80 } else { 0 };
     packet.extend_from_slice(&[0x80, marker | kind.payload_type()]);
     packet.extend_from_slice(&(number as u16).to_be_bytes());
-    packet.extend_from_slice(&number.wrapping_mul(kind.ticks()).to_be_bytes());
+    let ticks = if kind == MediaKind::Video { 9_000 } else { 960 };
+    packet.extend_from_slice(&number.wrapping_mul(ticks).to_be_bytes());
     packet.extend_from_slice(&ssrc.to_be_bytes());
     match kind {
         MediaKind::Audio => packet.push(OPUS_TOC),
@@ -109,14 +61,14 @@ pub(super) fn write_packet(kind: MediaKind, ssrc: u32, number: u32, now_ms: u64)
 /// Parses a packet; `None` if it is not from a bot.
 pub(super) fn read_packet(packet: &[u8]) -> Option<ReceivedPacket> {
     let (header, _) = packet.split_at_checked(HEADER_BYTES)?;
-    let kind = if header[1] & 0x7f == MediaKind::Audio.payload_type() { MediaKind::Audio } else { MediaKind::Video };
+    let offset = if header[1] & 0x7f == MediaKind::Audio.payload_type() { 1 } else { VIDEO_OFFSET };
     let ssrc = u32::from_be_bytes(*header[8..].first_chunk()?);
     let mut start = HEADER_BYTES + 4 * usize::from(header[0] & 0x0f);
     if header[0] & 0x10 != 0 {
         let length = packet.get(start + 2..start + 4)?;
         start += 4 + 4 * usize::from(u16::from_be_bytes([length[0], length[1]]));
     }
-    let body = packet.get(start + kind.offset()..)?.strip_prefix(&MARK)?;
+    let body = packet.get(start + offset..)?.strip_prefix(&MARK)?;
     let (number, time) = body.split_first_chunk::<4>()?;
     Some(ReceivedPacket {
         ssrc,

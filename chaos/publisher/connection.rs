@@ -4,7 +4,7 @@
 use super::codec::VideoCodec;
 use super::track::{MediaPacket, VideoTrack, allocate};
 use super::{Failure, Media};
-use starling_chaos::bot::{SignalConnection, candidate_of};
+use starling_client::{Dialer, SignalConnection, candidate_of};
 use starling_protocol::livekit::{self as proto, signal_request, signal_response};
 use std::io;
 use std::net::SocketAddr;
@@ -85,7 +85,7 @@ impl Publisher {
         changes.add_channel("_reliable".into());
         let (offer, pending) = changes.apply().ok_or("no change to offer")?;
         let request = join_request(without_video_ssrcs(&offer.to_sdp_string()), &media, sources);
-        let mut signalling = SignalConnection::open(&format!("ws://{server}"), token, &request).await?;
+        let mut signalling = Dialer::default().open(&format!("ws://{server}"), token, &request).await?;
         let answer = await_answer(&mut signalling, &mut rtc).await?;
         rtc.sdp_api().accept_answer(pending, SdpAnswer::from_sdp_string(&answer)?)?;
         let desired: f64 = video.iter().flat_map(VideoTrack::bitrates).sum::<f64>() * 1.3 + 100e3;

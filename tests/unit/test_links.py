@@ -75,8 +75,8 @@ def test_formats_lists_every_topic_between_nodes():
             id="join with an SDK",
         ),
         pytest.param(
-            r"connect_async(_with_config)?\(|ws_connect\(|new WebSocket\(.*/rtc|websockets\.sync\.client",
-            ["chaos/bot/signal_connection.rs", "tests/browser/lib/cluster.mjs", "tests/python/signal_client.py"]
+            r"connect_async(_with_config)?\(|generate_request\(|ws_connect\(|new WebSocket\(.*/rtc|websockets\.sync\.client",
+            ["chaos/client/signal/websocket.rs", "tests/browser/lib/cluster.mjs", "tests/python/signal_client.py"]
             # The comparison with LiveKit runs hundreds of clients in one event loop.
             + ["tests/conformance/clients/plain.py", "tests/conformance/clients/worker.py"],
             id="open a WebSocket",

@@ -1,20 +1,23 @@
-//! WebRTC connection of a bot, without sockets or a clock: ICE, DTLS, SRTP and data channels, each on a protocol
-//! crate of webrtc-rs. Like a browser it can continue with another server: with a new ICE generation and a new DTLS
+//! WebRTC connection of a client, without sockets or a clock: ICE, DTLS, SRTP and data channels, on the protocol
+//! crates of webrtc-rs. Like a browser it can continue with another server: with a new ICE generation and a new DTLS
 //! session, but the same SSRCs and data channels.
 
 mod data_channels;
 mod dtls;
 mod ice;
+mod srtp;
 mod stun;
 
 pub(super) use data_channels::CHANNELS;
-pub(crate) use dtls::DtlsIdentity;
+pub use dtls::DtlsIdentity;
 
-use bytes::{Bytes, BytesMut};
+use crate::outbox::Outbox;
+use bytes::Bytes;
 use data_channels::DataChannels;
 use dtls::{Dtls, DtlsEvent};
 use ice::{Credentials, Ice};
-use rtc_srtp::context::Context;
+use srtp::Srtp;
+use starling_media::packet::rtp::RtpHeader;
 use std::collections::VecDeque;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::sync::Arc;
@@ -40,8 +43,7 @@ pub(super) enum PeerEvent {
     Connected,
     /// ICE selected another server address.
     AddressChanged(SocketAddr),
-    /// A decrypted RTP packet.
-    Rtp(BytesMut),
+
     /// The data channels are open; sent again when a new server restarts the association.
     DataOpen,
     /// A message on a data channel.
@@ -50,13 +52,22 @@ pub(super) enum PeerEvent {
     Closed,
 }
 
+/// A decrypted packet.
+#[derive(Debug)]
+pub enum MediaPacket<'a> {
+    /// The header, and the whole RTP packet.
+    Rtp(RtpHeader, &'a [u8]),
+    /// A compound RTCP packet.
+    Rtcp(&'a [u8]),
+}
+
 /// One connection.
 pub(super) struct Peer {
     identity: Arc<DtlsIdentity>,
     ice: Ice,
     dtls: Option<Dtls>,
     server_fingerprint: String,
-    srtp: Option<Box<(Context, Context)>>,
+    srtp: Option<Box<Srtp>>,
     data_channels: DataChannels,
     events: VecDeque<PeerEvent>,
 }
@@ -110,24 +121,33 @@ impl Peer {
         self.ice.silence(now)
     }
 
-    /// Handles a datagram; its first byte identifies the protocol (RFC 7983).
-    pub(super) fn handle(&mut self, from: SocketAddr, datagram: &[u8], now: Instant) {
-        match datagram.first() {
-            Some(0..=3) => self.handle_stun(from, datagram, now),
-            Some(20..=63) => {
+    /// Handles a datagram; its first byte identifies the protocol (RFC 7983). Media are decrypted in place.
+    pub(super) fn handle<'a>(
+        &mut self,
+        from: SocketAddr,
+        datagram: &'a mut [u8],
+        now: Instant,
+    ) -> Option<MediaPacket<'a>> {
+        match datagram {
+            [0..=3, ..] => self.handle_stun(from, datagram, now),
+            [20..=63, ..] => {
                 self.ice.touch(from, now);
                 let events = self.dtls.as_mut().map(|dtls| dtls.handle(now, datagram)).unwrap_or_default();
                 events.into_iter().for_each(|event| self.handle_dtls(event, now));
                 self.flush(now);
             }
-            Some(128..=191) if !matches!(datagram.get(1), Some(192..=223)) => {
-                self.ice.touch(from, now);
-                let decrypted = self.srtp.as_mut().and_then(|srtp| srtp.1.decrypt_rtp(datagram).ok());
-                self.events.extend(decrypted.map(PeerEvent::Rtp));
+            [128..=191, 192..=223, ..] => {
+                let length = self.srtp.as_ref()?.decrypt_rtcp(datagram)?;
+                return Some(MediaPacket::Rtcp(&datagram[..length]));
             }
-            // Bots ignore RTCP.
+            [128..=191, ..] => {
+                self.ice.touch(from, now);
+                let (header, length) = self.srtp.as_mut()?.decrypt_rtp(datagram)?;
+                return Some(MediaPacket::Rtp(header, &datagram[..length]));
+            }
             _ => {}
         }
+        None
     }
 
     fn handle_stun(&mut self, from: SocketAddr, datagram: &[u8], now: Instant) {
@@ -142,8 +162,8 @@ impl Peer {
 
     fn handle_dtls(&mut self, event: DtlsEvent, now: Instant) {
         match event {
-            DtlsEvent::Connected(contexts) => {
-                self.srtp = Some(contexts);
+            DtlsEvent::Connected(srtp) => {
+                self.srtp = Some(srtp);
                 self.data_channels.start(now);
                 self.events.push_back(PeerEvent::Connected);
             }
@@ -155,11 +175,15 @@ impl Peer {
         }
     }
 
-    /// Encrypts an RTP packet; `None` before ICE and DTLS are connected.
-    pub(super) fn encrypt(&mut self, packet: &[u8]) -> Option<(SocketAddr, BytesMut)> {
+    /// Encrypts an RTP or RTCP packet into the outbox; `None` before ICE and DTLS are connected.
+    pub(super) fn send_media(&mut self, packet: &[u8], outbox: &mut Outbox) -> Option<()> {
         let to = self.ice.selected()?;
         self.dtls.as_ref().filter(|dtls| dtls.is_up())?;
-        Some((to, self.srtp.as_mut()?.0.encrypt_rtp(packet).ok()?))
+        let srtp = self.srtp.as_mut()?;
+        outbox.write(to, |out| match packet {
+            [_, 192..=223, ..] => srtp.encrypt_rtcp(packet, out),
+            _ => srtp.encrypt_rtp(packet, out),
+        })
     }
 
     /// Sends a message on the reliable data channel.
@@ -171,7 +195,7 @@ impl Peer {
     /// Runs the timers.
     pub(super) fn handle_timeout(&mut self, now: Instant) {
         self.ice.handle_timeout(now);
-        if let Some(dtls) = &mut self.dtls {
+        if let Some(dtls) = self.dtls.as_mut().filter(|dtls| !dtls.is_up()) {
             dtls.handle_timeout(now);
         }
         let messages = self.data_channels.handle_timeout(now);

@@ -2,6 +2,7 @@
 //! over, the peer starts a new session; the SCTP association above it stays.
 
 use super::VIRTUAL_PEER;
+use super::srtp::{MATERIAL_BYTES, Srtp};
 use aws_lc_rs::digest::{SHA256, digest};
 use bytes::{Bytes, BytesMut};
 use rtc_crypto::RTCCryptoProvider;
@@ -11,8 +12,6 @@ use rtc_dtls::endpoint::{Endpoint, EndpointEvent};
 use rtc_dtls::extension::extension_use_srtp::SrtpProtectionProfile;
 use rtc_shared::TransportProtocol;
 use rtc_shared::error::{Error, Result};
-use rtc_srtp::context::Context;
-use rtc_srtp::protection_profile::ProtectionProfile;
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -23,21 +22,27 @@ const RETRANSMIT_INTERVAL: Duration = Duration::from_millis(200);
 const MTU: usize = 1_200;
 /// Exporter label for SRTP keys (RFC 5764 §4.2).
 const SRTP_LABEL: &str = "EXTRACTOR-dtls_srtp";
-/// Key and salt lengths of AEAD_AES_128_GCM (RFC 7714 §12); the exported material has two keys, then two salts.
-const KEY_BYTES: usize = 16;
-const SALT_BYTES: usize = 12;
 
-/// Certificate and key of a client. All bots share one, because key generation costs more than the rest of a bot's
+/// Certificate and key of a client. All clients share one, because key generation costs more than the rest of a client's
 /// start.
-pub(crate) struct DtlsIdentity {
+pub struct DtlsIdentity {
     certificate: Certificate,
     pub(super) fingerprint: String,
     pub(super) crypto: Arc<dyn RTCCryptoProvider>,
 }
 
+impl std::fmt::Debug for DtlsIdentity {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.write_str(&self.fingerprint)
+    }
+}
+
 impl DtlsIdentity {
     /// Generates a key and a certificate.
-    pub(crate) fn generate() -> Result<Self> {
+    ///
+    /// # Errors
+    /// If the cryptographic library fails.
+    pub fn generate() -> Result<Self> {
         let crypto = rtc_crypto::default_provider().map_err(|error| Error::Other(error.to_string()))?;
         let certificate = Certificate::generate_self_signed(vec!["bot".to_owned()], crypto.crypto())?;
         let fingerprint = certificate.certificate.first().map(|der| fingerprint(der.as_ref())).unwrap_or_default();
@@ -52,8 +57,8 @@ fn fingerprint(der: &[u8]) -> String {
 
 /// Event of a DTLS session.
 pub(super) enum DtlsEvent {
-    /// The handshake is complete: SRTP contexts to encrypt with our key and to decrypt with the server's.
-    Connected(Box<(Context, Context)>),
+    /// The handshake is complete.
+    Connected(Box<Srtp>),
     /// One SCTP packet.
     Data(Bytes),
     /// The server sent close_notify.
@@ -63,7 +68,6 @@ pub(super) enum DtlsEvent {
 /// One DTLS session.
 pub(super) struct Dtls {
     endpoint: Endpoint,
-    crypto: Arc<dyn RTCCryptoProvider>,
     is_up: bool,
     flight: Vec<Vec<u8>>,
     retransmit_at: Option<Instant>,
@@ -89,14 +93,7 @@ impl Dtls {
             .build(true, None)?;
         let mut endpoint = Endpoint::new(VIRTUAL_PEER, TransportProtocol::UDP, None);
         endpoint.connect(now, VIRTUAL_PEER, Arc::new(config), None)?;
-        let mut dtls = Self {
-            endpoint,
-            crypto: Arc::clone(&identity.crypto),
-            is_up: false,
-            flight: Vec::new(),
-            retransmit_at: None,
-            out: VecDeque::new(),
-        };
+        let mut dtls = Self { endpoint, is_up: false, flight: Vec::new(), retransmit_at: None, out: VecDeque::new() };
         dtls.collect_datagrams(now);
         Ok(dtls)
     }
@@ -123,7 +120,7 @@ impl Dtls {
             match event {
                 EndpointEvent::HandshakeComplete => {
                     (self.is_up, self.retransmit_at) = (true, None);
-                    dtls_events.extend(self.contexts().map(|contexts| DtlsEvent::Connected(Box::new(contexts))));
+                    dtls_events.extend(self.srtp().map(|srtp| DtlsEvent::Connected(Box::new(srtp))));
                 }
                 EndpointEvent::ApplicationData(data) => dtls_events.push(DtlsEvent::Data(data.freeze())),
                 EndpointEvent::PeerClosed => dtls_events.push(DtlsEvent::Closed),
@@ -133,16 +130,11 @@ impl Dtls {
         dtls_events
     }
 
-    fn contexts(&self) -> Option<(Context, Context)> {
+    fn srtp(&self) -> Option<Srtp> {
         let state = self.endpoint.get_connection_state(VIRTUAL_PEER)?;
-        let material = state.export_keying_material(SRTP_LABEL, &[], 2 * (KEY_BYTES + SALT_BYTES)).ok()?;
+        let material = state.export_keying_material(SRTP_LABEL, &[], MATERIAL_BYTES).ok()?;
         let material: &[u8] = material.as_ref();
-        let (keys, salts) = material.split_at_checked(2 * KEY_BYTES)?;
-        let context = |side: usize| {
-            let (key, salt) = (keys.chunks(KEY_BYTES).nth(side)?, salts.chunks(SALT_BYTES).nth(side)?);
-            Context::new(key, salt, ProtectionProfile::AeadAes128Gcm, None, None, self.crypto.crypto()).ok()
-        };
-        Some((context(0)?, context(1)?))
+        Srtp::new(material.first_chunk()?)
     }
 
     /// Sends one SCTP packet.

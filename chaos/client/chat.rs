@@ -1,4 +1,4 @@
-//! Numbered chat messages on the reliable data channel, with the SDKs' resume protocol: messages stay in a buffer
+//! Chat messages on the reliable data channel, with the SDKs' resume protocol: messages stay in a buffer
 //! until the server acknowledges them, and duplicates from a sender are dropped.
 
 use prost::Message as _;
@@ -6,10 +6,19 @@ use starling_protocol::livekit::data_packet::Value;
 use starling_protocol::livekit::{self as proto};
 use std::collections::{BTreeMap, VecDeque};
 
-/// Prefix that marks the payload of a bot.
-const MARK: [u8; 4] = *b"bot#";
 /// Sent messages that are buffered for a resume.
 const UNACKED_MAX: usize = 1_000;
+
+/// Received message.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ChatMessage {
+    /// Identity of the sender.
+    pub sender: String,
+    /// Content.
+    pub payload: Vec<u8>,
+    /// Messages of the sender between the previous one and this one, which have not arrived.
+    pub skipped: u32,
+}
 
 /// Chat state of one session.
 #[derive(Debug, Default)]
@@ -26,9 +35,9 @@ pub(super) struct Chat {
 
 impl Chat {
     /// Creates a message; `None` if it has to wait for [`Chat::take_unacked`].
-    pub(super) fn create(&mut self, identity: &str, number: u32) -> Option<Vec<u8>> {
+    pub(super) fn create(&mut self, identity: &str, payload: Vec<u8>) -> Option<Vec<u8>> {
         self.sequence += 1;
-        let payload = [MARK, number.to_be_bytes()].concat();
+
         let packet = proto::DataPacket {
             participant_identity: identity.to_owned(),
             sequence: self.sequence,
@@ -71,20 +80,16 @@ impl Chat {
         self.last_received.iter().map(state).collect()
     }
 
-    /// Decodes a message into sender and number; `None` for duplicates, which SDKs hide too, and for messages of
-    /// other programs.
-    pub(super) fn receive(&mut self, message: &[u8]) -> Option<(String, u32)> {
-        let packet = proto::DataPacket::decode(message).ok()?;
+    /// Decodes a message; `None` for duplicates, which SDKs hide too, and for other packets than those of users.
+    pub(super) fn receive(&mut self, message: &[u8]) -> Option<ChatMessage> {
+        let (packet, mut skipped) = (proto::DataPacket::decode(message).ok()?, 0);
         if packet.sequence > 0 {
-            let last = self.last_received.entry(packet.participant_sid).or_default();
-            if packet.sequence <= *last {
-                return None;
-            }
+            let last = self.last_received.entry(packet.participant_sid).or_insert(packet.sequence - 1);
+            skipped = packet.sequence.checked_sub(*last)?.checked_sub(1)?;
             *last = packet.sequence;
         }
         let Some(Value::User(user)) = packet.value else { return None };
-        let number = user.payload.strip_prefix(&MARK)?.first_chunk()?;
-        Some((packet.participant_identity, u32::from_be_bytes(*number)))
+        Some(ChatMessage { sender: packet.participant_identity, payload: user.payload, skipped })
     }
 }
 
@@ -95,23 +100,31 @@ mod tests {
     #[test]
     fn unacked_messages_are_resent_once_after_a_resume() {
         let mut chat = Chat::default();
-        let sent: Vec<_> = (0..3).map(|number| chat.create("ada", number).expect("the chat is not paused")).collect();
+        let sent: Vec<_> =
+            (0..3).map(|number| chat.create("ada", vec![number]).expect("the chat is not paused")).collect();
         chat.pause();
-        assert_eq!(chat.create("ada", 3), None);
+        assert_eq!(chat.create("ada", vec![3]), None);
         chat.acknowledge(2);
         let again = chat.take_unacked();
         assert_eq!((again.len(), &again[0]), (2, &sent[2]));
         assert!(chat.take_unacked().is_empty());
-        assert!(chat.create("ada", 4).is_some());
+        assert!(chat.create("ada", vec![4]).is_some());
     }
 
     #[test]
     fn a_repeated_message_is_dropped() {
         let (mut ada, mut bob) = (Chat::default(), Chat::default());
-        let first = ada.create("ada", 7).expect("the chat is not paused");
-        assert_eq!(bob.receive(&first), Some(("ada".to_owned(), 7)));
+        let first = ada.create("ada", vec![7]).expect("the chat is not paused");
+        assert_eq!(bob.receive(&first), Some(ChatMessage { sender: "ada".into(), payload: vec![7], skipped: 0 }));
         assert_eq!(bob.receive(&first), None);
         assert_eq!(bob.receive_states()[0].last_seq, 1);
         assert_eq!(bob.receive(b"\xff\xff"), None);
+    }
+
+    #[test]
+    fn only_messages_after_the_first_received_one_count_as_skipped() {
+        let (mut ada, mut bob) = (Chat::default(), Chat::default());
+        let sent: Vec<_> = (0..6).filter_map(|number| ada.create("ada", vec![number])).collect();
+        assert_eq!([2, 5].map(|number| bob.receive(&sent[number]).unwrap().skipped), [0, 2]);
     }
 }

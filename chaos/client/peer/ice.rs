@@ -15,6 +15,8 @@ const FAST_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 const FAST_CHECK_PERIOD: Duration = Duration::from_secs(3);
 /// Interval of checks to every other candidate.
 const SLOW_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+/// Interval of checks to the selected address while other datagrams arrive from it: libwebrtc's for a stable connection.
+const STABLE_CHECK_INTERVAL: Duration = Duration::from_millis(2_500);
 /// Silence after which the selected address is replaced by any other that responds: libwebrtc's receiving timeout.
 const RECEIVING_TIMEOUT: Duration = Duration::from_millis(2_500);
 /// Candidates that are stored; beyond this the oldest that is not selected is dropped.
@@ -203,7 +205,7 @@ impl Ice {
         }
         let moved = self.selected() != Some(from);
         (self.selected, self.last_received) = (Some((from, priority)), Some(now));
-        self.http_client(from, now);
+        self.send_check(from, now);
         moved
     }
 
@@ -212,6 +214,7 @@ impl Ice {
     pub(super) fn handle_timeout(&mut self, now: Instant) {
         let works = self.silence(now).is_some_and(|silence| silence <= RECEIVING_TIMEOUT);
         let (selected, best) = self.selected.filter(|_| works).unzip();
+        let stable = selected.filter(|_| self.silence(now).is_some_and(|silence| silence < SLOW_CHECK_INTERVAL));
         let is_useful = |candidate: &&Candidate| {
             Some(candidate.address) == selected || best.is_none_or(|best| candidate.priority > best)
         };
@@ -222,18 +225,19 @@ impl Ice {
             .filter(|candidate| {
                 let is_new =
                     !candidate.has_answered && now.saturating_duration_since(candidate.since) < FAST_CHECK_PERIOD;
-                let interval = if is_new { FAST_CHECK_INTERVAL } else { SLOW_CHECK_INTERVAL };
+                let usual = if Some(candidate.address) == stable { STABLE_CHECK_INTERVAL } else { SLOW_CHECK_INTERVAL };
+                let interval = if is_new { FAST_CHECK_INTERVAL } else { usual };
                 candidate.last_check.is_none_or(|last_check| now.saturating_duration_since(last_check) >= interval)
             })
             .map(|candidate| candidate.address)
             .collect();
         for address in due {
-            self.http_client(address, now);
+            self.send_check(address, now);
         }
     }
 
     /// Sends a connectivity check to an address.
-    fn http_client(&mut self, address: SocketAddr, now: Instant) {
+    fn send_check(&mut self, address: SocketAddr, now: Instant) {
         let Some(remote) = &self.remote else { return };
         let transaction: Transaction = rand::random();
         let username = format!("{}:{}", remote.ufrag, self.local.ufrag);

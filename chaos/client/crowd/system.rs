@@ -1,0 +1,28 @@
+//! CPU time of a thread, and the limit of open files.
+#![expect(unsafe_code, reason = "clock_gettime and setrlimit have no safe wrapper")]
+
+use std::io;
+use std::time::Duration;
+
+pub(super) fn thread_cpu_time() -> Duration {
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: `time` outlives the call.
+    unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &raw mut time) };
+    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
+}
+
+/// Allows this process and its future children at least so many open files. A person needs two.
+///
+/// # Errors
+/// If the hard limit is lower, and the process may not raise it.
+pub fn allow_open_files(count: usize) -> io::Result<()> {
+    let mut limit = libc::rlimit { rlim_cur: 0, rlim_max: 0 };
+    // SAFETY: `limit` outlives the call.
+    unsafe { libc::getrlimit(libc::RLIMIT_NOFILE, &raw mut limit) };
+    let (hard, wanted) = (limit.rlim_max, limit.rlim_max.max(count as libc::rlim_t));
+    // SAFETY: the value outlives the call.
+    if unsafe { libc::setrlimit(libc::RLIMIT_NOFILE, &libc::rlimit { rlim_cur: wanted, rlim_max: wanted }) } == 0 {
+        return Ok(());
+    }
+    Err(io::Error::other(format!("{count} open files are needed, and the hard limit (ulimit -Hn) is {hard}")))
+}
