@@ -10,7 +10,7 @@ const TWICE_ONE_IN: u64 = 12;
 
 /// Further seeds that once violated an invariant, with the cause. Their histories change with the simulation, so the
 /// causes have unit tests too.
-const FOUND: [(u64, &str); 16] = [
+const FOUND: [(u64, &str); 17] = [
     (956, "an orphaned replica blocked new replicas of a living room"),
     (2_241, "a message to an ended process had no answer"),
     (7_165, "a drain paused for 3 s after each late message"),
@@ -30,6 +30,7 @@ const FOUND: [(u64, &str); 16] = [
     (282_863_183_062, "a drained node won a conflict for a room that had left it, so that no host remained"),
     (369_529_910_502, "the target of a migration missed the commit, and the room was reported as missing"),
     (498_248_154_096, "a new directory node chose a lower epoch than that of the only replica, which was then ignored"),
+    (374_066_951_128, "the same, while the node with the replica had not yet detected the death of its host"),
 ];
 
 fn assert_kept(outcome: &Outcome) {

@@ -413,11 +413,14 @@ impl Replicas {
     }
 
     /// Returns a clone of the latest replica that `host`, which started the room under `started`, may lack. The original stays until it
-    /// expires. That of a lost host counts whatever its epoch: a new directory node may not have known it.
+    /// expires. Another host's replica counts whatever its epoch: a new directory node may not have known it, and this node may not know
+    /// yet that its host is lost. The document of a departed room counts so only once its new host is lost.
     pub fn fetch_before(&self, room: &str, started: &Epoch, host: &MemberId) -> Option<(Epoch, Document)> {
         let superseded = self.superseded.get(room).map(|(copy, _)| copy);
         let copies = self.replicas.get(room).into_iter().chain(superseded);
-        let is_former = |copy: &&Copy| copy.epoch < *started || (copy.orphaned_at.is_some() && copy.host != *host);
+        let is_former = |copy: &&Copy| {
+            copy.epoch < *started || (copy.host != *host && (!copy.is_left || copy.orphaned_at.is_some()))
+        };
         let latest = copies.filter(is_former).max_by(|one, other| one.age().cmp(&other.age()))?;
         Some((latest.epoch.clone(), latest.document.clone()))
     }

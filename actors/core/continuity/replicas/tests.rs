@@ -273,7 +273,7 @@ fn replaced_replica_stays_for_the_new_host() {
     replicas.receive(&member("ND_b"), snapshot(2, 1), now).unwrap();
     assert_eq!(replicas.fetch("r"), Some((epoch(2), document(1))));
     assert_eq!(replicas.fetch_before("r", &epoch(2), &member("ND_b")), Some((epoch(1), document(5))));
-    assert_eq!(replicas.fetch_before("r", &epoch(1), &member("ND_b")), None);
+    assert_eq!(replicas.fetch_before("r", &epoch(1), &member("ND_a")), Some((epoch(2), document(1))), "another host's");
     replicas.tick(now + LATE_REPLICA_SEARCH + REPLICA_SWEEP_INTERVAL);
     assert_eq!(replicas.fetch_before("r", &epoch(2), &member("ND_b")), None, "the search is over");
 }
@@ -296,4 +296,12 @@ fn a_lost_hosts_document_reaches_a_new_host_with_an_earlier_epoch() {
     replicas.view_changed(&view(&["ND_me", "ND_b"]), now);
     replicas.receive(&member("ND_b"), snapshot(1, 2), now).unwrap();
     assert_eq!(replicas.fetch_before("r", &epoch(1), &member("ND_b")), Some((epoch(4), document(8))));
+}
+
+#[test]
+fn a_replica_with_a_later_epoch_reaches_the_new_host_before_its_own_host_is_known_to_be_lost() {
+    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    replicas.receive(&member("ND_a"), snapshot(4, 5), now).unwrap();
+    assert_eq!(replicas.fetch_before("r", &epoch(1), &member("ND_b")), Some((epoch(4), document(5))));
+    assert_eq!(replicas.fetch_before("r", &epoch(4), &member("ND_a")), None, "a host needs no replica of its own");
 }
