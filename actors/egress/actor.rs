@@ -10,7 +10,7 @@ use crate::shared_store::FirstScan;
 use crate::state::EgressState;
 use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef, SupervisionEvent};
 use serde_json::json;
-use starling_cluster::member::{Member, MemberId, Role};
+use starling_cluster::member::{Member, MemberId, RecordingLoad, Role};
 use starling_core::EgressCommand;
 use starling_media::id::RoomKey;
 use starling_rooms::NodeContext;
@@ -246,7 +246,8 @@ impl EgressService {
         self.state.send_tombstones(&living.into_iter().filter(|member| *member != self.shared.me).collect());
         self.state.offer_compositions(&composing);
         self.state.leave_log_nodes(&self.replaceable_log_nodes());
-        self.shared.recordings.send_replace(self.state.workload());
+        let capture_slots = u32::try_from(self.capture.recordings).unwrap_or(u32::MAX);
+        self.shared.recordings.send_replace(RecordingLoad { capture_slots, ..self.state.workload() });
         self.replicate(myself);
         self.upload_to_shared_store();
     }

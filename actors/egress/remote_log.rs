@@ -13,6 +13,13 @@ use std::collections::BTreeSet;
 /// [`lk::EgressInfo::details`] of a recording that no node can store yet.
 const WAITING: &str = "waits for a node that records";
 
+impl Recording {
+    /// Whether it has not started, because no node accepts its log.
+    pub(crate) fn awaits_log_node(&self) -> bool {
+        self.stage == Stage::Capturing && self.room.is_some() && self.egress.details == WAITING
+    }
+}
+
 impl EgressState {
     /// Stores the log of another node's recorder. The other node repeats the request each second. Returns false if it must select another
     /// log node.

@@ -51,12 +51,14 @@ impl EgressState {
     /// Counts of recordings, which the node publishes to the cluster.
     pub(crate) fn workload(&self) -> RecordingLoad {
         let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
-        let captured = self.recordings.values().filter(|recording| recording.stage == Stage::Captured).count();
+        let waiting =
+            self.recordings.iter().filter(|(id, it)| it.awaits_composition() && !self.composing.contains_key(*id));
         RecordingLoad {
             capturing: count(self.recordings.values().filter(|recording| recording.is_captured_here()).count()),
-            waiting: count(captured.saturating_sub(self.composing.len())),
+            waiting: count(waiting.count()),
             composing: count(self.composing.len()),
             slots: count(self.slots),
+            unstarted: count(self.recordings.values().filter(|recording| recording.awaits_log_node()).count()),
             ..RecordingLoad::default()
         }
     }

@@ -57,6 +57,12 @@ impl Rooms {
         *self.context().recordings.borrow()
     }
 
+    /// Rooms that this process has refused for lack of capacity.
+    #[must_use]
+    pub fn refused_rooms(&self) -> u32 {
+        self.journal().refused_rooms()
+    }
+
     /// Sids of the participants in the rooms that this node serves, according to the registry of participant actors.
     #[must_use]
     pub fn registered_participants(&self) -> BTreeSet<String> {

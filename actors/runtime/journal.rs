@@ -107,6 +107,7 @@ pub struct Journal {
 #[derive(Debug, Default)]
 struct Kept {
     last: u64,
+    refused_rooms: u32,
     entries: VecDeque<JournalEntry>,
 }
 
@@ -122,6 +123,7 @@ impl Journal {
         let at_ms = clock::calendar().unix_ms;
         let mut kept = self.kept();
         kept.last += 1;
+        kept.refused_rooms = kept.refused_rooms.wrapping_add(u32::from(kind == EventKind::Refused));
         let facts = EventFacts { why: facts.why.map(bounded), action: facts.action.map(bounded), ..facts };
         let entry = JournalEntry { node: self.node.clone(), number: kept.last, at_ms, kind, facts };
         if kept.entries.len() >= JOURNAL_ENTRIES_MAX {
@@ -141,6 +143,12 @@ impl Journal {
         let found = kept.entries.iter().filter(is_meant);
         let skip = if after == 0 { found.clone().count().saturating_sub(JOURNAL_PAGE_ENTRIES) } else { 0 };
         found.skip(skip).take(JOURNAL_PAGE_ENTRIES).cloned().collect()
+    }
+
+    /// Number of entries of the kind [`EventKind::Refused`], including dropped ones.
+    #[must_use]
+    pub fn refused_rooms(&self) -> u32 {
+        self.kept().refused_rooms
     }
 
     fn kept(&self) -> MutexGuard<'_, Kept> {

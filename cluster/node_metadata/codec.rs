@@ -89,15 +89,13 @@ pub fn quantised(load: Load) -> Load {
     Load {
         cpu_millicores: rounded_to_step(load.cpu_millicores, LOAD_CPU_STEP),
         egress_mbps: rounded_to_step(load.egress_mbps, LOAD_EGRESS_STEP),
-        egress_kbps: load.egress_kbps,
-        rooms: load.rooms,
-        participants: load.participants,
         control_lag_ms: rounded_lag(load.control_lag_ms),
         media_lag_ms: rounded_lag(load.media_lag_ms),
         recordings: RecordingLoad {
             ffmpeg_millicores: rounded_to_step(load.recordings.ffmpeg_millicores, LOAD_CPU_STEP),
             ..load.recordings
         },
+        ..load
     }
 }
 
@@ -170,8 +168,11 @@ fn format_load(load: Load) -> String {
         control_lag_ms,
         media_lag_ms,
         recordings,
+        noticing_participants,
+        refused_rooms,
     } = load;
-    let RecordingLoad { capturing, waiting, composing, slots, ffmpeg_millicores } = recordings;
+    let RecordingLoad { capturing, waiting, composing, slots, ffmpeg_millicores, capture_slots, unstarted } =
+        recordings;
     let numbers = [
         [cpu_millicores, egress_mbps, rooms, participants, control_lag_ms],
         [media_lag_ms, capturing, waiting, composing, slots],
@@ -179,19 +180,21 @@ fn format_load(load: Load) -> String {
     numbers
         .as_flattened()
         .iter()
-        .chain([&egress_kbps, &ffmpeg_millicores])
+        .chain([&egress_kbps, &ffmpeg_millicores, &capture_slots, &unstarted, &noticing_participants, &refused_rooms])
         .map(u32::to_string)
         .collect::<Vec<_>>()
         .join(",")
 }
 
-/// Parses a load. Earlier versions publish no lags, no recordings, no kilobits and no CPU of ffmpeg.
+/// Parses a load. Earlier versions publish only the first 4, 6, 10, 11 or 12 numbers.
 fn load(value: &str) -> Option<Load> {
     let [cpu_millicores, egress_mbps, rooms, participants] = numbers(value)?;
     let [_, _, _, _, control_lag_ms, media_lag_ms] = numbers(value).unwrap_or_default();
     let [_, _, _, _, _, _, capturing, waiting, composing, slots] = numbers(value).unwrap_or_default();
     let [.., ffmpeg_millicores] = numbers::<12>(value).unwrap_or_default();
-    let recordings = RecordingLoad { capturing, waiting, composing, slots, ffmpeg_millicores };
+    let [.., capture_slots, unstarted, noticing_participants, refused_rooms] = numbers::<16>(value).unwrap_or_default();
+    let recordings =
+        RecordingLoad { capturing, waiting, composing, slots, ffmpeg_millicores, capture_slots, unstarted };
     let [.., egress_kbps] = numbers::<11>(value).unwrap_or_default();
     Some(Load {
         cpu_millicores,
@@ -202,6 +205,8 @@ fn load(value: &str) -> Option<Load> {
         control_lag_ms,
         media_lag_ms,
         recordings,
+        noticing_participants,
+        refused_rooms,
     })
 }
 

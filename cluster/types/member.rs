@@ -83,6 +83,12 @@ pub struct Load {
     pub media_lag_ms: u32,
     /// Work on recordings.
     pub recordings: RecordingLoad,
+    /// Participants whose clients would notice a move of their room. 0 from nodes of earlier versions.
+    #[serde(default)]
+    pub noticing_participants: u32,
+    /// Rooms that this process has refused for lack of capacity since its start. 0 from nodes of earlier versions.
+    #[serde(default)]
+    pub refused_rooms: u32,
 }
 
 impl Load {
@@ -107,6 +113,12 @@ pub struct RecordingLoad {
     /// Thousandths of a CPU core that the ffmpeg processes of compositions use. 0 from nodes of earlier versions.
     #[serde(default)]
     pub ffmpeg_millicores: u32,
+    /// Recordings that the node captures at the same time at most; 0 = no limit, as from nodes of earlier versions.
+    #[serde(default)]
+    pub capture_slots: u32,
+    /// Recordings of the node's rooms that have not started, because no node can store them. 0 from nodes of earlier versions.
+    #[serde(default)]
+    pub unstarted: u32,
 }
 
 /// Consecutive UDP ports of the media workers at one IP address.
