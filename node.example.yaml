@@ -100,6 +100,24 @@ cluster:
   # the same clients continue after a short silence. Needs three nodes. false = all clients resume.
   takeover: true
 
+# How many nodes the cluster wants; see docs/scaling.md. Give all nodes the same policy.
+scaling:
+  # Time zone of the schedules, such as Europe/Berlin.
+  time_zone: UTC
+  # Pools by name. A pool is the nodes with exactly its roles. Only max is required. Without pools there is no advice.
+  pools: {}
+    # main:
+    #   roles: [room, record, transcode]
+    #   min: 3                    # 1 without the role room
+    #   max: 10
+    #   target_load: 0.6          # share of the CPU and of the network
+    #   spare: 1                  # nodes beyond the load's; 0 without the role room
+    #   free_recording_slots: 0   # counts if the nodes have recording.max_captures
+    #   quiet_time: 10m           # a peak keeps its nodes for this time
+    #   boot_time: 0s             # a rising load and the schedule are read so far ahead
+    #   keep: []                  # ids of nodes that are never removed
+    #   schedule: [{days: mon-fri, from: "08:00", to: "18:00", min: 6}]
+
 rtc:
   # UDP port for media. Each media worker needs its own port: with a range such as "7882-7885" there are up to four.
   udp_port: 7882

@@ -1,6 +1,7 @@
 //! The command line. Flags have LiveKit's names; [`Serve::settings`] converts them to settings. The types have no `Debug`,
 //! because flags may contain secrets.
 
+use crate::autoscale::Autoscale;
 use crate::key_flags::KeyFlags;
 use crate::load_test_command::LoadTest;
 use crate::meeting_command::MeetingCommand;
@@ -37,8 +38,10 @@ pub(crate) enum Command {
     GenerateKeys,
     /// Print a new cluster key; all nodes of a cluster need the same one.
     ClusterKey,
-    /// Print the nodes and rooms of a running cluster.
+    /// Print the nodes, the scaling advice and the rooms of a running cluster.
     Status(ApiFlags),
+    /// Start and end machines by your command, as the cluster's scaling advice wants them.
+    Autoscale(Autoscale),
     /// List, drain and manage nodes.
     Node {
         #[command(subcommand)]

@@ -26,6 +26,7 @@ pub mod reload;
 mod restart;
 pub mod room_backend;
 pub mod rooms;
+mod scaling;
 mod start_check;
 pub mod telemetry;
 mod turn;

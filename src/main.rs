@@ -1,6 +1,7 @@
 //! The binary `starling`: parses the command line, loads the configuration, runs the node and sets the exit code.
 
 mod admin_client;
+mod autoscale;
 mod cli;
 mod config_command;
 mod key_flags;
@@ -85,6 +86,7 @@ fn run(cli: Cli) -> Result<(), AnyError> {
         Command::ClusterKey => print_cluster_key(),
         Command::Setup(arguments) => setup::run(&arguments),
         Command::Status(arguments) => status_command::run(&arguments, now_s),
+        Command::Autoscale(arguments) => autoscale::run(&arguments, now_s),
         Command::Node { command } => operate_command::node(&command, now_s),
         Command::Room { command } => operate_command::room(&command, now_s),
         Command::Participant { command } => operate_command::participant(&command, now_s),

@@ -106,6 +106,7 @@ pub struct Node {
     sessions_gone: mpsc::Receiver<()>,
     load: JoinHandle<()>,
     audit: JoinHandle<()>,
+    scaling: JoinHandle<()>,
     /// Task that renews the certificate.
     certificate: Option<JoinHandle<()>>,
     /// Tasks that serve `turn.udp_port`.
@@ -204,6 +205,7 @@ impl Node {
         inherited_websockets.continue_all(&state);
         state.has_handoff.store(false, Ordering::Release);
         let audit = tokio::spawn(audit::watch(Arc::clone(&state), rooms.clone()));
+        let scaling = tokio::spawn(advise(Arc::clone(&state), cluster.clone()));
         let certificate = certificate.renew(Arc::new(cluster.clone()));
         tokio::spawn(member_events::watch(cluster.view(), rooms.clone()));
         tokio::spawn(crate::http::admin::live::poll_cluster(Arc::clone(&state)));
@@ -217,6 +219,7 @@ impl Node {
             sessions_gone,
             load,
             audit,
+            scaling,
             certificate,
             turn_tasks,
             drain: drain_plan(&config, store.is_some()),
@@ -284,6 +287,7 @@ impl Node {
         self.state.keys.set(running.keys.clone());
         self.state.admin.config.set(running.admin.clone());
         self.state.limits.set(running.limit.clone());
+        self.state.admin.scaling.set_policy(running.scaling.policy());
         let rooms = &self.rooms.context().config;
         rooms.limits.change(|limits| set_limits(limits, &running.limit));
         rooms.webhook_urls.set(webhook_urls(running));
@@ -338,12 +342,17 @@ impl Node {
         }
         self.load.abort();
         self.audit.abort();
+        self.scaling.abort();
         self.certificate.iter().for_each(JoinHandle::abort);
         self.cluster.leave().await;
         self.http_servers.stop().await;
         self.turn_tasks.shutdown().await;
         tracing::info!(node = %self.metadata.member, "node stopped");
     }
+}
+
+async fn advise(state: Arc<HttpState>, cluster: Cluster) {
+    state.admin.scaling.run(cluster.view()).await;
 }
 
 /// URL at which browsers reach this node; empty if no address of it is known.
@@ -358,7 +367,7 @@ fn url_for_browsers(config: &Config, http_servers: &HttpServers, advertised: Opt
 /// The drain before the node stops.
 fn drain_plan(config: &Config, keeps_websockets: bool) -> DrainPlan {
     let (deadline, notice) = (config.cluster.drain_deadline, Some(config.cluster.drain_notice));
-    DrainPlan { deadline, notice, keeps_websockets }
+    DrainPlan { deadline, notice, keeps_websockets, is_scale_in: false }
 }
 
 fn identity(config: &Config) -> Result<Identity, IdentityError> {

@@ -6,7 +6,9 @@
 use crate::cli::Cli;
 use clap::CommandFactory;
 use serde_json::Value;
-use starling::config::{CodecSpec, Config, MeetingUser, OLDER_KEYS, User, WITHOUT_EFFECT, variables};
+use starling::config::{
+    CodecSpec, Config, MeetingUser, OLDER_KEYS, Pool, ScheduleEntry, User, WITHOUT_EFFECT, variables,
+};
 use starling::http::{HttpState, openapi, router};
 use starling::telemetry::METRICS;
 use starling_media::worker::MediaPlane;
@@ -72,6 +74,10 @@ fn settings(names: &mut Names) {
     config.meetings.users.push(MeetingUser::default());
     config.room.enabled_codecs = vec![CodecSpec { mime: "video/VP8".into(), fmtp_line: "a=b".into() }];
     keys(&serde_json::to_value(&config).expect("JSON"), "", names);
+    let mut pool = Pool::default();
+    pool.schedule.push(ScheduleEntry::default());
+    // Variables cannot name the keys of a pool.
+    keys(&serde_json::to_value(&pool).expect("JSON"), "scaling.pools[]", names);
     names.extend(OLDER_KEYS.iter().map(|(key, _)| format!("setting {key}")));
     names.extend(WITHOUT_EFFECT.iter().map(|row| format!("setting {} (not acted on)", row.setting)));
 }
@@ -84,7 +90,9 @@ fn keys(value: &Value, path: &str, names: &mut Names) {
             }
         }
         Value::Array(entries) if entries.first().is_some_and(Value::is_object) => {
-            names.extend(variables(path).into_iter().map(|variable| format!("variable {variable}")));
+            if !path.contains("[]") {
+                names.extend(variables(path).into_iter().map(|variable| format!("variable {variable}")));
+            }
             keys(&entries[0], &format!("{path}[]"), names);
         }
         _ => {

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 /// Settings that a reload adopts.
 const ADOPTED: [&str; 6] = ["keys", "key_file", "log_level", "logging.level", "admin.users", "admin.session"];
 /// Sections that a reload adopts.
-const ADOPTED_SECTIONS: [&str; 2] = ["limit.", "webhook."];
+const ADOPTED_SECTIONS: [&str; 3] = ["limit.", "scaling.", "webhook."];
 
 /// Names of changed settings.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -20,7 +20,7 @@ pub struct ChangedSettings {
 
 /// Adopts the settings of `new` that a running node can change, and names all that differ.
 pub fn adopt(running: &mut Config, new: &Config) -> ChangedSettings {
-    let (adopted, mut need_restart): (BTreeSet<_>, BTreeSet<_>) =
+    let (mut adopted, mut need_restart): (BTreeSet<_>, BTreeSet<_>) =
         differences(running, new).into_iter().partition(|setting| is_adopted(setting));
     if running.has_turn() && running.keys.first() != new.keys.first() {
         need_restart.insert("keys, for the passwords of the TURN server".to_owned());
@@ -33,6 +33,12 @@ pub fn adopt(running: &mut Config, new: &Config) -> ChangedSettings {
     running.admin.session = new.admin.session;
     running.limit.clone_from(&new.limit);
     running.webhook.clone_from(&new.webhook);
+    // A gauge cannot be withdrawn, so a policy without one of the running pools needs a restart.
+    if running.scaling.pools.keys().all(|name| new.scaling.pools.contains_key(name)) {
+        running.scaling.clone_from(&new.scaling);
+    } else {
+        need_restart.extend(adopted.extract_if(.., |setting| setting.starts_with("scaling.")));
+    }
     ChangedSettings { adopted, need_restart }
 }
 
@@ -108,6 +114,16 @@ mod tests {
         assert_eq!((&running.limit, &running.webhook), (&new.limit, &new.webhook));
         // Settings that need a restart are named again, because they still differ.
         assert_eq!(adopt(&mut running, &new), ChangedSettings { adopted: BTreeSet::new(), ..changed });
+    }
+
+    #[test]
+    fn scaling_policy_is_adopted_unless_it_drops_a_pool() {
+        let (mut running, mut new) = (Config::default(), Config::default());
+        new.scaling.pools.insert("main".into(), crate::config::Pool::default());
+        assert_eq!(names(&adopt(&mut running, &new).adopted), ["scaling.pools.main"]);
+        let changed = adopt(&mut running, &Config::default());
+        assert_eq!((names(&changed.adopted), names(&changed.need_restart)), (vec![], vec!["scaling.pools.main"]));
+        assert_eq!(running.scaling, new.scaling);
     }
 
     #[test]

@@ -10,15 +10,20 @@ use starling::config::AdminRole;
 pub(crate) fn run(arguments: &ApiFlags, now_s: fn() -> i64) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let client = AdminClient::new(&arguments.access, AdminRole::Viewer, now_s)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let (cluster, rooms) = runtime.block_on(async {
+    let (cluster, rooms, scaling) = runtime.block_on(async {
         let cluster = client.get("/admin/api/v1/cluster").await?;
         let rooms = client.get("/admin/api/v1/rooms").await?;
-        Ok::<_, AdminError>((cluster, rooms))
+        let scaling = match client.get("/admin/api/v1/scaling").await {
+            // Nodes of earlier versions give no advice.
+            Err(AdminError::Status { status: 404, .. }) => Value::Null,
+            other => other?,
+        };
+        Ok::<_, AdminError>((cluster, rooms, scaling))
     })?;
     if arguments.json {
-        println!("{}", serde_json::json!({ "cluster": cluster, "rooms": rooms }));
+        println!("{}", serde_json::json!({ "cluster": cluster, "rooms": rooms, "scaling": scaling }));
     } else {
-        print!("{}\n{}", members_table(&cluster), rooms_table(&rooms));
+        print!("{}\n{}{}", members_table(&cluster), pools_table(&scaling), rooms_table(&rooms));
     }
     Ok(())
 }
@@ -43,6 +48,36 @@ pub(crate) fn members_table(cluster: &Value) -> String {
         ]
     });
     table(&heads, rows.collect())
+}
+
+/// The scaling advice, followed by an empty line; nothing without pools.
+fn pools_table(scaling: &Value) -> String {
+    let pools = list(&scaling["pools"]);
+    let heads = ["POOL", "WANTED", "RUNNING", "MIN-MAX", "HEADROOM", "NEXT TO GO", "REASON"];
+    let rows = pools.iter().map(|pool| {
+        let headroom = &pool["headroom"];
+        let people = headroom["people"].as_u64().map(|people| format!(", about {people} people"));
+        let slots = headroom["recording_slots"].as_u64().map(|slots| format!(", {slots} recordings"));
+        vec![
+            text(&pool["name"]),
+            text(&pool["wanted"]),
+            text(&pool["running"]),
+            format!("{}-{}", pool["min"], pool["max"]),
+            format!("{} %{}{}", headroom["percent"], people.unwrap_or_default(), slots.unwrap_or_default()),
+            text(&pool["next_to_remove"]),
+            text(&pool["reason"]),
+        ]
+    });
+    let Some(first) = pools.first() else { return String::new() };
+    let mut printed = table(&heads, rows.collect());
+    if !first["hold"].is_null() {
+        printed.push_str(&format!("no node is removed while {}\n", text(&first["hold"]["why"])));
+    }
+    let strays: Vec<String> = list(&scaling["nodes_without_pool"]).iter().map(text).collect();
+    if !strays.is_empty() {
+        printed.push_str(&format!("no pool has the roles of {}\n", strays.join(", ")));
+    }
+    printed + "\n"
 }
 
 pub(crate) fn rooms_table(rooms: &Value) -> String {

@@ -43,7 +43,7 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it.
-const CRATES: [(&str, &str); 23] = [
+const CRATES: [(&str, &str); 24] = [
     ("protocol", ""),
     ("cluster/types", "protocol"),
     ("cluster", "cluster-types protocol"),
@@ -53,6 +53,7 @@ const CRATES: [(&str, &str); 23] = [
     ("media/turn", ""),
     ("actors/types", "cluster-types media-types protocol"),
     ("actors/placement", "cluster-types"),
+    ("actors/scaling", "cluster-types"),
     ("actors/meeting", "actor-types protocol"),
     ("actors/core", "actor-types cluster-types media-types meeting placement protocol recording"),
     ("actors/runtime", "actor-types cluster protocol"),
@@ -95,12 +96,13 @@ const STATE_MACHINES: [&str; 5] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 47] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 48] = [
     ("protocol", &["starling_"]),
     ("cluster/types", EFFECTS),
     ("media/types", EFFECTS),
     ("actors/types", EFFECTS),
     ("actors/core", EFFECTS),
+    ("actors/scaling", EFFECTS),
     ("actors/revocation", &["axum", "starling_rooms::"]),
     ("actors/webhooks", &["axum", "starling_rooms::"]),
     ("cluster/membership", EFFECTS),

@@ -41,6 +41,14 @@ pub enum ConfigError {
         /// Accepted values.
         bounds: &'static str,
     },
+    /// A setting of the scaling policy is missing or wrong.
+    #[error("{setting} {problem}")]
+    Scaling {
+        /// Path of the setting.
+        setting: String,
+        /// Rest of the sentence.
+        problem: String,
+    },
     /// A node without a cluster key cannot authenticate to its seeds.
     #[error(
         "cluster.seeds is set but there is no cluster key: make one with `starling cluster-key > cluster.key` and give \

@@ -55,7 +55,7 @@ fn commented_examples_of_the_example_file_load() {
     let changed =
         examples.iter().filter(|(line, yaml)| loaded(&format!("line {line}"), yaml).config != Config::default());
     // The others show settings without effect, with the values that describe Starling.
-    assert_eq!((changed.count(), examples.len()), (4, 8), "an example was added, or is not recognised");
+    assert_eq!((changed.count(), examples.len()), (5, 9), "an example was added, or is not recognised");
 }
 
 fn pages(folder: &Path) -> Vec<PathBuf> {

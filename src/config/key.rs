@@ -12,7 +12,7 @@ pub const OLDER_KEYS: [(&str, &str); 3] = [
 ];
 
 /// Sections whose keys the operator chooses.
-const FREE_SECTIONS: &[&str] = &["keys", "room.room_configurations"];
+const FREE_SECTIONS: &[&str] = &["keys", "room.room_configurations", "scaling.pools"];
 
 /// An invalid key in a configuration file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -14,6 +14,7 @@ mod load;
 mod load_error;
 mod meetings;
 mod presets;
+mod scaling;
 mod section;
 mod text;
 mod tls;
@@ -31,6 +32,7 @@ pub use listen::ListenAddresses;
 pub use load::{Loaded, Sources, load, variables};
 pub use load_error::LoadError;
 pub use meetings::{MeetingAccess, MeetingUser, Meetings, OpenId};
+pub use scaling::{Pool, Scaling, ScheduleEntry};
 use section::cidr_errors;
 pub use section::{
     Audio, CodecSpec, CongestionControl, Filter, Logging, PlayoutDelay, PortRange, Prometheus, Recording, Report, Room,
@@ -103,6 +105,8 @@ pub struct Config {
     pub capacity: ConfiguredCapacity,
     /// Connections to other nodes.
     pub cluster: Cluster,
+    /// Policy for the number of nodes.
+    pub scaling: Scaling,
     /// Detection of active speakers.
     pub audio: Audio,
     /// Video layers.
@@ -158,6 +162,7 @@ impl Default for Config {
             roles: cluster::every_role(),
             capacity: ConfiguredCapacity::default(),
             cluster: Cluster::default(),
+            scaling: Scaling::default(),
             audio: Audio::default(),
             video: Video::default(),
             signal: Signal::default(),
@@ -205,6 +210,7 @@ impl Config {
         self.add_port_errors(&mut errors);
         errors.extend(cluster::validate_node_id(&self.node_id).err());
         self.cluster.add_errors(&mut errors);
+        self.scaling.read(&mut errors);
         self.tls.add_errors(&mut errors);
         errors.extend(self.admin.validate().err());
         self.meetings.add_errors(&mut errors);

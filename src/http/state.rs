@@ -87,7 +87,7 @@ impl HttpState {
             start_wait: StartWait::default(),
             stopped: AtomicBool::new(false),
             media,
-            admin: AdminState::new(config.admin.clone()),
+            admin: AdminState::new(config.admin.clone(), config.scaling.policy()),
             meetings: MeetingState::new(config),
             passwords: Passwords::default(),
             keys: LiveSetting::new(config.keys.clone()),

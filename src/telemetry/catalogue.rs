@@ -279,6 +279,14 @@ pub const METRICS: &[Metric] = &[
     ("starling_node_memory_bytes", Gauge, &[], "Memory of this process"),
     ("starling_node_participants", Gauge, &[], "Participants in rooms of this node"),
     ("starling_node_rooms", Gauge, &[], "Rooms of this node"),
+    (
+        "starling_nodes_needed",
+        Gauge,
+        &["pool"],
+        "Nodes for the present load, regardless of minimum, maximum and quiet time",
+    ),
+    ("starling_nodes_running", Gauge, &["pool"], "Living nodes of a pool that are neither cordoned nor draining"),
+    ("starling_nodes_wanted", Gauge, &["pool"], "Nodes that a pool should have; take the maximum over all nodes"),
     ("starling_placement_events_total", Counter, &["event"], "Decisions of this node as the directory node of rooms"),
     (
         "starling_placement_messages_unsent_total",
@@ -356,6 +364,7 @@ pub const METRICS: &[Metric] = &[
     ("starling_rooms_revocations_dropped_total", Counter, &[], "Token revocations dropped because there were too many"),
     ("starling_rooms_sessions_not_restored_total", Counter, &[], "Sessions in a replica that could not be restored"),
     ("starling_rooms_track_sids_refused_total", Counter, &[], "Track sids of resumed clients that were already in use"),
+    ("starling_scaling_held", Gauge, &["pool"], "1 while a fault or a drain keeps a pool from shrinking"),
     ("starling_spares_kept", Gauge, &[], "Checkpoints of other nodes' sessions on this node, with their connections"),
     ("starling_spares_sent_bytes_total", Counter, &[], "Bytes of session checkpoints sent to standbys"),
     ("starling_spares_sent_total", Counter, &[], "Session checkpoints sent to standbys"),

@@ -233,6 +233,7 @@ impl Rooms {
             rooms: rooms.collect(),
             entries: self.relayed().0,
             data: self.data_left(),
+            is_scale_in: Some(self.drain_controller.running().as_ref().is_some_and(|it| it.drain.is_scale_in())),
         }
     }
 

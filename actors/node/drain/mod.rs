@@ -24,6 +24,9 @@ pub struct DrainPlan {
     /// The node's next process takes over the WebSockets whose rooms are on other nodes; clients are not disconnected.
     #[serde(default)]
     pub keeps_websockets: bool,
+    /// `starling autoscale` has started the drain, and will remove the node.
+    #[serde(default)]
+    pub is_scale_in: bool,
 }
 
 /// Progress of a node's drain.
@@ -42,6 +45,9 @@ pub struct DrainProgress {
     /// Data that only the node has; `None` until it is counted, and from older nodes.
     #[serde(default)]
     pub data: Option<DataLeft>,
+    /// Whether `starling autoscale` has started the drain, and the node is not stopping yet; `None` from older nodes.
+    #[serde(default)]
+    pub is_scale_in: Option<bool>,
 }
 
 /// Room that has not moved yet.

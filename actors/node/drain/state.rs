@@ -64,7 +64,9 @@ impl Drain {
 
     /// Restarts the deadline. Completed work is not repeated, and a node that is about to stop still stops.
     pub(crate) fn restart(&mut self, plan: DrainPlan, now: Instant) {
-        (self.began, self.plan) = (now, DrainPlan { notice: plan.notice.or(self.plan.notice), ..plan });
+        // A drain that an operator has started or repeated is the operator's.
+        let is_scale_in = plan.is_scale_in && self.plan.is_scale_in;
+        (self.began, self.plan) = (now, DrainPlan { notice: plan.notice.or(self.plan.notice), is_scale_in, ..plan });
         if self.stage == DrainStage::Late {
             self.stage = DrainStage::Moving;
         }
@@ -74,6 +76,10 @@ impl Drain {
     /// because the WebSockets of a room that has just moved become relayed a little later.
     pub(crate) fn disconnects_clients(&self) -> bool {
         self.stage == DrainStage::Disconnecting && !self.plan.keeps_websockets
+    }
+
+    pub(crate) fn is_scale_in(&self) -> bool {
+        self.plan.is_scale_in
     }
 
     /// Time since the drain started, or restarted.
@@ -125,6 +131,7 @@ mod tests {
             deadline: Duration::from_secs(deadline),
             notice: Some(Duration::from_secs(notice)),
             keeps_websockets: false,
+            is_scale_in: false,
         }
     }
 

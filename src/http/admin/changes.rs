@@ -26,7 +26,7 @@ use std::time::Duration;
     responses((status = 200, body = DrainBody), (status = "default", description = COMMON)))]
 pub(super) async fn drain(change: ChangeRequest<DrainRequest>) -> Response {
     let deadline = change.body.deadline_s.map_or(change.state.drain_deadline, Duration::from_secs);
-    let plan = DrainPlan { deadline, notice: None, keeps_websockets: false };
+    let plan = DrainPlan { deadline, notice: None, keeps_websockets: false, is_scale_in: change.body.scale_in };
     answer(change.call_node(NodeCall::Drain(plan), "drain").await)
 }
 

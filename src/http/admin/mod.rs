@@ -63,6 +63,7 @@ fn api() -> OpenApiRouter<Arc<HttpState>> {
     let routes = OpenApiRouter::new()
         .routes(routes!(login::who_am_i, login::log_in, login::log_out))
         .routes(routes!(queries::cluster))
+        .routes(routes!(queries::scaling))
         .routes(routes!(queries::rooms))
         .routes(routes!(queries::room))
         .routes(routes!(queries::quality))

@@ -19,6 +19,7 @@ use starling_egress::EgressFilter;
 use starling_node::{NodeAnswer, NodeCall, RoomCall, Unavailable};
 use starling_protocol::livekit as lk;
 use starling_runtime::journal::{EventKind, JournalEntry};
+use starling_scaling::Advice;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -32,6 +33,16 @@ const ROOM_LOOKUPS_MAX: usize = 3;
     responses((status = 200, body = ClusterBody), (status = "default", description = COMMON)))]
 pub(super) async fn cluster(_: Viewer, State(state): State<Arc<HttpState>>) -> Response {
     answer(state.services().map(|services| ClusterBody::of(&services.view.borrow())))
+}
+
+/// How many nodes each pool wants, why, and which node can go next.
+#[utoipa::path(get, path = "/scaling", tag = "look",
+    responses((status = 200, body = Advice), (status = "default", description = COMMON)))]
+pub(super) async fn scaling(_: Viewer, State(state): State<Arc<HttpState>>) -> Response {
+    answer(state.services().and_then(|services| {
+        let view = Arc::clone(&services.view.borrow());
+        state.admin.scaling.advice(view).ok_or_else(|| Unavailable::new("the node has no advice yet").into())
+    }))
 }
 
 /// Rooms of all living members.

@@ -2,8 +2,10 @@
 
 use super::live_feed::Live;
 use crate::config::Admin as AdminConfig;
+use crate::scaling::ScalingState;
 use serde_json::Value;
 use starling_runtime::live_setting::LiveSetting;
+use starling_scaling::Policy;
 use std::sync::Mutex;
 
 /// State of the admin API.
@@ -13,10 +15,16 @@ pub(crate) struct AdminState {
     pub(super) live: Live,
     /// Result of the last self-audit.
     pub(crate) audit: Mutex<Value>,
+    pub(crate) scaling: ScalingState,
 }
 
 impl AdminState {
-    pub(crate) fn new(config: AdminConfig) -> Self {
-        Self { config: LiveSetting::new(config), live: Live::default(), audit: Mutex::default() }
+    pub(crate) fn new(config: AdminConfig, policy: Policy) -> Self {
+        Self {
+            config: LiveSetting::new(config),
+            live: Live::default(),
+            audit: Mutex::default(),
+            scaling: ScalingState::new(policy),
+        }
     }
 }

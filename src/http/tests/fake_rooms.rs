@@ -191,6 +191,7 @@ impl RoomBackend for FakeRooms {
                     rooms: vec![RemainingRoom { room: "b".into(), participants: 0, why: Some("full".into()) }],
                     entries: 3,
                     data: Some(starling_node::DataLeft { objects: 2, recordings: 1, lacks_target: true }),
+                    is_scale_in: Some(false),
                 })),
                 _ => Err(OperatorError::UnknownNode { node: node.to_owned() }),
             }

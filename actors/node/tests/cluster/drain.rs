@@ -7,7 +7,8 @@ use starling_placement::MoveRefusal;
 use starling_rooms::PlacementMessage;
 use starling_runtime::calls::ask;
 
-const STAYS: DrainPlan = DrainPlan { deadline: Duration::from_secs(60), notice: None, keeps_websockets: false };
+const STAYS: DrainPlan =
+    DrainPlan { deadline: Duration::from_secs(60), notice: None, keeps_websockets: false, is_scale_in: false };
 pub(crate) const STOPS: DrainPlan = DrainPlan { notice: Some(Duration::ZERO), ..STAYS };
 
 async fn stage(cluster: &Cluster, asked: usize, node: &str, call: NodeCall) -> DrainStage {

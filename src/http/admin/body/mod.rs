@@ -53,6 +53,8 @@ pub(super) struct Identity {
 pub(super) struct DrainRequest {
     /// Time limit, seconds; by default the configured one.
     pub(super) deadline_s: Option<u64>,
+    /// Marks the drain as one of `starling autoscale`, which then removes the node.
+    pub(super) scale_in: bool,
 }
 
 /// Target of a room.
@@ -90,6 +92,8 @@ pub(super) struct DrainBody {
     data_left: Option<usize>,
     /// The same as a sentence with the reason; `null` if there are none.
     data_why: Option<String>,
+    /// Whether `starling autoscale` has started the drain, and the node is not stopping yet; `null` from older nodes.
+    scale_in: Option<bool>,
 }
 
 /// A room that has not moved.
@@ -115,6 +119,7 @@ impl DrainBody {
             entries: progress.entries,
             data_left: progress.data.map(|data| data.objects + data.recordings),
             data_why: progress.data.filter(|data| !data.is_empty()).map(|data| data.to_string()),
+            scale_in: progress.is_scale_in,
         }
     }
 }
