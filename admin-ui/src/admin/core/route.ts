@@ -6,6 +6,7 @@ export type Route =
   | { view: 'rooms' }
   | { view: 'room'; name: string }
   | { view: 'node'; name: string }
+  | { view: 'scaling' }
   | { view: 'timeline' }
   | { view: 'recordings' }
   | { view: 'reports' };
@@ -15,7 +16,7 @@ export function routeOf(path: string): Route {
   const decoded = decode(name);
   if (view === 'rooms') return decoded ? { view: 'room', name: decoded } : { view: 'rooms' };
   if (view === 'nodes' && decoded) return { view: 'node', name: decoded };
-  return view === 'timeline' || view === 'recordings' || view === 'reports' ? { view } : { view: 'topology' };
+  return view === 'timeline' || view === 'recordings' || view === 'reports' || view === 'scaling' ? { view } : { view: 'topology' };
 }
 
 export function pathOf(route: Route): string {
@@ -24,6 +25,8 @@ export function pathOf(route: Route): string {
       return `${basePath}/admin/`;
     case 'rooms':
       return `${basePath}/admin/rooms`;
+    case 'scaling':
+      return `${basePath}/admin/scaling`;
     case 'timeline':
       return `${basePath}/admin/timeline`;
     case 'recordings':

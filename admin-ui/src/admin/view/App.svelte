@@ -10,6 +10,7 @@
   import Reports from './Reports.svelte';
   import RoomList from './RoomList.svelte';
   import RoomPage from './RoomPage.svelte';
+  import Scaling from './Scaling.svelte';
   import Search from './Search.svelte';
   import StatusBar from './StatusBar.svelte';
   import Timeline from './Timeline.svelte';
@@ -26,6 +27,7 @@
     ['Rooms', { view: 'rooms' }, 'r'],
     ['Recordings', { view: 'recordings' }, 'e'],
     ['Past meetings', { view: 'reports' }, 'p'],
+    ['Scaling', { view: 'scaling' }, 's'],
     ['Timeline', { view: 'timeline' }, 'l'],
   ];
 
@@ -113,6 +115,8 @@
         <Recordings />
       {:else if route.view === 'reports'}
         <Reports />
+      {:else if route.view === 'scaling'}
+        <Scaling />
       {:else}
         <Timeline />
       {/if}

@@ -2,7 +2,7 @@
 <script lang="ts">
   import Modal from './Modal.svelte';
   let { close }: { close: () => void } = $props();
-  const KEYS = [['/', 'Search'], ['t', 'Topology'], ['r', 'Rooms'], ['e', 'Recordings'], ['p', 'Past meetings'], ['l', 'Timeline'], ['d', 'Light or dark theme'], ['Esc', 'Back or close'], ['?', 'Keyboard shortcuts']];
+  const KEYS = [['/', 'Search'], ['t', 'Topology'], ['r', 'Rooms'], ['e', 'Recordings'], ['p', 'Past meetings'], ['s', 'Scaling'], ['l', 'Timeline'], ['d', 'Light or dark theme'], ['Esc', 'Back or close'], ['?', 'Keyboard shortcuts']];
 </script>
 
 <Modal title="Keyboard shortcuts" {close}>
