@@ -16,6 +16,15 @@ pub(crate) fn capacity(configured: ConfiguredCapacity) -> Capacity {
     }
 }
 
+/// Cores that the node may use, rounded up: the detected ones, or fewer if its declared capacity is lower.
+pub(crate) fn cores(configured: ConfiguredCapacity) -> usize {
+    whole_cores(configured.cpu_millicores, cpu_millicores())
+}
+
+fn whole_cores(declared_millicores: Option<u32>, detected_millicores: u32) -> usize {
+    declared_millicores.unwrap_or(u32::MAX).min(detected_millicores).div_ceil(1_000) as usize
+}
+
 /// The cores on which this process may run, or its CPU limit if that is lower.
 fn cpu_millicores() -> u32 {
     // `available_parallelism` would round the limit to whole cores.
@@ -57,6 +66,12 @@ mod tests {
         assert_eq!(default_interface(routes), Some("eth0"));
         assert_eq!(default_interface("Iface Destination\n"), None);
         assert_eq!(default_interface(""), None);
+    }
+
+    #[test]
+    fn cores_follow_the_lower_of_declared_and_detected_capacity() {
+        let cases = [(None, 8_000), (None, 1_500), (Some(500), 8_000), (Some(2_500), 8_000), (Some(16_000), 2_000)];
+        assert_eq!(cases.map(|(declared, detected)| whole_cores(declared, detected)), [8, 2, 1, 3, 2]);
     }
 
     #[test]

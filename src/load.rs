@@ -159,6 +159,10 @@ fn export(load: &Load, (control, media): (Duration, Duration), workers: &[Worker
 /// Reads the counters; `workers` has the last values of each worker.
 async fn read(media: &MediaPlane, workers: &mut [WorkerLoad], has_children: bool) -> Counters {
     for (worker, last) in workers.iter_mut().enumerate() {
+        if media.is_idle(worker) {
+            last.lag = Duration::ZERO;
+            continue;
+        }
         let (reply, answer) = oneshot::channel();
         if media.send(worker, MediaCommand::Measure { reply }).is_ok()
             && let Ok(Ok(current)) = timeout(WORKER_TIMEOUT, answer).await

@@ -8,6 +8,7 @@ mod key_flags;
 mod livekit_flags;
 mod load_test_command;
 mod meeting_command;
+mod open_files;
 mod operate_command;
 mod operator_cli;
 mod output;
@@ -116,6 +117,9 @@ fn serve(arguments: &Serve) -> Result<(), AnyError> {
         tracing::warn!(%error, "sockets of the previous process are ignored: the service manager's variables are invalid");
         Inherited::default()
     });
+    if let Err(error) = open_files::raise_limit() {
+        tracing::warn!(%error, "cannot raise the limit of open files");
+    }
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let result = runtime.block_on(run_node(config, inherited, arguments));
     runtime.shutdown_timeout(Duration::from_secs(1));

@@ -105,7 +105,7 @@ impl MediaConfig {
         }
     }
 
-    /// UDP ports of the workers.
+    /// UDP ports of the workers: one for all, or one for each.
     fn worker_ports(&self) -> Vec<u16> {
         if self.udp_ports.first == 0 {
             return vec![0];
@@ -201,6 +201,7 @@ pub async fn start(config: &MediaConfig) -> Result<Media, MediaStartError> {
         bind: config.bind_addresses(&machine),
         same_machine: config.same_machine(&machine),
         udp_ports: config.worker_ports(),
+        workers: config.workers,
         common_udp_port: config.common_udp_port,
         turn_requests: config.turn_requests.clone(),
         tcp_port: config.tcp_port,
@@ -216,6 +217,13 @@ pub async fn start(config: &MediaConfig) -> Result<Media, MediaStartError> {
         ..worker::MediaConfig::default()
     };
     let (plane, updater, events) = worker::start(settings).await?;
+    if plane.worker_count() < config.workers {
+        tracing::warn!(
+            ports = plane.worker_count(),
+            wanted = config.workers,
+            "the range of rtc.udp_port has too few ports for a media worker on each core; a single port serves all of them"
+        );
+    }
     tokio::spawn(follow_addresses(config.clone(), stun_servers, addresses, updater));
     Ok(Media { plane, events })
 }

@@ -10,6 +10,8 @@ pub(crate) fn count_traffic(before: &WorkerLoad, now: &WorkerLoad) {
     metrics::counter!("starling_media_sent_bytes_total").increment(since(|worker| worker.bytes_sent));
     metrics::counter!("starling_media_received_bytes_total").increment(since(|worker| worker.bytes_received));
     metrics::counter!("starling_media_received_datagrams_total").increment(since(|worker| worker.datagrams_received));
+    metrics::counter!("starling_media_handed_over_datagrams_total")
+        .increment(since(|worker| worker.datagrams_handed_over));
 
     let packets = |direction: &'static str, transmission: &'static str, count: u64| {
         metrics::counter!("livekit_packet_total", "direction" => direction, "transmission" => transmission)

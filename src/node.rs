@@ -1,7 +1,7 @@
 //! One node: HTTP, the media plane, the cluster and the rooms, started in this order and stopped in reverse.
 #![expect(clippy::disallowed_methods, reason = "the boot id contains the time")]
 
-use crate::capacity::capacity;
+use crate::capacity::{capacity, cores};
 use crate::cluster::{self, AdvertiseError, ClusterAddresses};
 use crate::config::{Config, ConfigError};
 use crate::fd_store::{FdStore, Inherited};
@@ -155,7 +155,6 @@ impl Node {
         drop(std::mem::take(&mut inherited.listeners));
         let inherited_websockets = restart::inherited_websockets(inherited);
 
-        let cores = std::thread::available_parallelism().map_or(1, std::num::NonZero::get);
         let turn = config.has_turn().then(|| BuiltInTurn::new(&config));
         let turn_port = TurnPort::open(&config).await?;
         let turn_on_https = turn.as_ref().filter(|_| config.has_turn_on_https());
@@ -164,7 +163,7 @@ impl Node {
         let common_udp_port = ports.https_addresses().first().map(SocketAddr::port);
         let (requests, turn_requests) = mpsc::channel(TURN_REQUESTS_MAX);
         let requests = turn_on_https.is_some().then_some(requests);
-        let media_config = MediaConfig::new(&config, cores);
+        let media_config = MediaConfig::new(&config, cores(config.capacity));
         let media_config = MediaConfig { https, common_udp_port, turn_requests: requests, ..media_config };
         let media = media::start(&media_config).await?;
         metadata.media = media_addresses(&media.plane);

@@ -16,6 +16,8 @@ pub struct WorkerLoad {
     pub bytes_received: u64,
     /// Datagrams received, of any kind.
     pub datagrams_received: u64,
+    /// Those of them that belonged to a peer of another worker.
+    pub datagrams_handed_over: u64,
     /// RTP packets received from publishers, with padding and retransmissions.
     pub packets_received: u64,
     /// RTCP requests sent to publishers.
@@ -71,6 +73,9 @@ pub struct WorkerSnapshot {
     pub paths: usize,
     /// Datagrams received.
     pub datagrams_in: u64,
+    /// Those of them that belonged to a peer of another worker.
+    #[serde(default)]
+    pub datagrams_handed_over: u64,
     /// RTP packets forwarded.
     pub packets_forwarded: u64,
     /// Retransmissions sent.

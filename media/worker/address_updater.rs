@@ -2,9 +2,12 @@
 
 use crate::worker::config::SOCKETS_PER_WORKER_MAX;
 use crate::worker::handle::WorkerHandle;
+use crate::worker::route_table::RouteTable;
 use crate::worker::socket::BatchSocket;
 use crate::worker::start::listen_at;
+use crate::worker::steering::Steering;
 use crate::worker::tcp::{ConnectionInput, ConnectionSink, accept};
+use crate::worker::udp_ports::UdpPort;
 use crate::worker::worker_addresses::{NodeAddresses, UdpAddress, WorkerAddresses};
 use std::collections::BTreeSet;
 use std::io;
@@ -23,12 +26,12 @@ struct BoundAddress {
 /// Ports of the workers, which new addresses get too.
 #[derive(Debug)]
 pub(crate) struct MediaPorts {
-    /// UDP ports of each worker's own sockets.
-    pub(crate) udp: Vec<Vec<u16>>,
-    /// UDP port that all workers share.
-    pub(crate) common_udp: Option<u16>,
+    pub(crate) udp: Vec<UdpPort>,
     /// Port for ICE-TCP.
     pub(crate) tcp: Option<u16>,
+    /// Both lead the input at these ports to its worker.
+    pub(crate) routes: Arc<RouteTable>,
+    pub(crate) steering: Steering,
 }
 
 /// Updates the workers when the node's addresses change. It does not keep the workers running.
@@ -98,20 +101,20 @@ impl AddressUpdater {
         if is_full && gone.is_none() {
             return Err(io::Error::other(format!("{SOCKETS_PER_WORKER_MAX} addresses are in use")));
         }
-        let places = self.ports.udp.iter().enumerate();
-        let places = places.flat_map(|(worker, ports)| ports.iter().map(move |port| (worker, *port)));
-        let bind = |port| BatchSocket::bind(SocketAddr::new(ip, port)).map(BatchSocket::with_feedback_socket);
-        let sockets = places.map(|(worker, port)| Ok((worker, bind(port)?)));
-        let sockets = sockets.collect::<io::Result<Vec<_>>>()?;
+        let bind = |port: &UdpPort| {
+            let first = BatchSocket::bind(SocketAddr::new(ip, port.number))?.with_feedback_socket();
+            port.distribute(first, self.sinks.len(), &self.ports.steering)
+        };
+        let sockets = self.ports.udp.iter().map(bind).collect::<io::Result<Vec<_>>>()?;
         let listener = self.ports.tcp.map(|port| listen_at(SocketAddr::new(ip, port))).transpose()?;
         let gone = gone.map(|place| self.release(place));
-        for (owner, socket) in sockets {
-            self.hand_over(owner, socket, gone).await?;
+        for (worker, socket) in sockets.into_iter().flat_map(|sockets| sockets.into_iter().enumerate()) {
+            self.add_socket(worker, socket, gone).await;
         }
         let listener = listener.map(|listener| {
             let local = SocketAddr::new(ip, self.ports.tcp.unwrap_or_default());
             self.addresses.iter_mut().for_each(|worker| worker.tcp.push(local));
-            tokio::spawn(accept(listener, Arc::clone(&self.sinks))).abort_handle()
+            tokio::spawn(accept(listener, Arc::clone(&self.sinks), Arc::clone(&self.ports.routes))).abort_handle()
         });
         self.bound.push(BoundAddress { ip, listener });
         Ok(())
@@ -130,19 +133,12 @@ impl AddressUpdater {
         ip
     }
 
-    /// Passes a socket to its worker, and handles of it to the others.
-    async fn hand_over(&mut self, owner: usize, socket: BatchSocket, gone: Option<IpAddr>) -> io::Result<()> {
+    /// Passes a socket, or a handle of another worker's, to a worker.
+    async fn add_socket(&mut self, worker: usize, socket: BatchSocket, gone: Option<IpAddr>) {
         let local = socket.local();
         let replaces = gone.map(|ip| SocketAddr::new(ip, local.port()));
-        for (worker, sink) in self.sinks.iter().enumerate().filter(|(worker, _)| *worker != owner) {
-            sink.put(ConnectionInput::Socket { socket: socket.share()?, replaces }).await;
-            if self.ports.common_udp == Some(local.port()) {
-                self.addresses[worker].udp.push(UdpAddress { local, external: None });
-            }
-        }
-        self.addresses[owner].udp.push(UdpAddress { local, external: None });
-        self.sinks[owner].put(ConnectionInput::Socket { socket, replaces }).await;
-        Ok(())
+        self.addresses[worker].udp.extend((!socket.is_shared()).then_some(UdpAddress { local, external: None }));
+        self.sinks[worker].put(ConnectionInput::Socket { socket, replaces }).await;
     }
 }
 
@@ -175,8 +171,13 @@ mod tests {
 
     #[tokio::test]
     async fn new_addresses_are_bound_at_all_workers_and_replace_those_that_are_gone() {
+        follow_addresses(vec![0, 0]).await;
+        follow_addresses(vec![0]).await;
+    }
+
+    async fn follow_addresses(udp_ports: Vec<u16>) {
         let (turn, mut requests) = tokio::sync::mpsc::channel(16);
-        let config = MediaConfig { udp_ports: vec![0, 0], turn_requests: Some(turn), ..MediaConfig::default() };
+        let config = MediaConfig { udp_ports, workers: 2, turn_requests: Some(turn), ..MediaConfig::default() };
         let (plane, mut updater, _events) = start(config).await.unwrap();
         let (first, node) = (addresses(&plane, false), NodeAddresses::default());
         for host in 2..=12 {

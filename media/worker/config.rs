@@ -11,6 +11,9 @@ use tokio::sync::mpsc;
 /// Sockets per worker, one for each local address. Further addresses are not bound, and the start logs a warning.
 pub(crate) const SOCKETS_PER_WORKER_MAX: usize = 8;
 
+/// The first character of an ICE user name fragment, one of 62 letters and digits, names a worker.
+const WORKERS_MAX: usize = 62;
+
 /// A datagram of a client of the TURN server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct TurnRequest {
@@ -30,10 +33,11 @@ pub struct MediaConfig {
     /// IPv4 addresses of this machine. The first one gets a further UDP socket that accepts datagrams only from these, for
     /// browsers on this machine that do not use loopback; empty = no such socket.
     pub same_machine: Vec<Ipv4Addr>,
-    /// UDP ports, one per worker (`rtc.udp_port`); 0 selects any free port.
+    /// UDP ports (`rtc.udp_port`): one for all workers, or one for each; 0 selects any free port.
     pub udp_ports: Vec<u16>,
-    /// Further UDP port, whose datagrams are passed to the worker of their peer. If another program uses it, the start logs a
-    /// warning.
+    /// Number of workers, at most 62. With several UDP ports there are no more workers than ports.
+    pub workers: usize,
+    /// Further UDP port for all workers. If another program uses it, the start logs a warning.
     pub common_udp_port: Option<u16>,
     /// Queue of a TURN server, which gets the datagrams of its clients from all UDP ports.
     pub turn_requests: Option<mpsc::Sender<TurnRequest>>,
@@ -66,6 +70,12 @@ pub struct MediaConfig {
 }
 
 impl MediaConfig {
+    /// Returns the number of workers to start.
+    pub(crate) fn worker_count(&self) -> usize {
+        let workers = if self.udp_ports.len() > 1 { self.workers.min(self.udp_ports.len()) } else { self.workers };
+        workers.clamp(1, WORKERS_MAX)
+    }
+
     /// Returns the local addresses that get a socket in each worker.
     pub(crate) fn bound_addresses(&self) -> &[IpAddr] {
         &self.bind[..self.bind.len().min(SOCKETS_PER_WORKER_MAX)]
@@ -82,6 +92,7 @@ impl Default for MediaConfig {
         Self {
             bind: vec![IpAddr::from([127, 0, 0, 1])],
             udp_ports: vec![0],
+            workers: 1,
             common_udp_port: None,
             turn_requests: None,
             tcp_port: Some(0),

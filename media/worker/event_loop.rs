@@ -11,11 +11,13 @@ use crate::worker::core::{RelayedDatagram, WorkerCore};
 use crate::worker::descriptors::Descriptors;
 use crate::worker::feedback_wait::FeedbackWait;
 use crate::worker::socket::{Inbox, RECEIVE_BATCH, ReceiveBuffers};
+use crate::worker::steering::Steering;
 use crate::worker::tcp::{ConnectionInput, ConnectionSink};
 use crate::worker::wake::Waker;
 use crate::worker::worker_channels::WorkerChannels;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tokio::sync::mpsc;
 
@@ -23,8 +25,8 @@ use tokio::sync::mpsc;
 const BATCHES_PER_TURN: usize = 16;
 /// Commands and TCP datagrams processed per turn, so that signalling cannot delay forwarding.
 const INPUTS_PER_TURN: usize = 256;
-/// Longest sleep. Dropping the last sender of commands does not wake the thread, so it may end this much later.
-const SLEEP_MAX: Duration = Duration::from_secs(1);
+/// Longest sleep of a worker without timers.
+const SLEEP_MAX: Duration = Duration::from_secs(3_600);
 /// Longest sleep while the core still has events or messages to other workers, because their queue was full.
 const EVENTS_RETRY: Duration = Duration::from_millis(5);
 
@@ -40,6 +42,9 @@ pub(crate) struct EventLoop {
     pub(crate) turn_requests: Option<mpsc::Sender<TurnRequest>>,
     pub(crate) waker: Waker,
     pub(crate) channels: WorkerChannels,
+    pub(crate) steering: Steering,
+    /// Lets the control plane skip measurements, which would be the only work of an idle worker.
+    pub(crate) is_idle: Arc<AtomicBool>,
     /// Whether the arena has other own sockets than before.
     pub(crate) has_new_sockets: bool,
 }
@@ -53,6 +58,8 @@ impl EventLoop {
             metrics::counter!("starling_media_worker_panics_total").increment(1);
             self.arena.discard();
             self.core.reset_after_panic();
+            // The interrupted turn may have left input.
+            self.waker.wake();
         }
     }
 
@@ -63,6 +70,7 @@ impl EventLoop {
         let (mut began, mut coalescing, mut feedback) = (None, Coalescing::default(), FeedbackWait::default());
         while !stopped {
             began = Some(self.await_turn(began, &mut coalescing, feedback.deadline(), &mut descriptors));
+            self.is_idle.store(false, Ordering::Relaxed);
             if descriptors.is_woken() {
                 self.waker.reset();
                 self.channels.clear_wake_flag();
@@ -83,6 +91,9 @@ impl EventLoop {
             self.relay();
             self.channels.wake_packet_receivers(&mut self.core);
             self.channels.send_messages(&mut self.core);
+            if self.core.poll_steering_update() {
+                self.steering.update();
+            }
             self.publish_events();
         }
     }
@@ -117,11 +128,12 @@ impl EventLoop {
         Instant::now().min(now + wait)
     }
 
-    /// Processes messages and packets from other workers.
+    /// Processes messages, packets and datagrams from other workers.
     fn receive_from_workers(&mut self) {
         let now = Instant::now();
         let mut more = self.channels.receive_messages(now, &mut self.core);
         more |= self.core.receive_from_workers(now, &mut self.arena);
+        more |= self.core.receive_handed_over(now, &mut self.arena);
         if more {
             self.waker.wake();
         }
@@ -213,10 +225,7 @@ impl EventLoop {
                     self.has_new_sockets = true;
                 }
                 Ok(ConnectionInput::Relayed { local, remote, mut datagram }) => {
-                    if let Some(socket) = self.arena.sockets.socket_at(local) {
-                        let path = Path::Udp { socket, remote };
-                        self.core.handle_datagram(Instant::now(), path, &mut datagram, &mut self.arena);
-                    }
+                    self.core.handle_from_worker(Instant::now(), (local, remote), &mut datagram, &mut self.arena);
                 }
                 Ok(ConnectionInput::FromTurnServer { local, remote, datagram }) => {
                     if let Some(socket) = self.arena.sockets.socket_at(local) {
@@ -241,6 +250,9 @@ impl EventLoop {
                         // Publish the peer's events of this worker before its next worker can produce any.
                         self.publish_events();
                     }
+                    let is_idle =
+                        matches!(command, MediaCommand::Measure { .. }) && self.core.poll_timeout(false).is_none();
+                    self.is_idle.store(is_idle, Ordering::Relaxed);
                     self.core.handle_command(Instant::now(), command, &mut self.arena);
                 }
                 Err(mpsc::error::TryRecvError::Empty) => return false,

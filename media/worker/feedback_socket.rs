@@ -8,9 +8,9 @@ use std::os::fd::AsRawFd;
 
 /// Version, format and packet type in the first two bytes of RTCP, without the padding bit (RFC 4585 §6.1). SRTCP
 /// leaves them unencrypted.
-const HEADER_MASK: u32 = 0xdfff;
+pub(super) const HEADER_MASK: u32 = 0xdfff;
 /// Version 2, format 15, and packet type 205 (RTPFB).
-const TRANSPORT_FEEDBACK: u32 = 0x8fcd;
+pub(super) const TRANSPORT_FEEDBACK: u32 = 0x8fcd;
 
 /// Binds `feedback` to the address of `media`, and has the kernel deliver datagrams that begin with transport-wide
 /// feedback to it.
@@ -68,7 +68,10 @@ mod tests {
 
     #[test]
     fn second_node_cannot_bind_a_port_with_a_feedback_socket() {
-        let socket = BatchSocket::bind("127.0.0.1:0".parse().unwrap()).unwrap().with_feedback_socket();
-        assert_eq!(BatchSocket::bind(socket.local()).unwrap_err().kind(), std::io::ErrorKind::AddrInUse);
+        for workers in [1, 3] {
+            let first = BatchSocket::bind("127.0.0.1:0".parse().unwrap()).unwrap().with_feedback_socket();
+            let sockets = first.into_group(workers).unwrap();
+            assert_eq!(BatchSocket::bind(sockets[0].local()).unwrap_err().kind(), std::io::ErrorKind::AddrInUse);
+        }
     }
 }

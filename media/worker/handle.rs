@@ -5,11 +5,13 @@ use crate::command::MediaCommand;
 use crate::id::{PeerId, RoomKey};
 use crate::transport::Certificate;
 use crate::worker::capture::{Capture, capture};
+use crate::worker::route_table::{RouteTable, worker_prefix};
 use crate::worker::tcp::ConnectionServer;
 use crate::worker::wake::Waker;
 use bytes::Bytes;
 use rand::Rng;
 use std::net::SocketAddr;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Instant;
 use tokio::net::TcpStream;
@@ -45,7 +47,20 @@ pub(crate) struct WorkerHandle {
     pub(crate) commands: mpsc::Sender<MediaCommand>,
     /// Candidates for new sessions, which follow the node's addresses.
     pub(crate) candidates: RwLock<Arc<[Candidate]>>,
-    pub(crate) waker: Option<Waker>,
+    /// Whether the worker has had no timer and no input since it answered a [`MediaCommand::Measure`].
+    pub(crate) is_idle: Arc<AtomicBool>,
+    /// Dropped after `commands`, so that the woken worker finds the queue closed.
+    pub(crate) waker: Option<WakeOnDrop>,
+}
+
+/// Wakes a worker a last time when the control plane has ended.
+#[derive(Debug)]
+pub(crate) struct WakeOnDrop(pub(crate) Waker);
+
+impl Drop for WakeOnDrop {
+    fn drop(&mut self) {
+        self.0.wake();
+    }
 }
 
 impl WorkerHandle {
@@ -89,6 +104,13 @@ impl MediaPlane {
     #[must_use]
     pub fn worker_count(&self) -> usize {
         self.workers.len()
+    }
+
+    /// Whether a worker has slept since it answered a [`MediaCommand::Measure`], so that its counters are unchanged.
+    #[must_use]
+    pub fn is_idle(&self, worker: usize) -> bool {
+        let has_no_commands = |handle: &&WorkerHandle| handle.commands.capacity() == CONTROL_TO_WORKER_CAPACITY;
+        self.workers.get(worker).filter(has_no_commands).is_some_and(|handle| handle.is_idle.load(Ordering::Relaxed))
     }
 
     /// Generates the DTLS certificate of one session.
@@ -160,7 +182,7 @@ impl MediaPlane {
             mpsc::error::TrySendError::Full(_) => SendCommandError::Busy { worker },
             mpsc::error::TrySendError::Closed(_) => SendCommandError::Ended { worker },
         })?;
-        if let Some(waker) = &handle.waker {
+        if let Some(WakeOnDrop(waker)) = &handle.waker {
             waker.wake();
         }
         Ok(())
@@ -176,29 +198,17 @@ impl MediaPlane {
         let (handles, receivers) = (0..workers)
             .map(|_| {
                 let (commands, receiver) = mpsc::channel(CONTROL_TO_WORKER_CAPACITY);
-                (WorkerHandle { commands, candidates: RwLock::new(Arc::from([])), waker: None }, receiver)
+                let candidates = RwLock::new(Arc::from([]));
+                (WorkerHandle { commands, candidates, is_idle: Arc::default(), waker: None }, receiver)
             })
             .unzip();
         let fallback_certificate = Arc::new(Certificate::generate().expect("a certificate"));
-        let connections = ConnectionServer::new(Arc::default());
+        #[expect(clippy::disallowed_methods, reason = "a table without routes needs no particular time")]
+        let routes = Arc::new(RouteTable::new(0, Vec::new(), Instant::now()));
+        let connections = ConnectionServer::new(Arc::default(), routes);
         let workers = Arc::new(handles);
         (Self { workers, fallback_certificate, connections, common_udp_port: None }, receivers)
     }
-}
-
-/// Returns the first character of every local ufrag of a worker. It routes ICE-TCP connections before the peer is
-/// known.
-#[must_use]
-pub(crate) fn worker_prefix(worker: usize) -> char {
-    const ALPHABET: &[u8; 62] = b"0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz";
-    char::from(ALPHABET[worker % ALPHABET.len()])
-}
-
-/// Returns the worker that generated a local ufrag.
-#[must_use]
-pub(crate) fn worker_of_ufrag(ufrag: &[u8], workers: usize) -> Option<usize> {
-    let first = *ufrag.first()?;
-    (0..workers.min(62)).find(|worker| worker_prefix(*worker) as u32 == u32::from(first))
 }
 
 #[cfg(test)]

@@ -1,7 +1,8 @@
 //! The media workers. Only this module uses clocks, sockets and threads in this crate.
 //!
-//! `start` creates the sockets and one thread for each UDP port. `event_loop` is the loop of such a thread, and `core`
-//! makes its decisions. The control plane uses the workers through `handle`.
+//! `start` creates the sockets and one thread for each worker. `event_loop` is the loop of such a thread, and `core`
+//! makes its decisions. The control plane uses the workers through `handle`. At a port that all workers share, `steering` has
+//! the kernel deliver each datagram to the worker that `route_table` names.
 
 mod address_updater;
 mod arena;
@@ -20,11 +21,15 @@ mod feedback_wait;
 mod handle;
 mod impairer;
 mod relocate;
+mod route_table;
 mod socket;
 mod socket_table;
 mod source_filter;
 mod start;
+mod steering;
+mod steering_program;
 mod tcp;
+mod udp_ports;
 mod wake;
 mod worker_addresses;
 mod worker_channels;

@@ -7,6 +7,7 @@ use std::io;
 use std::mem::MaybeUninit;
 use std::net::{IpAddr, SocketAddr};
 use std::os::fd::AsRawFd;
+use std::sync::{Arc, Weak};
 
 /// Datagrams read per system call.
 pub(crate) const RECEIVE_BATCH: usize = 64;
@@ -182,7 +183,7 @@ pub(crate) enum Inbox {
 /// A bound, non-blocking UDP socket.
 #[derive(Debug)]
 pub(crate) struct BatchSocket {
-    socket: socket2::Socket,
+    socket: Arc<socket2::Socket>,
     feedback: Option<socket2::Socket>,
     local: SocketAddr,
     segmentation: bool,
@@ -198,7 +199,7 @@ impl BatchSocket {
         let socket = open(address)?;
         socket.bind(&address.into())?;
         let local = socket.local_addr()?.as_socket().ok_or(io::ErrorKind::AddrNotAvailable)?;
-        Ok(Self { socket, feedback: None, local, segmentation: true, source: None, is_shared: false })
+        Ok(Self { socket: Arc::new(socket), feedback: None, local, segmentation: true, source: None, is_shared: false })
     }
 
     /// Adds a socket for transport-wide feedback. If the kernel refuses it, feedback arrives with the media.
@@ -210,9 +211,39 @@ impl BatchSocket {
         Self { feedback: feedback.ok(), ..self }
     }
 
+    /// Whether the kernel has accepted the feedback socket, and with it a steering program.
+    pub(crate) fn has_feedback_socket(&self) -> bool {
+        self.feedback.is_some()
+    }
+
+    /// Returns this socket and further ones at its address, one for each worker. With feedback sockets, the first worker receives
+    /// all datagrams until a steering program is attached. Without them, the kernel chooses a worker by a hash of the addresses.
+    pub(crate) fn into_group(self, workers: usize) -> io::Result<Vec<Self>> {
+        let join = || -> io::Result<socket2::Socket> {
+            self.socket.set_reuse_port(true)?;
+            let socket = open(self.local)?;
+            socket.set_reuse_port(true)?;
+            socket.bind(&self.local.into())?;
+            Ok(socket)
+        };
+        // The steering program depends on the order of binding.
+        let member = |_| -> io::Result<Self> {
+            let socket = Arc::new(join()?);
+            Ok(Self { socket, feedback: self.has_feedback_socket().then(join).transpose()?, ..self.duplicate() })
+        };
+        let mut sockets = (1..workers).map(member).collect::<io::Result<Vec<Self>>>()?;
+        sockets.insert(0, self);
+        Ok(sockets)
+    }
+
     /// Returns a second handle of the same socket, with which another worker can send.
-    pub(crate) fn share(&self) -> io::Result<Self> {
-        Ok(Self { is_shared: true, ..self.duplicate()? })
+    pub(crate) fn share(&self) -> Self {
+        Self { is_shared: true, ..self.duplicate() }
+    }
+
+    /// Returns a handle that does not keep the socket open.
+    pub(crate) fn downgrade(&self) -> Weak<socket2::Socket> {
+        Arc::downgrade(&self.socket)
     }
 
     /// Sends from `source` by default, if the socket is bound to all addresses and this is one of the machine. ICE checks with
@@ -224,15 +255,13 @@ impl BatchSocket {
     }
 
     /// Returns a handle of this socket, which is bound to all addresses, that sends from one of them.
-    pub(crate) fn with_source(&self, source: IpAddr) -> io::Result<Self> {
+    pub(crate) fn with_source(&self, source: IpAddr) -> Self {
         let local = SocketAddr::new(source, self.local.port());
-        Ok(Self { local, source: Some(source), ..self.duplicate()? })
+        Self { local, source: Some(source), ..self.duplicate() }
     }
 
-    fn duplicate(&self) -> io::Result<Self> {
-        let Self { socket, local, segmentation, source, is_shared, .. } = self;
-        let (socket, local) = (socket.try_clone()?, *local);
-        Ok(Self { socket, feedback: None, local, segmentation: *segmentation, source: *source, is_shared: *is_shared })
+    fn duplicate(&self) -> Self {
+        Self { socket: Arc::clone(&self.socket), feedback: None, ..*self }
     }
 
     /// Whether the socket belongs to another worker.

@@ -17,6 +17,9 @@ pub(crate) struct SocketTable {
     last_asked: Option<(u8, IpAddr, u8)>,
     #[cfg(test)]
     is_imitated: bool,
+    /// Whether the imitated socket has the address of all other workers' sockets.
+    #[cfg(test)]
+    pub(crate) imitates_shared_port: bool,
 }
 
 impl SocketTable {
@@ -28,6 +31,8 @@ impl SocketTable {
             last_asked: None,
             #[cfg(test)]
             is_imitated: false,
+            #[cfg(test)]
+            imitates_shared_port: false,
         }
     }
 
@@ -51,19 +56,13 @@ impl SocketTable {
             self.sockets[place] = socket;
             return;
         }
-        // A path stores the index in one byte.
+        // A path stores the index in one byte. Peers that migrate from a further socket receive nothing until they use this
+        // worker's address.
         let Ok(index) = u8::try_from(self.sockets.len()) else { return };
         if !socket.is_shared() {
             self.own.push(index);
         }
         self.sockets.push(socket);
-    }
-
-    /// Adds handles of other workers' sockets. A path stores a socket index in one byte, so sockets beyond 255 are left
-    /// out. Peers that migrate from them receive nothing until they use this worker's address.
-    pub(crate) fn add_shared(&mut self, others: impl IntoIterator<Item = BatchSocket>) {
-        let free = usize::from(u8::MAX).saturating_sub(self.sockets.len());
-        self.sockets.extend(others.into_iter().take(free));
     }
 
     /// Returns the local address of an own or shared socket.
@@ -87,6 +86,10 @@ impl SocketTable {
 
     /// Returns the own or shared socket that sends from this local address.
     pub(crate) fn socket_at(&mut self, local: SocketAddr) -> Option<u8> {
+        #[cfg(test)]
+        if self.imitates_shared_port {
+            return Some(0);
+        }
         if let Some(socket) = self.sockets.iter().position(|socket| socket.local() == local) {
             return Some(socket as u8);
         }
@@ -94,7 +97,7 @@ impl SocketTable {
             let bound = socket.local();
             bound.ip().is_unspecified() && bound.is_ipv4() == local.is_ipv4() && bound.port() == local.port()
         };
-        let socket = self.sockets.iter().find(is_bound_to_all)?.with_source(local.ip()).ok()?;
+        let socket = self.sockets.iter().find(is_bound_to_all)?.with_source(local.ip());
         // A path stores the index in one byte.
         let index = u8::try_from(self.sockets.len()).ok()?;
         self.sockets.push(socket);

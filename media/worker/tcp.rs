@@ -3,7 +3,7 @@
 
 use crate::id::ConnectionId;
 use crate::transport::local_ufrag;
-use crate::worker::handle::worker_of_ufrag;
+use crate::worker::route_table::RouteTable;
 use crate::worker::socket::{BatchSocket, DATAGRAM_BYTES_MAX};
 use crate::worker::wake::Waker;
 use bytes::{Bytes, BytesMut};
@@ -133,16 +133,17 @@ fn counted_address(address: IpAddr) -> IpAddr {
 #[derive(Clone, Debug)]
 pub(crate) struct ConnectionServer {
     workers: Arc<Vec<ConnectionSink>>,
+    routes: Arc<RouteTable>,
     places: Arc<Semaphore>,
     addresses: Arc<ConnectionCounts>,
 }
 
 impl ConnectionServer {
-    pub(crate) fn new(workers: Arc<Vec<ConnectionSink>>) -> Self {
-        Self { workers, places: Arc::new(Semaphore::new(CONNECTIONS_MAX)), addresses: Arc::default() }
+    pub(crate) fn new(workers: Arc<Vec<ConnectionSink>>, routes: Arc<RouteTable>) -> Self {
+        Self { workers, routes, places: Arc::new(Semaphore::new(CONNECTIONS_MAX)), addresses: Arc::default() }
     }
 
-    /// Sends a datagram of the TURN server through the first worker, which has the port that all share.
+    /// Sends a datagram of the TURN server through the first worker, which can send from every port.
     pub(crate) fn send_from_turn_server(&self, local: SocketAddr, remote: SocketAddr, datagram: Bytes) {
         if let Some(worker) = self.workers.first() {
             worker.try_put(ConnectionInput::FromTurnServer { local, remote, datagram });
@@ -164,17 +165,17 @@ impl ConnectionServer {
             return;
         };
         let connection = ConnectionId(NEXT.fetch_add(1, Ordering::Relaxed));
-        let workers = self.workers.clone();
+        let (workers, routes) = (self.workers.clone(), self.routes.clone());
         tokio::spawn(async move {
-            serve(stream, remote, connection, &workers, FIRST_ANSWER_TIMEOUT).await;
+            serve(stream, remote, connection, (&workers, &routes), FIRST_ANSWER_TIMEOUT).await;
             drop((place, address_slot));
         });
     }
 }
 
 /// Accepts connections until the workers end.
-pub(crate) async fn accept(listener: TcpListener, workers: Arc<Vec<ConnectionSink>>) {
-    let server = ConnectionServer::new(workers.clone());
+pub(crate) async fn accept(listener: TcpListener, workers: Arc<Vec<ConnectionSink>>, routes: Arc<RouteTable>) {
+    let server = ConnectionServer::new(workers.clone(), routes);
     loop {
         let Ok(place) = server.places.clone().acquire_owned().await else { return };
         let closed = async {
@@ -200,7 +201,7 @@ async fn serve(
     stream: TcpStream,
     remote: SocketAddr,
     connection: ConnectionId,
-    workers: &[ConnectionSink],
+    (workers, routes): (&[ConnectionSink], &RouteTable),
     first_answer: Duration,
 ) -> Option<()> {
     stream.set_nodelay(true).ok()?;
@@ -208,7 +209,7 @@ async fn serve(
     let _ = socket2::SockRef::from(&stream).set_tcp_notsent_lowat(UNSENT_BYTES_MAX);
     let (mut reader, writer) = stream.into_split();
     let first = tokio::time::timeout(FIRST_FRAME_TIMEOUT, read_frame(&mut reader)).await.ok()??;
-    let worker = workers.get(worker_of_ufrag(local_ufrag(&first)?, workers.len())?)?;
+    let worker = workers.get(routes.worker_of_ufrag(local_ufrag(&first)?)?)?;
     let (outgoing, frames) = mpsc::channel(WORKER_TO_CONNECTION_CAPACITY);
     worker.put(ConnectionInput::Opened { connection, writer: outgoing }).await?;
     let reading = async {
@@ -271,6 +272,8 @@ fn append_frame(batch: &mut Vec<u8>, frame: &[u8]) {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::worker::route_table::Route;
+    use crate::worker::steering_program::Rank;
 
     #[tokio::test]
     async fn frames_are_read_back_as_they_were_appended() {
@@ -305,12 +308,16 @@ mod tests {
         (ConnectionSink { inputs, waker: Waker::new().unwrap() }, received)
     }
 
+    fn routes(workers: usize) -> Arc<RouteTable> {
+        Arc::new(RouteTable::new(workers, Vec::new(), crate::downtrack::testing::start()))
+    }
+
     /// Returns a framed STUN request whose username belongs to worker 0.
     fn check() -> Vec<u8> {
         let mut request = vec![0, 1, 0, 12, 0x21, 0x12, 0xa4, 0x42];
         request.resize(20, 7);
         request.extend([0, 6, 0, 8]);
-        let worker = crate::worker::handle::worker_prefix(0).to_string();
+        let worker = crate::worker::route_table::worker_prefix(0).to_string();
         request.extend(format!("{worker}xyz:abc").bytes());
         let mut framed = Vec::new();
         append_frame(&mut framed, &request);
@@ -318,11 +325,22 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn connection_of_a_migrated_peer_finds_its_present_worker() {
+        let (mut client, server, remote) = pair().await;
+        let ((named, mut at_named), (present, mut at_present), routes) = (worker(), worker(), routes(2));
+        let route = Route { worker: 1, rank: Rank::Spare, protected_until: None };
+        routes.claim(crate::downtrack::testing::start(), routes.ufrag_key(b"0xyz"), route);
+        client.write_all(&check()).await.unwrap();
+        serve(server, remote, ConnectionId(1), (&[named, present], &routes), Duration::from_millis(10)).await.unwrap();
+        assert!(matches!(at_present.try_recv(), Ok(ConnectionInput::Opened { .. })) && at_named.try_recv().is_err());
+    }
+
+    #[tokio::test]
     async fn tcp_connection_without_an_answer_is_closed() {
         let (mut client, server, remote) = pair().await;
         let (sink, mut received) = worker();
         client.write_all(&check()).await.unwrap();
-        serve(server, remote, ConnectionId(1), &[sink], Duration::from_millis(10)).await.unwrap();
+        serve(server, remote, ConnectionId(1), (&[sink], &routes(1)), Duration::from_millis(10)).await.unwrap();
         let ConnectionInput::Opened { .. } = received.recv().await.unwrap() else { panic!("not opened") };
         let ConnectionInput::Datagram { .. } = received.recv().await.unwrap() else { panic!("no datagram") };
         let ConnectionInput::Closed { .. } = received.recv().await.unwrap() else { panic!("not closed") };
@@ -335,7 +353,10 @@ mod tests {
         let (sink, mut received) = worker();
         client.write_all(&check()).await.unwrap();
         let first_answer = Duration::from_millis(50);
-        let serving = tokio::spawn(async move { serve(server, remote, ConnectionId(1), &[sink], first_answer).await });
+        let serving =
+            tokio::spawn(
+                async move { serve(server, remote, ConnectionId(1), (&[sink], &routes(1)), first_answer).await },
+            );
         let ConnectionInput::Opened { writer, .. } = received.recv().await.unwrap() else { panic!("not opened") };
         writer.try_send(Bytes::from_static(b"answer")).unwrap();
         assert_eq!(read_frame(&mut client).await.unwrap(), b"answer"[..]);
@@ -350,7 +371,7 @@ mod tests {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap();
         let (sink, _received) = worker();
-        tokio::spawn(accept(listener, Arc::new(vec![sink])));
+        tokio::spawn(accept(listener, Arc::new(vec![sink]), routes(1)));
         let mut clients = Vec::new();
         for _ in 0..CONNECTIONS_PER_ADDRESS_MAX {
             clients.push(TcpStream::connect(address).await.unwrap());

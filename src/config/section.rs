@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::Duration;
 
-/// One UDP port, or a range of which each media worker uses one: `7882` or `"7882-7892"`.
+/// One UDP port for all media workers, or a range of which each uses one: `7882` or `"7882-7892"`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct PortRange {
     /// First port; 0 = chosen by the system.
@@ -134,7 +134,7 @@ pub struct Rtc {
     pub datachannel_slow_threshold: u64,
     /// Whether clients receive TCP candidates.
     pub allow_tcp_fallback: bool,
-    /// Media worker threads; 0 = one per core. No counterpart in LiveKit.
+    /// Media worker threads; 0 = one per core of the capacity. No counterpart in LiveKit.
     pub workers: u16,
     /// Peers of a room on its first media worker before further ones go to other workers; 0 = a room uses one worker.
     /// No counterpart in LiveKit.

@@ -234,6 +234,12 @@ pub const METRICS: &[Metric] = &[
     ),
     ("starling_machine_memory_available_bytes", Gauge, &[], "Memory of the machine that programs can still get"),
     ("starling_machine_memory_bytes", Gauge, &[], "Memory of the machine"),
+    (
+        "starling_media_handed_over_datagrams_total",
+        Counter,
+        &[],
+        "Received datagrams that one media worker passed to another, because the kernel did not steer them",
+    ),
     ("starling_media_received_bytes_total", Counter, &[], "Bytes received by media workers, in datagrams of all kinds"),
     ("starling_media_received_datagrams_total", Counter, &[], "Datagrams received by media workers, of all kinds"),
     ("starling_media_sent_bytes_total", Counter, &[], "Bytes sent by media workers, in datagrams of all kinds"),

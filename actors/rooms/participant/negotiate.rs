@@ -59,12 +59,10 @@ impl ParticipantState {
 
     /// Whether the server keeps its ICE credentials when the client restarts ICE on the publisher. RFC 8445 §9 requires new
     /// credentials in the answer. But libwebrtc already checks new ports with the old ones, and would be silent for a round
-    /// trip. The answer contains new credentials for other clients, for clients without a connection, and for peers that have moved
-    /// from another worker, because the first character of the credentials has to name the current one.
+    /// trip. The answer contains new credentials for other clients, and for clients without a connection.
     fn keeps_ice_credentials(&self) -> bool {
-        let Transport { connected, closed_at, ufrag_prefix, local, .. } = &self.publisher;
-        let is_ours = ufrag_prefix.is_none_or(|ufrag_prefix| local.ice.ufrag.starts_with(ufrag_prefix));
-        self.supports_migration && *connected && closed_at.is_none() && is_ours
+        let Transport { connected, closed_at, .. } = &self.publisher;
+        self.supports_migration && *connected && closed_at.is_none()
     }
 
     /// The client answers the server's offer. Answers to earlier offers are ignored.

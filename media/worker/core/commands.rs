@@ -17,7 +17,7 @@ impl WorkerCore {
                 self.open_peer(now, (peer, room), config, generation, allow_pause);
             }
             MediaCommand::SetRemote { peer, remote } => self.set_remote(now, peer, remote, arena),
-            MediaCommand::RestartIce { peer, local, generation } => self.restart_ice(peer, local, generation),
+            MediaCommand::RestartIce { peer, local, generation } => self.restart_ice(now, peer, local, generation),
             MediaCommand::SetChannels { peer, channels } => self.set_channels(now, peer, channels, arena),
             MediaCommand::Record { peer, capture } => self.record(now, peer, capture, arena),
             MediaCommand::ClosePeer { peer } => self.close_peer(peer, arena),

@@ -51,6 +51,8 @@ pub(super) struct MigratedPeers {
     ufrags: HashMap<Box<[u8]>, PeerId>,
     paths: HashMap<Path, PeerId>,
     out: VecDeque<RelayedDatagram>,
+    /// User name fragments and paths of the relays that have ended.
+    removed: (Vec<Box<[u8]>>, Vec<Path>),
 }
 
 impl MigratedPeers {
@@ -89,6 +91,20 @@ impl MigratedPeers {
         ufrag.and_then(|ufrag| self.ufrags.get(ufrag)).or_else(|| self.paths.get(path)).copied()
     }
 
+    pub(super) fn has_ufrag(&self, ufrag: &[u8]) -> bool {
+        self.ufrags.contains_key(ufrag)
+    }
+
+    /// Whether a peer's datagrams are relayed to another node.
+    pub(super) fn has_left_node(&self, peer: PeerId) -> bool {
+        self.peers.get(&peer).is_some_and(|migrated_peer| matches!(migrated_peer.to, Some(RelayTarget::Node(_))))
+    }
+
+    /// Returns the user name fragments and paths of the relays that have ended since the last call.
+    pub(super) fn take_removed(&mut self) -> (Vec<Box<[u8]>>, Vec<Path>) {
+        std::mem::take(&mut self.removed)
+    }
+
     /// Relays or keeps one datagram. Returns `false` if it was dropped.
     pub(super) fn receive(&mut self, now: Instant, peer: PeerId, path: Path, datagram: &[u8]) -> bool {
         let Some(migrated_peer) = self.peers.get_mut(&peer).filter(|migrated_peer| migrated_peer.until > now) else {
@@ -112,8 +128,8 @@ impl MigratedPeers {
     /// Ends the relay of a peer that has returned, or whose time is over. Returns the path to its client.
     pub(super) fn remove(&mut self, peer: PeerId) -> Option<Path> {
         let migrated_peer = self.peers.remove(&peer)?;
-        self.ufrags.retain(|_, owner| *owner != peer);
-        self.paths.retain(|_, owner| *owner != peer);
+        self.removed.0.extend(self.ufrags.extract_if(|_, owner| *owner == peer).map(|(ufrag, _)| ufrag));
+        self.removed.1.extend(self.paths.extract_if(|_, owner| *owner == peer).map(|(path, _)| path));
         migrated_peer.selected
     }
 

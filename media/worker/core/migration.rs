@@ -232,7 +232,7 @@ impl WorkerCore {
             self.end_peer(index, None);
             return;
         }
-        self.bind_redirect_paths(now, index);
+        self.bind_redirect_paths(now, index, arena);
         self.open_peer_sender(now, index);
         self.pump(now, index, arena);
     }
@@ -259,7 +259,7 @@ impl WorkerCore {
         }
         // Sockets of another machine may have the same addresses as ours, so they must not select a socket.
         peer.transport.redirect_peer(now, |remote| arena.sockets.towards(remote, None));
-        self.bind_redirect_paths(now, index);
+        self.bind_redirect_paths(now, index, arena);
         self.open_peer_sender(now, index);
         self.pump(now, index, arena);
     }
@@ -278,15 +278,15 @@ impl WorkerCore {
             Path::Tcp { .. } => None,
         };
         peer.transport.redirect_peer(now, |remote| arena.sockets.towards(remote, beside));
-        self.bind_redirect_paths(now, index);
+        self.bind_redirect_paths(now, index, arena);
         self.pump(now, index, arena);
     }
 
     /// Binds the paths of the redirecting ICE checks. Their responses carry no ufrag, so they are recognized by path
     /// only.
-    fn bind_redirect_paths(&mut self, now: Instant, index: usize) {
+    fn bind_redirect_paths(&mut self, now: Instant, index: usize, arena: &SendArena) {
         for path in self.peers[index].transport.redirect_paths().to_vec() {
-            self.bind_path(now, index, path);
+            self.bind_path(now, index, path, arena);
         }
     }
 

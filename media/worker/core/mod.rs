@@ -18,6 +18,7 @@ mod migrated_peers;
 mod migration;
 mod pacers;
 mod pacing;
+mod paths;
 mod peer;
 mod peer_lifecycle;
 mod process_backlog;
@@ -25,6 +26,7 @@ mod publications;
 mod receive_prefetch;
 mod recorder;
 mod reliable_queue;
+mod ring;
 mod room_audio;
 mod snapshot;
 mod speakers;
@@ -37,17 +39,23 @@ mod worker_routes;
 pub(crate) use cascade::{WorkerMessage, packet_ring};
 pub(crate) use migrated_peers::RelayedDatagram;
 pub(crate) use state::{CoreConfig, TurnTraffic, WorkerCore};
+pub(crate) use worker_routes::WorkerRoutes;
 
-use crate::command::{MediaEvent, PeerEnd, RelayTarget};
-use crate::id::{ConnectionId, Path, PeerId};
+use crate::command::{MediaEvent, PeerEnd};
+use crate::id::{ConnectionId, Path};
 use crate::transport::{DatagramClass, TransportEvent, binding_response, classify, is_for_turn_server, local_ufrag};
 use crate::worker::arena::SendArena;
 use crate::worker::impairer::Direction;
-use std::time::{Duration, Instant};
+use std::net::SocketAddr;
+use std::time::Instant;
 
-/// Time after the last authenticated packet during which a path stays with its peer. It covers the clients' interval of
-/// consent checks (RFC 7675 §5.1: up to 6 s).
-const PATH_BINDING_TIME: Duration = Duration::from_secs(6);
+/// Origin of a datagram.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Origin {
+    Network,
+    /// Another worker has received and counted the datagram. It is not handed over again, so that it cannot circle.
+    Worker,
+}
 
 impl WorkerCore {
     /// Processes one datagram. RTP is decrypted in place.
@@ -57,16 +65,34 @@ impl WorkerCore {
         if arena.impairer.drops(Direction::In, datagram) {
             return;
         }
+        self.dispatch(now, Origin::Network, path, datagram, arena);
+    }
+
+    /// Processes a datagram that another worker has received from `remote` at `local`.
+    pub(crate) fn handle_from_worker(
+        &mut self,
+        now: Instant,
+        (local, remote): (SocketAddr, SocketAddr),
+        datagram: &mut [u8],
+        arena: &mut SendArena,
+    ) {
+        self.counters.datagrams_from_workers += 1;
+        match arena.sockets.socket_at(local) {
+            Some(socket) => self.dispatch(now, Origin::Worker, Path::Udp { socket, remote }, datagram, arena),
+            None => self.counters.datagrams_refused += 1,
+        }
+    }
+
+    fn dispatch(&mut self, now: Instant, origin: Origin, path: Path, datagram: &mut [u8], arena: &mut SendArena) {
         let class = classify(datagram);
-        let peer = match class {
-            DatagramClass::Stun => {
-                local_ufrag(datagram).and_then(|ufrag| self.by_ufrag.get(ufrag)).or_else(|| self.by_path.get(&path))
-            }
-            DatagramClass::Dtls | DatagramClass::Rtp | DatagramClass::Rtcp => self.by_path.get(&path),
-            DatagramClass::Unknown => None,
+        let ufrag = if class == DatagramClass::Stun { local_ufrag(datagram) } else { None };
+        let peer = match ufrag {
+            Some(ufrag) => self.by_ufrag.get(ufrag),
+            None if class == DatagramClass::Unknown => None,
+            None => self.by_path.get(&path),
         };
         let Some(&index) = peer else {
-            self.handle_unmatched(now, class, path, datagram, arena);
+            self.handle_unmatched(now, (origin, ufrag), path, datagram, arena);
             return;
         };
         if class != DatagramClass::Stun && self.peers[index].transport.media_received_on(now, path) {
@@ -81,10 +107,10 @@ impl WorkerCore {
             DatagramClass::Stun => {
                 self.peers[index].transport.handle_stun(now, path, datagram);
                 self.pump(now, index, arena);
-                // The path may have belonged to another peer when this peer first authenticated on it.
+                // Each check renews the binding. The path may also have belonged to another peer at the first one.
                 let last_received = self.peers.get(index).and_then(|peer| peer.transport.last_received_on(path));
-                if last_received == Some(now) && self.by_path.get(&path) != Some(&index) {
-                    self.bind_path(now, index, path);
+                if last_received == Some(now) {
+                    self.bind_path(now, index, path, arena);
                 }
             }
             // A handshake costs as much as hundreds of packets, so `process_backlog` handles a few per turn.
@@ -104,7 +130,7 @@ impl WorkerCore {
     fn handle_unmatched(
         &mut self,
         now: Instant,
-        class: DatagramClass,
+        (origin, ufrag): (Origin, Option<&[u8]>),
         path: Path,
         datagram: &[u8],
         arena: &mut SendArena,
@@ -118,18 +144,14 @@ impl WorkerCore {
             self.turn_requests.push_back((path, datagram.into()));
             return;
         }
-        let ufrag = if class == DatagramClass::Stun { local_ufrag(datagram) } else { None };
-        // A datagram from another worker must not return there.
-        let mut other_worker =
-            || if arena.sockets.is_shared(path) { None } else { self.worker_routes.find(now, ufrag, path) };
-        if let Some(peer) = self.migrated_peers.find(ufrag, &path) {
-            if !self.migrated_peers.receive(now, peer, path, datagram) {
-                self.counters.datagrams_refused += 1;
-            }
-        } else if let Some(worker) = other_worker() {
-            let to = RelayTarget::Worker(worker);
-            self.routed.push_back(RelayedDatagram { peer: PeerId(0), to, path, datagram: datagram.into() });
-        } else {
+        let migrated = self.migrated_peers.find(ufrag, &path);
+        // A peer that has left the node may have returned to another worker.
+        let may_be_elsewhere =
+            origin == Origin::Network && migrated.is_none_or(|peer| self.migrated_peers.has_left_node(peer));
+        if may_be_elsewhere && self.hand_over(now, ufrag, path, datagram, arena) {
+            return;
+        }
+        if !migrated.is_some_and(|peer| self.migrated_peers.receive(now, peer, path, datagram)) {
             self.counters.datagrams_refused += 1;
         }
     }
@@ -152,26 +174,6 @@ impl WorkerCore {
                 let due = if eventful { peer.wake_now(now) } else { peer.wake_for_transport(now) };
                 self.wake_by(due);
             }
-        }
-    }
-
-    /// Binds a path to a peer, unless another peer has authenticated on it recently. Otherwise a participant could
-    /// forge another one's source address and receive its datagrams.
-    fn bind_path(&mut self, now: Instant, index: usize, path: Path) {
-        let is_in_use = |owner: usize| {
-            let last_received = self.peers.get(owner).and_then(|peer| peer.transport.last_received_on(path));
-            last_received.is_some_and(|last_received| now.saturating_duration_since(last_received) < PATH_BINDING_TIME)
-        };
-        if !self.by_path.get(&path).is_some_and(|owner| *owner != index && is_in_use(*owner)) {
-            self.unbind_path(path);
-            self.by_path.insert(path, index);
-            self.peers[index].paths.push(path);
-        }
-    }
-
-    fn unbind_path(&mut self, path: Path) {
-        if let Some(owner) = self.by_path.remove(&path) {
-            self.peers[owner].paths.retain(|bound| *bound != path);
         }
     }
 
@@ -198,7 +200,7 @@ impl WorkerCore {
                 self.events.push_back(MediaEvent::PeerConnected { peer });
                 self.open_peer_sender(now, index);
             }
-            TransportEvent::PathAuthenticated(path) => self.bind_path(now, index, path),
+            TransportEvent::PathAuthenticated(path) => self.bind_path(now, index, path, arena),
             TransportEvent::PathExpired(path) => {
                 if self.by_path.get(&path) == Some(&index) {
                     self.unbind_path(path);

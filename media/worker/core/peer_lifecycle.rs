@@ -50,6 +50,7 @@ impl WorkerCore {
         self.by_id.insert(id, index);
         self.by_room.insert((self.peers[index].room, index));
         for ufrag in ufrags {
+            self.routes.claim_ufrag(now, &ufrag);
             self.by_ufrag.insert(ufrag, index);
         }
         self.wake_by(due);
@@ -74,16 +75,19 @@ impl WorkerCore {
         self.pump(now, index, arena);
     }
 
-    pub(super) fn restart_ice(&mut self, peer: PeerId, local: IceCredentials, generation: u16) {
+    pub(super) fn restart_ice(&mut self, now: Instant, peer: PeerId, local: IceCredentials, generation: u16) {
         let Some(&index) = self.by_id.get(&peer) else { return };
         let peer = &mut self.peers[index];
         peer.transport.restart_ice(local);
         peer.transport.set_generation(generation);
         let valid = ufrags(&peer.transport);
-        for outdated in std::mem::replace(&mut peer.ufrags, valid.clone()) {
-            self.by_ufrag.remove(&outdated);
+        for outdated in std::mem::replace(&mut peer.ufrags, valid.clone()).iter().filter(|ufrag| !valid.contains(ufrag))
+        {
+            self.by_ufrag.remove(outdated);
+            self.drop_ufrag_route(outdated);
         }
         for ufrag in valid {
+            self.routes.claim_ufrag(now, &ufrag);
             self.by_ufrag.insert(ufrag, index);
         }
     }
@@ -103,9 +107,11 @@ impl WorkerCore {
         self.by_id.remove(&peer.id);
         for ufrag in &peer.ufrags {
             self.by_ufrag.remove(ufrag);
+            self.drop_ufrag_route(ufrag);
         }
         for path in &peer.paths {
             self.by_path.remove(path);
+            self.drop_path_route(*path);
         }
         self.by_room.remove(&(peer.room, index));
         self.forwarding.remove_peer(index);

@@ -41,8 +41,6 @@ pub(crate) struct CoreConfig {
     pub(crate) test_switches: bool,
     /// Whether a TURN server gets the datagrams of its clients.
     pub(crate) has_turn_server: bool,
-    /// Index of this worker, and the number of all.
-    pub(crate) worker: (usize, usize),
 }
 
 /// Counters of one worker.
@@ -57,6 +55,9 @@ pub(super) struct Counters {
     /// Requests that this worker receives from subscribers.
     pub(super) from_subscribers: FeedbackCounts,
     pub(super) datagrams_refused: u64,
+    /// Datagrams that this worker has received for peers of other workers, and those that others have received for it.
+    pub(super) datagrams_handed_over: u64,
+    pub(super) datagrams_from_workers: u64,
     pub(super) packets_forwarded: u64,
     pub(super) retransmissions: u64,
     pub(super) handshakes_dropped: u64,
@@ -87,9 +88,7 @@ pub(crate) struct WorkerCore {
     pub(super) forwarding: ForwardingQueue,
     pub(super) pacing: Pacers,
     pub(super) migrated_peers: MigratedPeers,
-    pub(super) worker_routes: WorkerRoutes,
-    /// Datagrams for other workers.
-    pub(super) routed: VecDeque<RelayedDatagram>,
+    pub(super) routes: WorkerRoutes,
     /// Datagrams for the TURN server.
     pub(super) turn_requests: VecDeque<(Path, BytesMut)>,
     pub(super) backlog: Backlog,
@@ -112,8 +111,7 @@ pub(crate) struct WorkerCore {
 impl WorkerCore {
     pub(crate) fn new(config: CoreConfig) -> Self {
         Self {
-            worker_routes: WorkerRoutes::new(config.worker),
-            routed: VecDeque::new(),
+            routes: WorkerRoutes::default(),
             turn_requests: VecDeque::new(),
             config,
             peers: Slab::new(),
@@ -147,7 +145,8 @@ impl WorkerCore {
         let waiting = std::mem::take(&mut self.events);
         let (data_events, config) = (self.data_events, self.config.clone());
         let cascade = std::mem::take(&mut self.cascade).reset_after_panic();
-        *self = Self { cascade, ..Self::new(config) };
+        let routes = std::mem::take(&mut self.routes).reset_after_panic();
+        *self = Self { cascade, routes, ..Self::new(config) };
         self.events = waiting;
         self.data_events = data_events;
         self.events.extend(peers.into_iter().map(|peer| MediaEvent::PeerEnded { peer, end: PeerEnd::Fault }));
@@ -156,7 +155,8 @@ impl WorkerCore {
     /// Records the duration of a turn, during which new input had to wait. Returns the traffic of the turn.
     pub(crate) fn finish_turn(&mut self, took: Duration) -> TurnTraffic {
         self.lag = self.lag.max(took);
-        let Counters { datagrams_in, packets_forwarded, .. } = self.counters;
+        let Counters { datagrams_in, datagrams_from_workers, packets_forwarded, .. } = self.counters;
+        let datagrams_in = datagrams_in + datagrams_from_workers;
         let before = std::mem::replace(&mut self.turn_start, TurnTraffic { datagrams_in, packets_forwarded });
         TurnTraffic {
             datagrams_in: datagrams_in - before.datagrams_in,
@@ -180,7 +180,7 @@ impl WorkerCore {
 
     /// Returns the next datagram for a peer of another worker or node.
     pub(crate) fn poll_relayed(&mut self) -> Option<RelayedDatagram> {
-        self.migrated_peers.poll().or_else(|| self.routed.pop_front())
+        self.migrated_peers.poll()
     }
 
     /// Returns the next datagram for the TURN server, with its path.

@@ -46,6 +46,7 @@ impl WorkerCore {
                 arena.connections.close(connection);
             }
         }
+        self.drop_migrated_routes();
         let migrated_peers = self.migrated_peers.poll_timeout();
         let next = |times: &[Option<Instant>]| times.iter().flatten().min().map(|due| (now + TICK).max(*due));
         self.next_tick = next(&[earliest, speakers, migrated_peers]);

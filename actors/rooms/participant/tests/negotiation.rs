@@ -69,6 +69,8 @@ fn a_connected_client_restarts_only_its_own_ice_credentials() {
     client.state.handle_media(MediaEvent::PeerConnected { peer: PUBLISHER }, client.now);
     client.seen();
     let ours = client.state.publisher.local.ice.clone();
+    // As after a migration to a worker with another number.
+    client.state.publisher.ufrag_prefix = Some('7');
     let seen = client.offer(&offer("bbbb", None));
     assert_eq!(seen[0], Seen::Media("remote"), "the worker receives the client's new credentials");
     assert_eq!(client.state.publisher.local.ice, ours, "the server keeps its own credentials");

@@ -62,9 +62,12 @@ impl WorkerCore {
         self.cascade.last_numbering_id = last;
     }
 
-    /// Returns the next worker that has new packets in its ring.
+    /// Returns the next worker that has new packets or datagrams in its rings.
     pub(crate) fn poll_worker_to_wake(&mut self) -> Option<usize> {
-        self.cascade.others().find_map(|(worker, other)| std::mem::take(&mut other.has_new_packets).then_some(worker))
+        let mut others = self.cascade.others();
+        let with_packets =
+            others.find_map(|(worker, other)| std::mem::take(&mut other.has_new_packets).then_some(worker));
+        with_packets.or_else(|| self.routes.poll_worker_to_wake())
     }
 
     /// Whether messages to other workers are waiting.

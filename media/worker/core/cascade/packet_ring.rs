@@ -1,14 +1,15 @@
-//! The ring buffer for media packets from one worker to another: one header and the bytes of each packet, without locks
-//! or allocations. One core writes and one core reads. The worker threads wake each other.
+//! The ring buffer for media packets from one worker to another: one header and the bytes of each packet.
+//! One core writes and one core reads. The worker threads wake each other.
 
 use crate::codec::Codec;
 use crate::downtrack::MAX_PACKET_BYTES;
 use crate::id::TrackKey;
 use crate::packet::{PayloadInfo, SourcePacket};
+use crate::worker::core::ring::{Reader, Writer, ring};
 
 /// Packets in one ring: 20 ms at 200,000 packets/s, which covers several turns of a busy worker.
 const PACKETS_MAX: usize = 4_096;
-/// Bytes of payloads and extensions in one ring: 100 ms at 160 Mbit/s. Memory pages are allocated on first use.
+/// Bytes of payloads and extensions in one ring: 100 ms at 160 Mbit/s.
 const BYTES_MAX: usize = 2 << 20;
 
 /// Header of a packet from another worker.
@@ -26,7 +27,6 @@ pub(crate) struct RingPacket {
     /// Whether the packet is late, so that forwarding does not wait for the rest of its frame.
     pub(super) late: bool,
     payload_length: u16,
-    extension_length: u16,
 }
 
 impl RingPacket {
@@ -43,25 +43,15 @@ impl RingPacket {
             extension_bytes,
         }
     }
-
-    fn length(&self) -> usize {
-        usize::from(self.payload_length) + usize::from(self.extension_length)
-    }
 }
 
 /// The writing end.
 #[derive(Debug)]
-pub(crate) struct RingWriter {
-    headers: rtrb::Producer<RingPacket>,
-    bytes: rtrb::Producer<u8>,
-}
+pub(crate) struct RingWriter(Writer<RingPacket>);
 
 /// The reading end.
 #[derive(Debug)]
-pub(crate) struct RingReader {
-    headers: rtrb::Consumer<RingPacket>,
-    bytes: rtrb::Consumer<u8>,
-}
+pub(crate) struct RingReader(Reader<RingPacket>);
 
 /// Creates a ring.
 pub(crate) fn packet_ring() -> (RingWriter, RingReader) {
@@ -69,12 +59,8 @@ pub(crate) fn packet_ring() -> (RingWriter, RingReader) {
 }
 
 pub(crate) fn with_capacity(packets: usize, bytes: usize) -> (RingWriter, RingReader) {
-    let (header_writer, header_reader) = rtrb::RingBuffer::new(packets);
-    let (byte_writer, byte_reader) = rtrb::RingBuffer::new(bytes);
-    (
-        RingWriter { headers: header_writer, bytes: byte_writer },
-        RingReader { headers: header_reader, bytes: byte_reader },
-    )
+    let (writer, reader) = ring(packets, bytes);
+    (RingWriter(writer), RingReader(reader))
 }
 
 impl RingWriter {
@@ -87,14 +73,7 @@ impl RingWriter {
         late: bool,
     ) -> bool {
         let length = packet.payload.len() + packet.extension_bytes.len();
-        let (Ok(payload_length), Ok(extension_length)) =
-            (u16::try_from(packet.payload.len()), u16::try_from(packet.extension_bytes.len()))
-        else {
-            return false;
-        };
-        if length > MAX_PACKET_BYTES || self.headers.is_full() || self.bytes.slots() < length {
-            return false;
-        }
+        let Ok(payload_length) = u16::try_from(packet.payload.len()) else { return false };
         let header = RingPacket {
             track,
             numbering_id,
@@ -106,22 +85,15 @@ impl RingWriter {
             info: packet.info,
             late,
             payload_length,
-            extension_length,
         };
-        // The header is written last, so that a reader that sees it also finds the bytes.
-        self.bytes.push_entire_slice(packet.payload).is_ok()
-            && self.bytes.push_entire_slice(packet.extension_bytes).is_ok()
-            && self.headers.push(header).is_ok()
+        length <= MAX_PACKET_BYTES && self.0.push(header, &[packet.payload, packet.extension_bytes])
     }
 }
 
 impl RingReader {
     /// Reads the oldest packet. Its bytes replace the content of `bytes`.
     pub(super) fn pop(&mut self, bytes: &mut Vec<u8>) -> Option<RingPacket> {
-        let header = self.headers.pop().ok()?;
-        bytes.resize(header.length(), 0);
-        self.bytes.pop_entire_slice(bytes).ok()?;
-        Some(header)
+        self.0.pop(bytes)
     }
 }
 

@@ -19,6 +19,7 @@ mod reconnect;
 mod recorder;
 mod repair;
 mod sender;
+mod shared_port;
 mod slow_reader;
 mod world;
 

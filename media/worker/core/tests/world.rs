@@ -53,6 +53,8 @@ pub(super) struct World {
     pub(super) former_node: Option<usize>,
     /// The node that clients reach only by ICE-TCP.
     pub(super) tcp: Option<usize>,
+    /// The worker that receives the datagrams for all workers, as at a shared port without steering.
+    pub(super) receiver: Option<usize>,
     /// Frozen nodes, and the datagrams that wait in their sockets.
     frozen: BTreeMap<usize, Vec<(SocketAddr, Vec<u8>)>>,
     pub(super) relayed: u64,
@@ -79,7 +81,6 @@ impl World {
                 gcm: true,
                 test_switches: true,
                 has_turn_server: false,
-                worker: (0, 1),
             };
             change(&mut config);
             let mut core = WorkerCore::new(config);
@@ -101,6 +102,7 @@ impl World {
             asleep: Vec::new(),
             former_node: None,
             tcp: None,
+            receiver: None,
             frozen: BTreeMap::new(),
             relayed: 0,
             wire: BTreeMap::new(),
@@ -332,7 +334,7 @@ impl World {
 
     /// Delivers a datagram from any address to a node at once.
     pub(super) fn inject(&mut self, node: usize, remote: SocketAddr, mut datagram: Vec<u8>) {
-        let now = self.now;
+        let (now, node) = (self.now, self.receiver.unwrap_or(node));
         let path = if self.tcp == Some(node) {
             Path::Tcp { connection: ConnectionId(u64::from(remote.port())), remote }
         } else {
@@ -364,7 +366,7 @@ impl World {
             };
             let Some(&client) = self.addresses.get(&address) else { continue };
             assert!(
-                self.home[client] == Some(node) || self.former_node == Some(node),
+                self.home[client] == Some(node) || self.former_node == Some(node) || self.receiver.is_some(),
                 "a node sends to a client of another node"
             );
             let state = &mut self.clients[client];
@@ -414,6 +416,7 @@ impl World {
             let Node { core, arena } = &mut self.nodes[index];
             if awake {
                 core.receive_from_workers(now, arena);
+                core.receive_handed_over(now, arena);
             }
             core.forward_due(now, arena);
             core.process_backlog(now, arena);
