@@ -118,8 +118,7 @@ fn complete(config: &mut Config, flags: &SetupFlags, token: Option<JoinToken>) -
         (_, token) => token,
     };
     settings::apply(config, token.as_ref(), flags);
-    let cores = std::thread::available_parallelism().map_or(1, usize::from);
-    settings::complete(config, new_api_key(), ClusterKey::generate()?.to_base64(), cores);
+    settings::complete(config, new_api_key(), ClusterKey::generate()?.to_base64());
     match &mut terminal {
         Some(terminal) => terminal.ask_settings(config, flags, token.is_some(), machine::is_private())?,
         None if token.is_none() && flags.domain.is_empty() => return Err(NO_DOMAIN.into()),

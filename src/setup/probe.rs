@@ -132,7 +132,7 @@ async fn media_ports(config: &Config, address: IpAddr, place: Place) -> Vec<Port
     let common = async { !config.tls.is_on() || answers(config.tls.port, config.tls.port).await };
     let (own, common) = tokio::join!(answers(first, last), common);
     let port = |name, answers, consequence| Port { name, answers, consequence };
-    let mut ports = vec![port(name, own, "audio and video use port 443, which costs more")];
+    let mut ports = vec![port(name, own, "audio and video have to use port 443")];
     if config.tls.is_on() {
         let consequence = "browsers whose firewall passes only this UDP port use TCP, with more delay";
         ports.push(port(format!("UDP port {}", config.tls.port), common, consequence));

@@ -119,7 +119,7 @@ mod tests {
         let (mut input, mut output) = (answers.as_bytes(), Vec::new());
         let mut terminal = Terminal { input: &mut input, output: &mut output };
         let mut config = Config::default();
-        complete(&mut config, ("key".into(), "secret".into()), "AAAB".into(), 1);
+        complete(&mut config, ("key".into(), "secret".into()), "AAAB".into());
         let asked = terminal.ask_token(flags).and_then(|token| {
             assert!(token.is_none());
             terminal.ask_settings(&mut config, flags, false, true)

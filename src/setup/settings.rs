@@ -3,13 +3,11 @@
 use super::flags::SetupFlags;
 use super::join_token::JoinToken;
 use serde_json::Value;
-use starling::config::{Cluster, Config, PortRange, Rtc, Sources, Tls, load};
+use starling::config::{Cluster, Config, PortRange, Sources, Tls, load};
 use starling_protocol::keys::{KeyRing, Secret};
 
 /// Data directory of the systemd unit.
 const DATA_DIR: &str = "/var/lib/starling";
-/// Most media workers of a node, each with a port of its own.
-const WORKERS_MAX: usize = 62;
 
 /// Settings that `starling setup` writes.
 type Setting = (&'static str, fn(&Config, &Config) -> bool);
@@ -84,8 +82,8 @@ pub(crate) fn has_only_keys(config: &Config) -> bool {
     *config == Config { keys: config.keys.clone(), cluster, ..Config::default() }
 }
 
-/// Adds the keys that are missing, the data directory, and a media port for each core.
-pub(crate) fn complete(config: &mut Config, api_key: (String, String), cluster_key: String, cores: usize) {
+/// Adds the keys that are missing, and the data directory.
+pub(crate) fn complete(config: &mut Config, api_key: (String, String), cluster_key: String) {
     if config.keys.is_empty() {
         config.keys = KeyRing::single(api_key.0, api_key.1);
     }
@@ -94,11 +92,6 @@ pub(crate) fn complete(config: &mut Config, api_key: (String, String), cluster_k
     }
     if config.data_dir.is_empty() {
         config.data_dir = DATA_DIR.to_owned();
-    }
-    let PortRange { first, last } = Rtc::default().udp_port;
-    if config.rtc.udp_ports() == (PortRange { first, last }) {
-        let workers = u16::try_from(cores.clamp(1, WORKERS_MAX)).unwrap_or(1);
-        config.rtc.udp_port = PortRange { first, last: first + workers - 1 };
     }
 }
 
@@ -132,7 +125,7 @@ pub(crate) fn file_text(config: &Config, path: &str) -> String {
     }
     let PortRange { first, last } = config.rtc.udp_port;
     let ports = if first == last { first.to_string() } else { format!("{first}-{last}") };
-    text += &format!("\nrtc:\n  # One media worker for each port, and one port for each core.\n  udp_port: {ports}\n");
+    text += &format!("\nrtc:\n  udp_port: {ports}\n");
     if !config.rtc.node_ip.is_empty() {
         text += &format!("  node_ip: {}\n", quoted(&config.rtc.node_ip));
     }
@@ -159,10 +152,10 @@ mod tests {
         loaded.config
     }
 
-    fn completed(flags: &SetupFlags, cores: usize) -> Config {
+    fn completed(flags: &SetupFlags) -> Config {
         let mut config = Config::default();
         apply(&mut config, None, flags);
-        complete(&mut config, ("API1".into(), "s\"1' #e10".into()), "AAAB".into(), cores);
+        complete(&mut config, ("API1".into(), "s\"1' #e10".into()), "AAAB".into());
         config
     }
 
@@ -176,15 +169,16 @@ mod tests {
             node_ip: Some("203.0.113.7".into()),
             ..SetupFlags::default()
         };
-        for cores in [1, 4, 100] {
-            let config = completed(&flags, cores);
+        for last in [7882, 7885] {
+            let mut config = completed(&flags);
+            config.rtc.udp_port.last = last;
             assert!(read(&file_text(&config, "node.yaml")) == config, "{}", file_text(&config, "node.yaml"));
         }
-        assert!(file_text(&completed(&flags, 4), "node.yaml").contains("udp_port: 7882-7885\n"));
-        let mut more = completed(&flags, 4);
+        assert!(file_text(&completed(&flags), "node.yaml").contains("udp_port: 7882\n"));
+        let mut more = completed(&flags);
         (more.port, more.rtc.tcp_port) = (80, 0);
         assert_eq!(lost(&more, &file_text(&more, "node.yaml")), ["port", "rtc.tcp_port"]);
-        let plain = completed(&SetupFlags::default(), 1);
+        let plain = completed(&SetupFlags::default());
         assert!(read(&file_text(&plain, "node.yaml")) == plain && !file_text(&plain, "").contains("tls:"));
     }
 
@@ -199,7 +193,7 @@ mod tests {
 
     #[test]
     fn differences_are_named() {
-        let config = completed(&SetupFlags::default(), 1);
+        let config = completed(&SetupFlags::default());
         let mut other = config.clone();
         apply(&mut other, None, &SetupFlags { domain: vec!["a.example".into()], ..SetupFlags::default() });
         assert_eq!(differences(&config, &other), ["tls.domain"]);

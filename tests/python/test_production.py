@@ -173,7 +173,7 @@ def test_commands_of_the_page_operate_the_cluster(world, tmp_path):
     set_up(machines, internet)
     machines[1].run("nft insert rule inet machine input udp dport 7882 drop")
     problem = machines[0].run("! starling setup check")
-    assert f"PROBLEM  {machines[1].address} does not answer at UDP port 7882: audio and video use port 443" in problem, problem
+    assert f"PROBLEM  {machines[1].address} does not answer at UDP port 7882: audio and video have to use port 443" in problem, problem
 
     build_package(tmp_path / "new", "2")
     for script in blocks("Run"):
