@@ -11,6 +11,7 @@ mod killed_host;
 mod listeners;
 mod load;
 mod load_client;
+mod one_port;
 mod people;
 mod process_usage;
 mod room;
@@ -56,6 +57,8 @@ enum Command {
     /// Measures the CPU of a complete node per packet that clients receive, beside LiveKit's server and a bare loop of
     /// `sendmmsg`.
     Room(room::RoomArguments),
+    /// Measures the CPU per packet of media workers that share one UDP port, beside workers with a port each.
+    OnePort(one_port::OnePortArguments),
     /// Runs Starling's media plane as a forwarder (started by `run`).
     SfuStarling(CoreArguments),
     /// Runs a forwarder built on str0m (started by `run`).
@@ -82,6 +85,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         Command::Compose(arguments) => compose::run(&arguments)?,
         Command::Standby(arguments) => standby::run(&arguments)?,
         Command::Room(arguments) => room::run(&arguments)?,
+        Command::OnePort(arguments) => one_port::run(&arguments)?,
         Command::SfuStarling(arguments) => {
             pin(arguments.core)?;
             sfu_starling::run(announce)?;

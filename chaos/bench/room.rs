@@ -50,7 +50,7 @@ pub(crate) struct RoomArguments {
 /// Rooms of equal size.
 #[derive(Debug)]
 pub(crate) struct Scenario {
-    name: &'static str,
+    pub(crate) name: &'static str,
     description: &'static str,
     pub(crate) rooms: usize,
     /// Participants of each room.
@@ -148,11 +148,11 @@ pub(crate) const SCENARIOS: [Scenario; 9] = [
 
 /// Result of one run.
 #[derive(Clone, Copy, Debug, Default)]
-struct Measurement {
+pub(crate) struct Measurement {
     /// CPU time per packet that a client received, in microseconds.
-    cpu_us: f64,
+    pub(crate) cpu_us: f64,
     /// Share of the packets that did not arrive; negative if repetitions arrived.
-    loss: f64,
+    pub(crate) loss: f64,
     memory_mb: f64,
     /// CPU time per second.
     cores: f64,
@@ -219,12 +219,21 @@ fn measure_starling(
     scenario: &Scenario,
     length: Duration,
 ) -> Result<Measurement, Box<dyn Error>> {
-    let settings = settings.iter().flat_map(|setting| ["--set", setting]);
-    let node = Server::starling(binary, &settings.chain(["--set=logging.level=warn", CAPACITY]).collect::<Vec<_>>())?;
+    let node = start_starling(binary, settings)?;
     measure(&node.url, node.pid(), scenario, length)
 }
 
-fn measure(url: &str, pid: u32, scenario: &Scenario, length: Duration) -> Result<Measurement, Box<dyn Error>> {
+pub(crate) fn start_starling(binary: &Path, settings: &[String]) -> std::io::Result<Server> {
+    let settings = settings.iter().flat_map(|setting| ["--set", setting]);
+    Server::starling(binary, &settings.chain(["--set=logging.level=warn", CAPACITY]).collect::<Vec<_>>())
+}
+
+pub(crate) fn measure(
+    url: &str,
+    pid: u32,
+    scenario: &Scenario,
+    length: Duration,
+) -> Result<Measurement, Box<dyn Error>> {
     let mut people = People::start(url, scenario.rooms * scenario.members)?;
     for room in 0..scenario.rooms {
         for member in 0..scenario.members {
@@ -280,7 +289,7 @@ fn row(scenario: &Scenario, runs: &Runs) -> String {
     )
 }
 
-fn median(mut values: Vec<f64>) -> Option<f64> {
+pub(crate) fn median(mut values: Vec<f64>) -> Option<f64> {
     values.sort_by(f64::total_cmp);
     values.get(values.len() / 2).copied()
 }
