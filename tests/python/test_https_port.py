@@ -82,7 +82,9 @@ async def test_clients_that_reach_only_port_443_talk_while_their_room_moves(fire
         await asyncio.gather(ada.leave(), bob.leave())
 
 
-@pytest.mark.parametrize("firewalled", [("rtc.workers=2", "rtc.udp_port=7882-7883", "rtc.allow_tcp_fallback=false")], indirect=True)
+@pytest.mark.parametrize(
+    "firewalled", [("rtc.workers=2", f"rtc.udp_port={ports}", "rtc.allow_tcp_fallback=false") for ports in ("7882", "7882-7883")], indirect=True
+)
 async def test_udp_port_443_carries_the_media_of_all_workers(firewalled, room_name):
     cluster, spaces = firewalled
     for name in spaces.names:

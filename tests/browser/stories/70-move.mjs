@@ -73,9 +73,10 @@ async function move(stage, worker) {
   return response.json();
 }
 
-export default {
-  name: 'a room migrates between three media workers without packet loss',
-  node: ['--set', `rtc.udp_port=${FIRST_PORT}-${FIRST_PORT + 2}`, '--set', 'rtc.workers=3'],
+/** The story with one port for all workers, or with three ports. */
+export const moveStory = ports => ({
+  name: `a room migrates between three media workers ${ports === 1 ? 'at one port ' : ''}without packet loss`,
+  node: ['--set', `rtc.udp_port=${FIRST_PORT}-${FIRST_PORT + ports - 1}`, '--set', 'rtc.workers=3'],
   async run(stage) {
     const [ada, bob] = await Promise.all([stage.join('ada'), stage.join('bob')]);
     for (const participant of [ada, bob]) await participant.do(me => me.publishTone(440, 0.3));
@@ -129,11 +130,11 @@ export default {
       console.log(
         `     to worker ${worker}: response after ${took.toFixed(0)} ms; ada ${JSON.stringify(change[0])}, bob ${JSON.stringify(change[1])}, longest frame gap ${gap} ms, longest stall of a page ${stalls} ms, at the node missing ${loss.missing - lossBefore.missing}, recovered ${loss.recovered - lossBefore.recovered}`,
       );
-      const port = FIRST_PORT + worker;
+      const port = FIRST_PORT + (worker % ports);
       for (const [index, now] of after.entries()) {
         assert.ok(now.ports.length > 0 && now.ports.every(each => each === port), `${now.ports} is not ${port}`);
         assertComplete(before[index], now);
-        assert.equal(change[index].changes, stage.single ? 1 : 2, 'every connection changes its path once');
+        if (ports > 1) assert.equal(change[index].changes, stage.single ? 1 : 2, 'every connection changes its path once');
       }
       assert.ok(change[1].frames > seconds * FRAMES_PER_SECOND, `${change[1].frames} frames decoded in ${seconds} s`);
       await sendsAll();
@@ -168,4 +169,6 @@ export default {
       }
     }
   },
-};
+});
+
+export default moveStory(3);

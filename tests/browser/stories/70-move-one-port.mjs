@@ -1,0 +1,3 @@
+import { moveStory } from './70-move.mjs';
+
+export default moveStory(1);
