@@ -119,7 +119,7 @@ scaling:
     #   schedule: [{days: mon-fri, from: "08:00", to: "18:00", min: 6}]
 
 rtc:
-  # UDP port for media. Each media worker needs its own port: with a range such as "7882-7885" there are up to four.
+  # UDP port for media. All media workers serve it. With a range such as "7882-7885", each worker has a port of its own.
   udp_port: 7882
   # Range that replaces udp_port; 0 = no range.
   port_range_start: 0
@@ -172,7 +172,7 @@ rtc:
   # A client that reads reliable data messages slowly slows their senders. Below this rate, in bit/s, it loses messages instead.
   # 0 = it loses none, and has to reconnect if it stays below 32 kbit/s while 4 MiB wait for it.
   datachannel_slow_threshold: 0
-  # Media worker threads, at most 62, and not more than UDP ports; 0 = one per core.
+  # Media worker threads, at most 62, and not more than a range has ports; 0 = one per core of the CPU capacity.
   workers: 0
   # Peers of a room on its first media worker before further ones go to other workers; 0 = a room uses one worker.
   spread_peers: 100

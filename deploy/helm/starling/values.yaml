@@ -70,6 +70,7 @@ serviceAccount:
 # Further environment variables, such as the credentials of a bucket.
 env: []
 
+# A pod has a media worker for each core of its CPU limit, or of its machine without one. All of them serve one UDP port.
 resources:
   requests:
     cpu: "1"
