@@ -134,7 +134,8 @@ export const moveStory = ports => ({
       for (const [index, now] of after.entries()) {
         assert.ok(now.ports.length > 0 && now.ports.every(each => each === port), `${now.ports} is not ${port}`);
         assertComplete(before[index], now);
-        if (ports > 1) assert.equal(change[index].changes, stage.single ? 1 : 2, 'every connection changes its path once');
+        const connections = stage.single ? 1 : 2;
+        assert.equal(change[index].changes, ports > 1 ? connections : 0, 'every connection changes its path once, and only for another port');
       }
       assert.ok(change[1].frames > seconds * FRAMES_PER_SECOND, `${change[1].frames} frames decoded in ${seconds} s`);
       await sendsAll();
