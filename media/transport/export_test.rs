@@ -144,6 +144,20 @@ fn sctp_restart_waits_for_the_retransmission_of_lost_messages() {
 }
 
 #[test]
+fn sctp_restart_ignores_the_answer_to_the_previous_host() {
+    let mut net = with_channels();
+    net.now += limits::RETRANSMISSION_WAIT;
+    for _ in 0..2 {
+        net.server = Transport::import(net.server.export(net.now).unwrap(), net.now).unwrap();
+        net.server.use_imported_path(net.now, path());
+        net.server.send_data(net.now, Channel::Reliable, b"down").unwrap();
+        net.exchange();
+        assert!(!net.client.out.is_empty(), "the client's INIT ACK is on its way");
+    }
+    assert!(net.run(5, |net| net.client.messages.contains(&(0, Protocol::Binary, b"down".to_vec()))));
+}
+
+#[test]
 fn data_stop_before_the_record_numbers_of_a_checkpoint() {
     let mut net = with_channels();
     let mut checkpoint = net.server.export(net.now).unwrap();

@@ -410,6 +410,9 @@ impl Sctp {
                     out.extend(packets.into_iter().map(|packet| receive_window::limit(packet, window)));
                 }
             }
+            if sctp.restarting {
+                out.iter().for_each(|packet| sctp.filter.record_sent(packet));
+            }
             if let Some((packet, window)) = out.last_mut().zip(sctp.small_window) {
                 receive_window::request_sack(packet, window);
             }

@@ -13,6 +13,8 @@ const INIT_ACK: u8 = 2;
 const ABORT: u8 = 6;
 const ERROR: u8 = 9;
 const FORWARD_TSN: u8 = 192;
+/// Offset of the initiate tag in INIT and INIT ACK chunks.
+const INITIATE_TAG: usize = 4;
 /// Offset of the initial TSN in INIT and INIT ACK chunks.
 const INITIAL_TSN: usize = 16;
 /// Header of a DATA chunk; user data must follow.
@@ -37,6 +39,8 @@ pub(super) struct PacketFilter {
     highest: Option<u32>,
     /// The server has sent INIT, and the client's first TSN is unknown until its INIT ACK.
     awaits_init_ack: bool,
+    /// Initiate tag of the server's INIT, once that is sent.
+    own_tag: Option<u32>,
     /// Delivered messages of this association, for an export. At the next host it is the previous association.
     progress: Option<PreviousAssociation>,
     streams: BTreeSet<u16>,
@@ -48,6 +52,14 @@ impl PacketFilter {
         Self { awaits_init_ack: true, ..Self::default() }
     }
 
+    /// Records the tag of an INIT that the server sends.
+    pub(super) fn record_sent(&mut self, packet: &[u8]) {
+        if packet.get(COMMON_HEADER) == Some(&INIT) {
+            let tag = packet.get(COMMON_HEADER + INITIATE_TAG..).and_then(<[u8]>::first_chunk);
+            self.own_tag = tag.copied().map(u32::from_be_bytes);
+        }
+    }
+
     /// Returns the state that the next host needs to receive the remaining messages of this association.
     pub(super) fn progress(&self) -> Option<PreviousAssociation> {
         self.progress.as_ref().map(PreviousAssociation::export)
@@ -55,6 +67,13 @@ impl PacketFilter {
 
     /// Checks one packet.
     pub(super) fn check(&mut self, packet: &[u8]) -> Verdict {
+        // After two migrations in a row, the client's answer to the INIT of the host between them may arrive here first.
+        if self.awaits_init_ack
+            && packet.get(COMMON_HEADER) == Some(&INIT_ACK)
+            && verification_tag(packet) != self.own_tag
+        {
+            return Verdict::Drop;
+        }
         let highest = self.highest;
         let verdict = self.check_chunks(packet);
         if verdict == Verdict::Pass
@@ -118,7 +137,7 @@ impl PacketFilter {
             INIT => {
                 let tsn = word(INITIAL_TSN)?;
                 self.highest.get_or_insert(tsn.wrapping_sub(1));
-                Some(Verdict::PassInit(word(4)?))
+                Some(Verdict::PassInit(word(INITIATE_TAG)?))
             }
             INIT_ACK => {
                 if !self.awaits_init_ack {
@@ -194,7 +213,11 @@ mod tests {
     fn first_tsn_is_taken_from_the_init_ack() {
         let mut guard = PacketFilter::initiating();
         assert_eq!(guard.check(&packet(&[(DATA, &data(9, 1))])), Verdict::Drop);
-        assert_eq!(guard.check(&packet(&[(INIT_ACK, &init(1_000_000))])), Verdict::Pass);
+        guard.record_sent(&packet(&[(INIT, &init(7))]));
+        let mut answer = packet(&[(INIT_ACK, &init(1_000_000))]);
+        assert_eq!(guard.check(&answer), Verdict::Drop, "it answers another INIT");
+        answer[4..8].copy_from_slice(&1u32.to_be_bytes());
+        assert_eq!(guard.check(&answer), Verdict::Pass);
         assert_eq!(guard.check(&packet(&[(DATA, &data(1_000_000, 1))])), Verdict::Pass);
         assert_eq!(guard.check(&packet(&[(INIT_ACK, &init(5))])), Verdict::Drop);
     }
