@@ -29,7 +29,7 @@ pub struct WebSocket {
     pub signal_node: NodeId,
 }
 
-/// Whether a client keeps its connections when its room migrates. These SDKs and browsers use libwebrtc, and tests with them
+/// Whether a client notices nothing when its room migrates. These SDKs and browsers use libwebrtc, and tests with them
 /// have shown that they switch to the target's address. Unity's SDK contains the one for Rust. All other clients resume.
 pub fn supports_migration(client: &ClientInfo) -> bool {
     match client.sdk() {
@@ -44,8 +44,9 @@ pub(crate) fn is_safari(client: &ClientInfo) -> bool {
     client.sdk() == Sdk::Js && client.browser.eq_ignore_ascii_case("safari")
 }
 
-/// Whether a client continues its DTLS session although the server's certificate has changed. At another host it would connect,
-/// but receive nothing, so it has to join again.
+/// Whether a client has one DTLS session for the life of a peer connection, whatever certificate a later description names. Its
+/// session can only continue at a host that has its connections, where it resumes with an ICE restart. At any other host it would
+/// connect but receive nothing, so it has to join again.
 pub(crate) fn keeps_dtls_session(client: &ClientInfo) -> bool {
     client.browser.eq_ignore_ascii_case("firefox")
 }

@@ -13,6 +13,9 @@ use std::time::{Duration, Instant};
 pub(crate) const CHECKPOINTS_BYTES_MAX: usize = 512 << 20;
 /// Checkpoints are deleted this long after their host is gone: by then its clients have resumed.
 pub(crate) const ORPHANED_CHECKPOINTS_KEPT: Duration = Duration::from_secs(10);
+/// Checkpoints of a silent host stay this long after their room has started here. A client whose WebSocket ended at that host
+/// resumes only after its ping has timed out.
+pub const SILENT_HOST_CHECKPOINTS_KEPT: Duration = Duration::from_secs(30);
 /// Time for which checkpoints of a discarded term are refused. A link that delivers nothing closes much earlier, so none can
 /// arrive later.
 pub(crate) const DISCARDED_TERMS_KEPT: Duration = Duration::from_secs(60);
@@ -35,6 +38,8 @@ struct Held<T> {
     term: FencingTerm,
     sessions: BTreeMap<String, Kept<T>>,
     orphaned_at: Option<Instant>,
+    /// When the room started here without claiming the checkpoints.
+    passed_over_at: Option<Instant>,
 }
 
 #[derive(Debug)]
@@ -102,7 +107,7 @@ impl<T> CheckpointStore<T> {
         }
         let held = self.rooms.entry(room.to_owned()).or_insert_with(|| {
             let (host, sessions) = (host.clone(), BTreeMap::new());
-            Held { host, term, sessions, orphaned_at: None }
+            Held { host, term, sessions, orphaned_at: None, passed_over_at: None }
         });
         let before = held.sessions.insert(sid, Kept { checkpoint, bytes, at: now });
         self.bytes = self.bytes + bytes - before.map_or(0, |before| before.bytes);
@@ -131,14 +136,18 @@ impl<T> CheckpointStore<T> {
         true
     }
 
-    /// Takes the checkpoints of a room that now runs here. `None` unless its host `has_ended`. From here on this node no longer
-    /// discards their term.
+    /// Takes the checkpoints of a room that now runs here. From here on this node no longer discards their term.
+    ///
+    /// `None` unless the host `has_ended`. Then the checkpoints stay until a [`CheckpointStore::sweep`] after
+    /// [`SILENT_HOST_CHECKPOINTS_KEPT`], and the host may still replace or discard them.
     pub fn claim(&mut self, room: &str, has_ended: impl Fn(&MemberId) -> bool, now: Instant) -> Option<Claimed<T>> {
-        let held = self.rooms.remove(room)?;
-        self.bytes -= held.sessions.values().map(|kept| kept.bytes).sum::<usize>();
+        let held = self.rooms.get_mut(room)?;
         if !has_ended(&held.host) {
+            held.passed_over_at = Some(now);
             return None;
         }
+        let held = self.rooms.remove(room)?;
+        self.bytes -= held.sessions.values().map(|kept| kept.bytes).sum::<usize>();
         self.claimed.retain(|_, at| now.saturating_duration_since(*at) < VERDICT_KEPT);
         self.claimed.insert((held.host.clone(), held.term.number), now);
         let sessions = held.sessions.into_values();
@@ -155,10 +164,11 @@ impl<T> CheckpointStore<T> {
         self.rooms.values().any(|held| held.orphaned_at.is_some()).then_some(ORPHANED_CHECKPOINTS_KEPT)
     }
 
-    /// Deletes checkpoints of hosts that have been gone for `ORPHANED_CHECKPOINTS_KEPT`.
+    /// Deletes checkpoints of hosts that have been gone for `ORPHANED_CHECKPOINTS_KEPT`, and those that stayed unclaimed.
     pub fn sweep(&mut self, now: Instant) {
-        let is_old = |held: &Held<T>| {
-            held.orphaned_at.is_some_and(|at| now.saturating_duration_since(at) >= ORPHANED_CHECKPOINTS_KEPT)
+        let is_old = |held: &Held<T>| match held.passed_over_at {
+            Some(at) => now.saturating_duration_since(at) >= SILENT_HOST_CHECKPOINTS_KEPT,
+            None => held.orphaned_at.is_some_and(|at| now.saturating_duration_since(at) >= ORPHANED_CHECKPOINTS_KEPT),
         };
         let old: Vec<String> =
             self.rooms.iter().filter(|(_, held)| is_old(held)).map(|(room, _)| room.clone()).collect();
@@ -212,6 +222,28 @@ mod tests {
         assert!(store.claim("room", |_| true, now).is_none());
         assert!(!store.discard_term(&member("ND_h"), "room", 1, now), "claimed checkpoints are not discarded");
         assert_eq!(keep(&mut store, 1, "a", 5, now), Err(CheckpointRefusal::Over(1)));
+        assert_eq!((store.sessions(), store.bytes), (0, 0));
+    }
+
+    #[test]
+    fn checkpoints_of_a_silent_host_can_be_claimed_later() {
+        let now = crate::tests::now();
+        let passed_over = || {
+            let mut store = CheckpointStore::default();
+            keep(&mut store, 1, "a", 1, now).unwrap();
+            assert!(store.claim("room", |_| false, now).is_none());
+            store
+        };
+        let mut store = passed_over();
+        keep(&mut store, 1, "a", 2, now).unwrap();
+        store.sweep(now + ORPHANED_CHECKPOINTS_KEPT);
+        let claimed = store.claim("room", |_| true, now).unwrap();
+        assert_eq!(claimed.sessions, [(2, Duration::ZERO)], "the host has used the indices of the first checkpoint");
+        let mut store = passed_over();
+        assert!(store.discard_term(&member("ND_h"), "room", 1, now));
+        assert!(store.claim("room", |_| true, now).is_none(), "the host uses all indices");
+        let mut store = passed_over();
+        store.sweep(now + SILENT_HOST_CHECKPOINTS_KEPT);
         assert_eq!((store.sessions(), store.bytes), (0, 0));
     }
 

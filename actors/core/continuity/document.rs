@@ -167,6 +167,8 @@ pub struct ParticipantRecord {
     /// The client's SDK follows its server to another address.
     #[serde(rename = "follows")]
     pub supports_migration: bool,
+    /// The client cannot begin a new DTLS session, so it needs its connections at the next host although it resumes there.
+    pub keeps_dtls_session: bool,
     /// Whether the client is Safari.
     pub is_safari: bool,
     /// Codecs that the client must not use.

@@ -58,6 +58,18 @@ impl RoomState {
         self.members.track_keys()
     }
 
+    /// Whether this participant's session was restored here, and cannot be resumed until its connections are imported.
+    #[must_use]
+    pub fn awaits_connections(&self, identity: &str, sid: &str) -> bool {
+        self.members.by_identity(identity).is_some_and(|member| member.info.sid == sid && member.awaits_connections())
+    }
+
+    /// Whether [`RoomState::awaits_connections`] holds for any participant.
+    #[must_use]
+    pub fn awaits_any_connections(&self) -> bool {
+        self.members.counts().awaiting_connections > 0
+    }
+
     /// Whether the session was restored here and its client has not returned.
     #[must_use]
     pub fn awaits_resume(&self, sid: &str) -> bool {

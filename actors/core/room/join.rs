@@ -234,6 +234,7 @@ pub fn first_record(join: &Join, config: &RoomsConfig, media: MediaSettings) -> 
         adaptive_stream: join.parameters.adaptive_stream,
         sdk: client.sdk,
         supports_migration: supports_migration(client),
+        keeps_dtls_session: keeps_dtls_session(client),
         is_safari: is_safari(client),
         disabled_codecs: DisabledCodecs::of(client),
         ice_lite: config.ice_lite && !join.parameters.disable_ice_lite,

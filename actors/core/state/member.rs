@@ -202,6 +202,11 @@ impl Member {
         self.session().is_some_and(|session| session.awaits_resume)
     }
 
+    /// Whether the session was restored, and its client cannot resume until its connections are imported.
+    pub(crate) fn awaits_connections(&self) -> bool {
+        self.session().is_some_and(|session| session.awaits_resume && session.record.keeps_dtls_session)
+    }
+
     pub(crate) fn is_disconnected(&self) -> bool {
         self.session().is_some_and(Session::is_disconnected)
     }

@@ -21,6 +21,8 @@ pub(crate) struct Counts {
     pub places: usize,
     /// Participants that do not wait for a resume.
     pub connected: usize,
+    /// Restored sessions that cannot continue without their connections, and do not have them yet.
+    pub awaiting_connections: usize,
     /// Visible participants that are not dependent: LiveKit's `num_participants`.
     pub listed: usize,
     /// Visible publishers: LiveKit's `num_publishers`.
@@ -42,6 +44,7 @@ impl Counts {
             (&mut self.independent, usize::from(!member.dependent)),
             (&mut self.places, member.takes_place().into()),
             (&mut self.connected, usize::from(!member.awaits_resume())),
+            (&mut self.awaiting_connections, member.awaits_connections().into()),
             (&mut self.listed, (member.visible() && !member.dependent).into()),
             (&mut self.publishers, (member.visible() && member.info.is_publisher).into()),
             (&mut self.recorders, member.records().into()),

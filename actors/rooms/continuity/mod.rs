@@ -2,6 +2,7 @@
 //! to the media workers. `replication` keeps the room's document at a standby, `migration` moves a room with its connections, and
 //! `checkpoint` lets the standby continue the connections of a lost host.
 
+pub(crate) mod awaited_connections;
 pub(crate) mod checkpoint;
 pub(crate) mod migration;
 pub(crate) mod replication;

@@ -88,8 +88,8 @@ impl CheckpointSchedule {
 impl RunningParticipant {
     /// Begins or ends the session's checkpoints. Without any, the peers may use all indices.
     pub(crate) fn set_checkpoint_term(&mut self, term: Option<u64>, now: Instant) {
-        // Clients that cannot migrate resume after a host failure, with or without a checkpoint.
-        self.checkpoints.set_term(term.filter(|_| self.state.supports_migration), now);
+        // Other clients get new connections after a host failure, with or without a checkpoint.
+        self.checkpoints.set_term(term.filter(|_| self.state.has_movable_connections()), now);
         if term.is_none() {
             self.send_to_peers(|peer| MediaCommand::ClearReservation { peer });
         }

@@ -17,6 +17,7 @@ impl ParticipantState {
             adaptive_stream: self.adaptive_stream,
             sdk: self.sdk,
             supports_migration: self.supports_migration,
+            keeps_dtls_session: self.keeps_dtls_session,
             is_safari: self.is_safari,
             disabled_codecs: self.disabled_codecs.clone(),
             negotiates_channels: self.negotiates_channels,

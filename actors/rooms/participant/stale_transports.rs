@@ -35,7 +35,8 @@ impl Transport {
 }
 
 impl ParticipantState {
-    /// Replaces the transports if the client's last description of the server belongs to none of them.
+    /// Replaces the transports if the client's last description of the server belongs to none of them. A client that cannot
+    /// begin a new DTLS session has to join again instead.
     pub(crate) fn replace_stale_transports(&mut self, sync: &lk::SyncState) {
         let (transport, ours) = match &self.subscriber {
             Some(subscriber) => (&subscriber.transport, &sync.offer),
@@ -44,6 +45,10 @@ impl ParticipantState {
         let ufrag = ours.as_ref().and_then(|description| ufrag_of(&description.sdp));
         if ufrag.is_some_and(|ufrag| !transport.is_described_by(&ufrag)) {
             metrics::counter!("starling_actors_transports_left_total").increment(1);
+            if self.keeps_dtls_session {
+                tracing::info!(sid = %self.sid, "resuming client was connected to another host, and has to join again");
+                return self.end(DisconnectReason::StateMismatch, Some(Action::Reconnect), true);
+            }
             tracing::info!(sid = %self.sid, "resuming client was connected to another host, its transports are replaced");
             self.reset_transports();
         }

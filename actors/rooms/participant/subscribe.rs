@@ -87,7 +87,7 @@ impl ParticipantState {
     }
 
     /// Whether tracks of one publisher share a stream id, which LiveKit's room setting `syncStreams` requests in the token.
-    /// livekit-client finds no tracks by such ids in Firefox, which is the other browser than Safari that does not follow a
+    /// livekit-client finds no tracks by such ids in Firefox, which is the other browser than Safari that resumes after a
     /// migration.
     pub(crate) fn syncs_streams(&self) -> bool {
         let is_requested =

@@ -1,6 +1,8 @@
 //! The room actor: turns messages into inputs of the core, and has `effects.rs` perform the results.
 
+use crate::continuity::awaited_connections::AwaitedConnections;
 use crate::continuity::checkpoint::host::Connections;
+use crate::continuity::checkpoint::serve::Claim;
 use crate::continuity::replication::message::ReplicaStoreMessage;
 use crate::node_context::{NodeContext, RoomEntry};
 use crate::placement::message::PlacementMessage;
@@ -72,12 +74,21 @@ impl Actor for RoomActor {
         } = arguments;
         let (config, numbers) = (Arc::clone(&context.config), context.numbers.clone());
         let mut state = RoomState::new(config, key, &name, numbers, clock::calendar(), Ids::random().seed());
+        let awaited = match document.is_some() && !is_rescued {
+            true => AwaitedConnections::from_source(clock::now()),
+            false => AwaitedConnections::None,
+        };
         if let Some(document) = document {
             state = state.restore(*document);
         }
         let (span, actor) = (span::room(&name), myself.clone());
-        let entry =
-            RoomEntry { name, actor, data_waiting: Arc::default(), tracks: Arc::default(), replicates: Arc::default() };
+        let entry = RoomEntry {
+            name,
+            actor,
+            data_waiting: Arc::default(),
+            tracks: Arc::default(),
+            replicates: Arc::default(),
+        };
         context.rooms.insert(key, entry.clone());
         let (view, kinds) = (Arc::clone(&context.cluster.view().borrow()), Arc::clone(&context.agent_kinds.borrow()));
         let mut room = RunningRoom {
@@ -94,12 +105,13 @@ impl Actor for RoomActor {
             postponed: VecDeque::new(),
             outgoing: None,
             connections: Connections::default(),
+            awaited,
             alarm: Alarm::default(),
             span,
         };
         if is_rescued {
             // Runs while the sessions start.
-            room.claim_connections();
+            room.claim_connections(Claim::IfHostEnded);
         }
         room.input(RoomInput::Agent(AgentEvent::Kinds(kinds)));
         room.handle(RoomMessage::View(view)).await;
@@ -135,14 +147,17 @@ impl RunningRoom {
             let is_due = self.postponed.front().is_some_and(|message| !self.must_wait(message));
             next = self.postponed.pop_front_if(|_| is_due);
         }
-        let deadline = self.core.poll_timeout().into_iter().chain(self.connections.next_deadline()).min();
-        self.alarm.set(deadline, &self.myself, || RoomMessage::Wake);
+        let deadlines = [self.core.poll_timeout(), self.connections.next_deadline(), self.awaited.deadline()];
+        self.alarm.set(deadlines.into_iter().flatten().min(), &self.myself, || RoomMessage::Wake);
     }
 
     /// Resumes are faster if the previous host's connections continue here, and peers must not change their worker while they migrate.
     fn must_wait(&self, message: &RoomMessage) -> bool {
         match message {
-            RoomMessage::Join { join, .. } => join.parameters.reconnect && self.connections.is_claiming,
+            RoomMessage::Join { join, .. } => {
+                join.parameters.reconnect && (self.connections.is_claiming || self.awaits_transfer(join))
+            }
+            RoomMessage::Freeze { .. } => self.expects_connections(),
             RoomMessage::Relocate { .. } => !self.core.is_serving() && !self.core.room().is_retired(),
             _ => false,
         }
@@ -164,8 +179,17 @@ impl RunningRoom {
 
     async fn dispatch(&mut self, message: RoomMessage) {
         match message {
+            RoomMessage::Input(RoomInput::Thaw(cancelled)) => {
+                // No second thaw would follow a postponed freeze.
+                self.postponed.retain(|it| !matches!(it, RoomMessage::Freeze { epoch, .. } if *epoch == cancelled));
+                self.input(RoomInput::Thaw(cancelled));
+            }
             RoomMessage::Input(input) | RoomMessage::Admitted(input, _) => self.input(input),
             RoomMessage::Join { join, signal_node, reply } => {
+                if self.postponed.len() < POSTPONED_MAX && self.claim_for(&join) {
+                    return self.postponed.push_back(RoomMessage::Join { join, signal_node, reply });
+                }
+                self.import_for(&join).await;
                 let (output, responses) = mpsc::channel(SESSION_RESPONSES_MAX);
                 let client = Caller::Client { reply, output: Some(output), responses, requests: SessionInput::ended() };
                 self.request(client, |number| RoomInput::Join { join, websocket: WebSocket { number, signal_node } });
@@ -206,6 +230,7 @@ impl RunningRoom {
                 self.alarm.clear();
                 self.input(RoomInput::Timeout);
                 self.checkpoints_due(clock::now());
+                self.awaited.expire(clock::now());
             }
             RoomMessage::Crash => assert!(!self.context.config.test_faults, "a test requested this failure"),
         }

@@ -96,10 +96,14 @@ pub enum CheckpointStep {
     Packed { term: u64, serial: u64, checkpoint: Box<SessionCheckpoint> },
     /// The standby has stored a checkpoint.
     Stored { term: u64, sid: String, serial: u64 },
+    /// The standby takes no more checkpoints of this fencing term.
+    Refused { term: u64 },
     /// The standby or the witness answered the revocation of a fencing term.
     RevokeFinished { term: u64, outcome: RevokeOutcome },
     /// The previous host's connections, if they continue on this node.
     Claimed(Option<(MemberId, Box<TransferBatch>)>),
+    /// The same for a host that is only silent: each connection continues when its client resumes.
+    ClaimedFromSilentHost(Option<(MemberId, Box<TransferBatch>)>),
     /// A signal node asks where a session continues after its host failed.
     Successor { sid: String, reply: ractor::RpcReplyPort<SuccessorAnswer> },
 }

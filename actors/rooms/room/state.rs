@@ -1,5 +1,6 @@
 //! State of a room actor: the core, and the handles that its effects need.
 
+use crate::continuity::awaited_connections::AwaitedConnections;
 use crate::continuity::checkpoint::host::Connections;
 use crate::continuity::migration::migrate_out::OutgoingMigration;
 use crate::continuity::replication::message::ReplicaStoreMessage;
@@ -33,11 +34,12 @@ pub(crate) struct RunningRoom {
     pub participants: BTreeMap<String, ActorRef<ParticipantMessage>>,
     /// Callers that wait for a reply of the core.
     pub callers: BTreeMap<RequestId, Caller>,
-    /// Messages that wait until the room neither migrates nor claims the connections of its previous host.
+    /// Messages that wait until the room neither migrates nor expects the connections of its previous host.
     pub postponed: VecDeque<RoomMessage>,
     /// Sessions that are moving to another node with their connections.
     pub outgoing: Option<OutgoingMigration>,
     pub connections: Connections,
+    pub awaited: AwaitedConnections,
     pub alarm: Alarm,
     /// Tracing span of everything that the room logs.
     pub span: Span,

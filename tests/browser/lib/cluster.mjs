@@ -75,13 +75,18 @@ export async function openWebSocket(node, token) {
 export async function migrateRoom(nodes, room) {
   const { host } = (await getAdmin(nodes[0], 'rooms')).rooms.find(({ name }) => name === room);
   const [to, target] = host === 'one' ? ['two', nodes[1]] : ['one', nodes[0]];
-  const moved = await fetch(`${nodes[0].url}/admin/api/v1/rooms/${room}/move`, {
+  await moveRoom(nodes[0], room, to);
+  return target;
+}
+
+/** Asks `node` to migrate a room to the node with the id `to`. */
+export async function moveRoom(node, room, to) {
+  const moved = await fetch(`${node.url}/admin/api/v1/rooms/${room}/move`, {
     method: 'POST',
     headers: { 'content-type': 'application/json' },
     body: JSON.stringify({ to }),
   });
   assert.equal(moved.status, 200, await moved.text());
-  return target;
 }
 
 /** Waits until all media of these participants go to a port of a node: `udp` or `tcp`. */

@@ -81,6 +81,7 @@ export class Firefox {
   send(method, params) {
     const id = ++this.#next;
     return new Promise((resolve, reject) => {
+      if (this.#socket.readyState !== WebSocket.OPEN) return reject(new Error('Firefox has ended'));
       this.#requests.set(id, { resolve, reject });
       this.#socket.send(JSON.stringify({ id, method, params }));
     });
@@ -99,6 +100,15 @@ export class Firefox {
     await this.send('browsingContext.setViewport', { context, viewport });
     await this.send('browsingContext.navigate', { context, url, wait: 'complete' });
     return page;
+  }
+
+  /** This Firefox as the option `browser` of `stage.join`, with the participants' page at `url`. */
+  forParticipants(url) {
+    const open = async (address, options) => {
+      const page = await this.page(address, options);
+      return { page, context: page, lines: page.lines };
+    };
+    return { url, page: open };
   }
 
   async close() {

@@ -8,12 +8,14 @@ export class TcpProxy {
   #server;
   #pairs = new Set();
   #refusing = false;
+  #upstreamPort;
 
   static async open(port, host = '127.0.0.1') {
     const proxy = new TcpProxy();
+    proxy.redirect(port);
     proxy.#server = net.createServer(client => {
       if (proxy.#refusing) return client.resetAndDestroy();
-      const upstream = net.connect(port, host);
+      const upstream = net.connect(proxy.#upstreamPort, host);
       const pair = [client, upstream];
       proxy.#pairs.add(pair);
       const end = () => {
@@ -44,6 +46,11 @@ export class TcpProxy {
       client.resetAndDestroy();
       upstream.destroy();
     }
+  }
+
+  /** Sends new connections to another port, like a load balancer. */
+  redirect(port) {
+    this.#upstreamPort = port;
   }
 
   /** Accepts connections again. */

@@ -2,7 +2,7 @@
 // the room migrates.
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
-import { skip, until } from '../lib/check.mjs';
+import { skip } from '../lib/check.mjs';
 import { awaitMembers, getAdmin, migrateRoom, withCluster } from '../lib/cluster.mjs';
 import { Firefox } from '../lib/firefox.mjs';
 import { Interface } from '../lib/interface.mjs';
@@ -120,15 +120,12 @@ export default {
         await chat(bob, ada, 'also after the cut');
         assert.deepEqual(await sids(nodes[0], stage.room), before, 'the session is resumed');
 
-        // Firefox joins again at the new host.
         const host = await migrateRoom(nodes, stage.room);
-        await until('both have joined again', async () => {
-          const now = await sids(nodes[0], stage.room);
-          return now.length === 2 && now.every(sid => !before.includes(sid));
-        });
-        await Promise.all([sees(ada, 2), sees(bob, 3), hears(ada), hears(bob), awaitMediaAt(ada, host), awaitMediaAt(bob, host)]);
+        await Promise.all([awaitMediaAt(ada, host), awaitMediaAt(bob, host)]);
+        await Promise.all([sees(ada, 2), sees(bob, 3), hears(ada), hears(bob)]);
         await chat(ada, bob, 'after the migration');
         await chat(bob, ada, 'also after the migration');
+        assert.deepEqual(await sids(nodes[0], stage.room), before, 'the sessions have moved');
       });
     } finally {
       for (const close of closing) await close();

@@ -38,14 +38,22 @@ fn back(identity: &str, sid: &str) -> Join {
 }
 
 #[test]
-fn firefox_resumes_only_a_session_that_was_not_restored() {
-    let (mut room, alice, _) = meeting();
+fn firefox_resumes_a_restored_session_only_with_its_connections() {
+    let (mut room, alice, bob) = meeting();
+    room.state.members.session_mut(&alice).unwrap().record.keeps_dtls_session = true;
     let mut join = back("alice", &alice);
     join.parameters.client.browser = "Firefox".into();
     let document = room.state.document();
     assert!(room.resume(&join).is_some());
     let mut room = restored(&room, document);
     assert!(room.resume(&join).is_none(), "it has to join again");
+    assert!(room.state.awaits_connections("alice", &alice) && room.state.awaits_any_connections());
+    assert!(!room.state.awaits_connections("bob", &alice) && !room.state.awaits_connections("bob", &bob));
+    let data_peer = starling_media_types::id::PeerId(1);
+    let imported = crate::ImportedSession { sid: alice, data_peer, open_channels: Vec::new(), is_rescued: false };
+    room.state.sessions_imported(vec![imported], room.now);
+    assert!(!room.state.awaits_any_connections());
+    assert!(room.resume(&join).is_some());
 }
 
 #[test]

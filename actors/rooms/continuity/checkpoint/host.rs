@@ -1,7 +1,9 @@
 //! Checkpoints of a room's sessions at its standby. They allow the standby to continue the connections when this host
 //! fails.
 
+use crate::continuity::awaited_connections::AwaitedConnections;
 use crate::continuity::checkpoint;
+use crate::continuity::checkpoint::serve::Claim;
 use crate::continuity::checkpoint::wire::{Cast, SessionCheckpoint};
 use crate::continuity::migration::migrate_out::PACK_TIMEOUT;
 use crate::participant::message::ParticipantMessage;
@@ -118,12 +120,16 @@ impl RunningRoom {
     }
 
     /// Asks whether the connections of the failed previous host continue on this node.
-    pub(crate) fn claim_connections(&mut self) {
+    pub(crate) fn claim_connections(&mut self, claim: Claim) {
         self.connections.is_claiming = true;
         let (context, room, myself) = (Arc::clone(&self.context), self.name(), self.myself.clone());
         tokio::spawn(async move {
-            let claimed = checkpoint::claim(&context, &room).await.map(|(host, handed)| (host, Box::new(handed)));
-            let _ = myself.cast(RoomMessage::Checkpoint(CheckpointStep::Claimed(claimed)));
+            let claimed =
+                checkpoint::claim(&context, &room, claim).await.map(|(host, handed)| (host, Box::new(handed)));
+            let _ = myself.cast(RoomMessage::Checkpoint(match claim {
+                Claim::IfHostEnded => CheckpointStep::Claimed(claimed),
+                Claim::EvenIfSilent => CheckpointStep::ClaimedFromSilentHost(claimed),
+            }));
         });
     }
 
@@ -146,9 +152,29 @@ impl RunningRoom {
                     let taken = self.import_sessions(&host, *handed).await.len();
                     metrics::counter!("starling_spares_used_total").increment(taken as u64);
                     tracing::info!(%room, %host, sessions, taken, "connections of a failed host continue here");
+                } else {
+                    self.awaited = AwaitedConnections::unclaimed(clock::now());
                 }
             }
+            CheckpointStep::ClaimedFromSilentHost(claimed) => {
+                self.connections.is_claiming = false;
+                if let Some((host, batch)) = claimed {
+                    self.awaited = AwaitedConnections::Claimed { host, batch, at: clock::now() };
+                }
+            }
+            CheckpointStep::Refused { term } => self.end_refused_term(term),
             CheckpointStep::Successor { sid, reply } => respond(reply, self.successor(sid).await),
+        }
+    }
+
+    /// Revokes a term that the standby has claimed while this host was silent. Without acknowledged checkpoints, the connections
+    /// would stop at the end of their reserved indices.
+    fn end_refused_term(&mut self, term: u64) {
+        if self.connections.fencing.active().is_some_and(|standing| standing.number == term) {
+            let effect = self.connections.fencing.set_candidates(None, self.context.numbers.next(), clock::now());
+            self.apply_fencing(effect);
+            let view = Arc::clone(&self.context.cluster.view().borrow());
+            self.update_fencing_nodes(&view, clock::now());
         }
     }
 

@@ -9,7 +9,7 @@ use serde::de::DeserializeOwned;
 use starling_cluster::View;
 use starling_cluster::member::{LinkState, MemberId};
 use starling_cluster::messaging::{Unreadable, Urgency};
-use starling_core::{CheckpointRefusal, FencingTerm, RevokeOutcome, Side};
+use starling_core::{CheckpointRefusal, FencingTerm, RevokeOutcome, SILENT_HOST_CHECKPOINTS_KEPT, Side};
 use starling_runtime::clock;
 use starling_runtime::encoding::{decode, encode};
 use std::sync::Arc;
@@ -21,12 +21,16 @@ pub(crate) const REVOKE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Handles a change of the cluster: checkpoints of a host that is gone are deleted after a while.
 pub(crate) fn view_changed(context: &Arc<NodeContext>, view: &View) {
     if let Some(wait) = context.checkpoints.store().view_changed(view, clock::now()) {
-        let context = Arc::clone(context);
-        tokio::spawn(async move {
-            tokio::time::sleep(wait).await;
-            context.checkpoints.change(|store| store.sweep(clock::now()));
-        });
+        sweep_after(context, wait);
     }
+}
+
+fn sweep_after(context: &Arc<NodeContext>, wait: Duration) {
+    let context = Arc::clone(context);
+    tokio::spawn(async move {
+        tokio::time::sleep(wait).await;
+        context.checkpoints.change(|store| store.sweep(clock::now()));
+    });
 }
 
 /// Handles messages without a reply.
@@ -44,6 +48,9 @@ pub(crate) fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
                 if matches!(kept, Ok(()) | Err(CheckpointRefusal::TooMuch)) {
                     // Without this message the host sends a new checkpoint.
                     let _ = send(context, from, &Cast::Stored { room, term: number, sid, serial });
+                } else {
+                    // The host's next checkpoint is refused again.
+                    let _ = send(context, from, &Cast::Refused { room, term: number });
                 }
             });
         }
@@ -53,6 +60,11 @@ pub(crate) fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
         Ok(Cast::Stored { room, term, sid, serial }) => {
             if let Some(actor) = context.served.get(&room) {
                 let _ = actor.cast(RoomMessage::Checkpoint(CheckpointStep::Stored { term, sid, serial }));
+            }
+        }
+        Ok(Cast::Refused { room, term }) => {
+            if let Some(actor) = context.served.get(&room) {
+                let _ = actor.cast(RoomMessage::Checkpoint(CheckpointStep::Refused { term }));
             }
         }
         Err(error) => tracing::debug!(%from, %error, "checkpoint message dropped"),
@@ -93,15 +105,28 @@ pub(crate) async fn revoke(context: &NodeContext, room: String, term: &FencingTe
     }
 }
 
-/// Returns the connections of a room whose host has ended, if this node has checkpoints and the witness agrees. Clients of a
-/// host that is only silent resume instead: the host may still serve them, and their SDKs repeat what was lost meanwhile.
-pub(crate) async fn claim(context: &NodeContext, room: &str) -> Option<(MemberId, TransferBatch)> {
+/// Condition for claiming the connections of a room's previous host.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Claim {
+    /// Clients of a host that is only silent resume instead: the host may still serve them, and their SDKs repeat what was lost
+    /// meanwhile.
+    IfHostEnded,
+    /// A client has left the host, and cannot resume without its connections.
+    EvenIfSilent,
+}
+
+/// Returns the connections of a room's previous host, if this node has checkpoints and the witness agrees.
+pub(crate) async fn claim(context: &Arc<NodeContext>, room: &str, claim: Claim) -> Option<(MemberId, TransferBatch)> {
     let view = Arc::clone(&context.cluster.view().borrow());
     let has_ended = |host: &MemberId| {
         let host = view.members.get(&host.node_id).filter(|member| member.id == *host);
-        host.is_some_and(|host| host.link == LinkState::Closed)
+        claim == Claim::EvenIfSilent || host.is_some_and(|host| host.link == LinkState::Closed)
     };
-    let claimed = context.checkpoints.store().claim(room, has_ended, clock::now())?;
+    let claimed = context.checkpoints.store().claim(room, has_ended, clock::now());
+    let Some(claimed) = claimed else {
+        sweep_after(context, SILENT_HOST_CHECKPOINTS_KEPT);
+        return None;
+    };
     let (host, term) = (claimed.host, claimed.term);
     let decide = Call::Decide { host: host.clone(), term: term.number, side: Side::Standby };
     let verdict = ask::<Option<Side>>(context, &term.witness, &decide).await;

@@ -52,6 +52,8 @@ pub(crate) enum Cast {
         sid: String,
         serial: u64,
     },
+    /// Standby to host: the term has ended here, so its checkpoints are neither stored nor acknowledged.
+    Refused { room: String, term: u64 },
 }
 
 /// Messages with a reply.

@@ -40,11 +40,20 @@ impl ParticipantState {
             (false, false) => (now + CANDIDATES_DELAY, CandidateSet::UdpNextGeneration),
         };
         for relay in self.relayed_peers.values_mut().filter(|relay| !relay.has_switched) {
-            (relay.until, relay.next_candidates) = (until, Some(next_candidates));
+            (relay.until, relay.next_candidates) = (until, self.supports_migration.then_some(next_candidates));
         }
         if is_rescued {
             self.reapply_changes();
+            if let Some(prompt) = self.ice_restart_prompt() {
+                self.send(prompt);
+            }
         }
+    }
+
+    /// The prompt for a client that reaches the new host only by an ICE restart, with which every resume begins. Firefox checks
+    /// no candidates that arrive after ICE has connected, and behind a NAT the new host's checks do not reach it.
+    pub(crate) fn ice_restart_prompt(&self) -> Option<Message> {
+        self.keeps_dtls_session.then(|| signal::leave(DisconnectReason::Migration, Action::Resume))
     }
 
     /// The client uses this node's address. Earlier datagrams may still arrive through the former host, which ends the relay

@@ -22,7 +22,8 @@
 //! 8. **Import** (target, `migrate_in.rs`, `import_sessions`): participants continue the packed sessions, and the workers import
 //!    the peers. If a peer fails, its participant starts again from the session's record, and the client resumes.
 //! 9. **Switch** (target, `address_switch.rs`): clients switch to the target's address, prompted by its ICE checks and, if
-//!    necessary, by new candidates. A client that has not switched when the relay ends resumes. The WebSocket follows by a
+//!    necessary, by new candidates. Firefox resumes instead, and restarts ICE on the imported connections
+//!    (`../awaited_connections.rs`). A client that has not switched when the relay ends resumes. The WebSocket follows by a
 //!    ticket (`migrate_in.rs`, `attach_websocket`), and its node repeats the requests that the source did not handle.
 //! 10. **Retire** (source, `actors/core/host/stage.rs`, `depart`): all other clients receive `Leave{RESUME}`. The source forwards
 //!     their media for `LINGER`, and late data messages to the target. Then the room actor ends.

@@ -25,6 +25,8 @@ pub(crate) const PAUSE_MAX: Duration = Duration::from_secs(4);
 /// A session does not migrate within this time after a resume, because the client may still be restarting ICE. A resume of
 /// livekit-client takes at least 2 s.
 pub(crate) const RESUME_SETTLE: Duration = Duration::from_secs(3);
+/// Stands for the WebSocket of a session that is packed while it has none.
+const NO_WEBSOCKET: u64 = u64::MAX;
 /// Requests that are queued during a pause. If there are more, the pause ends.
 pub(crate) const PAUSED_REQUESTS_MAX: usize = 256;
 /// A detached session waits this long for the next process of its WebSocket's node. No client waits longer for a pong, neither
@@ -213,11 +215,15 @@ impl RunningParticipant {
 
     /// Step 6: packs the session, if it can migrate.
     fn pack_session(&mut self, now: Instant) -> Option<Box<SessionTransfer>> {
-        let websocket = self.websocket.as_ref().map(|(websocket, _)| *websocket)?;
+        // Such a client would lose its session with its connections, so they move even in the middle of a resume. The ICE restart
+        // at the target replaces one that is unfinished.
+        let must_move = self.state.keeps_dtls_session;
+        let websocket =
+            self.websocket.as_ref().map(|(websocket, _)| *websocket).or(must_move.then_some(NO_WEBSOCKET))?;
         // The next host repeats queued requests. Without the queue, answers to them could already be on their way.
         self.migration.paused.as_ref()?;
         let is_back = |at: Instant| now.saturating_duration_since(at) >= RESUME_SETTLE;
-        if !self.migration.resumed_at.is_none_or(is_back) {
+        if !(must_move || self.migration.resumed_at.is_none_or(is_back)) {
             return None;
         }
         let ticket = rand::rng().random();
@@ -237,6 +243,10 @@ impl RunningParticipant {
             return;
         };
         (successor.taken, successor.ticket) = (self.migration.handled_requests, self.migration.ticket);
+        // The source sends this prompt, because a target of an earlier release would not.
+        if let Some(prompt) = self.state.ice_restart_prompt() {
+            self.send_to_client(SessionOutput::Signal(prompt.into()));
+        }
         self.send_to_client(SessionOutput::HandedOver(successor));
         self.websocket = None;
     }

@@ -5,6 +5,7 @@ use crate::continuity::migration::wire::{
 };
 use crate::participant::negotiate::codec_policy;
 use crate::participant::publish::PENDING_TRACKS_MAX;
+use crate::participant::stale_transports::GENERATIONS_KEPT_MAX;
 use crate::participant::state::client_return::ClientReturn;
 use crate::participant::state::{
     OwnTrack, ParticipantState, Subscriber, Subscription, TOKEN_REFRESH_INTERVAL, Transport, WebSocketState,
@@ -19,12 +20,19 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
 
 impl ParticipantState {
+    /// Whether the client's connections continue at another host, after a migration or from a checkpoint.
+    pub(crate) fn has_movable_connections(&self) -> bool {
+        self.supports_migration || self.keeps_dtls_session
+    }
+
     /// Everything that the target needs besides the session's record. `None` if the client has to resume. The session must not
     /// change afterwards.
     pub(crate) fn pack(&self, ticket: u64) -> Option<SessionTransfer> {
         let is_settled = self.client_return.as_ref().is_none_or(ClientReturn::is_settled);
-        let is_here = matches!(self.websocket, WebSocketState::Open(_)) && !self.ended && self.departs_at.is_none();
-        let is_plain = self.supports_migration && self.deferred.is_none() && !self.disconnect_on_resume;
+        // A client without a WebSocket resumes in any case. It takes its connections along only if it cannot do without them.
+        let is_reachable = matches!(self.websocket, WebSocketState::Open(_)) || self.keeps_dtls_session;
+        let is_here = is_reachable && !self.ended && self.departs_at.is_none();
+        let is_plain = self.has_movable_connections() && self.deferred.is_none() && !self.disconnect_on_resume;
         let publishes = can_migrate(&self.publisher, self.remote_ufrag.is_some());
         let subscriber = self.subscriber.as_ref();
         let subscribes = subscriber.is_none_or(|one| can_migrate(&one.transport, one.offer_id > 0));
@@ -192,8 +200,9 @@ fn can_migrate(transport: &Transport, is_described: bool) -> bool {
 }
 
 fn peer_transfer(transport: &Transport) -> PeerTransfer {
-    let Transport { peer, local, connected, .. } = transport;
-    PeerTransfer { peer: *peer, local: local.clone(), connected: *connected, state: Blob::default() }
+    let Transport { peer, local, connected, earlier_ufrags, .. } = transport;
+    let (local, earlier_ufrags) = (local.clone(), earlier_ufrags.clone());
+    PeerTransfer { peer: *peer, local, connected: *connected, earlier_ufrags, state: Blob::default() }
 }
 
 fn track_transfer(track: &OwnTrack) -> TrackTransfer {
@@ -231,7 +240,8 @@ fn subscription_transfer(subscription: &Subscription) -> SubscriptionTransfer {
 /// Continues a connection. Credentials and certificate fingerprint stay; the candidates are this node's, with a higher priority
 /// than all earlier ones.
 fn import_transport(ours: &mut Transport, theirs: PeerTransfer) {
-    let PeerTransfer { local, connected, .. } = theirs;
+    let PeerTransfer { local, connected, earlier_ufrags, .. } = theirs;
+    ours.earlier_ufrags = earlier_ufrags.into_iter().take(GENERATIONS_KEPT_MAX).collect();
     ours.ufrag_prefix = ours.local.ice.ufrag.chars().next();
     (ours.connected, ours.has_unsent_credentials) = (connected, false);
     let candidates = std::mem::take(&mut ours.local.candidates);

@@ -9,7 +9,7 @@ use starling_media::id::{PeerId, TrackKey};
 use starling_media::sdp::{Answerer, LocalTransport, Offerer, PublishedTrack};
 use starling_placement::Epoch;
 use starling_runtime::blob::Blob;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::time::Duration;
 
@@ -97,6 +97,9 @@ pub struct PeerTransfer {
     pub peer: PeerId,
     pub local: LocalTransport,
     pub connected: bool,
+    /// ICE username fragments of earlier generations. A client in the middle of a resume names one in its SyncState.
+    #[serde(default)]
+    pub earlier_ufrags: VecDeque<String>,
     /// State that the source's media worker exported.
     pub state: Blob,
 }

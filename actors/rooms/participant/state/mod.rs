@@ -184,6 +184,8 @@ pub(crate) struct ParticipantState {
     pub room_key: RoomKey,
     pub sdk: i32,
     pub supports_migration: bool,
+    /// The client cannot begin a new DTLS session. Its connections move with the room, and it resumes on them.
+    pub keeps_dtls_session: bool,
     /// Whether the client is a page in Safari, or in another browser of an iPhone or iPad.
     pub is_safari: bool,
     pub disabled_codecs: DisabledCodecs,
@@ -277,6 +279,7 @@ impl ParticipantState {
             room_key,
             sdk: start.sdk,
             supports_migration: start.supports_migration,
+            keeps_dtls_session: start.keeps_dtls_session,
             is_safari: start.is_safari,
             disabled_codecs: start.disabled_codecs.clone(),
             negotiates_channels: start.negotiates_channels,
@@ -387,6 +390,10 @@ impl ParticipantState {
             return;
         }
         self.websocket = WebSocketState::Open(websocket);
+        if self.keeps_dtls_session && self.awaits_sync_state() {
+            // The transports have been replaced, and the client would not repeat its handshake.
+            return self.end(DisconnectReason::StateMismatch, Some(Action::Reconnect), true);
+        }
         self.restart_closed_grace(now);
         self.claims.renew(&resume.claims);
         self.effects.extend(resume.updates.into_iter().map(ParticipantEffect::Forward));

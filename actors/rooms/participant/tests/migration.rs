@@ -11,19 +11,19 @@ use starling_runtime::encoding::{decode, encode};
 use std::collections::BTreeMap;
 
 /// The target's track keys.
-fn numbers(session: &SessionTransfer) -> BTreeMap<TrackKey, TrackKey> {
+pub(super) fn numbers(session: &SessionTransfer) -> BTreeMap<TrackKey, TrackKey> {
     let own = session.tracks.iter().map(|track| track.key);
     let received = session.sections.1.iter().map(|section| section.track);
     own.chain(received).map(|key| (key, TrackKey(key.0 + 500))).collect()
 }
 
-fn packed(client: &Client) -> SessionTransfer {
+pub(super) fn packed(client: &Client) -> SessionTransfer {
     let session = client.state.pack(7).expect("a session that can go");
     decode(&encode(&session).unwrap()).unwrap()
 }
 
 /// The session at the target, with its WebSocket.
-fn moved(client: &Client) -> Client {
+pub(super) fn moved(client: &Client) -> Client {
     let session = packed(client);
     let mut there = restore(client, |_| {});
     there.seen();

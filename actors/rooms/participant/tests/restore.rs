@@ -79,7 +79,7 @@ pub(super) fn publishing() -> (Client, String, lk::SessionDescription) {
     (client, sid, answer)
 }
 
-fn sync_of(sid: &str, answer: lk::SessionDescription) -> lk::SyncState {
+pub(super) fn sync_of(sid: &str, answer: lk::SessionDescription) -> lk::SyncState {
     let track = Some(lk::TrackInfo { sid: sid.into(), ..Default::default() });
     let channel = |label: &str, id| lk::DataChannelInfo { label: label.into(), id, ..Default::default() };
     lk::SyncState {
