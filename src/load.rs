@@ -126,7 +126,7 @@ async fn publish(cluster: &Cluster, rooms_here: &Rooms, media: &MediaPlane, cont
             control_lag_ms: decayed(load.control_lag_ms, lag.0),
             media_lag_ms: decayed(load.media_lag_ms, lag.1),
             recordings: RecordingLoad { ffmpeg_millicores: meter.ffmpeg_millicores, ..recordings },
-            noticing_participants: 0,
+            noticing_participants: rooms_here.noticing_participants(),
             refused_rooms: rooms_here.refused_rooms(),
         };
         export(&load, lag, &workers);

@@ -51,6 +51,15 @@ impl Rooms {
         (count(served.len()), count(participants))
     }
 
+    /// Number of participants in the rooms that this node serves whose clients would notice a move: they resume or join again.
+    #[must_use]
+    pub fn noticing_participants(&self) -> u32 {
+        let served = self.served();
+        let rooms = self.context().rooms.iter().filter(|entry| served.contains(entry.key()));
+        let noticing: usize = rooms.map(|entry| entry.noticing.load(std::sync::atomic::Ordering::Relaxed)).sum();
+        u32::try_from(noticing).unwrap_or(u32::MAX)
+    }
+
     /// Recordings that this node captures and composes.
     #[must_use]
     pub fn recording_load(&self) -> RecordingLoad {

@@ -121,6 +121,8 @@ pub struct RoomEntry {
     pub data_waiting: Arc<AtomicUsize>,
     /// Published and subscribed tracks, counted for the node's limit.
     pub tracks: Arc<AtomicUsize>,
+    /// Participants whose clients would notice a move of the room.
+    pub noticing: Arc<AtomicUsize>,
     /// Whether another node replicates the room. If so, participants hold their outputs until the standby acknowledges
     /// the changes.
     pub replicates: Arc<AtomicBool>,

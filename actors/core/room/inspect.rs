@@ -43,6 +43,13 @@ impl RoomState {
         self.members.counts().tracks
     }
 
+    /// Number of participants whose clients would notice a move of the room, because they resume or join again.
+    #[must_use]
+    pub fn noticing_count(&self) -> usize {
+        let counts = self.members.counts();
+        if self.config.handover { counts.noticing } else { counts.participants }
+    }
+
     /// Number of participants that do not wait for a resume. If two nodes host one room, placement prefers the one with more.
     pub(crate) fn connected_count(&self) -> usize {
         self.members.counts().connected

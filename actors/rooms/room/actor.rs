@@ -87,6 +87,7 @@ impl Actor for RoomActor {
             actor,
             data_waiting: Arc::default(),
             tracks: Arc::default(),
+            noticing: Arc::default(),
             replicates: Arc::default(),
         };
         context.rooms.insert(key, entry.clone());

@@ -40,6 +40,7 @@ impl RunningRoom {
         }
         self.entry.replicates.store(self.core.replicates(), Ordering::Release);
         self.entry.tracks.store(self.core.room().track_count(), Ordering::Relaxed);
+        self.entry.noticing.store(self.core.room().noticing_count(), Ordering::Relaxed);
     }
 
     // Placement, the replica store and the receivers of broadcasts live as long as the rooms.

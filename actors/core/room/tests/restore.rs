@@ -57,6 +57,19 @@ fn firefox_resumes_a_restored_session_only_with_its_connections() {
 }
 
 #[test]
+fn participants_who_would_notice_a_move_are_counted() {
+    let (mut room, alice, bob) = meeting();
+    assert_eq!(room.state.noticing_count(), 2, "an unknown SDK resumes");
+    room.state.members.session_mut(&alice).unwrap().record.supports_migration = true;
+    room.state.members.session_mut(&bob).unwrap().record.keeps_dtls_session = true;
+    assert_eq!(room.state.noticing_count(), 1);
+    let document = room.state.document();
+    assert_eq!(restored(&room, document).state.noticing_count(), 1);
+    room.state.members.remove(&bob);
+    assert_eq!(room.state.noticing_count(), 0);
+}
+
+#[test]
 fn restored_room_keeps_ids_and_sends_no_updates() {
     let (mut room, alice, bob) = meeting();
     room.state.update_room_metadata("locked".into());
