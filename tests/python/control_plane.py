@@ -18,7 +18,7 @@ START_S = 120
 ANSWER_S = 30
 TOKEN = "token-of-the-test"
 MACHINE = "machine"
-CONTROLLERS = "statefulset,garbagecollector,endpointslice,serviceaccount"
+CONTROLLERS = "statefulset,garbagecollector,endpointslice,serviceaccount,horizontalpodautoscaling"
 PODS = "/api/v1/namespaces/default/pods"
 
 
@@ -52,7 +52,7 @@ class ControlPlane:
                    f"--service-account-signing-key-file={signing_key}")  # fmt: skip
         until("the API server is ready", self.is_ready, START_S)
         self.start("kube-controller-manager", "kubernetes-server", f"--kubeconfig={self.kubeconfig}", f"--controllers={CONTROLLERS}",
-                   "--leader-elect=false", "--secure-port=0")  # fmt: skip
+                   "--leader-elect=false", "--secure-port=0", "--horizontal-pod-autoscaler-sync-period=1s")  # fmt: skip
         self.request("POST", "/api/v1/nodes", {"metadata": {"name": MACHINE}})
         until("the controllers run", lambda: self.items("serviceaccounts"), START_S)
 

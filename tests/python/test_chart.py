@@ -13,9 +13,9 @@ import pytest
 import yaml
 from conda_forge import program
 from control_plane import TOOLS
-from node import BINARY, ROOT, ExternalNode, cluster_key, free_port, token
+from kubelet import mount_volumes, start_container
+from node import BINARY, ROOT, ExternalNode, free_port, token
 from participant import Participant
-from process import Process
 from test_webhooks import move
 
 from cluster import answers, rooms, serving, until
@@ -25,6 +25,13 @@ KUBERNETES = "1.34.0"
 KUBECONFORM, SCHEMAS = "v0.8.0", "1.37.0"
 NODE_PORTS = ("--set", "media.hostNetwork=false,ingress.host=meet.example.org")
 ACCOUNT = ("--set", "serviceAccount.create=true,serviceAccount.annotations.role=recordings")
+POLICIES = {"rooms": {"roles": ["room"], "max": 5}, "recorders": {"roles": ["transcode", "record"], "min": 2, "max": 4}}
+POOLS = (
+    "--set=config.roles={room},config.prometheus.port=9090,pools.recorders.roles={record,transcode}",
+    f"--set-json=config.scaling.pools={json.dumps(POLICIES)}",
+)
+HPA = (*POOLS, "--set=autoscaler.kind=hpa")
+KEDA = (*POOLS, "--set=autoscaler.kind=keda,autoscaler.keda.prometheus=http://prometheus:9090")
 PODS = 4
 ROOMS = 6
 
@@ -64,7 +71,11 @@ def schemas() -> Path:
     return folder.parent
 
 
-@pytest.mark.parametrize("settings", [(), NODE_PORTS, ACCOUNT], ids=["host-network", "node-ports", "service-account"])
+@pytest.mark.parametrize(
+    "settings",
+    [(), NODE_PORTS, ACCOUNT, (*HPA, *NODE_PORTS, "--set=storage.whenScaled=Delete")],
+    ids=["host-network", "node-ports", "service-account", "autoscaler"],
+)
 def test_chart_is_valid(settings):
     assert "0 chart(s) failed" in helm("lint", "--strict", CHART, *settings)
     manifests = helm("template", "demo", CHART, *settings)
@@ -106,6 +117,67 @@ def test_values_select_policy_account_and_media_services():
             rendered("StatefulSet", values)
 
 
+def objects(*flags: str) -> dict[tuple[str, str], dict]:
+    """Specifications of the rendered objects, by kind and by name without that of the release."""
+    found = yaml.safe_load_all(helm("template", "starling", CHART, *flags))
+    return {(each["kind"], each["metadata"]["name"].removeprefix("starling")): each.get("spec") for each in found}
+
+
+@pytest.mark.gate
+def test_each_pool_has_its_own_pods_and_autoscaler():
+    own = "--set=pools.recorders.storage.size=1Ti,pools.recorders.resources.limits.cpu=4,pools.recorders.capacity=1Gbps,storage.className=fast"
+    found = objects(*HPA, *NODE_PORTS, own, "--kube-version=1.35.0")
+    labels = {name: found["StatefulSet", name]["template"]["metadata"]["labels"].items() for name in ("", "-recorders")}
+    for name, pool, sizes in (("", "rooms", (3, 5)), ("-recorders", "recorders", (2, 4))):
+        scaler = found["HorizontalPodAutoscaler", name]
+        assert (scaler["minReplicas"], scaler["maxReplicas"]) == sizes
+        assert scaler["metrics"][0]["external"]["metric"]["selector"]["matchLabels"] == {"pool": pool}
+        assert scaler["behavior"]["scaleDown"]["policies"] == [{"type": "Pods", "value": 1, "periodSeconds": 90}]
+        assert {rules["tolerance"] for rules in scaler["behavior"].values()} == {"0"}
+        assert "replicas" not in found["StatefulSet", name]
+        for kind in ("StatefulSet", "PodDisruptionBudget"):
+            assert [each for each in labels if found[kind, name]["selector"]["matchLabels"].items() <= labels[each]] == [name]
+    assert [name for kind, name in found if "-media-" in name] == [f"-media-{number}" for number in range(5)]
+    (container,) = found["StatefulSet", "-recorders"]["template"]["spec"]["containers"]
+    assert (container["args"][-2:], container["resources"]) == (["--roles=record,transcode", "--capacity=1Gbps"], {"limits": {"cpu": 4}})
+    claim = found["StatefulSet", "-recorders"]["volumeClaimTemplates"][0]["spec"]
+    assert (claim["storageClassName"], claim["resources"]["requests"]["storage"]) == ("fast", "1Ti")
+
+    found = objects(
+        *KEDA, "--set=config.scaling.pools.rooms.max=2,autoscaler.metricLabels.job=one,pools.spare.roles={transcode},pools.spare.replicas=2"
+    )
+    assert [key for key in found if key[0] in ("ScaledObject", "HorizontalPodAutoscaler")] == [("ScaledObject", ""), ("ScaledObject", "-recorders")]
+    assert found["ScaledObject", ""]["minReplicaCount"] == 2, "the default minimum is at most the maximum"
+    trigger = found["ScaledObject", "-recorders"]["triggers"][0]["metadata"]
+    assert trigger["query"] == 'max(starling_nodes_wanted{job="one",namespace="default",pool="recorders"})'
+    assert (trigger["threshold"], trigger["ignoreNullValues"], found["StatefulSet", "-spare"]["replicas"]) == ("1", "false", 2)
+
+
+def test_wrong_pools_and_autoscalers_are_refused_with_the_cause():
+    errors = {
+        "autoscaler.kind=HPA": "must be hpa, keda or empty",
+        "autoscaler.kind=keda": "autoscaler.keda.prometheus",
+        "config.scaling=null": "needs a policy",
+        "config.prometheus.port=0": "set config.prometheus.port",
+        "config.scaling.pools.rooms.max=null": "rooms needs a min of at least 1, and a max",
+        "config.scaling.pools.rooms.min=0": "rooms needs a min of at least 1",
+        "config.scaling.pools.more.roles={room},config.scaling.pools.more.max=3": "rooms and more have the same roles",
+        "config.roles={room,record}": "no StatefulSet has the roles of config.scaling.pools.rooms",
+        "pools.more.roles={room}": "starling and starling-more have the same roles",
+        "pools.more.roles={dance}": '"dance" is no role',
+        "pools.more.replicas=1": "pools.more needs roles",
+        "pools.More.roles={record}": "lower-case letters",
+        f"pools.{'a' * 44}.roles={{record}}": "more than 52 characters",
+        "pools.recorders.replica=2": "pools.recorders.replica is unknown",
+        "media.hostNetwork=false,pools.more.roles={room,record}": "needs a firstPort",
+        "media.hostNetwork=false,pools.more.roles={room,record},pools.more.firstPort=32004": "both need the node port 32004",
+        "storage.whenScaled=delete": "must be Retain, Delete or empty",
+    }
+    for values, error in errors.items():
+        with pytest.raises(AssertionError, match=error):
+            objects(*HPA, f"--set={values}")
+
+
 async def test_pods_start_and_stop_at_once_and_meetings_continue(tmp_path, room_name):
     """Each pod's command runs here, with a loopback address in place of the pod's, and folders in place of its volumes."""
     http, gossip, media = (free_port(socket.SOCK_STREAM) for _ in range(3))
@@ -116,15 +188,7 @@ async def test_pods_start_and_stop_at_once_and_meetings_continue(tmp_path, room_
     drain = next(each for each in container["args"] if "drain_deadline" in each).split("=")[-1]
     assert pods["terminationGracePeriodSeconds"] > int(drain.removesuffix("s"))
 
-    volumes = {"/etc/starling": "configuration", "/run/secrets/starling": "keys"}
-    for name in volumes.values():
-        (tmp_path / name).mkdir()
-    configuration = next(each for each in manifests if each["kind"] == "ConfigMap")["data"]["node.yaml"]
-    (tmp_path / "configuration/node.yaml").write_text(configuration)
-    (tmp_path / "keys/api.keys").write_text("devkey: secret\n")
-    (tmp_path / "keys/cluster.key").write_text(cluster_key())
-    for file in (tmp_path / "keys").iterdir():
-        file.chmod(container_mode(pods))
+    mount_volumes(tmp_path, pods, next(each for each in manifests if each["kind"] == "ConfigMap"))
 
     processes, nodes, guests = [], [], [Participant() for _ in range(ROOMS)]
     try:
@@ -133,18 +197,7 @@ async def test_pods_start_and_stop_at_once_and_meetings_continue(tmp_path, room_
             assert any(
                 each["spec"].get("selector", {}).get("statefulset.kubernetes.io/pod-name") == pod for each in manifests if each["kind"] == "Service"
             )
-            places = {
-                "$(POD_NAME)": pod,
-                "demo-starling-nodes.default.svc": "127.0.0.1",
-                "/var/lib/starling": str(tmp_path / pod),
-                **{folder: str(tmp_path / name) for folder, name in volumes.items()},
-            }
-            command = [*container["command"], *container["args"]]
-            for before, after in places.items():
-                command = [word.replace(before, after) for word in command]
-            local = [f"--set={each}" for each in (f"bind_addresses=[{address}]", f"cluster.bind={address}", "rtc.ips.includes=[127.0.0.1/32]")]
-            environment = {**os.environ, "POD_NAME": pod, "PATH": f"{Path(BINARY).parent}:{os.environ['PATH']}"}
-            processes.append(Process([*command, *local], tmp_path / f"{pod}.log", env=environment))
+            processes.append(start_container(tmp_path, pod, container, address))
             nodes.append(ExternalNode(f"http://{address}:{http}"))
         path = container["readinessProbe"]["httpGet"]["path"]
         until("all pods are ready", lambda: all(answers(node, path) for node in nodes), 60)
@@ -175,8 +228,3 @@ async def test_pods_start_and_stop_at_once_and_meetings_continue(tmp_path, room_
             process.ask_to_stop()
         codes = [process.stop(30) for process in processes]
     assert codes == [0] * PODS
-
-
-def container_mode(pods: dict) -> int:
-    """Mode of the key files: that of the volume, which the group may read."""
-    return next(each["secret"]["defaultMode"] for each in pods["volumes"] if "secret" in each)

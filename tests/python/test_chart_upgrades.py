@@ -1,13 +1,16 @@
 """The Helm chart in Kubernetes' own control plane: installation, upgrades from the released chart, and scaling."""
 
+import json
+import shutil
 import subprocess
 from pathlib import Path
 
 import pytest
+import yaml
 from conda_forge import program
 from control_plane import ANSWER_S, ControlPlane, control_plane
 from released import first_packages
-from test_chart import CHART, helm
+from test_chart import CHART, HPA, KEDA, helm
 
 from cluster import until
 
@@ -16,6 +19,7 @@ pytestmark = pytest.mark.timeout(600)
 NAME = "starling"
 PODS = [f"{NAME}-{number}" for number in range(3)]
 NODE_PORTS = "--set=media.hostNetwork=false"
+KEDA_MODULE = "github.com/kedacore/keda/v2@v2.17.2"
 
 
 @pytest.fixture
@@ -116,3 +120,48 @@ def test_pods_keep_their_media_service_while_they_drain(kubernetes, change, stop
         kubernetes.end_pod(pod)
     helm("upgrade", NAME, CHART, "--reuse-values")
     assert {name for name in kubernetes.items("services") if "-media-" in name} == {f"{NAME}-media-{number}" for number in range(left)}
+
+
+def resize(kubernetes: ControlPlane, replicas: int) -> None:
+    """Changes the size as an autoscaler does."""
+    kubernetes.request("PATCH", f"/apis/apps/v1/namespaces/default/statefulsets/{NAME}/scale", {"spec": {"replicas": replicas}})
+
+
+def test_released_installation_keeps_its_stateful_set_and_size_under_an_autoscaler(kubernetes, tmp_path):
+    install(kubernetes, first_packages(tmp_path) / "helm/starling", "--set=replicas=4")
+    before = stateful_set(kubernetes)["metadata"]["uid"]
+    for size in (4, 5):
+        helm("upgrade", NAME, CHART, "--reuse-values", *HPA)
+        found = stateful_set(kubernetes)
+        assert (found["metadata"]["uid"], found["spec"]["replicas"]) == (before, size)
+        resize(kubernetes, 5)
+    assert kubernetes.items("statefulsets", "apis/apps/v1")[f"{NAME}-recorders"]["spec"]["podManagementPolicy"] == "Parallel"
+
+
+def test_upgrade_and_rollback_keep_the_size_that_the_autoscaler_chose(kubernetes):
+    install(kubernetes, CHART, *HPA)
+    helm("upgrade", NAME, CHART, *HPA, "--set=image.tag=next")
+    resize(kubernetes, 5)
+    for words in (("upgrade", NAME, CHART, *HPA, "--set=image.tag=broken"), ("rollback", NAME)):
+        helm(*words)
+        assert stateful_set(kubernetes)["spec"]["replicas"] == 5
+
+
+def keda_definition() -> dict:
+    """KEDA's definition of a ScaledObject, from its Go module."""
+    if not shutil.which("go"):
+        pytest.skip("needs go")
+    done = subprocess.run(["go", "mod", "download", "-json", KEDA_MODULE], capture_output=True, text=True, check=False)
+    assert done.returncode == 0, done.stdout + done.stderr
+    return yaml.safe_load((Path(json.loads(done.stdout)["Dir"]) / "config/crd/bases/keda.sh_scaledobjects.yaml").read_text())
+
+
+def test_keda_definition_accepts_every_field_of_the_scaled_objects(kubernetes):
+    kubernetes.request("POST", "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", keda_definition())
+    path = "/apis/keda.sh/v1alpha1/namespaces/default/scaledobjects"
+    until("the definition is established", lambda: kubernetes.send("GET", path).ok, ANSWER_S)
+    manifests = helm("template", NAME, CHART, *KEDA, "--set=autoscaler.keda.authModes=bearer,autoscaler.keda.authenticationRef.name=token")
+    first, second = (each for each in yaml.safe_load_all(manifests) if each["kind"] == "ScaledObject")
+    for scaled in (first, second):
+        kubernetes.request("POST", f"{path}?fieldValidation=Strict", scaled)
+    assert "unknown field" in kubernetes.send("POST", f"{path}?fieldValidation=Strict", {**first, "spec": {**first["spec"], "min": 1}}).text

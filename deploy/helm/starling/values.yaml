@@ -1,4 +1,31 @@
+# Pods of the first StatefulSet, unless an autoscaler sizes it.
 replicas: 3
+
+# Sizes each StatefulSet whose roles have a policy in `config.scaling.pools`, by the metric starling_nodes_wanted. Prometheus has to
+# scrape the pods at `config.prometheus.port`. See docs/scaling-platforms.md.
+autoscaler:
+  # hpa: a HorizontalPodAutoscaler, which needs an adapter for external metrics. keda: a ScaledObject. Empty = fixed sizes.
+  kind: ""
+  # Labels of the series besides `namespace` and `pool`, if several clusters have the same ones.
+  metricLabels: {}
+  # Changes to the autoscaler's `behavior`. By default it adds pods at once, and removes one in each grace period.
+  behavior: {}
+  keda:
+    # URL of Prometheus, such as http://prometheus-operated.monitoring:9090.
+    prometheus: ""
+    # As in KEDA's Prometheus scaler, such as `bearer` and {name: prometheus-token}.
+    authModes: ""
+    authenticationRef: {}
+
+# Further StatefulSets, each with other roles than the first one, which has `config.roles`. Clients connect to the first one only.
+# A pool has `roles`, and may have `replicas` (1) and `capacity`. With the role `room` and without the host network, it needs a
+# `firstPort`, and may have `minServices`. It takes drainSeconds, storage, env, resources, nodeSelector, tolerations and podAnnotations
+# from below, unless it has its own.
+pools: {}
+  # recorders:
+  #   roles: [record, transcode]
+  #   resources: {requests: {cpu: "4"}, limits: {cpu: "4"}}
+  #   storage: {size: 100Gi}
 
 # Empty = Parallel, or the policy of the existing StatefulSet, which Kubernetes cannot change. `helm template` and Argo CD do not see
 # that one: set OrderedReady there if it has this policy.
@@ -58,6 +85,9 @@ ingress:
 storage:
   size: 10Gi
   className: ""
+  # Delete = the disk of a surplus pod is deleted with it, also if its drain has left data there: use this with a bucket.
+  # Empty or Retain = it stays for the next pod with that number.
+  whenScaled: ""
 
 # Identity of the pods, with which they can use a bucket without stored credentials.
 serviceAccount:

@@ -13,9 +13,10 @@ app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
 helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- end }}
 
-{{/* Kubernetes refuses to change the policy of a StatefulSet, so that an existing one keeps its own. */}}
+{{/* Kubernetes refuses to change the policy of a StatefulSet, so that an existing one keeps its own. Takes the chart and a name. */}}
 {{- define "starling.podManagementPolicy" -}}
-{{- $name := include "starling.name" . }}
+{{- $name := last . }}
+{{- with first . }}
 {{- $existing := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "podManagementPolicy" "" }}
 {{- $policy := .Values.podManagementPolicy | default $existing | default "Parallel" }}
 {{- if not (has $policy (list "Parallel" "OrderedReady")) }}
@@ -25,6 +26,7 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 {{- fail (printf "podManagementPolicy cannot change from %s to %s. First run this, which leaves the pods running: kubectl delete statefulset %s --namespace %s --cascade=orphan" $existing $policy $name .Release.Namespace) }}
 {{- end }}
 {{- $policy }}
+{{- end }}
 {{- end }}
 
 {{/* Empty for the default account of the namespace. After `--reuse-values`, values that an earlier chart lacked are missing. */}}
@@ -38,19 +40,21 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version }}
 
 {{/*
 Number of media Services. Helm deletes a Service at once, while its pod drains for up to drainSeconds. So each existing pod keeps its
-Service, until the first upgrade after the pod has ended.
+Service, until the first upgrade after the pod has ended. Takes the chart and a pool.
 */}}
 {{- define "starling.mediaServices" -}}
-{{- $name := include "starling.name" . }}
+{{- $release := (first .).Release }}
+{{- $pool := last . }}
+{{- $name := $pool.name }}
 {{- $count := 0 }}
-{{- if not .Values.media.hostNetwork }}
-{{- $count = int .Values.replicas }}
+{{- if $pool.hasNodePorts }}
+{{- $count = int $pool.most }}
 {{- end }}
-{{- $count = max $count (int .Values.media.minServices) }}
-{{- if lookup "v1" "Service" .Release.Namespace (printf "%s-media-0" $name) }}
-{{- range (lookup "v1" "Pod" .Release.Namespace "").items }}
+{{- $count = max $count (int $pool.minServices) }}
+{{- if lookup "v1" "Service" $release.Namespace (printf "%s-media-0" $name) }}
+{{- range (lookup "v1" "Pod" $release.Namespace "").items }}
 {{- $number := trimPrefix (printf "%s-" $name) .metadata.name }}
-{{- $isOwn := eq (dig "metadata" "labels" "app.kubernetes.io/instance" "" .) $.Release.Name }}
+{{- $isOwn := eq (dig "metadata" "labels" "app.kubernetes.io/instance" "" .) $release.Name }}
 {{- if and $isOwn (regexMatch "^[0-9]+$" $number) (not .spec.hostNetwork) }}
 {{- $count = max $count (add1 (atoi $number)) }}
 {{- end }}

@@ -2,38 +2,61 @@
 {{- /* Helm reads numbers in files as floats, and would write 20261226 as 2.0261226e+07. */}}
 {{- $tag := .Values.image.tag | default .Chart.AppVersion }}
 {{- if and (kindIs "float64" $tag) (eq (floor $tag) $tag) }}{{ $tag = int64 $tag }}{{ end }}
+{{- range $pool := include "starling.pools" . | fromJsonArray }}
+{{- /*
+An autoscaler owns `replicas`. But Kubernetes resets it to 1 when an upgrade drops it, so a StatefulSet that ever had a fixed size keeps
+the field, with its current value. The annotation marks the others.
+*/}}
+{{- $replicas := $pool.replicas }}
+{{- if $pool.policy }}
+{{- $existing := lookup "apps/v1" "StatefulSet" $.Release.Namespace $pool.name }}
+{{- $wasFixed := and $existing (not (dig "metadata" "annotations" "starling/replicas" "" $existing)) }}
+{{- $replicas = ternary (dig "spec" "replicas" nil $existing) nil (not (empty $wasFixed)) }}
+{{- end }}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ $name }}
-  labels: {{- include "starling.labels" . | nindent 4 }}
+  name: {{ $pool.name }}
+  labels: {{- include "starling.labels" $ | nindent 4 }}
+  {{- if and $pool.policy (kindIs "invalid" $replicas) }}
+  annotations:
+    starling/replicas: autoscaler
+  {{- end }}
 spec:
-  replicas: {{ .Values.replicas }}
+  {{- if not (kindIs "invalid" $replicas) }}
+  replicas: {{ $replicas }}
+  {{- end }}
   serviceName: {{ $name }}-nodes
-  podManagementPolicy: {{ include "starling.podManagementPolicy" . }}
+  podManagementPolicy: {{ include "starling.podManagementPolicy" (list $ $pool.name) }}
+  {{- with $pool.storage.whenScaled }}
+  {{- if not (has . (list "Retain" "Delete")) }}{{ fail (printf "storage.whenScaled is %q, but must be Retain, Delete or empty" (toString .)) }}{{ end }}
+  persistentVolumeClaimRetentionPolicy:
+    whenScaled: {{ . }}
+  {{- end }}
   # The cluster balances its rooms and stores their replicas again before the next pod restarts.
   minReadySeconds: 10
   selector:
-    matchLabels: {{- include "starling.selector" . | nindent 6 }}
+    matchLabels: {{- toYaml $pool.selector | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "starling.labels" . | nindent 8 }}
+      labels: {{- include "starling.labels" $ | fromYaml | merge (dict) $pool.selector | toYaml | nindent 8 }}
       annotations:
         # Pods restart after a change of their configuration.
-        checksum/config: {{ toYaml .Values.config | sha256sum }}
-        {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
+        checksum/config: {{ toYaml $.Values.config | sha256sum }}
+        {{- with $pool.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
-      terminationGracePeriodSeconds: {{ add .Values.drainSeconds 30 }}
-      {{- if .Values.media.hostNetwork }}
+      terminationGracePeriodSeconds: {{ add $pool.drainSeconds 30 }}
+      {{- if $.Values.media.hostNetwork }}
       hostNetwork: true
       dnsPolicy: ClusterFirstWithHostNet
       {{- end }}
-      {{- with include "starling.serviceAccountName" . }}
+      {{- with include "starling.serviceAccountName" $ }}
       serviceAccountName: {{ quote . }}
       {{- end }}
       automountServiceAccountToken: false
       enableServiceLinks: false
-      {{- with .Values.image.pullSecrets }}
+      {{- with $.Values.image.pullSecrets }}
       imagePullSecrets:
         {{- range . }}
         - name: {{ if kindIs "map" . }}{{ .name }}{{ else }}{{ quote . }}{{ end }}
@@ -52,43 +75,48 @@ spec:
           topologyKey: kubernetes.io/hostname
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
-            matchLabels: {{- include "starling.selector" . | nindent 14 }}
+            matchLabels: {{- toYaml $pool.selector | nindent 14 }}
       containers:
         - name: starling
-          image: "{{ .Values.image.repository }}:{{ $tag }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
-          {{- if not .Values.media.hostNetwork }}
+          image: "{{ $.Values.image.repository }}:{{ $tag }}"
+          imagePullPolicy: {{ $.Values.image.pullPolicy }}
+          {{- if $pool.hasNodePorts }}
           # Clients reach the node port of the pod's number, and the node has to listen on the port that it announces.
           command:
             - /bin/sh
             - -c
-            - port=$(({{ .Values.media.firstPort }} + ${POD_NAME##*-})); exec starling "$@" --udp-port $port --set rtc.tcp_port=$port
+            - port=$(({{ int $pool.firstPort }} + ${POD_NAME##*-})); exec starling "$@" --udp-port $port --set rtc.tcp_port=$port
             - starling
           {{- end }}
           args:
             - --config=/etc/starling/node.yaml
             - --key-file=/run/secrets/starling/api.keys
             - --cluster-key-file=/run/secrets/starling/cluster.key
-            - --seed={{ $name }}-nodes.{{ .Release.Namespace }}.svc:{{ .Values.ports.cluster }}
-            - --cluster-port={{ .Values.ports.cluster }}
-            - --port={{ .Values.ports.http }}
+            - --seed={{ $name }}-nodes.{{ $.Release.Namespace }}.svc:{{ $.Values.ports.cluster }}
+            - --cluster-port={{ $.Values.ports.cluster }}
+            - --port={{ $.Values.ports.http }}
             - --node-id=$(POD_NAME)
             - --data-dir=/var/lib/starling
-            - --set=cluster.drain_deadline={{ .Values.drainSeconds }}s
+            - --set=cluster.drain_deadline={{ int $pool.drainSeconds }}s
+            {{- with $pool.flags }}{{ toYaml . | nindent 12 }}{{ end }}
           env:
             - name: POD_NAME
               valueFrom:
                 fieldRef:
                   fieldPath: metadata.name
-            {{- with .Values.env }}{{ toYaml . | nindent 12 }}{{ end }}
+            {{- with $pool.env }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             - name: http
-              containerPort: {{ .Values.ports.http }}
+              containerPort: {{ $.Values.ports.http }}
             - name: gossip
-              containerPort: {{ .Values.ports.cluster }}
+              containerPort: {{ $.Values.ports.cluster }}
               protocol: UDP
             - name: links
-              containerPort: {{ .Values.ports.cluster }}
+              containerPort: {{ $.Values.ports.cluster }}
+            {{- with include "starling.metricsPort" $ }}
+            - name: metrics
+              containerPort: {{ . }}
+            {{- end }}
           livenessProbe:
             httpGet:
               path: /live
@@ -109,7 +137,7 @@ spec:
             readOnlyRootFilesystem: true
             capabilities:
               drop: [ALL]
-          {{- with .Values.resources }}
+          {{- with $pool.resources }}
           resources: {{- toYaml . | nindent 12 }}
           {{- end }}
           volumeMounts:
@@ -127,15 +155,15 @@ spec:
             name: {{ $name }}
         - name: keys
           secret:
-            secretName: {{ .Values.secret }}
+            secretName: {{ $.Values.secret }}
             # Nodes refuse key files that other users can read.
             defaultMode: 0440
         - name: temporary
           emptyDir: {}
-      {{- with .Values.nodeSelector }}
+      {{- with $pool.nodeSelector }}
       nodeSelector: {{- toYaml . | nindent 8 }}
       {{- end }}
-      {{- with .Values.tolerations }}
+      {{- with $pool.tolerations }}
       tolerations: {{- toYaml . | nindent 8 }}
       {{- end }}
   volumeClaimTemplates:
@@ -143,19 +171,20 @@ spec:
         name: data
       spec:
         accessModes: [ReadWriteOnce]
-        {{- with .Values.storage.className }}
+        {{- with $pool.storage.className }}
         storageClassName: {{ . }}
         {{- end }}
         resources:
           requests:
-            storage: {{ .Values.storage.size }}
+            storage: {{ $pool.storage.size }}
 ---
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ $name }}
-  labels: {{- include "starling.labels" . | nindent 4 }}
+  name: {{ $pool.name }}
+  labels: {{- include "starling.labels" $ | nindent 4 }}
 spec:
   maxUnavailable: 1
   selector:
-    matchLabels: {{- include "starling.selector" . | nindent 6 }}
+    matchLabels: {{- toYaml $pool.selector | nindent 6 }}
+{{- end }}

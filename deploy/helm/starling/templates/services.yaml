@@ -15,7 +15,7 @@ spec:
       port: {{ .Values.ports.http }}
       targetPort: http
 ---
-# Addresses of all pods, by which the nodes find each other.
+# Addresses of the pods of the first StatefulSet, by which all nodes find each other.
 apiVersion: v1
 kind: Service
 metadata:
@@ -32,13 +32,14 @@ spec:
       protocol: UDP
     - name: links
       port: {{ .Values.ports.cluster }}
-{{- range $number := until (include "starling.mediaServices" . | atoi) }}
-{{- $port := add $.Values.media.firstPort $number }}
+{{- range $pool := include "starling.pools" . | fromJsonArray }}
+{{- range $number := until (include "starling.mediaServices" (list $ $pool) | atoi) }}
+{{- $port := add $pool.firstPort $number }}
 ---
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ $name }}-media-{{ $number }}
+  name: {{ $pool.name }}-media-{{ $number }}
   labels: {{- include "starling.labels" $ | nindent 4 }}
 spec:
   type: NodePort
@@ -47,8 +48,8 @@ spec:
   # Media continue while a pod drains.
   publishNotReadyAddresses: true
   selector:
-    {{- include "starling.selector" $ | nindent 4 }}
-    statefulset.kubernetes.io/pod-name: {{ $name }}-{{ $number }}
+    {{- toYaml $pool.selector | nindent 4 }}
+    statefulset.kubernetes.io/pod-name: {{ $pool.name }}-{{ $number }}
   ports:
     - name: udp
       port: {{ $port }}
@@ -57,4 +58,5 @@ spec:
     - name: tcp
       port: {{ $port }}
       nodePort: {{ $port }}
+{{- end }}
 {{- end }}
