@@ -130,3 +130,60 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: starling, instance: two, kind: recorder}
             exp_annotations: {summary: An actor or media worker panicked on two}
+  # Every node reports every pool. The pool `well` grows within five minutes and shrinks within an hour, and has no alert.
+  # Neither has `large`, which is within the tolerance.
+  - interval: 1m
+    input_series:
+      - {series: 'starling_nodes_wanted{job="starling", instance="one", pool="well"}', values: '3x10 5x20 4x100'}
+      - {series: 'starling_nodes_wanted{job="starling", instance="two", pool="well"}', values: '3x10 5x20 4x100'}
+      - {series: 'starling_nodes_needed{job="starling", instance="one", pool="well"}', values: '3x10 5x10 4x110'}
+      - {series: 'starling_nodes_running{job="starling", instance="one", pool="well"}', values: '3x15 5x75 4x40'}
+      - {series: 'starling_scaling_held{job="starling", instance="one", pool="well"}', values: '0x90 1x2 0x40'}
+      - {series: 'starling_nodes_wanted{job="starling", instance="one", pool="short"}', values: '5x130'}
+      - {series: 'starling_nodes_wanted{job="starling", instance="two", pool="short"}', values: '5x130'}
+      - {series: 'starling_nodes_needed{job="starling", instance="one", pool="short"}', values: '7x130'}
+      - {series: 'starling_nodes_running{job="starling", instance="one", pool="short"}', values: '3x130'}
+      - {series: 'starling_nodes_wanted{job="starling", instance="one", pool="idle"}', values: '3x130'}
+      - {series: 'starling_nodes_running{job="starling", instance="one", pool="idle"}', values: '6x130'}
+      - {series: 'starling_nodes_wanted{job="starling", instance="one", pool="large"}', values: '22x130'}
+      - {series: 'starling_nodes_running{job="starling", instance="one", pool="large"}', values: '20x130'}
+      - {series: 'starling_scaling_held{job="starling", instance="one", pool="stuck"}', values: '1x130'}
+      - {series: 'starling_nodes_wanted{job="starling", instance="one", pool="silent"}', values: '3x10 stale'}
+    alert_rule_test:
+      - {eval_time: 14m, alertname: StarlingNodesMissing, exp_alerts: []}
+      - eval_time: 16m
+        alertname: StarlingNodesMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, pool: short}
+            exp_annotations:
+              summary: The pool short has 2 nodes fewer than it wants
+              description: The log of starling autoscale, or the events of the Kubernetes autoscaler, have the cause
+      - {eval_time: 119m, alertname: StarlingNodesSurplus, exp_alerts: []}
+      - eval_time: 121m
+        alertname: StarlingNodesSurplus
+        exp_alerts:
+          - exp_labels: {severity: warning, pool: idle}
+            exp_annotations:
+              summary: The pool idle has 3 nodes more than it wants
+              description: The log of starling autoscale, or the events of the Kubernetes autoscaler, have the cause
+      - {eval_time: 9m, alertname: StarlingPoolAtMaximum, exp_alerts: []}
+      - eval_time: 25m
+        alertname: StarlingPoolAtMaximum
+        exp_alerts:
+          - exp_labels: {severity: warning, pool: short}
+            exp_annotations:
+              summary: The pool short needs 7 nodes, which is more than its maximum
+      - {eval_time: 59m, alertname: StarlingScalingHeld, exp_alerts: []}
+      - eval_time: 92m
+        alertname: StarlingScalingHeld
+        exp_alerts:
+          - exp_labels: {severity: warning, pool: stuck}
+            exp_annotations:
+              summary: The pool stuck cannot shrink, because of a fault or a drain
+      - {eval_time: 14m, alertname: StarlingScalingAdviceMissing, exp_alerts: []}
+      - eval_time: 17m
+        alertname: StarlingScalingAdviceMissing
+        exp_alerts:
+          - exp_labels: {severity: warning, pool: silent}
+            exp_annotations:
+              summary: No node reports the wanted size of the pool silent, so its autoscaler does nothing

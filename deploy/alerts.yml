@@ -108,3 +108,36 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot {{ $labels.operation }} objects in its bucket or storage folder"
           description: "New recordings may be on its disk only. The log of the node has the cause"
+      # The autoscaler of Kubernetes ignores a difference of up to a tenth.
+      - alert: StarlingNodesMissing
+        expr: max by (pool) (starling_nodes_wanted) - max by (pool) (starling_nodes_running) > max by (pool) (starling_nodes_running) / 10
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "The pool {{ $labels.pool }} has {{ $value }} nodes fewer than it wants"
+          description: "The log of starling autoscale, or the events of the Kubernetes autoscaler, have the cause"
+      - alert: StarlingNodesSurplus
+        expr: max by (pool) (starling_nodes_running) - max by (pool) (starling_nodes_wanted) > max by (pool) (starling_nodes_running) / 10
+        for: 2h
+        labels: {severity: warning}
+        annotations:
+          summary: "The pool {{ $labels.pool }} has {{ $value }} nodes more than it wants"
+          description: "The log of starling autoscale, or the events of the Kubernetes autoscaler, have the cause"
+      - alert: StarlingPoolAtMaximum
+        expr: max by (pool) (starling_nodes_needed) > max by (pool) (starling_nodes_wanted)
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The pool {{ $labels.pool }} needs {{ $value }} nodes, which is more than its maximum"
+      - alert: StarlingScalingHeld
+        expr: max by (pool) (starling_scaling_held) > 0
+        for: 1h
+        labels: {severity: warning}
+        annotations:
+          summary: "The pool {{ $labels.pool }} cannot shrink, because of a fault or a drain"
+      - alert: StarlingScalingAdviceMissing
+        expr: max by (pool) (max_over_time(starling_nodes_wanted[1h])) unless max by (pool) (starling_nodes_wanted)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "No node reports the wanted size of the pool {{ $labels.pool }}, so its autoscaler does nothing"
