@@ -125,7 +125,7 @@ def objects(*flags: str) -> dict[tuple[str, str], dict]:
 
 @pytest.mark.gate
 def test_each_pool_has_its_own_pods_and_autoscaler():
-    own = "--set=pools.recorders.storage.size=1Ti,pools.recorders.resources.limits.cpu=4,pools.recorders.capacity=1Gbps,storage.className=fast"
+    own = "--set=pools.recorders.storage.size=1Ti,pools.recorders.resources.limits.cpu=4,pools.recorders.capacity.egress=1Gbps,storage.className=fast"
     found = objects(*HPA, *NODE_PORTS, own, "--kube-version=1.35.0")
     labels = {name: found["StatefulSet", name]["template"]["metadata"]["labels"].items() for name in ("", "-recorders")}
     for name, pool, sizes in (("", "rooms", (3, 5)), ("-recorders", "recorders", (2, 4))):
@@ -168,6 +168,7 @@ def test_wrong_pools_and_autoscalers_are_refused_with_the_cause():
         "pools.more.replicas=1": "pools.more needs roles",
         "pools.More.roles={record}": "lower-case letters",
         f"pools.{'a' * 44}.roles={{record}}": "more than 52 characters",
+        "pools.recorders.capacity.cores=2": "capacity may have only cpu and egress",
         "pools.recorders.replica=2": "pools.recorders.replica is unknown",
         "media.hostNetwork=false,pools.more.roles={room,record}": "needs a firstPort",
         "media.hostNetwork=false,pools.more.roles={room,record},pools.more.firstPort=32004": "both need the node port 32004",

@@ -11,7 +11,7 @@ from control_plane import control_plane
 from external_metrics import Prometheus, adapter
 from kubelet import Kubelet
 from node import free_port
-from participant import participants
+from participant import Participant, participants
 from test_chart import CHART, helm
 
 from cluster import serving
@@ -25,8 +25,8 @@ RECORDER = "demo-starling-recorders-0"
 
 
 def values(metrics_port: int) -> dict:
-    """One video needs more nodes than the maximum, and CPU counts for nothing."""
-    rooms = {"roles": ["room"], "min": LEAST, "max": MOST, "spare": 0, "target_load": 0.1, "quiet_time": "5s"}
+    """A node is meant to send 300 kbit/s, and CPU counts for nothing."""
+    rooms = {"roles": ["room"], "min": LEAST, "max": MOST, "spare": 0, "target_load": 0.05, "quiet_time": "5s"}
     recorders = {"roles": ["record", "transcode"], "max": 2, "quiet_time": "5s"}
     fast = {"stabilizationWindowSeconds": 0, "policies": [{"type": "Pods", "value": 1, "periodSeconds": 5}]}
     return {
@@ -36,12 +36,19 @@ def values(metrics_port: int) -> dict:
         "ports": {"http": free_port(socket.SOCK_STREAM), "cluster": free_port(socket.SOCK_STREAM)},
         "config": {
             "roles": ["room"],
-            "capacity": "64000m,1Mbps",
+            "capacity": "64000m,6Mbps",
             "rtc": {"use_external_ip": False},
             "prometheus": {"port": metrics_port},
             "scaling": {"pools": {"rooms": rooms, "recorders": recorders}},
         },
     }
+
+
+async def send_data(sender: Participant) -> None:
+    """Up to 2 Mbit/s, which needs more nodes than the maximum."""
+    while True:
+        await sender.room.local_participant.publish_data(bytes(12_500), reliable=True)
+        await asyncio.sleep(0.05)
 
 
 async def test_autoscaler_adds_pods_for_a_meeting_and_removes_them_after_it(tmp_path, monkeypatch, room_name):
@@ -81,7 +88,7 @@ async def test_autoscaler_adds_pods_for_a_meeting_and_removes_them_after_it(tmp_
         assert prometheus.query(query) == [str(LEAST)]
 
         async with participants(kubelet.ready["demo-starling-0"], room_name, True, "ada", "bob") as (ada, bob):
-            await ada.publish_video()
+            ada.spawn(send_data(ada))
             await run_until("the pool has its maximum", lambda: has_pods(MOST))
             assert prometheus.query(query) == [str(MOST)], "KEDA's query has the same answer"
             assert not {"reconnecting", "disconnected"} & {*ada.events, *bob.events}

@@ -72,7 +72,12 @@ All StatefulSets as a JSON list: the first one, then those of `pools`. Besides i
 {{- $_ := set $pool "roles" (include "starling.roles" $values) }}
 {{- $_ := set $pool "flags" (list (printf "--roles=%s" $pool.roles)) }}
 {{- with $values.capacity }}
-{{- $_ := set $pool "flags" (append $pool.flags (printf "--capacity=%s" (ternary . (toJson .) (kindIs "string" .)))) }}
+{{- $parts := list . }}
+{{- if kindIs "map" . }}
+{{- if omit . "cpu" "egress" }}{{ fail (printf "pools.%s.capacity may have only cpu and egress" $key) }}{{ end }}
+{{- $parts = list .cpu .egress }}
+{{- end }}
+{{- $_ := set $pool "flags" (append $pool.flags (printf "--capacity=%s" (join "," $parts))) }}
 {{- end }}
 {{- $_ := set $pool "hasNodePorts" (and (not $.Values.media.hostNetwork) (contains "room" $pool.roles)) }}
 {{- if and $pool.hasNodePorts (not $pool.firstPort) }}
