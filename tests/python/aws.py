@@ -12,7 +12,8 @@ from process import Process
 
 TOOLS = ROOT / "target/aws"
 REQUIREMENTS = Path(__file__).with_name("requirements-aws.txt")
-START_S = 120
+# moto loads its data of EC2 at the first request, which takes many seconds of CPU.
+ANSWER_S = 300
 
 
 def tool(name: str) -> Path:
@@ -47,11 +48,11 @@ class Moto(Process):
         self.prefix, self.variables = prefix, variables(port)
         self.environment = {"PATH": f"{tool('aws').parent}:{os.environ['PATH']}", **self.variables}
         super().__init__([*prefix, tool("moto_server"), "-H", "127.0.0.1", "-p", str(port)], folder / "moto.log", env=self.environment)
-        self.await_ready("moto listens", lambda: "Running on" in self.tail(), START_S)
+        self.await_ready("moto listens", lambda: "Running on" in self.tail(), ANSWER_S)
 
     def __call__(self, *words: str | int):
         """Result of `aws WORDS…`."""
         command = [*self.prefix, tool("aws"), *map(str, words), "--output=json"]
-        done = subprocess.run(command, env=self.environment, capture_output=True, text=True, timeout=START_S, check=False)
+        done = subprocess.run(command, env=self.environment, capture_output=True, text=True, timeout=ANSWER_S, check=False)
         assert done.returncode == 0, f"{done.stderr}\n{self.tail()}"
         return json.loads(done.stdout or "null")

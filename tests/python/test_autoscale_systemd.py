@@ -1,6 +1,7 @@
 """The command for one machine, from the Debian package and under a real systemd."""
 
 import contextlib
+import json
 import shutil
 from pathlib import Path
 
@@ -12,6 +13,7 @@ from test_package import booted, package  # noqa: F401
 pytestmark = pytest.mark.timeout(900)
 
 COMMAND = "/usr/lib/starling/autoscale/systemd"
+CONFIGURATION = "/etc/starling/node.yaml"
 SEED = "seed"
 
 
@@ -19,16 +21,11 @@ SEED = "seed"
 def installed(package: Path, **settings):  # noqa: F811
     """A system whose starling.service is a seed without roles."""
     with booted() as system:
-        configure(system, **settings)
+        system.path(CONFIGURATION).parent.mkdir()
+        system.path(CONFIGURATION).write_text(yaml_with_keys({"roles": [], "node_id": SEED, "prometheus": {"port": 9090}, **settings}))
         shutil.copy(package, system.path("/tmp/new.deb"))
         system.run("dpkg", "--force-unsafe-io", "-i", "/tmp/new.deb")
         yield system
-
-
-def configure(system: DebianSystem, **settings) -> None:
-    system.path("/etc/starling").mkdir(exist_ok=True)
-    common = {"roles": [], "node_id": SEED, "prometheus": {"port": 9090}}
-    system.path("/etc/starling/node.yaml").write_text(yaml_with_keys({**common, **settings}))
 
 
 def call(system: DebianSystem, *words: str, check: bool = True) -> str:
@@ -81,7 +78,8 @@ def test_autoscale_service_follows_the_policy_up_and_down(package):  # noqa: F81
         system.run("systemctl", "enable", "--now", "starling-autoscale")
         both = await_nodes(system, 2, "starling-autoscale")
 
-        configure(system, scaling=policy(1))
+        configuration = system.path(CONFIGURATION)
+        configuration.write_text(json.dumps({**json.loads(configuration.read_text()), "scaling": policy(1)}))
         system.run("systemctl", "restart", "starling")
         await_unit(system, "starling-autoscale", "a node has left", lambda: sorted(map(states(system).get, both), key=str) == ["left", "serving"])
         (kept,) = await_nodes(system, 1, "starling-autoscale")
