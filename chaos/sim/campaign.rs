@@ -184,6 +184,7 @@ pub fn summary(outcome: &Outcome) -> String {
             "{} moves for balance; crowded clusters: {} rooms without a host, {} refused",
             of.balanced, of.no_capacity, of.over_capacity
         ),
+        format!("{} machines started and {} removed by the advice", of.machines_started, of.machines_removed),
         format!("{} calls of the server API answered, {} unavailable", of.calls_answered, of.calls_unavailable),
         format!("clients back after healing: {}", spread(&outcome.converged_ms)),
         format!("interruptions: {}", spread(&of.outages_ms)),

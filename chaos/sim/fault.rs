@@ -38,12 +38,21 @@ impl World {
         if !self.nodes[node].up || up <= 1 {
             return;
         }
-        self.record_fault(self.now, false);
-        self.judge_death(node);
-        self.note_two_hosts(node);
         self.report.faults[0] += 1;
         self.narrate(format_args!("node {node} crashes ({})", self.nodes[node].member()));
         let refused = self.random.random_bool(0.5);
+        self.end_process(node, refused);
+        // In a balanced plan nodes stay away for longer, so that loads become uneven.
+        let late = if self.plan.balanced { 60_000 } else { 0 };
+        let back = self.now + late + self.random.random_range(300..10_000);
+        self.schedule(back, Event::Boot { node });
+    }
+
+    /// Ends a running node's process. `refused`: its machine refuses connections afterwards.
+    pub(crate) fn end_process(&mut self, node: usize, refused: bool) {
+        self.record_fault(self.now, false);
+        self.judge_death(node);
+        self.note_two_hosts(node);
         let dead = &mut self.nodes[node];
         (dead.up, dead.refused, dead.core, dead.tick_at) = (false, refused, None, None);
         dead.duplicate = None;
@@ -63,15 +72,11 @@ impl World {
                 self.schedule(at, Event::Lost { node: peer, boot, member: member.clone() });
             }
         }
-        // In a balanced plan nodes stay away for longer, so that loads become uneven.
-        let late = if self.plan.balanced { 60_000 } else { 0 };
-        let back = self.now + late + self.random.random_range(300..10_000);
-        self.schedule(back, Event::Boot { node });
     }
 
     /// Starts a new process of a node.
     pub(crate) fn boot(&mut self, node: usize) {
-        if self.nodes[node].up {
+        if self.nodes[node].up || !self.nodes[node].has_machine {
             return;
         }
         // A node that has just started has no replicas yet.

@@ -25,6 +25,9 @@ impl World {
         if self.plan.balanced {
             return self.run_balanced();
         }
+        if self.plan.scaled {
+            return self.run_scaled();
+        }
         self.schedule_faults(come);
         self.start_applications(come);
         // Keep at least two clients per room.

@@ -37,6 +37,7 @@ mod responses;
 mod retired_rooms;
 mod room_start;
 mod rooms;
+mod scaled_run;
 mod trace;
 mod violation;
 mod world;

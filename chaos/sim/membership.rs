@@ -182,6 +182,7 @@ impl World {
         let metadata = (seen.metadata.boot == boot).then(|| self.member_metadata(peer, id.clone(), seen.metadata));
         let draining = metadata.as_ref().is_some_and(|metadata| metadata.draining);
         let state = match (dead, draining, seen.silent && me != peer) {
+            (true, ..) if self.nodes[peer].left_as == Some(boot) => MemberState::Left,
             (true, ..) => MemberState::Dead,
             (_, true, _) => MemberState::Draining,
             (_, _, true) => MemberState::Suspect,
@@ -217,12 +218,12 @@ impl World {
         }
     }
 
-    /// Every second node has twice the capacity.
+    /// Every second node has twice the capacity, unless the cluster sizes itself.
     pub(crate) fn capacity(&self, node: usize) -> Capacity {
         if self.plan.crowded {
             return self.crowded_capacity(node);
         }
-        let factor = u32::try_from(node % 2).unwrap_or_default() + 1;
+        let factor = if self.plan.scaled { 1 } else { u32::try_from(node % 2).unwrap_or_default() + 1 };
         let egress_mbps = if self.plan.balanced { crate::balanced_run::EGRESS_MBPS } else { 1_000 * factor };
         Capacity { cpu_millicores: 1_000 * factor, egress_mbps }
     }

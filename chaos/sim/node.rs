@@ -14,6 +14,10 @@ pub(crate) struct Node {
     /// Number of the current or last process, unique among all nodes.
     pub(crate) boot: u64,
     pub(crate) up: bool,
+    /// Without a machine, the node does not start.
+    pub(crate) has_machine: bool,
+    /// The last process that has left the cluster on purpose.
+    pub(crate) left_as: Option<u64>,
     /// Another process with the same node id.
     pub(crate) duplicate: Option<DuplicateNode>,
     /// The last crash ended only the process, so its peers receive a reset and refused connections.
@@ -151,6 +155,8 @@ impl Node {
             node_id,
             boot: 0,
             up: false,
+            has_machine: true,
+            left_as: None,
             duplicate: None,
             refused: false,
             paused_until: 0,

@@ -30,6 +30,8 @@ pub struct Plan {
     pub crowded: bool,
     /// Loads become uneven, and rooms move for balance. Such a history is long and has no drains or operators' moves.
     pub balanced: bool,
+    /// People come and go, and an autoscaler starts and ends machines, up to `nodes`.
+    pub scaled: bool,
     /// Applications use the server API.
     pub applications: bool,
     /// A deliberate bug of all nodes.
@@ -57,6 +59,7 @@ impl Default for Plan {
             calm_ms: 3_000,
             crowded: false,
             balanced: false,
+            scaled: false,
             applications: false,
             bug: None,
             skipped: BTreeSet::new(),
@@ -141,6 +144,10 @@ pub struct Report {
     pub waiting: u64,
     /// Moves for balance.
     pub balanced: u64,
+    /// Machines that the autoscaler started.
+    pub machines_started: u64,
+    /// Machines that it removed.
+    pub machines_removed: u64,
     /// Calls of the server API with an answer.
     pub calls_answered: u64,
     /// Calls of the server API without one, or whose node failed.
@@ -179,6 +186,22 @@ impl Plan {
         Self { balanced: true, nodes, rooms: 12, clients: 48, faults: 2, ..Self::default() }
     }
 
+    /// The plan for a day of a cluster that sizes itself.
+    #[must_use]
+    pub fn scaled(_seed: u64) -> Self {
+        Self {
+            scaled: true,
+            nodes: 8,
+            rooms: 12,
+            clients: 48,
+            faults: 6,
+            moves: 0,
+            migration_faults: 0,
+            faults_ms: 160_000,
+            ..Self::default()
+        }
+    }
+
     /// The plan of a seed for a cluster with more rooms than its nodes can host.
     #[must_use]
     pub fn crowded(seed: u64) -> Self {
@@ -193,7 +216,7 @@ impl Report {
         self.migration_fault_hits.iter_mut().zip(other.migration_fault_hits).for_each(|(sum, of)| *sum += of);
         self.faults.iter_mut().zip(other.faults).for_each(|(sum, of)| *sum += of);
         self.waiting = self.waiting.max(other.waiting);
-        let sums: [(&mut u64, u64); 30] = [
+        let sums: [(&mut u64, u64); 32] = [
             (&mut self.messages, other.messages),
             (&mut self.placed, other.placed),
             (&mut self.replaced, other.replaced),
@@ -221,6 +244,8 @@ impl Report {
             (&mut self.duplicates, other.duplicates),
             (&mut self.missed, other.missed),
             (&mut self.balanced, other.balanced),
+            (&mut self.machines_started, other.machines_started),
+            (&mut self.machines_removed, other.machines_removed),
             (&mut self.calls_answered, other.calls_answered),
             (&mut self.calls_unavailable, other.calls_unavailable),
             (&mut self.relieved_ms, other.relieved_ms),

@@ -70,6 +70,14 @@ fn no_history_of_faults_breaks_a_promise() {
 }
 
 #[test]
+fn cluster_follows_its_advice_through_faults_without_oscillating() {
+    let outcome = Campaign { plan: Plan::scaled, twice_one_in: 0, ..Campaign::of(0, 2) }.run();
+    assert_kept(&outcome);
+    let (started, removed) = (outcome.totals.machines_started, outcome.totals.machines_removed);
+    assert!(started >= 2 * 3 && removed == started, "{started} started, {removed} removed");
+}
+
+#[test]
 fn seeds_that_once_broke_a_promise_keep_it() {
     for (seed, what) in FOUND {
         println!("seed {seed}: {what}");

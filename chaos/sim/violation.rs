@@ -37,6 +37,8 @@ pub enum BrokenInvariant {
     FalseAnswer(String),
     /// A change of the server API was applied more than once.
     AppliedTwice(String),
+    /// The autoscaler removed a node that was needed, oscillated, or missed the policy's size.
+    WrongSize(String),
 }
 
 impl BrokenInvariant {
@@ -61,6 +63,7 @@ impl BrokenInvariant {
             Self::PingPong(_) => "no ping-pong",
             Self::FalseAnswer(_) => "true answers",
             Self::AppliedTwice(_) => "applied once",
+            Self::WrongSize(_) => "right size",
         }
     }
 }
