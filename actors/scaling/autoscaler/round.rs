@@ -71,9 +71,11 @@ impl Round {
                 output.note(format!("{name}: {wanted} wanted, {running} running: {reason}"));
             }
         }
+        // The load of a node that has just joined is unknown for a moment, which is not worth a report.
+        let has_lasted = !output.is_news("has fault", &self.fault().is_some().to_string());
         match self.fault() {
-            Some(why) => output.problem_once("fault", format!("no node is removed while {why}")),
-            None => output.clear("fault"),
+            Some(why) if has_lasted => output.problem_once("fault", format!("no node is removed while {why}")),
+            _ => output.clear("fault"),
         }
         let strays: Vec<&str> = self.nodes_without_pool.iter().map(NodeId::as_str).collect();
         if output.is_news("strays", &strays.join(" ")) && !strays.is_empty() {
