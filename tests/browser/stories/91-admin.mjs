@@ -40,6 +40,8 @@ function flags() {
     '--set',
     'room.empty_timeout=600',
     '--set',
+    'scaling.pools={main: {min: 4, max: 6}}',
+    '--set',
     `admin.users=[${user('ada', 'operator')}, ${user('vic', 'viewer')}]`,
   ];
 }
@@ -67,6 +69,7 @@ async function look(page, url, problems) {
     timeline: '/admin/timeline',
     recordings: '/admin/recordings',
     reports: '/admin/reports',
+    scaling: '/admin/scaling',
   };
   for (const [width, height] of SIZES) {
     await page.setViewportSize({ width, height });
@@ -176,6 +179,8 @@ export default {
         await look(page, nodes[1].url, problems);
         await lookAtDialogs(page, nodes[1].url, problems);
         await timeline(page, nodes[1].url);
+        await page.getByRole('link', { name: 'Scaling' }).click();
+        await page.getByText(/\d wanted, 3 running \(4 to 6\)/).waitFor();
         // The node for the recording has no storage: the page shows the reason.
         await page.goto(`${nodes[1].url}/admin/recordings`);
         await page.getByText('this node keeps no recordings: it has no data_dir').waitFor();
