@@ -64,7 +64,7 @@ macro_rules! counts {
             pub chat_delay: Histogram,
             /// Time by which the generator was behind its schedule.
             pub lateness: Histogram,
-            /// Reasons of refusals and of lost sessions, with their numbers.
+            /// Reasons of refusals, of resumes and of lost sessions, with their numbers.
             pub reasons: BTreeMap<String, u64>,
         }
 

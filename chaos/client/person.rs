@@ -185,7 +185,8 @@ impl Person {
                         counts.chat_delay.record_us(stamp.delay_us(at_us));
                     }
                 }
-                Event::SignalLost(_) | Event::Disconnected(_) => {}
+                Event::SignalLost(why) => counts.add_reason(format!("interrupted: {why}"), 1),
+                Event::Disconnected(_) => {}
             }
         }
     }

@@ -17,6 +17,9 @@ use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 use worker::{Command, Worker};
 
+/// WebSockets that run between two turns of a thread. With Tokio's 61, signalling would starve when the turns of a busy thread get long.
+const TASKS_PER_TURN: u32 = 2_000;
+
 /// Failure of the generator itself.
 #[derive(Debug, thiserror::Error)]
 pub enum CrowdError {
@@ -47,7 +50,8 @@ impl Crowd {
         let identity = Arc::new(DtlsIdentity::generate().map_err(|error| CrowdError::Certificate(error.to_string()))?);
         let mut workers = Vec::new();
         for number in 0..threads.max(1) {
-            let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+            let runtime =
+                tokio::runtime::Builder::new_current_thread().event_interval(TASKS_PER_TURN).enable_all().build()?;
             let (commands, receiver) = mpsc::unbounded_channel();
             let (identity, entrances) = (Arc::clone(&identity), Arc::clone(entrances));
             let run = move || runtime.block_on(Worker::new(identity, entrances).run(receiver));

@@ -18,6 +18,8 @@ use std::time::{Duration, Instant};
 
 /// Time until an unanswered flight is retransmitted; rtc-dtls' own timer stops at any received fragment.
 const RETRANSMIT_INTERVAL: Duration = Duration::from_millis(200);
+/// The time doubles up to this (RFC 6347 §4.2.4.1). Otherwise a busy server gets more records than it accepts for one handshake.
+const RETRANSMIT_INTERVAL_MAX: Duration = Duration::from_millis(3_200);
 /// Largest handshake datagram, bytes.
 const MTU: usize = 1_200;
 /// Exporter label for SRTP keys (RFC 5764 §4.2).
@@ -71,6 +73,7 @@ pub(super) struct Dtls {
     is_up: bool,
     flight: Vec<Vec<u8>>,
     retransmit_at: Option<Instant>,
+    interval: Duration,
     pub(super) out: VecDeque<Vec<u8>>,
 }
 
@@ -93,7 +96,14 @@ impl Dtls {
             .build(true, None)?;
         let mut endpoint = Endpoint::new(VIRTUAL_PEER, TransportProtocol::UDP, None);
         endpoint.connect(now, VIRTUAL_PEER, Arc::new(config), None)?;
-        let mut dtls = Self { endpoint, is_up: false, flight: Vec::new(), retransmit_at: None, out: VecDeque::new() };
+        let mut dtls = Self {
+            endpoint,
+            is_up: false,
+            flight: Vec::new(),
+            retransmit_at: None,
+            interval: RETRANSMIT_INTERVAL,
+            out: VecDeque::new(),
+        };
         dtls.collect_datagrams(now);
         Ok(dtls)
     }
@@ -102,11 +112,18 @@ impl Dtls {
         self.is_up
     }
 
-    /// Retransmits the last flight: after a change of the server's address it went to the old one.
+    /// Retransmits the last flight, unless it still waits to be sent: after a change of the server's address it went to the old one.
     pub(super) fn retransmit(&mut self, now: Instant) {
+        self.interval = RETRANSMIT_INTERVAL;
+        self.repeat_flight(now);
+    }
+
+    fn repeat_flight(&mut self, now: Instant) {
         if !self.is_up {
-            self.out.extend(self.flight.iter().cloned());
-            self.retransmit_at = Some(now + RETRANSMIT_INTERVAL);
+            if self.out.is_empty() {
+                self.out.extend(self.flight.iter().cloned());
+            }
+            self.retransmit_at = Some(now + self.interval);
         }
     }
 
@@ -156,7 +173,8 @@ impl Dtls {
     /// Retransmits the unanswered flight.
     pub(super) fn handle_timeout(&mut self, now: Instant) {
         if self.retransmit_at.is_some_and(|at| at <= now) {
-            self.retransmit(now);
+            self.interval = (2 * self.interval).min(RETRANSMIT_INTERVAL_MAX);
+            self.repeat_flight(now);
         }
         // Flights that the crate regenerates have new record numbers.
         let _ = self.endpoint.handle_timeout(VIRTUAL_PEER, now);
@@ -170,8 +188,28 @@ impl Dtls {
         }
         if !self.is_up && !sent.is_empty() {
             self.flight.clone_from(&sent);
-            self.retransmit_at = Some(now + RETRANSMIT_INTERVAL);
+            self.retransmit_at = Some(now + self.interval);
         }
         self.out.extend(sent);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "a base for virtual time")]
+    fn an_unanswered_flight_is_repeated_ever_less_often() {
+        let start = Instant::now();
+        let mut dtls = Dtls::connect(&DtlsIdentity::generate().unwrap(), "AB", start).unwrap();
+        dtls.retransmit(start);
+        assert_eq!(dtls.out.len(), 1, "a flight that waits for ICE is not doubled");
+        let mut sent = 0;
+        for tenths in 1..=100 {
+            sent += dtls.out.drain(..).count();
+            dtls.handle_timeout(start + Duration::from_millis(100 * tenths));
+        }
+        assert!((5..=16).contains(&sent), "{sent} datagrams in 10 s");
     }
 }
