@@ -12,6 +12,8 @@ const FRAMES_MIN: f64 = 90.0;
 /// A generator is overloaded if a thread is busy for more percent of the time, or if 5 % of its turns are later than these milliseconds.
 const BUSY_MAX: f64 = 95.0;
 const LATENESS_MAX_MS: f64 = 50.0;
+/// Microphones and cameras skip what is overdue by more milliseconds, so the servers get less load than planned.
+const CATCH_UP_MS: f64 = 200.0;
 /// Nodes whose CPU is listed; further ones count only in the sum.
 const NODES_MAX: usize = 1_024;
 
@@ -160,6 +162,8 @@ pub(crate) struct Figures {
     pub(crate) generator_busy_percent: f64,
     /// Signs that a generator could not keep up.
     pub(crate) generator_overload: Option<String>,
+    /// A generator has skipped a larger share of its media than may be lost.
+    pub(crate) generator_skipped: bool,
 }
 
 impl Figures {
@@ -203,7 +207,8 @@ impl Figures {
             nodes: period.nodes.iter().filter_map(node).collect(),
             generator_cores: rate(counts.cpu_us) / 1e6,
             generator_busy_percent: period.busy.mean().unwrap_or(0.0),
-            generator_overload: overload(period),
+            generator_overload: overload(plan, period),
+            generator_skipped: has_skipped(plan, counts),
         }
     }
 
@@ -238,19 +243,25 @@ impl Figures {
             }),
             loss.map(|loss| format!("loss is {loss:.2} %, more than {max_loss} %")),
             delay.map(|delay| format!("delay (p95) is {delay:.0} ms, more than {max_delay} ms")),
+            self.generator_skipped.then(|| format!("the generator skipped more than {max_loss} % of its media")),
             (self.chat_lost > 0).then(|| format!("{} chat messages were lost", self.chat_lost)),
         ];
         faults.into_iter().flatten().collect()
     }
 }
 
-fn overload(period: &Period) -> Option<String> {
+fn has_skipped(plan: &Plan, counts: &Counts) -> bool {
+    counts.lateness.percentile_ms(1.0 - plan.max_loss / 100.0).is_some_and(|late| late > CATCH_UP_MS)
+}
+
+fn overload(plan: &Plan, period: &Period) -> Option<String> {
     let busy = period.busy.mean().filter(|busy| *busy > BUSY_MAX);
     let late = period.counts.lateness.percentile_ms(0.95).filter(|late| *late > LATENESS_MAX_MS);
     let drops = period.counts.socket_drops;
     let signs = [
         busy.map(|busy| format!("a thread was {busy:.0} % busy")),
         late.map(|late| format!("it ran {late:.0} ms late (p95)")),
+        has_skipped(plan, &period.counts).then(|| "it skipped media".into()),
         (drops > 0).then(|| format!("its sockets dropped {drops} packets")),
     ];
     signs.into_iter().flatten().reduce(|first, second| format!("{first}, {second}"))

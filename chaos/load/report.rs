@@ -119,7 +119,7 @@ impl Report {
             notes.push(format!("With {} people: {}.", figures.people, faults.join("; ")));
         }
         notes.extend(overload.map(|signs| {
-            format!("The generator was the limit: {signs}. The servers may carry more; give it more cores, or add --generators.")
+            format!("The generator was at its limit: {signs}. The servers may carry more; give it more cores, or add --generators.")
         }));
         let (passed, steps) = (failures.is_empty(), if plan.until_limit { schedule.steps.clone() } else { Vec::new() });
         Self {

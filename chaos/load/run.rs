@@ -100,8 +100,9 @@ impl Test {
     }
 
     async fn resize(&mut self, people: usize, progress: &mut impl FnMut(&str)) -> Result<(), Error> {
-        let last = self.plan.room_name(self.plan.rooms_of(people) - 1);
-        progress(&format!("{people} people in the rooms {} to {last}", self.plan.room_name(0)));
+        let (first, rooms) = (self.plan.room_name(0), self.plan.rooms_of(people));
+        let further = if rooms > 1 { format!(" to {}", self.plan.room_name(rooms - 1)) } else { String::new() };
+        progress(&format!("{people} people in {first}{further}"));
         let (order, generator) = (Order::Resize(people), &mut self.generator);
         let (others, own) = tokio::join!(ask_all(&mut self.followers, &order), async { generator.resize(people) });
         others.and(own)

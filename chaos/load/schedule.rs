@@ -268,6 +268,18 @@ pub(crate) mod tests {
     }
 
     #[test]
+    fn a_generator_that_skips_media_fails_the_test() {
+        for (late_turns, faults) in [(0, 0), (2, 1)] {
+            let (schedule, _) = play(&plan(Preset::Audio, 10), |_, _, sample| {
+                (0..100)
+                    .for_each(|turn| sample.counts.lateness.record_us(if turn < late_turns { 400_000 } else { 1_000 }));
+            });
+            let step = &schedule.steps[0];
+            assert_eq!((step.faults.len(), step.figures.generator_overload.is_some()), (faults, faults > 0));
+        }
+    }
+
+    #[test]
     fn a_search_stops_at_its_people_and_in_its_time() {
         let (schedule, _) = play(&Plan { people: 601, ..search() }, |_, _, _| {});
         assert_eq!((schedule.limit, best(&schedule)), (Some(Limit::People), 601));

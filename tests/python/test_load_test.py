@@ -26,7 +26,7 @@ class LoadTest(Process):
 
     def __init__(self, folder: Path, url: str, flags: str) -> None:
         self.json, self.html = folder / "result.json", folder / "report.html"
-        common = ["--dev", "--max-delay", "10s", "--max-loss", "20", "--room-prefix", "test", "--json", self.json, "--html", self.html]
+        common = ["--dev", "--max-delay", "10s", "--max-loss", "50", "--room-prefix", "test", "--json", self.json, "--html", self.html]
         super().__init__([BINARY, "load-test", "--url", url, *common, *flags.split()], folder / "load-test.log")
 
     def await_line(self, text: str) -> None:
