@@ -160,7 +160,7 @@ fn code(file: &Path) -> String {
             is_test = line != "}";
             continue;
         }
-        is_test = after_cfg && line.starts_with("mod ") && line.ends_with('{');
+        is_test = after_cfg && line.trim_start_matches("pub(crate) ").starts_with("mod ") && line.ends_with('{');
         after_cfg = line == "#[cfg(test)]";
         if !is_test && !line.trim_start().starts_with("//") {
             code.push_str(line);
