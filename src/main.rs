@@ -51,25 +51,10 @@ fn main() -> ExitCode {
     match run(Cli::parse_from(with_settings(std::env::args_os()))) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
-            output::report(&with_causes(&*error));
+            output::report(&output::with_causes(&*error));
             ExitCode::FAILURE
         }
     }
-}
-
-/// The text of an error, followed by those of its causes.
-fn with_causes(error: &dyn Error) -> String {
-    let mut text = error.to_string();
-    let mut source = error.source();
-    while let Some(cause) = source {
-        let cause_text = cause.to_string();
-        // Some errors include their cause in their own text.
-        if !text.ends_with(&cause_text) {
-            text = format!("{text}: {cause_text}");
-        }
-        source = cause.source();
-    }
-    text
 }
 
 fn run(cli: Cli) -> Result<(), AnyError> {

@@ -34,3 +34,18 @@ pub(crate) fn write(text: Arguments<'_>) {
 pub(crate) fn report(error: &str) {
     let _ = writeln!(stderr(), "starling: {error}");
 }
+
+/// The text of an error, followed by those of its causes.
+pub(crate) fn with_causes(error: &dyn std::error::Error) -> String {
+    let mut text = error.to_string();
+    let mut source = error.source();
+    while let Some(cause) = source {
+        let cause_text = cause.to_string();
+        // Some errors include their cause in their own text.
+        if !text.ends_with(&cause_text) {
+            text = format!("{text}: {cause_text}");
+        }
+        source = cause.source();
+    }
+    text
+}

@@ -56,8 +56,13 @@ fn pools_table(scaling: &Value) -> String {
     let heads = ["POOL", "WANTED", "RUNNING", "MIN-MAX", "HEADROOM", "NEXT TO GO", "REASON"];
     let rows = pools.iter().map(|pool| {
         let headroom = &pool["headroom"];
-        let people = headroom["people"].as_u64().map(|people| format!(", about {people} people"));
-        let slots = headroom["recording_slots"].as_u64().map(|slots| format!(", {slots} recordings"));
+        let basis = if headroom["people_measured"] == true { "" } else { " (estimated)" };
+        let people = headroom["people"]
+            .as_u64()
+            .map(|people| format!(", about {people} {}{basis}", if people == 1 { "person" } else { "people" }));
+        let slots = headroom["recording_slots"]
+            .as_u64()
+            .map(|slots| format!(", {slots} recording{}", if slots == 1 { "" } else { "s" }));
         vec![
             text(&pool["name"]),
             text(&pool["wanted"]),

@@ -50,6 +50,8 @@ pub(crate) struct PoolAdvisor {
     members: BTreeSet<MemberId>,
     /// Running nodes before the present fault.
     healthy_running: u32,
+    /// When a room was last refused although a node had none.
+    refused_in_vain_at: Option<Instant>,
     history: VecDeque<SizeChange>,
 }
 
@@ -83,6 +85,12 @@ impl PoolAdvisor {
         } else {
             wanted.cause.to_string()
         };
+        if seen.were_rooms_refused && pool.running().any(|node| node.metadata.load.rooms == 0) {
+            self.refused_in_vain_at = Some(now);
+        }
+        if self.refused_in_vain_at.is_some_and(|at| now < at + policy.quiet_time) {
+            self.reason.push_str("; rooms were refused even by an empty node, so check its capacity");
+        }
         self.wanted = wanted.nodes.min(policy.max);
         self.record(seen.unix_ms);
     }

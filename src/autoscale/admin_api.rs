@@ -3,8 +3,8 @@
 use crate::admin_client::{AdminClient, AdminError, encode_segment};
 use crate::key_flags::KeyFlags;
 use crate::operator_cli::Access;
+use crate::output::with_causes;
 use crate::status_command::{list, text};
-use crate::with_causes;
 use futures_util::future::join_all;
 use serde_json::{Value, json};
 use starling::config::AdminRole;

@@ -3,7 +3,6 @@
 mod admin_api;
 mod program;
 
-use crate::AnyError;
 use crate::key_flags::KeyFlags;
 use crate::output::{self, println};
 use admin_api::AdminApi;
@@ -19,6 +18,8 @@ use std::time::Duration;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::task::JoinSet;
 use tokio::time::{MissedTickBehavior, interval};
+
+type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 #[derive(Args)]
 pub(crate) struct Autoscale {
@@ -115,8 +116,14 @@ async fn follow(options: Options, mut api: AdminApi, program: Option<Program>) -
         }
     }
     // A call that is cut short could leave a stopped machine behind. A drain continues at the next start.
-    while let Some(called) = calls.join_next().await {
-        if let Input::Called { call, result: Err(error) } = called? {
+    while !calls.is_empty() {
+        println!("waiting for the command to end; a second signal leaves it running");
+        let called = tokio::select! {
+            Some(called) = calls.join_next() => called?,
+            _ = terminate.recv() => return Err("stopped by a second SIGTERM while the command was running".into()),
+            _ = interrupt.recv() => return Err("stopped by a second SIGINT while the command was running".into()),
+        };
+        if let Input::Called { call, result: Err(error) } = called {
             return Err(format!("{call} failed: {error}").into());
         }
     }

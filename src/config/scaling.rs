@@ -191,6 +191,7 @@ impl Pool {
         check.require(QUIET_TIMES.contains(&quiet_time), ".quiet_time", quiet_time, "from 1s to 24h");
         check.require(boot_time <= BOOT_TIME_MAX, ".boot_time", boot_time, "at most 30m");
         check.require(self.schedule.len() <= PERIODS_MAX, ".schedule", self.schedule.len(), "a list of at most 100");
+        check.require(self.keep.len() <= max as usize, ".keep", self.keep.len(), "a list of at most max ids");
         let node = |id: &String| {
             let node = NodeId::try_from(id.clone()).ok();
             check.require(node.is_some(), ".keep", id, "a node's id: 1 to 64 letters, digits, '-', '_' and '.'");
@@ -198,7 +199,10 @@ impl Pool {
         };
         let keep = self.keep.iter().filter_map(node).collect();
         let period = |(index, entry): (usize, &ScheduleEntry)| {
-            entry.read(max, &mut Check { path: format!("{}.schedule[{index}]", check.path), errors: check.errors })
+            entry.read(
+                min.min(max)..=max,
+                &mut Check { path: format!("{}.schedule[{index}]", check.path), errors: check.errors },
+            )
         };
         let schedule = self.schedule.iter().enumerate().filter_map(period).collect();
         PoolPolicy { min, target_load, spare, free_recording_slots, quiet_time, boot_time, keep, schedule, ..defaults }
@@ -206,11 +210,14 @@ impl Pool {
 }
 
 impl ScheduleEntry {
-    fn read(&self, max: u32, check: &mut Check<'_>) -> Option<Period> {
+    fn read(&self, sizes: RangeInclusive<u32>, check: &mut Check<'_>) -> Option<Period> {
         match self.min {
-            Some(min) => {
-                check.require((1..=max).contains(&min), ".min", min, &format!("from 1 to max, which is {max}"))
-            }
+            Some(min) => check.require(
+                sizes.contains(&min),
+                ".min",
+                min,
+                &format!("from the pool's min to its max, which are {} and {}", sizes.start(), sizes.end()),
+            ),
             None => check.refuse(".min", "is missing".to_owned()),
         }
         let days = check.parse(".days", &self.days.join(","));
@@ -268,10 +275,12 @@ mod tests {
             ("{a: {max: 3}, b: {max: 3}}", "scaling.pools.b.roles are those of the pool a"),
             ("{Main: {max: 3}}", "scaling.pools.Main needs another name"),
             ("{a: {max: 3, schedule: [{days: mon}]}}", "scaling.pools.a.schedule[0].min is missing"),
-            ("{a: {max: 3, schedule: [{min: 4}]}}", "schedule[0].min is 4, but must be from 1 to max, which is 3"),
-            ("{a: {max: 3, schedule: [{min: 2, days: weekdays}]}}", "\"weekdays\" is not a day"),
-            ("{a: {max: 3, schedule: [{min: 2, from: 8am}]}}", "\"8am\" is not a time"),
-            ("{a: {max: 3, schedule: [{min: 2, from: 8:00, to: 08:00}]}}", "another time than from"),
+            ("{a: {max: 3, schedule: [{min: 4}]}}", "schedule[0].min is 4, but must be from the pool's min to its max"),
+            ("{a: {max: 5, schedule: [{min: 1}]}}", "to its max, which are 3 and 5"),
+            ("{a: {max: 1, keep: [one, two]}}", "scaling.pools.a.keep is 2, but must be a list of at most max ids"),
+            ("{a: {max: 3, schedule: [{min: 3, days: weekdays}]}}", "\"weekdays\" is not a day"),
+            ("{a: {max: 3, schedule: [{min: 3, from: 8am}]}}", "\"8am\" is not a time"),
+            ("{a: {max: 3, schedule: [{min: 3, from: 8:00, to: 08:00}]}}", "another time than from"),
             ("{}\n  time_zone: Berlin", "\"Berlin\" is not the name of a time zone"),
         ] {
             let errors = errors(pools);

@@ -71,6 +71,20 @@ def test_a_command_that_fails_hangs_or_does_nothing_leaves_the_node_serving(one_
         assert state.stdout.strip() in ("", "Z"), "the command's children are killed with it"
 
 
+def test_a_second_signal_ends_the_wait_for_a_command(tmp_path):
+    slow = tmp_path / "slow"
+    slow.write_text("#!/bin/sh\nexec sleep 20\n")
+    slow.chmod(0o755)
+    with Machines({"main": {"max": 4}}) as machines:
+        machines.grow("main", 1)
+        with machines.autoscale(*FAST, command=slow) as autoscale:
+            printed(autoscale, "calling: grow main 3")
+            autoscale.ask_to_stop()
+            printed(autoscale, "waiting for the command to end")
+            autoscale.process.terminate()
+            assert autoscale.stop() == 1 and "stopped by a second SIGTERM" in autoscale.tail()
+
+
 def test_a_dry_run_changes_nothing(one_too_many):
     with one_too_many.autoscale(*FAST, "--dry-run") as autoscale:
         printed(autoscale, "would drain main-3, and then call: remove main-3")

@@ -1,3 +1,5 @@
+//! The advice for loads, faults and policies.
+
 use super::*;
 use crate::Period;
 use crate::advice::HoldKind;
@@ -157,7 +159,11 @@ fn recorders_grow_apart_from_rooms() {
 fn refused_rooms_add_one_node_unless_one_is_empty() {
     let mut cluster = Cluster::new(3, |_| ());
     cluster.load("n2").refused_rooms = 1;
-    assert_eq!(cluster.run(1).wanted, 3);
+    let advice = cluster.run(60);
+    assert_eq!(
+        (advice.wanted, &*advice.reason),
+        (3, "the minimum; rooms were refused even by an empty node, so check its capacity")
+    );
     ["n1", "n2", "n3"].into_iter().for_each(|name| cluster.load(name).rooms = 1);
     assert_eq!(cluster.run(1).wanted, 3, "the count has not risen");
     cluster.load("n2").refused_rooms = 2;

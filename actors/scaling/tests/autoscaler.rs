@@ -1,3 +1,5 @@
+//! Drains and calls of the autoscaler, with commands that work, fail and hang.
+
 use super::*;
 use crate::Autoscaler;
 use crate::autoscaler::{Call, DrainState, Effect, Input, Options};
