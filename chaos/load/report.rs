@@ -115,6 +115,8 @@ impl Report {
         failures.extend(faults);
         let failed = schedule.first_failed();
         let overload = failed.map_or(&figures, |step| &step.figures).generator_overload.as_ref();
+        // A generator without people is not why the test has failed.
+        let overload = overload.filter(|_| figures.connected > 0);
         if let Some(Step { figures, faults }) = failed.filter(|_| schedule.best().is_some()) {
             notes.push(format!("With {} people: {}.", figures.people, faults.join("; ")));
         }
