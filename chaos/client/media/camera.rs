@@ -64,6 +64,8 @@ pub(super) struct CameraLayer {
     base_frames: u8,
     since_key_frame: usize,
     history: VecDeque<Packet>,
+    /// Packets that may be sent again, one for each sent one. Like libwebrtc's limit, it keeps NACKs from multiplying an overload.
+    resends: usize,
 }
 
 impl CameraLayer {
@@ -83,6 +85,7 @@ impl CameraLayer {
             base_frames: 0,
             since_key_frame: 0,
             history: VecDeque::new(),
+            resends: 0,
         }
     }
 
@@ -127,6 +130,7 @@ impl CameraLayer {
                 self.history.pop_front();
             }
             self.history.push_back(packet);
+            self.resends = (self.resends + 1).min(HISTORY);
         }
         Some(is_key)
     }
@@ -152,6 +156,7 @@ impl CameraLayer {
     pub(super) fn resend<'a>(&mut self, writer: &'a mut RtpWriter, sequence: u16) -> Option<&'a [u8]> {
         let age = usize::from((self.source.packets as u16).wrapping_sub(sequence));
         let packet = self.history.get(self.history.len().checked_sub(age)?)?;
+        self.resends = self.resends.checked_sub(1)?;
         Some(writer.write(&mut self.repair, packet.header(RTX), self.rid.map(|rid| (REPAIRED_RID, rid)), |out| {
             out.extend_from_slice(&sequence.to_be_bytes());
             packet.write(&self.layer, out);

@@ -154,3 +154,10 @@ fn a_paused_layer_continues_with_a_key_frame() {
         );
     }
 }
+
+#[test]
+fn retransmissions_never_exceed_the_media() {
+    let mut pair = Pair::new(true);
+    pair.run(5, |header, _| header.payload_type != crate::sdp::RTX && header.sequence % 10 == 0);
+    assert!((500..=pair.counts.packets_sent).contains(&pair.counts.packets_resent), "{:?}", pair.counts);
+}
