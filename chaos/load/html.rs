@@ -58,7 +58,7 @@ pub fn page(report: &Report) -> String {
 }
 
 fn escape(text: &str) -> String {
-    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;").replace(" %", "&nbsp;%")
 }
 
 fn table(title: &str, rows: &[Vec<String>], is_head: fn(usize, usize) -> bool) -> String {
