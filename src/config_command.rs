@@ -75,7 +75,7 @@ fn all_errors(loaded: &Loaded, allow_no_keys: bool) -> Vec<String> {
     let invalid = loaded.config.errors().into_iter().filter(is_new);
     let errors = loaded.errors.iter().map(ToString::to_string);
     let errors = errors.chain(invalid.map(|error| format!("configuration: {error}")));
-    errors.chain(start_errors(&loaded.config).iter().map(|error| crate::with_causes(error))).collect()
+    errors.chain(start_errors(&loaded.config).iter().map(|error| crate::output::with_causes(error))).collect()
 }
 
 /// Fails with all errors, one per line.
