@@ -54,12 +54,15 @@ fn a_migrated_client_gets_no_message_and_keeps_its_keys() {
 }
 
 #[test]
-fn an_ice_restart_after_a_migration_names_the_new_worker() {
-    let (client, ..) = publishing();
-    let mut there = moved(&client);
-    there.seen();
-    let answer = description(&there.offer(&offer("bbbb", Some("mic")))).unwrap();
-    assert!(answer.sdp.contains("a=ice-ufrag:1"), "{}", answer.sdp);
+fn an_ice_restart_after_a_migration_keeps_the_credentials_or_names_the_new_worker() {
+    for (supports_migration, ufrag) in [(true, "a=ice-ufrag:0"), (false, "a=ice-ufrag:1")] {
+        let (client, ..) = publishing();
+        let mut there = moved(&client);
+        there.seen();
+        there.state.supports_migration = supports_migration;
+        let answer = description(&there.offer(&offer("bbbb", Some("mic")))).unwrap();
+        assert!(answer.sdp.contains(ufrag), "{}", answer.sdp);
+    }
 }
 
 #[test]
