@@ -11,12 +11,13 @@ use tracing_subscriber::reload::Handle;
 const LIVEKIT_LEVELS: [(&str, &str); 4] =
     [("warning", "warn"), ("dpanic", "error"), ("panic", "error"), ("fatal", "error")];
 /// Crates of a node that write log lines.
-const CRATES: [&str; 15] = [
+const CRATES: [&str; 17] = [
     "starling",
     "starling_agents",
     "starling_certificates",
     "starling_cluster",
     "starling_egress",
+    "starling_load_test",
     "starling_media",
     "starling_meeting",
     "starling_node",
@@ -25,6 +26,7 @@ const CRATES: [&str; 15] = [
     "starling_recording",
     "starling_rooms",
     "starling_runtime",
+    "starling_scaling",
     "starling_storage",
     "starling_turn",
 ];
