@@ -17,6 +17,7 @@ import socket
 import subprocess
 import sys
 from collections import defaultdict
+from fnmatch import fnmatch
 from pathlib import Path
 
 SOCKET = "/run/systemd/system/manager"
@@ -98,6 +99,9 @@ class Service:
 def answer(words: list[str], services: dict[str, Service]) -> tuple[int, str]:
     """Exit code and output of `systemctl WORDS…`."""
     command, *names = [word for word in words if not word.startswith("-")]
+    if command == "list-units":
+        active = [f"{name}.service" for name, service in services.items() if service.is_active()]
+        return 0, "".join(f"{unit} loaded active running\n" for unit in active if any(fnmatch(unit, pattern) for pattern in names))
     for name in (name.removesuffix(".service") for name in names):
         if name not in services:
             services[name] = Service(name)
