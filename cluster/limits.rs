@@ -3,6 +3,10 @@
 pub use starling_cluster_types::{BODY_BYTES_MAX, WINDOW_BYTES};
 use std::time::Duration;
 
+/// Nodes of a small cluster. In a larger one, costs that grow with the number of members are cut: idle links rest, and
+/// changes of the lag alone are not pushed.
+pub const SMALL_CLUSTER_MAX: usize = 10;
+
 /// A link without received data for this long makes its member suspect: new rooms are placed elsewhere.
 pub const LINK_SILENCE: Duration = Duration::from_millis(1_500);
 /// Bodies above this size are sent in parts, so that small messages can pass between the parts, bytes.
@@ -30,6 +34,13 @@ pub const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 pub const TCP_USER_TIMEOUT: Duration = Duration::from_secs(4);
 /// Idle time before the first TCP keepalive probe, and between probes.
 pub const TCP_KEEPALIVE: Duration = Duration::from_secs(2);
+/// A connection that has sent nothing for this long is idle: keepalive probes start, and [`TCP_IDLE_TIMEOUT`] applies.
+/// A peer that has closed the connection unnoticed is detected within this time.
+pub const TCP_IDLE_AFTER: Duration = Duration::from_secs(5);
+/// `TCP_USER_TIMEOUT` of an idle connection. Under [`TCP_USER_TIMEOUT`] one lost keepalive probe would close it.
+pub const TCP_IDLE_TIMEOUT: Duration = Duration::from_secs(15);
+/// Largest frame on a link, bytes: an envelope around one part. A longer one ends the link.
+pub const FRAME_BYTES_MAX: usize = 2 * PART_BYTES;
 /// Largest greeting, bytes; a longer one ends the connection.
 pub const GREETING_BYTES_MAX: usize = 4 * 1024;
 /// Largest answer to a greeting, with the list of members, bytes.
@@ -52,8 +63,16 @@ pub const REFUSAL_HINT_TIME: Duration = Duration::from_secs(5);
 pub const PROBES_MAX: u32 = 4;
 /// Queued commands and outcomes of the link manager's task; handshakes wait for space.
 pub const LINK_COMMANDS_MAX: usize = 256;
-/// Interval of pings on an idle link; without them silence would mean nothing.
+/// Interval of pings on a link that does not rest; without them silence would mean nothing.
 pub const PING_INTERVAL: Duration = Duration::from_millis(500);
+/// An unwatched link rests after this time without a message. Longer than the load of a node with its first room takes
+/// to spread, after which the links to that node are watched.
+pub const LINK_REST_AFTER: Duration = Duration::from_secs(10);
+/// Interval of pings on a resting link, for firewalls that ignore TCP's keepalive probes.
+pub const RESTING_PING_INTERVAL: Duration = Duration::from_secs(600);
+/// In a large cluster, a member without a link for this long is suspected. A node that joins may learn of a member and
+/// miss its end, and foca would probe that member only after minutes.
+pub const UNLINKED_SUSPECT_AFTER: Duration = Duration::from_secs(10);
 /// Longest delay of an acknowledgement …
 pub const ACK_DELAY: Duration = Duration::from_millis(50);
 /// … which is sent earlier after this many messages …
@@ -80,7 +99,7 @@ const _: () = assert!((ACK_MESSAGES as usize) * 4 < WINDOW_MESSAGES);
 pub const DEAD_MEMBER_KEPT: Duration = Duration::from_secs(600);
 /// Time that a member which left the cluster stays in the view.
 pub const LEFT_MEMBER_KEPT: Duration = Duration::from_secs(60);
-/// Dead members in the view; beyond it the one that died first is removed.
+/// Ended members in the view. Beyond it the earliest is removed, and a listed dead one only if there is no other.
 pub const DEAD_MEMBERS_MAX: usize = 256;
 /// First pause before gossip asks again for something missing (a member's metadata, or foca's record of a node that
 /// only chitchat has); doubles with each attempt.
@@ -93,15 +112,39 @@ pub const REPAIR_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// is gone.
 pub const EARLIER_PROCESS_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Interval of chitchat's gossip. Measured: 10 nodes have a change after 0.35 s.
-pub const METADATA_GOSSIP_INTERVAL: Duration = Duration::from_millis(200);
+/// Interval of chitchat's own rounds, in which it gossips with three nodes and removes ended ones. Changes do not wait
+/// for it: a node pushes them to all members.
+pub const METADATA_GOSSIP_INTERVAL: Duration = Duration::from_secs(20);
+/// Interval of further exchanges with a random member, for each node of the cluster: the cost of an exchange grows with
+/// the cluster. Exchanges repair lost pushes.
+pub const METADATA_EXCHANGE_PER_NODE: Duration = Duration::from_millis(100);
+/// Shortest interval of these exchanges.
+pub const METADATA_EXCHANGE_MIN: Duration = Duration::from_millis(400);
+/// Time after which a push of anything but the load is repeated, in case it was lost.
+pub const METADATA_PUSH_REPEAT: Duration = Duration::from_millis(250);
+/// Pause between two pushes of the load, and between two views with new loads, for each node of the cluster. So a node
+/// receives about 100 pushes per second when all loads change all the time.
+pub const LOAD_PAUSE_PER_NODE: Duration = Duration::from_millis(10);
+/// Longest pause between two pushes of the load.
+pub const LOAD_PUSH_PAUSE_MAX: Duration = Duration::from_secs(5);
+/// Longest time that a received load waits for the next view.
+pub const LOAD_READ_PAUSE_MAX: Duration = Duration::from_secs(2);
+/// Pause between two views with other new metadata, for each node of the cluster: a joining node receives the metadata
+/// of all members at once.
+pub const METADATA_READ_PAUSE_PER_NODE: Duration = Duration::from_micros(500);
+/// Interval at which chitchat's state is read without a change of a key, which shows the nodes that it has removed.
+pub const METADATA_POLL_INTERVAL: Duration = Duration::from_secs(10);
+/// Longest time between two heartbeats that chitchat's failure detector accepts as a sample.
+pub const METADATA_HEARTBEAT_MAX: Duration = Duration::from_secs(60);
+/// Samples that the failure detector keeps of each node, 8 bytes each.
+pub const METADATA_HEARTBEAT_SAMPLES: usize = 16;
 /// Threshold of chitchat's failure detector (phi accrual). chitchat only gossips less often with a node that it
 /// considers dead; foca decides which members are alive.
 pub const METADATA_PHI: f64 = 8.0;
 /// Heartbeat interval that chitchat's failure detector starts from, see [`METADATA_PHI`].
 pub const METADATA_INITIAL_INTERVAL: Duration = Duration::from_secs(5);
-/// Time that chitchat keeps the metadata of a node without heartbeats.
-pub const METADATA_DEAD_GRACE: Duration = Duration::from_secs(600);
+/// Time that chitchat keeps the metadata of a node without heartbeats. The view keeps that of a dead member longer.
+pub const METADATA_DEAD_GRACE: Duration = Duration::from_secs(180);
 /// Largest metadata value, bytes. A larger own value is refused, since chitchat would block every later key of this
 /// node; a received message with a larger one is dropped.
 pub const METADATA_VALUE_BYTES_MAX: usize = 1_024;
@@ -109,9 +152,12 @@ pub const METADATA_VALUE_BYTES_MAX: usize = 1_024;
 pub const MEDIA_ADDRESSES_MAX: usize = 16;
 /// Longest metadata key in a received message, bytes; a message with a longer one is dropped.
 pub const METADATA_KEY_BYTES_MAX: usize = 64;
-/// Nodes in one chitchat message, and nodes whose metadata is read; a message with more is dropped. Enough for 200
-/// members, four times the largest measured cluster, with two processes of each.
-pub const METADATA_NODES_MAX: usize = 512;
+/// Nodes in one chitchat message, and nodes whose metadata is read; a message with more is dropped. Enough for all
+/// members, with two processes of each.
+pub const METADATA_NODES_MAX: usize = 2 * SWIM_MEMBERS_MAX;
+/// Largest digest with which this node answers an exchange, bytes: chitchat panics if it leaves no space for a delta.
+/// Enough for 1,100 nodes with generated ids and IPv4, or for 550 with the longest ids and IPv6.
+pub const METADATA_DIGEST_BYTES_MAX: usize = 64_500;
 /// Operations in one chitchat delta; a message with more is dropped. A node needs 8 for its keys and up to 2 others,
 /// which leaves 6 for the keys of later versions.
 pub const METADATA_OPERATIONS_MAX: usize = METADATA_NODES_MAX * 16;
@@ -130,7 +176,7 @@ pub const LOAD_LAG_MS_MIN: u32 = 16;
 pub const METADATA_MESSAGE_BYTES_MAX: usize = 65_507;
 /// Datagrams queued between the UDP socket and chitchat, each way; further ones are dropped and counted, since gossip
 /// repeats itself.
-pub const METADATA_DATAGRAMS_QUEUED: usize = 64;
+pub const METADATA_DATAGRAMS_QUEUED: usize = 256;
 
 /// Timeout of one DNS look-up of a seed; after it the last addresses stay in use.
 pub const SEED_LOOKUP_TIMEOUT: Duration = Duration::from_secs(3);
@@ -199,9 +245,25 @@ pub const UNKNOWN_SENDERS_PER_SECOND_MAX: u32 = 10_000;
 /// Size of the replay window: a datagram this far behind the newest one of its sender is dropped.
 pub const REPLAY_WINDOW: u64 = 1_024;
 
-/// Members that foca keeps, alive and dead; datagrams that would add more are refused. Measured with up to 50 living
-/// members.
+/// Living members that foca keeps; datagrams that would add more are refused.
 pub const SWIM_MEMBERS_MAX: usize = 1_024;
+/// Ended members that foca keeps, so that outdated gossip does not revive them and partitions heal. Beyond it the
+/// earliest are removed, first those that have left.
+pub const SWIM_ENDED_MAX: usize = 256;
+/// Time that foca keeps an ended member even beyond that limit. Gossip about its end would otherwise add it again.
+pub const SWIM_ENDED_KEPT_MIN: Duration = Duration::from_secs(60);
+/// Time that foca keeps a member which has left.
+pub const SWIM_LEFT_KEPT: Duration = Duration::from_secs(600);
+/// Time that foca keeps a dead member, which may be on the other side of a partition.
+pub const SWIM_DEAD_KEPT: Duration = Duration::from_secs(24 * 3_600);
+/// Living and ended members together; datagrams that would add more are refused.
+pub const SWIM_ENTRIES_MAX: usize = 4 * SWIM_MEMBERS_MAX;
+/// Ended members among which foca's random announcements still find a partitioned one quickly. With more, this node
+/// also announces itself to the latest dead.
+pub const SWIM_ENDED_FEW: usize = 8;
+/// Delay between the first update after a quiet time and its gossip, so that updates which arrive together are sent
+/// together.
+pub const SWIM_GOSSIP_DELAY: Duration = Duration::from_millis(20);
 /// Datagrams queued for [`crate::membership::Membership::poll_output`]; further ones are dropped, as a network does.
 pub const SWIM_SENDS_WAITING_MAX: usize = 4_096;
 /// Interval at which a node without other members announces itself to all seeds. Without these announcements a

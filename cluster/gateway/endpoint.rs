@@ -76,6 +76,18 @@ impl LinkEndpoint {
         true
     }
 
+    /// See [`EndpointState::allow_rest`].
+    pub(crate) fn allow_rest(&self) {
+        self.lock().state.allow_rest();
+    }
+
+    /// See [`EndpointState::set_watched`].
+    pub(crate) fn set_watched(&self, is_watched: bool) {
+        let mut inner = self.lock();
+        inner.state.set_watched(is_watched, clock::now());
+        self.perform(&mut inner, Vec::new());
+    }
+
     pub(crate) fn is_attached(&self) -> bool {
         self.lock().transport.is_some()
     }

@@ -1,11 +1,11 @@
 //! The endpoints of all links: by link for received envelopes, by member for sending, with the ractor session of each.
 
 use crate::gateway::endpoint::LinkEndpoint;
-use crate::gateway::transport::RemoteGateway;
+use crate::gateway::transport::{RemoteGateway, Transport};
 use crate::gateway::{LinkStatus, StatusChange};
 use crate::member::MemberId;
 use ractor::ActorId;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, PoisonError, RwLock};
 use tokio::sync::mpsc;
 
@@ -28,6 +28,8 @@ struct Table {
     by_member: BTreeMap<MemberId, Arc<LinkEndpoint>>,
     /// ractor's id of the session that carries a link.
     sessions: BTreeMap<u64, u64>,
+    /// Members whose links may rest.
+    unwatched: BTreeSet<MemberId>,
 }
 
 impl Endpoints {
@@ -37,6 +39,24 @@ impl Endpoints {
 
     pub(crate) fn insert(&self, endpoint: Arc<LinkEndpoint>) {
         self.write(|table| table.by_link.insert(endpoint.link, endpoint));
+    }
+
+    /// Adds the endpoint of a link with plain frames, on which messages can be sent at once.
+    pub(crate) fn insert_framed(&self, endpoint: &Arc<LinkEndpoint>, transport: Box<dyn Transport>) {
+        endpoint.allow_rest();
+        self.insert(Arc::clone(endpoint));
+        self.open(endpoint, transport);
+    }
+
+    pub(crate) fn set_unwatched(&self, members: BTreeSet<MemberId>) {
+        self.write(|table| {
+            for member in table.unwatched.symmetric_difference(&members) {
+                if let Some(endpoint) = table.by_member.get(member) {
+                    endpoint.set_watched(!members.contains(member));
+                }
+            }
+            table.unwatched = members;
+        });
     }
 
     pub(crate) fn find(&self, link: u64) -> Option<Arc<LinkEndpoint>> {
@@ -83,12 +103,20 @@ impl Endpoints {
             .into_iter()
             .find(|cell| matches!(cell.get_id(), ActorId::Remote { node_id, .. } if node_id == session));
         let Some(cell) = found else { return false };
-        if endpoint.attach(Box::new(RemoteGateway(cell.into()))) {
-            self.write(|table| table.by_member.insert(endpoint.member.clone(), Arc::clone(endpoint)));
-            // Sending fails after the links were stopped; then the status no longer matters.
-            let _ = self.status_changes.send(StatusChange { link: endpoint.link, status: LinkStatus::Open });
-        }
+        self.open(endpoint, Box::new(RemoteGateway(cell.into())));
         true
+    }
+
+    fn open(&self, endpoint: &Arc<LinkEndpoint>, transport: Box<dyn Transport>) {
+        if !endpoint.attach(transport) {
+            return;
+        }
+        self.write(|table| {
+            endpoint.set_watched(!table.unwatched.contains(&endpoint.member));
+            table.by_member.insert(endpoint.member.clone(), Arc::clone(endpoint));
+        });
+        // Sending fails after the links were stopped; then the status no longer matters.
+        let _ = self.status_changes.send(StatusChange { link: endpoint.link, status: LinkStatus::Open });
     }
 
     fn read<T>(&self, read: impl FnOnce(&Table) -> T) -> T {

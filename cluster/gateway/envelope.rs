@@ -41,6 +41,8 @@ pub(crate) enum Content {
     Ping,
     /// A part of another encoded `Content`.
     Part { offset: u32, total: u32, bytes: Bytes },
+    /// A ping that a resting peer has to answer with a [`Content::Ping`]. Only on links of protocol version 2.
+    Probe,
 }
 
 /// Answer to a call. The names of the variants are part of the protocol.

@@ -6,6 +6,7 @@ mod actor;
 mod endpoint;
 mod endpoints;
 mod envelope;
+mod frames;
 mod message;
 mod reassembly;
 mod sessions;
@@ -15,6 +16,7 @@ mod tests;
 mod transport;
 mod window;
 
+pub(crate) use frames::LinkStream;
 pub(crate) use sessions::{SessionStream, Sessions, session_name};
 pub(crate) use state::CloseReason;
 

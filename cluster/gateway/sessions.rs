@@ -1,8 +1,10 @@
-//! ractor_cluster as a transport: one NodeServer that accepts only authenticated links, and one session per link.
+//! The sessions on authenticated links: plain frames, or for nodes of protocol version 1 a session of ractor_cluster,
+//! whose NodeServer accepts no other connections.
 
 use crate::gateway::actor::NodeGateway;
 use crate::gateway::endpoint::LinkEndpoint;
 use crate::gateway::endpoints::Endpoints;
+use crate::gateway::frames::{self, LinkStream};
 use crate::gateway::message::GatewayMessage;
 use crate::gateway::{LinkStatus, StatusChange};
 use crate::limits;
@@ -13,10 +15,12 @@ use ractor_cluster::node::{NodeConnectionMode, NodeServerSessionInformation};
 use ractor_cluster::{
     BoxRead, BoxWrite, ClusterBidiStream, IncomingEncryptionMode, NodeEventSubscription, NodeServer, NodeServerMessage,
 };
+use std::collections::BTreeSet;
+use std::io::ErrorKind;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, oneshot};
 use tokio_rustls::TlsAcceptor;
 
 /// The ractor sessions of this process.
@@ -92,6 +96,41 @@ impl Sessions {
         if self.server.cast(opened).is_err() {
             self.report_not_opened(link);
         }
+    }
+
+    /// Runs a link with plain frames until it ends or the sender of `closed` is dropped.
+    pub(crate) async fn run_framed(
+        &self,
+        member: MemberId,
+        link: u64,
+        stream: impl LinkStream,
+        closed: oneshot::Receiver<()>,
+    ) {
+        let (transport, queue) = mpsc::unbounded_channel::<bytes::Bytes>();
+        let endpoint = LinkEndpoint::open(member, link, Arc::clone(&self.handler), self.status_changes.clone());
+        self.endpoints.insert_framed(&endpoint, Box::new(transport));
+        // The gateway runs until the process ends.
+        let deliver = |envelope| drop(self.gateway.cast(GatewayMessage::Deliver(envelope)));
+        let result = tokio::select! {
+            biased;
+            result = frames::exchange(stream, queue, deliver) => result,
+            _ = closed => Ok(()),
+        };
+        let report = |status| drop(self.status_changes.send(StatusChange { link, status }));
+        if let Err(error) = result {
+            tracing::debug!(member = %endpoint.member, %error, "link ended");
+            // A resting link has not become silent, and would count as closed by an ending process.
+            if matches!(error.kind(), ErrorKind::TimedOut | ErrorKind::HostUnreachable | ErrorKind::NetworkUnreachable)
+            {
+                report(LinkStatus::Silent);
+            }
+        }
+        report(LinkStatus::Ended);
+    }
+
+    /// Sets the members whose links may rest.
+    pub(crate) fn set_unwatched(&self, members: BTreeSet<MemberId>) {
+        self.endpoints.set_unwatched(members);
     }
 
     /// Reports that a connection was lost before its session opened.

@@ -1,6 +1,9 @@
 //! Protocol state of one link at this end: message order, send window, calls and their timeouts, pings and silence.
 //! Pure.
 //!
+//! An end that is neither watched nor in use *rests*: it sends no pings and expects none. Each end decides that for
+//! itself, so one that does not rest sends its pings as probes, which a resting peer answers.
+//!
 //! Each function may append effects, which the caller performs in order. The caller runs [`EndpointState::tick`] at
 //! [`EndpointState::next_deadline`].
 
@@ -83,6 +86,12 @@ pub(crate) struct EndpointState {
     received_calls: BTreeSet<u64>,
     received_at: Instant,
     silent: bool,
+    /// The peer answers probes.
+    may_rest: bool,
+    is_watched: bool,
+    is_resting: bool,
+    /// Time of the last message in either direction.
+    used_at: Instant,
     /// Sequence number of the last message that was handled.
     handled: u64,
     /// Messages that were handled since the last acknowledgement.
@@ -113,11 +122,28 @@ impl EndpointState {
             received_calls: BTreeSet::new(),
             received_at: now,
             silent: false,
+            may_rest: false,
+            is_watched: true,
+            is_resting: false,
+            used_at: now,
             handled: 0,
             unacknowledged_messages: 0,
             unacknowledged_bytes: 0,
             ack_at: None,
             reassembly: Reassembly::default(),
+        }
+    }
+
+    /// Records that the peer answers probes, and needs no pings unless it sends probes itself.
+    pub(crate) fn allow_rest(&mut self) {
+        self.may_rest = true;
+    }
+
+    /// Sets whether silence has to be detected even without messages.
+    pub(crate) fn set_watched(&mut self, is_watched: bool, now: Instant) {
+        self.is_watched = is_watched;
+        if is_watched {
+            self.wake(now);
         }
     }
 
@@ -207,6 +233,7 @@ impl EndpointState {
                 return effects.push(Effect::Close(CloseReason::Broken));
             }
             self.handled = envelope.seq;
+            self.wake(now);
             self.unacknowledged_messages += 1;
             self.unacknowledged_bytes += envelope.content.len();
             self.ack_at.get_or_insert(now + limits::ACK_DELAY);
@@ -224,7 +251,7 @@ impl EndpointState {
                 effects.push(Effect::Answered { call, result });
             }
         }
-        if !self.silent && self.received_at + limits::LINK_SILENCE <= now {
+        if !self.silent && !self.is_resting && self.received_at + limits::LINK_SILENCE <= now {
             self.silent = true;
             effects.push(Effect::Silent);
         }
@@ -232,6 +259,8 @@ impl EndpointState {
             self.full_since = None;
             effects.push(Effect::Close(CloseReason::Stalled));
         }
+        let is_unused = self.calls.is_empty() && self.used_at + limits::LINK_REST_AFTER <= now;
+        self.is_resting = self.may_rest && !self.is_watched && !self.silent && is_unused;
         self.acknowledge_if_due(now, effects);
         if self.ping_at <= now {
             self.ping(now, effects);
@@ -241,7 +270,7 @@ impl EndpointState {
     /// Time of the next [`EndpointState::tick`].
     pub(crate) fn next_deadline(&self) -> Instant {
         let calls = self.deadlines.first().map(|(deadline, _)| *deadline);
-        let silence = (!self.silent).then_some(self.received_at + limits::LINK_SILENCE);
+        let silence = (!self.silent && !self.is_resting).then_some(self.received_at + limits::LINK_SILENCE);
         let stall = self.full_since.map(|since| since + limits::WINDOW_STALL_TIMEOUT);
         [calls, silence, stall, self.ack_at].into_iter().flatten().fold(self.ping_at, Instant::min)
     }
@@ -253,6 +282,14 @@ impl EndpointState {
         }
         self.deadlines.clear();
         self.received_calls.clear();
+    }
+
+    /// Starts or prolongs the pings. After a rest, silence counts from now.
+    fn wake(&mut self, now: Instant) {
+        self.used_at = now;
+        if std::mem::take(&mut self.is_resting) {
+            (self.received_at, self.ping_at) = (now, now);
+        }
     }
 
     fn remove_call(&mut self, call: u64) -> Option<Waiting> {
@@ -273,7 +310,8 @@ impl EndpointState {
         effects: &mut Vec<Effect>,
     ) {
         match envelope::decode_content(content) {
-            Ok(Content::Ping) => {}
+            Ok(Content::Probe) if self.is_resting => self.ping(now, effects),
+            Ok(Content::Ping | Content::Probe) => {}
             Ok(Content::Cast { topic, body }) => effects.push(Effect::Deliver { topic, body, call: None }),
             Ok(Content::Call { topic, timeout_ms, body }) => {
                 self.handle_call(envelope.call, topic, timeout_ms, body, now, effects);
@@ -357,6 +395,7 @@ impl EndpointState {
         now: Instant,
         effects: &mut Vec<Effect>,
     ) -> Result<(), CastError> {
+        self.wake(now);
         if !self.window.has_room(outgoing.content.len(), urgency) {
             if urgency == Urgency::Needed {
                 self.full_since.get_or_insert(now);
@@ -384,7 +423,8 @@ impl EndpointState {
     }
 
     fn ping(&mut self, now: Instant, effects: &mut Vec<Effect>) {
-        self.send_frame(Frame { seq: 0, call: 0, answer: 0, content: envelope::encode(&Content::Ping) }, now, effects);
+        let content = if self.may_rest && !self.is_resting { Content::Probe } else { Content::Ping };
+        self.send_frame(Frame { seq: 0, call: 0, answer: 0, content: envelope::encode(&content) }, now, effects);
     }
 
     /// Sends a frame. Every envelope carries an acknowledgement and replaces a ping.
@@ -392,7 +432,7 @@ impl EndpointState {
         let Frame { seq, call, answer, content } = frame;
         let envelope = Envelope { version: VERSION, link: self.link, seq, ack: self.handled, call, answer, content };
         effects.push(Effect::Send(envelope::encode(&envelope)));
-        self.ping_at = now + limits::PING_INTERVAL;
+        self.ping_at = now + if self.is_resting { limits::RESTING_PING_INTERVAL } else { limits::PING_INTERVAL };
         self.ack_at = None;
         self.unacknowledged_messages = 0;
         self.unacknowledged_bytes = 0;

@@ -373,3 +373,69 @@ fn a_misplaced_part_is_dropped() {
     assert_eq!(link.inject(envelope_of(2, &nested)), [Effect::Dropped(Dropped::Unreadable)]);
     assert!(matches!(link.inject(envelope_of(3, &small(b"a")))[..], [Effect::Deliver { .. }]));
 }
+
+/// A link whose ends have rested for a while.
+fn resting_link() -> Link {
+    let mut link = Link::new();
+    for end in [&mut link.left, &mut link.right] {
+        end.state.allow_rest();
+        end.state.set_watched(false, link.now);
+    }
+    link.advance(2 * limits::LINK_REST_AFTER);
+    link
+}
+
+fn is_resting(link: &Link) -> bool {
+    [&link.left, &link.right].iter().all(|end| end.state.next_deadline() > link.now + Duration::from_secs(60))
+}
+
+#[test]
+fn an_unused_link_rests_without_becoming_silent() {
+    let mut link = resting_link();
+    assert!(is_resting(&link));
+    link.cast(Urgency::Needed, b"news").unwrap();
+    assert!(!is_resting(&link));
+    link.advance(2 * limits::LINK_REST_AFTER);
+    assert!(is_resting(&link));
+    assert_eq!(link.left.effects, []);
+    assert_eq!(link.right.effects, [Effect::Deliver { topic: TOPIC, body: Bytes::from_static(b"news"), call: None }]);
+}
+
+#[test]
+fn a_resting_peer_answers_the_end_that_watches_it() {
+    let mut link = resting_link();
+    link.left.state.set_watched(true, link.now);
+    link.advance(6 * limits::LINK_REST_AFTER);
+    assert!(link.left.effects.is_empty() && link.right.effects.is_empty());
+    link.right_is_frozen = true;
+    link.advance(limits::LINK_SILENCE);
+    assert_eq!(link.left_effects(), [Effect::Silent]);
+}
+
+#[test]
+fn a_message_to_a_frozen_peer_makes_a_resting_link_silent() {
+    let mut link = resting_link();
+    link.right_is_frozen = true;
+    link.cast(Urgency::Needed, b"news").unwrap();
+    link.advance(limits::LINK_SILENCE - Duration::from_millis(1));
+    assert_eq!(link.left_effects(), []);
+    link.advance(3 * limits::LINK_REST_AFTER);
+    assert_eq!(link.left_effects(), [Effect::Silent]);
+    link.right_is_frozen = false;
+    link.advance(2 * limits::LINK_REST_AFTER);
+    assert_eq!(link.left_effects(), [Effect::Recovered]);
+    assert!(is_resting(&link));
+}
+
+#[test]
+fn a_link_to_a_released_node_never_rests_or_probes() {
+    let mut link = Link::new();
+    link.left.state.set_watched(false, link.now);
+    link.right_is_frozen = true;
+    link.advance(2 * limits::LINK_REST_AFTER);
+    assert!(link.right.inbox.len() >= 40);
+    for bytes in &link.right.inbox {
+        let content = envelope::decode_envelope(bytes).unwrap().content;
+        assert_eq!(envelope::decode_content(&content).unwrap(), Content::Ping);
+    }
+}

@@ -7,8 +7,9 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use std::net::SocketAddr;
 
-/// Range of link protocol versions that this software supports.
-pub const PROTOCOL: ProtocolRange = ProtocolRange { oldest: 1, newest: 1 };
+/// Range of link protocol versions that this software supports. Version 1 is a session of ractor_cluster, whose pings
+/// cannot be switched off. Version 2 sends the envelopes in plain frames, and lets links rest.
+pub const PROTOCOL: ProtocolRange = ProtocolRange { oldest: 1, newest: 2 };
 
 /// A range of protocol versions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -24,6 +25,11 @@ impl ProtocolRange {
     #[must_use]
     pub fn overlaps(self, other: Self) -> bool {
         self.oldest <= other.newest && other.oldest <= self.newest
+    }
+
+    /// True if a link to a node with this range carries plain frames.
+    pub(crate) fn has_frames(self) -> bool {
+        self.newest >= 2
     }
 }
 
@@ -158,6 +164,9 @@ mod tests {
     /// Fields are encoded by position: with an added or moved field, released nodes would refuse every link.
     #[test]
     fn greetings_equal_those_of_released_nodes() {
+        let protocol = ProtocolRange { oldest: 1, newest: 1 };
+        assert!(PROTOCOL.overlaps(protocol) && !protocol.has_frames());
+        let greeting = |node, boot| Greeting { protocol, ..greeting(node, boot) };
         let answer = Answer::Accepted {
             greeting: greeting("ND_a", 7),
             members: vec![(member("ND_b", 8), ([10, 0, 0, 2], 7946).into())],

@@ -1,6 +1,7 @@
 //! Connects or accepts by TCP and authenticates the other side by the cluster key, with timeouts. Nothing is sent to a
 //! node that has not proved the key.
 
+use crate::gateway::LinkStream;
 use crate::key::ClusterKeys;
 use crate::limits;
 use crate::link::greeting::{self, Answer, Greeting, Refusal};
@@ -154,6 +155,15 @@ fn set_options(stream: &TcpStream) -> io::Result<()> {
     let keepalive =
         TcpKeepalive::new().with_time(limits::TCP_KEEPALIVE).with_interval(limits::TCP_KEEPALIVE).with_retries(2);
     socket.set_tcp_keepalive(&keepalive)
+}
+
+impl LinkStream for TlsStream<TcpStream> {
+    fn set_idle(&self, is_idle: bool) -> io::Result<()> {
+        let socket = SockRef::from(self.get_ref().0);
+        let keepalive = TcpKeepalive::new().with_time(limits::TCP_IDLE_AFTER).with_interval(limits::TCP_KEEPALIVE);
+        socket.set_tcp_keepalive(&keepalive)?;
+        socket.set_tcp_user_timeout(Some(if is_idle { limits::TCP_IDLE_TIMEOUT } else { limits::TCP_USER_TIMEOUT }))
+    }
 }
 
 fn export_secrets(

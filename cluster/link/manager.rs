@@ -6,7 +6,7 @@ use crate::gateway::{CloseReason, LinkStatus, SessionStream, Sessions, StatusCha
 use crate::limits;
 use crate::link::admission::{self, AdmissionContext};
 use crate::link::closable::{self, Closer};
-use crate::link::greeting::{Answer, Greeting, Purpose, Refusal};
+use crate::link::greeting::{Answer, Greeting, ProtocolRange, Purpose, Refusal};
 use crate::link::handshake::{self, AuthenticatedStream, HandshakeError};
 use crate::link::listener::IncomingConnection;
 use crate::link::local_node::LocalNode;
@@ -36,7 +36,7 @@ pub(crate) struct ManagerInputs {
 
 /// Result of a task that the manager has started.
 enum Outcome {
-    Dialled { member: MemberId, result: Result<AuthenticatedStream, DialFailure> },
+    Dialled { member: MemberId, result: Result<(AuthenticatedStream, ProtocolRange), DialFailure> },
     Probed { member: MemberId, refused: bool },
 }
 
@@ -59,6 +59,8 @@ struct Waiting {
     connection: AuthenticatedStream,
     /// True if this node has accepted the connection and still has to answer the greeting.
     accepted: bool,
+    /// Versions that the member supports.
+    protocol: ProtocolRange,
 }
 
 impl LinkManager {
@@ -144,9 +146,10 @@ impl LinkManager {
         match outcome {
             Outcome::Probed { member, refused } => self.table.probed(&member, refused, now),
             Outcome::Dialled { member, result } => {
-                let result = result.map(|connection| {
+                let result = result.map(|(connection, protocol)| {
                     let link = connection.link;
-                    self.waiting.insert(link, Waiting { member: member.clone(), connection, accepted: false });
+                    self.waiting
+                        .insert(link, Waiting { member: member.clone(), connection, accepted: false, protocol });
                     link
                 });
                 self.table.dialled(&member, result, now);
@@ -177,7 +180,8 @@ impl LinkManager {
                 tokio::spawn(async move { handshake::send_last(connection, &answer).await });
             }
             (Ok(()), Purpose::Link) => {
-                let waiting = Waiting { member: greeting.member, connection, accepted: true };
+                let waiting =
+                    Waiting { member: greeting.member, connection, accepted: true, protocol: greeting.protocol };
                 self.waiting.insert(waiting.connection.link, waiting);
             }
         }
@@ -242,13 +246,16 @@ impl LinkManager {
     }
 
     fn open(&mut self, link: u64) {
-        let Some(Waiting { member, mut connection, accepted }) = self.waiting.remove(&link) else { return };
+        let Some(Waiting { member, mut connection, accepted, protocol }) = self.waiting.remove(&link) else { return };
         let (answer, sessions) = (self.link_answer(), self.sessions.clone());
         let (closer, closed) = closable::pair();
         self.open.insert(link, closer);
         tokio::spawn(async move {
             if accepted && handshake::send(&mut connection, &answer).await.is_err() {
                 return sessions.report_not_opened(link);
+            }
+            if protocol.has_frames() {
+                return sessions.run_framed(member, link, connection.stream, closed).await;
             }
             let (read, write) = closable::split(connection.stream, closed);
             sessions.open(SessionStream { link, member, accepted, read, write });
@@ -264,9 +271,11 @@ impl LinkManager {
 fn dial_result(
     dialled_member: &MemberId,
     dialled: Result<(AuthenticatedStream, Answer), HandshakeError>,
-) -> Result<AuthenticatedStream, DialFailure> {
+) -> Result<(AuthenticatedStream, ProtocolRange), DialFailure> {
     match dialled {
-        Ok((connection, Answer::Accepted { greeting, .. })) if greeting.member == *dialled_member => Ok(connection),
+        Ok((connection, Answer::Accepted { greeting, .. })) if greeting.member == *dialled_member => {
+            Ok((connection, greeting.protocol))
+        }
         Ok((_, Answer::Accepted { greeting, .. })) => {
             tracing::info!(member = %dialled_member, found = %greeting.member, "another process answers at the member's address");
             Err(if is_later_process(&greeting.member, dialled_member) { DialFailure::Gone } else { DialFailure::Other })

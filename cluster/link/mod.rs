@@ -18,6 +18,7 @@ mod state;
 pub(crate) mod testing;
 mod tls;
 mod types;
+mod watched;
 
 pub use greeting::{Greeting, PROTOCOL, ProtocolRange, Purpose, Refusal};
 pub use types::{AdmissionHook, GreetError, LinkConfig, LinkEvent, LinksError, Welcome};
@@ -33,6 +34,7 @@ use crate::link::tls::Tls;
 use crate::member::MemberId;
 use crate::messaging::{BoxFuture, CallError, CastError, Topic, Urgency};
 use crate::metrics;
+use crate::view::View;
 use bytes::Bytes;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -95,6 +97,11 @@ impl Links {
     /// others are closed.
     pub fn set_members(&self, members: Vec<(MemberId, SocketAddr)>) {
         self.desired.send_modify(|desired| desired.members = members);
+    }
+
+    /// Lets the links rest whose silence would not matter in this view.
+    pub(crate) fn watch_for(&self, view: &View) {
+        self.sessions.set_unwatched(watched::unwatched(view));
     }
 
     /// Greets the node at an address and receives its list of members, before this node announces itself.

@@ -1,7 +1,7 @@
 //! Changes of the membership, computed from foca's table.
 
 use super::identity::SwimIdentity;
-use crate::limits::SWIM_MEMBERS_MAX;
+
 use crate::member::MemberId;
 use foca::State;
 use std::collections::BTreeMap;
@@ -87,6 +87,8 @@ pub(super) struct PublishedMembers {
     /// Members that were reported dead. A farewell may still arrive: a leaving process closes its links, which looks
     /// like a death when its datagrams were lost.
     dead: BTreeMap<SocketAddr, MemberId>,
+    /// True if a living member was suspected at the last update.
+    has_suspects: bool,
 }
 
 impl PublishedMembers {
@@ -96,6 +98,23 @@ impl PublishedMembers {
             .map(|published| (published.identity.member(), published.identity.address, published.suspected))
     }
 
+    pub(super) fn addresses(&self) -> impl Iterator<Item = SocketAddr> + '_ {
+        self.by_address.keys().copied()
+    }
+
+    pub(super) fn contains(&self, address: SocketAddr) -> bool {
+        self.by_address.contains_key(&address)
+    }
+
+    pub(super) fn has_suspects(&self) -> bool {
+        self.has_suspects
+    }
+
+    /// foca has removed the ended member at this address.
+    pub(super) fn removed(&mut self, address: SocketAddr) {
+        self.dead.remove(&address);
+    }
+
     /// Compares foca's table with the reported members and returns the changes: first new members, then those that have
     /// gone, each sorted by address, because foca's table has a random order.
     pub(super) fn update<'a>(
@@ -103,6 +122,7 @@ impl PublishedMembers {
         table: impl Iterator<Item = &'a foca::Member<SwimIdentity>>,
     ) -> Vec<MembershipChange> {
         let (mut differs, mut gone, mut late_farewells, mut living) = (Vec::new(), Vec::new(), Vec::new(), 0);
+        self.has_suspects = false;
         for member in table {
             let identity = member.id();
             let published = self.by_address.get(&identity.address);
@@ -115,6 +135,7 @@ impl PublishedMembers {
             }
             living += 1;
             let suspected = member.state() == State::Suspect;
+            self.has_suspects |= suspected;
             if published.is_none_or(|published| published.identity != *identity || published.suspected != suspected) {
                 differs.push(PublishedMember { identity: identity.clone(), suspected });
             }
@@ -131,7 +152,7 @@ impl PublishedMembers {
         for (address, on_purpose) in gone {
             let Some(published) = self.by_address.remove(&address) else { continue };
             let id = published.identity.member();
-            if !on_purpose && self.dead.len() < SWIM_MEMBERS_MAX {
+            if !on_purpose {
                 self.dead.insert(address, id.clone());
             }
             changes.push(if on_purpose { MembershipChange::Left { id } } else { MembershipChange::Down { id } });

@@ -1,6 +1,6 @@
 //! Measured settings of foca.
 
-use crate::limits::SWIM_PAYLOAD_BYTES_MAX;
+use crate::limits::{SWIM_DEAD_KEPT, SWIM_PAYLOAD_BYTES_MAX};
 use foca::{Config, PeriodicParams};
 use std::num::{NonZeroU8, NonZeroU32, NonZeroUsize};
 use std::time::Duration;
@@ -8,6 +8,8 @@ use std::time::Duration;
 /// Smallest number of times that an update is passed on. `new_lan` computes 2 for three nodes, far too few under packet
 /// loss.
 const TRANSMISSIONS_MIN: NonZeroU8 = NonZeroU8::new(12).unwrap();
+/// Time that a member has to refute a suspicion.
+pub(super) const SUSPICION: Duration = Duration::from_secs(2);
 const ONE: NonZeroUsize = NonZeroUsize::new(1).unwrap();
 const TWO: NonZeroUsize = NonZeroUsize::new(2).unwrap();
 const THREE: NonZeroUsize = NonZeroUsize::new(3).unwrap();
@@ -22,8 +24,8 @@ pub(super) fn foca_config(nodes: NonZeroU32) -> Config {
     Config {
         probe_period: Duration::from_millis(500),
         probe_rtt: Duration::from_millis(150),
-        suspect_to_down_after: Duration::from_secs(2),
-        remove_down_after: Some(Duration::from_secs(24 * 3_600)),
+        suspect_to_down_after: SUSPICION,
+        remove_down_after: Some(SWIM_DEAD_KEPT),
         max_transmissions: lan.max_transmissions.max(TRANSMISSIONS_MIN),
         max_packet_size: NonZeroUsize::new(SWIM_PAYLOAD_BYTES_MAX).unwrap_or(ONE),
         notify_down_members: true,

@@ -2,10 +2,10 @@
 //! not applied in part.
 
 use super::identity::SwimIdentity;
-use crate::limits::{SWIM_MEMBERS_MAX, SWIM_PAYLOAD_BYTES_MAX};
+use crate::limits::{SWIM_ENTRIES_MAX, SWIM_MEMBERS_MAX, SWIM_PAYLOAD_BYTES_MAX};
 use bytes::Buf as _;
-use foca::{Codec as _, PostcardCodec};
-use std::collections::BTreeSet;
+use foca::{Codec as _, PostcardCodec, State};
+use std::collections::BTreeMap;
 use std::net::SocketAddr;
 
 /// Reasons why a datagram was refused.
@@ -29,7 +29,7 @@ pub enum DatagramError {
     #[error("{0} cannot be the address of a member")]
     NoAddress(SocketAddr),
     /// The datagram would add a member beyond the limit.
-    #[error("more than {SWIM_MEMBERS_MAX} members")]
+    #[error("more than {SWIM_MEMBERS_MAX} living members, or {SWIM_ENTRIES_MAX} with those that have just ended")]
     TooManyMembers,
     /// foca refused the datagram.
     #[error("foca refused the datagram: {0}")]
@@ -51,10 +51,11 @@ impl DatagramError {
     }
 }
 
-/// Parses a whole datagram and checks it against the limits.
+/// Parses a whole datagram and checks it against the limits. `living` is the number of living members in foca's table.
 pub(super) fn inspect<'a>(
     mut payload: &[u8],
     own: &SwimIdentity,
+    living: usize,
     table: impl ExactSizeIterator<Item = &'a foca::Member<SwimIdentity>>,
 ) -> Result<(), DatagramError> {
     if payload.len() > SWIM_PAYLOAD_BYTES_MAX {
@@ -67,25 +68,29 @@ pub(super) fn inspect<'a>(
     if source.address == own.address {
         return Err(DatagramError::OurAddress(source.member().to_string()));
     }
-    let mut named = vec![source.address];
+    let mut named = vec![(source.address, true)];
     if payload.remaining() >= 2 {
         let members = payload.get_u16();
         for _ in 0..members {
             let member: foca::Member<SwimIdentity> = PostcardCodec.decode_member(&mut payload).map_err(unreadable)?;
-            named.push(member.id().address);
+            named.push((member.id().address, member.state() != State::Down));
         }
     }
     if payload.has_remaining() {
         return Err(DatagramError::Unreadable(format!("{} unexpected bytes at the end", payload.remaining())));
     }
-    if let Some(address) = named.iter().find(|address| !is_reachable_address(address)) {
+    if let Some((address, _)) = named.iter().find(|(address, _)| !is_reachable_address(address)) {
         return Err(DatagramError::NoAddress(*address));
     }
     // The upper bound is checked first, so that a table far below its limit is not counted.
-    if table.len() + named.len() > SWIM_MEMBERS_MAX {
-        let known: BTreeSet<_> = table.map(|member| member.id().address).collect();
-        let added = named.iter().filter(|address| !known.contains(address)).collect::<BTreeSet<_>>().len();
-        if added > 0 && known.len() + added > SWIM_MEMBERS_MAX {
+    if living + named.len() > SWIM_MEMBERS_MAX || table.len() + named.len() > SWIM_ENTRIES_MAX {
+        let known: BTreeMap<_, _> = table.map(|member| (member.id().address, member.state() != State::Down)).collect();
+        let named: BTreeMap<_, _> = named.into_iter().filter(|(address, _)| *address != own.address).collect();
+        let added = named.keys().filter(|address| !known.contains_key(address)).count();
+        let joining =
+            named.iter().filter(|(address, is_alive)| **is_alive && known.get(address) != Some(&true)).count();
+        if (joining > 0 && living + joining > SWIM_MEMBERS_MAX) || (added > 0 && known.len() + added > SWIM_ENTRIES_MAX)
+        {
             return Err(DatagramError::TooManyMembers);
         }
     }

@@ -6,9 +6,11 @@
 //! datagrams before a `tick`: after a stall they include the answers to probes.
 
 mod change;
+mod ended;
 mod foca_config;
 mod identity;
 mod inspect;
+pub mod simulation;
 #[cfg(test)]
 mod tests;
 mod timers;
@@ -18,12 +20,14 @@ pub use inspect::DatagramError;
 
 use crate::limits::{
     ABSENT_SEED_ANNOUNCE_INTERVAL, HEAL_ANNOUNCEMENTS_MAX, HEAL_PAUSE, ISOLATED_ANNOUNCE_INTERVAL, SEED_ADDRESSES_MAX,
-    SETTLING_ANNOUNCEMENTS, SETTLING_MEMBERS_MIN, SETTLING_TIME, SWIM_SENDS_WAITING_MAX,
+    SETTLING_ANNOUNCEMENTS, SETTLING_MEMBERS_MIN, SETTLING_TIME, SWIM_ENDED_FEW, SWIM_GOSSIP_DELAY,
+    SWIM_SENDS_WAITING_MAX,
 };
 use crate::member::MemberId;
 use change::PublishedMembers;
+use ended::Ended;
 use foca::{AccumulatingRuntime, Foca, NoCustomBroadcast, OwnedNotification, PostcardCodec, State, Timer};
-use foca_config::foca_config;
+use foca_config::{SUSPICION, foca_config};
 use identity::SwimIdentity;
 use rand_swim::SeedableRng as _;
 use rand_swim::rngs::SmallRng;
@@ -45,6 +49,9 @@ pub struct Membership {
     runtime: AccumulatingRuntime<SwimIdentity>,
     timers: Timers,
     published: PublishedMembers,
+    ended: Ended,
+    /// Number of announcements to the latest dead, which take turns.
+    dead_asked: usize,
     seeds: BTreeSet<SocketAddr>,
     next_isolated_announce: Instant,
     next_absent_seed_announce: Instant,
@@ -104,6 +111,8 @@ impl Membership {
             runtime: AccumulatingRuntime::new(),
             timers: Timers::default(),
             published: PublishedMembers::default(),
+            ended: Ended::default(),
+            dead_asked: 0,
             seeds: BTreeSet::new(),
             next_isolated_announce: now,
             next_absent_seed_announce: now + ABSENT_SEED_ANNOUNCE_INTERVAL,
@@ -137,7 +146,7 @@ impl Membership {
         if self.has_left {
             return Ok(());
         }
-        inspect::inspect(payload, self.swim.identity(), self.swim.iter_membership_state())?;
+        inspect::inspect(payload, self.swim.identity(), self.swim.num_members(), self.swim.iter_membership_state())?;
         let result = self.swim.handle_data(payload, &mut self.runtime);
         self.collect_outputs(now);
         result.map_err(|error| DatagramError::Refused(error.to_string()))
@@ -169,6 +178,18 @@ impl Membership {
         self.count_fault(result);
         self.collect_outputs(now);
         true
+    }
+
+    /// Suspects the member at an address as if it had not answered a probe. A living member refutes that.
+    pub fn suspect(&mut self, address: SocketAddr, now: Instant) {
+        let known = self.swim.iter_members().find(|known| known.id().address == address);
+        let (Some(known), Some(token)) = (known, self.timers.token()) else { return };
+        let (member_id, incarnation) = (known.id().clone(), known.incarnation());
+        let suspect = foca::Member::new(member_id.clone(), incarnation, State::Suspect);
+        self.timers.insert(now + SUSPICION, Timer::ChangeSuspectToDown { member_id, incarnation, token });
+        let result = self.swim.apply_many(std::iter::once(suspect), true, &mut self.runtime);
+        self.count_fault(result);
+        self.collect_outputs(now);
     }
 
     /// Announces to the others that this node leaves. After that it neither handles nor sends datagrams.
@@ -209,14 +230,21 @@ impl Membership {
                 self.counts.guarded += 1;
                 continue;
             }
+            if matches!(timer, Timer::PeriodicGossip(_)) && self.swim.updates_backlog() == 0 {
+                self.timers.park(timer);
+                continue;
+            }
             let result = self.swim.handle_timer(timer, &mut self.runtime);
             self.count_fault(result);
             self.schedule(now);
         }
+        self.collect_outputs(now);
         if now >= self.next_isolated_announce {
             self.next_isolated_announce = now + ISOLATED_ANNOUNCE_INTERVAL;
             self.announce_if_isolated(now);
             self.announce_while_settling(now);
+            self.announce_to_latest_dead(now);
+            self.remove_ended(now);
         }
         if now >= self.next_absent_seed_announce {
             self.next_absent_seed_announce = now + ABSENT_SEED_ANNOUNCE_INTERVAL;
@@ -227,7 +255,6 @@ impl Membership {
             self.last_heal = Some(now);
             self.announce_to_dead(now);
         }
-        self.collect_outputs(now);
     }
 
     /// Time of the next [`Self::tick`]; `None` after leaving.
@@ -252,6 +279,12 @@ impl Membership {
     /// The other living members, their addresses, and true for those that are suspected.
     pub fn members(&self) -> impl Iterator<Item = (MemberId, SocketAddr, bool)> + '_ {
         self.published.iter()
+    }
+
+    /// Number of ended members that foca still keeps.
+    #[must_use]
+    pub fn ended_members(&self) -> usize {
+        self.swim.iter_membership_state().len() - self.swim.num_members()
     }
 
     /// The counters since the start.
@@ -288,7 +321,7 @@ impl Membership {
         if known < SETTLING_MEMBERS_MIN || self.settling_until.is_none_or(|until| now >= until) {
             return;
         }
-        let addresses: Vec<_> = self.published.iter().map(|(_, address, _)| address).collect();
+        let addresses: Vec<_> = self.published.addresses().collect();
         for address in addresses.into_iter().cycle().skip(self.settling_asked % known).take(SETTLING_ANNOUNCEMENTS) {
             self.announce(address, now);
             self.settling_asked += 1;
@@ -297,8 +330,7 @@ impl Membership {
 
     /// Groups that have never been in contact cannot find each other by gossip; their common seeds connect them.
     fn announce_to_absent_seeds(&mut self, now: Instant) {
-        let present: BTreeSet<_> = self.published.iter().map(|(_, address, _)| address).collect();
-        let absent: Vec<_> = self.seeds.difference(&present).copied().collect();
+        let absent: Vec<_> = self.seeds.iter().copied().filter(|seed| !self.published.contains(*seed)).collect();
         for seed in absent {
             self.announce(seed, now);
         }
@@ -308,15 +340,31 @@ impl Membership {
     /// cannot return from the dead: every node has to renew its own. Gossip does that at random times, these
     /// announcements do it at once.
     fn announce_to_dead(&mut self, now: Instant) {
-        let dead: BTreeSet<_> = self
-            .swim
-            .iter_membership_state()
-            .filter(|known| known.state() == State::Down && !known.id().is_leaving())
-            .map(|known| known.id().address)
-            .collect();
-        let latest_first = self.timers.latest_dead().filter(|address| dead.contains(address));
-        for address in latest_first.take(HEAL_ANNOUNCEMENTS_MAX).collect::<Vec<_>>() {
+        for address in self.ended.latest_dead().into_iter().take(HEAL_ANNOUNCEMENTS_MAX) {
             self.announce(address, now);
+        }
+    }
+
+    /// Announces this node to the member that died last, and to one more of the latest. foca chooses among all ended
+    /// members, most of which never return when nodes come and go.
+    fn announce_to_latest_dead(&mut self, now: Instant) {
+        if self.ended.len() <= SWIM_ENDED_FEW {
+            return;
+        }
+        let mut dead = self.ended.latest_dead();
+        dead.truncate(HEAL_ANNOUNCEMENTS_MAX);
+        let Some((last, earlier)) = dead.split_first() else { return };
+        self.dead_asked += 1;
+        for address in earlier.get(self.dead_asked % earlier.len().max(1)).into_iter().chain([last]) {
+            self.announce(*address, now);
+        }
+    }
+
+    fn remove_ended(&mut self, now: Instant) {
+        for identity in self.ended.take_expired(now) {
+            self.published.removed(identity.address);
+            let result = self.swim.handle_timer(Timer::RemoveDown(identity), &mut self.runtime);
+            self.count_fault(result);
         }
     }
 
@@ -331,6 +379,15 @@ impl Membership {
             self.sends_waiting += 1;
             self.outputs.push_back(Output::Send { to: to.address, payload });
         }
+        if self.swim.updates_backlog() > 0 {
+            self.timers.resume(now + SWIM_GOSSIP_DELAY);
+        }
+        // foca notifies of every change but a suspicion and its end. Comparing its table costs more than most inputs.
+        let is_suspect = |known: &foca::Member<SwimIdentity>| known.state() == State::Suspect;
+        let has_suspects = self.published.has_suspects() || self.swim.iter_membership_state().any(is_suspect);
+        if self.runtime.backlog() == 0 && !has_suspects {
+            return;
+        }
         let changes = self.published.update(self.swim.iter_membership_state());
         let all_left_on_purpose = !changes.iter().any(|change| matches!(change, MembershipChange::Down { .. }));
         self.outputs.extend(changes.into_iter().map(Output::Changed));
@@ -340,7 +397,10 @@ impl Membership {
 
     fn schedule(&mut self, now: Instant) {
         while let Some((after, timer)) = self.runtime.to_schedule() {
-            self.timers.insert(now + after, timer);
+            match timer {
+                Timer::RemoveDown(identity) => self.ended.insert(identity, now),
+                timer => self.timers.insert(now + after, timer),
+            }
         }
     }
 
@@ -362,7 +422,12 @@ impl Membership {
                     self.settling_until = Some(now + SETTLING_TIME);
                 }
                 OwnedNotification::Rename(_, new) => renamed = Some(new),
-                OwnedNotification::MemberUp(new) => another_returned |= renamed.as_ref() == Some(&new),
+                OwnedNotification::MemberUp(new) => {
+                    another_returned |= renamed.as_ref() == Some(&new);
+                    if self.published.contains(new.address) {
+                        self.ended.revived(new.address);
+                    }
+                }
                 OwnedNotification::MemberDown(_) => {}
             }
         }

@@ -4,7 +4,7 @@
 use super::identity::SwimIdentity;
 use foca::{Timer, TimerToken};
 use std::collections::BTreeMap;
-use std::net::SocketAddr;
+
 use std::time::Instant;
 
 /// Pending timers.
@@ -12,48 +12,48 @@ use std::time::Instant;
 pub(super) struct Timers {
     /// Sorted by due time, then by foca's required order, then by arrival.
     waiting: BTreeMap<(Instant, u8, u64), Timer<SwimIdentity>>,
-    /// Time at which the dead member at an address is removed; a later death at the same address replaces the entry.
-    removals: BTreeMap<SocketAddr, (Instant, SwimIdentity)>,
+    /// The timer of foca's gossip while there is nothing to gossip. It would wake an idle node ten times per second.
+    parked: Option<Timer<SwimIdentity>>,
     arrived: u64,
     token: Option<TimerToken>,
 }
 
 impl Timers {
     pub(super) fn insert(&mut self, due: Instant, timer: Timer<SwimIdentity>) {
-        if let Timer::RemoveDown(identity) = timer {
-            self.removals.insert(identity.address, (due, identity));
-            return;
-        }
         if let Some(token) = token(&timer)
             && self.token.replace(token) != Some(token)
         {
             // foca has restarted its timers and ignores all earlier ones.
             self.waiting.clear();
+            self.parked = None;
         }
         self.arrived += 1;
         self.waiting.insert((due, urgency(&timer), self.arrived), timer);
     }
 
     pub(super) fn next_due(&self) -> Option<Instant> {
-        let waiting = self.waiting.first_key_value().map(|((due, ..), _)| *due);
-        let removals = self.removals.values().map(|(due, _)| *due).min();
-        [waiting, removals].into_iter().flatten().min()
+        self.waiting.first_key_value().map(|((due, ..), _)| *due)
     }
 
     pub(super) fn pop_due(&mut self, now: Instant) -> Option<Timer<SwimIdentity>> {
-        if self.waiting.first_key_value().is_some_and(|((due, ..), _)| *due <= now) {
-            return self.waiting.pop_first().map(|(_, timer)| timer);
-        }
-        let due = self.removals.iter().find(|(_, (due, _))| *due <= now);
-        let address = due.map(|(address, _)| *address)?;
-        self.removals.remove(&address).map(|(_, identity)| Timer::RemoveDown(identity))
+        self.waiting.first_entry().filter(|entry| entry.key().0 <= now).map(|entry| entry.remove())
     }
 
-    /// Addresses of dead members, latest death first.
-    pub(super) fn latest_dead(&self) -> impl Iterator<Item = SocketAddr> + use<> {
-        let mut dead: Vec<_> = self.removals.iter().map(|(address, (due, _))| (*due, *address)).collect();
-        dead.sort_unstable_by(|left, right| right.cmp(left));
-        dead.into_iter().map(|(_, address)| address)
+    /// Holds a timer that has expired back until [`Self::resume`].
+    pub(super) fn park(&mut self, timer: Timer<SwimIdentity>) {
+        self.parked = Some(timer);
+    }
+
+    /// Schedules the parked timer, if there is one.
+    pub(super) fn resume(&mut self, due: Instant) {
+        if let Some(timer) = self.parked.take() {
+            self.insert(due, timer);
+        }
+    }
+
+    /// The token of foca's current timers.
+    pub(super) fn token(&self) -> Option<TimerToken> {
+        self.token
     }
 
     pub(super) fn clear(&mut self) {

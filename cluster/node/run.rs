@@ -12,7 +12,7 @@ use crate::key::ClusterKeys;
 use crate::limits::{DATAGRAM_BYTES_MAX, DATAGRAMS_BEFORE_TIMERS, SAVE_DELAY, SAVE_INTERVAL, SOCKET_ERROR_PAUSE};
 use crate::link::{LinkEvent, Links};
 use crate::member::{MemberId, NodeId, NodeMetadata};
-use crate::membership::{Membership, Output};
+use crate::membership::{Membership, MembershipCounts, Output};
 use crate::metrics;
 use crate::node_metadata::{ChitchatPort, Datagram, LoadLimiter, MetadataGossip, MetadataTable, quantised};
 use crate::roster::{Effect, Input, Roster};
@@ -75,7 +75,11 @@ struct Core {
     encryptor: Encryptor,
     decryptor: Decryptor,
     membership: Membership,
+    /// The counters that the metrics have.
+    counts: Option<MembershipCounts>,
     roster: Roster,
+    /// The roster's next deadline. Each input of the roster visits all members, so it gets no needless ticks.
+    roster_deadline: Option<Instant>,
     metadata: Box<dyn MetadataGossip>,
     links: Links,
     views: watch::Sender<Arc<View>>,
@@ -116,6 +120,8 @@ impl Runner {
             views: watch::Sender::new(roster.view()),
             duplicate_id: parts.duplicate_id,
             has_joined: false,
+            counts: None,
+            roster_deadline: roster.next_deadline(),
             roster,
             udp: parts.udp,
             metadata: parts.metadata,
@@ -192,8 +198,7 @@ impl Runner {
 impl Core {
     fn next_deadline(&self) -> Instant {
         let saving = self.saving.as_ref().filter(|saving| saving.is_due).map(|saving| saving.earliest);
-        let deadlines =
-            [self.membership.next_deadline(), self.roster.next_deadline(), self.load.next_deadline(), saving];
+        let deadlines = [self.membership.next_deadline(), self.roster_deadline, self.load.next_deadline(), saving];
         // foca always has a deadline until it leaves; the fallback is only for the type.
         deadlines.into_iter().flatten().min().unwrap_or_else(|| Instant::now() + SAVE_INTERVAL)
     }
@@ -201,7 +206,10 @@ impl Core {
     fn tick(&mut self) {
         let now = Instant::now();
         self.membership.tick(now);
-        metrics::membership(self.membership.counts());
+        let counts = self.membership.counts();
+        if self.counts.replace(counts) != Some(counts) {
+            metrics::membership(counts);
+        }
         if let Some(load) = self.load.due(now) {
             let metadata = NodeMetadata { load, ..self.published.clone() };
             self.publish_metadata(metadata);
@@ -209,7 +217,9 @@ impl Core {
         if let Some(saving) = &mut self.saving {
             saving.save_if_due(&self.roster.view(), now);
         }
-        self.roster_input(Input::Tick);
+        if self.roster_deadline.is_some_and(|at| at <= now) {
+            self.roster_input(Input::Tick);
+        }
     }
 
     /// Reads the datagrams that are waiting, without waiting for more.
@@ -311,6 +321,7 @@ impl Core {
     fn roster_input(&mut self, input: Input) {
         let mut effects = std::mem::take(&mut self.effects);
         self.roster.handle(input, Instant::now(), &mut effects);
+        self.roster_deadline = self.roster.next_deadline();
         for effect in effects.drain(..) {
             self.carry_out(effect);
         }
@@ -320,7 +331,11 @@ impl Core {
     fn carry_out(&mut self, effect: Effect) {
         match effect {
             Effect::View(view) => self.publish(view),
-            Effect::WantLinks(wanted) => self.links.set_members(wanted),
+            Effect::WantLinks(wanted) => {
+                self.metadata.set_members(&wanted);
+                self.links.set_members(wanted);
+            }
+            Effect::Suspect(address) => self.membership.suspect(address, Instant::now()),
             Effect::Announce(address) => self.membership.announce(address, Instant::now()),
             Effect::GossipWith(address) => self.metadata.gossip_with(address),
             Effect::DownHint(member) => {
@@ -339,6 +354,7 @@ impl Core {
 
     fn publish(&mut self, view: Arc<View>) {
         metrics::view(&view);
+        self.links.watch_for(&view);
         if let Some(saving) = &mut self.saving {
             saving.view_changed(&view, Instant::now());
         }

@@ -14,7 +14,7 @@ const ROLES: &str = "roles";
 const REGION: &str = "region";
 const VERSION: &str = "ver";
 const CAPACITY: &str = "cap";
-const LOAD: &str = "load";
+pub(super) const LOAD: &str = "load";
 const DRAINING: &str = "drain";
 /// Written last and therefore received last: metadata counts as complete once this key is there.
 const READY: &str = "ready";

@@ -1,18 +1,22 @@
 //! Runs chitchat and converts between its state and [`MetadataTable`]s.
 
-use super::transport::{ChitchatPort, channel};
-use super::{MetadataGossip, MetadataTable, MetadataTooLarge, decode, encode};
+use super::codec::LOAD;
+use super::pacing::{Pacing, Task};
+use super::transport::{ChitchatPort, Datagram, Members, StateSlot, channel, compress};
+use super::{MetadataGossip, MetadataTable, MetadataTooLarge, decode, encode, push};
+use crate::clock;
 use crate::limits::{
-    METADATA_DEAD_GRACE, METADATA_GOSSIP_INTERVAL, METADATA_INITIAL_INTERVAL, METADATA_NODES_MAX, METADATA_PHI,
-    REPAIR_PAUSE_FIRST,
+    METADATA_DEAD_GRACE, METADATA_GOSSIP_INTERVAL, METADATA_HEARTBEAT_MAX, METADATA_HEARTBEAT_SAMPLES,
+    METADATA_INITIAL_INTERVAL, METADATA_NODES_MAX, METADATA_PHI,
 };
 use crate::member::{BootId, MemberId, NodeId, NodeMetadata};
 use crate::metrics;
-use chitchat::{Chitchat, ChitchatConfig, ChitchatHandle, ChitchatId, FailureDetectorConfig, spawn_chitchat};
+use chitchat::{ChitchatConfig, ChitchatHandle, ChitchatId, FailureDetectorConfig, spawn_chitchat};
+use rand::seq::IteratorRandom as _;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use tokio::sync::{Mutex, Notify, watch};
+use tokio::sync::{Notify, mpsc, watch};
 
 /// Configuration of the metadata gossip.
 #[derive(Clone, Debug)]
@@ -38,8 +42,9 @@ pub enum MetadataError {
 
 /// Metadata gossip by chitchat, which ends when this value is dropped.
 pub struct ChitchatMetadata {
-    handle: ChitchatHandle,
-    own: watch::Sender<Vec<(&'static str, String)>>,
+    handle: Arc<ChitchatHandle>,
+    own: watch::Sender<NodeMetadata>,
+    members: watch::Sender<Members>,
     others: watch::Receiver<Arc<MetadataTable>>,
 }
 
@@ -57,36 +62,53 @@ impl ChitchatMetadata {
     pub async fn start(config: GossipConfig) -> Result<(Self, ChitchatPort), MetadataError> {
         let pairs = encode(&config.metadata)?;
         let me = config.metadata.member.clone();
-        let (transport, port) = channel(me.clone());
+        let (members, slot) = (watch::Sender::new(Members::new()), StateSlot::default());
+        let (transport, port, outbound) = channel(me.clone(), members.subscribe(), Arc::clone(&slot));
         let initial = pairs.iter().map(|(key, value)| ((*key).to_owned(), value.clone())).collect();
         let handle = spawn_chitchat(chitchat_config(&config, &me), initial, &transport)
             .await
             .map_err(MetadataError::Chitchat)?;
-        let changed = Arc::new(Notify::new());
-        let notify = changed.clone();
+        slot.get_or_init(|| handle.chitchat());
+        let (handle, changes) = (Arc::new(handle), Arc::new(Changes::default()));
         let subscription = handle.with_chitchat(|chitchat| {
-            let notify = notify.clone();
-            chitchat.subscribe_event("", move |_| notify.notify_one())
+            let changes = Arc::clone(&changes);
+            chitchat.subscribe_event("", move |event| {
+                if event.key == LOAD { &changes.load } else { &changes.other }.notify_one();
+            })
         });
         subscription.await.forever();
-        let own = watch::Sender::new(pairs);
+        let own = watch::Sender::new(config.metadata.clone());
         let (others_sender, others) = watch::channel(Arc::default());
-        let state = ChitchatState { me, chitchat: handle.chitchat(), read: BTreeMap::new(), others: others_sender };
-        tokio::spawn(run(state, own.subscribe(), changed));
+        let state = ChitchatState {
+            own: config.metadata,
+            chitchat: Arc::clone(&handle),
+            members: Members::new(),
+            pacing: Pacing::new(clock::now()),
+            outbound,
+            versions: BTreeMap::new(),
+            others: others_sender,
+        };
+        tokio::spawn(run(state, own.subscribe(), members.subscribe(), changes));
         let ended = handle.termination_watcher();
         tokio::spawn(async move {
             if let Err(error) = ended.await {
                 tracing::debug!(%error, "chitchat has ended");
             }
         });
-        Ok((Self { handle, own, others }, port))
+        Ok((Self { handle, own, members, others }, port))
     }
 }
 
 impl MetadataGossip for ChitchatMetadata {
     fn publish(&self, metadata: &NodeMetadata) -> Result<(), MetadataTooLarge> {
-        self.own.send_replace(encode(metadata)?);
+        encode(metadata)?;
+        self.own.send_replace(metadata.clone());
         Ok(())
+    }
+
+    fn set_members(&self, members: &[(MemberId, SocketAddr)]) {
+        let members = members.iter().map(|(id, address)| (id.node_id.to_string(), (id.boot_id.number(), *address)));
+        self.members.send_replace(members.collect());
     }
 
     fn gossip_with(&self, address: SocketAddr) {
@@ -105,13 +127,14 @@ fn chitchat_config(config: &GossipConfig, me: &MemberId) -> ChitchatConfig {
         cluster_id: config.cluster_name.clone(),
         gossip_interval: METADATA_GOSSIP_INTERVAL,
         listen_addr: config.address,
-        // foca finds the members; [`MetadataGossip::gossip_with`] introduces them to chitchat.
+        // foca finds the members; their pushes and [`MetadataGossip::gossip_with`] introduce them to chitchat.
         seed_nodes: Vec::new(),
         failure_detector_config: FailureDetectorConfig {
             phi_threshold: METADATA_PHI,
             initial_interval: METADATA_INITIAL_INTERVAL,
             dead_node_grace_period: METADATA_DEAD_GRACE,
-            ..FailureDetectorConfig::default()
+            max_interval: METADATA_HEARTBEAT_MAX,
+            sampling_window_size: METADATA_HEARTBEAT_SAMPLES,
         },
         marked_for_deletion_grace_period: METADATA_DEAD_GRACE,
         catchup_callback: None,
@@ -119,11 +142,20 @@ fn chitchat_config(config: &GossipConfig, me: &MemberId) -> ChitchatConfig {
     }
 }
 
-/// Writes this node's metadata and reads that of the others, until [`ChitchatMetadata`] is dropped.
-async fn run(mut state: ChitchatState, mut own: watch::Receiver<Vec<(&'static str, String)>>, changed: Arc<Notify>) {
-    // A node without any keys raises no event, so the state is also read at the interval at which missing metadata is
-    // requested.
-    let mut poll = tokio::time::interval(REPAIR_PAUSE_FIRST);
+/// Notifications of keys that have changed in chitchat.
+#[derive(Default)]
+struct Changes {
+    load: Notify,
+    other: Notify,
+}
+
+/// Writes and pushes this node's metadata and reads that of the others, until [`ChitchatMetadata`] is dropped.
+async fn run(
+    mut state: ChitchatState,
+    mut own: watch::Receiver<NodeMetadata>,
+    mut members: watch::Receiver<Members>,
+    changes: Arc<Changes>,
+) {
     loop {
         tokio::select! {
             biased;
@@ -131,68 +163,107 @@ async fn run(mut state: ChitchatState, mut own: watch::Receiver<Vec<(&'static st
                 if result.is_err() {
                     return;
                 }
-                let pairs = own.borrow_and_update().clone();
-                state.write(&pairs).await;
+                let metadata = own.borrow_and_update().clone();
+                state.write(metadata).await;
             }
-            () = changed.notified() => state.read().await,
-            _ = poll.tick() => state.read().await,
+            Ok(()) = members.changed() => {
+                let members = members.borrow_and_update().clone();
+                state.set_members(members).await;
+            }
+            () = changes.other.notified() => state.pacing.key_received(),
+            () = changes.load.notified() => state.pacing.load_received(rand::random_range(0.5..1.0), clock::now()),
+            () = tokio::time::sleep_until(state.pacing.next_deadline().into()) => {}
+        }
+        while let Some(task) = state.pacing.due(clock::now()) {
+            match task {
+                Task::Push => state.push(state.addresses().collect()).await,
+                Task::Exchange => state.exchange(),
+                Task::Read => state.read().await,
+            }
         }
     }
 }
 
 struct ChitchatState {
-    me: MemberId,
-    chitchat: Arc<Mutex<Chitchat>>,
-    /// Decoded metadata of each process, with the chitchat version that it was decoded from.
-    read: BTreeMap<ChitchatId, (u64, Option<NodeMetadata>)>,
+    /// This node's metadata as chitchat has it.
+    own: NodeMetadata,
+    chitchat: Arc<ChitchatHandle>,
+    members: Members,
+    pacing: Pacing,
+    outbound: mpsc::Sender<Datagram>,
+    /// The version of each process that `others` was decoded from.
+    versions: BTreeMap<ChitchatId, u64>,
     others: watch::Sender<Arc<MetadataTable>>,
 }
 
 impl ChitchatState {
-    async fn write(&self, pairs: &[(&'static str, String)]) {
-        let mut chitchat = self.chitchat.lock().await;
-        let state = chitchat.self_node_state();
-        for (key, value) in pairs {
-            state.set(key, value);
+    async fn write(&mut self, metadata: NodeMetadata) {
+        // `publish` has checked the metadata.
+        let Ok(pairs) = encode(&metadata) else { return };
+        let written = self.chitchat.with_chitchat(|chitchat| {
+            pairs.iter().for_each(|(key, value)| chitchat.self_node_state().set(key, value));
+        });
+        written.await;
+        self.pacing.own_changed(&self.own, &metadata, clock::now());
+        self.own = metadata;
+    }
+
+    /// Pushes this node's metadata to the members that are new.
+    async fn set_members(&mut self, members: Members) {
+        let new = members.iter().filter(|(node, member)| self.members.get(*node) != Some(member));
+        let new = new.map(|(_, (_, address))| *address).collect();
+        self.pacing.set_other_members(members.len());
+        self.members = members;
+        self.push(new).await;
+    }
+
+    fn addresses(&self) -> impl Iterator<Item = SocketAddr> {
+        self.members.values().map(|(_, address)| *address)
+    }
+
+    async fn push(&self, to: Vec<SocketAddr>) {
+        let message = self.chitchat.with_chitchat(|chitchat| push::encode(chitchat.self_node_state())).await;
+        let Ok(payload) = compress(&message) else { return metrics::datagram_dropped("send_failed") };
+        for peer in to {
+            // Sending fails when the task that owns the socket has ended.
+            let _ = self.outbound.send(Datagram { peer, payload: payload.clone() }).await;
         }
     }
 
-    /// Decodes metadata that has changed since the last call, and publishes the table.
+    fn exchange(&self) {
+        if let Some(address) = self.addresses().choose(&mut rand::rng()) {
+            // An error means that chitchat has ended, which its own task logs.
+            let _ = self.chitchat.gossip(address);
+        }
+    }
+
+    /// Decodes the metadata that has changed since the last call, and publishes the table if it differs.
     async fn read(&mut self) {
-        let mut unreadable = 0;
-        let mut read = BTreeMap::new();
-        {
-            let chitchat = self.chitchat.lock().await;
-            let others = chitchat.node_states().iter().filter(|(id, _)| *id != chitchat.self_chitchat_id());
-            for (id, state) in others.take(METADATA_NODES_MAX) {
-                let version = state.max_version();
-                let metadata = match self.read.remove(id) {
-                    Some((read_version, metadata)) if read_version == version => metadata,
-                    _ => member_id(id).and_then(|member| decode(&member, state.key_values(), &mut unreadable)),
-                };
-                read.insert(id.clone(), (version, metadata));
+        let (mut table, mut unreadable) = (Arc::clone(&self.others.borrow()), 0);
+        let (state, versions) = (self.chitchat.chitchat(), &mut self.versions);
+        let chitchat = state.lock().await;
+        let (nodes, me) = (chitchat.node_states(), &self.own.member);
+        for (id, _) in versions.extract_if(.., |id, _| !nodes.contains_key(id)) {
+            if let Some(member) = member_id(&id) {
+                Arc::make_mut(&mut table).remove(&(member, id.gossip_advertise_addr));
             }
         }
-        self.read = read;
+        for (id, node) in nodes {
+            let known = versions.get(id);
+            if known == Some(&node.max_version()) || (known.is_none() && versions.len() >= METADATA_NODES_MAX) {
+                continue;
+            }
+            versions.insert(id.clone(), node.max_version());
+            if let Some(member) = member_id(id).filter(|member| member != me) {
+                let metadata = decode(&member, node.key_values(), &mut unreadable);
+                Arc::make_mut(&mut table).insert((member, id.gossip_advertise_addr), metadata);
+            }
+        }
+        drop(chitchat);
         if unreadable > 0 {
             metrics::metadata_unreadable(unreadable);
         }
-        self.publish();
-    }
-
-    fn publish(&self) {
-        let rows = self.read.iter().filter_map(|(id, (_, metadata))| {
-            let member = member_id(id).filter(|member| *member != self.me)?;
-            Some(((member, id.gossip_advertise_addr), metadata.clone()))
-        });
-        let rows: MetadataTable = rows.collect();
-        self.others.send_if_modified(|others| {
-            let differs = **others != rows;
-            if differs {
-                *others = Arc::new(rows);
-            }
-            differs
-        });
+        self.others.send_if_modified(|others| !Arc::ptr_eq(&std::mem::replace(others, Arc::clone(&table)), &table));
     }
 }
 

@@ -11,24 +11,24 @@ use crate::limits::{
 use crate::member::MemberId;
 
 // A message begins with the magic number, the version of the format, and its type.
-const MAGIC: u16 = 45_139;
-const VERSION: u8 = 0;
+pub(super) const MAGIC: u16 = 45_139;
+pub(super) const VERSION: u8 = 0;
 const SYN: u8 = 0;
 const SYN_ACK: u8 = 1;
-const ACK: u8 = 2;
+pub(super) const ACK: u8 = 2;
 const BAD_CLUSTER: u8 = 3;
 // Types of the blocks that make up a delta.
-const BLOCK_END: u8 = 0;
+pub(super) const BLOCK_END: u8 = 0;
 const BLOCK_COMPRESSED: u8 = 1;
-const BLOCK_PLAIN: u8 = 2;
+pub(super) const BLOCK_PLAIN: u8 = 2;
 // Types of the operations in a delta: the next ones are about this node; set a key; raise the highest version.
-const OPERATION_NODE: u8 = 0;
-const OPERATION_KEY: u8 = 1;
+pub(super) const OPERATION_NODE: u8 = 0;
+pub(super) const OPERATION_KEY: u8 = 1;
 const OPERATION_MAX_VERSION: u8 = 2;
 /// Longest id of a node or cluster in a message, bytes; those of Starling are far shorter.
 const ID_BYTES_MAX: usize = 256;
 /// Length of heartbeat, garbage-collected version, and version.
-const NODE_DIGEST_BYTES: usize = 3 * 8;
+pub(super) const NODE_DIGEST_BYTES: usize = 3 * 8;
 /// Highest status of a value (set, deleted, deleted after a while); chitchat refuses others.
 const STATUS_MAX: u8 = 2;
 
@@ -81,6 +81,29 @@ pub fn check(message: &[u8], me: &MemberId) -> Result<(), MessageError> {
         BAD_CLUSTER => Ok(()),
         _ => Err(MessageError::Malformed),
     }
+}
+
+/// Removes the nodes that fail `keep` from the digest of a message, given their ids and generations.
+///
+/// chitchat adds every node that a digest names, and names it for minutes. Where nodes join more often than that, each
+/// would pass the ended ones on to the next, and digests would grow without limit.
+pub(super) fn retain_in_digest(message: Vec<u8>, keep: impl Fn(&str, u64) -> bool) -> Result<Vec<u8>, MessageError> {
+    let mut reader = Reader(&message);
+    let header = reader.array::<4>()?;
+    if !matches!(header[3], SYN | SYN_ACK) {
+        return Ok(message);
+    }
+    let (mut count, mut kept) = (0_u16, Vec::with_capacity(message.len()));
+    for _ in 0..reader.u16()? {
+        let rest = reader.0;
+        let (node_id, generation) = reader.node()?;
+        reader.take(NODE_DIGEST_BYTES)?;
+        if keep(node_id, generation) {
+            kept.extend_from_slice(&rest[..rest.len() - reader.0.len()]);
+            count += 1;
+        }
+    }
+    Ok([&header[..], &count.to_le_bytes(), &kept, reader.0].concat())
 }
 
 fn digest(reader: &mut Reader<'_>) -> Result<(), MessageError> {

@@ -4,11 +4,16 @@
 //! This node's metadata is [`encode`]d into chitchat's keys and values; that of the other nodes arrives as a
 //! [`MetadataTable`]. chitchat's datagrams pass through channels to the task that owns the UDP socket and encrypts
 //! them.
+//!
+//! An exchange of chitchat lists every node, so exchanges are rare and only repair losses. A node pushes its own changes
+//! to all members (`push`); `pacing` decides when.
 
 mod codec;
 mod gossip;
 mod load_limiter;
 mod message_check;
+mod pacing;
+mod push;
 #[cfg(test)]
 mod tests;
 mod transport;
@@ -36,6 +41,8 @@ pub trait MetadataGossip: std::fmt::Debug + Send + Sync {
     /// # Errors
     /// [`MetadataTooLarge`]: nothing was published, and the earlier metadata stays in force.
     fn publish(&self, metadata: &NodeMetadata) -> Result<(), MetadataTooLarge>;
+    /// Sets the other living members. They receive this node's metadata, and gossip names no other nodes.
+    fn set_members(&self, members: &[(MemberId, SocketAddr)]);
     /// Starts a gossip exchange with the node at this address.
     fn gossip_with(&self, address: SocketAddr);
     /// The metadata of the other nodes, now and after every change.

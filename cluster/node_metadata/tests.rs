@@ -279,6 +279,44 @@ async fn nodes(count: u8) -> Vec<(ChitchatMetadata, SocketAddr)> {
     metadata_of
 }
 
+fn set_members(nodes: &[(ChitchatMetadata, SocketAddr)], of: usize, members: impl Iterator<Item = usize>) {
+    let others = members.filter(|member| *member != of);
+    let others: Vec<_> = others.map(|member| (id(&format!("n{}", member + 1), 1), nodes[member].1)).collect();
+    nodes[of].0.set_members(&others);
+}
+
+#[tokio::test(start_paused = true)]
+async fn pushes_reach_all_members_before_any_exchange() {
+    let (nodes, start) = (nodes(20).await, crate::clock::now());
+    (0..20).for_each(|of| set_members(&nodes, of, 0..20));
+    for (listener, _) in &nodes {
+        wait_for_metadata(listener, |others| others.values().flatten().count() == 19).await;
+    }
+    let mut changed = metadata(&id("n1", 1));
+    changed.load.participants = 99;
+    nodes[0].0.publish(&changed).expect("small metadata");
+    for (listener, _) in &nodes[1..] {
+        wait_for_metadata(listener, |others| others.values().flatten().any(|other| *other == changed)).await;
+    }
+    assert!(crate::clock::now() - start < Duration::from_millis(500));
+}
+
+/// Each node meets the next ones before chitchat drops those that are no members any more.
+#[tokio::test(start_paused = true)]
+async fn ended_nodes_are_not_passed_from_one_new_node_to_the_next() {
+    let nodes = nodes(16).await;
+    for newest in 2..16 {
+        let living = newest - 2..=newest;
+        living.clone().for_each(|of| set_members(&nodes, of, living.clone()));
+        if let Some(ended) = newest.checked_sub(3) {
+            set_members(&nodes, ended, std::iter::empty());
+        }
+        tokio::time::sleep(Duration::from_secs(5)).await;
+    }
+    let known: Vec<_> = nodes[15].0.others().borrow().keys().map(|(id, _)| id.node_id.to_string()).collect();
+    assert_eq!(known, ["n14", "n15"]);
+}
+
 async fn wait_for_metadata(node: &ChitchatMetadata, wanted: impl Fn(&MetadataTable) -> bool) {
     let mut others = node.others();
     let arrived = tokio::time::timeout(Duration::from_secs(5), others.wait_for(|others| wanted(others))).await;
@@ -288,8 +326,10 @@ async fn wait_for_metadata(node: &ChitchatMetadata, wanted: impl Fn(&MetadataTab
 #[tokio::test(start_paused = true)]
 async fn every_node_receives_the_changes_of_all_others() {
     let nodes = nodes(3).await;
-    nodes[0].0.gossip_with(nodes[1].1);
-    nodes[1].0.gossip_with(nodes[2].1);
+    // The first and the last node are no members for each other, so only exchanges connect them.
+    for (number, members) in [&[1][..], &[0, 2], &[1]].into_iter().enumerate() {
+        set_members(&nodes, number, members.iter().copied());
+    }
     for (listener, _) in &nodes {
         wait_for_metadata(listener, |others| others.values().flatten().count() == 2).await;
     }

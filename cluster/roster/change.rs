@@ -38,6 +38,8 @@ pub enum Effect {
     GossipWith(SocketAddr),
     /// Report this process to foca as ended: its host refuses the link.
     DownHint(MemberId),
+    /// Let foca suspect the member at this address, which has had no link for long.
+    Suspect(SocketAddr),
     /// Ask the process at this address whether it has this node's id; it started before this one.
     AskEarlierProcess(SocketAddr),
     /// End this process: the node id belongs to the process at this address.

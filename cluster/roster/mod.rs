@@ -12,7 +12,7 @@ mod tests;
 
 pub use change::{Effect, Input};
 
-use crate::limits::EARLIER_PROCESS_TIMEOUT;
+use crate::limits::{EARLIER_PROCESS_TIMEOUT, REPAIR_PAUSE_FIRST, SMALL_CLUSTER_MAX, UNLINKED_SUSPECT_AFTER};
 use crate::link::LinkEvent;
 use crate::member::{LinkState, Member, MemberId, MemberState, NodeId, NodeMetadata};
 use crate::membership::MembershipChange;
@@ -23,7 +23,7 @@ use retry_schedule::RetrySchedule;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 /// The members of the cluster, as this node sees them.
 #[derive(Debug)]
@@ -42,6 +42,8 @@ pub struct Roster {
     unknown_to_foca: RetrySchedule,
     /// Members whose metadata is missing; chitchat gossips with them.
     without_metadata: RetrySchedule,
+    /// Members of a large cluster without a link; foca suspects them.
+    unlinked: RetrySchedule,
     /// Running processes with this node's id that started before this one.
     earlier_processes: RetrySchedule,
     /// True once [`Effect::NodeIdTaken`] was returned: an earlier process has this node's id.
@@ -65,6 +67,7 @@ impl Roster {
             metadata: Arc::default(),
             unknown_to_foca: RetrySchedule::default(),
             without_metadata: RetrySchedule::default(),
+            unlinked: RetrySchedule::default(),
             earlier_processes: RetrySchedule::default(),
             is_duplicate: false,
             view: Arc::new(view),
@@ -85,7 +88,10 @@ impl Roster {
         let mut rejoined = false;
         match input {
             Input::Membership(change) => rejoined = self.membership(change, now),
-            Input::Metadata(metadata) => self.metadata = metadata,
+            Input::Metadata(metadata) => {
+                let before = std::mem::replace(&mut self.metadata, metadata);
+                self.processes.keep_metadata(&before, &self.metadata);
+            }
             Input::Link(event) => self.link(event, effects),
             Input::OwnMetadata(metadata) => {
                 debug_assert_eq!(metadata.member, self.me, "this node's metadata belongs to this process");
@@ -97,6 +103,7 @@ impl Roster {
         self.forget_gone(now);
         self.want_links(effects);
         self.repair_discovery(now, effects);
+        self.suspect_unlinked(now, effects);
         self.detect_earlier_process(now, effects);
         self.publish(rejoined, effects);
     }
@@ -104,8 +111,8 @@ impl Roster {
     /// Time at which an [`Input::Tick`] is due.
     #[must_use]
     pub fn next_deadline(&self) -> Option<Instant> {
-        let repeats =
-            [&self.unknown_to_foca, &self.without_metadata, &self.earlier_processes].map(RetrySchedule::next_deadline);
+        let repeats = [&self.unknown_to_foca, &self.without_metadata, &self.unlinked, &self.earlier_processes]
+            .map(RetrySchedule::next_deadline);
         repeats.into_iter().flatten().chain(self.processes.next_deadline()).min()
     }
 
@@ -165,7 +172,7 @@ impl Roster {
 
     fn forget_gone(&mut self, now: Instant) {
         let metadata = &self.metadata;
-        self.processes.forget_gone(now, |id| metadata.keys().any(|(known, _)| known == id));
+        self.processes.forget_gone(now, |id, address| metadata.contains_key(&(id.clone(), address)));
         let processes = &self.processes;
         // Links that are up are kept, because their member may not be announced yet.
         self.links.retain(|id, link| *link != LinkState::Closed || processes.get(id).is_some());
@@ -186,10 +193,24 @@ impl Roster {
     fn repair_discovery(&mut self, now: Instant, effects: &mut Vec<Effect>) {
         let unknown_to_foca: Vec<_> =
             self.metadata.keys().filter(|(id, _)| self.is_unknown_to_foca(id)).cloned().collect();
-        effects.extend(self.unknown_to_foca.due(unknown_to_foca.into_iter(), now).into_iter().map(Effect::Announce));
+        let due = self.unknown_to_foca.due(unknown_to_foca.into_iter(), Duration::ZERO, now);
+        effects.extend(due.into_iter().map(Effect::Announce));
         let without = self.wanted.iter().filter(|(id, address)| self.metadata_of(id, *address).is_none());
         let without: Vec<_> = without.cloned().collect();
-        effects.extend(self.without_metadata.due(without.into_iter(), now).into_iter().map(Effect::GossipWith));
+        // A new member pushes its metadata. In a large cluster, exchanges with all others at once would flood it.
+        let delay = if self.is_large() { REPAIR_PAUSE_FIRST } else { Duration::ZERO };
+        effects.extend(self.without_metadata.due(without.into_iter(), delay, now).into_iter().map(Effect::GossipWith));
+    }
+
+    fn suspect_unlinked(&mut self, now: Instant, effects: &mut Vec<Effect>) {
+        let is_large = self.is_large();
+        let is_linked = |id| matches!(self.links.get(id), Some(LinkState::Up | LinkState::Silent));
+        let unlinked = self.wanted.iter().filter(|(id, _)| is_large && !is_linked(id)).cloned();
+        effects.extend(self.unlinked.due(unlinked, UNLINKED_SUSPECT_AFTER, now).into_iter().map(Effect::Suspect));
+    }
+
+    fn is_large(&self) -> bool {
+        self.wanted.len() >= SMALL_CLUSTER_MAX
     }
 
     /// True for a process of another node that is later than all processes which foca has or had of that node.
@@ -208,7 +229,9 @@ impl Roster {
             effects.push(Effect::NodeIdTaken(*address));
         }
         let earlier = earlier.into_iter().map(|(id, address, _)| (id, address));
-        effects.extend(self.earlier_processes.due(earlier, now).into_iter().map(Effect::AskEarlierProcess));
+        effects.extend(
+            self.earlier_processes.due(earlier, Duration::ZERO, now).into_iter().map(Effect::AskEarlierProcess),
+        );
     }
 
     fn metadata_of(&self, id: &MemberId, address: SocketAddr) -> Option<&NodeMetadata> {
@@ -241,7 +264,8 @@ impl Roster {
     }
 
     fn member(&self, id: &MemberId, process: &Process) -> Member {
-        let metadata = self.metadata_of(id, process.address).cloned();
+        let last_metadata = process.last_metadata.as_deref().filter(|_| !process.is_alive());
+        let metadata = self.metadata_of(id, process.address).or(last_metadata).cloned();
         let draining = metadata.as_ref().is_some_and(|metadata| metadata.draining);
         let link = self.links.get(id).copied();
         let link = link.filter(|link| process.is_alive() || *link == LinkState::Closed).unwrap_or(LinkState::Down);

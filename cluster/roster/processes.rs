@@ -7,7 +7,8 @@
 //! node id.
 
 use crate::limits::{DEAD_MEMBER_KEPT, DEAD_MEMBERS_MAX, LEFT_MEMBER_KEPT};
-use crate::member::{BootId, LinkState, MemberId, NodeId};
+use crate::member::{BootId, LinkState, MemberId, NodeId, NodeMetadata};
+use crate::node_metadata::MetadataTable;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::net::SocketAddr;
@@ -18,6 +19,8 @@ use std::time::Instant;
 pub(super) struct Process {
     pub(super) address: SocketAddr,
     pub(super) state: ProcessState,
+    /// Metadata that chitchat no longer has.
+    pub(super) last_metadata: Option<Box<NodeMetadata>>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,7 +88,17 @@ impl Process {
 
 impl Processes {
     pub(super) fn up(&mut self, id: MemberId, address: SocketAddr, now: Instant) {
-        self.0.insert(id, Process { address, state: ProcessState::Alive { suspected: false, since: now } });
+        let state = ProcessState::Alive { suspected: false, since: now };
+        self.0.insert(id, Process { address, state, last_metadata: None });
+    }
+
+    /// Keeps the metadata that chitchat has dropped, which happens before a dead member leaves the view.
+    pub(super) fn keep_metadata(&mut self, before: &MetadataTable, after: &MetadataTable) {
+        for (key, metadata) in before.iter().filter(|(key, _)| after.get(key).is_none_or(Option::is_none)) {
+            if let (Some(process), Some(metadata)) = (self.0.get_mut(&key.0), metadata) {
+                process.last_metadata = Some(Box::new(metadata.clone()));
+            }
+        }
     }
 
     pub(super) fn set_suspected(&mut self, id: &MemberId, suspected: bool, now: Instant) {
@@ -155,7 +168,7 @@ impl Processes {
     }
 
     /// Removes dead processes whose time is over, which exceed the limit, or whose node has a running process.
-    pub(super) fn forget_gone(&mut self, now: Instant, is_in_chitchat: impl Fn(&MemberId) -> bool) {
+    pub(super) fn forget_gone(&mut self, now: Instant, is_in_chitchat: impl Fn(&MemberId, SocketAddr) -> bool) {
         let running = self.0.iter().filter(|(_, process)| process.is_alive());
         let running: BTreeSet<NodeId> = running.map(|(id, _)| id.node_id.clone()).collect();
         for (id, process) in self.0.iter_mut().filter(|(_, process)| !process.is_alive()) {
@@ -166,11 +179,15 @@ impl Processes {
                 process.state = ProcessState::Forgotten { since: None };
             }
         }
-        self.0.retain(|id, process| process.is_alive() || process.gone_since().is_some() || is_in_chitchat(id));
-        let mut gone: Vec<_> =
-            self.0.iter().filter_map(|(id, process)| Some((process.gone_since()?, id.clone()))).collect();
+        self.0.retain(|id, process| {
+            process.is_alive() || process.gone_since().is_some() || is_in_chitchat(id, process.address)
+        });
+        let is_dead = |process: &Process| matches!(process.state, ProcessState::Dead { .. });
+        let gone =
+            self.0.iter().filter_map(|(id, process)| Some((is_dead(process), process.gone_since()?, id.clone())));
+        let mut gone: Vec<_> = gone.collect();
         gone.sort_unstable();
-        for (_, id) in gone.iter().take(gone.len().saturating_sub(DEAD_MEMBERS_MAX)) {
+        for (_, _, id) in gone.iter().take(gone.len().saturating_sub(DEAD_MEMBERS_MAX)) {
             self.0.remove(id);
         }
     }

@@ -21,10 +21,11 @@ struct Attempt {
 
 impl RetrySchedule {
     /// The addresses that are due for a request, out of all processes in `missing`; entries of other processes are
-    /// removed.
+    /// removed. The first request is due `delay` after the process was first named.
     pub(super) fn due(
         &mut self,
         missing: impl Iterator<Item = (MemberId, SocketAddr)>,
+        delay: Duration,
         now: Instant,
     ) -> Vec<SocketAddr> {
         let mut attempts = BTreeMap::new();
@@ -37,6 +38,7 @@ impl RetrySchedule {
                     let pause = (entry.pause * 2).min(REPAIR_PAUSE_MAX);
                     Attempt { next_at: now + pause, pause }
                 }
+                None if !delay.is_zero() => Attempt { next_at: now + delay, pause: delay },
                 None => {
                     due.push(process.1);
                     Attempt { next_at: now + REPAIR_PAUSE_FIRST, pause: REPAIR_PAUSE_FIRST }

@@ -444,3 +444,39 @@ fn restarted_and_original_processes_do_not_end() {
         assert_eq!(fixture.effects, []);
     }
 }
+
+#[test]
+fn a_dead_member_keeps_its_place_and_metadata_while_many_leave() {
+    let (mut fixture, dead) = (fixture(), id("b", 1));
+    fixture.serve(&dead, 2);
+    fixture.input(Input::Membership(MembershipChange::Down { id: dead.clone() }));
+    fixture.set_metadata(&[]);
+    for number in 0..DEAD_MEMBERS_MAX + 10 {
+        fixture.now += Duration::from_millis(1);
+        let member = id(&format!("n{number:04}"), 1);
+        fixture.up(&member, 3);
+        fixture.input(Input::Membership(MembershipChange::Left { id: member }));
+    }
+    assert_eq!(fixture.roster.view().members.len(), DEAD_MEMBERS_MAX + 1, "and this node");
+    assert_eq!(
+        (fixture.member(&dead).state, fixture.member(&dead).metadata),
+        (MemberState::Dead, Some(metadata(&dead)))
+    );
+}
+
+#[test]
+fn only_a_large_cluster_suspects_a_member_without_a_link() {
+    for (others, expected) in
+        [(SMALL_CLUSTER_MAX - 1, Vec::new()), (SMALL_CLUSTER_MAX, vec![Effect::Suspect(address(2))])]
+    {
+        let mut fixture = fixture();
+        fixture.up(&id("unlinked", 1), 2);
+        (1..others).for_each(|number| fixture.serve(&id(&format!("n{number}"), 1), 3));
+        let mut suspected_after = |time| {
+            fixture.advance(time);
+            Vec::from_iter(fixture.effects.iter().filter(|effect| matches!(effect, Effect::Suspect(_))).cloned())
+        };
+        assert_eq!(suspected_after(UNLINKED_SUSPECT_AFTER / 2), []);
+        assert_eq!(suspected_after(UNLINKED_SUSPECT_AFTER / 2), expected);
+    }
+}

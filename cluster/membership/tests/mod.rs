@@ -1,5 +1,6 @@
 //! Tests of the membership in a simulated network with virtual time.
 
+mod churn;
 mod input;
 mod net;
 
