@@ -53,7 +53,7 @@ use crate::host::Host;
 use crate::limits::{FLOORS_MAX, ROOMS_MAX, TICK};
 use crate::locator::{LocateQuery, Locator};
 use crate::lru_map::LruMap;
-use crate::membership::Membership;
+use crate::membership::{Change, Membership};
 use crate::operator_moves::OperatorMoves;
 use crate::orphan_reports::OrphanReports;
 use crate::stall_guard::StallGuard;
@@ -132,9 +132,9 @@ impl PlacementCore {
     pub fn handle(&mut self, input: Input, now: Instant, effects: &mut Vec<Effect>) {
         let is_tick = matches!(input, Input::Tick);
         let was_stalled = self.stall_guard.detect_stall(self.next_deadline(), now);
-        let changed = match &input {
+        let change = match &input {
             Input::View(view) => self.update_view(view, now),
-            _ => false,
+            _ => None,
         };
         let Self { me, cluster, floors, stall_guard, roles, to_self, .. } = self;
         let is_recovering = stall_guard.is_recovering(now);
@@ -142,8 +142,8 @@ impl PlacementCore {
         if was_stalled {
             roles.host.register_now(&mut context);
         }
-        if changed {
-            roles.cluster_changed(&mut context);
+        if let Some(change) = change {
+            roles.cluster_changed(&mut context, change);
         }
         roles.handle(&mut context, input);
         while let Some(message) = context.to_self.pop_front() {
@@ -160,8 +160,8 @@ impl PlacementCore {
         self.tick_at = is_busy.then(|| pending.unwrap_or(now + TICK));
     }
 
-    /// Stores a view; returns whether the living members, the directory nodes or the draining members changed.
-    fn update_view(&mut self, view: &Arc<View>, now: Instant) -> bool {
+    /// Stores a view; returns the change of the living members, the directory nodes or the draining members.
+    fn update_view(&mut self, view: &Arc<View>, now: Instant) -> Option<Change> {
         if !self.cluster.is_linked() {
             self.stall_guard.extend_recovery(now);
         }
@@ -210,9 +210,9 @@ impl Roles {
             || self.host.has_delayed_attaches()
     }
 
-    fn cluster_changed(&mut self, context: &mut Context<'_>) {
+    fn cluster_changed(&mut self, context: &mut Context<'_>, change: Change) {
         self.host.register_now(context);
-        self.directory.cluster_changed(context);
+        self.directory.cluster_changed(context, change);
         self.locator.cluster_changed(context);
         self.orphan_reports.cluster_changed(context);
     }

@@ -15,8 +15,10 @@ pub const LOCATES_MAX: usize = 16_384;
 pub const HOPS_MAX: u8 = 3;
 
 /// After a change of the living or draining members, a directory node waits this long for registrations before it
-/// places rooms.
+/// places rooms whose names the change concerns.
 pub const SETTLE_WINDOW: Duration = Duration::from_millis(600);
+/// Changes within one settle window whose names are told apart. After more, all names wait.
+pub const SETTLE_CHANGES_MAX: usize = 32;
 /// Locate requests that wait at a directory node for the settle window, an assignment or a probe. The sender of a
 /// further one has to retry.
 pub const WAITING_MAX: usize = 65_536;

@@ -1,11 +1,33 @@
 //! The cluster as placement needs it: living members, the directory node of each room name, draining members.
 
 use crate::rendezvous::{NodeKey, RoomKey, weight};
-use crate::standby::is_draining;
+use crate::standby::{first_by_rank, is_draining, standby_among};
 use starling_cluster_types::View;
 use starling_cluster_types::member::{LinkState, Member, MemberId, NodeMetadata};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+
+/// Members with a share of the directory.
+#[derive(Debug, Default, PartialEq, Eq)]
+pub(super) struct DirectoryNodes(Vec<(NodeKey, MemberId)>);
+
+impl DirectoryNodes {
+    /// The directory node of a room name.
+    pub(super) fn of(&self, room: &str) -> Option<&MemberId> {
+        first_by_rank(keys(&self.0), RoomKey::of(room))
+    }
+}
+
+/// A change of the living members, the directory nodes or the draining members.
+#[derive(Debug)]
+pub(super) struct Change {
+    pub(super) directory_nodes_before: DirectoryNodes,
+    /// A member has appeared that may host rooms of any name: this node was alone, or the member was considered ended,
+    /// or it started before this node. A process that started later and is seen for the first time counts as empty.
+    pub(super) may_bring_rooms: bool,
+    /// A member has ended without a drain.
+    pub(super) has_lost_member: bool,
+}
 
 /// The members of the latest view, grouped for placement.
 #[derive(Debug, Default)]
@@ -13,25 +35,32 @@ pub(super) struct Membership {
     view: Option<Arc<View>>,
     living: BTreeSet<MemberId>,
     /// Members with a share of the directory: alive and not draining, or all living ones when all drain.
-    directory_nodes: Vec<(NodeKey, MemberId)>,
+    directory_nodes: DirectoryNodes,
+    /// Members that accept rooms. Their keys are kept, because hosts rank them for each room every second.
+    able: Vec<(NodeKey, MemberId)>,
     draining: BTreeSet<MemberId>,
 }
 
 impl Membership {
-    /// Stores a view; returns whether the living members, the directory nodes or the draining members changed.
-    pub(super) fn update(&mut self, view: Arc<View>) -> bool {
+    /// Stores a view; returns the change of the living members, the directory nodes or the draining members.
+    pub(super) fn update(&mut self, view: Arc<View>) -> Option<Change> {
         let living: BTreeSet<MemberId> = view.living().map(|member| member.id.clone()).collect();
         let mut directory_nodes: Vec<_> = view.living().filter(|member| !is_draining(member)).map(ranked).collect();
         if directory_nodes.is_empty() {
             directory_nodes = view.living().map(ranked).collect();
         }
         let draining = view.living().filter(|member| is_draining(member)).map(|member| member.id.clone()).collect();
+        let directory_nodes = DirectoryNodes(directory_nodes);
         let changed = living != self.living || directory_nodes != self.directory_nodes || draining != self.draining;
+        let may_have_rooms = |id: &MemberId| id.boot_id <= view.me.boot_id || self.has_ended(id);
+        let may_bring_rooms = self.living.len() < 2 || living.difference(&self.living).any(may_have_rooms);
+        let has_lost_member = self.living.difference(&living).any(|id| !self.draining.contains(id));
+        self.able = view.living().filter(|member| member.takes_rooms()).map(ranked).collect();
         self.view = Some(view);
         self.draining = draining;
         self.living = living;
-        self.directory_nodes = directory_nodes;
-        changed
+        let directory_nodes_before = std::mem::replace(&mut self.directory_nodes, directory_nodes);
+        changed.then_some(Change { directory_nodes_before, may_bring_rooms, has_lost_member })
     }
 
     /// Whether this node has a link to every living member.
@@ -88,20 +117,19 @@ impl Membership {
 
     /// The directory node of a room name; `None` before the first view.
     pub(super) fn directory_node(&self, room: &str) -> Option<&MemberId> {
-        let room = RoomKey::of(room);
-        self.directory_nodes.iter().max_by_key(|(node, id)| (weight(*node, room), &id.node_id)).map(|(_, id)| id)
+        self.directory_nodes.of(room)
     }
 
     /// The standby of a room at `host`.
     pub(super) fn standby(&self, room: &str, host: &MemberId) -> Option<MemberId> {
-        self.view.as_ref().and_then(|view| crate::standby::standby(view, room, host))
+        standby_among(keys(&self.able), keys(&self.directory_nodes.0), room, host)
     }
 
     /// The directory node of a room name, and the member that follows it when it leaves.
     pub(super) fn directory_and_successor(&self, room: &str) -> [Option<&MemberId>; 2] {
         let room = RoomKey::of(room);
         let mut best: [Option<(u64, &MemberId)>; 2] = [None, None];
-        for (node, id) in &self.directory_nodes {
+        for (node, id) in &self.directory_nodes.0 {
             let ranked = Some((weight(*node, room), id));
             if ranked > best[0] {
                 best = [ranked, best[0]];
@@ -115,4 +143,8 @@ impl Membership {
 
 fn ranked(member: &Member) -> (NodeKey, MemberId) {
     (NodeKey::of(&member.id.node_id), member.id.clone())
+}
+
+fn keys(members: &[(NodeKey, MemberId)]) -> impl Iterator<Item = (NodeKey, &MemberId)> + Clone {
+    members.iter().map(|(key, id)| (*key, id))
 }

@@ -9,12 +9,32 @@ use starling_cluster_types::member::{LinkState, Member, MemberId, MemberState, N
 /// lost together. `None` when there is no such member.
 #[must_use]
 pub fn standby(view: &View, room: &str, host: &MemberId) -> Option<MemberId> {
-    let room = RoomKey::of(room);
-    let rank = |member: &&Member| rank(member, room);
-    let able = || view.members.values().filter(|member| member.takes_rooms() && member.id != *host);
-    let directory_node = view.living().filter(|member| !is_draining(member)).max_by_key(rank);
-    let directory_node = directory_node.filter(|_| able().nth(1).is_some()).map(|member| &member.id);
-    able().filter(|member| Some(&member.id) != directory_node).max_by_key(rank).map(|member| member.id.clone())
+    let able = view.members.values().filter(|member| member.takes_rooms());
+    standby_among(able.map(keyed), view.living().filter(|member| !is_draining(member)).map(keyed), room, host)
+}
+
+/// The standby among the members that accept rooms.
+pub(super) fn standby_among<'a>(
+    able: impl Iterator<Item = (NodeKey, &'a MemberId)> + Clone,
+    directory_nodes: impl Iterator<Item = (NodeKey, &'a MemberId)>,
+    room: &str,
+    host: &MemberId,
+) -> Option<MemberId> {
+    let (room, able) = (RoomKey::of(room), able.filter(|(_, id)| *id != host));
+    let directory_node = first_by_rank(directory_nodes, room).filter(|_| able.clone().nth(1).is_some());
+    first_by_rank(able.filter(|(_, id)| Some(*id) != directory_node), room).cloned()
+}
+
+/// The member with the highest rendezvous rank.
+pub(super) fn first_by_rank<'a>(
+    members: impl Iterator<Item = (NodeKey, &'a MemberId)>,
+    room: RoomKey,
+) -> Option<&'a MemberId> {
+    members.max_by_key(|(node, id)| (weight(*node, room), &id.node_id)).map(|(_, id)| id)
+}
+
+fn keyed(member: &Member) -> (NodeKey, &MemberId) {
+    (NodeKey::of(&member.id.node_id), &member.id)
 }
 
 /// The members that satisfy `fits`, by rendezvous rank. All nodes compute the same order, and rooms spread over the
@@ -23,12 +43,12 @@ pub fn standby(view: &View, room: &str, host: &MemberId) -> Option<MemberId> {
 pub fn ranked(view: &View, room: &str, fits: impl Fn(&Member) -> bool) -> Vec<MemberId> {
     let room = RoomKey::of(room);
     let mut able: Vec<&Member> = view.living().filter(|member| fits(member)).collect();
-    able.sort_by_key(|member| std::cmp::Reverse(rank(member, room)));
+    able.sort_by_cached_key(|&member| std::cmp::Reverse(rank(member, room)));
     able.into_iter().map(|member| member.id.clone()).collect()
 }
 
-fn rank(member: &Member, room: RoomKey) -> (u64, NodeId) {
-    (weight(NodeKey::of(&member.id.node_id), room), member.id.node_id.clone())
+fn rank(member: &Member, room: RoomKey) -> (u64, &NodeId) {
+    (weight(NodeKey::of(&member.id.node_id), room), &member.id.node_id)
 }
 
 /// Draining members have no share of the directory and receive no rooms, suspect or not.
@@ -43,6 +63,5 @@ pub fn witness(view: &View, room: &str, others: [&MemberId; 2]) -> Option<Member
     let room = RoomKey::of(room);
     let able = view.living().filter(|member| member.link == LinkState::Up && !is_draining(member));
     let able = able.filter(|member| !others.contains(&&member.id));
-    able.max_by_key(|member| (weight(NodeKey::of(&member.id.node_id), room), member.id.node_id.clone()))
-        .map(|member| member.id.clone())
+    first_by_rank(able.map(keyed), room).cloned()
 }

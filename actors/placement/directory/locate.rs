@@ -56,7 +56,7 @@ impl Directory {
             answer(context, locate, Err(DirectoryRefusal::Retry));
         } else if let Some(Assignment { waiters, .. }) = self.assignments.get_mut(&locate.room) {
             waiters.insert((locate.asker.clone(), locate.request), locate);
-        } else if !is_known && self.is_settling(context.now) {
+        } else if !is_known && self.settling.concerns(&locate, context.me, context.now) {
             self.waiting_for_settle.insert((locate.asker.clone(), locate.request), locate);
         } else if !locate.create && !existed {
             answer(context, locate, Err(DirectoryRefusal::Final(LocateError::NotFound)));

@@ -42,7 +42,7 @@ impl Directory {
             return Err(MoveRefusal::AlreadyMoving);
         }
         let Some(entry) = self.entries.get(room).filter(|entry| self.is_active(context, &entry.host)) else {
-            let is_placing = self.is_settling(context.now) || self.assignments.contains_key(room);
+            let is_placing = self.settling.is_open(context.now) || self.assignments.contains_key(room);
             return Err(if is_placing { aborted("the room is being placed") } else { MoveRefusal::NoSuchRoom });
         };
         if to.as_ref() == Some(&entry.host) {
@@ -284,10 +284,10 @@ impl Directory {
         let now = context.now;
         self.abort_migrations(context, &MoveRefusal::TimedOut, |_, migration| migration.ends_at <= now);
         self.abort_cancelled_drains(context);
-        if !self.is_settling(now) && context.cluster.draining().next().is_some() {
+        if !self.settling.is_open(now) && context.cluster.draining().next().is_some() {
             self.drain(context);
         }
-        if !self.is_settling(now) {
+        if !self.settling.is_open(now) {
             self.rebalance(context);
         }
     }

@@ -9,14 +9,17 @@ mod orphans;
 mod probe;
 mod rebalance;
 mod records;
+mod settle;
 
 use crate::context::Context;
 use crate::directory::rebalance::Rebalance;
 use crate::directory::records::{Assignment, Entry, Migration, Orphan, PendingProbe, Stage, Waiters};
+use crate::directory::settle::Settling;
 use crate::effect::MoveRefusal;
 use crate::epoch::{Epoch, Located};
 use crate::host_selector::HostSelector;
-use crate::limits::{ENTRY_STALE, SETTLE_WINDOW, WAITING_MAX};
+use crate::limits::{ENTRY_STALE, WAITING_MAX};
+use crate::membership::Change;
 use crate::message::{DirectoryRefusal, Locate, Message};
 use crate::snapshot::{DirectoryEntry, MovingRoom};
 use starling_cluster_types::member::MemberId;
@@ -31,8 +34,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) struct Directory {
     entries: BTreeMap<String, Entry>,
     assignments: BTreeMap<String, Assignment>,
-    /// End of the settle window, in which hosts register the rooms whose names now belong to this node.
-    settle_until: Option<Instant>,
+    settling: Settling,
     /// Requests that wait for the end of the settle window, or of the recovery after a stall.
     waiting_for_settle: Waiters,
     probes: BTreeMap<MemberId, PendingProbe>,
@@ -53,7 +55,7 @@ impl Directory {
         Self {
             entries: BTreeMap::new(),
             assignments: BTreeMap::new(),
-            settle_until: None,
+            settling: Settling::default(),
             waiting_for_settle: Waiters::new(),
             probes: BTreeMap::new(),
             failed: BTreeMap::new(),
@@ -107,9 +109,13 @@ impl Directory {
     }
 
     /// Living or draining members changed: names may have come to this node, and hosts may be lost (rules 1, 7, 8).
-    pub(super) fn cluster_changed(&mut self, context: &mut Context<'_>) {
-        // Without other members there are no registrations to wait for.
-        self.settle_until = (context.cluster.living().len() > 1).then(|| context.now + SETTLE_WINDOW);
+    pub(super) fn cluster_changed(&mut self, context: &mut Context<'_>, change: Change) {
+        if context.cluster.living().len() > 1 {
+            self.settling.start(change, context.now);
+        } else {
+            // Without other members there are no registrations to wait for.
+            self.settling = Settling::default();
+        }
         self.entries.retain(|room, _| context.is_directory_of(room));
         self.failed.retain(|member, _| context.cluster.is_alive(member));
         self.selector.cluster_changed(context.cluster);
@@ -134,8 +140,9 @@ impl Directory {
     pub(super) fn tick(&mut self, context: &mut Context<'_>) {
         let now = context.now;
         self.failed.retain(|_, until| now < *until);
-        if !self.is_settling(now) && !context.is_recovering {
-            let waiters = std::mem::take(&mut self.waiting_for_settle);
+        if !context.is_recovering {
+            let is_settled = |locate: &Locate| !self.settling.concerns(locate, context.me, now);
+            let waiters = self.waiting_for_settle.extract_if(.., |_, locate| is_settled(locate)).collect();
             self.locate_all(context, waiters);
         }
         self.end_probes(context);
@@ -162,10 +169,6 @@ impl Directory {
             self.entries.remove(room);
             self.abort_migrations(context, &MoveRefusal::NoSuchRoom, |of, _| of == room);
         }
-    }
-
-    fn is_settling(&self, now: Instant) -> bool {
-        self.settle_until.is_some_and(|until| now < until)
     }
 
     /// Whether locate requests may be answered with this host.

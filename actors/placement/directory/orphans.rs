@@ -128,7 +128,7 @@ impl Directory {
         // A node that was the directory node before the change has the room's entry, so no other host can register it.
         // A new directory node waits for registrations if a later epoch is recorded.
         let must_settle =
-            entry.is_none() && self.is_settling(context.now) && context.floor(room) > orphan.epoch.counter;
+            entry.is_none() && self.settling.is_open(context.now) && context.floor(room) > orphan.epoch.counter;
         if self.is_active(context, &orphan.host) || must_settle || self.assignments.contains_key(room) {
             return;
         }

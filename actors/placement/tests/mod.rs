@@ -8,6 +8,7 @@ mod orphans;
 mod rebalance;
 mod regressions;
 mod rules;
+mod settle;
 pub(crate) mod stall_guard;
 
 use crate::{
