@@ -30,7 +30,7 @@ struct Observation {
     listed: BTreeSet<String>,
     /// The same, from the registered participant actors.
     registered: BTreeSet<String>,
-    /// Participants with a WebSocket at this node.
+    /// Participants with a WebSocket at this node; in a large cluster only those in rooms of the nodes that were asked.
     websockets: BTreeSet<ParticipantKey>,
     /// Participants whose WebSocket should be at this node, and rooms that are on two nodes, according to the rooms of
     /// all nodes.
@@ -155,8 +155,11 @@ async fn observe(state: &HttpState, rooms: &Rooms) -> Observation {
     let counted = state.metrics.as_ref().and_then(participants_in_metrics);
     let registered = rooms.registered_participants();
     let metrics = counted.filter(|_| before == registered);
-    let websockets = state.connected.participants();
+    let mut websockets = state.connected.participants();
     let (listed, expected) = tokio::join!(rooms.participants_in_rooms(), rooms.cluster_census());
+    if let Some(only_rooms) = &expected.only_rooms {
+        websockets.retain(|(room, _)| only_rooms.contains(room));
+    }
     Observation { listed, registered, websockets, expected, metrics }
 }
 

@@ -58,6 +58,9 @@ impl EgressService {
 
     /// Replicates one recording after the other, unless the previous round is still running.
     pub(crate) fn replicate(&mut self, myself: &ActorRef<EgressMessage>) {
+        if self.state.recordings().is_empty() {
+            return;
+        }
         let has_others = !replica_nodes(&self.shared.cluster.view().borrow(), "", &self.shared.me).is_empty();
         let unreplicated = if has_others { self.state.unreplicated(now_ns()) } else { Vec::new() };
         let disk_store = self.disk_store.clone().filter(|_| !unreplicated.is_empty() && !self.is_replicating);

@@ -5,13 +5,21 @@ use crate::node_report::{Census, ParticipantKey};
 use crate::relay::operator_call::{NodeAnswer, NodeCall};
 use crate::rooms::Rooms;
 use ractor::ActorId;
-use starling_cluster::member::RecordingLoad;
+use starling_cluster::View;
+use starling_cluster::limits::SMALL_CLUSTER_MAX;
+use starling_cluster::member::{Member, RecordingLoad};
 use starling_media::id::RoomKey;
 use starling_protocol::id::NodeId;
+use starling_runtime::clock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-/// Rooms of all nodes, as far as they concern this node's audit.
+/// Other hosts that a node of a large cluster asks at a time.
+const HOSTS_ASKED: usize = 3;
+/// Time for which it asks the same ones, milliseconds: a difference counts only if two audits in a row find it.
+const TURN_MS: u64 = 30_000;
+
+/// Rooms of all nodes, or of some in a large cluster, as far as they concern this node's audit.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ClusterCensus {
     /// Connected participants whose WebSocket is at this node.
@@ -20,10 +28,12 @@ pub struct ClusterCensus {
     pub duplicate_rooms: BTreeSet<String>,
     /// Living members that did not answer.
     pub missing_nodes: Vec<NodeId>,
+    /// Rooms of the nodes that answered; `None` if all nodes were asked.
+    pub only_rooms: Option<BTreeSet<String>>,
 }
 
 impl ClusterCensus {
-    fn of(answers: impl Iterator<Item = (NodeId, Option<Census>)>) -> Self {
+    fn of(answers: impl Iterator<Item = (NodeId, Option<Census>)>, is_partial: bool) -> Self {
         let (mut expected, mut served) = (Self::default(), BTreeMap::<String, usize>::new());
         for (node, census) in answers {
             let Some(census) = census else {
@@ -35,9 +45,24 @@ impl ClusterCensus {
                 *served.entry(room).or_default() += 1;
             }
         }
+        expected.only_rooms = is_partial.then(|| served.keys().cloned().collect());
         expected.duplicate_rooms = served.into_iter().filter(|(_, times)| *times > 1).map(|(room, _)| room).collect();
         expected
     }
+}
+
+/// The members to ask: all of a small cluster. In a large one, this node and a few of those with rooms, which take
+/// turns; each node starts at its own position, so that all hosts are asked equally often.
+fn asked_members(view: &View, turn: u64) -> Vec<&Member> {
+    if view.living().nth(SMALL_CLUSTER_MAX).is_none() {
+        return view.living().collect();
+    }
+    let has_rooms = |member: &Member| member.metadata.as_ref().is_some_and(|metadata| metadata.load.rooms > 0);
+    let hosts: Vec<&Member> = view.living().filter(|member| member.id != view.me && has_rooms(member)).collect();
+    let position = view.living().take_while(|member| member.id != view.me).count();
+    let first = (position as u64 + turn * HOSTS_ASKED as u64) % hosts.len().max(1) as u64;
+    let asked = hosts.iter().cycle().skip(first as usize).take(HOSTS_ASKED.min(hosts.len()));
+    asked.copied().chain(view.alive(&view.me)).collect()
 }
 
 impl Rooms {
@@ -86,10 +111,12 @@ impl Rooms {
         rooms.into_iter().flat_map(|room| room.participants).map(|participant| participant.sid).collect()
     }
 
-    /// Collects the rooms of all living members for this node's audit.
+    /// Collects the rooms of living members for this node's audit.
     pub async fn cluster_census(&self) -> ClusterCensus {
         let view = Arc::clone(&self.view().borrow());
-        let answers = view.living().map(|member| {
+        let asked = asked_members(&view, clock::calendar().unix_ms.unsigned_abs() / TURN_MS);
+        let is_partial = asked.len() < view.living().count();
+        let answers = asked.into_iter().map(|member| {
             let (node, call) = (member.id.node_id.clone(), NodeCall::Census { signal_node: self.me() });
             async move {
                 let census = match self.call_node(node.as_str(), call).await {
@@ -99,7 +126,7 @@ impl Rooms {
                 (node, census)
             }
         });
-        ClusterCensus::of(futures_util::future::join_all(answers).await.into_iter())
+        ClusterCensus::of(futures_util::future::join_all(answers).await.into_iter(), is_partial)
     }
 
     /// Lists this node's rooms, and the participants in them whose WebSocket is at node `entry`.
@@ -134,6 +161,27 @@ mod tests {
     use super::*;
 
     #[test]
+    fn a_large_cluster_asks_three_hosts_at_a_time_and_all_in_turn() {
+        use starling_cluster::member::{LinkState, MemberState};
+        let view = |nodes: usize| {
+            let members = (0..nodes).map(|number| {
+                let mut metadata = crate::tests::node_metadata(&format!("ND_{number:02}"));
+                metadata.load.rooms = u32::from(number % 2 == 1);
+                let (id, address) = (metadata.member.clone(), ([127, 0, 0, 1], 1).into());
+                let (state, link) = (MemberState::Serving, LinkState::Up);
+                (id.node_id.clone(), Member { id, address, state, link, metadata: Some(metadata) })
+            });
+            View { me: crate::tests::node_metadata("ND_04").member, generation: 1, members: members.collect() }
+        };
+        assert_eq!(asked_members(&view(SMALL_CLUSTER_MAX), 0).len(), SMALL_CLUSTER_MAX);
+        let large = view(30);
+        let turns: Vec<_> = (7..12).map(|turn| asked_members(&large, turn)).collect();
+        assert!(turns.iter().all(|asked| asked.len() == 4 && asked.iter().any(|member| member.id == large.me)));
+        let asked: BTreeSet<_> = turns.iter().flatten().map(|member| &member.id).collect();
+        assert_eq!(asked.len(), 16, "15 hosts and this node");
+    }
+
+    #[test]
     fn cluster_census_merges_answers_and_names_silent_nodes() {
         let node = |name: &str| NodeId::try_from(name.to_owned()).expect("node id");
         let census = |rooms: &[&str], participants: &[(&str, &str)]| {
@@ -148,7 +196,7 @@ mod tests {
             (node("b"), None),
             (node("c"), census(&["r"], &[("r", "bob")])),
         ];
-        let expected = ClusterCensus::of(answers.into_iter());
+        let expected = ClusterCensus::of(answers.into_iter(), false);
         let participants: Vec<&str> = expected.participants.iter().map(|(_, who)| who.as_str()).collect();
         assert_eq!((participants, expected.missing_nodes), (vec!["ada", "bob"], vec![node("b")]));
         assert_eq!(expected.duplicate_rooms, BTreeSet::from(["r".to_owned()]));
