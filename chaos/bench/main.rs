@@ -5,6 +5,7 @@
 #![expect(clippy::print_stdout, clippy::print_stderr, reason = "a command-line tool prints its results")]
 
 mod capture;
+mod cluster;
 mod compose;
 mod join;
 mod killed_host;
@@ -48,6 +49,10 @@ enum Command {
     Listeners(listeners::ListenersArguments),
     /// Measures the silence that the listeners of a large room hear when its host is killed.
     KilledHost(killed_host::KilledHostArguments),
+    /// Measures the idle cost of a node, the time to create a room and to detect a killed node, in clusters of several sizes.
+    Cluster(cluster::ClusterArguments),
+    /// Measures the same in a simulated cluster of hundreds, before and after thousands of nodes have come and gone.
+    SimulatedCluster(cluster::SimulationArguments),
     /// Measures the CPU and memory that a node needs to record many rooms at once, and checks the recordings for gaps.
     Capture(capture::CaptureArguments),
     /// Measures how fast a recording is composed, and how much a live room on the same machine slows down meanwhile.
@@ -81,6 +86,8 @@ fn main() -> Result<(), Box<dyn Error>> {
         Command::Join(arguments) => join::run(&arguments)?,
         Command::Listeners(arguments) => listeners::run(&arguments)?,
         Command::KilledHost(arguments) => killed_host::run(&arguments)?,
+        Command::Cluster(arguments) => cluster::run(&arguments)?,
+        Command::SimulatedCluster(arguments) => cluster::simulate(&arguments)?,
         Command::Capture(arguments) => capture::run(&arguments)?,
         Command::Compose(arguments) => compose::run(&arguments)?,
         Command::Standby(arguments) => standby::run(&arguments)?,

@@ -79,7 +79,14 @@ pub async fn call_room_service(
 
 async fn exchange(address: &str, path: &str, body: Option<&Value>) -> std::io::Result<String> {
     let room = body.and_then(|body| body["room"].as_str()).unwrap_or_default().to_owned();
-    let video = VideoGrants { room_record: true, room_list: true, room_admin: true, room, ..VideoGrants::default() };
+    let video = VideoGrants {
+        room_create: true,
+        room_record: true,
+        room_list: true,
+        room_admin: true,
+        room,
+        ..VideoGrants::default()
+    };
     let claims =
         Claims { sub: "chaos".into(), exp: TOKEN_EXPIRY, admin: "operator".into(), video, ..Claims::default() };
     let token = crate::bot::development_token(&claims);

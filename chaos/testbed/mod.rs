@@ -306,9 +306,14 @@ impl Testbed {
         Ok(self.namespaces.as_ref().map_or(Ok(()), |namespaces| namespaces.set_drop_rules(node, &rules))?)
     }
 
+    /// Ends the health checks, which would count as load of the nodes.
+    pub fn stop_health_checks(&self) {
+        self.health.abort();
+    }
+
     /// Shuts all nodes down.
     pub async fn stop(&mut self, timeout: Duration) {
-        self.health.abort();
+        self.stop_health_checks();
         self.reap();
         for node in &mut self.nodes {
             node.signal(Signal::Continue);
