@@ -46,6 +46,7 @@ bench: ui
 	target/release/starling-bench standby --starling target/release/starling --output target/bench.md
 	target/release/starling-bench cluster --starling target/release/starling
 	target/release/starling-bench simulated-cluster
+	target/release/starling-bench simulated-cluster --metadata
 
 ## measures people per core with each preset of the load test: make capacity LIVEKIT_SERVER=FILE; STARLING_BINARY=FILE skips the build
 capacity: $(if $(STARLING_BINARY),,node)

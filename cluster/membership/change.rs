@@ -87,8 +87,8 @@ pub(super) struct PublishedMembers {
     /// Members that were reported dead. A farewell may still arrive: a leaving process closes its links, which looks
     /// like a death when its datagrams were lost.
     dead: BTreeMap<SocketAddr, MemberId>,
-    /// True if a living member was suspected at the last update.
-    has_suspects: bool,
+    /// Addresses of the suspected members.
+    suspects: Vec<SocketAddr>,
 }
 
 impl PublishedMembers {
@@ -106,24 +106,26 @@ impl PublishedMembers {
         self.by_address.contains_key(&address)
     }
 
-    pub(super) fn has_suspects(&self) -> bool {
-        self.has_suspects
-    }
-
     /// foca has removed the ended member at this address.
     pub(super) fn removed(&mut self, address: SocketAddr) {
         self.dead.remove(&address);
     }
 
     /// Compares foca's table with the reported members and returns the changes: first new members, then those that have
-    /// gone, each sorted by address, because foca's table has a random order.
+    /// gone, each sorted by address, because foca's table has a random order. foca notifies of every change but a
+    /// suspicion and its end, so only suspects and the members at the `notified` addresses are compared.
     pub(super) fn update<'a>(
         &mut self,
         table: impl Iterator<Item = &'a foca::Member<SwimIdentity>>,
+        mut notified: Vec<SocketAddr>,
     ) -> Vec<MembershipChange> {
-        let (mut differs, mut gone, mut late_farewells, mut living) = (Vec::new(), Vec::new(), Vec::new(), 0);
-        self.has_suspects = false;
-        for member in table {
+        notified.append(&mut self.suspects);
+        notified.sort_unstable();
+        let may_differ = |member: &&foca::Member<SwimIdentity>| {
+            member.state() == State::Suspect || notified.binary_search(&member.id().address).is_ok()
+        };
+        let (mut differs, mut gone, mut late_farewells) = (Vec::new(), Vec::new(), Vec::new());
+        for member in table.filter(may_differ) {
             let identity = member.id();
             let published = self.by_address.get(&identity.address);
             if identity.is_leaving() || member.state() == State::Down {
@@ -133,9 +135,9 @@ impl PublishedMembers {
                 }
                 continue;
             }
-            living += 1;
+
             let suspected = member.state() == State::Suspect;
-            self.has_suspects |= suspected;
+            self.suspects.extend(suspected.then_some(identity.address));
             if published.is_none_or(|published| published.identity != *identity || published.suspected != suspected) {
                 differs.push(PublishedMember { identity: identity.clone(), suspected });
             }
@@ -160,7 +162,7 @@ impl PublishedMembers {
         late_farewells.sort_unstable();
         let late = late_farewells.into_iter().filter_map(|address| self.dead.remove(&address));
         changes.extend(late.map(|id| MembershipChange::Left { id }));
-        debug_assert_eq!(self.by_address.len(), living, "foca removes dead members only");
+
         changes
     }
 }

@@ -382,16 +382,17 @@ impl Membership {
         if self.swim.updates_backlog() > 0 {
             self.timers.resume(now + SWIM_GOSSIP_DELAY);
         }
-        // foca notifies of every change but a suspicion and its end. Comparing its table costs more than most inputs.
-        let is_suspect = |known: &foca::Member<SwimIdentity>| known.state() == State::Suspect;
-        let has_suspects = self.published.has_suspects() || self.swim.iter_membership_state().any(is_suspect);
-        if self.runtime.backlog() == 0 && !has_suspects {
-            return;
-        }
-        let changes = self.published.update(self.swim.iter_membership_state());
+        let notifications: Vec<_> = std::iter::from_fn(|| self.runtime.to_notify()).collect();
+        let notified = notifications.iter().filter_map(|notification| match notification {
+            OwnedNotification::MemberUp(member)
+            | OwnedNotification::MemberDown(member)
+            | OwnedNotification::Rename(_, member) => Some(member.address),
+            _ => None,
+        });
+        let changes = self.published.update(self.swim.iter_membership_state(), notified.collect());
         let all_left_on_purpose = !changes.iter().any(|change| matches!(change, MembershipChange::Down { .. }));
         self.outputs.extend(changes.into_iter().map(Output::Changed));
-        self.handle_notifications(all_left_on_purpose, now);
+        self.handle_notifications(notifications, all_left_on_purpose, now);
         self.adapt_config_to_size();
     }
 
@@ -406,10 +407,15 @@ impl Membership {
 
     /// Handles foca's notifications. New and dead members are read from foca's table instead; `MemberUp` is only needed
     /// to detect the return of a member with a renewed identity.
-    fn handle_notifications(&mut self, all_left_on_purpose: bool, now: Instant) {
+    fn handle_notifications(
+        &mut self,
+        notifications: Vec<OwnedNotification<SwimIdentity>>,
+        all_left_on_purpose: bool,
+        now: Instant,
+    ) {
         let (mut this_node_returned, mut another_returned) = (false, false);
         let mut renamed = None;
-        while let Some(notification) = self.runtime.to_notify() {
+        for notification in notifications {
             match notification {
                 OwnedNotification::Idle => self.report_cut_off_unless(all_left_on_purpose),
                 OwnedNotification::Defunct => self.report_cut_off_unless(false),

@@ -31,8 +31,11 @@ pub(crate) struct SimulationArguments {
     #[arg(long, default_value_t = 500, value_parser = clap::value_parser!(u16).range(20..=1_000))]
     nodes: u16,
     /// Nodes that end and are replaced by new ones.
-    #[arg(long, default_value_t = 2_000)]
+    #[arg(long, default_value_t = 1_000)]
     replaced: u16,
+    /// Measures the gossip of metadata instead of membership and placement.
+    #[arg(long, conflicts_with = "replaced")]
+    metadata: bool,
 }
 
 /// Named results of one cluster.
@@ -56,6 +59,14 @@ pub(crate) fn run(arguments: &ClusterArguments) -> Result<(), Box<dyn Error>> {
 /// Runs the simulation and prints the results.
 pub(crate) fn simulate(arguments: &SimulationArguments) -> Result<(), Box<dyn Error>> {
     let (nodes, replaced) = (usize::from(arguments.nodes), usize::from(arguments.replaced));
+    if arguments.metadata {
+        let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+        print_table(&[(
+            format!("metadata of {nodes} nodes in one process"),
+            runtime.block_on(metadata::measure(nodes))?,
+        )]);
+        return Ok(());
+    }
     let mut cluster = membership::Cluster::start(nodes)?;
     let mut columns = Vec::new();
     for (title, replaced) in
@@ -66,10 +77,7 @@ pub(crate) fn simulate(arguments: &SimulationArguments) -> Result<(), Box<dyn Er
         column.extend(placement::measure(&cluster.join()?)?);
         columns.push((title, column));
     }
-    drop(cluster);
     print_table(&columns);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    print_table(&[(format!("metadata of {nodes} nodes in one process"), runtime.block_on(metadata::measure(nodes))?)]);
     Ok(())
 }
 
