@@ -24,9 +24,9 @@ PATIENCE_S = 120
 class LoadTest(Process):
     """A running test, whose rooms are `test-1` and so on."""
 
-    def __init__(self, folder: Path, url: str, flags: str) -> None:
+    def __init__(self, folder: Path, url: str, flags: str, prefix: str = "test") -> None:
         self.json, self.html = folder / "result.json", folder / "report.html"
-        common = ["--dev", "--max-delay", "10s", "--max-loss", "50", "--room-prefix", "test", "--json", self.json, "--html", self.html]
+        common = ["--dev", "--max-delay", "10s", "--max-loss", "50", "--room-prefix", prefix, "--json", self.json, "--html", self.html]
         super().__init__([BINARY, "load-test", "--url", url, *common, *flags.split()], folder / "load-test.log")
 
     def await_line(self, text: str) -> None:
