@@ -1,5 +1,5 @@
-//! The sessions on authenticated links: plain frames, or for nodes of protocol version 1 a session of ractor_cluster,
-//! whose NodeServer accepts no other connections.
+//! The sessions on authenticated links: those of ractor_cluster, whose NodeServer accepts no other connections, and in
+//! a large cluster plain frames.
 
 use crate::gateway::actor::NodeGateway;
 use crate::gateway::endpoint::LinkEndpoint;

@@ -27,7 +27,13 @@ impl ProtocolRange {
         self.oldest <= other.newest && other.oldest <= self.newest
     }
 
-    /// True if a link to a node with this range carries plain frames.
+    /// The versions with which to answer a node that offers these. Only a large cluster needs links that rest.
+    pub(crate) fn for_link(self, is_large_cluster: bool) -> Self {
+        let wanted = if is_large_cluster { PROTOCOL.newest } else { PROTOCOL.oldest };
+        Self { oldest: PROTOCOL.oldest, newest: wanted.min(self.newest).max(self.oldest) }
+    }
+
+    /// True if a link whose answer has this range carries plain frames.
     pub(crate) fn has_frames(self) -> bool {
         self.newest >= 2
     }
@@ -159,6 +165,13 @@ mod tests {
         let prefix = prefix.try_into().expect("four bytes");
         assert_eq!(length(prefix, limits::GREETING_BYTES_MAX), Ok(body.len()));
         assert_eq!(decode(body), Ok(greeting));
+    }
+
+    #[test]
+    fn only_current_nodes_of_a_large_cluster_use_plain_frames() {
+        let released = ProtocolRange { oldest: 1, newest: 1 };
+        assert_eq!([released.for_link(false), released.for_link(true), PROTOCOL.for_link(false)], [released; 3]);
+        assert!(PROTOCOL.for_link(true).has_frames());
     }
 
     /// Fields are encoded by position: with an added or moved field, released nodes would refuse every link.

@@ -59,7 +59,7 @@ struct Waiting {
     connection: AuthenticatedStream,
     /// True if this node has accepted the connection and still has to answer the greeting.
     accepted: bool,
-    /// Versions that the member supports.
+    /// Versions in the answer to the greeting, of which the link uses the newest.
     protocol: ProtocolRange,
 }
 
@@ -180,8 +180,9 @@ impl LinkManager {
                 tokio::spawn(async move { handshake::send_last(connection, &answer).await });
             }
             (Ok(()), Purpose::Link) => {
-                let waiting =
-                    Waiting { member: greeting.member, connection, accepted: true, protocol: greeting.protocol };
+                let is_large = self.table.members().nth(limits::SMALL_CLUSTER_MAX - 1).is_some();
+                let protocol = greeting.protocol.for_link(is_large);
+                let waiting = Waiting { member: greeting.member, connection, accepted: true, protocol };
                 self.waiting.insert(waiting.connection.link, waiting);
             }
         }
@@ -247,7 +248,7 @@ impl LinkManager {
 
     fn open(&mut self, link: u64) {
         let Some(Waiting { member, mut connection, accepted, protocol }) = self.waiting.remove(&link) else { return };
-        let (answer, sessions) = (self.link_answer(), self.sessions.clone());
+        let (answer, sessions) = (self.link_answer(protocol), self.sessions.clone());
         let (closer, closed) = closable::pair();
         self.open.insert(link, closer);
         tokio::spawn(async move {
@@ -262,8 +263,8 @@ impl LinkManager {
         });
     }
 
-    fn link_answer(&self) -> Answer {
-        Answer::Accepted { greeting: self.local.greeting(Purpose::Link), members: Vec::new() }
+    fn link_answer(&self, protocol: ProtocolRange) -> Answer {
+        Answer::Accepted { greeting: Greeting { protocol, ..self.local.greeting(Purpose::Link) }, members: Vec::new() }
     }
 }
 
