@@ -65,9 +65,6 @@ pub const PROBES_MAX: u32 = 4;
 pub const LINK_COMMANDS_MAX: usize = 256;
 /// Interval of pings on a link that does not rest; without them silence would mean nothing.
 pub const PING_INTERVAL: Duration = Duration::from_millis(500);
-/// An unwatched link rests after this time without a message. Longer than the load of a node with its first room takes
-/// to spread, after which the links to that node are watched.
-pub const LINK_REST_AFTER: Duration = Duration::from_secs(10);
 /// Interval of pings on a resting link, for firewalls that ignore TCP's keepalive probes.
 pub const RESTING_PING_INTERVAL: Duration = Duration::from_secs(600);
 /// In a large cluster, a member without a link for this long is suspected. A node that joins may learn of a member and

@@ -1,8 +1,9 @@
 //! Protocol state of one link at this end: message order, send window, calls and their timeouts, pings and silence.
 //! Pure.
 //!
-//! An end that is neither watched nor in use *rests*: it sends no pings and expects none. Each end decides that for
-//! itself, so one that does not rest sends its pings as probes, which a resting peer answers.
+//! An end *rests* unless it is watched or waits for an acknowledgement or an answer: it sends no pings and expects none.
+//! Each end decides that for itself, so one that does not rest sends its pings as probes,
+//! which a resting peer answers.
 //!
 //! Each function may append effects, which the caller performs in order. The caller runs [`EndpointState::tick`] at
 //! [`EndpointState::next_deadline`].
@@ -90,8 +91,7 @@ pub(crate) struct EndpointState {
     may_rest: bool,
     is_watched: bool,
     is_resting: bool,
-    /// Time of the last message in either direction.
-    used_at: Instant,
+
     /// Sequence number of the last message that was handled.
     handled: u64,
     /// Messages that were handled since the last acknowledgement.
@@ -125,7 +125,7 @@ impl EndpointState {
             may_rest: false,
             is_watched: true,
             is_resting: false,
-            used_at: now,
+
             handled: 0,
             unacknowledged_messages: 0,
             unacknowledged_bytes: 0,
@@ -233,7 +233,6 @@ impl EndpointState {
                 return effects.push(Effect::Close(CloseReason::Broken));
             }
             self.handled = envelope.seq;
-            self.wake(now);
             self.unacknowledged_messages += 1;
             self.unacknowledged_bytes += envelope.content.len();
             self.ack_at.get_or_insert(now + limits::ACK_DELAY);
@@ -259,8 +258,10 @@ impl EndpointState {
             self.full_since = None;
             effects.push(Effect::Close(CloseReason::Stalled));
         }
-        let is_unused = self.calls.is_empty() && self.used_at + limits::LINK_REST_AFTER <= now;
-        self.is_resting = self.may_rest && !self.is_watched && !self.silent && is_unused;
+        let is_unused = self.calls.is_empty() && self.window.is_empty();
+        if self.may_rest && !self.is_watched && !self.silent && is_unused && !self.is_resting {
+            (self.is_resting, self.ping_at) = (true, now + limits::RESTING_PING_INTERVAL);
+        }
         self.acknowledge_if_due(now, effects);
         if self.ping_at <= now {
             self.ping(now, effects);
@@ -284,9 +285,8 @@ impl EndpointState {
         self.received_calls.clear();
     }
 
-    /// Starts or prolongs the pings. After a rest, silence counts from now.
+    /// Ends a rest. Silence counts from now.
     fn wake(&mut self, now: Instant) {
-        self.used_at = now;
         if std::mem::take(&mut self.is_resting) {
             (self.received_at, self.ping_at) = (now, now);
         }

@@ -374,6 +374,8 @@ fn a_misplaced_part_is_dropped() {
     assert!(matches!(link.inject(envelope_of(3, &small(b"a")))[..], [Effect::Deliver { .. }]));
 }
 
+const A_WHILE: Duration = Duration::from_secs(10);
+
 /// A link whose ends have rested for a while.
 fn resting_link() -> Link {
     let mut link = Link::new();
@@ -381,7 +383,7 @@ fn resting_link() -> Link {
         end.state.allow_rest();
         end.state.set_watched(false, link.now);
     }
-    link.advance(2 * limits::LINK_REST_AFTER);
+    link.advance(2 * A_WHILE);
     link
 }
 
@@ -395,7 +397,7 @@ fn an_unused_link_rests_without_becoming_silent() {
     assert!(is_resting(&link));
     link.cast(Urgency::Needed, b"news").unwrap();
     assert!(!is_resting(&link));
-    link.advance(2 * limits::LINK_REST_AFTER);
+    link.advance(2 * limits::PING_INTERVAL);
     assert!(is_resting(&link));
     assert_eq!(link.left.effects, []);
     assert_eq!(link.right.effects, [Effect::Deliver { topic: TOPIC, body: Bytes::from_static(b"news"), call: None }]);
@@ -405,7 +407,7 @@ fn an_unused_link_rests_without_becoming_silent() {
 fn a_resting_peer_answers_the_end_that_watches_it() {
     let mut link = resting_link();
     link.left.state.set_watched(true, link.now);
-    link.advance(6 * limits::LINK_REST_AFTER);
+    link.advance(6 * A_WHILE);
     assert!(link.left.effects.is_empty() && link.right.effects.is_empty());
     link.right_is_frozen = true;
     link.advance(limits::LINK_SILENCE);
@@ -419,10 +421,10 @@ fn a_message_to_a_frozen_peer_makes_a_resting_link_silent() {
     link.cast(Urgency::Needed, b"news").unwrap();
     link.advance(limits::LINK_SILENCE - Duration::from_millis(1));
     assert_eq!(link.left_effects(), []);
-    link.advance(3 * limits::LINK_REST_AFTER);
+    link.advance(3 * A_WHILE);
     assert_eq!(link.left_effects(), [Effect::Silent]);
     link.right_is_frozen = false;
-    link.advance(2 * limits::LINK_REST_AFTER);
+    link.advance(2 * A_WHILE);
     assert_eq!(link.left_effects(), [Effect::Recovered]);
     assert!(is_resting(&link));
 }
@@ -432,7 +434,7 @@ fn a_link_to_a_released_node_never_rests_or_probes() {
     let mut link = Link::new();
     link.left.state.set_watched(false, link.now);
     link.right_is_frozen = true;
-    link.advance(2 * limits::LINK_REST_AFTER);
+    link.advance(2 * A_WHILE);
     assert!(link.right.inbox.len() >= 40);
     for bytes in &link.right.inbox {
         let content = envelope::decode_envelope(bytes).unwrap().content;

@@ -57,6 +57,11 @@ pub(crate) struct Window {
 }
 
 impl Window {
+    /// True if all messages are acknowledged.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.messages == 0
+    }
+
     /// True if a message of this size is accepted now.
     pub(crate) fn has_room(&self, bytes: usize, urgency: Urgency) -> bool {
         let share = match urgency {

@@ -1,6 +1,6 @@
 //! Choice of the links that are *watched*: pinged even without messages, so that their silence is detected. Pure.
 //!
-//! Signal nodes, standbys and recorders act on the silence of a node with rooms or recordings. Any other link is pinged
+//! Signal nodes and recorders act on the silence of a node with participants or recordings. Any other link is pinged
 //! only while it is in use, since pings between all nodes would be most of the cost of a large idle cluster.
 
 use crate::limits::SMALL_CLUSTER_MAX;
@@ -15,7 +15,7 @@ pub(super) fn unwatched(view: &View) -> BTreeSet<MemberId> {
     }
     let is_idle = |member: &&Member| {
         let load = member.metadata.as_ref().map(|metadata| metadata.load);
-        load.is_some_and(|load| load.rooms == 0 && load.recordings.capturing == 0)
+        load.is_some_and(|load| load.participants == 0 && load.recordings.capturing == 0)
     };
     view.living().filter(is_idle).map(|member| member.id.clone()).collect()
 }
@@ -26,11 +26,11 @@ mod tests {
     use crate::link::testing::member;
     use crate::member::{LinkState, Load, MemberState, NodeMetadata};
 
-    /// A view in which only `n0` has a room, and the metadata of `n1` is missing.
+    /// A view in which only `n0` has a participant, and the metadata of `n1` is missing.
     fn view(nodes: usize) -> View {
         let members = (0..nodes).map(|number| {
             let id = member(&format!("n{number}"), 1);
-            let load = Load { rooms: u32::from(number == 0), ..Load::default() };
+            let load = Load { participants: u32::from(number == 0), ..Load::default() };
             let metadata = (number != 1).then(|| NodeMetadata { load, ..NodeMetadata::new(id.clone()) });
             let (address, state) = (([10, 0, 0, 1], 7_946).into(), MemberState::Serving);
             (id.node_id.clone(), Member { id, address, state, link: LinkState::Up, metadata })
