@@ -27,7 +27,7 @@ use crate::member::MemberId;
 use change::PublishedMembers;
 use ended::Ended;
 use foca::{AccumulatingRuntime, Foca, NoCustomBroadcast, OwnedNotification, PostcardCodec, State, Timer};
-use foca_config::{SUSPICION, foca_config};
+use foca_config::{foca_config, suspicion};
 use identity::SwimIdentity;
 use rand_swim::SeedableRng as _;
 use rand_swim::rngs::SmallRng;
@@ -186,7 +186,8 @@ impl Membership {
         let (Some(known), Some(token)) = (known, self.timers.token()) else { return };
         let (member_id, incarnation) = (known.id().clone(), known.incarnation());
         let suspect = foca::Member::new(member_id.clone(), incarnation, State::Suspect);
-        self.timers.insert(now + SUSPICION, Timer::ChangeSuspectToDown { member_id, incarnation, token });
+        self.timers
+            .insert(now + suspicion(self.sized_for), Timer::ChangeSuspectToDown { member_id, incarnation, token });
         let result = self.swim.apply_many(std::iter::once(suspect), true, &mut self.runtime);
         self.count_fault(result);
         self.collect_outputs(now);
