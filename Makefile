@@ -10,7 +10,7 @@ SEQUENCES ?= 2000
 
 UI_SOURCES := $(shell find admin-ui -type f -not -path '*/node_modules/*' -not -path '*/dist/*' 2>/dev/null)
 
-.PHONY: run package cluster test test-all bench capacity failover quality conformance gallery chaos fmt lint node aws-lc ui fuzz
+.PHONY: run package cluster test test-all bench bench-cluster capacity failover quality conformance gallery chaos fmt lint node aws-lc ui fuzz
 
 ## runs a development node with its web pages: make run ARGS="--port 8880"
 run: node
@@ -44,6 +44,10 @@ bench: ui
 	target/release/starling-bench capture --starling target/release/starling --output target/bench.md
 	target/release/starling-bench compose --output target/bench.md
 	target/release/starling-bench standby --starling target/release/starling --output target/bench.md
+
+## measures clusters of 10 and 100 nodes, and a simulated one of 500. The cluster's code is optimised, as it is in the package.
+bench-cluster: ui
+	$(CARGO) build --release -p starling -p starling-bench $(foreach crate,starling-cluster chitchat,--config profile.release.package.$(crate).opt-level=3)
 	target/release/starling-bench cluster --starling target/release/starling
 	target/release/starling-bench simulated-cluster
 	target/release/starling-bench simulated-cluster --metadata

@@ -2,7 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "starting another process takes real time")]
 
 use std::io;
-use std::net::{TcpListener, TcpStream, UdpSocket};
+use std::net::{SocketAddr, TcpListener, TcpStream, UdpSocket};
 use std::path::Path;
 use std::process::{Child, Command, Stdio};
 use std::time::{Duration, Instant};
@@ -26,7 +26,9 @@ impl Ports {
     /// Unused ports on loopback.
     pub(super) fn free() -> io::Result<Self> {
         // All sockets stay open until every port is known; otherwise two ports could be the same.
-        let bind = || TcpListener::bind("127.0.0.1:0");
+        // Outgoing connections get ports from 32768 on, and could take one before its node has opened it.
+        let anywhere = || (0..100).map(|_| SocketAddr::from(([127, 0, 0, 1], rand::random_range(20_000..32_768))));
+        let bind = || TcpListener::bind(&*anywhere().collect::<Vec<_>>());
         let (http, cluster, tcp, udp) = (bind()?, bind()?, bind()?, UdpSocket::bind("127.0.0.1:0")?);
         let [http, cluster, tcp] = [http.local_addr()?, cluster.local_addr()?, tcp.local_addr()?].map(|at| at.port());
         Ok(Self { ip: "127.0.0.1".into(), http, cluster, udp: udp.local_addr()?.port(), tcp })
