@@ -112,7 +112,7 @@ scaling:
     #   max: 10
     #   target_load: 0.6          # share of the CPU and of the network
     #   spare: 1                  # nodes beyond the load's; 0 without the role room
-    #   free_recording_slots: 0   # counts if the nodes have recording.max_captures
+    #   free_recording_slots: 0   # needs recording.max_captures
     #   quiet_time: 10m           # a peak keeps its nodes for this time
     #   boot_time: 0s             # a rising load and the schedule are read so far ahead
     #   keep: []                  # ids of nodes that are never removed

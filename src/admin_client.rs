@@ -23,6 +23,9 @@ const ANSWER_BYTES_MAX: usize = 64 * 1024 * 1024;
 /// Validity of the token of one request, seconds.
 const TOKEN_SECONDS: i64 = 60;
 
+/// Answer to a token with a wrong signature, in the words of LiveKit's server.
+const WRONG_SIGNATURE: &str = "error in cryptographic primitive";
+
 /// Error of a request to the admin API.
 #[derive(Debug, thiserror::Error)]
 pub(crate) enum AdminError {
@@ -38,7 +41,7 @@ pub(crate) enum AdminError {
     Tls { url: String, source: TlsError },
     #[error("HTTP request to {url} failed")]
     Http { url: String, source: hyper::Error },
-    #[error("{url} answered {status}: {text}")]
+    #[error("{url} answered {status}: {text}{}", if text.contains(WRONG_SIGNATURE) { " (the API secret is wrong)" } else { "" })]
     Status { url: String, status: u16, text: String },
     #[error("the answer of {url} is not JSON")]
     Json { url: String, source: serde_json::Error },
@@ -118,8 +121,8 @@ async fn answer(url: &str, path: &str, token: Option<&str>, body: Option<String>
     let wrong_url = || AdminError::Url(url.to_owned());
     let uri: Uri = url.parse().map_err(|_| wrong_url())?;
     let default_port = match uri.scheme_str() {
-        Some("http") => 80,
-        Some("https") => 443,
+        Some("http" | "ws") => 80,
+        Some("https" | "wss") => 443,
         _ => return Err(wrong_url()),
     };
     let host = uri.host().ok_or_else(wrong_url)?.trim_start_matches('[').trim_end_matches(']');

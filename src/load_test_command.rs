@@ -19,7 +19,7 @@ const SEARCH_PEOPLE: usize = 5_000;
 #[derive(Args)]
 pub(crate) struct LoadTest {
     /// URL of a node or a load balancer: ws://, wss://, http:// or https://. Repeat it to spread the people over several.
-    #[arg(long, value_name = "URL", required = true)]
+    #[arg(long, value_name = "URL", required = true, env = "STARLING_URL", value_delimiter = ',')]
     url: Vec<String>,
     #[command(flatten)]
     key: KeyFlags,
@@ -55,7 +55,7 @@ struct TestFlags {
     #[arg(long, value_name = "N")]
     publishers: Option<usize>,
     /// Heights of the tiles in which a person sees the cameras, such as 720,360,180; the last one repeats.
-    #[arg(long, value_name = "HEIGHTS", value_delimiter = ',')]
+    #[arg(long, value_name = "HEIGHTS", value_delimiter = ',', value_parser = height)]
     tiles: Option<Vec<u16>>,
     /// Time between two chat messages of a room; 0 for no chat.
     #[arg(long, value_name = "DURATION", value_parser = from_flag, default_value = "10s")]
@@ -67,7 +67,7 @@ struct TestFlags {
     #[arg(long, value_name = "DURATION", value_parser = from_flag, default_value = "10s", requires = "until_limit")]
     step_time: Duration,
     /// Highest acceptable loss after retransmissions.
-    #[arg(long, value_name = "PERCENT", default_value_t = 1.0)]
+    #[arg(long, value_name = "PERCENT", default_value_t = 1.0, value_parser = percent)]
     max_loss: f64,
     /// Highest acceptable delay from sender to receiver, for 95 % of the packets.
     #[arg(long, value_name = "DURATION", value_parser = from_flag, default_value = "200ms")]
@@ -96,6 +96,14 @@ struct TestFlags {
     /// Write a report with plots.
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
+}
+
+fn height(text: &str) -> Result<u16, &'static str> {
+    text.trim().trim_end_matches('p').parse().map_err(|_| "must be a height in pixels, such as 720 or 720p")
+}
+
+fn percent(text: &str) -> Result<f64, &'static str> {
+    text.trim_end_matches('%').trim().parse().map_err(|_| "must be a percentage such as 1 or 0.5%")
 }
 
 impl TestFlags {
@@ -166,4 +174,16 @@ fn stop_signal() -> std::io::Result<impl Future<Output = ()>> {
 
 fn write(path: &Path, text: &str) -> Result<(), String> {
     std::fs::write(path, text).map_err(|error| format!("cannot write {}: {error}", path.display()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn heights_and_percentages_may_have_their_unit() {
+        assert_eq!([height("720p"), height(" 180")], [Ok(720), Ok(180)]);
+        assert_eq!([percent("0.5%"), percent("2")], [Ok(0.5), Ok(2.0)]);
+        assert!(height("hd").is_err() && percent("%").is_err());
+    }
 }

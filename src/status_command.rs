@@ -41,7 +41,7 @@ pub(crate) fn members_table(cluster: &Value) -> String {
             text(&member["region"]),
             roles.join(","),
             of(&load["cpu_millicores"], &capacity["cpu_millicores"], "m"),
-            of(&load["egress_mbps"], &capacity["egress_mbps"], " Mbps"),
+            of(&egress_mbps(load), &capacity["egress_mbps"], " Mbps"),
             text(&member["rooms"]),
             text(&load["participants"]),
             text(&member["version"]),
@@ -81,6 +81,10 @@ fn pools_table(scaling: &Value) -> String {
     let strays: Vec<String> = list(&scaling["nodes_without_pool"]).iter().map(text).collect();
     if !strays.is_empty() {
         printed.push_str(&format!("no pool has the roles of {}\n", strays.join(", ")));
+    }
+    let missing: Vec<String> = list(&scaling["missing_kept_nodes"]).iter().map(text).collect();
+    if !missing.is_empty() {
+        printed.push_str(&format!("keep names {}, but its pool has no such node\n", missing.join(", ")));
     }
     printed + "\n"
 }
@@ -126,6 +130,14 @@ pub(crate) fn text(value: &Value) -> String {
     full.chars().map(|letter| if letter.is_control() { '?' } else { letter }).collect()
 }
 
+/// Below 10 Mbit/s with a decimal, so that a few small rooms do not look idle.
+fn egress_mbps(load: &Value) -> Value {
+    match load["egress_kbps"].as_f64() {
+        Some(kbps) if (50.0..9_950.0).contains(&kbps) => format!("{:.1}", kbps / 1_000.0).into(),
+        _ => load["egress_mbps"].clone(),
+    }
+}
+
 fn of(part: &Value, whole: &Value, unit: &str) -> String {
     if whole.is_null() { "-".to_owned() } else { format!("{}/{}{unit}", text(part), text(whole)) }
 }
@@ -147,6 +159,12 @@ pub(crate) fn table(heads: &[&str], rows: Vec<Vec<String>>) -> String {
 mod tests {
     use super::*;
     use serde_json::json;
+
+    #[test]
+    fn small_traffic_has_a_decimal() {
+        let shown = |mbps: u32, kbps: u32| text(&egress_mbps(&json!({"egress_mbps": mbps, "egress_kbps": kbps})));
+        assert_eq!([shown(0, 0), shown(0, 340), shown(12, 12_300), shown(7, 0)], ["0", "0.3", "12", "7"]);
+    }
 
     #[test]
     fn tables_align_members_and_rooms_in_columns() {

@@ -19,6 +19,10 @@ pub struct Advice {
     /// Living nodes whose roles are those of no pool.
     #[schema(value_type = Vec<String>)]
     pub nodes_without_pool: Vec<NodeId>,
+    /// Ids in a pool's `keep` that no node of that pool has.
+    #[serde(default)]
+    #[schema(value_type = Vec<String>)]
+    pub missing_kept_nodes: Vec<NodeId>,
 }
 
 /// The advice for the nodes with the same roles.

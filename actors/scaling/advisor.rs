@@ -92,7 +92,12 @@ impl Advisor {
         let has_no_pool = |member: &&Member| {
             member.metadata.as_ref().is_some_and(|node| policy.pools.values().all(|pool| pool.roles != node.roles))
         };
+        let missing_kept_nodes = policy.pools.values().flat_map(|rules| {
+            let pool = Pool::of(view, rules);
+            rules.keep.iter().filter(move |id| pool.nodes.iter().all(|node| node.member.id.node_id != **id))
+        });
         Some(Advice {
+            missing_kept_nodes: missing_kept_nodes.cloned().collect(),
             node_id: view.me.node_id.clone(),
             at_ms: *at_ms,
             pools: pools.collect(),

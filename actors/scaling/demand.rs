@@ -13,7 +13,7 @@ pub(crate) struct Resources {
 }
 
 impl Resources {
-    /// What nodes use. ffmpeg is left out: it takes any CPU that is free, and its work counts as compositions.
+    /// Resources that the nodes use. ffmpeg is left out: it takes any CPU that is free, and its work counts as compositions.
     pub(crate) fn used<'a>(loads: impl Iterator<Item = &'a Load>) -> Self {
         loads.fold(Self::default(), |sum, load| {
             // Nodes of earlier versions publish only megabits.

@@ -45,7 +45,7 @@ impl<'a> Node<'a> {
         }
     }
 
-    /// What its drain would cost, the greatest harm first. Of equal nodes the newest goes: the oldest are often seeds.
+    /// Costs of its drain, the greatest harm first. Of equal nodes the newest goes: the oldest are often seeds.
     fn drain_cost(&self) -> impl Ord + use<> {
         let Load { recordings, noticing_participants, participants, rooms, .. } = self.metadata.load;
         let recordings = recordings.capturing.saturating_add(recordings.composing);

@@ -50,7 +50,7 @@ impl Histogram {
 
 macro_rules! counts {
     ($($(#[$doc:meta])* $name:ident,)*) => {
-        /// What has happened in a period.
+        /// Events of a period.
         #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
         pub struct Counts {
             $($(#[$doc])* pub $name: u64,)*
@@ -136,7 +136,7 @@ impl Counts {
 /// The counts since the previous sample, and the state at its end.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Sample {
-    /// What has happened since the previous sample.
+    /// Events since the previous sample.
     pub counts: Counts,
     /// People who have a session and a media connection.
     pub connected: u64,

@@ -1,4 +1,4 @@
-//! What a client publishes and receives.
+//! The tracks that a client publishes and receives.
 
 use serde::{Deserialize, Serialize};
 use std::sync::Arc;
@@ -105,7 +105,7 @@ impl Tile {
     }
 }
 
-/// What a person does besides publishing.
+/// Behaviour of a person besides publishing.
 #[derive(Clone, Debug, Default)]
 pub struct Behaviour {
     /// Position in the room, from 0. The others show the person's camera in the tile of this position.

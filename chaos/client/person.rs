@@ -32,7 +32,7 @@ pub(crate) struct Turn {
     pub(crate) scratch: Vec<u8>,
 }
 
-/// What has happened to a person at least once.
+/// Events that a person has had at least once.
 #[derive(Debug, Default)]
 struct History {
     connected: bool,

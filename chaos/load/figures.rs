@@ -125,7 +125,7 @@ pub(crate) struct NodeFigures {
     pub(crate) peak_cores: f64,
 }
 
-/// What a number of people have experienced. A value that was not measured is `None`.
+/// Measurements of a number of people. A value that was not measured is `None`.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct Figures {
     pub(crate) people: usize,

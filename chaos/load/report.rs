@@ -1,5 +1,6 @@
 //! The result of a test: its JSON, and the tables of the terminal and the HTML page.
 
+use crate::error::Error;
 use crate::figures::{Figures, Percentiles};
 use crate::plan::Plan;
 use crate::preset::Preset;
@@ -83,7 +84,7 @@ pub struct Report {
     pub(crate) timeline: Vec<Point>,
 }
 
-/// What a run has collected besides its steps.
+/// Results of a run besides its steps.
 #[derive(Debug, Default)]
 pub(crate) struct Log {
     pub(crate) urls: Vec<String>,
@@ -157,7 +158,11 @@ impl Report {
         let per_core = people_per_core.filter(|_| self.passed).map(|people| format!(", {people:.0} people per core"));
         format!(
             "{}: {people} people in {rooms} {}, {received_mbps:.1} Mbit/s{}.{limit}",
-            if self.passed { "Passed" } else { "Failed" },
+            match &self.failures[..] {
+                [] => "Passed",
+                [only] if *only == Error::Stopped.to_string() => "Stopped early",
+                _ => "Failed",
+            },
             if rooms == 1 { "room" } else { "rooms" },
             per_core.unwrap_or_default(),
         )

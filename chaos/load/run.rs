@@ -134,7 +134,9 @@ impl Test {
             let phase = self.schedule.phase_name();
             let effect = self.schedule.handle(&tick, now);
             if self.log.timeline.len().is_multiple_of(PROGRESS_TICKS) || phase != self.schedule.phase_name() {
-                progress(&format!("{:4.0} s  {:9}  {point}", point.second, self.schedule.phase_name()));
+                let refused = NonZero::new(self.schedule.refused()).map(|people| format!("; {people} refused"));
+                let (second, phase) = (point.second, self.schedule.phase_name());
+                progress(&format!("{second:4.0} s  {phase:9}  {point}{}", refused.unwrap_or_default()));
             }
             match effect {
                 Effect::Finish => return Ok(()),

@@ -24,7 +24,7 @@ const TARGET_LOAD: f64 = 0.9;
 /// The search ends when the next step would differ from the best one by less than this share.
 const RESOLUTION: f64 = 0.05;
 
-/// What has ended a search.
+/// Cause of the end of a search.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub(crate) enum Limit {
@@ -47,7 +47,7 @@ pub(crate) struct Step {
     pub(crate) faults: Vec<String>,
 }
 
-/// What the generators have to do after a tick.
+/// Order for the generators after a tick.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Effect {
     Continue,
@@ -104,6 +104,10 @@ impl Schedule {
 
     pub(crate) fn handle(&mut self, tick: &Tick, now: Duration) -> Effect {
         self.whole.add(tick);
+        if !self.plan.until_limit && self.whole.counts.refused >= self.people as u64 {
+            self.steps.push(self.current_step());
+            return Effect::Finish;
+        }
         let length = if self.plan.until_limit { self.plan.step_time } else { self.plan.duration };
         match &mut self.phase {
             Phase::Joining { until } => {
@@ -138,6 +142,11 @@ impl Schedule {
             return self.finish(Limit::Time);
         }
         Effect::Continue
+    }
+
+    /// People who were refused in the current step.
+    pub(crate) fn refused(&self) -> u64 {
+        self.whole.counts.refused
     }
 
     /// The current step so far.
@@ -296,6 +305,13 @@ pub(crate) mod tests {
             sample.counts.packets_lost = 50 * u64::from(second == 5);
         });
         assert_eq!((schedule.limit, schedule.steps.len()), (Some(Limit::People), 2));
+    }
+
+    #[test]
+    fn a_test_ends_when_everybody_was_refused() {
+        let (schedule, seconds) =
+            play(&plan(Preset::Call, 10), |_, _, sample| (sample.connected, sample.counts.refused) = (0, 5));
+        assert_eq!((seconds, &*schedule.steps[0].faults[0]), (2, "10 of 10 people refused"));
     }
 
     #[test]

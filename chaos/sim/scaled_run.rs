@@ -38,7 +38,7 @@ const OPTIONS: Options = Options {
     is_dry_run: false,
 };
 
-/// What scaling adds to the world.
+/// State that scaling adds to the world.
 struct Scaling {
     policy: Arc<Policy>,
     /// The advisor of each process, by its boot number.

@@ -71,19 +71,30 @@ impl AdminApi {
         drain_state(&self.request(node, "undrain", Some(json!({}))).await?)
     }
 
+    /// A node that is no longer listed counts as forgotten.
     pub(super) async fn forget(&self, node: &NodeId) -> Result<(), String> {
-        self.request(node, "forget", Some(json!({}))).await.map(drop)
+        match self.client()?.post(&node_path(node, "forget"), &json!({})).await {
+            Ok(_) | Err(AdminError::Status { status: 404, .. }) => Ok(()),
+            Err(error) => Err(with_causes(&error)),
+        }
+    }
+
+    fn client(&self) -> Result<&AdminClient, &'static str> {
+        self.clients.get(self.answering).map(|(_, client)| client).ok_or("no --url")
     }
 
     async fn request(&self, node: &NodeId, action: &str, body: Option<Value>) -> Result<Value, String> {
-        let (_, client) = self.clients.get(self.answering).ok_or("no --url")?;
-        let path = format!("/admin/api/v1/nodes/{}/{action}", encode_segment(node.as_str()));
+        let (client, path) = (self.client()?, node_path(node, action));
         let answer = match body {
             Some(body) => client.post(&path, &body).await,
             None => client.get(&path).await,
         };
         answer.map_err(|error| with_causes(&error))
     }
+}
+
+fn node_path(node: &NodeId, action: &str) -> String {
+    format!("/admin/api/v1/nodes/{}/{action}", encode_segment(node.as_str()))
 }
 
 fn drain_state(drain: &Value) -> Result<DrainState, String> {

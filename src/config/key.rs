@@ -160,7 +160,8 @@ pub(super) fn nearest(full: &str, beside: impl Iterator<Item = String>, known: &
     };
     let own = beside.chain(leaves(known).into_iter().map(|(path, _)| path));
     let without_effect = WITHOUT_EFFECT.iter().map(|row| row.setting.to_owned());
-    own.chain(without_effect).min_by_key(similarity).unwrap_or_default()
+    let of_pools = full.starts_with("scaling.").then(super::scaling::pool_keys).unwrap_or_default();
+    own.chain(without_effect).chain(of_pools).min_by_key(similarity).unwrap_or_default()
 }
 
 fn join(path: &str, name: &str) -> String {

@@ -211,6 +211,7 @@ impl Config {
         errors.extend(cluster::validate_node_id(&self.node_id).err());
         self.cluster.add_errors(&mut errors);
         self.scaling.read(&mut errors);
+        self.scaling.check_slots(&self.roles, self.recording.max_captures, &mut errors);
         self.tls.add_errors(&mut errors);
         errors.extend(self.admin.validate().err());
         self.meetings.add_errors(&mut errors);

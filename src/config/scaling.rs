@@ -7,7 +7,7 @@ use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::Value;
 use starling_cluster::member::{NodeId, Role};
 use starling_scaling::{Period, Policy, PoolPolicy, ScheduleError};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::str::FromStr;
 use std::time::Duration;
@@ -134,6 +134,17 @@ impl Scaling {
         self.read(&mut Vec::new())
     }
 
+    /// Adds an error if the pool of a node with these roles is to keep slots free, although the node has no limit of slots.
+    pub(super) fn check_slots(&self, roles: &[Role], max_captures: u32, errors: &mut Vec<ConfigError>) {
+        let is_own = |pool: &Pool| BTreeSet::from_iter(&pool.roles) == BTreeSet::from_iter(roles);
+        for (name, pool) in self.pools.iter().filter(|(_, pool)| is_own(pool) && roles.contains(&Role::Record)) {
+            let slots = pool.free_recording_slots;
+            let rule = "0 without recording.max_captures, which is the number of slots of a node";
+            let mut check = Check { path: format!("scaling.pools.{name}"), errors };
+            check.require(slots == 0 || max_captures > 0, ".free_recording_slots", slots, rule);
+        }
+    }
+
     /// Adds an error for each invalid setting of the section, and returns the policy of the others.
     pub(super) fn read(&self, errors: &mut Vec<ConfigError>) -> Policy {
         let time_zone = Check { path: "scaling".to_owned(), errors }.parse(".time_zone", &self.time_zone);
@@ -153,6 +164,12 @@ impl Scaling {
         }
         Policy { time_zone: time_zone.unwrap_or_default(), pools }
     }
+}
+
+/// The paths of a pool's settings, with `NAME` for the pool.
+pub(super) fn pool_keys() -> Vec<String> {
+    let Ok(Value::Object(settings)) = serde_json::to_value(Pool::default()) else { return Vec::new() };
+    settings.keys().map(|key| format!("scaling.pools.NAME.{key}")).collect()
 }
 
 fn is_pool_name(name: &str) -> bool {
@@ -271,6 +288,7 @@ mod tests {
             ("{a: {max: 3, maximum: 4}}", "unknown field `maximum`"),
             ("{a: {max: 3, roles: []}}", "at least one of room, record and transcode"),
             ("{a: {max: 3, roles: room, free_recording_slots: 1}}", "0 in a pool without the role record"),
+            ("{a: {max: 3, free_recording_slots: 1}}", "must be 0 without recording.max_captures"),
             ("{a: {max: 3, keep: [a b]}}", "scaling.pools.a.keep is \"a b\""),
             ("{a: {max: 3}, b: {max: 3}}", "scaling.pools.b.roles are those of the pool a"),
             ("{Main: {max: 3}}", "scaling.pools.Main needs another name"),
@@ -281,6 +299,7 @@ mod tests {
             ("{a: {max: 3, schedule: [{min: 3, days: weekdays}]}}", "\"weekdays\" is not a day"),
             ("{a: {max: 3, schedule: [{min: 3, from: 8am}]}}", "\"8am\" is not a time"),
             ("{a: {max: 3, schedule: [{min: 3, from: 8:00, to: 08:00}]}}", "another time than from"),
+            ("{}\n  max: 5", "did you mean \"scaling.pools.NAME.max\"?"),
             ("{}\n  time_zone: Berlin", "\"Berlin\" is not the name of a time zone"),
         ] {
             let errors = errors(pools);

@@ -218,3 +218,10 @@ proptest! {
         }
     }
 }
+
+#[test]
+fn a_misspelt_id_in_keep_is_named() {
+    let mut cluster = Cluster::new(3, |policy| policy.keep = [id("n1"), id("n-2")].into());
+    cluster.run(1);
+    assert_eq!(cluster.advice().missing_kept_nodes, [id("n-2")]);
+}

@@ -72,6 +72,20 @@ fn killed_nodes_are_dead_and_leaving_nodes_have_left() {
     assert_eq!(count(&rest[0].view, "dead"), 1);
 }
 
+/// The links of the last nodes carry plain frames, and their metadata spreads by pushes.
+#[test]
+fn a_large_cluster_knows_of_a_drain_and_of_a_killed_node() {
+    let size = starling_cluster::limits::SMALL_CLUSTER_MAX + 3;
+    let mut nodes = vec![Node::start(&setting())];
+    let joiner = NodeSetting { seeds: vec![nodes[0].seed()], ..setting() };
+    nodes.extend((1..size).map(|_| Node::start(&joiner)));
+    wait_for_all_views("all nodes have links", now(), &mut nodes, |view| members_taking_rooms(view) == size);
+    nodes[size - 1].command("drain");
+    wait_for_all_views("draining in every view", now(), &mut nodes, |view| count(view, "draining") == 1);
+    nodes.pop().unwrap().kill();
+    wait_for_all_views("a killed node is dead in every view", now(), &mut nodes, |view| count(view, "dead") == 1);
+}
+
 #[test]
 fn a_frozen_node_is_suspect_until_it_resumes() {
     let [first, second, third] = three();

@@ -34,6 +34,7 @@ export interface Advice {
   at_ms: number;
   pools: PoolAdvice[];
   nodes_without_pool: string[];
+  missing_kept_nodes: string[];
 }
 
 /** Times in seconds, running nodes and wanted nodes of the last `rangeS` seconds, for a chart of steps. */

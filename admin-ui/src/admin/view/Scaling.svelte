@@ -64,5 +64,8 @@
     {#if advice.nodes_without_pool.length}
       <p class="soft">No pool has the roles of {advice.nodes_without_pool.join(', ')}.</p>
     {/if}
+    {#if advice.missing_kept_nodes.length}
+      <p class="soft"><code>keep</code> names {advice.missing_kept_nodes.join(', ')}, but its pool has no such node.</p>
+    {/if}
   {/if}
 </section>
