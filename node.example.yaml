@@ -282,6 +282,36 @@ recording:
   max_captures: 0
   min_free_mb: 100
 
+# Uploads of recordings to the buckets of applications.
+egress:
+  # Private addresses, or blocks such as 10.0.0.0/8, that the endpoint in a request may have.
+  allowed_networks: []
+  # The bucket for requests that name none, as in LiveKit's egress service. At most one provider has settings. Without credentials
+  # the node uses those of its environment.
+  storage:
+    # Folder before the names of all uploads.
+    prefix: ""
+    # Whether locations are presigned URLs, valid for a week.
+    generate_presigned_url: false
+    s3:
+      bucket: ""
+      region: ""
+      endpoint: ""
+      force_path_style: false
+      access_key: ""
+      secret: ""
+      session_token: ""
+      metadata: {}
+      tagging: ""
+      content_disposition: ""
+    gcp:
+      bucket: ""
+      credentials_json: ""
+    azure:
+      account_name: ""
+      account_key: ""
+      container_name: ""
+
 # Files that participants send in the chat of the meeting page.
 upload:
   # Largest file, and largest total size of a room's files, megabytes; max_size_mb 0 = no files are accepted.

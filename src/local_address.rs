@@ -1,6 +1,7 @@
 //! Selection of the local addresses that media sockets bind to.
 
 use crate::config::Filter;
+use starling_runtime::address::contains;
 use std::net::IpAddr;
 
 /// Filters for local addresses.
@@ -44,20 +45,6 @@ fn passes(filter: &Filter, matches: impl Fn(&str) -> bool) -> bool {
 /// A link-local IPv6 address needs a zone, which an ICE candidate cannot carry.
 fn is_link_local(address: IpAddr) -> bool {
     matches!(address, IpAddr::V6(v6) if v6.segments()[0] & 0xffc0 == 0xfe80)
-}
-
-/// Whether a CIDR block (or a bare address) contains an address.
-pub(crate) fn contains(block: &str, address: IpAddr) -> bool {
-    let (network, length) = block.split_once('/').unwrap_or((block, ""));
-    let Ok(network) = network.parse::<IpAddr>() else { return false };
-    let bits = |address: IpAddr| match address {
-        IpAddr::V4(v4) => (u128::from(v4.to_bits()) << 96, 32),
-        IpAddr::V6(v6) => (v6.to_bits(), 128),
-    };
-    let ((network_bits, full), (address_bits, _)) = (bits(network), bits(address));
-    let length: u32 = if length.is_empty() { full } else { length.parse().unwrap_or(full).min(full) };
-    let mask = u128::MAX.checked_shl(128 - length).unwrap_or(0);
-    network.is_ipv4() == address.is_ipv4() && network_bits & mask == address_bits & mask
 }
 
 #[cfg(test)]

@@ -30,7 +30,7 @@ pub(crate) enum RecordingCommand {
     Pause(OneRecording),
     /// Resume a paused recording.
     Resume(OneRecording),
-    /// Compose the file of a recording again after a failure.
+    /// Compose or upload a recording again after a failure.
     Retry(OneRecording),
     /// Delete a finished recording on all reachable nodes.
     Delete(OneRecording),
@@ -74,7 +74,7 @@ pub(crate) fn run(command: &RecordingCommand, now_s: fn() -> i64) -> Result<(), 
         RecordingCommand::Stop(recording) => one(recording, "stop", "has stopped, its file is being composed"),
         RecordingCommand::Pause(recording) => one(recording, "pause", "is paused"),
         RecordingCommand::Resume(recording) => one(recording, "resume", "is recording again"),
-        RecordingCommand::Retry(recording) => one(recording, "retry", "is being composed again"),
+        RecordingCommand::Retry(recording) => one(recording, "retry", "is being tried again"),
         RecordingCommand::Delete(recording) => one(recording, "delete", "is deleted"),
         RecordingCommand::Compose { folder, layout, size } => compose_here(folder, *layout, *size),
     }

@@ -60,6 +60,7 @@ fn differences(running: &Config, new: &Config) -> BTreeSet<String> {
         ("cluster.key", running.cluster.key != new.cluster.key),
         ("tls.eab_hmac_key", running.tls.eab_hmac_key != new.tls.eab_hmac_key),
         ("prometheus.password", running.prometheus.password != new.prometheus.password),
+        ("egress.storage", running.egress.storage != new.egress.storage),
         ("rtc.turn_servers", running.rtc.turn_servers != new.rtc.turn_servers),
     ];
     found.extend(secrets.into_iter().filter(|(_, differs)| *differs).map(|(name, _)| name.to_owned()));

@@ -149,7 +149,7 @@ pub fn rooms_config(
         keep: config.upload.keep,
     };
     rooms.test_faults = config.test_switches;
-    let egress = EgressConfig { folder, capture, retention };
+    let egress = EgressConfig { folder, capture, retention, delivery: config.egress.delivery(config.development) };
     let storage = StorageConfig { location, uploads, keep_reports: config.report.keep };
     Ok(NodeConfig { rooms, egress, storage, issuer: None })
 }

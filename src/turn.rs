@@ -2,7 +2,7 @@
 
 use crate::config::Config;
 use crate::derived_keys::derive;
-use crate::local_address::{contains, machine_addresses};
+use crate::local_address::machine_addresses;
 use crate::turn_credentials::{TurnCredentials, TurnServer as ClientServer};
 use bytes::Bytes;
 use futures_util::stream::poll_fn;
@@ -11,6 +11,7 @@ use starling_cluster::member::{MediaAddresses, Member};
 use starling_cluster::view::View;
 use starling_media::worker::{MediaPlane, TurnRequest};
 use starling_protocol::keys::{KeyRing, Secret};
+use starling_runtime::address::contains;
 use starling_turn::{ClientPath, Credentials, Peers, TurnServer};
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::{Arc, OnceLock};

@@ -53,7 +53,9 @@ pub use endpoint::message::{
 pub use error::JoinError;
 pub use host::HostedRoom;
 pub use input::{ImportedSession, MergeSource, RoomInput};
+pub use recording::output::FileOutput;
 pub use recording::plan::{Plan, PlanError, set_layout};
+pub use recording::secrets::hide_secrets;
 pub use recording::selection::Selection;
 pub use recording::{EgressCommand, RecordingControl, Roster, RosterParticipant, encrypted_tracks_error, file_name};
 pub use room::RoomState;

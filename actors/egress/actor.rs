@@ -47,7 +47,8 @@ impl Actor for EgressActor {
         myself: ActorRef<EgressMessage>,
         arguments: EgressArguments,
     ) -> Result<EgressService, ActorProcessingErr> {
-        let EgressArguments { shared, config: EgressConfig { folder, capture, retention }, first_scan } = arguments;
+        let EgressArguments { shared, config: EgressConfig { folder, capture, retention, delivery }, first_scan } =
+            arguments;
         let disk_store = folder.map(DiskStore::new);
         let mut state = EgressState::default();
         if let Some(disk_store) = disk_store.clone() {
@@ -64,6 +65,7 @@ impl Actor for EgressActor {
             shared,
             capture,
             retention,
+            delivery: Arc::new(delivery),
             disk_store,
             uploads: Arc::default(),
             first_scan,
@@ -173,6 +175,7 @@ impl EgressService {
                 }
                 state.composed(&id, result, now_ns);
             }
+            EgressEvent::Delivered { id, result } => state.delivered(&id, result, now_ns),
             EgressEvent::CompositionClaimed { id, by } => state.composition_claimed(&id, by),
             EgressEvent::OfferAnswered { id, to, is_accepted } => state.offer_answered(&id, &to, is_accepted),
             EgressEvent::ResultDelivered { id } => state.result_delivered(&id),

@@ -11,14 +11,15 @@ use crate::shared_store::{FirstScan, delete_objects, read_result};
 use crate::wire::{EgressAnswer, EgressCall};
 use futures_util::future::{join_all, try_join_all};
 use ractor::{Actor, ActorRef, SpawnErr};
-use starling_core::PlanError;
+use starling_core::{Plan, PlanError};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use starling_rooms::NodeContext;
+use starling_runtime::address::{AddressRefused, AllowedAddresses};
 use starling_runtime::calls::{Unavailable, ask, ask_within};
 use starling_runtime::inspection::{ACTOR_ANSWER_TIMEOUT, InspectedActor};
 use starling_runtime::node_calls::other_nodes;
-use starling_storage::{ObjectPart, failure};
+use starling_storage::{ObjectPart, check_host, failure};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -47,6 +48,14 @@ pub enum EgressError {
     /// All tracks that the request includes are encrypted end to end.
     #[error("{0}")]
     Encrypted(String),
+    /// The request names a server to which nodes must not connect.
+    #[error("{bucket}: {source}")]
+    Address {
+        /// Name of the bucket.
+        bucket: String,
+        /// The server's address.
+        source: AddressRefused,
+    },
     /// No such room.
     #[error("requested room does not exist")]
     NoRoom,
@@ -78,6 +87,7 @@ pub struct Egress {
     pub(crate) shared: Arc<NodeContext>,
     pub(crate) service: ActorRef<EgressMessage>,
     pub(crate) disk_store: Option<DiskStore>,
+    allowed: AllowedAddresses,
     first_scan: watch::Receiver<FirstScan>,
 }
 
@@ -88,13 +98,26 @@ impl Egress {
     /// [`SpawnErr`] if the recordings on the disk cannot be read.
     pub async fn start(shared: Arc<NodeContext>, config: EgressConfig) -> Result<Self, SpawnErr> {
         let disk_store = config.folder.clone().map(DiskStore::new);
+        let allowed = config.delivery.allowed.clone();
         let progress = if shared.storage.shared().is_some() { FirstScan::Running } else { FirstScan::Complete };
         let (sender, first_scan) = watch::channel(progress);
         let arguments = EgressArguments { shared: Arc::clone(&shared), config, first_scan: sender };
         let (service, _) = Actor::spawn(None, EgressActor, arguments).await?;
         // The cell is empty: it is set only here.
         let _ = shared.egress.set(service.get_derived());
-        Ok(Self { shared, service, disk_store, first_scan })
+        Ok(Self { shared, service, disk_store, allowed, first_scan })
+    }
+
+    /// Checks the servers that a request names, so that an application learns of a refusal before the meeting and not after it.
+    ///
+    /// # Errors
+    /// [`EgressError::Address`].
+    pub async fn check_destinations(&self, plan: &Plan) -> Result<(), EgressError> {
+        for bucket in plan.files.iter().filter_map(|file| file.bucket.as_ref()) {
+            let refused = |source| EgressError::Address { bucket: bucket.to_string(), source };
+            check_host(bucket, &self.allowed).await.map_err(refused)?;
+        }
+        Ok(())
     }
 
     /// Ends all recorders; returns once their logs are written.
@@ -116,11 +139,16 @@ impl Egress {
         recorders.unwrap_or_default().into_iter().map(|(id, actor)| (id, inspect(actor))).collect()
     }
 
-    /// Composes a recording again whose composition has failed.
+    /// Repeats the composition or the uploads of a recording that has failed.
     ///
     /// # Errors
     /// [`EgressError::Unknown`] if no composition with this id has failed.
     pub async fn retry_recording(&self, id: &str) -> Result<(), EgressError> {
+        // A node may still have the failure of a recording that another one has retried.
+        let filter = EgressFilter { id: id.into(), ..EgressFilter::default() };
+        if self.recordings(&filter).await?.pop().is_none_or(|info| info.status() != EgressStatus::EgressFailed) {
+            return Err(EgressError::Unknown);
+        }
         match self.first_answer(EgressCall::Retry { id: id.into() }).await? {
             EgressAnswer::Done => Ok(()),
             _ => Err(EgressError::Unknown),

@@ -2,6 +2,8 @@
 //! Sending the message fails only while the node stops, when the result is no longer needed.
 
 use crate::compose::compose_recording;
+use crate::delivery::deliver;
+use crate::delivery_state::{Delivered, DeliveryFailure};
 use crate::disk_store::DiskStore;
 use crate::fetch_segments::fetch_missing_segments;
 use crate::message::{EgressEvent, EgressMessage};
@@ -33,7 +35,8 @@ impl EgressService {
         let (Some(disk_store), Some(recording)) = (self.disk_store.clone(), self.state.recordings().get(&id)) else {
             return;
         };
-        let (shared, egress) = (Arc::clone(&self.shared), recording.egress.clone());
+        let (shared, delivery, egress) =
+            (Arc::clone(&self.shared), Arc::clone(&self.delivery), recording.egress.clone());
         tokio::spawn(async move {
             if let Some(by) = shared_store::claim_composition(&shared, &id).await {
                 let _ = myself.cast(EgressMessage::Event(EgressEvent::CompositionClaimed { id, by }));
@@ -50,9 +53,28 @@ impl EgressService {
                 let id = recording_id.clone();
                 let _ = service.cast(EgressMessage::Event(EgressEvent::CompositionProgress { id, share, is_reused }));
             };
-            let composed = tokio::task::spawn_blocking(move || compose_recording(&disk_store, &egress, progress)).await;
+            let composed =
+                tokio::task::spawn_blocking(move || compose_recording(&disk_store, &delivery, &egress, progress)).await;
             let result = composed.unwrap_or_else(|error| Err(error.to_string()));
             let _ = myself.cast(EgressMessage::Event(EgressEvent::Composed { id, result }));
+        });
+    }
+
+    /// Makes one attempt to upload the files of a recording.
+    pub(crate) fn deliver(&self, id: String, myself: ActorRef<EgressMessage>) {
+        let folder = self.disk_store.as_ref().and_then(|disk_store| disk_store.folder(&id));
+        let Some((folder, recording)) = folder.zip(self.state.recordings().get(&id)) else { return };
+        let paths = recording.delivery.as_ref().map(|delivery| delivery.paths.clone()).unwrap_or_default();
+        let (config, egress) = (Arc::clone(&self.delivery), recording.egress.clone());
+        tokio::spawn(async move {
+            let attempt = tokio::spawn(async move { deliver(&config, &folder, egress, &paths).await });
+            // A library's panic must not leave the recording waiting.
+            let failure = Some(DeliveryFailure::Refused("the upload has crashed".into()));
+            let result = attempt.await.unwrap_or(Delivered { failure, ..Delivered::default() });
+            if let Some(DeliveryFailure::Refused(error) | DeliveryFailure::Unavailable(error)) = &result.failure {
+                tracing::warn!(recording = id, error, "recording not uploaded");
+            }
+            let _ = myself.cast(EgressMessage::Event(EgressEvent::Delivered { id, result }));
         });
     }
 

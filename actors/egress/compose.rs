@@ -1,9 +1,10 @@
-//! Composition of a recording's segments into one file. Takes minutes and blocks its thread.
+//! Composition of a recording's segments into its files. Takes minutes and blocks its thread.
 
+use crate::config::DeliveryConfig;
 use crate::disk_store::DiskStore;
-use crate::recording::Composed;
+use crate::recording::{Composed, ComposedFile};
 use starling_core::file_name::media_ending;
-use starling_core::{Plan, encrypted_tracks_error, file_name};
+use starling_core::{FileOutput, Plan, encrypted_tracks_error, file_name};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
 use starling_recording::Codec;
@@ -13,14 +14,15 @@ use starling_recording::remux::{TRACKS_FOLDER, remux};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
-/// Composes the file of a recording, reusing parts of earlier attempts.
+/// Composes the files of a recording, reusing parts of earlier attempts.
 ///
 /// # Errors
 /// The error as text, for `EgressInfo::error`.
 pub(crate) fn compose_recording(
     disk_store: &DiskStore,
+    delivery: &DeliveryConfig,
     egress: &lk::EgressInfo,
-    progress: impl FnMut(Progress<'_>),
+    mut progress: impl FnMut(Progress<'_>),
 ) -> Result<Composed, String> {
     let plan = Plan::of_request(egress.request.as_ref()).map_err(|error| error.to_string())?;
     let folder = disk_store.folder(&egress.egress_id).ok_or("not an egress id")?;
@@ -31,39 +33,59 @@ pub(crate) fn compose_recording(
     {
         return Err("the requested tracks were not published during the recording".to_owned());
     }
-    let (video, duration_us) = compose_video(&folder, &plan, &manifest, progress)?;
-    let path = video.path;
-    let extension = path.extension().and_then(|extension| extension.to_str()).unwrap_or("mp4");
-    let name = file_name::composed(&plan.filepath, egress, &manifest, extension);
-    let size = std::fs::metadata(&path).map_err(|error| error.to_string())?.len();
-    disk_store.set_result(&egress.egress_id, &path).map_err(|error| error.to_string())?;
-    Ok(Composed {
-        name,
-        bytes: i64::try_from(size).unwrap_or(i64::MAX),
-        duration_ns: duration_us.saturating_mul(1_000),
-        undecodable_tracks: video.undecodable_tracks,
-        encrypted_tracks: manifest.described_encrypted_tracks(),
-    })
-}
-
-/// Composes the tracks if the plan has a layout. Otherwise the result is the longest track's file. Also returns the length in
-/// microseconds.
-fn compose_video(
-    folder: &Path,
-    plan: &Plan,
-    manifest: &Manifest,
-    progress: impl FnMut(Progress<'_>),
-) -> Result<(Video, i64), String> {
     if manifest.tracks.is_empty() && !manifest.encrypted_tracks.is_empty() {
         return Err(encrypted_tracks_error(manifest.described_encrypted_tracks().iter().map(String::as_str)));
     }
     for gap in &manifest.gaps {
         tracing::warn!(folder = %folder.display(), from_us = gap.span.from_us, to_us = gap.span.to_us, reason = %gap.reason, "part of a recording is missing");
     }
-    let Some(composition) = &plan.composition else {
+    let mut composed = Composed { encrypted_tracks: manifest.described_encrypted_tracks(), ..Composed::default() };
+    let mut paths: Vec<PathBuf> = Vec::new();
+    for (index, file) in plan.files.iter().enumerate() {
+        let is_same = |other: &FileOutput| plan.composition.is_some() && other.file_type == file.file_type;
+        let path = if let Some(earlier) = plan.files[..index].iter().position(is_same) {
+            paths[earlier].clone()
+        } else {
+            // The first file has the pictures, and takes nearly all the time.
+            let progress = |part: Progress<'_>| {
+                if index == 0 {
+                    progress(part)
+                }
+            };
+            let (video, duration_us) = compose_file(&folder, &plan, file, &manifest, progress)?;
+            composed.undecodable_tracks.extend(video.undecodable_tracks);
+            composed.duration_ns = duration_us.saturating_mul(1_000);
+            video.path
+        };
+        let extension = path.extension().and_then(|extension| extension.to_str()).unwrap_or("mp4");
+        let size = std::fs::metadata(&path).map_err(|error| error.to_string())?.len();
+        composed.files.push(ComposedFile {
+            name: file_name::composed(index, &file.filepath, egress, &manifest, extension),
+            bytes: i64::try_from(size).unwrap_or(i64::MAX),
+            upload: delivery.destination(file).and(path.strip_prefix(&folder).ok().map(Path::to_owned)),
+        });
+        paths.push(path);
+    }
+    paths
+        .first()
+        .map_or(Ok(()), |path| disk_store.set_result(&egress.egress_id, path))
+        .map_err(|error| error.to_string())?;
+    Ok(composed)
+}
+
+/// Composes the tracks if the plan has a layout. Otherwise the result is the longest track's file. Also returns the length in
+/// microseconds.
+fn compose_file(
+    folder: &Path,
+    plan: &Plan,
+    file: &FileOutput,
+    manifest: &Manifest,
+    progress: impl FnMut(Progress<'_>),
+) -> Result<(Video, i64), String> {
+    let Some(composition) = &plan.composition_of(file) else {
         let track = manifest.tracks.iter().max_by_key(|track| track.span.to_us - track.span.from_us);
         let track = track.ok_or("nothing of the track was recorded")?;
-        let path = track_file(folder, track, &media_ending(&plan.filepath));
+        let path = track_file(folder, track, file);
         let video = Video { path, undecodable_tracks: BTreeSet::new(), lacks_names: false };
         return Ok((video, track.span.to_us - track.span.from_us));
     };
@@ -74,12 +96,12 @@ fn compose_video(
     Ok((video, manifest.duration_us))
 }
 
-/// The file of a track. H.264 is in MP4 unless Matroska is requested: more players open it. Opus is in Ogg only on request.
-fn track_file(folder: &Path, track: &Track, ending: &str) -> PathBuf {
-    let container = match (track.codec, ending) {
+/// The file of a track. H.264 is in MP4 unless Matroska is requested: more players open it.
+fn track_file(folder: &Path, track: &Track, file: &FileOutput) -> PathBuf {
+    let container = match (track.codec, &*media_ending(&file.filepath)) {
         (Codec::H264, "mkv") => None,
         (Codec::H264, _) => Some(Container::Mp4),
-        (Codec::Opus, "oga" | "ogg" | "opus") => Some(Container::Ogg),
+        (Codec::Opus, ending) if file_name::is_ogg_copy(file, ending) => Some(Container::Ogg),
         _ => None,
     };
     let copy = container.map(|container| copy_track(folder, track, container));

@@ -10,7 +10,7 @@ use starling_protocol::livekit::EgressStatus;
 use std::collections::BTreeSet;
 
 /// Attempts to compose a recording. Its segments are kept after the last one, so that an operator can retry.
-const ATTEMPTS_MAX: u32 = 3;
+pub(crate) const ATTEMPTS_MAX: u32 = 3;
 
 impl EgressState {
     /// Sets how many compositions may run at the same time.
@@ -32,7 +32,7 @@ impl EgressState {
         self.composing.remove(id);
         if let Some(recording) = self.recordings.get_mut(id) {
             match result {
-                Ok(composed) => recording.complete(composed),
+                Ok(composed) => recording.composed(composed, now_ns),
                 Err(error) if recording.attempts + 1 < ATTEMPTS_MAX => {
                     recording.attempts += 1;
                     recording.egress.details = format!("attempt {} failed: {error}", recording.attempts);
@@ -45,12 +45,18 @@ impl EgressState {
             self.publish_change(id, now_ns);
         }
         self.start_compositions();
+        self.start_deliveries(now_ns);
     }
 
     /// Composes a recording of another node, if a slot is free. Returns whether it does.
     pub(crate) fn accept_composition(&mut self, egress: lk::EgressInfo, requested_by: MemberId) -> bool {
         let id = egress.egress_id.clone();
         match self.recordings.get_mut(&id) {
+            // An operator has retried the recording there.
+            Some(existing) if existing.has_failed() && existing.egress.updated_at < egress.updated_at => {
+                existing.requested_by = Some(requested_by);
+                return self.retry(&id, egress.updated_at);
+            }
             // The requesting node has restarted and lost the result, which is sent again.
             Some(existing) if existing.stage == Stage::Done => {
                 existing.requested_by = Some(requested_by);
@@ -99,7 +105,7 @@ impl EgressState {
         if recording.stage != Stage::Captured {
             return true;
         }
-        recording.composing_node = None;
+        (recording.composing_node, recording.delivery) = (None, None);
         recording.stage = Stage::Done;
         recording.attempts = if egress.status() == EgressStatus::EgressComplete { 0 } else { ATTEMPTS_MAX };
         recording.egress = egress;
@@ -115,16 +121,14 @@ impl EgressState {
         }
     }
 
-    /// Composes a recording again whose composition has failed. Returns false if there is none.
+    /// Repeats the composition or the uploads of a recording that has failed. Returns false if there is none.
     pub(crate) fn retry(&mut self, id: &str, now_ns: i64) -> bool {
-        let has_failed =
-            |recording: &&mut Recording| recording.stage == Stage::Done && recording.attempts >= ATTEMPTS_MAX;
-        let Some(recording) = self.recordings.get_mut(id).filter(has_failed) else { return false };
-        (recording.stage, recording.attempts) = (Stage::Captured, 0);
-        recording.egress.set_status(EgressStatus::EgressEnding);
-        recording.egress.error.clear();
+        let may_retry = |recording: &&mut Recording| recording.has_failed() || recording.is_undelivered();
+        let Some(recording) = self.recordings.get_mut(id).filter(may_retry) else { return false };
+        recording.retry(now_ns);
         self.publish_change(id, now_ns);
         self.start_compositions();
+        self.start_deliveries(now_ns);
         true
     }
 

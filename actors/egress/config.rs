@@ -1,10 +1,14 @@
 //! Settings of a node's egress service.
 
+use starling_core::FileOutput;
+use starling_runtime::address::AllowedAddresses;
+use starling_runtime::bucket::Bucket;
+use starling_storage::Destination;
 use std::path::PathBuf;
 use std::time::Duration;
 
 /// Settings of a node's egress service.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq)]
 pub struct EgressConfig {
     /// Folder of recordings; `None`: this node stores none.
     pub folder: Option<PathBuf>,
@@ -12,6 +16,33 @@ pub struct EgressConfig {
     pub capture: CaptureLimits,
     /// Retention of recordings.
     pub retention: Retention,
+    /// Uploads of composed files.
+    pub delivery: DeliveryConfig,
+}
+
+/// Settings of uploads to the buckets of applications.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct DeliveryConfig {
+    /// The bucket for files whose request names none.
+    pub bucket: Option<Bucket>,
+    /// The addresses that a request may name.
+    pub allowed: AllowedAddresses,
+    /// Folder before the names of all uploads.
+    pub prefix: String,
+    /// Whether locations are presigned URLs.
+    pub signs_locations: bool,
+}
+
+impl DeliveryConfig {
+    /// Where a file is uploaded to; `None` if only the cluster keeps it.
+    pub(crate) fn destination(&self, file: &FileOutput) -> Option<Destination> {
+        Some(Destination {
+            bucket: file.bucket.as_ref().or(self.bucket.as_ref())?.clone(),
+            allowed: file.bucket.is_some().then(|| self.allowed.clone()),
+            prefix: self.prefix.clone(),
+            signs_locations: self.signs_locations,
+        })
+    }
 }
 
 /// Limits on what a node stores. Further recordings go to another node, or wait.

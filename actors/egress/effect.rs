@@ -30,6 +30,8 @@ pub(crate) enum EgressEffect {
     Save { id: String },
     /// Compose the recording on this node.
     Compose { id: String },
+    /// Upload the composed files that have no location yet.
+    Deliver { id: String },
     /// Ask the other nodes whether one of them has continued the recording.
     SearchNodes { id: String },
     /// Ask another node to compose the recording.

@@ -1,8 +1,9 @@
 //! Egress: recordings of rooms. A recorder captures a room as a log of segments, a composer makes a video file of them.
 //!
-//! - `state` (with `composition_state`, `control`, `remote_log`, `retention`, `shared_store_state`, `stored_here`, `webhooks`): decides, without I/O
+//! - `state` (with `composition_state`, `control`, `delivery_state`, `remote_log`, `retention`, `shared_store_state`, `stored_here`, `webhooks`): decides, without I/O
 //! - `service`, `actor` (with `perform_effects`, `background_tasks`, `node_selection`): carries out what `state` decides
 //! - `recorder`: captures one room
+//! - `compose`, `delivery`: make the files of a recording, and upload them to the application's bucket
 //! - `disk_store`, `shared_store`: recordings on this node's disk, and in the store that all nodes share
 //! - `replication`, `evacuation`, `fetch_segments`, `node_calls`, `node_answers`: recordings on other nodes
 //! - `report`: fields of `EgressInfo` that follow from the stored ones
@@ -15,6 +16,8 @@ mod compose;
 mod composition_state;
 mod config;
 mod control;
+mod delivery;
+mod delivery_state;
 mod disk_store;
 mod effect;
 mod evacuation;
@@ -43,10 +46,11 @@ mod webhooks;
 mod wire;
 
 pub use crate::api::{Egress, EgressError, EgressFilter};
-pub use crate::config::{CaptureLimits, EgressConfig, Retention};
+pub use crate::config::{CaptureLimits, DeliveryConfig, EgressConfig, Retention};
 pub use crate::control::PAUSED;
 pub use crate::evacuation::RecordingEvacuation;
 pub use crate::progress::RecordingWork;
+pub use crate::recording::download_path;
 pub use crate::report::reported;
 pub use crate::webhooks::requested_webhooks;
 pub use crate::wire::{EgressAnswer, EgressCall};

@@ -1,5 +1,6 @@
 //! Messages to the egress service of a node.
 
+use crate::delivery_state::Delivered;
 use crate::disk_store::DiskUsage;
 use crate::progress::RecordingWork;
 use crate::recorder::RecorderMessage;
@@ -50,6 +51,8 @@ pub enum EgressEvent {
     CompositionProgress { id: String, share: f64, is_reused: bool },
     /// A composition has ended.
     Composed { id: String, result: Result<Composed, String> },
+    /// An attempt to upload the composed files has ended.
+    Delivered { id: String, result: Delivered },
     /// Another node has claimed the composition of a recording.
     CompositionClaimed { id: String, by: MemberId },
     /// Another node accepts or refuses to compose a recording.

@@ -35,6 +35,7 @@ impl EgressService {
                 EgressEffect::SendWebhook { event, egress, room } => self.send_webhook(event, *egress, room),
                 EgressEffect::Save { id } => self.save(&id).await,
                 EgressEffect::Compose { id } => self.compose(id, myself.clone()),
+                EgressEffect::Deliver { id } => self.deliver(id, myself.clone()),
                 EgressEffect::SearchNodes { id } => self.search_nodes(id, myself.clone()),
                 EgressEffect::RequestStatus { id } => self.request_status(id, myself.clone()),
                 EgressEffect::DeleteCapture { id } => self.delete_files(id, true, myself.clone()),

@@ -1,13 +1,16 @@
 //! State of one recording on this node.
 
+use crate::delivery_state::Delivery;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 use starling_cluster::member::MemberId;
+use starling_core::hide_secrets;
 use starling_media::id::RoomKey;
 use starling_protocol::json;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use std::collections::BTreeSet;
+use std::path::PathBuf;
 
 /// Progress of a recording on this node. Each `rename` is the word in `egress.json`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -29,12 +32,21 @@ pub(crate) enum Stage {
     Replica,
 }
 
-/// The composed file.
+/// A composed file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Composed {
+pub struct ComposedFile {
     /// Name according to the request.
     pub name: String,
     pub bytes: i64,
+    /// Path in the recording's folder, if the file has to be uploaded.
+    pub upload: Option<PathBuf>,
+}
+
+/// The result of a composition.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Composed {
+    /// In the order of the request's outputs.
+    pub files: Vec<ComposedFile>,
     pub duration_ns: i64,
     /// Sids of tracks that could not be decoded completely.
     pub undecodable_tracks: BTreeSet<String>,
@@ -55,6 +67,12 @@ impl Composed {
     }
 }
 
+/// The path at which every node serves the first file of a recording.
+#[must_use]
+pub fn download_path(id: &str) -> String {
+    format!("/recordings/{id}")
+}
+
 /// A recording's status, and whether it is paused.
 pub(crate) type AnnouncedState = (EgressStatus, bool);
 
@@ -68,6 +86,9 @@ pub(crate) struct Recording {
     /// The recording's request, status and result, as the server API returns them.
     #[serde(serialize_with = "json::serialize", deserialize_with = "read_egress")]
     pub egress: lk::EgressInfo,
+    /// The uploads of the composed files, until all have succeeded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub delivery: Option<Delivery>,
     /// The node whose recording this replica is, or whose recorder writes the log that is stored here.
     #[serde(default, rename = "keeper", skip_serializing_if = "Option::is_none")]
     pub origin: Option<MemberId>,
@@ -137,6 +158,7 @@ impl Recording {
             stage,
             attempts: 0,
             egress,
+            delivery: None,
             origin: None,
             node_lost_at: None,
             composing_node: None,
@@ -169,7 +191,12 @@ impl Recording {
 
     /// Whether it waits for a composer and no other node composes it.
     pub(crate) fn awaits_composition(&self) -> bool {
-        self.stage == Stage::Captured && self.composing_node.is_none()
+        self.stage == Stage::Captured && self.composing_node.is_none() && self.delivery.is_none()
+    }
+
+    /// Whether all attempts to compose or upload it have failed.
+    pub(crate) fn has_failed(&self) -> bool {
+        self.stage == Stage::Done && self.attempts > 0 && self.egress.status() == EgressStatus::EgressFailed
     }
 
     /// Time at which the first recorder started; 0 = none has. Older nodes have no file before the end, and set
@@ -206,18 +233,31 @@ impl Recording {
         }
     }
 
-    pub(crate) fn complete(&mut self, composed: Composed) {
-        self.stage = Stage::Done;
-        self.egress.set_status(EgressStatus::EgressComplete);
-        self.egress.details = composed.left_out();
-        self.egress.file_results = vec![lk::FileInfo {
-            filename: composed.name,
+    /// Takes the composed files. The recording is complete unless some have to be uploaded.
+    pub(crate) fn composed(&mut self, composed: Composed, now_ns: i64) {
+        let (left_out, Composed { files, duration_ns, .. }) = (composed.left_out(), composed);
+        let describe = |file: &ComposedFile| lk::FileInfo {
+            filename: file.name.clone(),
             started_at: self.capture_started_at().max(self.egress.started_at),
             ended_at: self.egress.ended_at,
-            duration: composed.duration_ns,
-            size: composed.bytes,
-            location: format!("/recordings/{}", self.egress.egress_id),
-        }];
+            duration: duration_ns,
+            size: file.bytes,
+            location: if file.upload.is_some() { String::new() } else { download_path(&self.egress.egress_id) },
+        };
+        self.egress.file_results = files.iter().map(describe).collect();
+        if files.iter().all(|file| file.upload.is_none()) {
+            return self.complete(left_out);
+        }
+        self.egress.details = "uploading".into();
+        self.delivery = Some(Delivery::new(files.into_iter().map(|file| file.upload).collect(), left_out, now_ns));
+    }
+
+    /// All files are where the request wants them, so its credentials are no longer needed.
+    pub(crate) fn complete(&mut self, left_out: String) {
+        (self.stage, self.delivery) = (Stage::Done, None);
+        self.egress.set_status(EgressStatus::EgressComplete);
+        self.egress.details = left_out;
+        hide_secrets(&mut self.egress);
     }
 }
 

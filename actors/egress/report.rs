@@ -7,17 +7,18 @@ use starling_protocol::livekit::EgressStatus;
 const ABORTED_CODE: i32 = 412;
 const FAILED_CODE: i32 = 500;
 
-/// Adds the fields that follow from the stored ones, for the server API and webhooks.
+/// Adds the fields that follow from the stored ones and hides credentials, for the server API and webhooks.
 #[must_use]
 #[expect(deprecated, reason = "older applications read `file`")]
 pub fn reported(mut info: lk::EgressInfo) -> lk::EgressInfo {
+    starling_core::hide_secrets(&mut info);
     let status = info.status();
-    if let Some(file) = info.file_results.first_mut() {
+    for file in &mut info.file_results {
         if file.ended_at == 0 && file.started_at > 0 && info.ended_at > 0 {
             (file.ended_at, file.duration) = (info.ended_at, info.ended_at - file.started_at);
         }
-        info.result = Some(lk::egress_info::Result::File(file.clone()));
     }
+    info.result = info.file_results.first().cloned().map(lk::egress_info::Result::File).or(info.result);
     match status {
         // Applications take an end time as the sign that the file is ready.
         EgressStatus::EgressEnding => info.ended_at = 0,

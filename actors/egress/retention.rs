@@ -51,7 +51,9 @@ impl EgressState {
             let Some(recording) = self.recordings.get(id) else { continue };
             let is_due = is_due(*updated_at, retention.recording, now_ns);
             // A recording that has not ended is kept for another node; without such a node it is deleted by age too.
-            if recording.is_over() && (is_due || excess > 0) || recording.is_unknown_elsewhere && is_due {
+            if recording.is_over() && (is_due || excess > 0)
+                || recording.is_unknown_elsewhere && is_due && !recording.is_undelivered()
+            {
                 excess = excess.saturating_sub(usage(id).result);
                 self.recordings.remove(id);
                 self.effects.push_back(EgressEffect::DeleteRecording { id: id.clone() });
@@ -119,7 +121,10 @@ impl EgressState {
             return;
         };
         recording.is_unknown_elsewhere = egress.is_none();
-        if let Some(egress) = egress.filter(|egress| egress.status() >= EgressStatus::EgressComplete) {
+        let is_news =
+            |egress: &lk::EgressInfo| !recording.is_undelivered() || egress.updated_at > recording.egress.updated_at;
+        if let Some(egress) = egress.filter(|egress| egress.status() >= EgressStatus::EgressComplete && is_news(egress))
+        {
             recording.egress = egress;
             self.effects.push_back(EgressEffect::Save { id: id.into() });
         }
@@ -143,8 +148,9 @@ impl Recording {
             && self.requested_by.is_none()
     }
 
+    /// An undelivered recording may yet be retried on another node.
     fn is_over(&self) -> bool {
-        self.egress.status() >= EgressStatus::EgressComplete
+        self.egress.status() >= EgressStatus::EgressComplete && !self.is_undelivered()
     }
 
     fn is_composed(&self) -> bool {

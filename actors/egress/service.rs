@@ -1,6 +1,6 @@
 //! The egress service of a node: its settings, the state of its recordings and its running recorders.
 
-use crate::config::{CaptureLimits, Retention};
+use crate::config::{CaptureLimits, DeliveryConfig, Retention};
 use crate::disk_store::DiskStore;
 use crate::recorder::RecorderMessage;
 use crate::shared_store::{FirstScan, UploadedRecordings};
@@ -26,6 +26,7 @@ pub(crate) struct EgressService {
     pub shared: Arc<NodeContext>,
     pub capture: CaptureLimits,
     pub retention: Retention,
+    pub delivery: Arc<DeliveryConfig>,
     /// `None`: this node stores no recordings.
     pub disk_store: Option<DiskStore>,
     /// Recordings that this node has uploaded to the shared store.

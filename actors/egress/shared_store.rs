@@ -2,7 +2,7 @@
 //!
 //! Objects of a recording: `recordings/ID/raw/SEGMENT`, `recordings/ID/result`, `recordings/ID/egress.json`, `recordings/ID/claims/NUMBER`.
 
-use crate::disk_store::{DiskStore, RESULT, RecordingFile, read_part, write_segment};
+use crate::disk_store::{DiskStore, RESULT, RecordingFile, write_segment};
 use crate::recording::{Recording, Stage};
 use crate::wire::PART_BYTES_MAX;
 use futures_util::{StreamExt, stream};
@@ -118,7 +118,8 @@ async fn upload(
         if is_open || is_stored {
             continue;
         }
-        upload_file(store, &file_key(id, &name), &path).await?;
+        let count = |bytes| metrics::counter!("starling_storage_copied_bytes_total").increment(bytes);
+        store.upload(&file_key(id, &name))?.finish_with_file(&path, count).await?;
         uploaded.files.insert(name, length);
         uploads.set(id, Some(uploaded.clone()));
     }
@@ -132,23 +133,6 @@ async fn upload(
     uploaded.complete_version = (!recording.has_recorder).then_some(egress.updated_at);
     uploads.set(id, Some(uploaded));
     Ok(())
-}
-
-async fn upload_file(store: &Store, key: &str, path: &Path) -> Result<(), ObjectError> {
-    let unreadable = |source: std::io::Error| ObjectError::Generic { store: "disk", source: source.into() };
-    let mut upload = store.upload(key)?;
-    let mut from = 0;
-    loop {
-        let path = path.to_owned();
-        let read = tokio::task::spawn_blocking(move || read_part(&path, from)).await?;
-        let (bytes, _) = read.map_err(unreadable)?;
-        if bytes.is_empty() {
-            return upload.finish().await;
-        }
-        from += bytes.len() as u64;
-        metrics::counter!("starling_storage_copied_bytes_total").increment(bytes.len() as u64);
-        upload.write(bytes.into()).await?;
-    }
 }
 
 /// Names and lengths of a recording's objects.

@@ -91,6 +91,7 @@ impl EgressState {
             }
         }
         self.update_remote_logs(now_ns);
+        self.start_deliveries(now_ns);
     }
 
     /// Stores the status of another node's recording as a replica. Returns false if the recording is deleted. A recording that this node
@@ -306,6 +307,7 @@ impl EgressState {
             recording.stage = Stage::Done;
             recording.egress.set_status(EgressStatus::EgressAborted);
             recording.egress.error = "the recording was stopped before it started".into();
+            starling_core::hide_secrets(&mut recording.egress);
         } else if next == Stage::Captured && recording.log_node.is_some() {
             recording.composing_node.clone_from(&recording.log_node);
         }

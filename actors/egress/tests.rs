@@ -3,7 +3,7 @@
 use crate::config::Retention;
 use crate::disk_store::DiskUsage;
 use crate::effect::EgressEffect;
-use crate::recording::{Composed, Stage};
+use crate::recording::{Composed, ComposedFile, Stage};
 use crate::state::EgressState;
 use crate::tombstones::Tombstones;
 use starling_cluster::member::{BootId, MemberId};
@@ -36,6 +36,7 @@ pub(crate) fn drive(state: &mut EgressState, now_ns: i64) -> Vec<String> {
             }
             EgressEffect::UpdateLayout { id } => seen.push(format!("layout {id}")),
             EgressEffect::Compose { id } => seen.push(format!("compose {id}")),
+            EgressEffect::Deliver { id } => seen.push(format!("deliver {id}")),
             EgressEffect::OfferComposition { id, to } => seen.push(format!("offer {id} to {}", to.node_id)),
             EgressEffect::SendResult { id, to } => seen.push(format!("result {id} to {}", to.node_id)),
             EgressEffect::RequestStatus { id } => seen.push(format!("status {id}")),
@@ -59,7 +60,11 @@ pub(crate) fn status(state: &EgressState, id: &str) -> EgressStatus {
 }
 
 pub(crate) fn composed() -> Composed {
-    Composed { name: "room.mp4".into(), bytes: 5, duration_ns: S, ..Composed::default() }
+    Composed {
+        files: vec![ComposedFile { name: "room.mp4".into(), bytes: 5, upload: None }],
+        duration_ns: S,
+        ..Composed::default()
+    }
 }
 
 #[test]

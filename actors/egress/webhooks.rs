@@ -38,8 +38,9 @@ pub fn requested_webhooks(request: &Request) -> &[lk::WebhookConfig] {
         Request::Participant(request) => &request.webhooks,
         Request::TrackComposite(request) => &request.webhooks,
         Request::Track(request) => &request.webhooks,
+        Request::Egress(request) => &request.webhooks,
         // Such requests are refused.
-        Request::Web(_) | Request::Egress(_) | Request::Replay(_) => &[],
+        Request::Web(_) | Request::Replay(_) => &[],
     }
 }
 

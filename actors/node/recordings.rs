@@ -36,6 +36,7 @@ impl Rooms {
         if let Some(error) = plan.refused {
             return Err(error.into());
         }
+        self.egress().check_destinations(&plan).await?;
         let info = lk::EgressInfo { room_name: plan.room.clone(), request: Some(request), ..Default::default() };
         let recorded = self.call(&plan.room, RoomCall::Record { info: Blob::of(&info), reuse }).await?;
         if matches!(recorded, RoomAnswer::Refused(_)) {

@@ -11,6 +11,9 @@ use std::time::Duration;
 /// Time limit for an actor's answer; a slower actor counts as busy.
 pub const ACTOR_ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
+/// Fields of LiveKit's requests with the credentials of buckets, which rooms and recordings hold.
+const SECRET_FIELDS: [&str; 6] = ["accessKey", "secret", "sessionToken", "accountKey", "credentials", "password"];
+
 /// An actor of any kind that can describe its state.
 pub struct InspectedActor {
     id: ActorId,
@@ -28,7 +31,7 @@ impl InspectedActor {
             let actor = actor.clone();
             Box::pin(async move {
                 let state = ask_within(&actor, ACTOR_ANSWER_TIMEOUT, request).await?;
-                serde_json::to_value(state).ok()
+                serde_json::to_value(state).ok().map(without_secrets)
             })
         };
         Self { id, describe: Box::new(describe) }
@@ -43,6 +46,19 @@ impl InspectedActor {
     /// State of the actor as JSON; `None` if it does not answer in time.
     pub async fn state(&self) -> Option<Value> {
         (self.describe)().await
+    }
+}
+
+/// Replaces the values of [`SECRET_FIELDS`] at any depth.
+fn without_secrets(state: Value) -> Value {
+    let field = |(name, value): (String, Value)| {
+        let is_secret = SECRET_FIELDS.iter().any(|secret| name.replace('_', "").eq_ignore_ascii_case(secret));
+        (name, if is_secret { "***".into() } else { without_secrets(value) })
+    };
+    match state {
+        Value::Array(entries) => entries.into_iter().map(without_secrets).collect(),
+        Value::Object(fields) => Value::Object(fields.into_iter().map(field).collect()),
+        other => other,
     }
 }
 

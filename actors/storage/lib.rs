@@ -3,6 +3,7 @@
 //! - `store`: one object store, either a folder of this node or a bucket that all nodes share
 //! - `s3_client`: the client of a bucket, also on a machine without root certificates
 //! - `conditional`, `upload`: writes that depend on what is stored, and writes in parts
+//! - `destination`: uploads to the buckets of applications, through the guarded HTTP client of `destination_client`
 //! - `objects`: objects of all nodes. Without a shared store, each object is on two nodes
 //! - `maintenance`: background task for `replicas` with their `replication_progress` and `backlog`, and for `retention` with its queue `expiry`
 //! - `evacuation`: copies the objects of a node that leaves
@@ -12,6 +13,8 @@
 
 mod backlog;
 mod conditional;
+mod destination;
+mod destination_client;
 mod evacuation;
 mod expiry;
 mod failures;
@@ -31,6 +34,8 @@ mod store;
 mod upload;
 mod wire;
 
+pub use destination::{Content, Destination};
+pub use destination_client::{UploadError, check_host};
 pub use evacuation::{FolderEvacuation, Unsecured, stays};
 pub use failures::{failure, log_failure};
 pub use files::{ChatFile, FileBody, FileError, NewFile, UploadLimits};

@@ -3,16 +3,19 @@
 
 use crate::failures::log_failure;
 use crate::store::Store;
-use bytes::Bytes;
+use bytes::{Bytes, BytesMut};
 use object_store::path::Path;
-use object_store::{Error, MultipartUpload, ObjectStoreExt, PutPayload, PutPayloadMut};
+use object_store::{Error, MultipartUpload, PutMultipartOptions, PutOptions, PutPayload, PutPayloadMut};
 use std::time::Duration;
+use tokio::io::AsyncReadExt as _;
 use tokio::sync::{mpsc, watch};
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::timeout;
 
 /// Bytes of each part but the last. S3 accepts 10,000 parts of at least 5 MiB; Cloudflare R2 needs them to be equal.
 const PART_BYTES: usize = 8 << 20;
+/// Bytes of a file that are read at a time.
+const FILE_PIECE_BYTES: usize = 1 << 20;
 /// Parts of one object that are uploaded at the same time.
 const PARTS_MAX: usize = 2;
 /// Attempts to abort an upload: the failure that ended it may last.
@@ -39,9 +42,14 @@ impl Store {
     /// # Errors
     /// For an invalid key.
     pub fn upload(&self, key: &str) -> Result<Upload, Error> {
+        self.upload_with(key, PutMultipartOptions::default())
+    }
+
+    /// Starts the upload of an object with attributes and tags.
+    pub(crate) fn upload_with(&self, key: &str, options: PutMultipartOptions) -> Result<Upload, Error> {
         let (input, received) = mpsc::channel(1);
         let (is_wanted, wanted) = watch::channel(());
-        let task = UploadTask { store: self.clone(), path: Path::parse(key)?, input: received, wanted };
+        let task = UploadTask { store: self.clone(), path: Path::parse(key)?, options, input: received, wanted };
         Ok(Upload { input, task: Some(tokio::spawn(task.run())), _is_wanted: is_wanted })
     }
 
@@ -66,6 +74,23 @@ impl Upload {
         }
     }
 
+    /// Appends the content of a file, and completes the object. `sent` gets the length of each piece.
+    ///
+    /// # Errors
+    /// When the file cannot be read, or the upload has failed.
+    pub async fn finish_with_file(mut self, path: &std::path::Path, sent: impl Fn(u64)) -> Result<(), Error> {
+        let unreadable = |source: std::io::Error| Error::Generic { store: "disk", source: source.into() };
+        let mut file = tokio::fs::File::open(path).await.map_err(unreadable)?;
+        loop {
+            let mut piece = BytesMut::with_capacity(FILE_PIECE_BYTES);
+            if file.read_buf(&mut piece).await.map_err(unreadable)? == 0 {
+                return self.finish().await;
+            }
+            sent(piece.len() as u64);
+            self.write(piece.freeze()).await?;
+        }
+    }
+
     /// Completes the object, which exists from then on.
     ///
     /// # Errors
@@ -84,6 +109,7 @@ impl Upload {
 struct UploadTask {
     store: Store,
     path: Path,
+    options: PutMultipartOptions,
     input: mpsc::Receiver<Option<Bytes>>,
     wanted: watch::Receiver<()>,
 }
@@ -93,7 +119,9 @@ impl UploadTask {
         let mut parts = Parts { input: self.input, rest: Bytes::new(), has_ended: false };
         let first = parts.next().await?;
         if parts.has_ended {
-            return self.store.objects.put(&self.path, first).await.map(drop);
+            let PutMultipartOptions { attributes, tags, .. } = self.options;
+            let options = PutOptions { attributes, tags, ..PutOptions::default() };
+            return self.store.objects.put_opts(&self.path, first, options).await.map(drop);
         }
         // `Store::abort_uploads` waits until all receivers are dropped.
         let mut stopping = self.store.is_stopping.subscribe();
@@ -101,7 +129,7 @@ impl UploadTask {
             return Err(cancelled());
         }
         // Never cancelled: only the answer has the id by which the upload can be aborted.
-        let mut upload = self.store.objects.put_multipart(&self.path).await?;
+        let mut upload = self.store.objects.put_multipart_opts(&self.path, self.options).await?;
         let result = tokio::select! {
             result = send_parts(&mut *upload, first, &mut parts) => result,
             _ = self.wanted.changed() => Err(cancelled()),

@@ -1,6 +1,8 @@
 //! Values that actors and their state machines share, without a runtime.
 
+pub mod address;
 pub mod blob;
+pub mod bucket;
 pub mod calendar;
 pub mod encoding;
 pub mod ids;

@@ -122,9 +122,17 @@ pub struct Participant {
     /// Whether the participant is an agent.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_agent: bool,
+    /// Number of LiveKit's `ParticipantInfo.Kind`; 0 in older logs.
+    #[serde(default, skip_serializing_if = "is_zero")]
+    pub kind: i32,
     /// Time from joining to leaving.
     #[serde(flatten)]
     pub span: Span,
+}
+
+#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+pub(crate) fn is_zero(number: &i32) -> bool {
+    *number == 0
 }
 
 impl Participant {

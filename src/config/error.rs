@@ -5,6 +5,9 @@ use starling_protocol::keys::KeyRingError;
 /// A setting is out of its limits, or contradicts another one.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigError {
+    /// The default bucket of recordings is described wrongly.
+    #[error("egress.storage: {0}")]
+    EgressStorage(String),
     /// No API key, which every token needs.
     #[error("no API keys: set keys in the configuration file, --keys, --key-file or LIVEKIT_KEYS, or start with --dev")]
     NoKeys,

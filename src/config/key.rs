@@ -12,7 +12,7 @@ pub const OLDER_KEYS: [(&str, &str); 3] = [
 ];
 
 /// Sections whose keys the operator chooses.
-const FREE_SECTIONS: &[&str] = &["keys", "room.room_configurations", "scaling.pools"];
+const FREE_SECTIONS: &[&str] = &["keys", "room.room_configurations", "scaling.pools", "egress.storage.s3.metadata"];
 
 /// An invalid key in a configuration file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -121,6 +121,15 @@ fn is_unset(node: &Node, expected: &Json) -> bool {
 }
 
 fn rename_older(file: &mut Section) {
+    // In LiveKit's egress service `storage` is a section. If both are given, the key check refuses that one.
+    let has_own =
+        file.get("egress").is_some_and(|it| matches!(&it.value, Value::Section(keys) if keys.contains_key("storage")));
+    if !has_own
+        && file.get("storage").is_some_and(|storage| matches!(storage.value, Value::Section(_)))
+        && let Some(storage) = file.remove("storage")
+    {
+        set(file, "egress.storage", storage);
+    }
     for (older, newer) in OLDER_KEYS {
         let inner = |file: &mut Section, path: &str| {
             let (section, key) = path.split_once('.')?;

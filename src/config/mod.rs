@@ -5,6 +5,7 @@ mod admin;
 mod api_keys;
 pub mod cluster;
 pub mod duration;
+mod egress;
 mod error;
 #[cfg(test)]
 mod example_tests;
@@ -26,6 +27,7 @@ mod yaml;
 
 pub use admin::{Admin, AdminRole, User};
 pub use cluster::{Cluster, ConfiguredCapacity};
+pub use egress::{Egress, EgressStorage};
 pub use error::ConfigError;
 pub use key::{KeyError, OLDER_KEYS};
 pub use listen::ListenAddresses;
@@ -117,6 +119,8 @@ pub struct Config {
     pub storage: String,
     /// Retention and limits of recordings.
     pub recording: Recording,
+    /// Destinations of recordings.
+    pub egress: Egress,
     /// Chat files.
     pub upload: Upload,
     /// Reports of ended rooms.
@@ -168,6 +172,7 @@ impl Default for Config {
             signal: Signal::default(),
             storage: String::new(),
             recording: Recording::default(),
+            egress: Egress::default(),
             upload: Upload::default(),
             report: Report::default(),
             webhook: Webhook::default(),
@@ -213,6 +218,7 @@ impl Config {
         self.scaling.read(&mut errors);
         self.scaling.check_slots(&self.roles, self.recording.max_captures, &mut errors);
         self.tls.add_errors(&mut errors);
+        self.egress.add_errors(&mut errors);
         errors.extend(self.admin.validate().err());
         self.meetings.add_errors(&mut errors);
         let Signal { ping_interval: interval, ping_timeout: timeout } = self.signal;

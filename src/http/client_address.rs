@@ -2,9 +2,9 @@
 
 use super::HttpState;
 use super::public_name::FORWARDED_HOST;
-use crate::local_address::contains;
 use axum::extract::{ConnectInfo, Request, State};
 use axum::http::HeaderMap;
+use starling_runtime::address::contains;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 

@@ -1,4 +1,4 @@
-//! LiveKit's egress API for recordings as MP4 files, the extension that pauses them, and downloads of the files.
+//! LiveKit's egress API for recordings, the extension that pauses them, and downloads of the files.
 
 use super::admin::may_look;
 use super::download::Download;
@@ -18,7 +18,7 @@ use axum::http::{HeaderMap, Method, Uri};
 use axum::middleware::from_fn;
 use axum::response::Response;
 use axum::routing::get;
-use starling_core::RecordingControl;
+use starling_core::{Plan, RecordingControl};
 use starling_egress::{EgressFilter, reported, requested_webhooks};
 use starling_node::Unavailable;
 use starling_protocol::keys::KeyRing;
@@ -62,6 +62,7 @@ pub(super) async fn serve(
 ) -> Result<Response, TwirpError> {
     may_record(&claims.video)?;
     let request = match method {
+        "StartEgress" => Request::Egress(call.read()?),
         "StartRoomCompositeEgress" => Request::RoomComposite(call.read()?),
         "StartParticipantEgress" => Request::Participant(call.read()?),
         "StartTrackCompositeEgress" => Request::TrackComposite(call.read()?),
@@ -95,6 +96,14 @@ pub(super) async fn serve(
         if !requested_webhooks(&request).is_empty() {
             return Err(TwirpError::new(Code::InvalidArgument, "a token for one room cannot name webhooks"));
         }
+        // The node's own credentials could overwrite the recordings of others.
+        let files = Plan::of_request(Some(&request)).map(|plan| plan.files).unwrap_or_default();
+        if files.iter().filter_map(|file| file.bucket.as_ref()).any(|bucket| !bucket.has_credentials()) {
+            return Err(TwirpError::new(
+                Code::InvalidArgument,
+                "a token for one room must name the bucket's credentials",
+            ));
+        }
     }
     check_webhooks(&request, keys)?;
     Ok(call.answer(&reported(rooms.record(request).await?)))
@@ -107,7 +116,8 @@ fn room_of(request: &Request) -> &str {
         Request::Participant(request) => &request.room_name,
         Request::TrackComposite(request) => &request.room_name,
         Request::Track(request) => &request.room_name,
-        Request::Web(_) | Request::Egress(_) | Request::Replay(_) => "",
+        Request::Egress(request) => &request.room_name,
+        Request::Web(_) | Request::Replay(_) => "",
     }
 }
 
@@ -173,6 +183,7 @@ fn content_type(start: &[u8]) -> &'static str {
         [0x1a, 0x45, 0xdf, 0xa3, ..] if has(b"webm") => "video/webm",
         [0x1a, 0x45, 0xdf, 0xa3, ..] => "video/x-matroska",
         [b'O', b'g', b'g', b'S', ..] => "audio/ogg",
+        [b'I', b'D', b'3', ..] => "audio/mpeg",
         _ => "video/mp4",
     }
 }
@@ -194,6 +205,7 @@ mod tests {
             (b"\x1a\x45\xdf\xa3\x9f\x42\x82\x84webm", "video/webm"),
             (b"\x1a\x45\xdf\xa3\xa3\x42\x82\x88matroska", "video/x-matroska"),
             (b"OggS\0\x02", "audio/ogg"),
+            (b"ID3\x04", "audio/mpeg"),
             (b"", "video/mp4"),
         ] {
             assert_eq!(content_type(start), expected);

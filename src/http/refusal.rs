@@ -123,7 +123,7 @@ impl Refusal {
             Self::Draining => StatusCode::NOT_FOUND,
             Self::ContentType => StatusCode::UNSUPPORTED_MEDIA_TYPE,
             Self::Body(_) => StatusCode::BAD_REQUEST,
-            Self::Egress(EgressError::Plan(_)) => StatusCode::BAD_REQUEST,
+            Self::Egress(EgressError::Plan(_) | EgressError::Address { .. }) => StatusCode::BAD_REQUEST,
             Self::Egress(EgressError::NoRoom | EgressError::Unknown) => StatusCode::NOT_FOUND,
             Self::Egress(EgressError::Encrypted(_) | EgressError::Over { .. } | EgressError::Running(_)) => {
                 StatusCode::CONFLICT

@@ -1,7 +1,7 @@
 //! The self-test's sentences: what a browser outside meets, and what to do about it. Without I/O.
 
-use super::machine::is_public;
 use starling::config::Config;
+use starling_runtime::address::is_public;
 use std::net::IpAddr;
 use std::time::Duration;
 

@@ -5,6 +5,7 @@ use starling::config::{Config, Sources, load, read_file};
 use starling::{default_address, machine_addresses};
 use starling_cluster::key::{ClusterKey, ClusterKeys};
 use starling_protocol::keys::Secret;
+use starling_runtime::address::is_public;
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions, Permissions};
 use std::io::{Read as _, Write as _};
@@ -148,18 +149,6 @@ pub(crate) fn seeds(config: &Config) -> Vec<String> {
 /// Whether browsers outside reach none of this machine's addresses.
 pub(crate) fn is_private() -> bool {
     !machine_addresses().into_iter().any(|(_, address)| is_public(address))
-}
-
-/// Whether an address belongs to the internet.
-pub(crate) fn is_public(address: IpAddr) -> bool {
-    match address.to_canonical() {
-        // 100.64.0.0/10 is between a provider and its customers (RFC 6598).
-        IpAddr::V4(ip) => {
-            let is_shared = ip.octets()[0] == 100 && ip.octets()[1] & 0xc0 == 64;
-            !(ip.is_private() || ip.is_loopback() || ip.is_link_local() || ip.is_unspecified() || is_shared)
-        }
-        IpAddr::V6(ip) => ip.segments()[0] & 0xe000 == 0x2000,
-    }
 }
 
 /// Runs a command, whose output the user sees.

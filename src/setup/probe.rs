@@ -3,13 +3,13 @@
 #![expect(clippy::disallowed_methods, reason = "the self-test measures clocks and waits for the node")]
 
 use super::findings::{Certificate, Clock, Domain, Facts, Place, Port, Server};
-use super::machine::is_public;
 use crate::tls_client::{self, TlsError};
 use axum::http::Uri;
 use futures_util::future::join_all;
 use starling::config::{Config, PortRange};
 use starling::{default_address, machine_addresses};
 use starling_certificates::validity_of;
+use starling_runtime::address::is_public;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tokio::net::{TcpStream, UdpSocket, lookup_host};

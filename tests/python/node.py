@@ -35,6 +35,7 @@ def free_port(kind: socket.SocketKind) -> int:
 class Node(Process):
     """One node process on free loopback ports. As a context manager, it stops at the end and has to exit with 0."""
 
+    MODE: tuple[str, ...] = ("--dev",)
     # Routes that crash rooms and drop packets.
     SWITCHES: tuple[str, ...] = ("--test-switches",)
 
@@ -54,7 +55,7 @@ class Node(Process):
         self.ports_file = folder / "ports.json"
         # Logs in the folder of STARLING_KEEP_LOGS outlive the test.
         kept, level = os.environ.get("STARLING_KEEP_LOGS"), os.environ.get("STARLING_TEST_LOG")
-        command = [*prefix, *(store.prefix() if store else ()), binary, "--dev", *self.SWITCHES, "--ports-file", self.ports_file]
+        command = [*prefix, *(store.prefix() if store else ()), binary, *self.MODE, *self.SWITCHES, "--ports-file", self.ports_file]
         command += [] if "--port" in args else ["--port", "0"]
         if "--udp-port" not in args:
             command += ["--udp-port", str(free_port(socket.SOCK_DGRAM)), "--set", f"rtc.tcp_port={free_port(socket.SOCK_STREAM)}"]

@@ -14,8 +14,15 @@ const DEPTHS: [i32; 4] = [0, 8, 16, 24];
 /// Longest time between two key frames, seconds.
 const KEY_FRAME_INTERVAL_MAX: f64 = 60.0;
 
-/// Size and encoding of a video, and the first option that cannot be served.
-pub(super) type Format = (Canvas, Encoding, Option<&'static str>);
+/// Size and encoding of a video.
+#[derive(Clone, Copy)]
+pub(super) struct Format {
+    pub canvas: Canvas,
+    pub encoding: Encoding,
+    pub audio_codec: lk::AudioCodec,
+    /// The first option that cannot be served.
+    pub refused: Option<&'static str>,
+}
 
 /// Size and encoding according to a preset.
 pub(super) fn of_preset(preset: i32) -> Result<Format, PlanError> {
@@ -29,9 +36,10 @@ pub(super) fn of_preset(preset: i32) -> Result<Format, PlanError> {
         Preset::PortraitH264720p60 => ("720x1280", true),
         Preset::PortraitH2641080p30 => ("1080x1920", false),
         Preset::PortraitH2641080p60 => ("1080x1920", true),
-        Preset::Passthrough => return Err(PlanError::Unsupported("the preset PASSTHROUGH")),
+        Preset::Passthrough => return Err(PlanError::Conflict("PASSTHROUGH needs StartEgress with the source media")),
     };
-    Ok((size.parse()?, Encoding { is_60_fps, ..Encoding::default() }, None))
+    let encoding = Encoding { is_60_fps, ..Encoding::default() };
+    Ok(Format { canvas: size.parse()?, encoding, audio_codec: lk::AudioCodec::DefaultAc, refused: None })
 }
 
 /// Size and encoding according to advanced options. Without a size it is 1280x720.
@@ -56,14 +64,13 @@ pub(super) fn of_options(options: &lk::EncodingOptions) -> Result<Format, PlanEr
         audio_hz: AUDIO_HZ.contains(&options.audio_frequency).then(|| options.audio_frequency.unsigned_abs()),
     };
     let refused = [
-        (options.audio_codec() == lk::AudioCodec::AcMp3, "the audio codec MP3"),
         (encoding.audio_hz.is_none() && options.audio_frequency != 0, "this audio_frequency"),
         (!DEPTHS.contains(&options.depth), "this depth"),
         (options.audio_quality != 0, "audio_quality"),
         (options.video_quality != 0, "video_quality"),
     ];
     let refused = refused.into_iter().find_map(|(is_refused, option)| is_refused.then_some(option));
-    Ok((canvas, encoding, refused_video.or(refused)))
+    Ok(Format { canvas, encoding, audio_codec: options.audio_codec(), refused: refused_video.or(refused) })
 }
 
 /// Milliseconds between key frames, from seconds; `None` for 0 and for what is no time.

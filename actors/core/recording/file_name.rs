@@ -1,7 +1,9 @@
 //! Name of a recording's file, from the template of the request. The name is text for users: no node opens a file by it.
 
 use crate::recording::RosterParticipant;
+use crate::recording::output::FileOutput;
 use crate::recording::plan::Plan;
+use crate::recording::selection::{Selection, VideoSource};
 use starling_media_types::codec::{Codec, Kind};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
@@ -26,34 +28,44 @@ struct NamedTrack {
     source: String,
 }
 
-/// Name of the file of a recording that starts now. Empty if it depends on a track that is not published yet.
-pub(crate) fn planned(egress: &lk::EgressInfo, roster: &[RosterParticipant]) -> String {
-    let Ok(plan) = Plan::of_request(egress.request.as_ref()) else { return String::new() };
+/// Names of the files of a recording that starts now. They are empty if they depend on a track that is not published yet.
+pub(crate) fn planned(egress: &lk::EgressInfo, roster: &[RosterParticipant]) -> Vec<String> {
+    let Ok(plan) = Plan::of_request(egress.request.as_ref()) else { return vec![String::new()] };
     let mut tracks = roster.iter().flat_map(|publisher| publisher.tracks.iter().map(move |track| (publisher, track)));
     let sids = track_sids(egress);
     let found = sids.first().and_then(|sid| tracks.find(|(_, track)| track.info.sid == *sid));
     if found.is_none() && !sids.is_empty() {
-        return String::new();
+        return vec![String::new(); plan.files.len()];
     }
     let codec = found.and_then(|(_, track)| track.codecs.first()).map(|(codec, _)| *codec);
-    let ending = match (codec.filter(|_| plan.composition.is_none()), &*media_ending(&plan.filepath)) {
-        (Some(Codec::H264), "mkv") => "mkv",
-        (Some(Codec::H264) | None, _) => "mp4",
-        (Some(Codec::Opus | Codec::Red), "oga" | "ogg" | "opus") => "ogg",
-        (Some(_), _) => "webm",
+    let name = |file: &FileOutput| {
+        let ending = match (codec.filter(|_| plan.composition.is_none()), &*media_ending(&file.filepath)) {
+            (None, _) => file.file_type.ending(),
+            (Some(Codec::H264), "mkv") => "mkv",
+            (Some(Codec::H264), _) => "mp4",
+            (Some(Codec::Opus | Codec::Red), ending) if is_ogg_copy(file, ending) => "ogg",
+            (Some(_), _) => "webm",
+        };
+        let track = found.map(|(publisher, track)| NamedTrack {
+            publisher: publisher.identity.clone(),
+            is_video: track.kind == Kind::Video,
+            source: track.info.source().as_str_name().to_ascii_lowercase(),
+        });
+        from_template(&file.filepath, egress, track, ending)
     };
-    let track = found.map(|(publisher, track)| NamedTrack {
-        publisher: publisher.identity.clone(),
-        is_video: track.kind == Kind::Video,
-        source: track.info.source().as_str_name().to_ascii_lowercase(),
-    });
-    from_template(&plan.filepath, egress, track, ending)
+    plan.files.iter().map(name).collect()
 }
 
-/// Name of a composed file whose content has the usual ending `ending`, such as `mp4`. It is the planned one, if there is one.
+/// Whether the copy of an Opus track is in Ogg: on request, and in a bucket, where applications expect LiveKit's default.
 #[must_use]
-pub fn composed(template: &str, egress: &lk::EgressInfo, manifest: &Manifest, ending: &str) -> String {
-    if let Some(file) = egress.file_results.first().filter(|file| !file.filename.is_empty()) {
+pub fn is_ogg_copy(file: &FileOutput, ending: &str) -> bool {
+    matches!(ending, "oga" | "ogg" | "opus") || file.bucket.is_some() && ending != "webm"
+}
+
+/// Name of file number `index`, whose content has the usual ending `ending`, such as `mp4`. It is the planned one, if there is one.
+#[must_use]
+pub fn composed(index: usize, template: &str, egress: &lk::EgressInfo, manifest: &Manifest, ending: &str) -> String {
+    if let Some(file) = egress.file_results.get(index).filter(|file| !file.filename.is_empty()) {
         return path_with_ending(&file.filename, ending);
     }
     let track = track_sids(egress).into_iter().find_map(|sid| manifest.tracks.iter().find(|track| track.sid == sid));
@@ -69,13 +81,19 @@ pub fn composed(template: &str, egress: &lk::EgressInfo, manifest: &Manifest, en
 }
 
 /// The tracks that a request names. The first one that exists fills the placeholders.
-fn track_sids(egress: &lk::EgressInfo) -> Vec<&str> {
+fn track_sids(egress: &lk::EgressInfo) -> Vec<String> {
     let sids = match &egress.request {
-        Some(Request::TrackComposite(request)) => vec![&*request.video_track_id, &*request.audio_track_id],
-        Some(Request::Track(request)) => vec![&*request.track_id],
-        _ => Vec::new(),
+        Some(Request::TrackComposite(request)) => vec![request.video_track_id.clone(), request.audio_track_id.clone()],
+        Some(Request::Track(request)) => vec![request.track_id.clone()],
+        _ => unified_selection(egress).iter().flat_map(Selection::named_tracks).map(str::to_owned).collect(),
     };
     sids.into_iter().filter(|sid| !sid.is_empty()).collect()
+}
+
+/// The tracks of a request to `StartEgress`. They are [`Selection::Tracks`] only for the copy of one.
+fn unified_selection(egress: &lk::EgressInfo) -> Option<Selection> {
+    let request = egress.request.as_ref().filter(|request| matches!(request, Request::Egress(_)));
+    Plan::of_request(request).ok().map(|plan| plan.selection)
 }
 
 fn from_template(template: &str, egress: &lk::EgressInfo, track: Option<NamedTrack>, ending: &str) -> String {
@@ -97,6 +115,7 @@ fn default_template(egress: &lk::EgressInfo) -> &'static str {
     match &egress.request {
         Some(Request::Participant(_)) => "{publisher_identity}-{time}",
         Some(Request::Track(_)) => "{track_id}-{time}",
+        _ if matches!(unified_selection(egress), Some(Selection::Tracks(_))) => "{track_id}-{time}",
         _ => "{room_name}-{time}",
     }
 }
@@ -109,13 +128,16 @@ fn placeholders(egress: &lk::EgressInfo, track: Option<NamedTrack>) -> Vec<Place
         ("{time}", Time::of(egress.started_at).readable()),
         ("{utc}", Time::of(egress.started_at).digits()),
     ];
-    let identity = match &egress.request {
-        Some(Request::Participant(request)) => Some(request.identity.clone()),
-        Some(Request::TrackComposite(_)) => track.map(|track| track.publisher),
-        Some(Request::Track(request)) => {
+    let identity = match (&egress.request, unified_selection(egress)) {
+        (Some(Request::Participant(request)), _) => Some(request.identity.clone()),
+        (_, Some(Selection::Media { video: Some(VideoSource::Participant { identity, .. }), .. })) => Some(identity),
+        (Some(Request::TrackComposite(_)), _) | (_, Some(Selection::Media { video: Some(_), .. })) => {
+            track.map(|track| track.publisher)
+        }
+        (Some(Request::Track(_)), _) | (_, Some(Selection::Tracks(_))) => {
             let kind = track.as_ref().map(|track| if track.is_video { "video" } else { "audio" });
             placeholders.extend([
-                ("{track_id}", request.track_id.clone()),
+                ("{track_id}", track_sids(egress).concat()),
                 ("{track_type}", kind.unwrap_or_default().to_owned()),
                 ("{track_source}", track.as_ref().map(|track| track.source.clone()).unwrap_or_default()),
             ]);
@@ -256,7 +278,7 @@ mod tests {
         let started_at = 1_797_527_701_250_000_000;
         let (room_name, room_id) = ("s.v".to_owned(), "RM_1".to_owned());
         let egress = lk::EgressInfo { started_at, room_name, room_id, request: Some(request), ..Default::default() };
-        composed(template, &egress, &manifest(), ending)
+        composed(0, template, &egress, &manifest(), ending)
     }
 
     fn room() -> Request {

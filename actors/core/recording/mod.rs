@@ -2,7 +2,10 @@
 
 mod encoding;
 pub mod file_name;
+mod media_source;
+pub(crate) mod output;
 pub(crate) mod plan;
+pub(crate) mod secrets;
 pub(crate) mod selection;
 
 use crate::track::TrackFacts;
@@ -94,8 +97,8 @@ pub struct RosterParticipant {
     pub identity: String,
     /// Display name.
     pub name: String,
-    /// Whether it is an agent.
-    pub is_agent: bool,
+    /// Number of LiveKit's `ParticipantInfo.Kind`.
+    pub kind: i32,
     /// Published tracks.
     pub tracks: Vec<TrackFacts>,
 }

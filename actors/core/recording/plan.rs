@@ -2,10 +2,14 @@
 
 use crate::recording::encoding;
 use crate::recording::encoding::Format;
+use crate::recording::media_source;
+use crate::recording::output::{Content, FILES_MAX, FileOutput, Outputs};
 use crate::recording::selection::Selection;
+use starling_actor_types::bucket::BucketError;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
-use starling_recording::compose::{Composition, Layout, LayoutError};
+use starling_protocol::livekit::start_egress_request::Source;
+use starling_recording::compose::{AudioMixing, Composition, FileType, Layout, LayoutError};
 
 /// Longest template of a file's name: the limit for names in S3.
 const FILEPATH_BYTES_MAX: usize = 1_024;
@@ -14,11 +18,20 @@ const FILEPATH_BYTES_MAX: usize = 1_024;
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum PlanError {
     /// An option of LiveKit that Starling does not have.
-    #[error("{0} is not supported: recordings are MP4 files that the cluster keeps")]
+    #[error("{0} is not supported")]
     Unsupported(&'static str),
     /// The template of the file's name is too long.
     #[error("filepath has {0} bytes, at most {FILEPATH_BYTES_MAX} are allowed")]
     FilepathTooLong(usize),
+    /// The request has too many files.
+    #[error("{0} file outputs are named, at most {FILES_MAX} are allowed")]
+    TooManyFiles(usize),
+    /// Options do not fit together.
+    #[error("{0}")]
+    Conflict(&'static str),
+    /// A bucket is described wrongly.
+    #[error(transparent)]
+    Bucket(#[from] BucketError),
     /// A required field is empty.
     #[error("{0} is missing")]
     Missing(&'static str),
@@ -31,54 +44,19 @@ pub enum PlanError {
 }
 
 /// Settings of a recording.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq)]
 pub struct Plan {
     /// The room's name.
     pub room: String,
     /// Tracks of the recording.
     pub selection: Selection,
-    /// How the file is composed; `None`: the file of a single track, without composition.
+    /// How the first file is composed; `None`: the file of a single track, without composition.
     pub composition: Option<Composition>,
-    /// Template of the file's name, with LiveKit's placeholders.
-    pub filepath: String,
+    /// The files, at least one. The cluster keeps the first.
+    pub files: Vec<FileOutput>,
     /// The first option that Starling does not serve. A new request is refused for it. Recordings that earlier versions have started in
     /// spite of it are composed without it.
     pub refused: Option<PlanError>,
-}
-
-/// Outputs of a request. Only a single file is supported.
-struct Outputs {
-    files: Vec<lk::EncodedFileOutput>,
-    streams: usize,
-    segments: usize,
-    images: usize,
-}
-
-impl Outputs {
-    /// The path of the file; empty = default.
-    fn file(&self) -> Result<String, PlanError> {
-        let others = [
-            (self.streams, "a stream output"),
-            (self.segments, "a segment output"),
-            (self.images, "an image output"),
-            (self.files.len().saturating_sub(1), "more than one file output"),
-        ];
-        if let Some((_, what)) = others.into_iter().find(|(count, _)| *count > 0) {
-            return Err(PlanError::Unsupported(what));
-        }
-        self.files.first().map_or(Ok(String::new()), file_path)
-    }
-}
-
-fn file_path(file: &lk::EncodedFileOutput) -> Result<String, PlanError> {
-    if file.output.is_some() {
-        return Err(PlanError::Unsupported("an upload to a cloud"));
-    }
-    match file.file_type() {
-        lk::EncodedFileType::DefaultFiletype | lk::EncodedFileType::Mp4 => Ok(file.filepath.clone()),
-        lk::EncodedFileType::Ogg => Err(PlanError::Unsupported("the file type OGG")),
-        lk::EncodedFileType::Mp3 => Err(PlanError::Unsupported("the file type MP3")),
-    }
 }
 
 /// Parses LiveKit's name of a layout. Its colour scheme is ignored.
@@ -96,14 +74,19 @@ fn layout(name: &str) -> Result<Layout, PlanError> {
 /// # Errors
 /// [`PlanError`] for an unknown layout, and a recording without one.
 pub fn set_layout(info: &mut lk::EgressInfo, name: &str) -> Result<(), PlanError> {
-    let request = match &mut info.request {
-        Some(Request::RoomComposite(request)) if !request.audio_only => request,
+    let current = match &mut info.request {
+        Some(Request::RoomComposite(request)) if !request.audio_only => &mut request.layout,
+        Some(Request::Egress(lk::StartEgressRequest { source: Some(Source::Template(template)), .. }))
+            if !template.audio_only =>
+        {
+            &mut template.layout
+        }
         _ => return Err(PlanError::NoLayout),
     };
     if layout(name)? == Layout::AudioOnly {
         return Err(PlanError::NoLayout);
     }
-    request.layout = name.to_owned();
+    name.clone_into(current);
     Ok(())
 }
 
@@ -123,13 +106,16 @@ macro_rules! outputs_of {
     ($request:expr, $module:ident) => {{
         use lk::$module::Output;
         let mut outputs = Outputs {
-            files: $request.file_outputs.clone(),
+            files: $request.file_outputs.iter().map(Into::into).collect(),
             streams: $request.stream_outputs.len(),
             segments: $request.segment_outputs.len(),
             images: $request.image_outputs.len(),
+            is_unified: false,
         };
         match &$request.output {
-            Some(Output::File(file)) => outputs.files.push(file.clone()),
+            // LiveKit's SDKs repeat a single output here for older servers.
+            Some(Output::File(file)) if $request.file_outputs.contains(file) => {}
+            Some(Output::File(file)) => outputs.files.push(file.into()),
             Some(Output::Stream(_)) => outputs.streams += 1,
             Some(Output::Segments(_)) => outputs.segments += 1,
             None => {}
@@ -141,7 +127,7 @@ macro_rules! outputs_of {
 impl Plan {
     /// The layout at the start; a grid for a single track.
     pub fn layout(&self) -> Layout {
-        self.composition.map_or(Layout::Grid, |composition| composition.layout)
+        self.composition.as_ref().map_or(Layout::Grid, |composition| composition.layout)
     }
 
     /// Translates a request.
@@ -155,45 +141,115 @@ impl Plan {
             Request::TrackComposite(request) => track_composite_plan(request)?,
             Request::Track(request) => track_plan(request)?,
             Request::Web(_) => return Err(PlanError::Unsupported("a web page")),
-            Request::Egress(_) => return Err(PlanError::Unsupported("StartEgress")),
+            Request::Egress(request) => unified_plan(request)?,
             Request::Replay(_) => return Err(PlanError::Unsupported("a replay")),
         };
         if plan.room.is_empty() {
             return Err(PlanError::Missing("room_name"));
         }
-        if plan.filepath.len() > FILEPATH_BYTES_MAX {
-            plan.refused = Some(PlanError::FilepathTooLong(plan.filepath.len()));
+        if let Some(file) = plan.files.iter().find(|file| file.filepath.len() > FILEPATH_BYTES_MAX) {
+            plan.refused = Some(PlanError::FilepathTooLong(file.filepath.len()));
         }
         Ok(plan)
     }
 
-    /// A plan with composition.
-    fn composed(room: &str, selection: Selection, layout: Layout, format: Format, filepath: String) -> Self {
-        let (canvas, encoding, refused) = format;
-        let has_names = matches!(selection, Selection::Room { .. });
-        let composition = Composition { encoding, has_names, ..Composition::new(layout, canvas) };
-        let refused = refused.map(PlanError::Unsupported);
-        Self { room: room.to_owned(), selection, composition: Some(composition), filepath, refused }
+    /// How one of the files is composed; `None`: it is the copy of a single track.
+    pub fn composition_of(&self, file: &FileOutput) -> Option<Composition> {
+        let first = self.composition.clone()?;
+        let layout = if file.file_type == FileType::Mp4 { first.layout } else { Layout::AudioOnly };
+        Some(Composition { layout, file_type: file.file_type, ..first })
     }
+
+    /// A plan with composition.
+    fn composed(
+        room: &str,
+        selection: Selection,
+        (layout, audio_mixing): (Layout, AudioMixing),
+        format: Format,
+        outputs: Outputs,
+    ) -> Result<Self, PlanError> {
+        let Format { canvas, encoding, audio_codec, refused } = format;
+        let has_audio = match &selection {
+            Selection::Room { audio, .. } => *audio,
+            Selection::Media { audio, .. } => audio.as_ref().is_none_or(|sources| !sources.is_empty()),
+            Selection::Participant { .. } | Selection::Tracks(_) => true,
+        };
+        let files = outputs.files(Content { has_audio, has_video: layout != Layout::AudioOnly, audio_codec })?;
+        let has_names = matches!(selection, Selection::Room { .. });
+        let file_type = files.first().map_or(FileType::Mp4, |file| file.file_type);
+        let composition = Some(Composition { layout, canvas, has_names, encoding, audio_mixing, file_type });
+        Ok(Self { room: room.to_owned(), selection, composition, files, refused: refused.map(PlanError::Unsupported) })
+    }
+
+    /// A plan for the copy of one track.
+    fn copied(room: &str, track: String, outputs: Outputs) -> Result<Self, PlanError> {
+        if outputs.files.iter().any(|requested| requested.file.file_type != 0) {
+            return Err(PlanError::Conflict("with PASSTHROUGH the track's codec decides the file_type"));
+        }
+        let files =
+            outputs.files(Content { has_audio: true, has_video: true, audio_codec: lk::AudioCodec::DefaultAc })?;
+        let selection = Selection::Tracks(vec![track]);
+        Ok(Self { room: room.to_owned(), selection, composition: None, files, refused: None })
+    }
+}
+
+/// The tracks and the layout of a whole room.
+fn room_source(template: &lk::TemplateSource) -> Result<(Selection, Layout), PlanError> {
+    if !template.custom_base_url.is_empty() {
+        return Err(PlanError::Unsupported("custom_base_url"));
+    }
+    if template.audio_only && template.video_only {
+        return Err(PlanError::Unsupported("audio_only together with video_only"));
+    }
+    let layout = if template.audio_only { Layout::AudioOnly } else { layout(&template.layout)? };
+    Ok((Selection::Room { audio: !template.video_only, video: !template.audio_only }, layout))
 }
 
 #[expect(deprecated, reason = "older clients name the output there")]
 fn room_plan(request: &lk::RoomCompositeEgressRequest) -> Result<Plan, PlanError> {
-    if !request.custom_base_url.is_empty() {
-        return Err(PlanError::Unsupported("custom_base_url"));
-    }
-    if request.audio_only && request.video_only {
-        return Err(PlanError::Unsupported("audio_only together with video_only"));
-    }
+    let (selection, layout) = room_source(&lk::TemplateSource {
+        layout: request.layout.clone(),
+        audio_only: request.audio_only,
+        video_only: request.video_only,
+        custom_base_url: request.custom_base_url.clone(),
+    })?;
     let outputs = outputs_of!(request, room_composite_egress_request);
-    let layout = if request.audio_only { Layout::AudioOnly } else { layout(&request.layout)? };
-    let selection = Selection::Room { audio: !request.video_only, video: !request.audio_only };
     let format = format_of!(&request.options, room_composite_egress_request)?;
-    let mut plan = Plan::composed(&request.room_name, selection, layout, format, outputs.file()?);
-    if let Some(composition) = &mut plan.composition {
-        composition.audio_mixing = encoding::audio_mixing(request.audio_mixing());
-    }
-    Ok(plan)
+    Plan::composed(
+        &request.room_name,
+        selection,
+        (layout, encoding::audio_mixing(request.audio_mixing())),
+        format,
+        outputs,
+    )
+}
+
+fn unified_plan(request: &lk::StartEgressRequest) -> Result<Plan, PlanError> {
+    use lk::start_egress_request::Encoding;
+    let is_passthrough = request.encoding == Some(Encoding::Preset(lk::EncodingOptionsPreset::Passthrough as i32));
+    let (selection, layout, mixing) = match request.source.as_ref().ok_or(PlanError::Missing("template or media"))? {
+        Source::Web(_) => return Err(PlanError::Unsupported("a web page")),
+        Source::Template(template) => {
+            room_source(template).map(|(selection, layout)| (selection, layout, AudioMixing::Both))?
+        }
+        Source::Media(media) if is_passthrough => {
+            return Plan::copied(&request.room_name, media_source::single_track(media)?, Outputs::of_unified(request)?);
+        }
+        Source::Media(media) => {
+            let (selection, routes) = media_source::read(media)?;
+            (
+                selection,
+                if media.video.is_some() { Layout::Grid } else { Layout::AudioOnly },
+                AudioMixing::Routes(routes),
+            )
+        }
+    };
+    let format = match &request.encoding {
+        Some(Encoding::Preset(preset)) => encoding::of_preset(*preset),
+        Some(Encoding::Advanced(options)) => encoding::of_options(options),
+        None => encoding::of_preset(0),
+    }?;
+    Plan::composed(&request.room_name, selection, (layout, mixing), format, Outputs::of_unified(request)?)
 }
 
 fn participant_plan(request: &lk::ParticipantEgressRequest) -> Result<Plan, PlanError> {
@@ -201,14 +257,15 @@ fn participant_plan(request: &lk::ParticipantEgressRequest) -> Result<Plan, Plan
         return Err(PlanError::Missing("identity"));
     }
     let outputs = Outputs {
-        files: request.file_outputs.clone(),
+        files: request.file_outputs.iter().map(Into::into).collect(),
         streams: request.stream_outputs.len(),
         segments: request.segment_outputs.len(),
         images: request.image_outputs.len(),
+        is_unified: false,
     };
     let selection = Selection::Participant { identity: request.identity.clone(), screen: request.screen_share };
     let format = format_of!(&request.options, participant_egress_request)?;
-    Ok(Plan::composed(&request.room_name, selection, Layout::Grid, format, outputs.file()?))
+    Plan::composed(&request.room_name, selection, (Layout::Grid, AudioMixing::Both), format, outputs)
 }
 
 #[expect(deprecated, reason = "older clients name the output there")]
@@ -221,7 +278,7 @@ fn track_composite_plan(request: &lk::TrackCompositeEgressRequest) -> Result<Pla
     let outputs = outputs_of!(request, track_composite_egress_request);
     let layout = if request.video_track_id.is_empty() { Layout::AudioOnly } else { Layout::Grid };
     let format = format_of!(&request.options, track_composite_egress_request)?;
-    Ok(Plan::composed(&request.room_name, Selection::Tracks(sids), layout, format, outputs.file()?))
+    Plan::composed(&request.room_name, Selection::Tracks(sids), (layout, AudioMixing::Both), format, outputs)
 }
 
 fn track_plan(request: &lk::TrackEgressRequest) -> Result<Plan, PlanError> {
@@ -229,21 +286,18 @@ fn track_plan(request: &lk::TrackEgressRequest) -> Result<Plan, PlanError> {
     if request.track_id.is_empty() {
         return Err(PlanError::Missing("track_id"));
     }
-    let filepath = match &request.output {
-        Some(Output::File(file)) if file.output.is_some() => {
-            return Err(PlanError::Unsupported("an upload to a cloud"));
-        }
-        Some(Output::File(file)) => file.filepath.clone(),
+    let files = match &request.output {
+        Some(Output::File(file)) => vec![file.into()],
         Some(Output::WebsocketUrl(_)) => return Err(PlanError::Unsupported("a WebSocket output")),
-        None => String::new(),
+        None => Vec::new(),
     };
-    let selection = Selection::Tracks(vec![request.track_id.clone()]);
-    Ok(Plan { room: request.room_name.clone(), selection, composition: None, filepath, refused: None })
+    Plan::copied(&request.room_name, request.track_id.clone(), Outputs { files, ..Outputs::default() })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+    use serde_json::json;
     use starling_recording::compose::Encoding;
 
     #[test]
@@ -265,6 +319,59 @@ mod tests {
         let stream = room(&|request| request.stream_outputs.push(lk::StreamOutput::default()));
         assert_eq!(stream, Err(PlanError::Unsupported("a stream output")));
         assert_eq!(Plan::of_request(None), Err(PlanError::Missing("the request")));
+    }
+
+    fn plan(info: serde_json::Value) -> Result<Plan, String> {
+        let info: lk::EgressInfo = serde_json::from_value(info).map_err(|error| error.to_string())?;
+        Plan::of_request(info.request.as_ref()).map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn the_type_of_a_file_follows_the_request() {
+        let s3 = json!({"bucket": "b"});
+        for (audio_only, file, expected) in [
+            (true, json!({}), FileType::Mp4),
+            (true, json!({"s3": s3}), FileType::Ogg),
+            (true, json!({"s3": s3, "filepath": "a.mp4"}), FileType::Mp4),
+            (true, json!({"filepath": "a.MP3"}), FileType::Mp3),
+            (true, json!({"filepath": "a.mp4", "fileType": "OGG"}), FileType::Ogg),
+            (false, json!({"s3": s3, "filepath": "a.ogg"}), FileType::Mp4),
+        ] {
+            // The JavaScript SDK names a single output twice.
+            let request = json!({"roomName": "r", "audioOnly": audio_only, "file": file, "fileOutputs": [file]});
+            let files = plan(json!({"roomComposite": request})).unwrap().files;
+            assert_eq!(files.iter().map(|file| file.file_type).collect::<Vec<_>>(), [expected], "{file}");
+        }
+    }
+
+    #[test]
+    fn outputs_and_sources_that_do_not_fit_are_refused() {
+        let (file, ogg) = (json!({"file": {}}), json!({"file": {"fileType": "OGG"}}));
+        let uploaded = json!({"file": {"fileType": "OGG"}, "storage": {"s3": {"bucket": "b"}}});
+        for (mut request, cause) in [
+            (json!({"outputs": [file]}), "template or media is missing"),
+            (json!({"template": {}}), "outputs is missing"),
+            (json!({"web": {}, "outputs": [file]}), "a web page is not supported"),
+            (json!({"template": {}, "outputs": [ogg]}), "set audio_only"),
+            (json!({"template": {"videoOnly": true}, "outputs": [file, uploaded]}), "need a recording with audio"),
+            (json!({"template": {}, "outputs": [file, ogg]}), "needs a bucket"),
+            (json!({"template": {}, "outputs": [file, uploaded, uploaded, uploaded, uploaded]}), "at most 4"),
+            (json!({"template": {}, "outputs": [file], "storage": {"s3": {}}}), "s3.bucket must be"),
+            (
+                json!({"template": {}, "outputs": [file], "advanced": {"audioCodec": "AC_MP3"}}),
+                "needs the file type MP3",
+            ),
+            (json!({"template": {}, "outputs": [file], "preset": "PASSTHROUGH"}), "with the source media"),
+            (json!({"media": {}, "outputs": [file]}), "the video or the audio of media is missing"),
+            (
+                json!({"media": {"audio": {"captureAll": true}}, "outputs": [file], "preset": "PASSTHROUGH"}),
+                "needs one track",
+            ),
+        ] {
+            request["roomName"] = "r".into();
+            let error = plan(json!({"egress": request})).unwrap_err();
+            assert!(error.contains(cause), "{request}: {error}");
+        }
     }
 
     #[test]
@@ -301,7 +408,6 @@ mod tests {
         assert_eq!(plan(lk::EncodingOptions { depth: 24, ..common }, "x").refused, None);
         for (options, refused) in [
             (lk::EncodingOptions { video_codec: lk::VideoCodec::Vp8 as i32, ..common }, "the video codec VP8"),
-            (lk::EncodingOptions { audio_codec: lk::AudioCodec::AcMp3 as i32, ..common }, "the audio codec MP3"),
             (lk::EncodingOptions { audio_frequency: 7, ..common }, "this audio_frequency"),
             (lk::EncodingOptions { depth: 30, ..common }, "this depth"),
             (lk::EncodingOptions { audio_quality: 80, ..common }, "audio_quality"),

@@ -48,13 +48,21 @@ impl RoomState {
 
     /// Stops recordings whose participant has left or whose track has ended.
     pub(crate) fn stop_ended_auto_egress(&mut self, now: Instant) {
-        let has = |track: &String| self.members.publisher_of(track).is_some();
+        let has = |track: &str| self.members.publisher_of(track).is_some();
         let mut ended = Vec::new();
         for (id, info) in &self.room.recordings {
             let is_there = match &info.request {
                 Some(Request::Participant(request)) => self.members.has_identity(&request.identity),
                 Some(Request::TrackComposite(request)) => has(&request.audio_track_id) || has(&request.video_track_id),
                 Some(Request::Track(request)) => has(&request.track_id),
+                Some(request @ Request::Egress(_)) => {
+                    let has_identity = |identity: &str| self.members.has_identity(identity);
+                    let plan = Plan::of_request(Some(request)).ok();
+                    let Some(is_there) = plan.and_then(|plan| plan.selection.is_present(has_identity, has)) else {
+                        continue;
+                    };
+                    is_there
+                }
                 _ => continue,
             };
             if is_there {

@@ -11,6 +11,7 @@ use crate::track::TrackFacts;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use starling_protocol::livekit::egress_info::Request;
+use starling_protocol::livekit::start_egress_request::Source;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -50,6 +51,11 @@ impl RoomState {
             Some(Request::RoomComposite(request)) if !request.audio_only || !request.layout.is_empty() => {
                 lk::EgressSourceType::Web
             }
+            Some(Request::Egress(lk::StartEgressRequest { source: Some(Source::Template(template)), .. }))
+                if !template.audio_only || !template.layout.is_empty() =>
+            {
+                lk::EgressSourceType::Web
+            }
             _ => lk::EgressSourceType::Sdk,
         };
         let now_ns = self.unix_ns(now);
@@ -62,8 +68,8 @@ impl RoomState {
             updated_at: now_ns,
             ..info
         };
-        info.file_results =
-            vec![lk::FileInfo { filename: file_name::planned(&info, &self.roster()), ..Default::default() }];
+        let names = file_name::planned(&info, &self.roster()).into_iter();
+        info.file_results = names.map(|filename| lk::FileInfo { filename, ..Default::default() }).collect();
         self.room.recordings.insert(info.egress_id.clone(), info.clone());
         self.effects.push_back(RoomEffect::Record { info: Box::new(info.clone()), is_paused: false });
         self.admit_recorders();
@@ -228,7 +234,7 @@ impl RoomState {
             sid: member.info.sid.clone(),
             identity: member.info.identity.clone(),
             name: member.info.name.clone(),
-            is_agent: member.info.kind == lk::participant_info::Kind::Agent as i32,
+            kind: member.info.kind,
             tracks: member.tracks().values().map(|track| track.facts.clone()).collect(),
         };
         visible.into_iter().map(describe).collect()

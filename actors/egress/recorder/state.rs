@@ -100,11 +100,13 @@ impl RecorderState {
         changes.events.extend(self.update_encrypted(&present));
         let left = self.participants.extract_if(.., |sid| !present.iter().any(|participant| participant.sid == *sid));
         changes.events.extend(left.map(|participant| Event::Left { participant }));
-        for RosterParticipant { sid, identity, name, is_agent, .. } in present {
+        for RosterParticipant { sid, identity, name, kind, .. } in present {
             if !self.participants.contains(sid) {
                 self.participants.push(sid.clone());
                 let (participant, identity, name) = (sid.clone(), identity.clone(), name.clone());
-                changes.events.push(Event::Joined { participant, identity, name, is_agent: *is_agent });
+                let (is_agent, kind) =
+                    (*kind == starling_protocol::livekit::participant_info::Kind::Agent as i32, *kind);
+                changes.events.push(Event::Joined { participant, identity, name, is_agent, kind });
             }
         }
         for (sid, (participant, facts)) in wanted {

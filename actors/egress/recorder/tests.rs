@@ -18,7 +18,7 @@ fn track(key: u64, kind: Kind, muted: bool) -> TrackFacts {
 
 fn person(identity: &str, tracks: Vec<TrackFacts>) -> RosterParticipant {
     let sid = format!("PA_{identity}");
-    RosterParticipant { sid, identity: identity.into(), name: String::new(), is_agent: false, tracks }
+    RosterParticipant { sid, identity: identity.into(), name: String::new(), kind: 0, tracks }
 }
 
 fn roster(participants: Vec<RosterParticipant>) -> Roster {

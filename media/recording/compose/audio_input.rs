@@ -1,6 +1,6 @@
 //! Inputs of the audio mix, and the channels on which they are heard.
 
-use super::composition::AudioMixing;
+use super::composition::{AudioMixing, Channel};
 use crate::manifest::{Manifest, Participant, Track};
 use crate::remux::TRACKS_FOLDER;
 
@@ -14,16 +14,8 @@ pub(super) struct AudioInput {
     pub(super) channel: Channel,
 }
 
-/// Channels of the mix on which an input is heard.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Channel {
-    Both,
-    Left,
-    Right,
-}
-
 /// All audio tracks of a recording.
-pub(super) fn audio_inputs(manifest: &Manifest, mixing: AudioMixing) -> Vec<AudioInput> {
+pub(super) fn audio_inputs(manifest: &Manifest, mixing: &AudioMixing) -> Vec<AudioInput> {
     let mut heard = Vec::new();
     let tracks = manifest.tracks.iter().filter(|track| !track.codec.is_video());
     tracks
@@ -37,10 +29,15 @@ pub(super) fn audio_inputs(manifest: &Manifest, mixing: AudioMixing) -> Vec<Audi
 }
 
 /// `heard` has the identities so far: a participant who joins again stays on the same channel.
-fn channel<'a>(manifest: &'a Manifest, track: &Track, mixing: AudioMixing, heard: &mut Vec<&'a str>) -> Channel {
+fn channel<'a>(manifest: &'a Manifest, track: &Track, mixing: &AudioMixing, heard: &mut Vec<&'a str>) -> Channel {
     let publisher = manifest.participants.iter().find(|participant| participant.sid == track.participant);
     let is_left = match mixing {
         AudioMixing::Both => return Channel::Both,
+        AudioMixing::Routes(routes) => {
+            let (identity, kind) = publisher.map_or(("", 0), |participant| (&participant.identity, participant.kind));
+            let route = routes.iter().find(|(source, _)| source.includes(&track.sid, identity, kind));
+            return route.map_or(Channel::Both, |(_, channel)| *channel);
+        }
         AudioMixing::AgentsLeft => publisher.is_some_and(|participant| participant.is_agent),
         AudioMixing::Alternate => {
             let identity = publisher.map_or("", |Participant { identity, .. }| identity);

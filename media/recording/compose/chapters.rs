@@ -105,6 +105,7 @@ mod tests {
                 identity,
                 name,
                 is_agent: false,
+                kind: 0,
                 span: Span { from_us: 0, to_us: 1 },
             });
         }

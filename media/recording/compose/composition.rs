@@ -3,7 +3,7 @@
 use crate::layout::{Canvas, Layout};
 
 /// How a recording is composed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Composition {
     /// Layout at the start.
     pub layout: Layout,
@@ -15,6 +15,31 @@ pub struct Composition {
     pub encoding: Encoding,
     /// Distribution of the participants' audio over the two channels.
     pub audio_mixing: AudioMixing,
+    /// Type of the file. Only MP4 can have a layout with pictures.
+    pub file_type: FileType,
+}
+
+/// Type of a composed file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum FileType {
+    /// H.264 and AAC in MP4.
+    Mp4,
+    /// Opus in Ogg.
+    Ogg,
+    /// MP3.
+    Mp3,
+}
+
+impl FileType {
+    /// The ending of its files, which is also ffmpeg's name of the format.
+    #[must_use]
+    pub const fn ending(self) -> &'static str {
+        match self {
+            Self::Mp4 => "mp4",
+            Self::Ogg => "ogg",
+            Self::Mp3 => "mp3",
+        }
+    }
 }
 
 /// Encoding of video and audio.
@@ -35,7 +60,7 @@ pub struct Encoding {
 }
 
 /// Distribution of the participants' audio over the two channels.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub enum AudioMixing {
     /// Everybody is on both channels.
     #[default]
@@ -44,6 +69,42 @@ pub enum AudioMixing {
     AgentsLeft,
     /// Participants are on the left and the right channel in turn, in the order of their first audio.
     Alternate,
+    /// Each track is on the channel of the first route that matches it, or else on both.
+    Routes(Vec<(AudioSource, Channel)>),
+}
+
+/// The audio tracks that a route applies to.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum AudioSource {
+    /// The track with this sid.
+    Track(String),
+    /// Those of the participant with this identity.
+    Identity(String),
+    /// Those of all participants with this number of LiveKit's `ParticipantInfo.Kind`.
+    Kind(i32),
+}
+
+impl AudioSource {
+    /// Whether it includes a track, whose publisher has this identity and kind.
+    #[must_use]
+    pub fn includes(&self, track: &str, identity: &str, kind: i32) -> bool {
+        match self {
+            Self::Track(wanted) => wanted == track,
+            Self::Identity(wanted) => wanted == identity,
+            Self::Kind(wanted) => *wanted == kind,
+        }
+    }
+}
+
+/// Channels of the mix on which a track is heard.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Channel {
+    /// Left and right.
+    Both,
+    /// Only left.
+    Left,
+    /// Only right.
+    Right,
 }
 
 impl Composition {
@@ -58,6 +119,6 @@ impl Composition {
             audio_kbps: None,
             audio_hz: None,
         };
-        Self { layout, canvas, has_names: true, encoding, audio_mixing: AudioMixing::Both }
+        Self { layout, canvas, has_names: true, encoding, audio_mixing: AudioMixing::Both, file_type: FileType::Mp4 }
     }
 }

@@ -1,7 +1,7 @@
 //! The command lines of ffmpeg. Comments name problems of ffmpeg 5.1 that the options avoid; `tests.rs` covers them.
 
-use super::audio_input::{AudioInput, Channel};
-use super::composition::{Composition, Encoding};
+use super::audio_input::AudioInput;
+use super::composition::{Channel, Composition, Encoding, FileType};
 use super::name_cards;
 use super::scene::{FRAME_RATE, Scene, Tile};
 use crate::layout::{Canvas, TileRect};
@@ -221,10 +221,17 @@ pub(super) fn mix_group(inputs: &[AudioInput], duration_us: i64) -> FfmpegTask {
 }
 
 /// Mixes inputs into the audio of the file, of exactly `duration_us`.
-pub(super) fn encode_mix(inputs: &[AudioInput], duration_us: i64, encoding: Encoding) -> FfmpegTask {
+pub(super) fn encode_mix(inputs: &[AudioInput], duration_us: i64, composition: &Composition) -> FfmpegTask {
+    let Composition { encoding, file_type, .. } = composition;
     let kbps = encoding.audio_kbps.unwrap_or(AUDIO_KBPS);
     let hz = encoding.audio_hz.unwrap_or(AUDIO_HZ);
-    render_mix(inputs, duration_us).encoded(&format!("-c:a aac -b:a {kbps}k -ar {hz}"), "mp4")
+    let encoder = match file_type {
+        FileType::Mp4 => format!("-c:a aac -b:a {kbps}k -ar {hz}"),
+        // Opus is always decoded at 48 kHz. libopus refuses more than 256 kbit/s for each channel.
+        FileType::Ogg => format!("-c:a libopus -b:a {}k -ar {AUDIO_HZ}", kbps.min(510)),
+        FileType::Mp3 => format!("-c:a libmp3lame -b:a {}k -ar {}", kbps.min(320), hz.min(AUDIO_HZ)),
+    };
+    render_mix(inputs, duration_us).encoded(&encoder, file_type.ending())
 }
 
 /// Mixes inputs and discards the result, to test whether they can be decoded.
@@ -268,6 +275,7 @@ pub(super) fn join(
     list: Option<&str>,
     audio: Option<&str>,
     chapters: (String, String),
+    file_type: FileType,
     duration_us: i64,
 ) -> FfmpegTask {
     let mut arguments = list.map(|list| format!("-f concat -safe 0 -i {list} ")).unwrap_or_default();
@@ -277,7 +285,8 @@ pub(super) fn join(
     for input in 0..inputs {
         let _ = write!(arguments, "-map {input} ");
     }
-    let task = FfmpegTask::new(&(arguments + "-c copy -movflags +faststart"), "mp4", "complete video", duration_us);
+    arguments += if file_type == FileType::Mp4 { "-c copy -movflags +faststart" } else { "-c copy" };
+    let task = FfmpegTask::new(&arguments, file_type.ending(), "complete video", duration_us);
     FfmpegTask { texts: vec![chapters], ..task }
 }
 

@@ -17,7 +17,7 @@ mod text;
 mod webvtt;
 
 pub use crate::layout::{Canvas, Layout, LayoutError, TileRect, tile_rects};
-pub use composition::{AudioMixing, Composition, Encoding};
+pub use composition::{AudioMixing, AudioSource, Channel, Composition, Encoding, FileType};
 pub use container::{Container, copy_track};
 pub use ffmpeg_process::FfmpegError;
 pub use scene::{Scene, Tile, scenes};
@@ -88,14 +88,14 @@ pub fn compose(
     composition: &Composition,
     progress: impl FnMut(Progress<'_>),
 ) -> Result<Composed, ComposeError> {
-    let Composition { layout, canvas, .. } = *composition;
+    let Composition { layout, canvas, file_type, .. } = *composition;
     let parts_folder = format!("{OUTPUTS_FOLDER}/parts-{layout}");
     make_folder(&folder.join(&parts_folder))?;
     let wants_names = composition.has_names && layout != Layout::AudioOnly;
     let has_names = wants_names && ffmpeg_process::can_decode(folder, &ffmpeg_task::render_name(&parts_folder));
-    let composition = &Composition { has_names, ..*composition };
+    let composition = &Composition { has_names, ..composition.clone() };
     let scenes = scenes(manifest, composition);
-    let audio_inputs = audio_inputs(manifest, composition.audio_mixing);
+    let audio_inputs = audio_inputs(manifest, &composition.audio_mixing);
     if scenes.is_empty() && audio_inputs.is_empty() {
         return Err(ComposeError::NoTracks);
     }
@@ -115,10 +115,10 @@ pub fn compose(
     let list = (!scenes.is_empty()).then_some(&*list_path);
     let chapters = chapters::metadata(&chapters::chapters(manifest), manifest.duration_us);
     let chapters = (format!("{parts_folder}/{:08x}.chapters", crc32fast::hash(chapters.as_bytes())), chapters);
-    let joined = parts.join(&ffmpeg_task::join(list, audio.as_deref(), chapters, manifest.duration_us))?;
+    let joined = parts.join(&ffmpeg_task::join(list, audio.as_deref(), chapters, file_type, manifest.duration_us))?;
     let undecodable_tracks = parts.undecodable_tracks;
 
-    let video = format!("{OUTPUTS_FOLDER}/{layout}.mp4");
+    let video = format!("{OUTPUTS_FOLDER}/{layout}.{}", file_type.ending());
     if !scenes.is_empty() {
         write_poster_and_preview(folder, &parts_folder, &joined, layout, canvas, manifest.duration_us)?;
     }

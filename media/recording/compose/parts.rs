@@ -1,7 +1,7 @@
 //! Creates the parts of a composition, or reuses those of an earlier run. Tracks that ffmpeg cannot decode are left out.
 
-use super::audio_input::{AudioInput, Channel};
-use super::composition::Composition;
+use super::audio_input::AudioInput;
+use super::composition::{Channel, Composition};
 use super::ffmpeg_process::{self, FfmpegError};
 use super::ffmpeg_task::{self, FfmpegTask, MIX_INPUTS_MAX};
 use super::scene::{Scene, Tile};
@@ -98,9 +98,9 @@ impl<'a, P: FnMut(Progress<'_>)> PartEncoder<'a, P> {
         if inputs.is_empty() {
             return Ok(None);
         }
-        let (duration_us, encoding) = (self.duration_us, self.composition.encoding);
+        let (duration_us, composition) = (self.duration_us, self.composition);
         let task = |inputs: &[AudioInput]| match is_last {
-            true => ffmpeg_task::encode_mix(inputs, duration_us, encoding),
+            true => ffmpeg_task::encode_mix(inputs, duration_us, composition),
             false => ffmpeg_task::mix_group(inputs, duration_us),
         };
         let result = self.create(&task(inputs), share);

@@ -139,7 +139,7 @@ mod tests {
             if manifest.participants.iter().all(|known| known.sid != participant) {
                 let sid = participant.to_owned();
                 let (identity, name) = (sid.clone(), sid.clone());
-                manifest.participants.push(Participant { sid, identity, name, is_agent: false, span });
+                manifest.participants.push(Participant { sid, identity, name, is_agent: false, kind: 0, span });
             }
             manifest.tracks.push(Track {
                 sid: format!("TR_{number}"),
@@ -189,7 +189,8 @@ mod tests {
         manifest.tracks[0].muted.push(Span { from_us: 10 * S, to_us: 30 * S });
         // This participant has sent nothing.
         let span = Span { from_us: 0, to_us: 30 * S };
-        let watcher = Participant { sid: "c".into(), identity: "c".into(), name: "c".into(), is_agent: false, span };
+        let watcher =
+            Participant { sid: "c".into(), identity: "c".into(), name: "c".into(), is_agent: false, kind: 0, span };
         manifest.participants.push(watcher);
         let expected =
             [(0, vec![0], vec![1]), (10, vec![], vec![0, 1]), (20, vec![2], vec![0, 1]), (25, vec![], vec![0, 1])];

@@ -197,7 +197,7 @@ fn picture_has_names_and_a_plate_instead_of_a_camera() {
     let mut meeting = Meeting::default();
     for (participant, name) in [("ada", r"Ada {\an7}\N'];[in]%"), ("bob", "محمد"), ("eve", "🦊")] {
         let [participant, identity] = [participant.to_owned(), participant.to_owned()];
-        meeting.event(0, Event::Joined { participant, identity, name: name.to_owned(), is_agent: false });
+        meeting.event(0, Event::Joined { participant, identity, name: name.to_owned(), is_agent: false, kind: 0 });
     }
     let dark = encode(Codec::Vp8, "color=c=0x303030:s=160x90:r=30:d=2");
     meeting.publish(0, "ada", 1, Codec::Vp8, &dark, Network::default());

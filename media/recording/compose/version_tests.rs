@@ -78,6 +78,7 @@ fn chapters_have_names_with_any_syntax() {
             sid,
             name: name.to_owned(),
             is_agent: false,
+            kind: 0,
             span,
         });
         manifest.duration_us = (index + 1) * 20 * S;

@@ -62,7 +62,7 @@ mod tests {
         let span = Span { from_us: 0, to_us: 1 };
         for (sid, name) in [("PA_1", "Ada\0\n\n<b>--> & co"), ("PA_2", "")] {
             let (sid, identity, name) = (sid.to_owned(), "bob".to_owned(), name.to_owned());
-            manifest.participants.push(Participant { sid, identity, name, is_agent: false, span });
+            manifest.participants.push(Participant { sid, identity, name, is_agent: false, kind: 0, span });
         }
         for (from_us, sids) in
             [(1_500_000, &["PA_1", "PA_2"][..]), (2_000_000, &[]), (3_600_000_000, &["PA_2", "PA_9"])]

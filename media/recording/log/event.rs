@@ -19,6 +19,9 @@ pub enum Event {
         /// Whether the participant is an agent.
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         is_agent: bool,
+        /// Number of LiveKit's `ParticipantInfo.Kind`; 0 in older logs.
+        #[serde(default, skip_serializing_if = "crate::manifest::is_zero")]
+        kind: i32,
     },
     /// A participant left; its tracks ended with it.
     Left {

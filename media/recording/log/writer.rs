@@ -326,6 +326,7 @@ mod tests {
             identity: name.into(),
             name: name.into(),
             is_agent: false,
+            kind: 0,
         };
         let published = |track, participant: &str| Event::Published {
             track,

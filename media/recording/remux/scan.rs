@@ -178,12 +178,12 @@ impl LogScan {
     fn event(&mut self, event: &Event, now_us: i64) {
         let Some(manifest) = &mut self.manifest else { return };
         match event {
-            Event::Joined { participant, identity, name, is_agent } => {
+            Event::Joined { participant, identity, name, is_agent, kind } => {
                 let present = self.present.entry(participant.clone()).or_insert_with(|| {
                     let (identity, name) = (identity.clone(), name.clone());
                     let span = Span { from_us: now_us, to_us: now_us };
-                    let (sid, is_agent) = (participant.clone(), *is_agent);
-                    manifest.participants.push(Participant { sid, identity, name, is_agent, span });
+                    let (sid, is_agent, kind) = (participant.clone(), *is_agent, *kind);
+                    manifest.participants.push(Participant { sid, identity, name, is_agent, kind, span });
                     PresentParticipant { index: manifest.participants.len() - 1, epoch: self.epoch, until_us: now_us }
                 });
                 present.epoch = self.epoch;
@@ -283,7 +283,7 @@ mod tests {
         let mut write_event = |event: &Event, now| log.writer().event(event, now).unwrap();
         for name in participants {
             let [participant, identity, name] = [(*name).to_owned(), (*name).to_owned(), (*name).to_owned()];
-            write_event(&Event::Joined { participant, identity, name, is_agent: false }, Duration::ZERO);
+            write_event(&Event::Joined { participant, identity, name, is_agent: false, kind: 0 }, Duration::ZERO);
         }
         let (sid, participant) = ("TR_1".to_owned(), participants[0].to_owned());
         let (codec, source) = (Codec::Opus, Source::Microphone);

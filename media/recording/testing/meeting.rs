@@ -44,7 +44,7 @@ impl Meeting {
     /// Adds a participant whose shortest network delay is `delay_us`.
     pub(crate) fn join(&mut self, at_us: i64, name: &str, delay_us: i64) {
         let [participant, identity] = [name.to_owned(), name.to_owned()];
-        let event = Event::Joined { participant, identity, name: name.to_owned(), is_agent: false };
+        let event = Event::Joined { participant, identity, name: name.to_owned(), is_agent: false, kind: 0 };
         self.event(at_us, event);
         self.event(at_us, Event::RoundTrip { participant: name.to_owned(), us: 2 * delay_us as u32 });
     }

@@ -86,6 +86,8 @@ async fn token_for_one_room_controls_only_recordings_of_that_room() {
     for (method, body, own, other) in [
         ("StartRoomCompositeEgress", "{\"room_name\": \"r\"}", 200, 401),
         ("StartRoomCompositeEgress", webhook, 400, 401),
+        ("StartRoomCompositeEgress", r#"{"room_name": "r", "file": {"s3": {"bucket": "b"}}}"#, 400, 401),
+        ("StartEgress", r#"{"room_name": "r", "template": {}, "outputs": [{"file": {}}]}"#, 200, 401),
         ("ListEgress", "{\"room_name\": \"r\"}", 200, 401),
         ("ListEgress", "{}", 401, 401),
         ("starling.Egress/PauseEgress", "{\"egress_id\": \"EG_new\"}", 200, 401),

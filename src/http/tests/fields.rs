@@ -4,6 +4,7 @@ use prost_reflect::{DescriptorPool, DynamicMessage, Kind, MessageDescriptor, Val
 use serde_json::json;
 use starling_core::{Plan, PlanError, check_auto_egress};
 use starling_protocol::livekit::egress_info::Request;
+use starling_protocol::livekit::start_egress_request::Source;
 use starling_protocol::token::Claims;
 use starling_protocol::{SERVER_API, livekit as lk};
 use std::collections::BTreeSet;
@@ -131,6 +132,11 @@ fn refusal(name: &str, message: &DynamicMessage) -> Option<PlanError> {
         message.transcode_to().unwrap()
     }
     let of_room = || typed::<lk::RoomCompositeEgressRequest>(&with_field("RoomCompositeEgressRequest", "room_name"));
+    let file = || lk::Output { config: Some(lk::output::Config::File(Default::default())), storage: None };
+    let unified = |source, output| {
+        let (room_name, outputs) = ("any".into(), vec![output]);
+        Request::Egress(lk::StartEgressRequest { room_name, source: Some(source), outputs, ..Default::default() })
+    };
     let request = match name {
         "RoomCompositeEgressRequest" => Request::RoomComposite(typed(message)),
         "TrackCompositeEgressRequest" => Request::TrackComposite(typed(message)),
@@ -138,6 +144,16 @@ fn refusal(name: &str, message: &DynamicMessage) -> Option<PlanError> {
         "TrackEgressRequest" => Request::Track(typed(message)),
         "EncodedFileOutput" => {
             Request::RoomComposite(lk::RoomCompositeEgressRequest { file_outputs: vec![typed(message)], ..of_room() })
+        }
+        "StartEgressRequest" => Request::Egress(typed(message)),
+        "TemplateSource" => unified(Source::Template(typed(message)), file()),
+        "Output" => unified(Source::Template(Default::default()), typed(message)),
+        "StorageConfig" => {
+            unified(Source::Template(Default::default()), lk::Output { storage: Some(typed(message)), ..file() })
+        }
+        "S3Upload" => {
+            let storage = Some(lk::StorageConfig { provider: Some(lk::storage_config::Provider::S3(typed(message))) });
+            unified(Source::Template(Default::default()), lk::Output { storage, ..file() })
         }
         "EncodingOptions" => {
             let options = Some(lk::room_composite_egress_request::Options::Advanced(typed(message)));
@@ -165,6 +181,7 @@ fn fields_that_the_manual_lists_as_refused_are_refused() {
     assert!(refused.len() > 30);
     for (message, field) in refused.iter().filter(|(message, _)| message != "Egress") {
         let refusal = refusal(message, &with_field(message, field));
-        assert!(matches!(refusal, Some(PlanError::Unsupported(_))), "{message}.{field}: {refusal:?}");
+        let is_unsupported = refusal.as_ref().is_some_and(|error| error.to_string().ends_with("is not supported"));
+        assert!(is_unsupported, "{message}.{field}: {refusal:?}");
     }
 }

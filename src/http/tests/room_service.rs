@@ -56,7 +56,7 @@ async fn room_service_needs_the_grant_of_each_method() {
 async fn create_room_refuses_recordings_and_agents_that_cannot_start() {
     let server = server(|_| {}).await;
     for (body, text) in [
-        (json!({"name": "r", "egress": {"tracks": {"s3": {}}}}), "egress: an upload to a cloud is not supported"),
+        (json!({"name": "r", "egress": {"tracks": {"s3": {}}}}), "egress: s3.bucket must be"),
         (json!({"name": "r", "agents": [{"metadata": "x".repeat(600_000)}]}), "agent's metadata size exceeds limits"),
     ] {
         let (status, error) = call(&server, "CreateRoom", &administrator(), &body).await;

@@ -75,7 +75,7 @@ impl IntoResponse for TwirpError {
 impl From<EgressError> for TwirpError {
     fn from(error: EgressError) -> Self {
         let code = match error {
-            EgressError::Plan(_) => Code::InvalidArgument,
+            EgressError::Plan(_) | EgressError::Address { .. } => Code::InvalidArgument,
             EgressError::TooMany => Code::ResourceExhausted,
             EgressError::Unavailable(_) => Code::Unavailable,
             EgressError::NoRoom | EgressError::Unknown => Code::NotFound,

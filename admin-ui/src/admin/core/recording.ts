@@ -13,7 +13,7 @@ export interface Recording {
   /** Progress of the composition. */
   composed_percent?: number | null;
   error: string;
-  file: { name: string; bytes: number; duration_ms: number; location: string } | null;
+  file: { name: string; bytes: number; duration_ms: number; location: string; uploads?: string[] } | null;
 }
 
 /** LiveKit's API has no status for paused recordings. */

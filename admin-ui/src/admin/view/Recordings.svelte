@@ -49,7 +49,7 @@
               <td class="number">{recording.started_ms ? duration((recording.ended_ms || Date.now()) - recording.started_ms) : '–'}</td>
               <td><span class="state" data-tone={recordingTone(recording)}>{isPaused(recording) ? 'paused' : recording.status}</span> <small>{recording.error || [isPaused(recording) ? '' : recording.details, workers(recording)].filter(Boolean).join(' ')}</small>
                 {#if recording.composed_percent != null}<progress max="100" value={recording.composed_percent} aria-label="Progress of the composition"></progress>{/if}</td>
-              <td>{#if recording.file}<a href={connection.origin + recording.file.location} target="_blank" rel="noopener">{recording.file.name}</a> <small>{size(recording.file.bytes)}</small>{:else}–{/if}</td>
+              <td>{#if recording.file}<a href={connection.origin + recording.file.location} target="_blank" rel="noopener">{recording.file.name}</a> <small title={recording.file.uploads?.join('\n')}>{size(recording.file.bytes)}{recording.file.uploads?.length ? ', uploaded' : ''}</small>{:else}–{/if}</td>
               <td class="acts">
                 {#if mayAct && recording.status === 'active'}
                   {@const verb = isPaused(recording) ? 'Resume' : 'Pause'}
@@ -58,7 +58,7 @@
                 {#if mayAct && (recording.status === 'active' || recording.status === 'starting')}
                   <button class="plain" onclick={run(`Stop ${recording.room}`, `/recordings/${recording.id}/stop`)}>Stop</button>
                 {:else if mayAct && recording.status === 'failed'}
-                  <button class="plain" onclick={run(`Compose ${recording.room} again`, `/recordings/${recording.id}/retry`)}>Retry</button>
+                  <button class="plain" onclick={run(`Retry ${recording.room}`, `/recordings/${recording.id}/retry`)}>Retry</button>
                 {/if}
                 {#if mayAct && recording.ended_ms && recording.status !== 'ending'}
                   <button class="plain" onclick={() => (toDelete = recording)}>Delete</button>

@@ -1,7 +1,7 @@
 //! Responses about recordings.
 
 use serde::Serialize;
-use starling_egress::RecordingWork;
+use starling_egress::{RecordingWork, download_path};
 use starling_protocol::livekit as lk;
 use utoipa::ToSchema;
 
@@ -16,7 +16,7 @@ pub(crate) struct RecordingsBody {
 pub(crate) struct RecordingBody {
     id: String,
     room: String,
-    /// `starting`, `active`, `ending` (being composed), `complete`, `failed`, `aborted`, `limit_reached`.
+    /// `starting`, `active`, `ending` (being composed or uploaded), `complete`, `failed`, `aborted`, `limit_reached`.
     status: String,
     /// Start, milliseconds since the epoch; 0 before it.
     started_ms: i64,
@@ -45,6 +45,8 @@ pub(crate) struct RecordingFile {
     duration_ms: i64,
     /// Path of the download on any node.
     location: String,
+    /// Addresses in the buckets to which the recording was uploaded.
+    uploads: Vec<String>,
 }
 
 impl RecordingBody {
@@ -65,11 +67,19 @@ impl RecordingBody {
 
     pub(crate) fn of(info: lk::EgressInfo) -> Self {
         let ms = |ns: i64| ns / 1_000_000;
-        let file = info.file_results.first().filter(|file| !file.location.is_empty()).map(|file| RecordingFile {
-            name: file.filename.clone(),
-            bytes: file.size,
-            duration_ms: ms(file.duration),
-            location: file.location.clone(),
+        let location = download_path(&info.egress_id);
+        // A presigned address is a permission to download.
+        let unsigned = |file: &lk::FileInfo| file.location.split('?').next().map(str::to_owned);
+        let uploads = info.file_results.iter().filter_map(unsigned).filter(|url| !url.is_empty() && *url != location);
+        let uploads = uploads.collect();
+        let file = info.file_results.first().filter(|file| file.size > 0 || !file.location.is_empty()).map(|file| {
+            RecordingFile {
+                name: file.filename.clone(),
+                bytes: file.size,
+                duration_ms: ms(file.duration),
+                location,
+                uploads,
+            }
         });
         Self {
             status: info.status().as_str_name().trim_start_matches("EGRESS_").to_ascii_lowercase(),

@@ -1,0 +1,164 @@
+//! The outputs of an egress request: files, with their types and buckets.
+
+use crate::recording::file_name::media_ending;
+use crate::recording::plan::PlanError;
+use starling_actor_types::bucket::Bucket;
+use starling_protocol::livekit as lk;
+use starling_protocol::livekit::storage_config::Provider;
+use starling_recording::compose::FileType;
+
+/// Files of one recording.
+pub(super) const FILES_MAX: usize = 4;
+
+/// A file of a recording.
+#[derive(Clone, Debug, PartialEq)]
+pub struct FileOutput {
+    /// Template of its name, with LiveKit's placeholders.
+    pub filepath: String,
+    /// Its type, unless it is the copy of a single track.
+    pub file_type: FileType,
+    /// The bucket that the request names for it.
+    pub bucket: Option<Bucket>,
+    /// Whether LiveKit's manifest is uploaded beside it.
+    pub has_manifest: bool,
+}
+
+/// A file as requested, in the same form for all kinds of requests.
+#[derive(Clone, Default)]
+pub(super) struct RequestedFile {
+    pub file: lk::FileOutput,
+    pub provider: Option<Provider>,
+}
+
+/// Converts a bucket: each kind of output defines the choice of providers anew.
+macro_rules! provider_of {
+    ($output:expr, $module:ident) => {
+        $output.clone().map(|output| match output {
+            lk::$module::Output::S3(upload) => Provider::S3(upload),
+            lk::$module::Output::Gcp(upload) => Provider::Gcp(upload),
+            lk::$module::Output::Azure(upload) => Provider::Azure(upload),
+            lk::$module::Output::AliOss(upload) => Provider::AliOss(upload),
+        })
+    };
+}
+
+impl From<&lk::EncodedFileOutput> for RequestedFile {
+    fn from(output: &lk::EncodedFileOutput) -> Self {
+        let lk::EncodedFileOutput { file_type, disable_manifest, .. } = *output;
+        let file = lk::FileOutput { file_type, filepath: output.filepath.clone(), disable_manifest };
+        Self { file, provider: provider_of!(output.output, encoded_file_output) }
+    }
+}
+
+impl From<&lk::DirectFileOutput> for RequestedFile {
+    fn from(output: &lk::DirectFileOutput) -> Self {
+        let (filepath, disable_manifest) = (output.filepath.clone(), output.disable_manifest);
+        let file = lk::FileOutput { filepath, disable_manifest, ..Default::default() };
+        Self { file, provider: provider_of!(output.output, direct_file_output) }
+    }
+}
+
+/// Outputs of a request.
+#[derive(Default)]
+pub(super) struct Outputs {
+    pub files: Vec<RequestedFile>,
+    pub streams: usize,
+    pub segments: usize,
+    pub images: usize,
+    /// Whether they are those of `StartEgress`.
+    pub is_unified: bool,
+}
+
+/// The content of a recording, from which the types of its files follow.
+#[derive(Clone, Copy)]
+pub(super) struct Content {
+    pub has_audio: bool,
+    pub has_video: bool,
+    pub audio_codec: lk::AudioCodec,
+}
+
+impl Outputs {
+    /// The outputs of `StartEgress`. The storage of an output replaces that of the request.
+    pub(super) fn of_unified(request: &lk::StartEgressRequest) -> Result<Self, PlanError> {
+        let mut outputs = Self { is_unified: true, ..Self::default() };
+        for output in &request.outputs {
+            match output.config.as_ref().ok_or(PlanError::Missing("the kind of an output"))? {
+                lk::output::Config::File(file) => {
+                    let storage = output.storage.as_ref().or(request.storage.as_ref());
+                    let provider = storage.and_then(|storage| storage.provider.clone());
+                    outputs.files.push(RequestedFile { file: file.clone(), provider });
+                }
+                lk::output::Config::Stream(_) => outputs.streams += 1,
+                lk::output::Config::Segments(_) => outputs.segments += 1,
+                lk::output::Config::Images(_) => outputs.images += 1,
+            }
+        }
+        if request.outputs.is_empty() { Err(PlanError::Missing("outputs")) } else { Ok(outputs) }
+    }
+
+    /// The files, at least one. The cluster keeps the first, so all others need a bucket.
+    pub(super) fn files(mut self, content: Content) -> Result<Vec<FileOutput>, PlanError> {
+        let others =
+            [(self.streams, "a stream output"), (self.segments, "a segment output"), (self.images, "an image output")];
+        if let Some((_, what)) = others.into_iter().find(|(count, _)| *count > 0) {
+            return Err(PlanError::Unsupported(what));
+        }
+        if self.files.len() > FILES_MAX {
+            return Err(PlanError::TooManyFiles(self.files.len()));
+        }
+        if self.files.is_empty() {
+            self.files.push(RequestedFile::default());
+        }
+        let file = |(index, requested): (usize, &RequestedFile)| {
+            let file_type = self.file_type(requested, content)?;
+            let bucket = requested.provider.clone().map(Bucket::new).transpose()?;
+            match (index, file_type) {
+                (_, FileType::Ogg | FileType::Mp3) if !content.has_audio => {
+                    Err("OGG and MP3 need a recording with audio")
+                }
+                (0, FileType::Ogg | FileType::Mp3) if content.has_video => {
+                    Err("OGG and MP3 have no video: set audio_only, or name an MP4 file first")
+                }
+                (1.., _) if bucket.is_none() => {
+                    Err("each file but the first needs a bucket: the cluster keeps only one")
+                }
+                _ => Ok(()),
+            }
+            .map_err(PlanError::Conflict)?;
+            let (filepath, has_manifest) = (requested.file.filepath.clone(), !requested.file.disable_manifest);
+            Ok(FileOutput { filepath, file_type, bucket, has_manifest })
+        };
+        let files = self.files.iter().enumerate().map(file).collect::<Result<Vec<_>, PlanError>>()?;
+        let lacks_mp3 = files.iter().all(|file| file.file_type != FileType::Mp3);
+        let lacks_aac = files.iter().all(|file| file.file_type != FileType::Mp4);
+        match content.audio_codec {
+            lk::AudioCodec::AcMp3 if lacks_mp3 => {
+                Err(PlanError::Conflict("the audio codec MP3 needs the file type MP3"))
+            }
+            lk::AudioCodec::Aac if lacks_aac => Err(PlanError::Conflict("the audio codec AAC needs the file type MP4")),
+            _ => Ok(files),
+        }
+    }
+
+    /// Without a type, audio alone follows the codec or the name's ending. LiveKit's default for it is Ogg, but requests that earlier
+    /// versions served keep their MP4.
+    fn file_type(&self, requested: &RequestedFile, content: Content) -> Result<FileType, PlanError> {
+        let named = lk::EncodedFileType::try_from(requested.file.file_type);
+        Ok(match named.map_err(|_| PlanError::Unsupported("this file_type"))? {
+            lk::EncodedFileType::Mp4 => FileType::Mp4,
+            lk::EncodedFileType::Ogg => FileType::Ogg,
+            lk::EncodedFileType::Mp3 => FileType::Mp3,
+            lk::EncodedFileType::DefaultFiletype => {
+                match (content.audio_codec, &*media_ending(&requested.file.filepath)) {
+                    _ if content.has_video => FileType::Mp4,
+                    (lk::AudioCodec::AcMp3, _) => FileType::Mp3,
+                    (lk::AudioCodec::Aac, _) | (_, "mp4" | "m4a") => FileType::Mp4,
+                    (_, "mp3") => FileType::Mp3,
+                    (_, "ogg" | "oga" | "opus") => FileType::Ogg,
+                    _ if self.is_unified || requested.provider.is_some() => FileType::Ogg,
+                    _ => FileType::Mp4,
+                }
+            }
+        })
+    }
+}

@@ -1,0 +1,141 @@
+//! Uploads the files of a recording, and LiveKit's manifest, to the buckets of the request or of the configuration.
+
+use crate::config::DeliveryConfig;
+use crate::delivery_state::{Delivered, DeliveryFailure};
+use futures_util::future::join_all;
+use serde_json::{Value, json};
+use starling_core::Plan;
+use starling_core::file_name::media_ending;
+use starling_protocol::livekit as lk;
+use starling_protocol::livekit::egress_info::Request;
+use starling_storage::{Content, Destination, UploadError};
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+/// One object to upload.
+struct Object<'a> {
+    /// Number of the output.
+    index: usize,
+    destination: &'a Destination,
+    name: String,
+}
+
+/// Makes one attempt for each file without a location. The manifests follow once all have one.
+pub(crate) async fn deliver(
+    config: &DeliveryConfig,
+    folder: &Path,
+    mut egress: lk::EgressInfo,
+    paths: &[Option<PathBuf>],
+) -> Delivered {
+    let failed = |failure| Delivered { failure: Some(failure), ..Delivered::default() };
+    let plan = match Plan::of_request(egress.request.as_ref()) {
+        Ok(plan) => plan,
+        Err(error) => return failed(DeliveryFailure::Refused(error.to_string())),
+    };
+    let destinations: Vec<Option<Destination>> = plan.files.iter().map(|file| config.destination(file)).collect();
+    let mut files = Vec::new();
+    for (index, (file, path)) in egress.file_results.iter().zip(paths).enumerate() {
+        let Some(path) = path.as_ref().filter(|_| file.location.is_empty()).map(|path| folder.join(path)) else {
+            continue;
+        };
+        // After a change of the configuration, a new composition finds that the file needs no upload.
+        let (Some(Some(destination)), true) = (destinations.get(index), path.exists()) else {
+            return failed(DeliveryFailure::FileMissing);
+        };
+        files.push((Object { index, destination, name: file.filename.clone() }, path));
+    }
+    let uploads = files.iter().map(|(file, path)| (file, Content::File(path), content_type(&file.name)));
+    let mut delivered = upload_all(uploads).await;
+    if delivered.failure.is_some() {
+        return delivered;
+    }
+    for (index, location) in &delivered.locations {
+        egress.file_results[*index].location.clone_from(location);
+    }
+    let (manifests, text) = (manifests(&plan, &egress, &destinations), manifest(&egress).to_string());
+    let uploads = manifests.iter().map(|object| (object, Content::Bytes(text.clone().into()), "application/json"));
+    let Delivered { locations, failure, .. } = upload_all(uploads).await;
+    delivered.manifest_location = locations.into_iter().next().map(|(_, location)| location).unwrap_or_default();
+    Delivered { failure, ..delivered }
+}
+
+async fn upload_all<'a>(uploads: impl Iterator<Item = (&'a Object<'a>, Content<'a>, &'static str)>) -> Delivered {
+    let uploads: Vec<_> =
+        uploads.map(|(object, content, content_type)| upload(object, content, content_type)).collect();
+    let (mut locations, mut reasons, mut is_refused) = (Vec::new(), BTreeSet::new(), true);
+    for (object, result) in join_all(uploads).await {
+        match result {
+            Ok(location) => locations.push((object.index, location)),
+            Err(error) => {
+                is_refused &= error.is_refusal();
+                reasons.insert(format!("the upload to {} failed: {error}", object.destination.bucket));
+            }
+        }
+    }
+    let kind = if is_refused { DeliveryFailure::Refused } else { DeliveryFailure::Unavailable };
+    let failure = (!reasons.is_empty()).then(|| kind(Vec::from_iter(reasons).join("; ")));
+    Delivered { locations, failure, ..Delivered::default() }
+}
+
+async fn upload<'a>(
+    object: &'a Object<'a>,
+    content: Content<'a>,
+    content_type: &'static str,
+) -> (&'a Object<'a>, Result<String, UploadError>) {
+    let result = object.destination.put(&object.name, content, content_type).await;
+    let outcome = if result.is_ok() { "done" } else { "failed" };
+    metrics::counter!("starling_recordings_uploads_total", "result" => outcome).increment(1);
+    (object, result)
+}
+
+/// The manifest goes into the folder of each uploaded file that wants one, once.
+fn manifests<'a>(plan: &Plan, egress: &lk::EgressInfo, destinations: &'a [Option<Destination>]) -> Vec<Object<'a>> {
+    let mut objects: Vec<Object<'a>> = Vec::new();
+    for (index, ((output, file), destination)) in
+        plan.files.iter().zip(&egress.file_results).zip(destinations).enumerate()
+    {
+        let Some(destination) = destination.as_ref().filter(|_| output.has_manifest) else { continue };
+        let folder = file.filename.rsplit_once('/').map_or("", |(folder, _)| folder);
+        let name = format!("{folder}/{}.json", egress.egress_id);
+        if objects.iter().all(|other| other.name != name || other.destination.bucket != destination.bucket) {
+            objects.push(Object { index, destination, name });
+        }
+    }
+    objects
+}
+
+/// LiveKit's manifest, which leaves out empty fields.
+fn manifest(egress: &lk::EgressInfo) -> Value {
+    let files = egress.file_results.iter().map(|file| json!({ "filename": file.filename, "location": file.location }));
+    let mut manifest = json!({
+        "egress_id": egress.egress_id,
+        "room_id": egress.room_id,
+        "room_name": egress.room_name,
+        "started_at": egress.started_at,
+        "ended_at": egress.ended_at,
+        "files": files.collect::<Vec<_>>(),
+    });
+    let of_request = match &egress.request {
+        Some(Request::Participant(request)) => vec![("publisher_identity", &request.identity)],
+        Some(Request::Track(request)) => vec![("track_id", &request.track_id)],
+        Some(Request::TrackComposite(request)) => {
+            vec![("audio_track_id", &request.audio_track_id), ("video_track_id", &request.video_track_id)]
+        }
+        _ => Vec::new(),
+    };
+    for (field, value) in of_request.into_iter().filter(|(_, value)| !value.is_empty()) {
+        manifest[field] = value.as_str().into();
+    }
+    manifest
+}
+
+/// Applications that watch their bucket recognise recordings by these types, which are LiveKit's.
+fn content_type(name: &str) -> &'static str {
+    match &*media_ending(name) {
+        "ogg" | "oga" | "opus" => "audio/ogg",
+        "mp3" => "audio/mpeg",
+        "webm" => "video/webm",
+        "mkv" => "video/x-matroska",
+        _ => "video/mp4",
+    }
+}
