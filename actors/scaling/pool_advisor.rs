@@ -1,6 +1,6 @@
 //! The advice for one pool. It rises at once, and falls only after the quiet time, in steps, and never during a fault.
 
-use crate::advice::{Hold, HoldKind, PoolAdvice, SizeChange};
+use crate::advice::{Hold, HoldKind, PoolAdvice, PoolNodeState, SizeChange};
 use crate::demand::{Cause, Demand, Need, Resources, counted};
 use crate::pool::{Node, Pool};
 use crate::schedule::TimeZone;
@@ -95,16 +95,20 @@ impl PoolAdvisor {
         self.record(seen.unix_ms);
     }
 
-    /// Returns whether a node has joined.
+    /// Returns whether a node has joined. One that is still starting has not: it does not count as running yet.
     fn update_members(&mut self, seen: &Observation<'_>) -> bool {
-        let living = || seen.pool.nodes.iter().filter(|node| node.member.is_alive());
-        let new: Vec<&Node<'_>> = living().filter(|node| !self.members.contains(&node.member.id)).collect();
+        let is_known = |node: &Node<'_>| self.members.contains(&node.member.id);
+        let is_starting = |node: &Node<'_>| {
+            node.state == PoolNodeState::Cordoned && node.metadata.load.participants == 0 && !is_known(node)
+        };
+        let joined = || seen.pool.nodes.iter().filter(|node| node.member.is_alive() && !is_starting(node));
+        let new: Vec<&Node<'_>> = joined().filter(|node| !is_known(node)).collect();
         // Load that comes into view with its node, as after this node's start or a partition, is no growth.
         if seen.hold == Some(HoldKind::Fault) || new.iter().any(|node| node.metadata.load.participants > 0) {
             self.trend.clear();
         }
-        if !new.is_empty() || self.members.len() != living().count() {
-            self.members = living().map(|node| node.member.id.clone()).collect();
+        if !new.is_empty() || self.members.len() != joined().count() {
+            self.members = joined().map(|node| node.member.id.clone()).collect();
         }
         !new.is_empty()
     }

@@ -66,6 +66,16 @@ fn new_node_and_new_advisor_start_the_quiet_time() {
 }
 
 #[test]
+fn quiet_time_of_a_new_node_starts_when_it_is_ready() {
+    let mut cluster = Cluster::new(3, |_| ());
+    cluster.join("n4", &ALL);
+    cluster.metadata("n4").ready = false;
+    cluster.run(2);
+    cluster.metadata("n4").ready = true;
+    assert_eq!((cluster.run(60).wanted, cluster.run(1).wanted), (4, 3));
+}
+
+#[test]
 fn nothing_shrinks_while_a_node_is_suspect_dead_or_unknown() {
     type Fault = fn(&mut Member);
     let faults: [(Fault, &str); 3] = [
