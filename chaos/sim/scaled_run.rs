@@ -97,9 +97,10 @@ impl World {
         self.nodes.iter().filter(|node| node.has_machine).count()
     }
 
-    /// Nodes for the people who are really there.
+    /// Nodes for the people who are really there, and whom no partition cuts off.
     fn formula(&self) -> usize {
-        let people = self.clients.iter().filter(|it| it.joined && it.stage != Stage::Away { until: u64::MAX }).count();
+        let present = self.clients.iter().filter(|it| it.joined && it.stage != Stage::Away { until: u64::MAX });
+        let people = present.filter(|it| it.side.is_none_or(|side| side == self.network.side[0])).count();
         (people.div_ceil(PEOPLE_PER_NODE) + 1).max(MINIMUM)
     }
 
@@ -134,7 +135,11 @@ impl World {
             Effect::Drain(id) => (id, Some(true)),
             Effect::Undrain(id) => (id, Some(false)),
             Effect::InspectDrain(id) => (id, None),
-            Effect::Forget(_) => return None,
+            Effect::Forget(id) => {
+                let node = self.nodes.iter_mut().find(|node| node.node_id == id && !node.up)?;
+                node.left_as = Some(node.boot);
+                return None;
+            }
             Effect::Report(report) => {
                 self.narrate(format_args!("autoscaler: {}", report.text));
                 return None;
