@@ -10,8 +10,8 @@ use std::cmp::Reverse;
 /// Load from which the cost of the present participants predicts that of more. A packet costs an idle node several
 /// times what it costs a busy one.
 const MEASURED_FROM: f64 = 0.2;
-/// Rough cost of one person in a video meeting, who sees the speaker in 720p and six others in 180p.
-const PERSON: Resources = Resources { cpu_millicores: 4.0, egress_kbps: 2_500.0 };
+/// Cost of one person in the preset `meeting` of the load test, who sees the speaker in 720p and six others in 180p.
+const PERSON: Resources = Resources { cpu_millicores: 3.2, egress_kbps: 2_900.0 };
 
 /// A node of a pool.
 #[derive(Clone, Copy, Debug)]

@@ -10,10 +10,11 @@ import os
 import time
 from dataclasses import dataclass
 
+import pytest
 from livekit import api
 from machines import Machines
 from node import ROOT, token
-from participant import until
+from participant import participants, until
 from test_load_test import LoadTest, sessions
 from test_recordings import download, egress_api, only, over, probe
 from test_scale_in import upload
@@ -21,13 +22,15 @@ from test_storage import ask
 
 from cluster import admin
 
+pytestmark = pytest.mark.timeout(900)
+
 PEOPLE = int(os.environ.get("STARLING_DAY_PEOPLE", "200"))
 GROUPS, ROOMS_PER_GROUP = 5, 5
 # Time between the arrivals and between the departures of the groups, and time for which all are there.
 STEP_S, PEAK_S = 20, 50
 QUIET_S, MINIMUM, SPARE = 15, 2, 1
-# A node of 10 Mbit/s carries about one group at this share.
-CAPACITY_MBPS, TARGET = 10, PEOPLE / 1000
+# A person receives about 0.11 Mbit/s. At this share a group takes 0.84 nodes, so that no step of the day lies on a threshold of the formula.
+CAPACITY_MBPS, TARGET = 27, PEOPLE / 1000
 RECORDINGS, CAPTURES, FREE_SLOTS = 10, 4, 3
 
 
@@ -122,7 +125,8 @@ async def test_nodes_follow_the_people_of_a_working_day(say, tmp_path):
             await asyncio.sleep(STEP_S)
         async with egress_api(first) as egress:
             nodes, rooms = [machines.nodes[name] for name in machines.living("rooms")], [f"group{n % 2}-{n // 2 + 1}" for n in range(RECORDINGS)]
-            files = {await upload(nodes[number % len(nodes)], rooms[0], b"%d" % number): b"%d" % number for number in range(60)}
+            async with participants(first, "notes", True, "ada"):
+                files = {await upload(nodes[number % len(nodes)], "notes", b"%d" % number): b"%d" % number for number in range(60)}
             recordings = []
             for room in rooms:
                 recordings.append(await record(egress, room))
@@ -141,14 +145,14 @@ async def test_nodes_follow_the_people_of_a_working_day(say, tmp_path):
                 assert info.status == api.EgressStatus.EGRESS_COMPLETE, info
                 download(first, info, tmp_path / "recording.mp4")
                 assert probe(tmp_path / "recording.mp4")["duration"] > STEP_S
-        assert {file: ask(first, f"/files/{file}", token(rooms[0], "ada"))[1] for file in files} == files
+        assert {file: ask(first, f"/files/{file}", token("notes", "ada"))[1] for file in files} == files
         assert "failed" not in autoscale.tail(200)
     results = [test.result() for test in tests]
-    assert [sessions(result) for result in results] == [[size, 0, 0, 0]] * GROUPS
     expected = formula(samples, sum(result["received_mbps"] for result in results) / PEOPLE)
     (ROOT / "target/working-day.svg").write_text(chart(samples, expected))
     gaps = [sample.running - nodes for sample, nodes in zip(samples, expected, strict=True)]
     say(f"up to {max(sample.people for sample in samples)} people on {max(sample.running for sample in samples)} nodes")
     say(f"{min(gaps)} to {max(gaps)} nodes from the formula, and equal to it in {gaps.count(0) / len(gaps):.0%} of the samples")
+    assert [sessions(result) for result in results] == [[size, 0, 0, 0]] * GROUPS
     assert max(expected) >= MINIMUM + 3 and min(gaps) >= -1 and max(gaps) <= 1
     assert max(sample.recorders for sample in samples) == math.ceil((RECORDINGS + FREE_SLOTS) / CAPTURES)
