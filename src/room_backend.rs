@@ -1,7 +1,7 @@
 //! Interface between HTTP and the rooms, so that HTTP can be tested with rooms that fail on demand.
 
 use starling_agents::Agents;
-use starling_core::{Join, JoinError, RecordingControl, RoomsSnapshot};
+use starling_core::{Join, JoinError, Plan, RecordingControl, RoomsSnapshot};
 use starling_egress::{EgressError, EgressFilter, RecordingWork};
 use starling_media::worker::Relocation;
 use starling_node::{
@@ -130,6 +130,8 @@ room_backend! {
             rooms.transfer(from, identity, to, how).await;
         /// Revokes tokens on every node.
         fn revoke_tokens(tokens: Revocation) -> () = rooms.revocations().revoke(vec![tokens]).await;
+        /// Checks the servers and buckets that a recording would use.
+        fn check_destinations(plan: Plan) -> Result<(), EgressError> = rooms.egress().check_destinations(&plan).await;
         /// Starts a recording.
         fn record(request: lk::egress_info::Request) -> Result<lk::EgressInfo, EgressError> =
             rooms.record(request).await;

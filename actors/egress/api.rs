@@ -1,7 +1,7 @@
 //! Interface of the egress service: recordings on any node, for the server API and operators.
 
 use crate::actor::{EgressActor, EgressArguments};
-use crate::config::EgressConfig;
+use crate::config::{DeliveryConfig, EgressConfig};
 use crate::disk_store::DiskStore;
 use crate::message::{EgressMessage, EgressQuery};
 use crate::node_calls::{call_living_node, call_node, list_recordings, try_call_node};
@@ -15,7 +15,7 @@ use starling_core::{Plan, PlanError};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use starling_rooms::NodeContext;
-use starling_runtime::address::{AddressRefused, AllowedAddresses};
+use starling_runtime::address::AddressRefused;
 use starling_runtime::calls::{Unavailable, ask, ask_within};
 use starling_runtime::inspection::{ACTOR_ANSWER_TIMEOUT, InspectedActor};
 use starling_runtime::node_calls::other_nodes;
@@ -87,7 +87,7 @@ pub struct Egress {
     pub(crate) shared: Arc<NodeContext>,
     pub(crate) service: ActorRef<EgressMessage>,
     pub(crate) disk_store: Option<DiskStore>,
-    allowed: AllowedAddresses,
+    delivery: Arc<DeliveryConfig>,
     first_scan: watch::Receiver<FirstScan>,
 }
 
@@ -98,24 +98,25 @@ impl Egress {
     /// [`SpawnErr`] if the recordings on the disk cannot be read.
     pub async fn start(shared: Arc<NodeContext>, config: EgressConfig) -> Result<Self, SpawnErr> {
         let disk_store = config.folder.clone().map(DiskStore::new);
-        let allowed = config.delivery.allowed.clone();
+        let delivery = Arc::new(config.delivery.clone());
         let progress = if shared.storage.shared().is_some() { FirstScan::Running } else { FirstScan::Complete };
         let (sender, first_scan) = watch::channel(progress);
         let arguments = EgressArguments { shared: Arc::clone(&shared), config, first_scan: sender };
         let (service, _) = Actor::spawn(None, EgressActor, arguments).await?;
         // The cell is empty: it is set only here.
         let _ = shared.egress.set(service.get_derived());
-        Ok(Self { shared, service, disk_store, allowed, first_scan })
+        Ok(Self { shared, service, disk_store, delivery, first_scan })
     }
 
     /// Checks the servers that a request names, so that an application learns of a refusal before the meeting and not after it.
     ///
     /// # Errors
-    /// [`EgressError::Address`].
+    /// [`EgressError::Address`], and [`EgressError::Plan`] for a file without a bucket.
     pub async fn check_destinations(&self, plan: &Plan) -> Result<(), EgressError> {
+        self.delivery.check(plan)?;
         for bucket in plan.files.iter().filter_map(|file| file.bucket.as_ref()) {
             let refused = |source| EgressError::Address { bucket: bucket.to_string(), source };
-            check_host(bucket, &self.allowed).await.map_err(refused)?;
+            check_host(bucket, &self.delivery.allowed).await.map_err(refused)?;
         }
         Ok(())
     }
@@ -142,12 +143,13 @@ impl Egress {
     /// Repeats the composition or the uploads of a recording that has failed.
     ///
     /// # Errors
-    /// [`EgressError::Unknown`] if no composition with this id has failed.
+    /// [`EgressError`] for an unknown recording, and one that has not failed.
     pub async fn retry_recording(&self, id: &str) -> Result<(), EgressError> {
         // A node may still have the failure of a recording that another one has retried.
         let filter = EgressFilter { id: id.into(), ..EgressFilter::default() };
-        if self.recordings(&filter).await?.pop().is_none_or(|info| info.status() != EgressStatus::EgressFailed) {
-            return Err(EgressError::Unknown);
+        let status = self.recordings(&filter).await?.pop().ok_or(EgressError::Unknown)?.status();
+        if status != EgressStatus::EgressFailed {
+            return Err(EgressError::Over { status: status.as_str_name(), action: "retried" });
         }
         match self.first_answer(EgressCall::Retry { id: id.into() }).await? {
             EgressAnswer::Done => Ok(()),

@@ -39,6 +39,7 @@ pub(crate) fn compose_recording(
     for gap in &manifest.gaps {
         tracing::warn!(folder = %folder.display(), from_us = gap.span.from_us, to_us = gap.span.to_us, reason = %gap.reason, "part of a recording is missing");
     }
+    delivery.check(&plan).map_err(|error| error.to_string())?;
     let mut composed = Composed { encrypted_tracks: manifest.described_encrypted_tracks(), ..Composed::default() };
     let mut paths: Vec<PathBuf> = Vec::new();
     for (index, file) in plan.files.iter().enumerate() {

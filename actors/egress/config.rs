@@ -1,6 +1,6 @@
 //! Settings of a node's egress service.
 
-use starling_core::FileOutput;
+use starling_core::{FileOutput, Plan, PlanError};
 use starling_runtime::address::AllowedAddresses;
 use starling_runtime::bucket::Bucket;
 use starling_storage::Destination;
@@ -34,6 +34,16 @@ pub struct DeliveryConfig {
 }
 
 impl DeliveryConfig {
+    /// Refuses a plan with a file that would be kept nowhere.
+    pub(crate) fn check(&self, plan: &Plan) -> Result<(), PlanError> {
+        if plan.files.iter().skip(1).any(|file| self.destination(file).is_none()) {
+            return Err(PlanError::Conflict(
+                "each file but the first needs a bucket, in the request or in egress.storage",
+            ));
+        }
+        Ok(())
+    }
+
     /// Where a file is uploaded to; `None` if only the cluster keeps it.
     pub(crate) fn destination(&self, file: &FileOutput) -> Option<Destination> {
         Some(Destination {

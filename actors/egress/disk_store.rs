@@ -11,6 +11,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::MetadataExt;
+use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 /// [`Recording`] as JSON.
@@ -60,7 +61,9 @@ impl DiskStore {
         let folder = self.folder(&recording.egress.egress_id).ok_or_else(invalid_id)?;
         std::fs::create_dir_all(&folder)?;
         let part = folder.join("egress.part");
-        std::fs::write(&part, serde_json::to_vec_pretty(recording)?)?;
+        // The request may have the credentials of a bucket.
+        let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&part)?;
+        file.write_all(&serde_json::to_vec_pretty(recording)?)?;
         std::fs::rename(part, folder.join(RECORDING_FILE))
     }
 

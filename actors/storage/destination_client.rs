@@ -44,6 +44,9 @@ pub enum UploadError {
     /// No client can be made from the credentials.
     #[error("the credentials cannot be used")]
     Credentials,
+    /// The server has answered the start of TLS with something else.
+    #[error("the server does not speak HTTPS; an endpoint without it starts with http://")]
+    NoTls,
     /// The server was not reached, or the file was not read.
     #[error("{0}")]
     Failed(String),
@@ -58,7 +61,7 @@ impl UploadError {
     #[must_use]
     pub fn is_refusal(&self) -> bool {
         match self {
-            Self::Address(_) | Self::Credentials => true,
+            Self::Address(_) | Self::Credentials | Self::NoTls => true,
             // S3 reports a slow upload as 400, and a lost upload in parts as 404.
             Self::Answer { code: Some(code), .. } if ["RequestTimeout", "NoSuchUpload"].contains(&&**code) => false,
             Self::Answer { status, .. } => !status.is_server_error() && ![408, 409, 429].contains(&status.as_u16()),
@@ -70,7 +73,9 @@ impl UploadError {
     pub(crate) fn of(error: &(dyn Error + 'static)) -> Self {
         let causes = || std::iter::successors(Some(error), |&error| error.source());
         let known = causes().find_map(|cause| cause.downcast_ref::<Self>()).cloned();
-        known.unwrap_or_else(|| Self::Failed(causes().last().map(ToString::to_string).unwrap_or_default()))
+        let text = causes().last().map(ToString::to_string).unwrap_or_default();
+        // rustls's error is wrapped twice, so that only its text is left.
+        known.unwrap_or(if text.contains("InvalidContentType") { Self::NoTls } else { Self::Failed(text) })
     }
 }
 

@@ -206,6 +206,7 @@ fn check_s3(s3: &lk::S3Upload) -> Result<(), BucketError> {
     if !s3.assume_role_arn.is_empty() || !s3.assume_role_external_id.is_empty() {
         return Err(BucketError::Unsupported("s3.assume_role_arn"));
     }
+    require(!s3.bucket.is_empty(), "s3.bucket", "given")?;
     require(is_name(&s3.bucket), "s3.bucket", NAME_RULE)?;
     require(has_only(&s3.region, "-_"), "s3.region", "a name such as eu-central-1")?;
     require(s3.endpoint.is_empty() || server_url(&s3.endpoint).is_some(), "s3.endpoint", URL_RULE)?;

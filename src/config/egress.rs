@@ -145,6 +145,15 @@ mod tests {
     }
 
     #[test]
+    fn other_settings_of_livekits_egress_are_no_typos() {
+        for (yaml, advice) in [("s3: {bucket: a}", "move it"), ("storage: {s3: {max_retries: 3}}", "retried for a day")]
+        {
+            let loaded = load(&Sources { yaml: Some(yaml.into()), ..Sources::default() });
+            assert!(loaded.errors.iter().any(|error| error.to_string().contains(advice)), "{:?}", loaded.errors);
+        }
+    }
+
+    #[test]
     fn wrong_settings_are_refused_with_their_cause() {
         for (section, cause) in [
             ("{allowed_networks: [minio]}", "egress.allowed_networks is \"minio\""),

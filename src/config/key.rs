@@ -14,6 +14,14 @@ pub const OLDER_KEYS: [(&str, &str); 3] = [
 /// Sections whose keys the operator chooses.
 const FREE_SECTIONS: &[&str] = &["keys", "room.room_configurations", "scaling.pools", "egress.storage.s3.metadata"];
 
+/// Keys of LiveKit's egress service, and what to do instead. Those of `storage` are given without their provider.
+const EGRESS_KEYS: [(&[&str], &str); 4] = [
+    (&["s3", "gcp", "azure", "egress.s3", "egress.gcp", "egress.azure"], "move it into egress.storage"),
+    (&["proxy_config"], "set the variable HTTPS_PROXY"),
+    (&["max_retries", "max_retry_delay", "min_retry_delay"], "remove it, as uploads are retried for a day"),
+    (&["backup", "aws_log_level"], "remove it, as the cluster keeps and reports what it cannot upload"),
+];
+
 /// An invalid key in a configuration file.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
@@ -26,6 +34,16 @@ pub enum KeyError {
         path: String,
         /// Path of the most similar key.
         nearest: String,
+    },
+    /// A setting of LiveKit's egress service has another place here, or none.
+    #[error("{place}: {path:?} is not supported: {advice}")]
+    Unsupported {
+        /// Place of the key.
+        place: Place,
+        /// Full path of the key.
+        path: String,
+        /// What to do.
+        advice: &'static str,
     },
     /// A section has a single value in place of keys.
     #[error("{place}: {path:?} must be a section with keys")]
@@ -77,6 +95,11 @@ impl KeyCheck {
             let full = join(path, name);
             if !known.contains_key(name) && without_effect::row_of(&full).is_some() {
                 self.warnings.extend(without_effect::warnings(&full, node));
+                return false;
+            }
+            let short = if path.starts_with("egress.storage.") { name } else { &full };
+            if let Some((_, advice)) = EGRESS_KEYS.iter().find(|(keys, _)| keys.contains(&short.as_str())) {
+                self.errors.push(KeyError::Unsupported { place: node.place.clone(), path: full, advice });
                 return false;
             }
             let Some(expected) = known.get(name) else {

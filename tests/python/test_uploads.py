@@ -130,10 +130,10 @@ async def test_the_default_bucket_gets_a_copied_track_with_a_presigned_location(
             async with participants(node, room_name, True, "ada") as (ada,), egress_api(node) as egress:
                 camera = await ada.publish_video()
                 await until("the room has the track", lambda: call(node, "GetParticipant", room_name, identity="ada")["tracks"])
-                media, output = api.MediaSource(video_track_id=camera), api.Output(file=api.FileOutput(filepath="{track_source}"))
-                request = api.StartEgressRequest(room_name=room_name, media=media, outputs=[output], preset=api.EncodingOptionsPreset.PASSTHROUGH)
+                media, outputs = api.MediaSource(video_track_id=camera), [{"file": {"filepath": name}} for name in ("{track_source}", "copy")]
+                request = api.StartEgressRequest(room_name=room_name, media=media, outputs=outputs, preset=api.EncodingOptionsPreset.PASSTHROUGH)
                 info = await record(egress, egress.start_egress(request))
-        assert set(store.objects("")) == {"all/camera.webm", f"all/{info.egress_id}.json"}, info
+        assert set(store.objects("")) == {"all/camera.webm", "all/copy.webm", f"all/{info.egress_id}.json"}, info
         with urllib.request.urlopen(info.file.location) as response:
             assert codecs(response.read(), tmp_path) == {"vp8"}
 
@@ -142,7 +142,9 @@ async def test_a_refused_upload_keeps_the_recording_and_can_be_retried(room_name
     with SERVERS["minio"]() as store, Node(("--set", "recording.keep=1s")) as node:
         async with speaking(node, room_name) as egress:
             requests = sound(room_name, s3=target(store, secret="wrong")), sound(room_name, s3=target(store, bucket="later"))
-            wrong, missing = await asyncio.gather(*(record(egress, egress.start_room_composite_egress(request)) for request in requests))
+            requests += (sound(room_name, s3=target(store, endpoint=target(store).endpoint.removeprefix("http://"))),)
+            wrong, missing, plain = await asyncio.gather(*(record(egress, egress.start_room_composite_egress(request)) for request in requests))
+            assert plain.status == FAILED and "starts with http://" in plain.error, plain
             assert wrong.status == FAILED and "S3 bucket meetings" in wrong.error and "403 Forbidden, SignatureDoesNotMatch" in wrong.error, wrong
             assert missing.status == FAILED and "NoSuchBucket" in missing.error and missing.backup_storage_used, missing
             await asyncio.sleep(3)
@@ -198,6 +200,12 @@ async def test_loopback_is_refused_without_the_setting_by_address_and_by_name(ro
                 for bucket in (target(store, endpoint=url), target(store, proxy=api.ProxyConfig(url=url))):
                     with pytest.raises(api.TwirpError, match=r"egress\.allowed_networks"):
                         await egress.start_room_composite_egress(sound(room_name, s3=bucket))
+            with pytest.raises(api.TwirpError, match="needs a bucket"):
+                await egress.start_room_composite_egress(api.RoomCompositeEgressRequest(room_name=room_name, file_outputs=[{}, {"filepath": "b"}]))
+        tracks = api.AutoTrackEgress(s3=target(store))
+        async with api.LiveKitAPI(f"http://{node.address}", KEY, SECRET) as client:
+            with pytest.raises(api.TwirpError, match=r"egress\.allowed_networks"):
+                await client.room.create_room(api.CreateRoomRequest(name="other", egress=api.RoomEgress(tracks=tracks)))
         assert len(store.server.requests) == requests
 
 

@@ -96,7 +96,7 @@ impl Outputs {
         if request.outputs.is_empty() { Err(PlanError::Missing("outputs")) } else { Ok(outputs) }
     }
 
-    /// The files, at least one. The cluster keeps the first, so all others need a bucket.
+    /// The files, at least one. The cluster keeps only the first.
     pub(super) fn files(mut self, content: Content) -> Result<Vec<FileOutput>, PlanError> {
         let others =
             [(self.streams, "a stream output"), (self.segments, "a segment output"), (self.images, "an image output")];
@@ -110,18 +110,16 @@ impl Outputs {
             self.files.push(RequestedFile::default());
         }
         let file = |(index, requested): (usize, &RequestedFile)| {
-            let file_type = self.file_type(requested, content)?;
+            let file_type = self.file_type(requested, content, index == 0)?;
             let bucket = requested.provider.clone().map(Bucket::new).transpose()?;
             match (index, file_type) {
                 (_, FileType::Ogg | FileType::Mp3) if !content.has_audio => {
                     Err("OGG and MP3 need a recording with audio")
                 }
                 (0, FileType::Ogg | FileType::Mp3) if content.has_video => {
-                    Err("OGG and MP3 have no video: set audio_only, or name an MP4 file first")
+                    Err("OGG and MP3 have no video: record only audio, or name an MP4 file first")
                 }
-                (1.., _) if bucket.is_none() => {
-                    Err("each file but the first needs a bucket: the cluster keeps only one")
-                }
+
                 _ => Ok(()),
             }
             .map_err(PlanError::Conflict)?;
@@ -142,7 +140,7 @@ impl Outputs {
 
     /// Without a type, audio alone follows the codec or the name's ending. LiveKit's default for it is Ogg, but requests that earlier
     /// versions served keep their MP4.
-    fn file_type(&self, requested: &RequestedFile, content: Content) -> Result<FileType, PlanError> {
+    fn file_type(&self, requested: &RequestedFile, content: Content, is_first: bool) -> Result<FileType, PlanError> {
         let named = lk::EncodedFileType::try_from(requested.file.file_type);
         Ok(match named.map_err(|_| PlanError::Unsupported("this file_type"))? {
             lk::EncodedFileType::Mp4 => FileType::Mp4,
@@ -150,6 +148,8 @@ impl Outputs {
             lk::EncodedFileType::Mp3 => FileType::Mp3,
             lk::EncodedFileType::DefaultFiletype => {
                 match (content.audio_codec, &*media_ending(&requested.file.filepath)) {
+                    (_, "mp3") if !is_first => FileType::Mp3,
+                    (_, "ogg" | "oga" | "opus") if !is_first => FileType::Ogg,
                     _ if content.has_video => FileType::Mp4,
                     (lk::AudioCodec::AcMp3, _) => FileType::Mp3,
                     (lk::AudioCodec::Aac, _) | (_, "mp4" | "m4a") => FileType::Mp4,

@@ -345,6 +345,14 @@ mod tests {
     }
 
     #[test]
+    fn a_further_file_of_a_video_follows_its_ending() {
+        let files = json!([{"filepath": "a.mp3"}, {"filepath": "a.mp3"}, {"filepath": "a"}]);
+        let files = plan(json!({"roomComposite": {"roomName": "r", "fileOutputs": files}})).unwrap().files;
+        let types: Vec<_> = files.iter().map(|file| file.file_type).collect();
+        assert_eq!(types, [FileType::Mp4, FileType::Mp3, FileType::Mp4]);
+    }
+
+    #[test]
     fn outputs_and_sources_that_do_not_fit_are_refused() {
         let (file, ogg) = (json!({"file": {}}), json!({"file": {"fileType": "OGG"}}));
         let uploaded = json!({"file": {"fileType": "OGG"}, "storage": {"s3": {"bucket": "b"}}});
@@ -352,9 +360,8 @@ mod tests {
             (json!({"outputs": [file]}), "template or media is missing"),
             (json!({"template": {}}), "outputs is missing"),
             (json!({"web": {}, "outputs": [file]}), "a web page is not supported"),
-            (json!({"template": {}, "outputs": [ogg]}), "set audio_only"),
+            (json!({"template": {}, "outputs": [ogg]}), "record only audio"),
             (json!({"template": {"videoOnly": true}, "outputs": [file, uploaded]}), "need a recording with audio"),
-            (json!({"template": {}, "outputs": [file, ogg]}), "needs a bucket"),
             (json!({"template": {}, "outputs": [file, uploaded, uploaded, uploaded, uploaded]}), "at most 4"),
             (json!({"template": {}, "outputs": [file], "storage": {"s3": {}}}), "s3.bucket must be"),
             (

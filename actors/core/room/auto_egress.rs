@@ -78,11 +78,11 @@ impl RoomState {
     }
 }
 
-/// Checks that the automatic recordings of a room can start.
+/// Checks that the automatic recordings of a room can start, and returns their plans.
 ///
 /// # Errors
 /// [`PlanError`] for the first option that would keep one of them from starting.
-pub fn check_auto_egress(egress: &lk::RoomEgress) -> Result<(), PlanError> {
+pub fn check_auto_egress(egress: &lk::RoomEgress) -> Result<Vec<Plan>, PlanError> {
     let any = || "any".to_owned();
     let lk::RoomEgress { room, participant, tracks } = egress.clone();
     let requests = [
@@ -90,7 +90,7 @@ pub fn check_auto_egress(egress: &lk::RoomEgress) -> Result<(), PlanError> {
         participant.map(|template| participant_request(template, any(), any())),
         tracks.map(|template| track_request(template, any(), any())),
     ];
-    requests.iter().flatten().try_for_each(|request| Plan::of_request(Some(request)).map(drop))
+    requests.iter().flatten().map(|request| Plan::of_request(Some(request))).collect()
 }
 
 fn participant_request(template: lk::AutoParticipantEgress, room_name: String, identity: String) -> Request {
@@ -117,9 +117,32 @@ fn track_request(template: lk::AutoTrackEgress, room_name: String, track_id: Str
         Template::Azure(upload) => direct_file_output::Output::Azure(upload),
         Template::AliOss(upload) => direct_file_output::Output::AliOss(upload),
     });
-    // LiveKit's default.
-    let filepath = if template.filepath.is_empty() { "{track_id}-{time}".to_owned() } else { template.filepath };
+    let filepath = track_filepath(template.filepath);
     let file = lk::DirectFileOutput { filepath, disable_manifest: template.disable_manifest, output };
     let output = Some(lk::track_egress_request::Output::File(file));
     Request::Track(lk::TrackEgressRequest { room_name, track_id, output, ..Default::default() })
+}
+
+/// As in LiveKit, every track gets a name of its own: files of the same name would replace each other in a bucket.
+fn track_filepath(mut filepath: String) -> String {
+    if filepath.is_empty() {
+        filepath.push_str("{track_id}-{time}");
+    } else if !filepath.ends_with('/') && !filepath.contains("{track_id}") {
+        filepath.insert_str(filepath.find('.').unwrap_or(filepath.len()), "-{track_id}");
+    }
+    filepath
+}
+
+#[cfg(test)]
+mod tests {
+    use super::track_filepath;
+
+    #[test]
+    fn every_track_has_a_name_of_its_own() {
+        let names = ["", "a/", "a/{room_name}", "test.mp4", "{track_id}.ogg"].map(|path| track_filepath(path.into()));
+        assert_eq!(
+            names,
+            ["{track_id}-{time}", "a/", "a/{room_name}-{track_id}", "test-{track_id}.mp4", "{track_id}.ogg"]
+        );
+    }
 }

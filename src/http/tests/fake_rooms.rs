@@ -5,7 +5,7 @@ use crate::room_backend::{AcceptedSession, BoxFuture, RequestSink, RoomBackend};
 use futures_util::StreamExt;
 use serde_json::json;
 use starling_cluster::messaging::ClusterHandle;
-use starling_core::{Join, JoinError, ParticipantSnapshot, RecordingControl, RoomSnapshot, RoomsSnapshot};
+use starling_core::{Join, JoinError, ParticipantSnapshot, Plan, RecordingControl, RoomSnapshot, RoomsSnapshot};
 use starling_egress::{EgressError, EgressFilter, PAUSED, RecordingWork};
 use starling_media::id::PeerId;
 use starling_media::worker::Relocation;
@@ -278,6 +278,10 @@ impl RoomBackend for FakeRooms {
 
     fn record_once(&self, request: lk::egress_info::Request) -> BoxFuture<'_, Result<lk::EgressInfo, EgressError>> {
         self.record(request)
+    }
+
+    fn check_destinations(&self, _: Plan) -> BoxFuture<'_, Result<(), EgressError>> {
+        Box::pin(async { Ok(()) })
     }
 
     fn record(&self, request: lk::egress_info::Request) -> BoxFuture<'_, Result<lk::EgressInfo, EgressError>> {

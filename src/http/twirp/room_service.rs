@@ -117,8 +117,10 @@ impl RoomService<'_> {
         for agent in &request.agents {
             check_agent(&agent.metadata, &agent.attributes, &agent.deployment, self.limits)?;
         }
-        let egress = request.egress.as_ref().map_or(Ok(()), starling_core::check_auto_egress);
-        egress.map_err(|error| TwirpError::new(Code::InvalidArgument, format!("egress: {error}")))?;
+        let plans = request.egress.as_ref().map_or(Ok(Vec::new()), starling_core::check_auto_egress);
+        for plan in plans.map_err(|error| TwirpError::new(Code::InvalidArgument, format!("egress: {error}")))? {
+            self.rooms.check_destinations(plan).await?;
+        }
         Ok(self.rooms.create_room(request).await?)
     }
 
