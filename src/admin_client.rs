@@ -41,7 +41,7 @@ pub(crate) enum AdminError {
     Tls { url: String, source: TlsError },
     #[error("HTTP request to {url} failed")]
     Http { url: String, source: hyper::Error },
-    #[error("{url} answered {status}: {text}{}", if text.contains(WRONG_SIGNATURE) { " (the API secret is wrong)" } else { "" })]
+    #[error("{url} answered {status}: {text}{}", secret_hint(text))]
     Status { url: String, status: u16, text: String },
     #[error("the answer of {url} is not JSON")]
     Json { url: String, source: serde_json::Error },
@@ -170,6 +170,11 @@ where
     let (sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
     tokio::spawn(connection);
     Ok(sender)
+}
+
+/// An addition to an error whose cause is a wrong signature; otherwise empty.
+pub(crate) fn secret_hint(error: &str) -> &'static str {
+    if error.contains(WRONG_SIGNATURE) { " (the API secret is wrong)" } else { "" }
 }
 
 #[cfg(test)]

@@ -1,5 +1,6 @@
 //! `starling load-test`: its flags, its signals and its files.
 
+use crate::admin_client::secret_hint;
 use crate::key_flags::{KeyFlags, NoKey};
 use crate::output::print;
 use clap::Args;
@@ -137,19 +138,24 @@ pub(crate) fn run(arguments: &LoadTest) -> Result<(), Box<dyn Error + Send + Syn
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let stop = runtime.block_on(async { stop_signal() })?;
     if let Some(leader) = &arguments.follow {
-        return Ok(runtime.block_on(starling_load_test::follow(access, leader, *threads, stop))?);
+        progress(&format!("following {leader}, which reports for all generators"));
+        runtime.block_on(starling_load_test::follow(access, leader, *threads, stop))?;
+        progress("the leader has ended the test");
+        return Ok(());
     }
     let plan = test.plan();
     plan.check()?;
-    // A wrong path must not cost a whole test, and an earlier result must not pass for this one.
-    [&test.json, &test.html].into_iter().flatten().try_for_each(|path| write(path, ""))?;
+    if test.json.is_some() && test.json == test.html {
+        return Err("--json and --html name the same file".into());
+    }
+    // A wrong path must not cost a whole test.
+    [&test.json, &test.html].into_iter().flatten().try_for_each(|path| check_writable(path))?;
     let processes = test.server_pid.iter().copied().map(CpuSource::Process);
     let cpu = processes.chain(test.metrics_url.iter().cloned().map(CpuSource::Metrics)).collect();
     let options =
         Options { allow_busy: test.allow_busy, threads: *threads, cpu, generators: test.generators.zip(test.listen) };
-    // A closed terminal must not end the test before its rooms are deleted.
-    let progress = |line: &str| drop(writeln!(std::io::stderr(), "{line}"));
-    let report = runtime.block_on(starling_load_test::run(access, plan, options, stop, progress))?;
+    let report = runtime.block_on(starling_load_test::run(access, plan, options, stop, progress));
+    let report = report.map_err(|error| format!("{error}{}", secret_hint(&error.to_string())))?;
     let json = serde_json::to_string(&report)?;
     let json = test.json.iter().try_for_each(|path| write(path, &json));
     let html = test.html.iter().try_for_each(|path| write(path, &starling_load_test::page(&report)));
@@ -161,15 +167,33 @@ pub(crate) fn run(arguments: &LoadTest) -> Result<(), Box<dyn Error + Send + Syn
     }
 }
 
-/// Completes at the first SIGINT or SIGTERM.
+/// A closed terminal must not end the test before its rooms are deleted, so errors are ignored.
+fn progress(line: &str) {
+    drop(writeln!(std::io::stderr(), "{line}"));
+}
+
+/// Completes at the first SIGINT, SIGTERM or SIGHUP. Under `nohup`, SIGHUP stays ignored.
 fn stop_signal() -> std::io::Result<impl Future<Output = ()>> {
+    let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let ignored = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
+    let third = if ignored.is_some_and(|mask| mask & 1 == 0) { SignalKind::hangup() } else { SignalKind::terminate() };
     let (mut interrupt, mut terminate) = (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
+    let mut hangup = signal(third)?;
     Ok(async move {
         tokio::select! {
             _ = interrupt.recv() => {}
             _ = terminate.recv() => {}
+            _ = hangup.recv() => {}
         }
     })
+}
+
+/// An earlier result stays until there is a new one.
+fn check_writable(path: &Path) -> Result<(), String> {
+    let is_new = !path.exists();
+    let opened = std::fs::File::options().append(true).create(true).open(path);
+    let checked = opened.and_then(|_| if is_new { std::fs::remove_file(path) } else { Ok(()) });
+    checked.map_err(|error| format!("cannot write {}: {error}", path.display()))
 }
 
 fn write(path: &Path, text: &str) -> Result<(), String> {

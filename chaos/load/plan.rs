@@ -76,6 +76,11 @@ impl Plan {
             within("--step-time", self.step_time, SECOND..=DAY)?;
             within("--duration", self.duration, self.step_time + 5 * SECOND..=DAY)?;
         }
+        if self.publishers > 0 && self.tracks_of(self.people) == 0 {
+            return Err(Error::Flag(
+                "nobody receives media in rooms of one: add --people, or set --publishers 0".into(),
+            ));
+        }
         if self.preset == Preset::Audio && !self.tiles.is_empty() {
             return Err(Error::Flag("--tiles needs cameras, and the preset audio has none".into()));
         }
@@ -203,6 +208,7 @@ pub(crate) mod tests {
             (Plan { join_rate: f64::NAN, ..good.clone() }, "--join-rate is NaN"),
             (Plan { duration: 2 * DAY, ..good.clone() }, "--duration is 172800s"),
             (Plan { duration: 5 * SECOND, until_limit: true, ..good.clone() }, "--duration is 5s, and must be from 9s"),
+            (Plan { rooms: Some(10), ..good.clone() }, "nobody receives media"),
             (Plan { tiles: vec![360], ..good.clone() }, "--tiles needs cameras"),
             (Plan { room_prefix: "a b".into(), ..good }, "--room-prefix may have"),
         ] {

@@ -29,7 +29,10 @@ case $action/$# in
     pool=$2 count=$3
     matches "$count" '0|[1-9][0-9]{0,3}' || fail "the count is '$count', but must be a number from 0 to 9999"
     ;;
-  remove/2) pool=${STARLING_POOL:-} node=$2 ;;
+  remove/2)
+    pool=${STARLING_POOL:-} node=$2
+    [ -n "$pool" ] || fail "STARLING_POOL must name the pool of $node"
+    ;;
   *) fail "usage: $0 grow POOL COUNT, or STARLING_POOL=POOL $0 remove NODE" ;;
 esac
 matches "$pool" '[a-z0-9-]{1,30}' || fail "the pool is '$pool', but must have 1 to 30 lower-case letters, digits and hyphens"

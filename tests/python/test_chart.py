@@ -166,6 +166,7 @@ def test_wrong_pools_and_autoscalers_are_refused_with_the_cause():
         "pools.more.roles={room}": "starling and starling-more have the same roles",
         "pools.more.roles={dance}": '"dance" is no role',
         "pools.more.replicas=1": "pools.more needs roles",
+        "autoscaler.kind=keda,autoscaler.keda.prometheus=prometheus:9090": "must start with http://",
         "pools.More.roles={record}": "lower-case letters",
         f"pools.{'a' * 44}.roles={{record}}": "more than 52 characters",
         "pools.recorders.capacity.cores=2": "capacity may have only cpu and egress",

@@ -12,14 +12,18 @@ pub(super) struct Round {
     /// Nodes that give the advice.
     pub(super) sources: BTreeSet<NodeId>,
     nodes_without_pool: Vec<NodeId>,
+    missing_kept_nodes: Vec<NodeId>,
+    /// Pools for which the sources have different limits.
+    disputed_pools: BTreeSet<String>,
 }
 
 impl Round {
     /// `None` without answers.
     pub(super) fn of(answers: Vec<Advice>, sources: BTreeSet<NodeId>) -> Option<Self> {
         let mut answers = answers.into_iter();
-        let Advice { at_ms, pools, nodes_without_pool, .. } = answers.next()?;
-        let mut round = Self { at_ms, pools, sources, nodes_without_pool };
+        let Advice { at_ms, pools, nodes_without_pool, missing_kept_nodes, .. } = answers.next()?;
+        let mut round =
+            Self { at_ms, pools, sources, nodes_without_pool, missing_kept_nodes, disputed_pools: BTreeSet::new() };
         answers.for_each(|advice| round.add(advice));
         Some(round)
     }
@@ -36,6 +40,9 @@ impl Round {
                 self.pools.push(other);
                 continue;
             };
+            if (other.min, other.max) != (pool.min, pool.max) {
+                self.disputed_pools.insert(other.name);
+            }
             if other.wanted > pool.wanted {
                 (pool.wanted, pool.reason) = (other.wanted, other.reason);
             }
@@ -80,6 +87,14 @@ impl Round {
         let strays: Vec<&str> = self.nodes_without_pool.iter().map(NodeId::as_str).collect();
         if output.is_news("strays", &strays.join(" ")) && !strays.is_empty() {
             output.note(format!("no pool has the roles of {}", strays.join(", ")));
+        }
+        let missing = self.missing_kept_nodes.iter().map(NodeId::as_str).collect::<Vec<_>>().join(", ");
+        if output.is_news("missing", &missing) && !missing.is_empty() {
+            output.note(format!("keep names {missing}, but its pool has no such node"));
+        }
+        let disputed = self.disputed_pools.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
+        if output.is_news("disputed", &disputed) && !disputed.is_empty() {
+            output.note(format!("the nodes have different limits for {disputed}, and the higher ones apply"));
         }
     }
 }

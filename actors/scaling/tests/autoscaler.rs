@@ -221,3 +221,14 @@ fn dry_run_only_reports() {
     let would: Vec<&String> = scaled.notes.iter().filter(|note| note.starts_with("would")).collect();
     assert_eq!(would, ["would drain n4, and then call: remove n4", "would call: grow main 5"]);
 }
+
+#[test]
+fn a_misspelt_keep_and_different_limits_are_reported_once() {
+    let mut scaled = Scaled::new(3, OPTIONS);
+    let advice = Advice { missing_kept_nodes: vec![id("nod3")], ..scaled.cluster.advice() };
+    let mut other = advice.clone();
+    other.pools[0].min += 1;
+    (0..2).for_each(|_| scaled.handle(Input::Advice(vec![Ok(advice.clone()), Ok(other.clone())])));
+    let count = |text: &str| scaled.notes.iter().filter(|note| note.contains(text)).count();
+    assert_eq!([count("keep names nod3"), count("different limits for main")], [1, 1], "{:?}", scaled.notes);
+}

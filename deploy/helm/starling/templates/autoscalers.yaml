@@ -67,6 +67,7 @@ spec:
       metricType: AverageValue
       metadata:
         serverAddress: {{ required "KEDA needs the URL of Prometheus in autoscaler.keda.prometheus" $keda.prometheus | quote }}
+        {{- if not (regexMatch "^https?://" $keda.prometheus) }}{{ fail "autoscaler.keda.prometheus must start with http:// or https://" }}{{ end }}
         # Every node reports the size of every pool.
         query: {{ join "," $matchers | printf "max(starling_nodes_wanted{%s})" | quote }}
         threshold: "1"
