@@ -47,6 +47,8 @@ struct Scaling {
     /// Processes whose drain the autoscaler has started.
     drains: BTreeSet<u64>,
     partitioned_since: Option<u64>,
+    /// The formula in each of the last seconds: nodes need a moment to notice people who return after a partition.
+    recent_formulas: VecDeque<usize>,
 }
 
 impl World {
@@ -64,6 +66,7 @@ impl World {
             autoscaler: Autoscaler::new(OPTIONS),
             drains: BTreeSet::new(),
             partitioned_since: None,
+            recent_formulas: VecDeque::new(),
         };
         let calm_at = self.plan.faults_ms + GROWTH_MS;
         while self.now < calm_at || self.machines() > MINIMUM {
@@ -111,6 +114,8 @@ impl World {
             let advisor = scaling.advisors.entry(self.nodes[node].boot).or_default();
             advisor.update(Arc::clone(&scaling.policy), self.view(node), now, unix_ms);
         }
+        scaling.recent_formulas.push_front(self.formula());
+        scaling.recent_formulas.truncate((NOTICED_MS / 1_000) as usize);
         let is_partitioned = (0..self.nodes.len()).any(|node| self.nodes[node].up && !self.network.same_side(0, node));
         scaling.partitioned_since = is_partitioned.then(|| scaling.partitioned_since.unwrap_or(self.now));
         if self.now < self.plan.faults_ms && self.random.random_ratio(1, 40) {
@@ -201,7 +206,10 @@ impl World {
         }
         let wrong = [
             (!self.nodes[node].rooms.is_empty(), "it has rooms"),
-            (self.machines() <= self.formula(), "the people need it, so it would have to start again"),
+            (
+                scaling.recent_formulas.iter().all(|needed| self.machines() <= *needed),
+                "the people need it, so it would have to start again",
+            ),
             (
                 scaling.partitioned_since.is_some_and(|since| since + NOTICED_MS < self.now),
                 "the cluster is partitioned",
