@@ -28,7 +28,8 @@ impl Layout {
     pub const ALL: [Self; 4] = [Self::Grid, Self::Speaker, Self::Single, Self::AudioOnly];
 
     /// Most pictures that are shown at the same time.
-    pub(crate) const fn tiles_max(self) -> usize {
+    #[must_use]
+    pub const fn tiles_max(self) -> usize {
         match self {
             Self::Grid => GRID_TILES_MAX,
             Self::Speaker => 1 + SIDE_TILES_MAX,
@@ -38,7 +39,8 @@ impl Layout {
     }
 
     /// Whether the active speaker decides which video is shown first.
-    pub(crate) const fn follows_speaker(self) -> bool {
+    #[must_use]
+    pub const fn follows_speaker(self) -> bool {
         matches!(self, Self::Speaker | Self::Single)
     }
 }

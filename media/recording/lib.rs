@@ -18,6 +18,7 @@ pub mod log;
 pub mod manifest;
 pub mod matroska;
 pub mod remux;
+pub mod reorder_buffer;
 pub mod rtp;
 
 #[cfg(test)]

@@ -23,30 +23,41 @@ pub(super) fn audio_inputs(manifest: &Manifest, mixing: &AudioMixing) -> Vec<Aud
             path: format!("{TRACKS_FOLDER}/{}", track.file_name()),
             from_us: track.span.from_us,
             track: track.sid.clone(),
-            channel: channel(manifest, track, mixing, &mut heard),
+            channel: mixing.channel(&track.sid, publisher(manifest, track), &mut heard),
         })
         .collect()
 }
 
-/// `heard` has the identities so far: a participant who joins again stays on the same channel.
-fn channel<'a>(manifest: &'a Manifest, track: &Track, mixing: &AudioMixing, heard: &mut Vec<&'a str>) -> Channel {
+impl AudioMixing {
+    /// The channels of a track, whose publisher has this identity and kind. `heard` has the identities so far: a participant who
+    /// joins again stays on the same channel.
+    pub fn channel(
+        &self,
+        track: &str,
+        (identity, kind, is_agent): (&str, i32, bool),
+        heard: &mut Vec<String>,
+    ) -> Channel {
+        let is_left = match self {
+            Self::Both => return Channel::Both,
+            Self::Routes(routes) => {
+                let route = routes.iter().find(|(source, _)| source.includes(track, identity, kind));
+                return route.map_or(Channel::Both, |(_, channel)| *channel);
+            }
+            Self::AgentsLeft => is_agent,
+            Self::Alternate => {
+                let index = heard.iter().position(|known| known == identity).unwrap_or_else(|| {
+                    heard.push(identity.to_owned());
+                    heard.len() - 1
+                });
+                index.is_multiple_of(2)
+            }
+        };
+        if is_left { Channel::Left } else { Channel::Right }
+    }
+}
+
+/// Identity and kind of a track's publisher, and whether it is an agent.
+fn publisher<'a>(manifest: &'a Manifest, track: &Track) -> (&'a str, i32, bool) {
     let publisher = manifest.participants.iter().find(|participant| participant.sid == track.participant);
-    let is_left = match mixing {
-        AudioMixing::Both => return Channel::Both,
-        AudioMixing::Routes(routes) => {
-            let (identity, kind) = publisher.map_or(("", 0), |participant| (&participant.identity, participant.kind));
-            let route = routes.iter().find(|(source, _)| source.includes(&track.sid, identity, kind));
-            return route.map_or(Channel::Both, |(_, channel)| *channel);
-        }
-        AudioMixing::AgentsLeft => publisher.is_some_and(|participant| participant.is_agent),
-        AudioMixing::Alternate => {
-            let identity = publisher.map_or("", |Participant { identity, .. }| identity);
-            let index = heard.iter().position(|known| *known == identity).unwrap_or_else(|| {
-                heard.push(identity);
-                heard.len() - 1
-            });
-            index.is_multiple_of(2)
-        }
-    };
-    if is_left { Channel::Left } else { Channel::Right }
+    publisher.map_or(("", 0, false), |Participant { identity, kind, is_agent, .. }| (identity, *kind, *is_agent))
 }

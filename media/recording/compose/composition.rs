@@ -122,3 +122,11 @@ impl Composition {
         Self { layout, canvas, has_names: true, encoding, audio_mixing: AudioMixing::Both, file_type: FileType::Mp4 }
     }
 }
+
+impl Encoding {
+    /// Pictures per second.
+    #[must_use]
+    pub const fn frame_rate(&self) -> u32 {
+        if self.is_60_fps { 60 } else { 30 }
+    }
+}

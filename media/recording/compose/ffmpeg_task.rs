@@ -142,7 +142,7 @@ impl SceneNames {
     fn new(manifest: &Manifest, scene: &Scene, canvas: Canvas, parts_folder: &str) -> Self {
         let file = |text: String| (format!("{parts_folder}/{:08x}.ass", crc32fast::hash(text.as_bytes())), text);
         let videos = scene.tiles.iter().filter(|tile| tile.track.is_some() && tile.participant.is_some());
-        let areas: Vec<TileRect> = videos.map(|tile| name_cards::name_area(tile, canvas)).collect();
+        let areas: Vec<TileRect> = videos.map(|tile| name_cards::name_area(tile.rect, canvas)).collect();
         let has_plates = scene.tiles.iter().any(|tile| tile.track.is_none());
         Self {
             plates: has_plates.then(|| file(name_cards::plates(manifest, &scene.tiles, canvas))),

@@ -20,6 +20,7 @@ pub use crate::layout::{Canvas, Layout, LayoutError, TileRect, tile_rects};
 pub use composition::{AudioMixing, AudioSource, Channel, Composition, Encoding, FileType};
 pub use container::{Container, copy_track};
 pub use ffmpeg_process::FfmpegError;
+pub use name_cards::{name_area, name_card};
 pub use scene::{Scene, Tile, scenes};
 pub use webvtt::speaker_subtitles;
 

@@ -23,8 +23,9 @@ const FIRST_WIDE_LETTER: char = '\u{1100}';
 const WORD_JOINER: char = '\u{2060}';
 
 /// Area of the canvas in which the name of a picture is drawn.
-pub(super) fn name_area(tile: &Tile, canvas: Canvas) -> TileRect {
-    let picture = tile.rect.widescreen();
+#[must_use]
+pub fn name_area(tile: TileRect, canvas: Canvas) -> TileRect {
+    let picture = tile.widescreen();
     let height = even(text_height(picture, canvas) * (1.0 + 4.0 * PADDING)).clamp(2, picture.height.max(2));
     TileRect { y: picture.y + picture.height - height, height, ..picture }
 }
@@ -32,13 +33,33 @@ pub(super) fn name_area(tile: &Tile, canvas: Canvas) -> TileRect {
 /// Subtitles that draw the names of tiles with a video.
 pub(super) fn names(manifest: &Manifest, tiles: &[Tile], canvas: Canvas) -> String {
     let videos = tiles.iter().filter(|tile| tile.track.is_some());
-    subtitles(canvas, videos.filter_map(|tile| name(manifest, tile, canvas)))
+    subtitles(canvas, videos.flat_map(|tile| tile_events(manifest, tile, canvas)))
 }
 
 /// Subtitles that draw the plates, with the names of their participants.
 pub(super) fn plates(manifest: &Manifest, tiles: &[Tile], canvas: Canvas) -> String {
     let plates = tiles.iter().filter(|tile| tile.track.is_none());
-    subtitles(canvas, plates.flat_map(|tile| plate(manifest, tile).into_iter().chain(name(manifest, tile, canvas))))
+    subtitles(canvas, plates.flat_map(|tile| tile_events(manifest, tile, canvas)))
+}
+
+/// Subtitles that draw the name on one tile, and with `plate_of` also the plate of that identity.
+#[must_use]
+pub fn name_card(display_name: &str, plate_of: Option<&str>, tile: TileRect, canvas: Canvas) -> String {
+    subtitles(canvas, events(display_name, plate_of, tile, canvas).into_iter())
+}
+
+fn tile_events(manifest: &Manifest, tile: &Tile, canvas: Canvas) -> Vec<String> {
+    let participant = tile.participant.and_then(|index| manifest.participants.get(index));
+    participant.map_or_else(Vec::new, |participant| {
+        let plate_of = tile.track.is_none().then_some(participant.identity.as_str());
+        events(participant.display_name(), plate_of, tile.rect, canvas)
+    })
+}
+
+fn events(display_name: &str, plate_of: Option<&str>, tile: TileRect, canvas: Canvas) -> Vec<String> {
+    let mut events = plate_of.map_or_else(Vec::new, |identity| plate(identity, display_name, tile));
+    events.push(name(display_name, tile, canvas));
+    events
 }
 
 /// An ASS file whose events are visible all the time.
@@ -58,30 +79,26 @@ fn subtitles(canvas: Canvas, events: impl Iterator<Item = String>) -> String {
     text
 }
 
-fn name(manifest: &Manifest, tile: &Tile, canvas: Canvas) -> Option<String> {
-    let participant = manifest.participants.get(tile.participant?)?;
-    let size = text_height(tile.rect.widescreen(), canvas);
+fn name(display_name: &str, tile: TileRect, canvas: Canvas) -> String {
+    let size = text_height(tile.widescreen(), canvas);
     let padding = size * PADDING;
     let area = name_area(tile, canvas);
-    let text = escape(&shorten(participant.display_name(), (f64::from(area.width) - 4.0 * padding) / size));
+    let text = escape(&shorten(display_name, (f64::from(area.width) - 4.0 * padding) / size));
     let (x, y) = (f64::from(area.x) + 2.0 * padding, f64::from(area.y + area.height) - 2.0 * padding);
-    Some(format!("Name,{{\\pos({x:.0},{y:.0})\\fs{size:.0}\\shad{padding:.0}}}{text}"))
+    format!("Name,{{\\pos({x:.0},{y:.0})\\fs{size:.0}\\shad{padding:.0}}}{text}")
 }
 
 /// A coloured area with the participant's initials in a disc.
-fn plate(manifest: &Manifest, tile: &Tile) -> Vec<String> {
-    let Some(participant) = tile.participant.and_then(|index| manifest.participants.get(index)) else {
-        return Vec::new();
-    };
-    let TileRect { x, y, width, height } = tile.rect.widescreen();
+fn plate(identity: &str, display_name: &str, tile: TileRect) -> Vec<String> {
+    let TileRect { x, y, width, height } = tile.widescreen();
     let (middle_x, middle_y) = (x + width / 2, y + height / 2);
     let radius = height as f32 * DISC_RADIUS;
-    let hue = hue(&participant.identity);
+    let hue = hue(identity);
     let area = format!("m 0 0 l {width} 0 {width} {height} 0 {height}");
     let shape = |x: u32, y: u32, (saturation, lightness): (f64, f64), outline: &str| {
         format!("Plate,{{\\an7\\pos({x},{y})\\1c{}\\p1}}{outline}", colour(hue, saturation, lightness))
     };
-    let initials = escape(&initials(participant.display_name()));
+    let initials = escape(&initials(display_name));
     vec![
         shape(x, y, (0.30, 0.24), &area),
         shape(middle_x, middle_y, (0.28, 0.42), &circle(radius)),

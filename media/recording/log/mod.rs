@@ -15,4 +15,5 @@ pub use event::Event;
 pub use folder::{LogFolder, SegmentFile, segment_files};
 pub use format::{PAYLOAD_BYTES_MAX, SegmentHeader, SegmentName};
 pub use reader::{Content, Item, NoBeacon, Record, SegmentReader};
+pub use room_state::RoomState;
 pub use writer::{Epoch, LogWriter, RecordTooLong, SEGMENT_BYTES_MAX, Step};

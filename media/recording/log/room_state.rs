@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 
 /// Events that still apply. Their number is bounded by the number of participants and tracks in the room.
 #[derive(Debug, Default)]
-pub(super) struct RoomState {
+pub struct RoomState {
     participants: BTreeMap<String, PresentParticipant>,
     tracks: BTreeMap<u16, PublishedTrack>,
     speakers: Option<Event>,
@@ -26,7 +26,8 @@ struct PublishedTrack {
 }
 
 impl RoomState {
-    pub(super) fn apply(&mut self, event: &Event) {
+    /// Takes an event.
+    pub fn apply(&mut self, event: &Event) {
         match event {
             Event::Joined { participant, .. } => {
                 self.participants
@@ -60,7 +61,8 @@ impl RoomState {
         }
     }
 
-    pub(super) fn events(&self) -> impl Iterator<Item = Event> + '_ {
+    /// The events that describe the room now.
+    pub fn events(&self) -> impl Iterator<Item = Event> + '_ {
         let participants = self.participants.values();
         let participants =
             participants.flat_map(|present| [Some(&present.joined), present.round_trip.as_ref()]).flatten().cloned();

@@ -1,6 +1,7 @@
 //! A muxer that writes one track as Matroska, or as WebM where the codec allows it (RFC 9559). It returns bytes and uses no files.
 
 mod ebml;
+pub mod pipe;
 
 use crate::codec::Codec;
 use crate::depacketize::VideoParameters;

@@ -3,7 +3,6 @@
 //!
 //! The conversion can be repeated at any time with the same result.
 
-mod reorder_buffer;
 pub(crate) mod scan;
 pub(crate) mod track_writer;
 

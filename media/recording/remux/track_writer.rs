@@ -1,16 +1,18 @@
 //! Writes the media file of one track: orders its packets, assembles frames, sets their times, and fills gaps in audio with silence.
 
-use super::reorder_buffer::{BufferOutput, ReorderBuffer};
 use crate::clock::TrackClock;
 use crate::codec::Codec;
 use crate::depacketize::{Depacketizer, Frame, opus_ticks, video_parameters};
 use crate::manifest::Span;
 use crate::matroska::{Muxer, Patch};
+use crate::reorder_buffer::{BufferOutput, ReorderBuffer};
 use crate::rtp::{RtpPacket, Unwrapper};
 
 /// An Opus packet with 20 ms of silence. Gaps are filled with it because some players skip them, so that later audio comes too early.
 const SILENCE: [u8; 3] = [0xf8, 0xff, 0xfe];
 const SILENCE_US: i64 = 20_000;
+/// Longest wait for a missing packet.
+const REORDER_US: i64 = 2_000_000;
 /// Duration of the last video frame of a track.
 const LAST_FRAME_US: i64 = 33_000;
 
@@ -55,7 +57,7 @@ impl TrackWriter {
             codec,
             clock,
             unwrapper: Unwrapper::new(codec.clock_rate()),
-            reorder_buffer: ReorderBuffer::default(),
+            reorder_buffer: ReorderBuffer::new(REORDER_US),
             depacketizer: Depacketizer::new(codec),
             frames: Vec::new(),
             awaits_key: codec.is_video(),
@@ -89,7 +91,7 @@ impl TrackWriter {
     }
 
     fn advance(&mut self) {
-        while let Some(next) = self.reorder_buffer.next() {
+        while let Some(next) = self.reorder_buffer.pop() {
             match next {
                 BufferOutput::Missing(count) => {
                     self.lost_packets += count;

@@ -5,37 +5,62 @@ use std::collections::BTreeMap;
 
 /// Most packets that wait for an earlier one. Retransmissions arrive sooner.
 const WAITING_MAX: usize = 1000;
-/// Longest wait for a missing packet.
-const WAIT_US_MAX: i64 = 2_000_000;
 
 /// A packet with its extended timestamp.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct BufferedPacket {
-    pub(super) timestamp: i64,
-    pub(super) marker: bool,
-    pub(super) payload: Vec<u8>,
+pub struct BufferedPacket {
+    /// Extended timestamp.
+    pub timestamp: i64,
+    /// Marker bit.
+    pub marker: bool,
+    /// Payload without padding.
+    pub payload: Vec<u8>,
     arrival_us: i64,
 }
 
 /// The next output of the buffer.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum BufferOutput {
+pub enum BufferOutput {
+    /// The next packet in order.
     Packet(BufferedPacket),
     /// This number of packets is missing.
     Missing(u64),
 }
 
-#[derive(Debug, Default)]
-pub(super) struct ReorderBuffer {
+/// Orders packets by their sequence numbers.
+#[derive(Debug)]
+pub struct ReorderBuffer {
+    /// Longest wait for a missing packet.
+    wait_us: i64,
     /// Extended sequence number of the next output; `None` before the first one.
     next: Option<i64>,
     waiting: BTreeMap<i64, BufferedPacket>,
     newest_us: i64,
     is_over: bool,
+    starts_at_once: bool,
 }
 
 impl ReorderBuffer {
-    pub(super) fn packet(&mut self, sequence: i64, timestamp: i64, packet: &RtpPacket<'_>, arrival_us: i64) {
+    /// A buffer that waits for a missing packet for at most `wait_us`.
+    #[must_use]
+    pub const fn new(wait_us: i64) -> Self {
+        Self { wait_us, next: None, waiting: BTreeMap::new(), newest_us: 0, is_over: false, starts_at_once: false }
+    }
+
+    /// Returns the first packet without waiting for earlier ones.
+    #[must_use]
+    pub const fn starting_at_once(mut self) -> Self {
+        self.starts_at_once = true;
+        self
+    }
+
+    /// Lets time pass without a packet.
+    pub fn advance(&mut self, now_us: i64) {
+        self.newest_us = self.newest_us.max(now_us);
+    }
+
+    /// Adds a packet with its extended sequence number and timestamp.
+    pub fn packet(&mut self, sequence: i64, timestamp: i64, packet: &RtpPacket<'_>, arrival_us: i64) {
         self.newest_us = self.newest_us.max(arrival_us);
         if self.next.is_none_or(|next| sequence >= next) {
             let (marker, payload) = (packet.marker, packet.payload.to_vec());
@@ -44,16 +69,17 @@ impl ReorderBuffer {
     }
 
     /// Ends the input: the buffer waits for no further packets.
-    pub(super) const fn finish(&mut self) {
+    pub const fn finish(&mut self) {
         self.is_over = true;
     }
 
-    pub(super) fn next(&mut self) -> Option<BufferOutput> {
+    /// The next packet or gap that is due.
+    pub fn pop(&mut self) -> Option<BufferOutput> {
         let first = self.waiting.first_entry()?;
-        let is_late = self.is_over || self.newest_us - first.get().arrival_us > WAIT_US_MAX;
+        let is_late = self.is_over || self.newest_us - first.get().arrival_us > self.wait_us;
         let missing = self.next.map_or(0, |next| first.key() - next);
         // The first packets may be reordered too, so wait before returning the first one.
-        let is_due = if self.next.is_some() { missing == 0 || is_late } else { is_late };
+        let is_due = if self.next.is_some() { missing == 0 || is_late } else { is_late || self.starts_at_once };
         if !is_due && self.waiting.len() <= WAITING_MAX {
             return None;
         }
@@ -72,9 +98,9 @@ mod tests {
     use super::*;
 
     fn run(packets: &[(i64, i64)]) -> Vec<String> {
-        let (mut buffer, mut out) = (ReorderBuffer::default(), Vec::new());
+        let (mut buffer, mut out) = (ReorderBuffer::new(2_000_000), Vec::new());
         let mut drain = |buffer: &mut ReorderBuffer| {
-            while let Some(next) = buffer.next() {
+            while let Some(next) = buffer.pop() {
                 out.push(match next {
                     BufferOutput::Packet(packet) => packet.timestamp.to_string(),
                     BufferOutput::Missing(count) => format!("-{count}"),
