@@ -43,6 +43,7 @@ bench: ui
 	target/release/starling-bench killed-host --starling target/release/starling --output target/bench.md
 	target/release/starling-bench capture --starling target/release/starling --output target/bench.md
 	target/release/starling-bench compose --output target/bench.md
+	target/release/starling-bench stream --output target/bench.md
 	target/release/starling-bench standby --starling target/release/starling --output target/bench.md
 
 ## measures clusters of 10 and 100 nodes, and a simulated one of 500. The cluster's code is optimised, as it is in the package.

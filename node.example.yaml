@@ -284,8 +284,10 @@ recording:
 
 # Uploads of recordings to the buckets of applications.
 egress:
-  # Private addresses, or blocks such as 10.0.0.0/8, that the endpoint in a request may have.
+  # Private addresses, or blocks such as 10.0.0.0/8, that the bucket or the stream URL in a request may have.
   allowed_networks: []
+  # Encoder of live streams: x264, nvenc, qsv or vaapi. A node on which it does not work uses x264.
+  video_encoder: x264
   # The bucket for requests that name none, as in LiveKit's egress service. At most one provider has settings. Without credentials
   # the node uses those of its environment.
   storage:

@@ -113,19 +113,26 @@ async fn publish(cluster: &Cluster, rooms_here: &Rooms, media: &MediaPlane, cont
     loop {
         ticks.tick().await;
         let recordings = rooms_here.recording_load();
-        meter.measure(read(media, &mut workers, recordings.composing > 0).await, Instant::now());
+        meter.measure(
+            read(media, &mut workers, recordings.composing > 0 || recordings.stream_millicores > 0).await,
+            Instant::now(),
+        );
         let (rooms, participants) = rooms_here.counts();
         let slowest = workers.iter().map(|worker| worker.lag).max().unwrap_or_default();
         let lag = (control.take(), slowest);
         load = Load {
-            cpu_millicores: meter.cpu_millicores,
+            // Placement must leave the CPU of live streams alone, which unlike a composition cannot wait.
+            cpu_millicores: meter.cpu_millicores.saturating_add(recordings.stream_millicores),
             egress_mbps: meter.egress_mbps,
             egress_kbps: meter.egress_kbps,
             rooms,
             participants,
             control_lag_ms: decayed(load.control_lag_ms, lag.0),
             media_lag_ms: decayed(load.media_lag_ms, lag.1),
-            recordings: RecordingLoad { ffmpeg_millicores: meter.ffmpeg_millicores, ..recordings },
+            recordings: RecordingLoad {
+                ffmpeg_millicores: meter.ffmpeg_millicores.saturating_sub(recordings.stream_millicores),
+                ..recordings
+            },
             noticing_participants: rooms_here.noticing_participants(),
             refused_rooms: rooms_here.refused_rooms(),
         };

@@ -48,7 +48,10 @@ pub(crate) fn recordings(flags: &ApiFlags, now_s: fn() -> i64) -> Result<(), Any
         let rows = list(&answer["recordings"]).iter().map(|one| {
             let seconds = one["file"]["duration_ms"].as_i64().map_or(Value::Null, |ms| json!(ms / 1_000));
             let state = if one["details"] == PAUSED { &one["details"] } else { &one["status"] };
-            let cells = [&one["id"], &one["room"], state, &seconds, &one["file"]["bytes"], &one["file"]["name"]];
+            let destination = |stream: &Value| format!("{} ({})", text(&stream["url"]), text(&stream["state"]));
+            let streams = json!(list(&one["streams"]).iter().map(destination).collect::<Vec<_>>().join(", "));
+            let output = if one["file"].is_null() && streams != "" { &streams } else { &one["file"]["name"] };
+            let cells = [&one["id"], &one["room"], state, &seconds, &one["file"]["bytes"], output];
             cells.map(text).to_vec()
         });
         table(&["ID", "ROOM", "STATE", "SECONDS", "BYTES", "FILE"], rows.collect())

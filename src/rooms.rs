@@ -149,7 +149,13 @@ pub fn rooms_config(
         keep: config.upload.keep,
     };
     rooms.test_faults = config.test_switches;
-    let egress = EgressConfig { folder, capture, retention, delivery: config.egress.delivery(config.development) };
+    let egress = EgressConfig {
+        folder,
+        capture,
+        retention,
+        delivery: config.egress.delivery(config.development),
+        video_encoder: config.egress.video_encoder,
+    };
     let storage = StorageConfig { location, uploads, keep_reports: config.report.keep };
     Ok(NodeConfig { rooms, egress, storage, issuer: None })
 }

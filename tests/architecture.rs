@@ -43,13 +43,14 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it.
-const CRATES: [(&str, &str); 24] = [
+const CRATES: [(&str, &str); 26] = [
     ("protocol", ""),
     ("cluster/types", "protocol"),
     ("cluster", "cluster-types protocol"),
     ("media/types", ""),
     ("media", "media-types"),
     ("media/recording", ""),
+    ("media/live", "recording"),
     ("media/turn", ""),
     ("actors/types", "cluster-types media-types protocol"),
     ("actors/placement", "cluster-types"),
@@ -62,7 +63,8 @@ const CRATES: [(&str, &str); 24] = [
     ("actors/revocation", "cluster protocol runtime storage"),
     ("actors/webhooks", "cluster core media-types runtime"),
     ("actors/rooms", "cluster core media meeting placement protocol runtime storage webhooks"),
-    ("actors/egress", "cluster core media placement protocol recording rooms runtime storage"),
+    ("actors/streams", "certificates live recording runtime"),
+    ("actors/egress", "cluster core live media placement protocol recording rooms runtime storage streams"),
     ("actors/agents", "cluster core media protocol rooms runtime"),
     (
         "actors/node",
@@ -87,7 +89,9 @@ const EFFECTS: &[&str] = &[
 ];
 
 /// State machines in files that are not called `state.rs`.
-const STATE_MACHINES: [&str; 5] = [
+const STATE_MACHINES: [&str; 7] = [
+    "live/composer.rs",
+    "streams/attempts.rs",
     "relay/frame_batcher.rs",
     "relay/join_route.rs",
     "relay/retry_queue.rs",
@@ -96,7 +100,7 @@ const STATE_MACHINES: [&str; 5] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 48] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 50] = [
     ("protocol", &["starling_"]),
     ("cluster/types", EFFECTS),
     ("media/types", EFFECTS),
@@ -122,6 +126,7 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 48] = [
     ("media/worker/core", EFFECTS),
     ("media/worker", &["crate::forward::", "crate::bwe::"]),
     ("media/recording", &["starling_"]),
+    ("media/live", &["tokio", "std::net"]),
     // Its metrics begin with the name of the program.
     ("media/turn", &["starling_media", "starling_cluster", "starling_protocol", "starling_rooms", "starling_node"]),
     ("actors/runtime", &["starling_placement", "starling_rooms"]),
@@ -130,6 +135,7 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 48] = [
     ("actors/meeting", &["axum", "ractor", "tokio::", "Instant::now()", "SystemTime::now()"]),
     ("actors/rooms", &["axum", "tokio::net", "UdpSocket", "TcpStream"]),
     ("actors/egress", &["axum", "starling_recording::depacketize"]),
+    ("actors/streams", &["axum", "starling_cluster"]),
     ("actors/agents", &["axum"]),
     ("actors/certificates", &["axum", "starling_rooms"]),
     ("actors/node", &["axum"]),
@@ -263,7 +269,7 @@ fn state_machines_have_no_effects() {
         let is_named = file.ends_with("state.rs") || file.parent().is_some_and(|folder| folder.ends_with("state"));
         is_named || STATE_MACHINES.iter().any(|name| file.ends_with(name))
     };
-    pure.extend(["actors", "cluster"].into_iter().flat_map(sources).filter(|(file, _)| is_state(file)));
+    pure.extend(["actors", "cluster", "media/live"].into_iter().flat_map(sources).filter(|(file, _)| is_state(file)));
     assert!(pure.len() > 40, "the list of pure folders has lost its files: {}", pure.len());
     for (file, code) in pure {
         for effect in EFFECTS {

@@ -57,7 +57,10 @@ pub use recording::output::FileOutput;
 pub use recording::plan::{Plan, PlanError, set_layout};
 pub use recording::secrets::hide_secrets;
 pub use recording::selection::Selection;
-pub use recording::{EgressCommand, RecordingControl, Roster, RosterParticipant, encrypted_tracks_error, file_name};
+pub use recording::{
+    EgressCommand, RecordingControl, Roster, RosterParticipant, StreamChange, encrypted_tracks_error, file_name,
+    streams,
+};
 pub use room::RoomState;
 pub use room::auto_egress::check_auto_egress;
 pub use room::entry::is_waiting;

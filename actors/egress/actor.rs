@@ -3,6 +3,7 @@
 use crate::config::EgressConfig;
 use crate::disk_store::DiskStore;
 use crate::message::{EgressEvent, EgressMessage, EgressQuery, EgressRequest};
+use crate::progress::RecordingWork;
 use crate::recorder::RecorderMessage;
 use crate::recording::Recording;
 use crate::service::{EgressService, Recorder, now_ns};
@@ -15,6 +16,7 @@ use starling_core::EgressCommand;
 use starling_media::id::RoomKey;
 use starling_rooms::NodeContext;
 use starling_runtime::calls::respond;
+use starling_streams::Streams;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -34,6 +36,7 @@ pub(crate) struct EgressActor;
 pub(crate) struct EgressArguments {
     pub shared: Arc<NodeContext>,
     pub config: EgressConfig,
+    pub streams: Arc<Streams>,
     pub first_scan: watch::Sender<FirstScan>,
 }
 
@@ -47,8 +50,12 @@ impl Actor for EgressActor {
         myself: ActorRef<EgressMessage>,
         arguments: EgressArguments,
     ) -> Result<EgressService, ActorProcessingErr> {
-        let EgressArguments { shared, config: EgressConfig { folder, capture, retention, delivery }, first_scan } =
-            arguments;
+        let EgressArguments {
+            shared,
+            config: EgressConfig { folder, capture, retention, delivery, .. },
+            streams,
+            first_scan,
+        } = arguments;
         let disk_store = folder.map(DiskStore::new);
         let mut state = EgressState::default();
         if let Some(disk_store) = disk_store.clone() {
@@ -66,6 +73,7 @@ impl Actor for EgressActor {
             capture,
             retention,
             delivery: Arc::new(delivery),
+            streams,
             disk_store,
             uploads: Arc::default(),
             first_scan,
@@ -175,6 +183,7 @@ impl EgressService {
                 }
                 state.composed(&id, result, now_ns);
             }
+            EgressEvent::StreamUpdated { id, update } => state.stream_updated(&id, update, now_ns),
             EgressEvent::Delivered { id, result } => state.delivered(&id, result, now_ns),
             EgressEvent::CompositionClaimed { id, by } => state.composition_claimed(&id, by),
             EgressEvent::OfferAnswered { id, to, is_accepted } => state.offer_answered(&id, &to, is_accepted),
@@ -224,7 +233,12 @@ impl EgressService {
             EgressQuery::List { reply } => {
                 respond(reply, recordings.values().map(|recording| recording.egress.clone()).collect())
             }
-            EgressQuery::Work { reply } => respond(reply, self.state.current_work()),
+            EgressQuery::Work { reply } => {
+                // Released nodes know no other kind of work.
+                let streams = self.streams.reservations().into_iter();
+                let streams = streams.map(|(id, _)| (id, RecordingWork::Composes { percent: 0, left_s: None }));
+                respond(reply, self.state.current_work().into_iter().chain(streams).collect());
+            }
             EgressQuery::Stored { reply } => {
                 let has_bucket = self.shared.storage.shared().is_some();
                 let is_wanted = |it: &Recording| !has_bucket || it.awaits_upload(self.uploads.is_complete(&it.egress));
@@ -244,13 +258,19 @@ impl EgressService {
     fn tick(&mut self, now_ns: i64, myself: &ActorRef<EgressMessage>) {
         self.state.set_slots(self.slots());
         self.state.tick(now_ns);
+        self.streams.stop_unfed();
         let (living, composing) = self.members();
         self.state.update_members(&living, now_ns);
         self.state.send_tombstones(&living.into_iter().filter(|member| *member != self.shared.me).collect());
         self.state.offer_compositions(&composing);
         self.state.leave_log_nodes(&self.replaceable_log_nodes());
         let capture_slots = u32::try_from(self.capture.recordings).unwrap_or(u32::MAX);
-        self.shared.recordings.send_replace(RecordingLoad { capture_slots, ..self.state.workload() });
+        let stream_millicores = self.streams.reservations().iter().map(|(_, millicores)| millicores).sum();
+        self.shared.recordings.send_replace(RecordingLoad {
+            capture_slots,
+            stream_millicores,
+            ..self.state.workload()
+        });
         self.replicate(myself);
         self.upload_to_shared_store();
     }

@@ -20,6 +20,7 @@ use starling_runtime::calls::{Unavailable, ask, ask_within};
 use starling_runtime::inspection::{ACTOR_ANSWER_TIMEOUT, InspectedActor};
 use starling_runtime::node_calls::other_nodes;
 use starling_storage::{ObjectPart, check_host, failure};
+use starling_streams::{Streams, StreamsConfig};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -49,10 +50,10 @@ pub enum EgressError {
     #[error("{0}")]
     Encrypted(String),
     /// The request names a server to which nodes must not connect.
-    #[error("{bucket}: {source}")]
+    #[error("{destination}: {source}")]
     Address {
-        /// Name of the bucket.
-        bucket: String,
+        /// The bucket, or the server of a stream.
+        destination: String,
         /// The server's address.
         source: AddressRefused,
     },
@@ -87,6 +88,7 @@ pub struct Egress {
     pub(crate) shared: Arc<NodeContext>,
     pub(crate) service: ActorRef<EgressMessage>,
     pub(crate) disk_store: Option<DiskStore>,
+    pub(crate) streams: Arc<Streams>,
     delivery: Arc<DeliveryConfig>,
     first_scan: watch::Receiver<FirstScan>,
 }
@@ -101,11 +103,15 @@ impl Egress {
         let delivery = Arc::new(config.delivery.clone());
         let progress = if shared.storage.shared().is_some() { FirstScan::Running } else { FirstScan::Complete };
         let (sender, first_scan) = watch::channel(progress);
-        let arguments = EgressArguments { shared: Arc::clone(&shared), config, first_scan: sender };
+        let folder = config.folder.clone().unwrap_or_else(std::env::temp_dir).join(".streams");
+        let streams = StreamsConfig { allowed: delivery.allowed.clone(), video_encoder: config.video_encoder, folder };
+        let streams = Arc::new(Streams::new(streams));
+        let arguments =
+            EgressArguments { shared: Arc::clone(&shared), config, streams: Arc::clone(&streams), first_scan: sender };
         let (service, _) = Actor::spawn(None, EgressActor, arguments).await?;
         // The cell is empty: it is set only here.
         let _ = shared.egress.set(service.get_derived());
-        Ok(Self { shared, service, disk_store, delivery, first_scan })
+        Ok(Self { shared, service, disk_store, streams, delivery, first_scan })
     }
 
     /// Checks the servers that a request names, so that an application learns of a refusal before the meeting and not after it.
@@ -115,8 +121,12 @@ impl Egress {
     pub async fn check_destinations(&self, plan: &Plan) -> Result<(), EgressError> {
         self.delivery.check(plan)?;
         for bucket in plan.files.iter().filter_map(|file| file.bucket.as_ref()) {
-            let refused = |source| EgressError::Address { bucket: bucket.to_string(), source };
+            let refused = |source| EgressError::Address { destination: bucket.to_string(), source };
             check_host(bucket, &self.delivery.allowed).await.map_err(refused)?;
+        }
+        for url in plan.streams.iter().flatten() {
+            let refused = |source| EgressError::Address { destination: url.host.clone(), source };
+            starling_streams::resolve(url, &self.delivery.allowed).await.map_err(refused)?;
         }
         Ok(())
     }

@@ -1,6 +1,7 @@
 //! Settings of a node's egress service.
 
 use starling_core::{FileOutput, Plan, PlanError};
+use starling_live::VideoEncoder;
 use starling_runtime::address::AllowedAddresses;
 use starling_runtime::bucket::Bucket;
 use starling_storage::Destination;
@@ -18,6 +19,8 @@ pub struct EgressConfig {
     pub retention: Retention,
     /// Uploads of composed files.
     pub delivery: DeliveryConfig,
+    /// The encoder of live streams.
+    pub video_encoder: VideoEncoder,
 }
 
 /// Settings of uploads to the buckets of applications.

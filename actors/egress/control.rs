@@ -16,6 +16,7 @@ impl EgressState {
             RecordingControl::Stop => self.stop(id, now_ns),
             RecordingControl::Pause => self.pause(id, true, now_ns),
             RecordingControl::Resume => self.pause(id, false, now_ns),
+            RecordingControl::UpdateStream(change) => self.update_stream(id, change, now_ns),
             RecordingControl::UpdateLayout { layout } => {
                 let wanted = self.recordings.get_mut(id).filter(|recording| recording.room.is_some());
                 // The server API has refused unknown layouts.

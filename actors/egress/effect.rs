@@ -13,6 +13,10 @@ pub(crate) enum EgressEffect {
     FinishRecorder { id: String, is_paused: bool },
     /// Send the recorder the layout of the recording's request.
     UpdateLayout { id: String },
+    /// Send the link to the composing node the present destinations.
+    UpdateLink { id: String },
+    /// End the live stream.
+    StopStream { id: String },
     /// Repeat the request to store the log, which shows the log node that the recorder still runs.
     RefreshRemoteLog { id: String, to: MemberId },
     /// Transfer a recording that has ended to the node that stores its log.

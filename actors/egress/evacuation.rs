@@ -4,11 +4,11 @@
 use crate::api::Egress;
 use crate::message::{EgressMessage, EgressQuery};
 use crate::node_calls::call_node;
-use crate::node_selection::replica_nodes;
+use crate::node_selection::{is_available, replica_nodes};
 use crate::replication::replicate_to;
 use crate::stored_here::StoredHere;
 use crate::wire::{EgressAnswer, EgressCall};
-use starling_cluster::member::MemberId;
+use starling_cluster::member::{MemberId, Role};
 use starling_protocol::livekit as lk;
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::ask;
@@ -21,13 +21,21 @@ use std::sync::Arc;
 pub struct RecordingEvacuation(BTreeMap<String, (i64, MemberId)>);
 
 impl Egress {
+    /// The live streams of this node, if another one can take them. Their rooms' hosts move them.
+    fn streams_to_hand_on(&self) -> usize {
+        let view = Arc::clone(&self.shared.cluster.view().borrow());
+        let has_other = view.living().any(|member| member.id != view.me && is_available(member, &[Role::Transcode]));
+        if has_other { self.streams.reservations().len() } else { 0 }
+    }
+
     /// Copies the recordings that no staying node has, and returns the rest. With a bucket, it only counts those that are not uploaded.
     pub async fn evacuate(&self, done: &mut RecordingEvacuation) -> Unsecured {
-        let Some(disk_store) = &self.disk_store else { return Unsecured::default() };
+        let mut left = Unsecured { count: self.streams_to_hand_on(), lacks_target: false };
+        let Some(disk_store) = &self.disk_store else { return left };
         let Some(stored) = ask(&self.service, |reply| EgressMessage::Query(EgressQuery::Stored { reply })).await else {
             return Unsecured { count: 1, lacks_target: false };
         };
-        let (shared, mut left) = (&self.shared, Unsecured::default());
+        let shared = &self.shared;
         for StoredHere { egress, is_growing, holder } in stored {
             let view = Arc::clone(&shared.cluster.view().borrow());
             let is_done =

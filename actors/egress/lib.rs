@@ -3,6 +3,7 @@
 //! - `state` (with `composition_state`, `control`, `delivery_state`, `remote_log`, `retention`, `shared_store_state`, `stored_here`, `webhooks`): decides, without I/O
 //! - `service`, `actor` (with `perform_effects`, `background_tasks`, `node_selection`): carries out what `state` decides
 //! - `recorder`: captures one room
+//! - `live`: feeds a stream to the node that composes it, and follows its destinations
 //! - `compose`, `delivery`: make the files of a recording, and upload them to the application's bucket
 //! - `disk_store`, `shared_store`: recordings on this node's disk, and in the store that all nodes share
 //! - `replication`, `evacuation`, `fetch_segments`, `node_calls`, `node_answers`: recordings on other nodes
@@ -22,6 +23,7 @@ mod disk_store;
 mod effect;
 mod evacuation;
 mod fetch_segments;
+mod live;
 mod message;
 mod node_answers;
 mod node_calls;
@@ -54,3 +56,4 @@ pub use crate::recording::download_path;
 pub use crate::report::reported;
 pub use crate::webhooks::requested_webhooks;
 pub use crate::wire::{EgressAnswer, EgressCall};
+pub use starling_live::VideoEncoder;

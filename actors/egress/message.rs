@@ -2,6 +2,7 @@
 
 use crate::delivery_state::Delivered;
 use crate::disk_store::DiskUsage;
+use crate::live::StreamUpdate;
 use crate::progress::RecordingWork;
 use crate::recorder::RecorderMessage;
 use crate::recording::Composed;
@@ -51,6 +52,8 @@ pub enum EgressEvent {
     CompositionProgress { id: String, share: f64, is_reused: bool },
     /// A composition has ended.
     Composed { id: String, result: Result<Composed, String> },
+    /// News about a live stream.
+    StreamUpdated { id: String, update: StreamUpdate },
     /// An attempt to upload the composed files has ended.
     Delivered { id: String, result: Delivered },
     /// Another node has claimed the composition of a recording.

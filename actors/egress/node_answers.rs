@@ -2,6 +2,7 @@
 
 use crate::api::Egress;
 use crate::disk_store::{DiskStore, read_part};
+use crate::live;
 use crate::message::{EgressMessage, EgressQuery, EgressRequest};
 use crate::wire::{EgressAnswer, EgressCall};
 use starling_cluster::limits::BODY_BYTES_MAX;
@@ -32,6 +33,9 @@ impl Egress {
             (EgressCall::Work, _) => {
                 let work = ask(&self.service, |reply| EgressMessage::Query(EgressQuery::Work { reply })).await;
                 EgressAnswer::Work(work.unwrap_or_default())
+            }
+            (EgressCall::Stream { id, call }, _) => {
+                EgressAnswer::Stream(live::answer(&self.shared, &self.streams, &id, call).await)
             }
             (_, None) => EgressAnswer::Nothing,
             (call, Some(disk_store)) => self.answer_with_disk_store(from.clone(), call, disk_store).await,

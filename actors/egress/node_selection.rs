@@ -20,7 +20,7 @@ use std::sync::Arc;
 const NO_FOLDER: &str = "this node keeps no recordings: it has no data_dir";
 
 /// Whether a member is reachable, not draining, and has one of the roles.
-fn is_available(member: &Member, roles: &[Role]) -> bool {
+pub(crate) fn is_available(member: &Member, roles: &[Role]) -> bool {
     let metadata = member.metadata.as_ref();
     member.state == MemberState::Serving
         && matches!(member.link, LinkState::Own | LinkState::Up)

@@ -1,8 +1,10 @@
 //! Carries out the effects that [`EgressState`](crate::state::EgressState) returns.
 
 use crate::effect::EgressEffect;
+use crate::live::{Link, stop_everywhere};
 use crate::message::{EgressEvent, EgressMessage};
 use crate::recorder::{LogTarget, RecorderActor, RecorderArguments, RecorderMessage};
+use crate::recording::Recording;
 use crate::service::{EgressService, Recorder, now_ns};
 use crate::wire::EgressCall;
 use ractor::{Actor, ActorRef};
@@ -12,6 +14,7 @@ use starling_media::id::RoomKey;
 use starling_recording::remux::SEGMENTS_FOLDER;
 use starling_rooms::RoomMessage;
 use std::sync::Arc;
+use tokio::sync::watch;
 
 impl EgressService {
     pub(crate) async fn perform_effects(&mut self, myself: &ActorRef<EgressMessage>) {
@@ -22,6 +25,10 @@ impl EgressService {
                 }
                 EgressEffect::FinishRecorder { id, is_paused } => self.finish_recorder(&id, is_paused),
                 EgressEffect::UpdateLayout { id } => self.update_layout(&id),
+                EgressEffect::UpdateLink { id } => self.update_link(&id),
+                EgressEffect::StopStream { id } => {
+                    tokio::spawn(stop_everywhere(Arc::clone(&self.shared), Arc::clone(&self.streams), id));
+                }
                 EgressEffect::RefreshRemoteLog { id, to } => {
                     self.send_recording(id, to, myself, |egress| EgressCall::StoreLog { egress }, |_, _, _| None);
                 }
@@ -75,13 +82,13 @@ impl EgressService {
         myself: &ActorRef<EgressMessage>,
     ) {
         let local = || self.new_capture_folder(&id).map(|folder| LogTarget::Local(folder.join(SEGMENTS_FOLDER)));
-        match log_node.map(LogTarget::Remote).or_else(local) {
-            Some(target) => {
-                let started = self.spawn_recorder(&id, room, epoch, target, myself).await;
-                self.state.recorder_started(&id, started, now_ns());
-            }
-            None => self.find_log_node(id, epoch, myself.clone()),
+        let is_stream_only = self.state.recordings().get(&id).is_some_and(Recording::is_stream_only);
+        let target = if is_stream_only { None } else { log_node.map(LogTarget::Remote).or_else(local) };
+        if target.is_none() && !is_stream_only {
+            return self.find_log_node(id, epoch, myself.clone());
         }
+        let started = self.spawn_recorder(&id, room, epoch, target, myself).await;
+        self.state.recorder_started(&id, started, now_ns());
     }
 
     fn finish_recorder(&self, id: &str, is_paused: bool) {
@@ -98,16 +105,33 @@ impl EgressService {
         }
     }
 
+    fn update_link(&self, id: &str) {
+        let link = self.recorders.get(id).and_then(|recorder| recorder.link.as_ref());
+        if let (Some(link), Some(recording)) = (link, self.state.recordings().get(id)) {
+            link.send_replace(recording.egress.clone());
+        }
+    }
+
     async fn spawn_recorder(
         &mut self,
         id: &str,
         (room, worker): (RoomKey, usize),
         epoch: u32,
-        target: LogTarget,
+        target: Option<LogTarget>,
         myself: &ActorRef<EgressMessage>,
     ) -> Result<(), String> {
         let plan = self.plan(id).map_err(|error| error.to_string())?;
+        let egress = self.state.recordings().get(id).filter(|_| plan.streams.is_some());
+        let updates = egress.map(|recording| watch::Sender::new(recording.egress.clone()));
+        let link = updates.as_ref().map(|updates| Link {
+            shared: Arc::clone(&self.shared),
+            streams: Arc::clone(&self.streams),
+            service: myself.clone(),
+            id: id.to_owned(),
+            egress: updates.subscribe(),
+        });
         let arguments = RecorderArguments {
+            link,
             shared: Arc::clone(&self.shared),
             service: myself.clone(),
             id: id.to_owned(),
@@ -120,7 +144,7 @@ impl EgressService {
         };
         let spawned = Actor::spawn_linked(None, RecorderActor, arguments, myself.get_cell()).await;
         let (actor, _) = spawned.map_err(|error| error.to_string())?;
-        self.recorders.insert(id.to_owned(), Recorder { actor, room });
+        self.recorders.insert(id.to_owned(), Recorder { actor, room, link: updates });
         Ok(())
     }
 

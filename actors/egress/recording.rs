@@ -207,6 +207,10 @@ impl Recording {
 
     /// A recorder has started.
     pub(crate) fn start_capture(&mut self, now_ns: i64) {
+        // A stream is active once a destination receives it.
+        if self.is_stream_only() && !self.egress.stream_results.is_empty() {
+            return;
+        }
         let first_starts = self.egress.file_results.iter_mut().map(|file| &mut file.started_at);
         first_starts.chain([&mut self.egress.started_at]).filter(|at| **at == 0).for_each(|at| *at = now_ns);
         self.egress.set_status(EgressStatus::EgressActive);
@@ -221,6 +225,7 @@ impl Recording {
             if self.egress.ended_at == 0 {
                 self.egress.ended_at = now_ns;
             }
+            self.finish_streams(now_ns);
         }
     }
 

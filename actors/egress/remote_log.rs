@@ -124,12 +124,15 @@ impl EgressState {
 
     /// Number of recordings that this node captures, without `id`.
     pub(crate) fn captures_except(&self, id: &str) -> usize {
-        self.recordings.iter().filter(|(other, recording)| *other != id && recording.is_captured_here()).count()
+        self.recordings
+            .iter()
+            .filter(|(other, recording)| *other != id && recording.is_captured_here() && !recording.is_stream_only())
+            .count()
     }
 
     /// Work of this node, by recording.
     pub(crate) fn current_work(&self) -> Vec<(String, RecordingWork)> {
-        let captured = self.recordings.iter().filter(|(_, recording)| recording.is_captured_here());
+        let captured = self.recordings.iter().filter(|(_, it)| it.is_captured_here() && !it.is_stream_only());
         let captured = captured.map(|(id, _)| (id.clone(), RecordingWork::Records));
         captured.chain(self.composing.iter().map(|(id, composing)| (id.clone(), composing.work()))).collect()
     }

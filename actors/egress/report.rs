@@ -19,6 +19,9 @@ pub fn reported(mut info: lk::EgressInfo) -> lk::EgressInfo {
         }
     }
     info.result = info.file_results.first().cloned().map(lk::egress_info::Result::File).or(info.result);
+    if info.file_results.is_empty() && !info.stream_results.is_empty() {
+        info.result = Some(lk::egress_info::Result::Stream(lk::StreamInfoList { info: info.stream_results.clone() }));
+    }
     match status {
         // Applications take an end time as the sign that the file is ready.
         EgressStatus::EgressEnding => info.ended_at = 0,

@@ -7,8 +7,10 @@ use crate::shared_store::{FirstScan, UploadedRecordings};
 use crate::state::EgressState;
 use ractor::{ActorRef, RpcReplyPort};
 use starling_media::id::RoomKey;
+use starling_protocol::livekit as lk;
 use starling_rooms::NodeContext;
 use starling_runtime::clock;
+use starling_streams::Streams;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -18,6 +20,8 @@ use tokio::sync::watch;
 pub(crate) struct Recorder {
     pub actor: ActorRef<RecorderMessage>,
     pub room: RoomKey,
+    /// The egress as its link to a composing node sees it; `None` without a live stream.
+    pub link: Option<watch::Sender<lk::EgressInfo>>,
 }
 
 /// The egress service of a node.
@@ -27,6 +31,7 @@ pub(crate) struct EgressService {
     pub capture: CaptureLimits,
     pub retention: Retention,
     pub delivery: Arc<DeliveryConfig>,
+    pub streams: Arc<Streams>,
     /// `None`: this node stores no recordings.
     pub disk_store: Option<DiskStore>,
     /// Recordings that this node has uploaded to the shared store.

@@ -5,6 +5,7 @@ use crate::progress::CompositionProgress;
 use crate::recording::{Recording, Stage};
 use crate::tombstones::Tombstones;
 use starling_cluster::member::{MemberId, RecordingLoad};
+use starling_core::streams::stream_urls;
 use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
@@ -54,11 +55,12 @@ impl EgressState {
         let waiting =
             self.recordings.iter().filter(|(id, it)| it.awaits_composition() && !self.composing.contains_key(*id));
         RecordingLoad {
-            capturing: count(self.recordings.values().filter(|recording| recording.is_captured_here()).count()),
+            capturing: count(self.captures_except("")),
             waiting: count(waiting.count()),
             composing: count(self.composing.len()),
             slots: count(self.slots),
             unstarted: count(self.recordings.values().filter(|recording| recording.awaits_log_node()).count()),
+            waiting_stream_millicores: self.recordings.values().map(Recording::missing_millicores).sum(),
             ..RecordingLoad::default()
         }
     }
@@ -198,7 +200,13 @@ impl EgressState {
         let existing = self.recordings.remove(&id);
         let (epoch, has_recorder) = existing.map_or((0, false), |existing| (existing.epoch, existing.has_recorder));
         let new = Recording::new(Stage::Capturing, info);
-        let is_new = new.capture_started_at() == 0 && new.egress.status() == EgressStatus::EgressStarting;
+        // A stream has no file whose start would tell, but each host updates its status.
+        let is_untouched = if new.is_stream_only() {
+            new.egress.updated_at == new.egress.started_at
+        } else {
+            new.capture_started_at() == 0
+        };
+        let is_new = is_untouched && new.egress.status() == EgressStatus::EgressStarting;
         let announced = new.announced.filter(|_| !is_new);
         let (webhook_room, room) = (Some(room), Some((room, worker)));
         let recording = Recording { room, webhook_room, has_recorder, epoch, is_paused, announced, ..new };
@@ -283,6 +291,7 @@ impl EgressState {
             recording.egress.set_status(EgressStatus::EgressEnding);
             recording.egress.ended_at = now_ns;
             recording.egress.details.clear();
+            self.effects.extend(stream_urls(&recording.egress).map(|_| EgressEffect::StopStream { id: id.into() }));
         }
         if recording.has_recorder {
             self.effects.push_back(EgressEffect::FinishRecorder { id: id.into(), is_paused: false });

@@ -49,6 +49,8 @@ pub(crate) fn drive(state: &mut EgressState, now_ns: i64) -> Vec<String> {
             EgressEffect::Save { .. }
             | EgressEffect::SaveTombstones
             | EgressEffect::UpdateRoom { .. }
+            | EgressEffect::UpdateLink { .. }
+            | EgressEffect::StopStream { .. }
             | EgressEffect::SendWebhook { .. } => {}
         }
     }

@@ -3,6 +3,7 @@
 use crate::progress::RecordingWork;
 use serde::{Deserialize, Serialize};
 use starling_runtime::blob::Blob;
+use starling_streams::{StreamAnswer, StreamCall};
 
 /// Bytes of a file in one answer.
 pub(crate) const PART_BYTES_MAX: usize = 1 << 20;
@@ -54,6 +55,8 @@ pub enum EgressCall {
     /// Read the composed file, beginning at byte `from`.
     #[serde(rename = "Video")]
     ResultFile { id: String, from: u64 },
+    /// A request about the live stream of an egress.
+    Stream { id: String, call: StreamCall },
 }
 
 /// An [`EgressCall`] as one of the calls that `relay::wire::Call` in `actors/node` lists, by whose name the receiver finds its egress
@@ -83,6 +86,8 @@ pub enum EgressAnswer {
     Nothing,
     /// The node's disk has refused a deletion. Older nodes do not read the answer to that request.
     Failed,
+    /// The answer to [`EgressCall::Stream`].
+    Stream(StreamAnswer),
 }
 
 #[cfg(test)]

@@ -2,12 +2,13 @@
 
 use crate::room_lists::in_time;
 use crate::rooms::Rooms;
-use starling_core::{Plan, RecordingControl, RoomAnswer, RoomCall, set_layout};
+use starling_core::{Plan, PlanError, RecordingControl, RoomAnswer, RoomCall, StreamChange, set_layout, streams};
 use starling_egress::{EgressError, EgressFilter, PAUSED};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::Unavailable;
+use starling_runtime::clock;
 use starling_runtime::node_calls::other_nodes;
 
 impl Rooms {
@@ -79,9 +80,17 @@ impl Rooms {
         }
         match &control {
             RecordingControl::Stop => info.set_status(EgressStatus::EgressEnding),
+            RecordingControl::Pause if streams::stream_urls(&info).is_some() => {
+                return Err(PlanError::Unsupported("a pause of a live stream").into());
+            }
             RecordingControl::Pause => info.details = PAUSED.into(),
             RecordingControl::Resume => info.details.clear(),
             RecordingControl::UpdateLayout { layout } => set_layout(&mut info, layout)?,
+            RecordingControl::UpdateStream(StreamChange { add, remove }) => {
+                let now_ns = clock::calendar().unix_ms.saturating_mul(1_000_000);
+                streams::update_streams(&mut info, add, remove, now_ns).map_err(PlanError::from)?;
+                self.egress().check_destinations(&Plan::of_request(info.request.as_ref())?).await?;
+            }
         }
         match self.call(&info.room_name, RoomCall::OrderRecording { id: id.into(), order: control }).await? {
             RoomAnswer::Nothing => Err(EgressError::Unknown),
@@ -96,5 +105,6 @@ const fn participle(control: &RecordingControl) -> &'static str {
         RecordingControl::Stop => "stopped",
         RecordingControl::Pause | RecordingControl::Resume => "paused",
         RecordingControl::UpdateLayout { .. } => "arranged",
+        RecordingControl::UpdateStream(_) => "updated",
     }
 }

@@ -11,8 +11,9 @@ use std::time::Duration;
 /// Time limit for an actor's answer; a slower actor counts as busy.
 pub const ACTOR_ANSWER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Fields of LiveKit's requests with the credentials of buckets, which rooms and recordings hold.
-const SECRET_FIELDS: [&str; 6] = ["accessKey", "secret", "sessionToken", "accountKey", "credentials", "password"];
+/// Fields of LiveKit's requests with the credentials of buckets and the keys of streams, which rooms and recordings hold.
+const SECRET_FIELDS: [&str; 7] =
+    ["urls", "accessKey", "secret", "sessionToken", "accountKey", "credentials", "password"];
 
 /// An actor of any kind that can describe its state.
 pub struct InspectedActor {

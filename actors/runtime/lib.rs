@@ -13,4 +13,4 @@ pub mod mailbox;
 pub mod node_calls;
 pub mod span;
 
-pub use starling_actor_types::{address, blob, bucket, encoding, ids, live_setting};
+pub use starling_actor_types::{address, blob, bucket, encoding, ids, live_setting, stream_url};

@@ -44,6 +44,7 @@ impl Advisor {
             loads(&view).fold(0_u32, |sum, (_, load)| sum.saturating_add(of(&load.recordings)))
         };
         let (unstarted, waiting) = (sum(|it| it.unstarted), sum(|it| it.waiting));
+        let streams = sum(|it| it.waiting_stream_millicores);
         self.pools.retain(|name, _| policy.pools.contains_key(name));
         for (name, rules) in &policy.pools {
             let observation = Observation {
@@ -51,6 +52,7 @@ impl Advisor {
                 hold: self.hold.as_ref().map(|hold| hold.kind),
                 were_rooms_refused: were_rooms_refused && rules.roles.contains(&Role::Room),
                 unstarted_recordings: if policy.grows_for(rules, Role::Record) { unstarted } else { 0 },
+                waiting_stream_millicores: if policy.grows_for(rules, Role::Transcode) { streams } else { 0 },
                 waiting_compositions: policy.grows_for(rules, Role::Transcode).then_some(waiting),
                 time_zone: &policy.time_zone,
                 unix_ms,

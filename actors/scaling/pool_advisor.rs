@@ -28,6 +28,8 @@ pub(crate) struct Observation<'a> {
     pub(crate) unstarted_recordings: u32,
     /// Recordings anywhere that wait for a composer; `None` if this pool does not grow for them.
     pub(crate) waiting_compositions: Option<u32>,
+    /// CPU of the live streams anywhere that wait for a node of this pool.
+    pub(crate) waiting_stream_millicores: u32,
     pub(crate) time_zone: &'a TimeZone,
     pub(crate) unix_ms: i64,
 }
@@ -132,7 +134,7 @@ impl PoolAdvisor {
         let backlog = seen.waiting_compositions.map_or(0, |waiting| sum(|load| load.recordings.composing, waiting));
         let (_, Reverse(compositions), ()) = self.backlog.add(Reverse(backlog), (), COMPOSITION_PATIENCE, now);
         self.demand = Demand {
-            used,
+            used: Resources { cpu_millicores: used.cpu_millicores + f64::from(seen.waiting_stream_millicores), ..used },
             growth: used.combine(before, |used, before| (used - before).max(0.0)),
             recordings: sum(|load| load.recordings.capturing, seen.unstarted_recordings),
             compositions,

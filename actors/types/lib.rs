@@ -8,4 +8,5 @@ pub mod encoding;
 pub mod ids;
 pub mod live_setting;
 pub mod report;
+pub mod stream_url;
 pub mod unavailable;

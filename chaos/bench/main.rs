@@ -22,6 +22,7 @@ mod sfu_starling;
 mod sfu_str0m;
 mod signalling;
 mod standby;
+mod stream;
 mod table;
 mod udp_batch;
 mod webrtc_client;
@@ -57,6 +58,8 @@ enum Command {
     Capture(capture::CaptureArguments),
     /// Measures how fast a recording is composed, and how much a live room on the same machine slows down meanwhile.
     Compose(compose::ComposeArguments),
+    /// Measures the CPU of a live stream, beside one ffmpeg graph.
+    Stream(stream::StreamArguments),
     /// Measures the CPU and traffic of standbys, which can continue the connections of a node that died.
     Standby(standby::StandbyArguments),
     /// Measures the CPU of a complete node per packet that clients receive, beside LiveKit's server and a bare loop of
@@ -90,6 +93,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         Command::SimulatedCluster(arguments) => cluster::simulate(&arguments)?,
         Command::Capture(arguments) => capture::run(&arguments)?,
         Command::Compose(arguments) => compose::run(&arguments)?,
+        Command::Stream(arguments) => stream::run(&arguments)?,
         Command::Standby(arguments) => standby::run(&arguments)?,
         Command::Room(arguments) => room::run(&arguments)?,
         Command::OnePort(arguments) => one_port::run(&arguments)?,

@@ -311,7 +311,8 @@ pub(crate) mod tests {
     fn a_test_ends_when_everybody_was_refused() {
         let (schedule, seconds) =
             play(&plan(Preset::Call, 10), |_, _, sample| (sample.connected, sample.counts.refused) = (0, 5));
-        assert_eq!((seconds, &*schedule.steps[0].faults[0]), (2, "10 of 10 people refused"));
+        let faults = &schedule.steps[0].faults;
+        assert!(seconds == 2 && faults.contains(&"10 of 10 people refused".to_owned()), "{seconds}: {faults:?}");
     }
 
     #[test]

@@ -171,8 +171,17 @@ fn format_load(load: Load) -> String {
         noticing_participants,
         refused_rooms,
     } = load;
-    let RecordingLoad { capturing, waiting, composing, slots, ffmpeg_millicores, capture_slots, unstarted } =
-        recordings;
+    let RecordingLoad {
+        capturing,
+        waiting,
+        composing,
+        slots,
+        ffmpeg_millicores,
+        capture_slots,
+        unstarted,
+        stream_millicores,
+        waiting_stream_millicores,
+    } = recordings;
     let numbers = [
         [cpu_millicores, egress_mbps, rooms, participants, control_lag_ms],
         [media_lag_ms, capturing, waiting, composing, slots],
@@ -181,20 +190,31 @@ fn format_load(load: Load) -> String {
         .as_flattened()
         .iter()
         .chain([&egress_kbps, &ffmpeg_millicores, &capture_slots, &unstarted, &noticing_participants, &refused_rooms])
+        .chain([&stream_millicores, &waiting_stream_millicores])
         .map(u32::to_string)
         .collect::<Vec<_>>()
         .join(",")
 }
 
-/// Parses a load. Earlier versions publish only the first 4, 6, 10, 11 or 12 numbers.
+/// Parses a load. Earlier versions publish only the first 4, 6, 10, 11, 12 or 16 numbers.
 fn load(value: &str) -> Option<Load> {
     let [cpu_millicores, egress_mbps, rooms, participants] = numbers(value)?;
     let [_, _, _, _, control_lag_ms, media_lag_ms] = numbers(value).unwrap_or_default();
     let [_, _, _, _, _, _, capturing, waiting, composing, slots] = numbers(value).unwrap_or_default();
     let [.., ffmpeg_millicores] = numbers::<12>(value).unwrap_or_default();
     let [.., capture_slots, unstarted, noticing_participants, refused_rooms] = numbers::<16>(value).unwrap_or_default();
-    let recordings =
-        RecordingLoad { capturing, waiting, composing, slots, ffmpeg_millicores, capture_slots, unstarted };
+    let [.., stream_millicores, waiting_stream_millicores] = numbers::<18>(value).unwrap_or_default();
+    let recordings = RecordingLoad {
+        capturing,
+        waiting,
+        composing,
+        slots,
+        ffmpeg_millicores,
+        capture_slots,
+        unstarted,
+        stream_millicores,
+        waiting_stream_millicores,
+    };
     let [.., egress_kbps] = numbers::<11>(value).unwrap_or_default();
     Some(Load {
         cpu_millicores,

@@ -119,6 +119,12 @@ pub struct RecordingLoad {
     /// Recordings of the node's rooms that have not started, because no node can store them. 0 from nodes of earlier versions.
     #[serde(default)]
     pub unstarted: u32,
+    /// Thousandths of a CPU core that live streams have reserved. The node's load includes them.
+    #[serde(default)]
+    pub stream_millicores: u32,
+    /// Thousandths of a CPU core that streams of the node's rooms need, which no node has free.
+    #[serde(default)]
+    pub waiting_stream_millicores: u32,
 }
 
 /// Consecutive UDP ports of the media workers at one IP address.

@@ -3,7 +3,7 @@
 use super::error::ConfigError;
 use super::section::cidr_errors;
 use serde::{Deserialize, Serialize};
-use starling_egress::DeliveryConfig;
+use starling_egress::{DeliveryConfig, VideoEncoder};
 use starling_protocol::keys::Secret;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::storage_config::Provider;
@@ -17,6 +17,8 @@ use std::collections::BTreeMap;
 pub struct Egress {
     /// Private addresses, or blocks of them, that the destination of a request may have.
     pub allowed_networks: Vec<String>,
+    /// The encoder of live streams.
+    pub video_encoder: VideoEncoder,
     /// Uploads of recordings.
     pub storage: EgressStorage,
 }

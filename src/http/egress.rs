@@ -18,7 +18,7 @@ use axum::http::{HeaderMap, Method, Uri};
 use axum::middleware::from_fn;
 use axum::response::Response;
 use axum::routing::get;
-use starling_core::{Plan, RecordingControl};
+use starling_core::{Plan, RecordingControl, StreamChange};
 use starling_egress::{EgressFilter, reported, requested_webhooks};
 use starling_node::Unavailable;
 use starling_protocol::keys::KeyRing;
@@ -80,6 +80,13 @@ pub(super) async fn serve(
             return Ok(call.answer(&reported(
                 rooms.control_recording(&egress_id, RecordingControl::UpdateLayout { layout }).await?,
             )));
+        }
+        "UpdateStream" => {
+            let lk::UpdateStreamRequest { egress_id, add_output_urls: add, remove_output_urls: remove } =
+                call.read()?;
+            check_recording(rooms, &claims.video, &egress_id).await?;
+            let control = RecordingControl::UpdateStream(StreamChange { add, remove });
+            return Ok(call.answer(&reported(rooms.control_recording(&egress_id, control).await?)));
         }
         "ListEgress" => {
             let lk::ListEgressRequest { room_name: room, egress_id: id, active, .. } = call.read()?;
@@ -161,6 +168,7 @@ async fn download(
     }
     let Some(ObjectPart { length, bytes }) = rooms.read_recording(&id, 0).await else {
         return match info.status() {
+            _ if info.file_results.is_empty() && !info.stream_results.is_empty() => Refusal::Unknown("recording"),
             lk::EgressStatus::EgressComplete => Refusal::from(Unavailable::new("no node with the file answers")),
             _ => Refusal::Unknown("recording"),
         }

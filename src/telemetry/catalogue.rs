@@ -330,6 +330,12 @@ pub const METRICS: &[Metric] = &[
     ("starling_recordings_copied_bytes_total", Counter, &[], "Bytes of recordings replicated to other nodes"),
     ("starling_recordings_parts_reused_total", Counter, &[], "Parts of compositions reused from an interrupted run"),
     ("starling_recordings_uploads_total", Counter, &["result"], "Uploads to the buckets of applications: done, failed"),
+    (
+        "starling_stream_output_failures_total",
+        Counter,
+        &[],
+        "Connections to the destinations of live streams that have failed",
+    ),
     ("starling_relay_messages_dropped_total", Counter, &["reason"], "Messages of relayed sessions that were ignored"),
     (
         "starling_relay_resumes_sent_total",

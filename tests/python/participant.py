@@ -66,9 +66,9 @@ class Participant(SdkClient):
             luma = np.frombuffer(event.frame.data, dtype=np.uint8)[: event.frame.width * event.frame.height]
             counters["brightest"] = max(counters["brightest"], int(luma.max()))
 
-    async def _publish_camera(self, source: rtc.VideoSource) -> str:
+    async def _publish_camera(self, source: rtc.VideoSource, **options) -> str:
         track = rtc.LocalVideoTrack.create_video_track("camera", source)
-        return await self.publish_track(track, source=rtc.TrackSource.SOURCE_CAMERA, simulcast=False, video_codec=rtc.VideoCodec.VP8)
+        return await self.publish_track(track, source=rtc.TrackSource.SOURCE_CAMERA, simulcast=False, video_codec=rtc.VideoCodec.VP8, **options)
 
     async def publish_video(self) -> str:
         source = rtc.VideoSource(WIDTH, HEIGHT)
@@ -86,7 +86,7 @@ class Participant(SdkClient):
         self.spawn(pump())
         return sid
 
-    async def publish_flashes(self, phase_ms: int, color: list[int], hz: int, drift_ppm: int = 0) -> None:
+    async def publish_flashes(self, phase_ms: int, color: list[int], hz: int, drift_ppm: int = 0, **options) -> None:
         """Publishes video that flashes and a tone that sounds for 100 ms of each second by the wall clock; the microphone's clock may drift."""
 
         def is_on(wall_s):
@@ -94,7 +94,7 @@ class Participant(SdkClient):
 
         video = rtc.VideoSource(WIDTH, HEIGHT)
         audio = rtc.AudioSource(SAMPLE_RATE, 1, queue_size_ms=0)
-        await self._publish_camera(video)
+        await self._publish_camera(video, **options)
         await self.publish_track(rtc.LocalAudioTrack.create_audio_track("microphone", audio), source=rtc.TrackSource.SOURCE_MICROPHONE, dtx=False)
         pictures = [bytes([*shade, 255]) * (WIDTH * HEIGHT) for shade in ([34, 34, 34], color)]
 

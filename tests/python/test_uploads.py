@@ -64,9 +64,19 @@ async def stopped_until(egress, request, details: str) -> api.EgressInfo:
     return info
 
 
+async def pipe(reader, writer) -> None:
+    with contextlib.closing(writer), contextlib.suppress(ConnectionError):
+        while data := await reader.read(65536):
+            writer.write(data)
+            await writer.drain()
+
+
 def actor_states(node) -> str:
     name = admin(node, "cluster")["node_id"]
-    return "".join(run(node, "node", "actors", name, actor) for actor in re.findall(r"\b\d+\.\d+\b(?= +(?:room|archive|keeper))", run(node, "node", "actors", name)))
+    return "".join(
+        run(node, "node", "actors", name, actor)
+        for actor in re.findall(r"\b\d+\.\d+\b(?= +(?:room|archive|keeper))", run(node, "node", "actors", name))
+    )
 
 
 @pytest.mark.gate
@@ -160,13 +170,6 @@ async def test_a_refused_upload_keeps_the_recording_and_can_be_retried(room_name
 @pytest.mark.parametrize("is_killed", [False, True])
 async def test_an_upload_outlasts_a_server_that_is_away_and_a_killed_node(room_name, tmp_path, is_killed):
     port = Port()
-
-    async def pipe(reader, writer) -> None:
-        with contextlib.closing(writer), contextlib.suppress(ConnectionError):
-            while data := await reader.read(65536):
-                writer.write(data)
-                await writer.drain()
-
     with SERVERS["minio"]() as store, cluster_of("one", "two", "three") as cluster:
 
         async def forward(reader, writer) -> None:

@@ -7,6 +7,7 @@ pub(crate) mod output;
 pub(crate) mod plan;
 pub(crate) mod secrets;
 pub(crate) mod selection;
+pub mod streams;
 
 use crate::track::TrackFacts;
 use serde::{Deserialize, Serialize};
@@ -73,6 +74,23 @@ pub enum RecordingControl {
         /// LiveKit's name of the layout.
         layout: String,
     },
+    /// Add and remove destinations of a live stream.
+    UpdateStream(StreamChange),
+}
+
+/// URLs of `UpdateStream`, with their keys.
+#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StreamChange {
+    /// Those to add.
+    pub add: Vec<String>,
+    /// Those to remove.
+    pub remove: Vec<String>,
+}
+
+impl std::fmt::Debug for StreamChange {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(formatter, "{} added, {} removed", self.add.len(), self.remove.len())
+    }
 }
 
 /// Error of a recording whose tracks are all encrypted.

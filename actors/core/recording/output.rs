@@ -96,17 +96,16 @@ impl Outputs {
         if request.outputs.is_empty() { Err(PlanError::Missing("outputs")) } else { Ok(outputs) }
     }
 
-    /// The files, at least one. The cluster keeps only the first.
+    /// The files, at least one unless there is a stream. The cluster keeps only the first.
     pub(super) fn files(mut self, content: Content) -> Result<Vec<FileOutput>, PlanError> {
-        let others =
-            [(self.streams, "a stream output"), (self.segments, "a segment output"), (self.images, "an image output")];
+        let others = [(self.segments, "a segment output"), (self.images, "an image output")];
         if let Some((_, what)) = others.into_iter().find(|(count, _)| *count > 0) {
             return Err(PlanError::Unsupported(what));
         }
         if self.files.len() > FILES_MAX {
             return Err(PlanError::TooManyFiles(self.files.len()));
         }
-        if self.files.is_empty() {
+        if self.files.is_empty() && self.streams == 0 {
             self.files.push(RequestedFile::default());
         }
         let file = |(index, requested): (usize, &RequestedFile)| {
@@ -128,12 +127,13 @@ impl Outputs {
         };
         let files = self.files.iter().enumerate().map(file).collect::<Result<Vec<_>, PlanError>>()?;
         let lacks_mp3 = files.iter().all(|file| file.file_type != FileType::Mp3);
-        let lacks_aac = files.iter().all(|file| file.file_type != FileType::Mp4);
+        let lacks_aac = self.streams == 0 && files.iter().all(|file| file.file_type != FileType::Mp4);
         match content.audio_codec {
             lk::AudioCodec::AcMp3 if lacks_mp3 => {
                 Err(PlanError::Conflict("the audio codec MP3 needs the file type MP3"))
             }
             lk::AudioCodec::Aac if lacks_aac => Err(PlanError::Conflict("the audio codec AAC needs the file type MP4")),
+            lk::AudioCodec::Opus if files.is_empty() => Err(PlanError::Conflict("a stream has the audio codec AAC")),
             _ => Ok(files),
         }
     }

@@ -5,7 +5,9 @@ use crate::recording::encoding::Format;
 use crate::recording::media_source;
 use crate::recording::output::{Content, FILES_MAX, FileOutput, Outputs};
 use crate::recording::selection::Selection;
+use crate::recording::streams::{self, StreamError};
 use starling_actor_types::bucket::BucketError;
+use starling_actor_types::stream_url::StreamUrl;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
 use starling_protocol::livekit::start_egress_request::Source;
@@ -32,6 +34,9 @@ pub enum PlanError {
     /// A bucket is described wrongly.
     #[error(transparent)]
     Bucket(#[from] BucketError),
+    /// The destinations of a stream are wrong.
+    #[error(transparent)]
+    Stream(#[from] StreamError),
     /// A required field is empty.
     #[error("{0} is missing")]
     Missing(&'static str),
@@ -52,8 +57,10 @@ pub struct Plan {
     pub selection: Selection,
     /// How the first file is composed; `None`: the file of a single track, without composition.
     pub composition: Option<Composition>,
-    /// The files, at least one. The cluster keeps the first.
+    /// The files, at least one unless it is a live stream. The cluster keeps the first.
     pub files: Vec<FileOutput>,
+    /// The destinations, if it is a live stream.
+    pub streams: Option<Vec<StreamUrl>>,
     /// The first option that Starling does not serve. A new request is refused for it. Recordings that earlier versions have started in
     /// spite of it are composed without it.
     pub refused: Option<PlanError>,
@@ -135,7 +142,8 @@ impl Plan {
     /// # Errors
     /// [`PlanError`] for unsupported, missing and invalid options.
     pub fn of_request(request: Option<&Request>) -> Result<Self, PlanError> {
-        let mut plan = match request.ok_or(PlanError::Missing("the request"))? {
+        let request = request.ok_or(PlanError::Missing("the request"))?;
+        let mut plan = match request {
             Request::RoomComposite(request) => room_plan(request)?,
             Request::Participant(request) => participant_plan(request)?,
             Request::TrackComposite(request) => track_composite_plan(request)?,
@@ -144,6 +152,10 @@ impl Plan {
             Request::Egress(request) => unified_plan(request)?,
             Request::Replay(_) => return Err(PlanError::Unsupported("a replay")),
         };
+        plan.streams = streams::destinations(request)?;
+        if plan.streams.is_some() && plan.composition.is_none() {
+            return Err(PlanError::Unsupported("a stream output with PASSTHROUGH"));
+        }
         if plan.room.is_empty() {
             return Err(PlanError::Missing("room_name"));
         }
@@ -178,7 +190,14 @@ impl Plan {
         let has_names = matches!(selection, Selection::Room { .. });
         let file_type = files.first().map_or(FileType::Mp4, |file| file.file_type);
         let composition = Some(Composition { layout, canvas, has_names, encoding, audio_mixing, file_type });
-        Ok(Self { room: room.to_owned(), selection, composition, files, refused: refused.map(PlanError::Unsupported) })
+        Ok(Self {
+            room: room.to_owned(),
+            selection,
+            composition,
+            files,
+            streams: None,
+            refused: refused.map(PlanError::Unsupported),
+        })
     }
 
     /// A plan for the copy of one track.
@@ -189,7 +208,7 @@ impl Plan {
         let files =
             outputs.files(Content { has_audio: true, has_video: true, audio_codec: lk::AudioCodec::DefaultAc })?;
         let selection = Selection::Tracks(vec![track]);
-        Ok(Self { room: room.to_owned(), selection, composition: None, files, refused: None })
+        Ok(Self { room: room.to_owned(), selection, composition: None, files, streams: None, refused: None })
     }
 }
 
@@ -316,8 +335,8 @@ mod tests {
         );
         assert_eq!(room(&|request| request.room_name.clear()), Err(PlanError::Missing("room_name")));
         assert!(matches!(room(&|request| request.layout = "mosaic".into()), Err(PlanError::Layout(_))));
-        let stream = room(&|request| request.stream_outputs.push(lk::StreamOutput::default()));
-        assert_eq!(stream, Err(PlanError::Unsupported("a stream output")));
+        let stream = room(&|request| request.stream_outputs.push(lk::StreamOutput::default())).expect("plan");
+        assert_eq!((stream.files, stream.streams), (vec![], Some(vec![])));
         assert_eq!(Plan::of_request(None), Err(PlanError::Missing("the request")));
     }
 

@@ -1,5 +1,7 @@
 //! Removes the credentials of buckets from requests, before these are shown. Each is replaced by its field's name in braces, as in LiveKit.
 
+use crate::recording::streams::outputs_mut;
+use starling_actor_types::stream_url::hide_key;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
 
@@ -44,9 +46,11 @@ fn hide_file(file: &mut lk::EncodedFileOutput) {
     hide_in!(&mut file.output, lk::encoded_file_output::Output);
 }
 
-/// Hides the credentials in the request of a recording. Requests with other outputs than files are refused, and never shown.
+/// Hides the credentials in the request of a recording. Requests with segments or images are refused, and never shown.
 #[expect(deprecated, reason = "older clients name the output there")]
 pub fn hide_secrets(info: &mut lk::EgressInfo) {
+    let urls = outputs_mut(info.request.as_mut()).into_iter().flat_map(|output| &mut output.urls);
+    urls.for_each(|url| *url = hide_key(url));
     match &mut info.request {
         Some(Request::RoomComposite(request)) => {
             request.file_outputs.iter_mut().for_each(hide_file);

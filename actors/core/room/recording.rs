@@ -4,7 +4,7 @@ use crate::effect::RoomEffect;
 use crate::endpoint::{Endpoint, Recorder};
 use crate::legacy;
 use crate::recording::plan::Plan;
-use crate::recording::{RecordingControl, Roster, RosterParticipant, encrypted_tracks_error, file_name};
+use crate::recording::{RecordingControl, Roster, RosterParticipant, encrypted_tracks_error, file_name, streams};
 use crate::room::RoomState;
 use crate::state::member::Member;
 use crate::track::TrackFacts;
@@ -70,6 +70,7 @@ impl RoomState {
         };
         let names = file_name::planned(&info, &self.roster()).into_iter();
         info.file_results = names.map(|filename| lk::FileInfo { filename, ..Default::default() }).collect();
+        info.stream_results = streams::stream_urls(&info).iter().flatten().map(streams::new_result).collect();
         self.room.recordings.insert(info.egress_id.clone(), info.clone());
         self.effects.push_back(RoomEffect::Record { info: Box::new(info.clone()), is_paused: false });
         self.admit_recorders();
@@ -111,10 +112,10 @@ impl RoomState {
             RecordingControl::Stop => self.stop_recording(id, now),
             RecordingControl::Pause => self.pause_recording(id, true, now),
             RecordingControl::Resume => self.pause_recording(id, false, now),
-            RecordingControl::UpdateLayout { .. } => {
+            RecordingControl::UpdateLayout { .. } | RecordingControl::UpdateStream(_) => {
                 let is_there = self.room.recordings.contains_key(id);
                 if is_there {
-                    // The egress actor reports the new layout.
+                    // The egress actor reports the change.
                     self.effects.push_back(RoomEffect::OrderRecording { id: id.into(), order });
                 }
                 is_there

@@ -1,5 +1,6 @@
 //! The actor of a recorder. Its peer in the media worker has no client: packets for it are captured instead of sent.
 
+use crate::live::{Link, RunningLink};
 use crate::message::{EgressEvent, EgressMessage};
 use crate::recorder::log::{Log, LogTarget, RemoteLogError};
 use crate::recorder::message::RecorderMessage;
@@ -7,8 +8,9 @@ use crate::recorder::state::{Changes, RecorderState};
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use serde_json::json;
 use starling_core::Selection;
+use starling_live::Record;
 use starling_media::codec::ExtensionIds;
-use starling_media::command::MediaCommand;
+use starling_media::command::{MediaCommand, Preference};
 use starling_media::id::{PeerId, RoomKey};
 use starling_media::packet::{rtcp, rtp};
 use starling_media::worker::Capture;
@@ -21,6 +23,9 @@ use std::time::{Duration, Instant};
 
 /// Interval of writes to the log. A crash loses at most this and the 250 ms that the log buffers.
 const FLUSH_INTERVAL: Duration = Duration::from_millis(200);
+
+/// Interval at which a live stream gets the packets.
+const LIVE_FLUSH_INTERVAL: Duration = Duration::from_millis(20);
 
 /// The actor; its state is a [`RunningRecorder`].
 #[derive(Debug)]
@@ -36,7 +41,10 @@ pub(crate) struct RecorderArguments {
     pub layout: Layout,
     pub room: RoomKey,
     pub worker: usize,
-    pub target: LogTarget,
+    /// `None` without a file.
+    pub target: Option<LogTarget>,
+    /// `None` without a live stream.
+    pub link: Option<Link>,
     /// Greater than the epoch of every earlier recorder of the recording.
     pub epoch: u32,
 }
@@ -64,8 +72,9 @@ pub(crate) struct RunningRecorder {
     id: String,
     state: RecorderState,
     peer: Peer,
-    /// `None` while a blocking task writes it.
+    /// `None` without a file, and while a blocking task writes it.
     log: Option<Log>,
+    link: Option<RunningLink>,
     started: Instant,
 }
 
@@ -79,17 +88,18 @@ impl Actor for RecorderActor {
         myself: ActorRef<RecorderMessage>,
         arguments: RecorderArguments,
     ) -> Result<RunningRecorder, ActorProcessingErr> {
-        let RecorderArguments { shared, service, id, selection, layout, room, worker, target, epoch } = arguments;
+        let RecorderArguments { shared, service, id, selection, layout, room, worker, target, link, epoch } = arguments;
         let calendar = clock::calendar();
         let started_unix_us = u64::try_from(calendar.unix_ms).unwrap_or(0).saturating_mul(1_000);
         let epoch = Epoch { number: epoch, started_unix_us, salt: rand::random() };
-        let log = Log::begin(target, epoch, &id, &shared)?;
+        let log = target.map(|target| Log::begin(target, epoch, &id, &shared)).transpose()?;
         let (peer, started) = (shared.numbers.peer(), calendar.at);
         let capture = shared.media.record(worker, peer, room, started)?;
         let peer = Peer { shared, worker, id: peer, capture };
-        myself.send_interval(FLUSH_INTERVAL, || RecorderMessage::Flush);
-        let state = RecorderState::new(selection);
-        let mut recorder = RunningRecorder { service, id, state, peer, log: Some(log), started };
+        let interval = if link.is_some() { LIVE_FLUSH_INTERVAL } else { FLUSH_INTERVAL };
+        myself.send_interval(interval, || RecorderMessage::Flush);
+        let (state, link) = (RecorderState::new(selection, log.is_some()), link.map(|link| link.start(myself)));
+        let mut recorder = RunningRecorder { service, id, state, peer, log, link, started };
         recorder.log_event(&Event::LayoutChanged { layout });
         Ok(recorder)
     }
@@ -115,6 +125,10 @@ impl Actor for RecorderActor {
                 }
             }
             RecorderMessage::UpdateLayout { layout } => recorder.log_event(&Event::LayoutChanged { layout }),
+            RecorderMessage::Demand(demand) => {
+                recorder.state.set_demand(demand);
+                recorder.send_preferences();
+            }
             RecorderMessage::Flush => {
                 recorder.drain_capture();
                 recorder.write_log(false).await?;
@@ -152,10 +166,19 @@ impl RunningRecorder {
             let (peer, extensions) = (self.peer.id, ExtensionIds::default());
             // `send` counts a refused command. Each change sends the complete table, so the next one repairs it.
             let _ = self.peer.shared.send(self.peer.worker, MediaCommand::SetSenders { peer, extensions, sections });
+            self.send_preferences();
+        }
+    }
+
+    fn send_preferences(&self) {
+        for (track, spatial_max) in self.state.wanted_layers() {
+            let (peer, preference) = (self.peer.id, Preference { spatial_max, ..Preference::default() });
+            let _ = self.peer.shared.send(self.peer.worker, MediaCommand::SetPreference { peer, track, preference });
         }
     }
 
     fn log_event(&mut self, event: &Event) {
+        self.link.iter().for_each(|link| link.push(Record::Event(event.clone())));
         let now = clock::now().saturating_duration_since(self.started);
         if let Some(log) = &mut self.log
             && let Err(error) = log.writer().event(event, now)
@@ -166,8 +189,8 @@ impl RunningRecorder {
 
     /// Moves captured packets to the log.
     fn drain_capture(&mut self) {
-        let Self { state, peer, log: Some(log), .. } = self else { return };
-        let writer = log.writer();
+        let Self { state, peer, log, link, .. } = self;
+        let mut writer = log.as_mut().map(Log::writer);
         let (packets, lost) = peer.capture.take();
         if lost > 0 {
             metrics::counter!("starling_recorder_packets_lost_total").increment(lost);
@@ -179,7 +202,8 @@ impl RunningRecorder {
                     if let rtcp::RtcpItem::SenderReport { ssrc, ntp, rtp, .. } = item
                         && let Some(track) = state.track_number(ssrc)
                     {
-                        writer.sender_report(track, ntp, rtp, at);
+                        writer.iter_mut().for_each(|writer| writer.sender_report(track, ntp, rtp, at));
+                        link.iter().for_each(|link| link.push(Record::SenderReport { track, ntp, timestamp: rtp }));
                     }
                 });
                 continue;
@@ -187,11 +211,17 @@ impl RunningRecorder {
             let Ok(header) = rtp::parse(packet) else { continue };
             let accepted = state.on_packet(header.ssrc, header.payload_type, header.sequence, at);
             let Some((track, events)) = accepted else { continue };
-            // Events and datagrams are always shorter than the limit of a record.
-            for event in &events {
-                let _ = writer.event(event, at);
+            if let Some(writer) = &mut writer {
+                // Events and datagrams are always shorter than the limit of a record.
+                for event in &events {
+                    let _ = writer.event(event, at);
+                }
+                let _ = writer.rtp(track, packet, at);
             }
-            let _ = writer.rtp(track, packet, at);
+            if let Some(link) = link {
+                events.into_iter().for_each(|event| link.push(Record::Event(event)));
+                link.push(Record::Rtp { track, packet: packet.to_vec() });
+            }
         }
     }
 

@@ -2,6 +2,7 @@
 
 use ractor::RpcReplyPort;
 use starling_core::Roster;
+use starling_live::Demand;
 use starling_recording::layout::Layout;
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,6 +19,8 @@ pub enum RecorderMessage {
     RoundTrips(Arc<BTreeMap<String, Duration>>),
     /// The layout has changed.
     UpdateLayout { layout: Layout },
+    /// What the composer of the live stream needs of the tracks.
+    Demand(Demand),
     /// Timer: write new packets to the log.
     Flush,
     /// The recording ends or pauses. The recorder writes the rest of its log and ends.

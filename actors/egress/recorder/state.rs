@@ -2,6 +2,7 @@
 
 use crate::recorder::loss::LossDetector;
 use starling_core::{Roster, RosterParticipant, Selection, TrackFacts};
+use starling_live::Demand;
 use starling_media::codec::{Codec, Kind, Payload, SendSection};
 use starling_media::id::TrackKey;
 use starling_protocol::livekit::TrackSource;
@@ -24,6 +25,9 @@ const RTX_SSRC: u32 = 1 << 31;
 /// Longest time between two requests for a key frame. Players can seek only to key frames.
 const KEY_FRAME_INTERVAL: Duration = Duration::from_secs(10);
 
+/// Time between two requests while the composer of a stream waits for a key frame.
+const DEMANDED_KEY_FRAME_INTERVAL: Duration = Duration::from_millis(500);
+
 /// A recorded track.
 #[derive(Debug)]
 struct Track {
@@ -39,6 +43,7 @@ struct Track {
     key_frame_requested_at: Duration,
     /// Video was unmuted, and cannot be decoded until the next key frame.
     needs_key_frame: bool,
+    facts: TrackFacts,
 }
 
 /// Participants and tracks, as in the log.
@@ -57,6 +62,9 @@ pub(crate) struct RecorderState {
     numbers: u16,
     /// SSRCs assigned so far. None is used again, so that late packets of an earlier subscription are ignored.
     ssrcs: u32,
+    /// Whether the tracks are stored, which needs their best layers and regular key frames.
+    has_file: bool,
+    demand: Demand,
     /// Packets written.
     pub packets: u64,
 }
@@ -71,10 +79,21 @@ pub(crate) struct Changes {
 }
 
 impl RecorderState {
-    pub(crate) fn new(selection: Selection) -> Self {
+    pub(crate) fn new(selection: Selection, has_file: bool) -> Self {
         let (participants, tracks, by_ssrc) = (Vec::new(), BTreeMap::new(), BTreeMap::new());
         let encrypted = BTreeMap::new();
-        Self { selection, participants, tracks, encrypted, by_ssrc, numbers: 0, ssrcs: 0, packets: 0 }
+        Self {
+            selection,
+            participants,
+            tracks,
+            encrypted,
+            by_ssrc,
+            numbers: 0,
+            ssrcs: 0,
+            has_file,
+            demand: Demand::default(),
+            packets: 0,
+        }
     }
 
     /// Takes the current participants and tracks.
@@ -158,6 +177,7 @@ impl RecorderState {
             loss: LossDetector::default(),
             key_frame_requested_at: Duration::ZERO,
             needs_key_frame: false,
+            facts: facts.clone(),
         };
         self.by_ssrc.insert(track.ssrc, facts.info.sid.clone());
         self.tracks.insert(facts.info.sid.clone(), track);
@@ -192,14 +212,31 @@ impl RecorderState {
     /// SSRCs of tracks for which a key frame must be requested now.
     pub(crate) fn take_key_frame_requests(&mut self, now: Duration) -> Vec<u32> {
         let mut needed = Vec::new();
-        for track in self.tracks.values_mut().filter(|track| track.kind == Kind::Video && !track.is_muted) {
-            let is_old = now.saturating_sub(track.key_frame_requested_at) >= KEY_FRAME_INTERVAL;
+        for (sid, track) in self.tracks.iter_mut().filter(|(_, track)| track.kind == Kind::Video && !track.is_muted) {
+            let age = now.saturating_sub(track.key_frame_requested_at);
+            let is_demanded = self.demand.key_frames.contains(sid) && age >= DEMANDED_KEY_FRAME_INTERVAL;
+            let is_old = is_demanded || self.has_file && age >= KEY_FRAME_INTERVAL;
             if track.loss.take_loss(now) | std::mem::take(&mut track.needs_key_frame) || is_old {
                 track.key_frame_requested_at = now;
                 needed.push(track.ssrc);
             }
         }
         needed
+    }
+
+    pub(crate) fn set_demand(&mut self, demand: Demand) {
+        self.demand = demand;
+    }
+
+    /// The layer of each video that fits its tile in the stream; none if a file needs the best.
+    pub(crate) fn wanted_layers(&self) -> impl Iterator<Item = (TrackKey, u8)> {
+        let videos = self.tracks.iter().filter(|(_, track)| track.kind == Kind::Video && !self.has_file);
+        videos.map(|(sid, track)| {
+            (
+                track.key,
+                self.demand.sizes.get(sid).map_or(0, |size| track.facts.layer_for_size(size.width, size.height)),
+            )
+        })
     }
 
     pub(crate) fn has_participant(&self, participant: &str) -> bool {

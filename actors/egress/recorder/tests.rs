@@ -27,7 +27,7 @@ fn roster(participants: Vec<RosterParticipant>) -> Roster {
 
 #[test]
 fn track_is_logged_from_its_first_packet_until_its_participant_leaves() {
-    let mut state = RecorderState::new(EVERYTHING);
+    let mut state = RecorderState::new(EVERYTHING, true);
     let changes = state.update_roster(&roster(vec![person("ada", vec![track(1, Kind::Audio, true)])]));
     assert!(matches!(&changes.events[..], [Event::Joined { identity, .. }] if identity == "ada"));
     let sections = changes.sections.expect("a new track");
@@ -45,7 +45,7 @@ fn track_is_logged_from_its_first_packet_until_its_participant_leaves() {
 
 #[test]
 fn new_codec_or_publication_of_a_track_gets_a_new_number() {
-    let mut state = RecorderState::new(EVERYTHING);
+    let mut state = RecorderState::new(EVERYTHING, true);
     let with_key =
         |key| roster(vec![person("ada", vec![TrackFacts { key: TrackKey(key), ..track(1, Kind::Video, false) }])]);
     let first = state.update_roster(&with_key(1)).sections.expect("new")[0].clone();
@@ -66,7 +66,7 @@ fn only_selected_participants_and_tracks_are_recorded() {
         roster(vec![ada, person("bob", vec![track(4, Kind::Audio, false)])])
     };
     let recorded = |selection: Selection| {
-        let changes = RecorderState::new(selection).update_roster(&participants());
+        let changes = RecorderState::new(selection, true).update_roster(&participants());
         let tracks: Vec<u64> = changes.sections.unwrap_or_default().iter().map(|section| section.track.0).collect();
         (changes.events.len(), tracks)
     };
@@ -84,7 +84,7 @@ fn encrypted_track_is_logged_once_and_not_recorded() {
     camera.info.encryption = lk::encryption::Type::Gcm as i32;
     let tracks = vec![track(1, Kind::Audio, false), camera];
     let update = |selection| {
-        let mut state = RecorderState::new(selection);
+        let mut state = RecorderState::new(selection, true);
         let changes = state.update_roster(&roster(vec![person("ada", tracks.clone())]));
         let again = state.update_roster(&roster(vec![person("ada", tracks.clone())]));
         assert_eq!(again.events, []);
@@ -97,7 +97,7 @@ fn encrypted_track_is_logged_once_and_not_recorded() {
 
 #[test]
 fn key_frame_is_requested_after_loss_unmute_and_interval() {
-    let mut state = RecorderState::new(EVERYTHING);
+    let mut state = RecorderState::new(EVERYTHING, true);
     let changes = state.update_roster(&roster(vec![person("ada", vec![track(1, Kind::Video, false)])]));
     let ssrc = changes.sections.expect("new")[0].ssrc;
     let ms = Duration::from_millis;

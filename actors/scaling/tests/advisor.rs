@@ -39,6 +39,13 @@ fn burst_of_one_second_and_ffmpeg_add_no_node() {
 }
 
 #[test]
+fn streams_that_wait_for_cpu_count_as_load() {
+    let mut cluster = Cluster::new(3, |_| ());
+    cluster.load("n2").recordings.waiting_stream_millicores = 1_800;
+    assert_eq!(cluster.run(1).reason, "CPU load of 1.8 cores: 3 nodes at 60 %, plus 1 spare");
+}
+
+#[test]
 fn maximum_wins_and_says_what_it_cuts() {
     let mut cluster = Cluster::new(3, |pool| pool.max = 4);
     cluster.send(600);

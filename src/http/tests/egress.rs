@@ -43,7 +43,7 @@ async fn egress_calls_need_the_record_grant_and_return_twirp_errors() {
             400,
             "invalid_argument",
         ),
-        ("UpdateStream", "{}", 501, "unimplemented"),
+        ("UpdateStream", "{}", 404, "not_found"),
         ("UpdateLayout", "{\"egress_id\": \"EG_old\", \"layout\": \"speaker\"}", 412, "failed_precondition"),
         ("Sing", "{}", 404, "bad_route"),
         ("starling.Egress/PauseEgress", "{\"egress_id\": \"EG_old\"}", 412, "failed_precondition"),

@@ -300,6 +300,7 @@ impl RoomBackend for FakeRooms {
             let details = match order {
                 RecordingControl::Pause => PAUSED.to_owned(),
                 RecordingControl::UpdateLayout { layout } => layout,
+                RecordingControl::UpdateStream(change) => format!("{change:?}"),
                 RecordingControl::Resume | RecordingControl::Stop => String::new(),
             };
             match id {

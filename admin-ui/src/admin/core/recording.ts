@@ -14,6 +14,8 @@ export interface Recording {
   composed_percent?: number | null;
   error: string;
   file: { name: string; bytes: number; duration_ms: number; location: string; uploads?: string[] } | null;
+  /** Destinations of a live stream. */
+  streams?: { url: string; state: string; error: string }[];
 }
 
 /** LiveKit's API has no status for paused recordings. */

@@ -49,15 +49,16 @@
               <td class="number">{recording.started_ms ? duration((recording.ended_ms || Date.now()) - recording.started_ms) : '–'}</td>
               <td><span class="state" data-tone={recordingTone(recording)}>{isPaused(recording) ? 'paused' : recording.status}</span> <small>{recording.error || [isPaused(recording) ? '' : recording.details, workers(recording)].filter(Boolean).join(' ')}</small>
                 {#if recording.composed_percent != null}<progress max="100" value={recording.composed_percent} aria-label="Progress of the composition"></progress>{/if}</td>
-              <td>{#if recording.file}<a href={connection.origin + recording.file.location} target="_blank" rel="noopener">{recording.file.name}</a> <small title={recording.file.uploads?.join('\n')}>{size(recording.file.bytes)}{recording.file.uploads?.length ? ', uploaded' : ''}</small>{:else}–{/if}</td>
+              <td>{#if recording.file}<a href={connection.origin + recording.file.location} target="_blank" rel="noopener">{recording.file.name}</a> <small title={recording.file.uploads?.join('\n')}>{size(recording.file.bytes)}{recording.file.uploads?.length ? ', uploaded' : ''}</small>{:else if !recording.streams?.length}–{/if}
+                {#each recording.streams ?? [] as stream}<div>{stream.url} <small>{[stream.state, stream.error].filter(Boolean).join(': ')}</small></div>{/each}</td>
               <td class="acts">
-                {#if mayAct && recording.status === 'active'}
+                {#if mayAct && recording.status === 'active' && !recording.streams?.length}
                   {@const verb = isPaused(recording) ? 'Resume' : 'Pause'}
                   <button class="plain" onclick={run(`${verb} ${recording.room}`, `/recordings/${recording.id}/${verb.toLowerCase()}`)}>{verb}</button>
                 {/if}
                 {#if mayAct && (recording.status === 'active' || recording.status === 'starting')}
                   <button class="plain" onclick={run(`Stop ${recording.room}`, `/recordings/${recording.id}/stop`)}>Stop</button>
-                {:else if mayAct && recording.status === 'failed'}
+                {:else if mayAct && recording.status === 'failed' && (recording.file || !recording.streams?.length)}
                   <button class="plain" onclick={run(`Retry ${recording.room}`, `/recordings/${recording.id}/retry`)}>Retry</button>
                 {/if}
                 {#if mayAct && recording.ended_ms && recording.status !== 'ending'}

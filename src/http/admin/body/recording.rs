@@ -35,6 +35,31 @@ pub(crate) struct RecordingBody {
     error: String,
     /// The composed file.
     file: Option<RecordingFile>,
+    /// Destinations of a live stream.
+    streams: Vec<StreamDestination>,
+}
+
+/// Destination of a live stream.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct StreamDestination {
+    /// URL without the key.
+    url: String,
+    /// `connecting`, `live`, `finished` or `failed`.
+    state: &'static str,
+    /// Reason why the last connection has ended.
+    error: String,
+}
+
+impl StreamDestination {
+    fn of(result: lk::StreamInfo) -> Self {
+        let state = match result.status() {
+            lk::stream_info::Status::Active if result.started_at > 0 && result.error.is_empty() => "live",
+            lk::stream_info::Status::Active => "connecting",
+            lk::stream_info::Status::Finished => "finished",
+            lk::stream_info::Status::Failed => "failed",
+        };
+        Self { url: result.url, state, error: result.error }
+    }
 }
 
 /// File of a recording.
@@ -58,7 +83,8 @@ impl RecordingBody {
                 RecordingWork::Records => body.recorder = Some(node.clone()),
                 RecordingWork::Composes { percent, left_s } => {
                     body.composers.push(node.clone());
-                    (body.composed_percent, body.left_s) = (Some(percent), left_s);
+                    // A live stream has no progress.
+                    (body.composed_percent, body.left_s) = (Some(percent).filter(|_| body.status == "ending"), left_s);
                 }
             }
         }
@@ -94,6 +120,7 @@ impl RecordingBody {
             left_s: None,
             error: info.error,
             file,
+            streams: info.stream_results.into_iter().map(StreamDestination::of).collect(),
         }
     }
 }

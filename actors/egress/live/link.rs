@@ -1,0 +1,212 @@
+//! Finds the node that composes a stream or starts one, and feeds it. Runs as long as its recorder.
+
+use super::{FeedBuffer, StreamUpdate, answer};
+use crate::message::{EgressEvent, EgressMessage};
+use crate::node_selection::is_available;
+use crate::recorder::RecorderMessage;
+use crate::wire::{EgressAnswer, EgressCall, NodeCall};
+use futures_util::future::join_all;
+use ractor::ActorRef;
+use starling_cluster::member::{Member, MemberId, Role};
+use starling_core::streams::{stream_result, stream_urls};
+use starling_live::{Demand, Record};
+use starling_placement::ranked;
+use starling_protocol::livekit as lk;
+use starling_rooms::NodeContext;
+use starling_runtime::blob::Blob;
+use starling_runtime::stream_url::StreamUrl;
+use starling_runtime::{clock, node_calls};
+use starling_streams::{StreamAnswer, StreamCall, Streams};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::task::AbortHandle;
+
+const FEED_INTERVAL: Duration = Duration::from_millis(20);
+/// Time after which a living node that does not answer loses the stream.
+const CALL_TIMEOUT: Duration = Duration::from_secs(3);
+/// Time between two searches for a node.
+const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
+
+/// The way from one recorder to its composing node.
+#[derive(Debug)]
+pub(crate) struct Link {
+    pub shared: Arc<NodeContext>,
+    pub streams: Arc<Streams>,
+    pub service: ActorRef<EgressMessage>,
+    pub id: String,
+    /// The egress, with its present destinations.
+    pub egress: watch::Receiver<lk::EgressInfo>,
+}
+
+/// A link's task, which ends when this is dropped.
+#[derive(Debug)]
+pub(crate) struct RunningLink {
+    buffer: Arc<Mutex<FeedBuffer>>,
+    task: AbortHandle,
+}
+
+impl RunningLink {
+    pub(crate) fn push(&self, record: Record) {
+        lock(&self.buffer).push(record);
+    }
+}
+
+impl Drop for RunningLink {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+fn lock(buffer: &Mutex<FeedBuffer>) -> MutexGuard<'_, FeedBuffer> {
+    buffer.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl Link {
+    pub(crate) fn start(mut self, recorder: ActorRef<RecorderMessage>) -> RunningLink {
+        let buffer = Arc::<Mutex<FeedBuffer>>::default();
+        let records = Arc::clone(&buffer);
+        let task = tokio::spawn(async move {
+            let mut searches = tokio::time::interval(SEARCH_INTERVAL);
+            searches.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+            loop {
+                searches.tick().await;
+                match self.find_or_start().await {
+                    Ok(node) => {
+                        lock(&records).open(clock::calendar().unix_ms.unsigned_abs());
+                        self.feed(&node, &records, &recorder).await;
+                        lock(&records).close();
+                    }
+                    Err(why) => self.report(StreamUpdate::Waiting(why)),
+                }
+            }
+        });
+        RunningLink { buffer, task: task.abort_handle() }
+    }
+
+    fn report(&self, update: StreamUpdate) {
+        // The egress service runs as long as the node.
+        let _ = self.service.cast(EgressMessage::Event(EgressEvent::StreamUpdated { id: self.id.clone(), update }));
+    }
+
+    async fn call(&self, node: &MemberId, call: StreamCall) -> Option<StreamAnswer> {
+        call_node(&self.shared, &self.streams, node, &self.id, call).await
+    }
+
+    /// The node that has the stream and can keep it, or else one that accepts it. A draining node keeps it until another one does.
+    async fn find_or_start(&self) -> Result<MemberId, String> {
+        let nodes = transcoders(&self.shared, &self.id);
+        let answers = join_all(nodes.iter().map(|node| self.call(node, StreamCall::Find))).await;
+        let running = nodes.iter().zip(&answers).filter(|(_, answer)| **answer == Some(StreamAnswer::Running));
+        let running: Vec<&MemberId> = running.map(|(node, _)| node).collect();
+        let answering = nodes.iter().zip(&answers).filter(|(_, answer)| answer.is_some()).map(|(node, _)| node);
+        let (mut found, mut refusal) = (running.iter().copied().find(|node| self.can_compose(node)), None);
+        let egress = Blob::of(&*self.egress.borrow());
+        for node in answering.filter(|node| self.can_compose(node)) {
+            if found.is_some() {
+                break;
+            }
+            match self.call(node, StreamCall::Start(egress.clone())).await {
+                Some(StreamAnswer::Running) => {
+                    self.report(StreamUpdate::Started);
+                    found = Some(node);
+                }
+                Some(StreamAnswer::Refused(why)) => refusal = Some(format!("node {}: {why}", node.node_id)),
+                _ => {}
+            }
+        }
+        let found = found.or(running.first().copied());
+        let found =
+            found.ok_or_else(|| refusal.unwrap_or_else(|| "none has the role transcode and answers".to_owned()))?;
+        join_all(running.into_iter().filter(|node| *node != found).map(|node| self.call(node, StreamCall::Stop))).await;
+        Ok(found.clone())
+    }
+
+    fn can_compose(&self, node: &MemberId) -> bool {
+        self.shared.cluster.view().borrow().alive(node).is_some_and(|member| is_available(member, &[Role::Transcode]))
+    }
+
+    /// Whether a node drains, and another one may take its streams.
+    fn is_replaceable(&self, node: &MemberId) -> bool {
+        let view = Arc::clone(&self.shared.cluster.view().borrow());
+        view.alive(node).and_then(|member| member.metadata.as_ref()).is_some_and(|metadata| metadata.draining)
+            && view.living().any(|member| is_available(member, &[Role::Transcode]))
+    }
+
+    /// Feeds a node until it has lost the stream, or should.
+    async fn feed(&mut self, node: &MemberId, records: &Mutex<FeedBuffer>, recorder: &ActorRef<RecorderMessage>) {
+        let (mut ticks, began) = (tokio::time::interval(FEED_INTERVAL), clock::now());
+        ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
+        let (mut urls, mut reported, mut demanded) = (Vec::new(), Vec::new(), Demand::default());
+        self.egress.mark_changed();
+        while clock::now() < began + 10 * SEARCH_INTERVAL || !self.is_replaceable(node) {
+            ticks.tick().await;
+            if self.egress.has_changed().unwrap_or(false) {
+                urls = destinations(self.egress.borrow_and_update().clone());
+            }
+            let sent = urls.iter().map(|(url, was_live)| (url.reveal().as_bytes().to_vec().into(), *was_live));
+            let call = StreamCall::Feed { feed: lock(records).take(), urls: sent.collect() };
+            let (demand, outputs) = match self.call(node, call).await {
+                Some(StreamAnswer::Fed { demand, outputs }) => (demand, outputs),
+                Some(StreamAnswer::Refused(why)) => return self.report(StreamUpdate::Waiting(why)),
+                _ => return,
+            };
+            if demand != demanded {
+                demanded = demand;
+                let _ = recorder.cast(RecorderMessage::Demand(demanded.clone()));
+            }
+            let outputs: Vec<_> = urls.iter().map(|(url, _)| url.clone()).zip(outputs).collect();
+            if outputs != reported {
+                self.report(StreamUpdate::Outputs {
+                    earlier: std::mem::replace(&mut reported, outputs.clone()),
+                    outputs,
+                });
+            }
+        }
+    }
+}
+
+/// Each URL, and whether it has been live.
+fn destinations(mut egress: lk::EgressInfo) -> Vec<(StreamUrl, bool)> {
+    let urls = stream_urls(&egress).unwrap_or_default().into_iter();
+    urls.map(|url| (url.clone(), stream_result(&mut egress, &url).is_some_and(|it| it.started_at > 0))).collect()
+}
+
+/// The living nodes with the role `transcode`. Those without participants come first.
+fn transcoders(shared: &NodeContext, id: &str) -> Vec<MemberId> {
+    let view = Arc::clone(&shared.cluster.view().borrow());
+    let has_role = |member: &Member| member.metadata.as_ref().is_some_and(|it| it.roles.contains(&Role::Transcode));
+    let mut nodes = ranked(&view, id, |member| member.is_alive() && has_role(member));
+    nodes.sort_by_key(|node| {
+        view.alive(node).and_then(|it| it.metadata.as_ref()).map(|it| it.load.participants > 0 || *node == view.me)
+    });
+    nodes
+}
+
+/// Ends a stream on whichever node has it.
+pub(crate) async fn stop_everywhere(shared: Arc<NodeContext>, streams: Arc<Streams>, id: String) {
+    let nodes = transcoders(&shared, &id);
+    join_all(nodes.iter().map(|node| call_node(&shared, &streams, node, &id, StreamCall::Stop))).await;
+}
+
+/// `None` if the node does not answer in time, or dies.
+async fn call_node(
+    shared: &NodeContext,
+    streams: &Streams,
+    node: &MemberId,
+    id: &str,
+    call: StreamCall,
+) -> Option<StreamAnswer> {
+    if *node == shared.me {
+        return Some(answer(shared, streams, id, call).await);
+    }
+    let (call, mut view) =
+        (NodeCall::Archive { call: EgressCall::Stream { id: id.to_owned(), call } }, shared.cluster.view());
+    tokio::select! {
+        answer = node_calls::call_node(&*shared.cluster, node, &call, CALL_TIMEOUT) => match answer {
+            Some(EgressAnswer::Stream(answer)) => Some(answer),
+            _ => None,
+        },
+        true = async { view.wait_for(|view| view.alive(node).is_none()).await.is_ok() } => None,
+    }
+}

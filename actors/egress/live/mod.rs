@@ -1,0 +1,16 @@
+//! Live streams. The recorder at the room's host sends its records to a composing node, which [`starling_streams`] runs.
+//!
+//! - `feed`: the records that wait for the next call
+//! - `link`: finds the composing node, and feeds it
+//! - `results`: what its answers mean for the egress
+//! - `composing_node`: this node's answers
+
+mod composing_node;
+mod feed;
+mod link;
+mod results;
+
+pub(crate) use composing_node::answer;
+pub(crate) use feed::FeedBuffer;
+pub(crate) use link::{Link, RunningLink, stop_everywhere};
+pub(crate) use results::StreamUpdate;

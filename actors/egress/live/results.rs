@@ -1,0 +1,153 @@
+//! Keeps the status of an egress and its `stream_results` in step with the composing node.
+
+use crate::effect::EgressEffect;
+use crate::recording::Recording;
+use crate::state::EgressState;
+use starling_core::streams::{end_stream, finish_result, stream_result, stream_urls, update_streams};
+use starling_core::{Plan, StreamChange};
+use starling_protocol::livekit as lk;
+use starling_protocol::livekit::EgressStatus;
+use starling_protocol::livekit::stream_info::Status;
+use starling_runtime::stream_url::StreamUrl;
+use starling_streams::{OutputState, OutputStatus, millicores};
+
+/// The start of `details` while no node composes a stream.
+const WAITING: &str = "waits for a node that streams";
+
+/// News from a link.
+#[derive(Debug)]
+pub enum StreamUpdate {
+    /// No node accepts the stream, for this reason.
+    Waiting(String),
+    /// A node has begun to compose it.
+    Started,
+    /// The state of the destinations, and what this link has last reported of the same node.
+    Outputs { outputs: Vec<(StreamUrl, OutputStatus)>, earlier: Vec<(StreamUrl, OutputStatus)> },
+}
+
+impl Recording {
+    /// Whether it has live outputs and no file.
+    pub(crate) fn is_stream_only(&self) -> bool {
+        self.egress.file_results.is_empty()
+            && (!self.egress.stream_results.is_empty() || stream_urls(&self.egress).is_some())
+    }
+
+    /// The CPU that its stream waits for.
+    pub(crate) fn missing_millicores(&self) -> u32 {
+        let is_waiting = self.room.is_some() && self.egress.details.starts_with(WAITING);
+        let plan = is_waiting.then(|| Plan::of_request(self.egress.request.as_ref()).ok()).flatten();
+        plan.and_then(|plan| plan.composition).map_or(0, |composition| millicores(&composition))
+    }
+
+    /// Ends all destinations. Without a file, nothing is left to do.
+    pub(crate) fn finish_streams(&mut self, now_ns: i64) {
+        let active = self.egress.stream_results.iter_mut().filter(|result| result.status() == Status::Active);
+        active.for_each(|result| finish_result(result, None, now_ns));
+        if self.is_stream_only() {
+            let has_failed = !self.egress.error.is_empty();
+            let is_aborted = self.egress.stream_results.iter().all(|result| result.started_at == 0);
+            self.complete(String::new());
+            if has_failed {
+                self.egress.set_status(EgressStatus::EgressFailed);
+            } else if is_aborted {
+                self.egress.set_status(EgressStatus::EgressAborted);
+                self.egress.error = "the stream was stopped before it started".into();
+            }
+        }
+    }
+}
+
+impl EgressState {
+    pub(crate) fn stream_updated(&mut self, id: &str, update: StreamUpdate, now_ns: i64) {
+        let Some(recording) = self.recordings.get_mut(id).filter(|recording| recording.room.is_some()) else { return };
+        let (before, egress) = (recording.egress.clone(), &mut recording.egress);
+        match update {
+            StreamUpdate::Waiting(why) => egress.details = format!("{WAITING}: {why}"),
+            StreamUpdate::Started => {
+                egress.details.clear();
+                let was_live =
+                    |result: &&mut lk::StreamInfo| result.status() == Status::Active && result.started_at > 0;
+                for result in egress.stream_results.iter_mut().filter(was_live) {
+                    (result.retries, result.last_retry_at) = (result.retries.saturating_add(1), now_ns);
+                    result.error = "the stream continues on another node".into();
+                    egress.retry_count = before.retry_count.saturating_add(1);
+                }
+            }
+            StreamUpdate::Outputs { outputs, earlier } => {
+                egress.details.clear();
+                for (url, status) in outputs {
+                    let known = earlier.iter().find(|(known, _)| *known == url).map(|(_, it)| it.retries);
+                    output_updated(
+                        egress,
+                        &url,
+                        &status,
+                        status.retries.saturating_sub(known.unwrap_or(status.retries)),
+                        now_ns,
+                    );
+                }
+            }
+        }
+        if before != recording.egress {
+            self.streams_changed(id, &before, now_ns);
+        }
+    }
+
+    /// Applies `UpdateStream`, which the server API has checked.
+    pub(crate) fn update_stream(&mut self, id: &str, change: &StreamChange, now_ns: i64) {
+        let Some(recording) = self.recordings.get_mut(id).filter(|recording| recording.room.is_some()) else { return };
+        let before = recording.egress.clone();
+        match update_streams(&mut recording.egress, &change.add, &change.remove, now_ns) {
+            Ok(()) => self.streams_changed(id, &before, now_ns),
+            Err(error) => tracing::warn!(recording = id, %error, "UpdateStream not applied: another change came first"),
+        }
+    }
+
+    /// Publishes a change. An egress without a file ends with its last destination, as in LiveKit.
+    fn streams_changed(&mut self, id: &str, before: &lk::EgressInfo, now_ns: i64) {
+        let Some(recording) = self.recordings.get_mut(id) else { return };
+        let states = |egress: &lk::EgressInfo| -> Vec<_> {
+            egress
+                .stream_results
+                .iter()
+                .map(|result| (result.status, result.started_at, result.error.is_empty()))
+                .collect()
+        };
+        let has_urls = |egress: &lk::EgressInfo| stream_urls(egress).is_some_and(|urls| !urls.is_empty());
+        if let Some((room, _)) =
+            recording.room.filter(|_| recording.is_stream_only() && has_urls(before) && !has_urls(&recording.egress))
+        {
+            let last = recording.egress.stream_results.iter().rfind(|result| result.ended_at == now_ns);
+            let failed = last.filter(|result| result.status() == Status::Failed);
+            recording.egress.error =
+                failed.map(|result| format!("{}: {}", result.url, result.error)).unwrap_or_default();
+            let info = lk::EgressInfo { status: EgressStatus::EgressEnding as i32, ..recording.egress.clone() };
+            self.effects.push_back(EgressEffect::UpdateRoom { room, info: Box::new(info) });
+            return self.stop(id, now_ns);
+        }
+        if states(before) != states(&recording.egress) {
+            // LiveKit sends `egress_updated` for a destination too.
+            recording.announced = Some((EgressStatus::EgressEnding, false));
+        }
+        self.publish_change(id, now_ns);
+        self.effects.push_back(EgressEffect::UpdateLink { id: id.into() });
+    }
+}
+
+fn output_updated(egress: &mut lk::EgressInfo, url: &StreamUrl, status: &OutputStatus, retries: u32, now_ns: i64) {
+    let Some(result) = stream_result(egress, url) else { return };
+    if retries > 0 {
+        (result.retries, result.last_retry_at) = (result.retries.saturating_add(retries), now_ns);
+    }
+    match status.state {
+        OutputState::Failed => end_stream(egress, url, Some(status.error.clone()), now_ns),
+        OutputState::Connecting if status.error.is_empty() => {}
+        OutputState::Connecting => result.error.clone_from(&status.error),
+        OutputState::Live => {
+            result.error.clear();
+            if result.started_at == 0 {
+                result.started_at = now_ns;
+            }
+            egress.set_status(EgressStatus::EgressActive);
+        }
+    }
+}

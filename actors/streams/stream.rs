@@ -1,0 +1,128 @@
+//! One stream: its engine and its destinations.
+
+use crate::attempts::Attempts;
+use crate::sender::Sender;
+use crate::wire::{OutputState, OutputStatus, StreamAnswer};
+use starling_live::flv::{FlvWriter, Tag};
+use starling_live::{Engine, EngineEvent, Feed, VideoEncoder};
+use starling_recording::compose::Composition;
+use starling_runtime::address::AllowedAddresses;
+use starling_runtime::blob::Blob;
+use starling_runtime::clock;
+use std::path::PathBuf;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Instant;
+use tokio::sync::{broadcast, watch};
+
+/// Tags by which a destination may lag: 13 s of the default stream.
+const LAG_TAGS_MAX: usize = 1_024;
+/// A stream has its metadata and the configurations of two codecs.
+const HEADERS_MAX: usize = 8;
+
+/// The encoder's output, for any number of destinations.
+#[derive(Clone, Debug)]
+pub(crate) struct Tags(Arc<Mutex<TagsState>>);
+
+#[derive(Debug)]
+struct TagsState {
+    headers: Vec<Tag>,
+    /// The reason once the encoder has ended.
+    channel: Result<broadcast::Sender<Tag>, String>,
+}
+
+impl Tags {
+    fn lock(&self) -> MutexGuard<'_, TagsState> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// The tags from now on; `None` once the stream has ended.
+    pub(crate) fn subscribe(&self) -> Option<(FlvWriter, broadcast::Receiver<Tag>)> {
+        let state = self.lock();
+        Some((FlvWriter::new(state.headers.clone()), state.channel.as_ref().ok()?.subscribe()))
+    }
+
+    fn handle(&self, event: EngineEvent) {
+        let mut state = self.lock();
+        match event {
+            EngineEvent::Tag(tag) => {
+                if tag.is_header() && state.headers.len() < HEADERS_MAX {
+                    state.headers.push(tag.clone());
+                }
+                // There may be no destination.
+                let _ = state.channel.as_ref().map(|channel| channel.send(tag));
+            }
+            EngineEvent::Ended(result) => state.channel = Err(result.err().unwrap_or_default()),
+        }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Stream {
+    id: String,
+    engine: Engine,
+    tags: Tags,
+    outputs: Vec<(Blob, watch::Receiver<OutputStatus>)>,
+    pub(crate) millicores: u32,
+    pub(crate) fed_at: Instant,
+}
+
+impl Stream {
+    pub(crate) fn start(
+        id: &str,
+        composition: Composition,
+        encoder: VideoEncoder,
+        folder: PathBuf,
+    ) -> Result<Self, String> {
+        let channel = Ok(broadcast::Sender::new(LAG_TAGS_MAX));
+        let tags = Tags(Arc::new(Mutex::new(TagsState { headers: Vec::new(), channel })));
+        let (millicores, output) = (crate::millicores(&composition), tags.clone());
+        let engine = Engine::start(composition, encoder, folder, move |event| output.handle(event))?;
+        Ok(Self { id: id.to_owned(), engine, tags, outputs: Vec::new(), millicores, fed_at: clock::now() })
+    }
+
+    /// Takes records, and starts and ends destinations.
+    pub(crate) fn feed(&mut self, feed: Feed, urls: Vec<(Blob, bool)>, allowed: &AllowedAddresses) -> StreamAnswer {
+        if let Err(error) = &self.tags.lock().channel {
+            return StreamAnswer::Refused(error.clone());
+        }
+        self.fed_at = clock::now();
+        let mut earlier = std::mem::take(&mut self.outputs);
+        for (url, was_live) in urls {
+            let output = match earlier.iter().position(|(known, _)| *known == url) {
+                Some(index) => earlier.swap_remove(index),
+                None => (url.clone(), self.start_output(&url, was_live, allowed)),
+            };
+            self.outputs.push(output);
+        }
+        if !self.engine.feed(feed) {
+            // The records may have had events, so the recorder has to describe the room again.
+            return StreamAnswer::Running;
+        }
+        let outputs = self.outputs.iter().map(|(_, status)| status.borrow().clone()).collect();
+        StreamAnswer::Fed { demand: self.engine.demand(), outputs }
+    }
+
+    fn start_output(&self, url: &Blob, was_live: bool, allowed: &AllowedAddresses) -> watch::Receiver<OutputStatus> {
+        let (status, receiver) = watch::channel(OutputStatus::default());
+        match String::from_utf8_lossy(&url.bytes()).parse() {
+            Ok(url) => {
+                let (allowed, tags, attempts) = (allowed.clone(), self.tags.clone(), Attempts::new(was_live));
+                tokio::spawn(Sender { id: self.id.clone(), url, allowed, tags, attempts, status }.run());
+            }
+            Err(error) => {
+                status.send_replace(OutputStatus { state: OutputState::Failed, error: format!("{error}"), retries: 0 });
+            }
+        }
+        receiver
+    }
+
+    /// Ends the stream. Its destinations get what the engine still has.
+    pub(crate) fn finish(self) {
+        let Self { outputs, .. } = self;
+        tokio::spawn(async move {
+            for (_, mut status) in outputs {
+                while status.changed().await.is_ok() {}
+            }
+        });
+    }
+}

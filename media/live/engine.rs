@@ -1,0 +1,231 @@
+//! Runs a [`Composer`] on a thread, with two more for the pipes of each ffmpeg. Every queue between them is bounded.
+#![expect(clippy::disallowed_methods, reason = "the shell reads the clock")]
+
+use crate::composer::{Composer, DELAY_US, DecoderId, Effect, Input};
+use crate::compositor::Card;
+use crate::feed::{Demand, Feed};
+use crate::ffmpeg::{self, VideoEncoder};
+use crate::flv::Tag;
+use crate::nut::NutReader;
+use crate::picture::{Picture, Size};
+use starling_recording::compose::Composition;
+use starling_recording::layout::Canvas;
+use starling_recording::matroska::pipe::{FIRST_TRACK, SECOND_TRACK, frame_header, raw_header};
+use std::collections::BTreeMap;
+use std::io::{self, BufRead, BufReader, Write};
+use std::path::PathBuf;
+use std::process::{Child, ChildStdin};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::thread;
+use std::time::{Duration, Instant};
+
+const INPUTS_MAX: usize = 128;
+/// Frames that wait for a decoder, or cards for libass.
+const QUEUE_MAX: usize = 256;
+/// Frames that wait for the encoder. Beyond them, ffmpeg repeats pictures.
+const FRAMES_MAX: usize = 60;
+/// Time in which a decoder finishes what it has before it is killed.
+const DECODER_END: Duration = Duration::from_secs(2);
+
+/// Output of an [`Engine`], on one of its threads.
+#[derive(Debug)]
+pub enum EngineEvent {
+    /// The next tag of the stream.
+    Tag(Tag),
+    /// The encoder has ended; with its last message if that was not on request.
+    Ended(Result<(), String>),
+}
+
+/// A running composition. When it is dropped, it plays out what it has, and ends.
+#[derive(Debug)]
+pub struct Engine {
+    inputs: SyncSender<Input>,
+    shared: Arc<Shared>,
+}
+
+#[derive(Debug, Default)]
+struct Shared {
+    demand: Mutex<Demand>,
+    is_stopped: AtomicBool,
+}
+
+/// Time, picture and samples.
+type RawFrame = (u64, Arc<Picture>, Vec<u8>);
+
+impl Engine {
+    /// Starts the encoder. `folder` is the engine's own, for temporary files.
+    ///
+    /// # Errors
+    /// When ffmpeg or a thread cannot be started.
+    pub fn start(
+        composition: Composition,
+        video_encoder: VideoEncoder,
+        folder: PathBuf,
+        on_event: impl FnMut(EngineEvent) + Send + 'static,
+    ) -> Result<Self, String> {
+        let start = || {
+            let mut encoder = ffmpeg::encoder(&composition, video_encoder).spawn()?;
+            let (frames, waiting) = sync_channel(FRAMES_MAX);
+            let (pipe, header) =
+                (encoder.stdin.take(), raw_header(composition.canvas, composition.encoding.frame_rate()));
+            spawn(move || pipe.map(|pipe| write_frames(pipe, &header, &waiting)))?;
+            spawn(move || read_tags(encoder, on_event))?;
+            let ((inputs, received), (cards, undrawn)) = (sync_channel(INPUTS_MAX), sync_channel(QUEUE_MAX));
+            let (canvas, drawn) = (composition.canvas, inputs.clone());
+            spawn(move || draw_cards(&folder, canvas, undrawn, &drawn))?;
+            let engine = Self { inputs: inputs.clone(), shared: Arc::default() };
+            let (shared, composer) = (Arc::clone(&engine.shared), Composer::new(composition));
+            spawn(move || {
+                Shell { inputs, frames, cards, decoders: BTreeMap::new() }.run(composer, &received, &shared)
+            })?;
+            Ok(engine)
+        };
+        start().map_err(|error: io::Error| ffmpeg::start_error(&error))
+    }
+
+    /// Passes records on without waiting. Returns false if the composer is too far behind for them.
+    pub fn feed(&self, feed: Feed) -> bool {
+        self.inputs.try_send(Input::Feed(feed)).is_ok()
+    }
+
+    /// What the composer needed at its last frame.
+    pub fn demand(&self) -> Demand {
+        self.shared.demand.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    }
+}
+
+impl Drop for Engine {
+    fn drop(&mut self) {
+        self.shared.is_stopped.store(true, Ordering::Relaxed);
+    }
+}
+
+fn spawn<T>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<()> {
+    thread::Builder::new().name("composer".to_owned()).spawn(move || drop(work())).map(drop)
+}
+
+struct Shell {
+    inputs: SyncSender<Input>,
+    frames: SyncSender<RawFrame>,
+    cards: SyncSender<Card>,
+    decoders: BTreeMap<DecoderId, SyncSender<Vec<u8>>>,
+}
+
+impl Shell {
+    fn run(mut self, mut composer: Composer, inputs: &Receiver<Input>, shared: &Shared) {
+        let (started, mut ends_us) = (Instant::now(), i64::MAX);
+        let now_us = || started.elapsed().as_micros() as i64;
+        while composer.deadline_us() < ends_us {
+            let wait = u64::try_from(composer.deadline_us() - now_us()).ok().map(Duration::from_micros);
+            let input = wait.and_then(|wait| inputs.recv_timeout(wait).ok()).unwrap_or(Input::Tick);
+            if matches!(input, Input::Tick) {
+                *shared.demand.lock().unwrap_or_else(PoisonError::into_inner) = composer.demand();
+                if shared.is_stopped.load(Ordering::Relaxed) {
+                    ends_us = ends_us.min(now_us() + DELAY_US);
+                }
+            }
+            composer.handle(input, now_us());
+            while let Some(effect) = composer.poll_effect() {
+                match effect {
+                    Effect::StartDecoder { decoder, size, header } => {
+                        if let Err(error) = self.start_decoder(decoder, size, header) {
+                            tracing::warn!(%error, "decoder not started");
+                            composer.handle(Input::DecoderEnded(decoder), now_us());
+                        }
+                    }
+                    // The composer replaces a decoder before its queue is full.
+                    Effect::Decode { decoder, bytes } => drop(self.decoders.get(&decoder).map(|it| it.try_send(bytes))),
+                    Effect::StopDecoder(decoder) => drop(self.decoders.remove(&decoder)),
+                    Effect::DrawCard(card) => drop(self.cards.try_send(card)),
+                    Effect::Encode { at_ms, picture, pcm } => {
+                        if let Err(TrySendError::Disconnected(_)) = self.frames.try_send((at_ms, picture, pcm)) {
+                            return;
+                        }
+                    }
+                }
+            }
+        }
+    }
+
+    fn start_decoder(&mut self, decoder: DecoderId, size: Option<Size>, header: Vec<u8>) -> io::Result<()> {
+        let (frames, waiting) = sync_channel::<Vec<u8>>(QUEUE_MAX);
+        let inputs = self.inputs.clone();
+        spawn(move || {
+            if let Err(error) = decode(decoder, size, header, waiting, &inputs) {
+                tracing::warn!(%error, "decoder not started");
+            }
+            inputs.send(Input::DecoderEnded(decoder))
+        })?;
+        self.decoders.insert(decoder, frames);
+        Ok(())
+    }
+}
+
+/// Runs a decoder until its frames end.
+fn decode(
+    decoder: DecoderId,
+    size: Option<Size>,
+    header: Vec<u8>,
+    frames: Receiver<Vec<u8>>,
+    inputs: &SyncSender<Input>,
+) -> io::Result<()> {
+    let mut child = ffmpeg::decoder(size).spawn()?;
+    let (Some(mut pipe), Some(output)) = (child.stdin.take(), child.stdout.take()) else { return Ok(()) };
+    let ((is_read, read), inputs) = (sync_channel::<()>(0), inputs.clone());
+    let started = spawn(move || -> io::Result<()> {
+        let (_is_read, mut reader) = (is_read, NutReader::new(BufReader::new(output))?);
+        loop {
+            let (at_us, bytes) = reader.frame()?;
+            inputs.send(Input::Decoded { decoder, at_us, bytes }).map_err(|_| io::ErrorKind::BrokenPipe)?;
+        }
+    });
+    // A decoder that has crashed closes its pipe.
+    let _ = [header].into_iter().chain(frames).try_for_each(|bytes| pipe.write_all(&bytes));
+    drop(pipe);
+    let _ = read.recv_timeout(DECODER_END);
+    child.kill().and_then(|()| child.wait()).and(started)
+}
+
+fn write_frames(mut pipe: ChildStdin, header: &[u8], frames: &Receiver<RawFrame>) -> io::Result<()> {
+    pipe.write_all(header)?;
+    for (at_ms, picture, pcm) in frames {
+        for (track, bytes) in [(SECOND_TRACK, &*pcm), (FIRST_TRACK, picture.bytes())] {
+            pipe.write_all(&frame_header(track, at_ms, true, bytes.len()))?;
+            pipe.write_all(bytes)?;
+        }
+    }
+    Ok(())
+}
+
+fn read_tags(mut encoder: Child, mut on_event: impl FnMut(EngineEvent)) {
+    let log = encoder.stderr.take().map(|log| BufReader::new(log).lines().map_while(Result::ok));
+    let last_line = thread::Builder::new().spawn(move || log.and_then(Iterator::last));
+    if let Some(mut output) = encoder.stdout.take().map(BufReader::new)
+        && Tag::skip_file_header(&mut output).is_ok()
+    {
+        std::iter::from_fn(|| Tag::read(&mut output).ok()).for_each(|tag| on_event(EngineEvent::Tag(tag)));
+    }
+    let last_line = last_line.ok().and_then(|thread| thread.join().ok()).flatten();
+    on_event(EngineEvent::Ended(match encoder.wait() {
+        Ok(status) if status.success() => Ok(()),
+        Ok(status) => Err(format!("the encoder ended with {status}: {}", last_line.unwrap_or_default())),
+        Err(error) => Err(ffmpeg::start_error(&error)),
+    }));
+}
+
+/// Draws one card after the other. Without libass, the stream has no names.
+fn draw_cards(folder: &std::path::Path, canvas: Canvas, cards: Receiver<Card>, inputs: &SyncSender<Input>) {
+    for card in cards {
+        let drawn = std::fs::create_dir_all(folder)
+            .and_then(|()| std::fs::write(folder.join(ffmpeg::CARD_FILE), card.subtitles(canvas)))
+            .and_then(|()| ffmpeg::card(folder, canvas, card.area(canvas), card.is_plate()).output());
+        match drawn {
+            Ok(output) => drop(inputs.send(Input::CardDrawn(card, output.stdout))),
+            Err(error) => tracing::warn!(%error, "name not drawn"),
+        }
+    }
+    // It does not exist if there was no name.
+    let _ = std::fs::remove_dir_all(folder);
+}

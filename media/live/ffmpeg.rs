@@ -1,0 +1,128 @@
+//! The ffmpeg processes of a composition. No text of a user is among their arguments, and each ends when its input does.
+
+use crate::picture::Size;
+use serde::{Deserialize, Serialize};
+use starling_recording::compose::Composition;
+use starling_recording::layout::{Canvas, TileRect};
+use std::path::Path;
+use std::process::{Command, Stdio};
+
+/// With these options a frame comes out before the next one goes in.
+const INPUT: &str = "-probesize 32 -analyzeduration 0 -fpsprobesize 0 -threads 1";
+/// Largest picture that is decoded, so that a forged size cannot exhaust the memory.
+const PIXELS_MAX: u32 = 4_096 * 4_096;
+const BACKGROUND: &str = "0x101010";
+/// Bit rate of 1280x720 with 30 pictures per second, which YouTube, Twitch and Facebook all accept.
+const DEFAULT_KBPS: f64 = 3_000.0;
+/// The highest that Twitch accepts.
+const DEFAULT_KBPS_MAX: f64 = 6_000.0;
+
+/// The encoder of H.264.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum VideoEncoder {
+    /// In software.
+    #[default]
+    X264,
+    /// NVIDIA's.
+    Nvenc,
+    /// Intel's Quick Sync.
+    Qsv,
+    /// Intel's or AMD's, by VA-API.
+    Vaapi,
+}
+
+impl VideoEncoder {
+    const fn arguments(self) -> &'static str {
+        match self {
+            Self::X264 => "-c:v libx264 -preset superfast -tune zerolatency -sc_threshold 0 -nal-hrd cbr",
+            Self::Nvenc => "-c:v h264_nvenc -rc cbr -tune ll -no-scenecut 1",
+            Self::Qsv => "-vf format=nv12 -c:v h264_qsv",
+            Self::Vaapi => "-vaapi_device /dev/dri/renderD128 -vf format=nv12,hwupload -c:v h264_vaapi -rc_mode CBR",
+        }
+    }
+
+    /// Encodes one picture, with the newest option that streams need.
+    ///
+    /// # Errors
+    /// The reason why this machine cannot.
+    pub fn try_out(self) -> Result<(), String> {
+        let mut command = ffmpeg(&format!(
+            "-f lavfi -i color=s=320x180 -frames:v 1 -fps_mode cfr {} -b:v 1M -f null -",
+            self.arguments()
+        ));
+        let output = command.stderr(Stdio::piped()).output().map_err(|error| start_error(&error))?;
+        let log = String::from_utf8_lossy(&output.stderr);
+        output
+            .status
+            .success()
+            .then_some(())
+            .ok_or_else(|| format!("ffmpeg: {}", log.lines().next().unwrap_or("failed")))
+    }
+}
+
+pub(crate) fn start_error(error: &std::io::Error) -> String {
+    match error.kind() {
+        std::io::ErrorKind::NotFound => "ffmpeg is not installed".to_owned(),
+        _ => format!("cannot run ffmpeg: {error}"),
+    }
+}
+
+fn ffmpeg(arguments: &str) -> Command {
+    let mut command = Command::new("ffmpeg");
+    command.args(["-nostdin", "-v", "error", "-filter_threads", "1"]).args(arguments.split(' '));
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
+    command
+}
+
+/// Decodes Matroska into NUT: pictures of one size, or stereo samples.
+pub(crate) fn decoder(size: Option<Size>) -> Command {
+    let output = size.map_or_else(
+        || "-c:a pcm_s16le -ac 2 -ar 48000".to_owned(),
+        |Size { width, height }| {
+            format!(
+                "-fps_mode passthrough -vf scale={width}:{height}:flags=bilinear:force_original_aspect_ratio=decrease:force_divisible_by=2,\
+                 pad={width}:{height}:(ow-iw)/2:(oh-ih)/2:color={BACKGROUND}:eval=frame -pix_fmt yuv420p -threads 1 -c:v rawvideo"
+            )
+        },
+    );
+    ffmpeg(&format!(
+        "{INPUT} -flags low_delay -max_pixels {PIXELS_MAX} -copyts -f matroska -i - {output} -write_index 0 -flush_packets 1 -f nut -"
+    ))
+}
+
+/// Encodes raw Matroska into FLV, at a constant bit rate.
+pub(crate) fn encoder(composition: &Composition, encoder: VideoEncoder) -> Command {
+    let Composition { canvas, encoding, .. } = composition;
+    let rate = encoding.frame_rate();
+    let pixels = f64::from(canvas.width() * canvas.height()) / (1280.0 * 720.0) * f64::from(rate) / 30.0;
+    let kbps = encoding.video_kbps_max.unwrap_or((DEFAULT_KBPS * pixels.sqrt()).min(DEFAULT_KBPS_MAX) as u32);
+    let key_frames = (encoding.key_frame_ms.unwrap_or(2_000) * rate / 1_000).max(1);
+    let (profile, threads) = (encoding.profile.unwrap_or("main"), pixels.ceil());
+    let (audio_kbps, audio_hz) = (encoding.audio_kbps.unwrap_or(128), encoding.audio_hz.unwrap_or(48_000));
+    let mut command = ffmpeg(&format!(
+        "{INPUT} -f matroska -i - -fps_mode cfr -r {rate} -af aresample=async=1 {} -threads {threads} -profile:v {profile} -bf 0 -g {key_frames} \
+         -b:v {kbps}k -minrate {kbps}k -maxrate {kbps}k -bufsize {kbps}k -c:a aac -aac_coder fast -b:a {audio_kbps}k -ar {audio_hz} \
+         -flvflags no_duration_filesize+no_sequence_end -flush_packets 1 -f flv -",
+        encoder.arguments()
+    ));
+    command.stderr(Stdio::piped());
+    command
+}
+
+/// The file from which [`card`] reads its subtitles.
+pub(crate) const CARD_FILE: &str = "card.ass";
+
+/// Draws subtitles on the background, or else on a transparent picture, and returns one area of it.
+pub(crate) fn card(folder: &Path, canvas: Canvas, area: TileRect, is_opaque: bool) -> Command {
+    let (colour, format, alpha) = if is_opaque { (BACKGROUND, "yuv420p", 0) } else { ("black@0", "yuva420p", 1) };
+    let TileRect { x, y, width, height } = area;
+    let mut command = ffmpeg(&format!(
+        "-f lavfi -i color=c={colour}:s={}x{},format={format},ass={CARD_FILE}:alpha={alpha},crop={width}:{height}:{x}:{y} \
+         -frames:v 1 -pix_fmt {format} -f rawvideo -",
+        canvas.width(),
+        canvas.height()
+    ));
+    command.current_dir(folder);
+    command
+}

@@ -1,0 +1,79 @@
+//! Adds decoded audio at its time, and returns the sum in steps.
+
+use starling_recording::compose::Channel;
+use std::collections::VecDeque;
+
+/// Samples per second and channel.
+pub(crate) const SAMPLE_RATE: i64 = 48_000;
+/// Samples further ahead are dropped.
+const AHEAD_MAX: i64 = 2 * SAMPLE_RATE;
+/// Level above which the sum is compressed instead of clipped.
+const KNEE: i32 = 24_576;
+
+#[derive(Debug, Default)]
+pub(crate) struct Mixer {
+    /// Number of the first sample of `sums`.
+    position: i64,
+    sums: VecDeque<[i32; 2]>,
+}
+
+impl Mixer {
+    /// Adds little-endian stereo samples, the first of which has the number `from`. Those that are too late are dropped.
+    pub(crate) fn add(&mut self, from: i64, pcm: &[u8], channel: Channel) {
+        let samples = (from - self.position..).zip(pcm.as_chunks::<4>().0);
+        for (index, [a, b, c, d]) in samples.filter(|(index, _)| (0..AHEAD_MAX).contains(index)) {
+            let (left, right) = (i32::from(i16::from_le_bytes([*a, *b])), i32::from(i16::from_le_bytes([*c, *d])));
+            let [left, right] = match channel {
+                Channel::Both => [left, right],
+                Channel::Left => [i32::midpoint(left, right), 0],
+                Channel::Right => [0, i32::midpoint(left, right)],
+            };
+            let index = index as usize;
+            if index >= self.sums.len() {
+                self.sums.resize(index + 1, [0; 2]);
+            }
+            let sum = &mut self.sums[index];
+            *sum = [sum[0].saturating_add(left), sum[1].saturating_add(right)];
+        }
+    }
+
+    /// The mix up to the sample `until`, with silence where there was nothing.
+    pub(crate) fn take(&mut self, until: i64) -> Vec<u8> {
+        let count = until - std::mem::replace(&mut self.position, until);
+        let sums = (0..count).flat_map(|_| self.sums.pop_front().unwrap_or_default());
+        sums.flat_map(|sum| limit(sum).to_le_bytes()).collect()
+    }
+}
+
+/// Maps the range above the knee into the remaining headroom.
+fn limit(sum: i32) -> i16 {
+    let (level, headroom) = (i64::from(sum).abs(), i64::from(i32::from(i16::MAX) - KNEE));
+    let excess = (level - i64::from(KNEE)).max(0);
+    ((level - excess + excess * headroom / (excess + headroom)) * i64::from(sum.signum())) as i16
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn pcm(samples: &[i16]) -> Vec<u8> {
+        samples.iter().flat_map(|sample| sample.to_le_bytes()).collect()
+    }
+
+    #[test]
+    fn tracks_add_up_at_their_time_and_on_their_channels() {
+        let mut mixer = Mixer::default();
+        mixer.add(1, &pcm(&[10, 20, 30, 40]), Channel::Both);
+        mixer.add(2, &pcm(&[100, 300]), Channel::Right);
+        assert_eq!(mixer.take(2), pcm(&[0, 0, 10, 20]));
+        mixer.add(1, &pcm(&[7, 7, 1, 1]), Channel::Left);
+        mixer.add(AHEAD_MAX + 2, &pcm(&[7, 7]), Channel::Both);
+        assert_eq!((mixer.take(4), mixer.sums.len()), (pcm(&[31, 240, 0, 0]), 0));
+    }
+
+    #[test]
+    fn loud_sums_stay_in_range_and_in_order() {
+        let limited = [i32::MIN, -40_000, -KNEE, 5, 30_000, 40_000, i32::MAX].map(limit);
+        assert!(limited.is_sorted() && limited[2..4] == [-24_576, 5], "{limited:?}");
+    }
+}
