@@ -61,11 +61,12 @@ def test_listeners_stay_connected_if_only_the_host_dies():
     assert {row["reconnected"] for row in rows(CRASHES) if row[""] == "1"} == {"none"}
 
 
-def test_sizes_follow_from_the_room_benchmark():
-    cpu_us = {row["name"]: numbers(row["Starling"])[0] for row in rows(ROOMS)}
+def test_sizes_follow_from_the_limits_of_the_load_test():
+    limits = {row["preset"]: row for row in rows("docs/load-test.md#comparison-with-livekits-server")}
     sizes = rows("docs/production.md#sizes")
     assert sizes
     for row in sizes:
-        packets, megabits = numbers(row["each receives"])
-        people = 600_000 / (packets * cpu_us[row["benchmark"]]) // 10 * 10
+        limit = limits[row["preset"]]
+        (megabits,), people = numbers(row["each receives"]), round(0.6 * numbers(limit["people per core"])[0], -1)
+        assert megabits == float(f"{numbers(limit['Mbit/s'])[0] / numbers(limit['people, Starling / LiveKit'])[0]:.2g}"), row
         assert (numbers(row["people per core"]), numbers(row["traffic per core"])) == ([people], [round(people * megabits / 1000, 1)]), row
