@@ -29,14 +29,14 @@ pub enum StreamAnswer {
     Running,
     /// The node has taken the records.
     Fed {
-        /// What it needs of the tracks.
+        /// Sizes and key frames that the composer needs.
         demand: Demand,
         /// In the order of the URLs.
         outputs: Vec<OutputStatus>,
     },
     /// The node does not compose the stream.
     Unknown,
-    /// It cannot, for this reason.
+    /// The node cannot compose the stream, for this reason.
     Refused(String),
 }
 
@@ -57,7 +57,7 @@ pub enum OutputState {
     /// The server has not accepted the stream yet, or again.
     #[default]
     Connecting,
-    /// It receives the stream.
+    /// The server receives the stream.
     Live,
     /// No further attempt is made.
     Failed,

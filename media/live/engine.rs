@@ -90,7 +90,7 @@ impl Engine {
         self.inputs.try_send(Input::Feed(feed)).is_ok()
     }
 
-    /// What the composer needed at its last frame.
+    /// Sizes and key frames that the composer needed at its last frame.
     pub fn demand(&self) -> Demand {
         self.shared.demand.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
@@ -226,6 +226,6 @@ fn draw_cards(folder: &std::path::Path, canvas: Canvas, cards: Receiver<Card>, i
             Err(error) => tracing::warn!(%error, "name not drawn"),
         }
     }
-    // It does not exist if there was no name.
+    // The folder does not exist if no name was drawn.
     let _ = std::fs::remove_dir_all(folder);
 }

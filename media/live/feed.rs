@@ -1,4 +1,4 @@
-//! What the recorder at a room's host and the composer tell each other.
+//! Messages between the recorder at a room's host and the composer.
 
 use crate::picture::Size;
 use serde::{Deserialize, Serialize};
@@ -30,7 +30,7 @@ pub enum Record {
     Event(Event),
 }
 
-/// What the composer needs of the video tracks, by their sids.
+/// Sizes and key frames that the composer needs, by the sids of the video tracks.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Demand {
     /// Sizes of the visible tracks.

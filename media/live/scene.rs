@@ -1,4 +1,4 @@
-//! Who is in the room, and which of them the stream shows and hears. The rules are those of recordings.
+//! The people and tracks of the room, and the choice of tiles and voices. The rules are those of recordings.
 
 use starling_recording::Source;
 use starling_recording::layout::{Canvas, Layout, TileRect, tile_rects};
@@ -17,7 +17,7 @@ pub(crate) struct Person {
     pub(crate) kind: i32,
     pub(crate) is_agent: bool,
     name: String,
-    /// Those who have sent nothing only watch, and there may be hundreds of them.
+    /// People who have sent nothing only watch, and there may be hundreds of them.
     has_sent: bool,
     spoke_at_us: Option<i64>,
     epoch: u64,

@@ -81,9 +81,9 @@ pub enum RecordingControl {
 /// URLs of `UpdateStream`, with their keys.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct StreamChange {
-    /// Those to add.
+    /// URLs to add.
     pub add: Vec<String>,
-    /// Those to remove.
+    /// URLs to remove.
     pub remove: Vec<String>,
 }
 

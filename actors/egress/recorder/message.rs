@@ -19,7 +19,7 @@ pub enum RecorderMessage {
     RoundTrips(Arc<BTreeMap<String, Duration>>),
     /// The layout has changed.
     UpdateLayout { layout: Layout },
-    /// What the composer of the live stream needs of the tracks.
+    /// Sizes and key frames that the composer of the live stream needs.
     Demand(Demand),
     /// Timer: write new packets to the log.
     Flush,
