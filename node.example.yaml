@@ -282,6 +282,14 @@ recording:
   max_captures: 0
   min_free_mb: 100
 
+# Streams into rooms. WHIP and WHEP use the HTTP ports.
+ingress:
+  # TCP port for RTMP senders, usually 1935. 0 keeps it closed; development mode then opens a free port on loopback.
+  rtmp_port: 0
+  # The addresses that senders are given. Without them, these follow from the name by which the API was called.
+  rtmp_base_url: ""
+  whip_base_url: ""
+
 # Uploads of recordings to the buckets of applications.
 egress:
   # Private addresses, or blocks such as 10.0.0.0/8, that the bucket or the stream URL in a request may have.

@@ -69,6 +69,8 @@ pub(crate) struct HttpPorts {
     /// The port of TURN over TLS on a node without HTTPS.
     turn: Vec<TcpListener>,
     turn_is_behind_tls_proxy: bool,
+    /// The RTMP port, which the ingress service takes.
+    pub(crate) rtmp: Vec<TcpListener>,
 }
 
 impl HttpPorts {
@@ -89,6 +91,9 @@ impl HttpPorts {
         if let Some(port) = config.turn_tls_port() {
             ports.turn = bind(&config.turn_listen_addresses(), "turn.tls_port", port, inherited).await?;
             ports.turn_is_behind_tls_proxy = config.turn.external_tls;
+        }
+        if let Some(port) = config.rtmp_port() {
+            ports.rtmp = bind(&addresses, "ingress.rtmp_port", port, inherited).await?;
         }
         Ok(ports)
     }

@@ -14,6 +14,7 @@ pub mod fd_store;
 pub mod http;
 mod http_servers;
 mod https_certificate;
+mod ingress;
 mod lag;
 mod load;
 mod local_address;

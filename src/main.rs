@@ -197,6 +197,7 @@ fn write_ports(path: &Path, node: &Node) -> Result<(), AnyError> {
         "http": node.http_addresses(),
         "https": node.https_addresses(),
         "metrics": node.metrics_addresses(),
+        "rtmp": node.rtmp_addresses(),
         "udp": node.media_addresses(false),
         "tcp": node.media_addresses(true),
         "cluster": node.cluster_address().into_iter().collect::<Vec<_>>(),

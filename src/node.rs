@@ -9,6 +9,7 @@ use crate::http::HttpState;
 use crate::http::listen::TcpMedia;
 use crate::http_servers::{HttpPorts, HttpServers, ListenError};
 use crate::https_certificate::HttpsCertificate;
+use crate::ingress::RunningIngress;
 use crate::media::{self, MediaConfig};
 use crate::reload::{ChangedSettings, adopt};
 use crate::room_backend::BoxFuture;
@@ -111,6 +112,7 @@ pub struct Node {
     certificate: Option<JoinHandle<()>>,
     /// Tasks that serve `turn.udp_port`.
     turn_tasks: JoinSet<()>,
+    ingress: RunningIngress,
     drain: DrainPlan,
     webhook: Arc<webhook::WebhookSender>,
     /// Store for the sockets that the next process continues with.
@@ -151,7 +153,8 @@ impl Node {
         let identity = identity(&config)?;
         let mut metadata = node_metadata(&config, &identity);
         let certificate = HttpsCertificate::load(&config, &identity.node_id)?;
-        let ports = HttpPorts::open(&config, &mut inherited.listeners).await?;
+        let mut ports = HttpPorts::open(&config, &mut inherited.listeners).await?;
+        let rtmp = std::mem::take(&mut ports.rtmp);
         drop(std::mem::take(&mut inherited.listeners));
         let inherited_websockets = restart::inherited_websockets(inherited);
 
@@ -181,6 +184,7 @@ impl Node {
             tracing::info!("no cluster key: this node is alone and opens no cluster port");
         }
         let (deliver, inbound) = starling_node::inbox();
+        let (deliver, ingress_calls) = starling_ingress::divert_calls(deliver);
         let cluster =
             Cluster::start(cluster::cluster_config(&config, cluster_keys, addresses, metadata.clone()), deliver)
                 .await?;
@@ -200,6 +204,7 @@ impl Node {
         tokio::spawn(machine::report(cluster::data_dir(&config)));
         tokio::spawn(watchdog::run(media.plane.clone()));
         let load = tokio::spawn(load::report(cluster.clone(), rooms.clone(), media.plane, metadata.capacity));
+        let ingress = RunningIngress::start(&state, rooms.clone(), ingress_calls, rtmp);
         state.start_serving(Arc::new(rooms.clone()), cluster.view());
         inherited_websockets.continue_all(&state);
         state.has_handoff.store(false, Ordering::Release);
@@ -221,6 +226,7 @@ impl Node {
             scaling,
             certificate,
             turn_tasks,
+            ingress,
             drain: drain_plan(&config, store.is_some()),
             webhook,
             store,
@@ -259,6 +265,12 @@ impl Node {
     #[must_use]
     pub fn metrics_addresses(&self) -> &[SocketAddr] {
         &self.http_servers.metrics_addresses
+    }
+
+    /// Addresses of RTMP; empty if the port is closed.
+    #[must_use]
+    pub fn rtmp_addresses(&self) -> &[SocketAddr] {
+        &self.ingress.rtmp_addresses
     }
 
     /// Address that other nodes use to reach this one, UDP and TCP; `None` without a cluster key.
@@ -324,6 +336,7 @@ impl Node {
             restart::leave_sockets(store, &self.state, &self.rooms, sockets, &self.http_servers).await;
         }
         self.state.stop();
+        self.ingress.tasks.shutdown().await;
         self.cluster.set_draining(true);
         // Otherwise, other nodes send the remaining events.
         let sends_last_webhooks = !self.rooms.others_take_rooms();

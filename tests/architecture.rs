@@ -43,7 +43,7 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it.
-const CRATES: [(&str, &str); 26] = [
+const CRATES: [(&str, &str); 28] = [
     ("protocol", ""),
     ("cluster/types", "protocol"),
     ("cluster", "cluster-types protocol"),
@@ -51,6 +51,7 @@ const CRATES: [(&str, &str); 26] = [
     ("media", "media-types"),
     ("media/recording", ""),
     ("media/live", "recording"),
+    ("media/rtmp", ""),
     ("media/turn", ""),
     ("actors/types", "cluster-types media-types protocol"),
     ("actors/placement", "cluster-types"),
@@ -72,6 +73,7 @@ const CRATES: [(&str, &str); 26] = [
     ),
     ("chaos/client", "media protocol"),
     ("chaos/load", "certificates client protocol"),
+    ("actors/ingress", "client cluster core live media node protocol rooms rtmp runtime"),
     (".", ANY),
 ];
 const ANY: &str = "*";
@@ -100,7 +102,7 @@ const STATE_MACHINES: [&str; 7] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 50] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 52] = [
     ("protocol", &["starling_"]),
     ("cluster/types", EFFECTS),
     ("media/types", EFFECTS),
@@ -137,6 +139,8 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 50] = [
     ("actors/egress", &["axum", "starling_recording::depacketize"]),
     ("actors/streams", &["axum", "starling_cluster"]),
     ("actors/agents", &["axum"]),
+    ("actors/ingress", &["axum"]),
+    ("media/rtmp", EFFECTS),
     ("actors/certificates", &["axum", "starling_rooms"]),
     ("actors/node", &["axum"]),
     ("src", &["HostedRoom", "starling_media::transport"]),

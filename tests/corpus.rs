@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 type Target = fn(&[u8]);
 
 /// Fuzz targets by their folder in `media/fuzz/corpus`.
-const TARGETS: [(&str, Target); 14] = [
+const TARGETS: [(&str, Target); 15] = [
     ("offer", starling_media::sdp::fuzz::fuzz_offer),
     ("answer", starling_media::sdp::fuzz::fuzz_answer),
     ("resume", starling_media::sdp::fuzz::fuzz_resume),
@@ -17,6 +17,7 @@ const TARGETS: [(&str, Target); 14] = [
     ("depacketize", starling_recording::fuzz::fuzz_depacketize),
     ("remux", starling_recording::fuzz::fuzz_remux),
     ("manifest", starling_recording::fuzz::fuzz_manifest),
+    ("rtmp", starling_rtmp::fuzz::fuzz_session),
     ("frame", starling_protocol::fuzz::frames),
     ("join_request", starling_protocol::fuzz::join_request),
     ("tail", starling_protocol::fuzz::partial_message),

@@ -19,6 +19,7 @@ mod person;
 mod sdp;
 mod session;
 mod signal;
+mod uplink;
 
 pub use chat::ChatMessage;
 pub use client::Client;
@@ -31,3 +32,4 @@ pub use peer::{DtlsIdentity, MediaPacket};
 pub use sdp::{LocalTrack, RemoteTrack};
 pub use session::{Dial, Session};
 pub use signal::{Dialer, Rosters, SignalConnection, SignalError, candidate_of};
+pub use uplink::Uplink;

@@ -32,6 +32,12 @@ impl Tag {
         Ok(Self(bytes.into()))
     }
 
+    /// The bytes between its header and its size.
+    #[must_use]
+    pub fn body(&self) -> &[u8] {
+        &self.0[TAG_HEADER_BYTES..self.0.len() - 4]
+    }
+
     /// Time in milliseconds.
     #[must_use]
     pub fn at_ms(&self) -> u32 {

@@ -14,6 +14,7 @@ mod import;
 mod local_description;
 mod media_attributes;
 mod offer;
+mod offered_media;
 mod offered_payloads;
 mod parse;
 mod previous_description;
@@ -28,6 +29,7 @@ pub use candidates::{
     highest_local_preference, next_local_preference,
 };
 pub use offer::Offerer;
+pub use offered_media::{OfferedMedia, offered_media};
 pub use parse::{MAX_BYTES, MAX_SECTIONS};
 pub use validate::validate_local;
 

@@ -121,7 +121,6 @@ fn livekit_configuration_loads_and_each_setting_without_effect_is_explained() {
     let settings: Vec<&str> = warnings.iter().map(|warning| warning.setting.as_str()).collect();
     let expected = [
         "debug_handler",
-        "ingress",
         "node_selector",
         "node_selector.regions",
         "redis",

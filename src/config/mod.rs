@@ -9,6 +9,7 @@ mod egress;
 mod error;
 #[cfg(test)]
 mod example_tests;
+mod ingress;
 mod key;
 mod listen;
 mod load;
@@ -29,6 +30,7 @@ pub use admin::{Admin, AdminRole, User};
 pub use cluster::{Cluster, ConfiguredCapacity};
 pub use egress::{Egress, EgressStorage};
 pub use error::ConfigError;
+pub use ingress::Ingress;
 pub use key::{KeyError, OLDER_KEYS};
 pub use listen::ListenAddresses;
 pub use load::{Loaded, Sources, load, variables};
@@ -121,6 +123,8 @@ pub struct Config {
     pub recording: Recording,
     /// Destinations of recordings.
     pub egress: Egress,
+    /// Streams into rooms.
+    pub ingress: Ingress,
     /// Chat files.
     pub upload: Upload,
     /// Reports of ended rooms.
@@ -173,6 +177,7 @@ impl Default for Config {
             storage: String::new(),
             recording: Recording::default(),
             egress: Egress::default(),
+            ingress: Ingress::default(),
             upload: Upload::default(),
             report: Report::default(),
             webhook: Webhook::default(),
@@ -287,7 +292,7 @@ impl Config {
             ("prometheus_port", metrics),
             ("cluster.port", cluster),
         ];
-        let tls = [("tls.port", https), ("tls.redirect_port", redirect)];
+        let tls = [("tls.port", https), ("tls.redirect_port", redirect), ("ingress.rtmp_port", self.ingress.rtmp_port)];
         let tls = tls.iter().flat_map(|(name, port)| others.map(|(other, used)| (*name, *port, other, used)));
         let same = pairs.into_iter().chain(tls).filter(|(_, port, _, other)| *port != 0 && port == other);
         errors.extend(same.map(|(first, port, second, _)| ConfigError::SamePort { first, second, port }));

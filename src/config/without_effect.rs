@@ -56,7 +56,7 @@ pub const WITHOUT_EFFECT: &[WithoutEffect] = &[
     row("debug_handler", &[], "there is no port for profiles; /debug/rooms is on the HTTP port"),
     row("debug_handler_port", &[], "there is no port for profiles; /debug/rooms is on the HTTP port"),
     row("environment", &[], "no effect, because nothing in Starling depends on it"),
-    row("ingress", &[], "streams cannot enter rooms over RTMP or WHIP, because Starling has no ingress"),
+    row("ingress", &[], "no effect, because the nodes receive RTMP and WHIP themselves"),
     row(
         "limit.bytes_per_sec",
         &["1_000_000_000", "1000000000"],

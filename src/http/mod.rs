@@ -28,6 +28,7 @@ mod start_wait;
 mod state;
 mod twirp;
 mod watch;
+mod whip;
 
 #[cfg(test)]
 mod tests;
@@ -59,6 +60,7 @@ pub fn router(state: Arc<HttpState>) -> Router {
         .merge(admin::router())
         .merge(egress::router())
         .merge(watch::router())
+        .merge(whip::router())
         .merge(files::router())
         .route("/meet", get(assets::meet))
         .route("/meet/", get(assets::meet))

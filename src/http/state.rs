@@ -9,6 +9,7 @@ use super::rtc::connected_participants::{ConnectedParticipants, Registration};
 use super::rtc::pending_rejoins::{PendingRejoins, is_rejoin_request};
 use super::rtc::websocket_handoff::HandoffQueue;
 use super::start_wait::StartWait;
+use super::whip::IngressState;
 use crate::config::{Config, Upload};
 use crate::room_backend::RoomBackend;
 use metrics_exporter_prometheus::PrometheusHandle;
@@ -41,6 +42,7 @@ pub struct HttpState {
     pub(crate) media: MediaPlane,
     pub(crate) admin: AdminState,
     pub(super) meetings: MeetingState,
+    pub(crate) ingress: IngressState,
     pub(super) passwords: Passwords,
     pub(crate) keys: LiveSetting<KeyRing>,
     pub(crate) limits: LiveSetting<Limits>,
@@ -89,6 +91,7 @@ impl HttpState {
             media,
             admin: AdminState::new(config.admin.clone(), config.scaling.policy()),
             meetings: MeetingState::new(config),
+            ingress: IngressState::new(config.ingress.clone()),
             passwords: Passwords::default(),
             keys: LiveSetting::new(config.keys.clone()),
             limits: LiveSetting::new(config.limit.clone()),

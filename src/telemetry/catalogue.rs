@@ -331,6 +331,12 @@ pub const METRICS: &[Metric] = &[
     ("starling_recordings_parts_reused_total", Counter, &[], "Parts of compositions reused from an interrupted run"),
     ("starling_recordings_uploads_total", Counter, &["result"], "Uploads to the buckets of applications: done, failed"),
     (
+        "starling_ingress_senders_total",
+        Counter,
+        &["protocol", "result"],
+        "Senders that have given a stream key over rtmp or whip: accepted, refused",
+    ),
+    (
         "starling_stream_output_failures_total",
         Counter,
         &[],

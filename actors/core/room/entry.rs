@@ -26,6 +26,11 @@ fn waiting_permission() -> lk::ParticipantPermission {
     lk::ParticipantPermission { hidden: true, ..Default::default() }
 }
 
+/// A host has handed out the key of an ingress, whose sender could not wait.
+fn may_wait(claims: &Claims) -> bool {
+    !permission::is_dependent(claims) && claims.kind != "ingress"
+}
+
 fn caller(claims: &Claims) -> Caller {
     let (identity, name) = (claims.sub.clone(), claims.name.clone());
     Caller { identity, name, is_host: claims.video.room_admin, may_write: false }
@@ -46,14 +51,13 @@ impl RoomState {
 
     /// Whether a participant who joins has to wait.
     pub(crate) fn must_wait(&self, join: &Join) -> Result<bool, JoinError> {
-        let waits = !permission::is_dependent(&join.claims) && self.meeting.must_wait(&caller(&join.claims))?;
+        let waits = may_wait(&join.claims) && self.meeting.must_wait(&caller(&join.claims))?;
         Ok(waits)
     }
 
     /// Permission of a participant who joins, and whether it waits. Its token's permission applies when it is admitted.
     pub(crate) fn enter(&mut self, join: &Join, now: Instant) -> Result<(lk::ParticipantPermission, bool), JoinError> {
-        let waits = !permission::is_dependent(&join.claims)
-            && self.meeting.enter(&caller(&join.claims), self.calendar.unix_ms(now))?;
+        let waits = may_wait(&join.claims) && self.meeting.enter(&caller(&join.claims), self.calendar.unix_ms(now))?;
         let permission = if waits { waiting_permission() } else { permission::from_grants(&join.claims.video) };
         Ok((permission, waits))
     }

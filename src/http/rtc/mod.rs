@@ -22,7 +22,7 @@ use axum::extract::{ConnectInfo, Request, State};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use client::Client;
-pub(super) use join::PeerMode;
+pub(super) use join::{PeerMode, join as checked_join};
 use resume_prompt::ResumeBy;
 use session::SignalSession;
 use socket::Upgrade;

@@ -163,7 +163,6 @@ async fn services_without_support_have_empty_lists() {
     let may = format!("{}{JSON}", administrator());
     for (path, status, expected) in [
         ("livekit.SIP/ListSIPDispatchRule", 200, "{\"items\":[]}"),
-        ("livekit.Ingress/ListIngress", 200, "\"items\":[]"),
         ("livekit.SIP/CreateSIPParticipant", 501, "CreateSIPParticipant is not supported"),
     ] {
         let (answered, _, body) = server.ask("POST", &format!("/twirp/{path}"), &may, "{}").await;

@@ -43,3 +43,9 @@ pub(super) fn may_administer(grants: &VideoGrants, room: &str) -> Result<(), Twi
     let is_granted = grants.room_admin && !room.is_empty() && grants.room == room;
     check(is_granted, &format!("the grant roomAdmin for the room {room:?}"))
 }
+
+/// Whether the token may manage the ingresses of this room. The host of a meeting may for that meeting.
+pub(super) fn may_manage_ingress(grants: &VideoGrants, room: &str) -> Result<(), TwirpError> {
+    let is_granted = grants.ingress_admin || grants.only_room && grants.room_admin;
+    check(is_granted && grants.applies_to(room), "the grant ingressAdmin")
+}

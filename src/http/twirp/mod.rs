@@ -4,6 +4,7 @@ mod agent_dispatch;
 pub(super) mod call;
 pub(super) mod error;
 pub(super) mod grants;
+mod ingress;
 mod room_service;
 
 use super::refusal::Refusal;
@@ -73,6 +74,9 @@ async fn dispatch(
         "livekit.Egress" => {
             egress::serve(rooms, &state.keys.get(), claims, method, &Call::new(service, method, headers, body)?).await
         }
+        "livekit.Ingress" => {
+            ingress::serve(state, claims, method, headers, &Call::new(service, method, headers, body)?).await
+        }
         // The extension has the messages of `StopEgress`.
         "starling.Egress" => {
             egress::pause(rooms, claims, method, &Call::new("livekit.Egress", "StopEgress", headers, body)?).await
@@ -81,7 +85,7 @@ async fn dispatch(
     }
 }
 
-/// Answers calls of LiveKit's services that Starling does not have, such as ingress and SIP: their lists are empty.
+/// Answers calls of LiveKit's services that Starling does not have, such as SIP: their lists are empty.
 fn unsupported(claims: &Claims, method: &str, call: &Call) -> Result<Response, TwirpError> {
     if claims.iss.is_empty() {
         return Err(TwirpError::new(Code::Unauthenticated, "permissions denied: the call has no token"));

@@ -1,0 +1,26 @@
+//! Streams into rooms by WHIP and RTMP, and out of them by WHEP.
+//!
+//! Each sender is a participant, whose signalling the node that accepted it does on its behalf.
+//!
+//! - `request`, `encoding`: LiveKit's requests, and the tracks that follow from them
+//! - `table`, `registry`: the ingresses, which every node knows and stores
+//! - `service`, `running`: the API, and the senders at this node
+//! - `signalling`, `whip`, `whep`: sessions with one offer and one answer
+//! - `rtmp`: the RTMP port, ffmpeg, and a WebRTC connection to the room's host
+
+mod encoding;
+mod error;
+mod registry;
+mod request;
+mod rtmp;
+mod running;
+mod service;
+mod signalling;
+mod table;
+mod whep;
+mod whip;
+
+pub use error::IngressError;
+pub use registry::{IngressCalls, divert_calls};
+pub use service::Ingress;
+pub use whip::Answer;

@@ -1,0 +1,165 @@
+//! The ffmpeg processes of a sender: one turns its sound into Opus, and one its pictures into layers. No text of a user is among their
+//! arguments, and each ends with its [`Transcoder`].
+
+use crate::encoding::{AudioEncoding, Layer, VideoEncoding};
+use command_fds::{CommandFdExt, FdMapping};
+use starling_live::flv::Tag;
+use starling_rtmp::{Media, MediaKind};
+use std::io::{self, BufReader, PipeReader, Read, Write};
+use std::process::{Child, Command, Stdio};
+use std::sync::mpsc::{SyncSender, sync_channel};
+use tokio::sync::mpsc;
+
+/// With these options a frame comes out before the next one goes in.
+const INPUT: &str = "-nostdin -v error -filter_threads 1 -probesize 32 -analyzeduration 0 -fpsprobesize 0 -max_pixels 16777216 -f flv -i -";
+/// Tags that wait for ffmpeg: several seconds. Beyond them the sender is disconnected.
+const WAITING_MAX: usize = 256;
+/// 20 ms of mono samples at 8 kHz, from which the level is taken.
+const LEVEL_BYTES: usize = 320;
+
+/// Output of ffmpeg. Times are those of the sender.
+#[derive(Debug)]
+pub(super) enum Encoded {
+    Opus {
+        at_ms: u32,
+        packet: Vec<u8>,
+    },
+    /// Decibels below the loudest possible sound (RFC 6464).
+    Level(u8),
+    /// The body of an FLV tag.
+    Picture {
+        layer: usize,
+        at_ms: u32,
+        tag: Vec<u8>,
+    },
+    Ended(MediaKind),
+}
+
+#[derive(Debug)]
+pub(super) struct Transcoder {
+    tags: SyncSender<Vec<u8>>,
+    child: Option<Child>,
+    /// The sender's time of the first tag, which ffmpeg gets as 0.
+    start_ms: u32,
+}
+
+impl Transcoder {
+    /// A constant bit rate gives all packets the same size, so that they need no container.
+    pub(super) fn audio(encoding: AudioEncoding, start_ms: u32, output: &mpsc::Sender<Encoded>) -> io::Result<Self> {
+        let AudioEncoding { channels, packet_bytes } = encoding;
+        let arguments = format!(
+            "-af aresample=48000:async=1 -ac {channels} -c:a libopus -vbr off -b:a {} -frame_duration 20 -map 0:a -flush_packets 1 -f data pipe:3 \
+             -ac 1 -ar 8000 -flush_packets 1 -f s16le pipe:4",
+            packet_bytes * 400
+        );
+        let (this, mut pipes) = Self::start(MediaKind::Audio, &arguments, 2, start_ms)?;
+        let (mut count, mut samples) = (0_u32, [0; LEVEL_BYTES]);
+        read_all(pipes.pop(), MediaKind::Audio, output, move |pipe| {
+            pipe.read_exact(&mut samples).map(|()| Encoded::Level(level(&samples)))
+        })?;
+        read_all(pipes.pop(), MediaKind::Audio, output, move |pipe| {
+            let (mut packet, at_ms) = (vec![0; packet_bytes as usize], start_ms.wrapping_add(count.wrapping_mul(20)));
+            count = count.wrapping_add(1);
+            pipe.read_exact(&mut packet).map(|()| Encoded::Opus { at_ms, packet })
+        })?;
+        Ok(this)
+    }
+
+    /// `delay_ms` is the time from the first tag to the display of its picture. Each layer has a key frame every second.
+    pub(super) fn video(
+        encoding: &VideoEncoding,
+        (start_ms, delay_ms): (u32, i32),
+        output: &mpsc::Sender<Encoded>,
+    ) -> io::Result<Self> {
+        let rate = encoding.frame_rate;
+        let arguments = encoding.layers.iter().zip(3..).map(|(&Layer { width, height, bitrate }, pipe)| {
+            format!(
+                "-vf fps={rate},scale={width}:{height}:flags=bilinear:force_original_aspect_ratio=decrease:force_divisible_by=2 -pix_fmt yuv420p \
+                 -c:v libx264 -preset superfast -tune zerolatency -profile:v baseline -threads {} -g {} -sc_threshold 0 -b:v {bitrate} \
+                 -maxrate {bitrate} -bufsize {} -flvflags no_duration_filesize+no_sequence_end -flush_packets 1 -f flv pipe:{pipe} ",
+                (width * height).div_ceil(1_280 * 720),
+                rate.round(),
+                bitrate / 2
+            )
+        });
+        let (this, pipes) =
+            Self::start(MediaKind::Video, &arguments.collect::<String>(), encoding.layers.len(), start_ms)?;
+        for (layer, pipe) in pipes.into_iter().enumerate() {
+            let mut has_begun = false;
+            read_all(Some(pipe), MediaKind::Video, output, move |pipe| {
+                if !std::mem::replace(&mut has_begun, true) {
+                    // The file's header, and the metadata.
+                    pipe.read_exact(&mut [0; 13])?;
+                    Tag::read(pipe)?;
+                }
+                let tag = Tag::read(pipe)?;
+                let at_ms = start_ms.wrapping_add_signed(delay_ms).wrapping_add(tag.at_ms());
+                Ok(Encoded::Picture { layer, at_ms, tag: tag.body().to_vec() })
+            })?;
+        }
+        Ok(this)
+    }
+
+    /// Starts ffmpeg with its outputs at the file descriptors from 3 on.
+    fn start(kind: MediaKind, arguments: &str, outputs: usize, start_ms: u32) -> io::Result<(Self, Vec<PipeReader>)> {
+        let (readers, writers): (Vec<_>, Vec<_>) = (0..outputs).map(|_| io::pipe()).collect::<io::Result<_>>()?;
+        let mappings = writers
+            .into_iter()
+            .zip(3..)
+            .map(|(writer, child_fd)| FdMapping { parent_fd: io::PipeWriter::into(writer), child_fd });
+        let mut command = Command::new("ffmpeg");
+        command
+            .args(INPUT.split(' '))
+            .args(arguments.split_whitespace())
+            .fd_mappings(mappings.collect())
+            .map_err(io::Error::other)?;
+        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
+        let (pipe, (tags, waiting)) = (child.stdin.take(), sync_channel::<Vec<u8>>(WAITING_MAX));
+        let this = Self { tags, child: Some(child), start_ms };
+        spawn(move || {
+            pipe.map(|mut pipe| {
+                [Media::flv_header(kind)].into_iter().chain(waiting).try_for_each(|bytes| pipe.write_all(&bytes))
+            })
+        })?;
+        Ok((this, readers))
+    }
+
+    /// Returns false if ffmpeg is too far behind.
+    pub(super) fn write(&self, media: &Media) -> bool {
+        let at_ms = if media.is_config() { 0 } else { media.at_ms.saturating_sub(self.start_ms) };
+        !matches!(self.tags.try_send(media.flv_tag(at_ms)), Err(std::sync::mpsc::TrySendError::Full(_)))
+    }
+}
+
+impl Drop for Transcoder {
+    fn drop(&mut self) {
+        if let Some(mut child) = self.child.take() {
+            let _ = child.kill();
+            let _ = spawn(move || child.wait());
+        }
+    }
+}
+
+fn spawn<T>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<()> {
+    std::thread::Builder::new().name("transcoder".to_owned()).spawn(move || drop(work())).map(drop)
+}
+
+fn read_all(
+    pipe: Option<PipeReader>,
+    kind: MediaKind,
+    output: &mpsc::Sender<Encoded>,
+    mut read: impl FnMut(&mut BufReader<PipeReader>) -> io::Result<Encoded> + Send + 'static,
+) -> io::Result<()> {
+    let (mut pipe, output) = (BufReader::new(pipe.ok_or(io::ErrorKind::BrokenPipe)?), output.clone());
+    spawn(move || {
+        std::iter::from_fn(|| read(&mut pipe).ok())
+            .chain([Encoded::Ended(kind)])
+            .try_for_each(|it| output.blocking_send(it))
+    })
+}
+
+fn level(samples: &[u8]) -> u8 {
+    let samples = samples.as_chunks::<2>().0;
+    let energy: f64 = samples.iter().map(|sample| (f64::from(i16::from_le_bytes(*sample)) / 32_768.0).powi(2)).sum();
+    (-10.0 * (energy / samples.len() as f64).log10()).clamp(0.0, 127.0) as u8
+}

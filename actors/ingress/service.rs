@@ -1,0 +1,224 @@
+//! The ingress service of a node: LiveKit's API, and the tasks that keep the table.
+
+use crate::error::IngressError;
+use crate::registry::{Call, IngressCalls, Registry, lock, next_version};
+use crate::request;
+use crate::table::Entry;
+use futures_util::future::join_all;
+use starling_cluster::messaging::{IncomingMessage, Unreadable};
+use starling_core::PendingWebhook;
+use starling_node::Rooms;
+use starling_protocol::limits::Limits;
+use starling_protocol::livekit as lk;
+use starling_runtime::blob::Blob;
+use starling_runtime::calls::Unavailable;
+use starling_runtime::ids::Ids;
+use starling_runtime::node_calls::{answer, other_nodes};
+use starling_runtime::{clock, encoding};
+use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::sync::oneshot;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+const INGRESSES_MAX: usize = 10_000;
+/// So that the host of one meeting cannot use up those of the cluster.
+const OF_ONE_ROOM_MAX: usize = 100;
+const SYNC_INTERVAL: Duration = Duration::from_secs(1);
+const STORAGE_RETRY: Duration = Duration::from_secs(5);
+/// Time for which a request waits until a node that has just started knows the ingresses.
+const START_WAIT: Duration = Duration::from_secs(5);
+
+/// The ingresses of the cluster, and the senders and viewers at this node.
+#[derive(Debug)]
+pub struct Ingress {
+    pub(crate) rooms: Rooms,
+    pub(crate) registry: Registry,
+    /// WHIP and WHEP sessions, each of which ends when its sender is dropped.
+    pub(crate) resources: Mutex<BTreeMap<String, oneshot::Sender<()>>>,
+    /// CPU that the transcoders of RTMP senders have reserved, in thousandths of a core.
+    pub(crate) millicores: AtomicU32,
+}
+
+impl Ingress {
+    /// Starts the service, whose tasks run as long as `tasks`.
+    pub fn start(rooms: Rooms, calls: IngressCalls, tasks: &mut JoinSet<()>) -> Arc<Self> {
+        let registry = Registry::new(Arc::clone(rooms.context()));
+        let this = Arc::new(Self { rooms, registry, resources: Mutex::default(), millicores: AtomicU32::new(0) });
+        tasks.spawn(Arc::clone(&this).answer_calls(calls));
+        tasks.spawn(Arc::clone(&this).keep_stored());
+        tasks.spawn(Arc::clone(&this).keep_synced());
+        this
+    }
+
+    async fn answer_calls(self: Arc<Self>, mut calls: IngressCalls) {
+        while let Some(IncomingMessage { body, reply, .. }) = calls.0.recv().await {
+            let done = encoding::decode(&body).ok().and_then(|call| match call {
+                Call::Stop { resource } => Some(lock(&self.resources).remove(&resource).is_some()),
+                Call::Merge { entries, is_last } => {
+                    self.registry.merge(serde_json::from_str(&entries).ok()?);
+                    self.registry.was_sent.fetch_or(is_last, Ordering::Relaxed);
+                    Some(true)
+                }
+            });
+            let body = done.and_then(|done| encoding::encode(&done).ok());
+            answer(reply, body.ok_or_else(|| Unreadable { why: "unknown call about ingresses".into() }));
+        }
+    }
+
+    async fn keep_stored(self: Arc<Self>) {
+        let mut changes = self.registry.changes.subscribe();
+        loop {
+            if !self.registry.store().await {
+                sleep(STORAGE_RETRY).await;
+            } else if changes.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    async fn keep_synced(self: Arc<Self>) {
+        let mut view = self.rooms.view();
+        loop {
+            self.registry.sync().await;
+            self.end_lost_senders().await;
+            // Views of a large cluster change all the time.
+            sleep(SYNC_INTERVAL / 10).await;
+            let _ = timeout(SYNC_INTERVAL, view.changed()).await;
+        }
+    }
+
+    /// Waits until a missing ingress is one that does not exist.
+    pub(crate) async fn complete(&self) -> Result<(), Unavailable> {
+        let waiting = async {
+            while !self.registry.is_complete() {
+                sleep(Duration::from_millis(50)).await;
+            }
+        };
+        timeout(START_WAIT, waiting).await.map_err(|_| Unavailable::new("this node has not read the ingresses yet"))
+    }
+
+    /// The ingresses of a room, or all; with an id, that one.
+    ///
+    /// # Errors
+    /// [`IngressError::Unknown`] for an id that does not exist.
+    pub async fn list(&self, room: &str, id: &str) -> Result<Vec<lk::IngressInfo>, IngressError> {
+        if !id.is_empty() {
+            return Ok(vec![self.find(id).await?]);
+        }
+        self.complete().await?;
+        let table = self.registry.table();
+        Ok(table.entries().filter_map(Entry::whole).filter(|info| room.is_empty() || info.room_name == room).collect())
+    }
+
+    /// One ingress.
+    ///
+    /// # Errors
+    /// [`IngressError::Unknown`] if it does not exist.
+    pub async fn find(&self, id: &str) -> Result<lk::IngressInfo, IngressError> {
+        self.entry(id).await?.whole().ok_or(IngressError::Unknown)
+    }
+
+    async fn entry(&self, id: &str) -> Result<Entry, IngressError> {
+        self.complete().await?;
+        self.registry.table().get(id).cloned().ok_or(IngressError::Unknown)
+    }
+
+    /// Creates an ingress.
+    ///
+    /// # Errors
+    /// [`IngressError`] for a wrong request, beyond the limits, and if the storage fails.
+    pub async fn create(
+        &self,
+        request: lk::CreateIngressRequest,
+        limits: &Limits,
+    ) -> Result<lk::IngressInfo, IngressError> {
+        let info = request::create(request, &mut Ids::random(), limits)?;
+        self.complete().await?;
+        if self.registry.table().settings().count() >= INGRESSES_MAX {
+            return Err(IngressError::TooMany { what: "ingresses", limit: INGRESSES_MAX });
+        }
+        if !info.room_name.is_empty() && self.list(&info.room_name, "").await?.len() >= OF_ONE_ROOM_MAX {
+            return Err(IngressError::TooMany { what: "ingresses of one room", limit: OF_ONE_ROOM_MAX });
+        }
+        let entry = Entry { id: info.ingress_id.clone(), ..Entry::default() };
+        if let Err(error) = self.change(entry.clone(), Some(info)).await {
+            // The caller never learns of its key.
+            self.registry.publish(Entry { version: next_version(entry.version), ..entry }).await;
+            return Err(error.into());
+        }
+        self.find(&entry.id).await
+    }
+
+    /// Changes an ingress. Its sender is disconnected, unless only the ingress's name or `enabled` change.
+    ///
+    /// # Errors
+    /// [`IngressError`] for a wrong request, an unknown ingress, and if the storage fails.
+    pub async fn update(
+        &self,
+        request: lk::UpdateIngressRequest,
+        limits: &Limits,
+    ) -> Result<lk::IngressInfo, IngressError> {
+        let (id, entry) = (request.ingress_id.clone(), self.entry(&request.ingress_id).await?);
+        let info = request::update(entry.info.clone().ok_or(IngressError::Unknown)?, request, limits)?;
+        self.change(entry, Some(info)).await?;
+        self.find(&id).await
+    }
+
+    /// Deletes an ingress, and disconnects its sender.
+    ///
+    /// # Errors
+    /// [`IngressError`] for an unknown ingress, and if the storage fails.
+    pub async fn delete(&self, id: &str) -> Result<lk::IngressInfo, IngressError> {
+        let entry = self.entry(id).await?;
+        let mut info = entry.whole().ok_or(IngressError::Unknown)?;
+        self.change(entry, None).await?;
+        info.state.get_or_insert_default().set_status(lk::ingress_state::Status::EndpointInactive);
+        Ok(info)
+    }
+
+    async fn change(&self, entry: Entry, info: Option<lk::IngressInfo>) -> Result<(), Unavailable> {
+        self.registry.publish(Entry { version: next_version(entry.version), info, ..entry }).await;
+        let error =
+            || Unavailable::new("the storage has not accepted the change, so a restart of all nodes may undo it");
+        self.registry.store().await.then_some(()).ok_or_else(error)
+    }
+
+    /// Ends a WHIP or WHEP session on whichever node has it. Returns whether it existed.
+    ///
+    /// # Errors
+    /// [`Unavailable`] if a node that may have it does not answer.
+    pub async fn stop(&self, resource: &str) -> Result<bool, Unavailable> {
+        if lock(&self.resources).remove(resource).is_some() {
+            return Ok(true);
+        }
+        let (others, call) =
+            (other_nodes(&*self.rooms.context().cluster), Call::Stop { resource: resource.to_owned() });
+        let answers = join_all(others.iter().map(|other| self.registry.call(other, &call))).await;
+        let existed = answers.contains(&Some(true));
+        if existed || !answers.contains(&None) { Ok(existed) } else { Err(Unavailable::new("a node does not answer")) }
+    }
+
+    /// Sends a webhook without the stream key.
+    pub(crate) fn announce(&self, event: &str, info: lk::IngressInfo) {
+        let node = self.rooms.context();
+        if node.config.webhook_urls.get().is_empty() {
+            return;
+        }
+        let (id, ingress_id) = (Ids::random().sid("EV_"), info.ingress_id.clone());
+        let event = lk::WebhookEvent {
+            event: event.into(),
+            ingress_info: Some(lk::IngressInfo { stream_key: String::new(), ..info }),
+            id: id.clone(),
+            created_at: clock::calendar().unix_ms / 1_000,
+            ..Default::default()
+        };
+        node.webhooks.keep_recording_event(
+            &ingress_id,
+            None,
+            PendingWebhook { id, event: Blob::of(&event), ..PendingWebhook::default() },
+        );
+    }
+}

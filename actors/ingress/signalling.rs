@@ -1,0 +1,151 @@
+//! A participant's session in a room, for a sender or viewer that has no signalling of its own.
+
+use crate::error::IngressError;
+use starling_core::Join;
+use starling_node::Rooms;
+use starling_protocol::join::{Dialect, JoinParameters};
+use starling_protocol::livekit as lk;
+use starling_protocol::livekit::leave_request::Action;
+use starling_protocol::livekit::signal_request::Message as Request;
+use starling_protocol::livekit::signal_response::Message as Response;
+use starling_protocol::token::Claims;
+use starling_rooms::{Session, SessionOutput, Successor};
+use starling_runtime::calls::Unavailable;
+use std::net::SocketAddr;
+use std::time::Duration;
+
+/// The version of LiveKit's protocol with one peer connection.
+const PROTOCOL: i32 = 17;
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
+
+/// The end of a session.
+#[derive(Clone, Debug)]
+pub(crate) struct Ended {
+    pub(crate) reason: lk::DisconnectReason,
+    /// Whether another join is expected to work.
+    pub(crate) may_return: bool,
+}
+
+impl std::fmt::Display for Ended {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        use lk::DisconnectReason as Reason;
+        formatter.write_str(match self.reason {
+            Reason::DuplicateIdentity => "another participant has joined with the same identity",
+            Reason::ParticipantRemoved => "the participant was removed from the room",
+            Reason::RoomDeleted | Reason::RoomClosed => "the room was closed",
+            Reason::JoinFailure => "the sender has not reached the media port of the room's host",
+            Reason::ConnectionTimeout => "the connection was closed or has timed out",
+            Reason::MediaFailure => "the DTLS handshake or the media connection has failed",
+            _ => "the room has moved to another node, or its node has stopped",
+        })
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Signalling {
+    rooms: Rooms,
+    session: Session,
+    /// Where the session continues, until it is attached there.
+    successor: Option<Box<Successor>>,
+    pub(crate) joined: lk::JoinResponse,
+    offers: u32,
+}
+
+impl Signalling {
+    /// With `follows_moves`, the caller's connection can switch to the address of another host.
+    pub(crate) async fn join(
+        rooms: &Rooms,
+        claims: Claims,
+        remote: SocketAddr,
+        follows_moves: bool,
+    ) -> Result<Self, IngressError> {
+        let sdk = if follows_moves { lk::client_info::Sdk::Rust } else { lk::client_info::Sdk::Unknown };
+        let client = lk::ClientInfo {
+            sdk: sdk as i32,
+            protocol: PROTOCOL,
+            address: remote.ip().to_string(),
+            ..Default::default()
+        };
+        let parameters = JoinParameters { dialect: Dialect::SinglePeer, client, ..JoinParameters::default() };
+        let session = rooms.join(Join { claims, parameters, remote, rejoins: false }).await?;
+        let Some(Response::Join(joined)) = session.first.message() else {
+            return Err(Unavailable::new("the room is moving").into());
+        };
+        Ok(Self { rooms: rooms.clone(), session, successor: None, joined, offers: 0 })
+    }
+
+    /// If the session has ended, [`Self::next`] says so.
+    pub(crate) fn send(&self, request: Request) {
+        let _ = self.session.requests.send(lk::SignalRequest { message: Some(request) });
+    }
+
+    /// The next message of the room. The future may be dropped at any time.
+    pub(crate) async fn next(&mut self) -> Result<Response, Ended> {
+        let moved = || Ended { reason: lk::DisconnectReason::Migration, may_return: true };
+        loop {
+            if let Some(successor) = &self.successor {
+                self.session = self.rooms.follow_session(successor).await.ok_or_else(moved)?;
+                self.successor = None;
+            }
+            match self.session.responses.recv().await {
+                Some(SessionOutput::Signal(response)) => match response.message() {
+                    Some(Response::Leave(leave)) => {
+                        let may_return = leave.action() != Action::Disconnect
+                            || leave.reason() == lk::DisconnectReason::ServerShutdown;
+                        return Err(Ended { reason: leave.reason(), may_return });
+                    }
+                    Some(message) => return Ok(message),
+                    None => {}
+                },
+                Some(SessionOutput::HandedOver(successor)) => self.successor = Some(successor),
+                Some(SessionOutput::Close) | None => return Err(moved()),
+            }
+        }
+    }
+
+    /// Announces tracks, sends an offer and returns its answer.
+    pub(crate) async fn negotiate(
+        &mut self,
+        tracks: Vec<lk::AddTrackRequest>,
+        sdp: &str,
+    ) -> Result<lk::SessionDescription, IngressError> {
+        tracks.into_iter().for_each(|track| self.send(Request::AddTrack(track)));
+        self.offers += 1;
+        self.send(Request::Offer(lk::SessionDescription {
+            r#type: "offer".into(),
+            sdp: sdp.into(),
+            id: self.offers,
+            ..Default::default()
+        }));
+        let answered = async {
+            loop {
+                match self.next().await.map_err(|ended| Unavailable::new(ended.to_string()))? {
+                    Response::Answer(answer) => return Ok(answer),
+                    Response::RequestResponse(refusal) if refusal.reason != 0 => {
+                        return Err(IngressError::NotReady(format!("the room refuses a track: {}", refusal.message)));
+                    }
+                    _ => {}
+                }
+            }
+        };
+        tokio::time::timeout(ANSWER_TIMEOUT, answered)
+            .await
+            .map_err(|_| Unavailable::new("the room does not answer the offer"))?
+    }
+
+    /// The session's own participant, if the message has news of it.
+    pub(crate) fn own<'a>(&self, message: &'a Response) -> Option<&'a lk::ParticipantInfo> {
+        let (Response::Update(update), Some(own)) = (message, &self.joined.participant) else { return None };
+        update.participants.iter().find(|participant| participant.sid == own.sid)
+    }
+
+    pub(crate) fn room_sid(&self) -> String {
+        self.joined.room.as_ref().map(|room| room.sid.clone()).unwrap_or_default()
+    }
+}
+
+impl Drop for Signalling {
+    fn drop(&mut self) {
+        self.send(Request::Leave(lk::LeaveRequest::default()));
+    }
+}

@@ -1,0 +1,29 @@
+//! The ingress service of a node, and its RTMP port.
+
+use crate::http::HttpState;
+use starling_ingress::{Ingress, IngressCalls};
+use starling_node::Rooms;
+use std::net::SocketAddr;
+use std::sync::Arc;
+use tokio::net::TcpListener;
+use tokio::task::JoinSet;
+
+/// The tasks of the service. RTMP senders are disconnected when they end.
+#[derive(Debug)]
+pub(crate) struct RunningIngress {
+    pub(crate) tasks: JoinSet<()>,
+    pub(crate) rtmp_addresses: Vec<SocketAddr>,
+}
+
+impl RunningIngress {
+    pub(crate) fn start(state: &HttpState, rooms: Rooms, calls: IngressCalls, rtmp: Vec<TcpListener>) -> Self {
+        let mut tasks = JoinSet::new();
+        let service = Ingress::start(rooms, calls, &mut tasks);
+        let rtmp_addresses: Vec<SocketAddr> = rtmp.iter().filter_map(|listener| listener.local_addr().ok()).collect();
+        for listener in rtmp {
+            tasks.spawn(Arc::clone(&service).serve_rtmp(listener));
+        }
+        state.ingress.start(service, rtmp_addresses.first().map(SocketAddr::port));
+        Self { tasks, rtmp_addresses }
+    }
+}
