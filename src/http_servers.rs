@@ -92,7 +92,7 @@ impl HttpPorts {
             ports.turn = bind(&config.turn_listen_addresses(), "turn.tls_port", port, inherited).await?;
             ports.turn_is_behind_tls_proxy = config.turn.external_tls;
         }
-        if let Some(port) = config.rtmp_port() {
+        if let Some((port, addresses)) = config.rtmp_port() {
             ports.rtmp = bind(&addresses, "ingress.rtmp_port", port, inherited).await?;
         }
         Ok(ports)

@@ -9,10 +9,11 @@ use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::livekit::signal_request::Message as Request;
 use starling_protocol::livekit::signal_response::Message as Response;
 use starling_protocol::token::Claims;
-use starling_rooms::{Session, SessionOutput, Successor};
+use starling_rooms::{Session, SessionOutput};
 use starling_runtime::calls::Unavailable;
 use std::net::SocketAddr;
 use std::time::Duration;
+use tokio::task::JoinHandle;
 
 /// The version of LiveKit's protocol with one peer connection.
 const PROTOCOL: i32 = 17;
@@ -45,8 +46,8 @@ impl std::fmt::Display for Ended {
 pub(crate) struct Signalling {
     rooms: Rooms,
     session: Session,
-    /// Where the session continues, until it is attached there.
-    successor: Option<Box<Successor>>,
+    /// Attaches the session at its next host. It is a task, because a second attempt would be refused.
+    successor: Option<JoinHandle<Option<Session>>>,
     pub(crate) joined: lk::JoinResponse,
     offers: u32,
 }
@@ -83,9 +84,10 @@ impl Signalling {
     pub(crate) async fn next(&mut self) -> Result<Response, Ended> {
         let moved = || Ended { reason: lk::DisconnectReason::Migration, may_return: true };
         loop {
-            if let Some(successor) = &self.successor {
-                self.session = self.rooms.follow_session(successor).await.ok_or_else(moved)?;
+            if let Some(successor) = &mut self.successor {
+                let session = successor.await.ok().flatten();
                 self.successor = None;
+                self.session = session.ok_or_else(moved)?;
             }
             match self.session.responses.recv().await {
                 Some(SessionOutput::Signal(response)) => match response.message() {
@@ -97,7 +99,10 @@ impl Signalling {
                     Some(message) => return Ok(message),
                     None => {}
                 },
-                Some(SessionOutput::HandedOver(successor)) => self.successor = Some(successor),
+                Some(SessionOutput::HandedOver(successor)) => {
+                    let rooms = self.rooms.clone();
+                    self.successor = Some(tokio::spawn(async move { rooms.follow_session(&successor).await }));
+                }
                 Some(SessionOutput::Close) | None => return Err(moved()),
             }
         }

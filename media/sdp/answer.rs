@@ -1,7 +1,7 @@
 //! Negotiation of a peer connection on which the client makes the offers: the v0 publisher connection, or the single
 //! connection of v1.
 
-use crate::codec::{ExtensionIds, Kind, Payload, RemoteTransport, SendSection};
+use crate::codec::{ExtensionIds, Kind, Payload, RemoteTransport, SendSection, Setup};
 use crate::id::TrackKey;
 use crate::sdp::answered_section::AnsweredSection;
 use crate::sdp::codec_selection::{self, UsablePayload};
@@ -314,7 +314,7 @@ impl Answerer {
         self.version += 1;
         let head = SessionHeader {
             local,
-            setup: "passive",
+            setup: if remote.setup == Setup::Passive { "active" } else { "passive" },
             session_id: *self.session_id.get_or_insert_with(|| session_id(&local.ice.ufrag)),
             version: self.version,
             allow_mixed: offer.allow_mixed,

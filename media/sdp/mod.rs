@@ -180,7 +180,7 @@ pub enum SdpError {
         reason: &'static str,
     },
     /// The client's `a=setup` would make this server the DTLS client.
-    #[error("remote description requires a=setup:passive; this server is always the DTLS server")]
+    #[error("remote description requires a=setup:passive; with data channels, this server is always the DTLS server")]
     UnsupportedSetup,
 }
 

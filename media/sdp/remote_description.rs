@@ -193,7 +193,11 @@ impl Description {
         let (ufrag, pwd) = ice.ok_or(SdpError::Missing { what: "a=ice-ufrag and a=ice-pwd" })?;
         let fingerprint = levels.iter().find_map(|level| level.fingerprint.as_ref());
         let setup = match levels.iter().find_map(|level| level.setup) {
-            Some(SetupAttribute::Passive) => return Err(SdpError::UnsupportedSetup),
+            Some(SetupAttribute::Passive) if self.sections.iter().any(Section::is_data) => {
+                return Err(SdpError::UnsupportedSetup);
+            }
+            // ffmpeg's WHIP sender insists on being the DTLS server.
+            Some(SetupAttribute::Passive) => Setup::Passive,
             // The default is `active` (RFC 4145 §4.1).
             None | Some(SetupAttribute::Active | SetupAttribute::ActPass | SetupAttribute::HoldConn) => Setup::Active,
         };

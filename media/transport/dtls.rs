@@ -1,4 +1,4 @@
-//! The DTLS server. rtc-dtls does the handshake, within limits and with retransmissions by [`super::dtls_handshake`];
+//! DTLS, as the server unless the remote side insists on that role. rtc-dtls does the handshake, within limits and with retransmissions by [`super::dtls_handshake`];
 //! [`super::dtls_record`] encrypts and decrypts records after it.
 
 use std::collections::VecDeque;
@@ -128,15 +128,23 @@ impl Dtls {
     }
 
     /// Sets the fingerprint that the client's certificate must have. A different one ends an established session.
-    pub(super) fn set_fingerprint(&mut self, fingerprint: &str) -> Option<DtlsEvent> {
+    pub(super) fn set_remote(&mut self, fingerprint: &str, is_client: bool) -> Option<DtlsEvent> {
         match &mut self.state {
-            State::Handshake(handshake) => handshake.set_fingerprint(fingerprint),
+            State::Handshake(handshake) => handshake.set_remote(fingerprint, is_client),
             State::Established(session) if !session.fingerprint.eq_ignore_ascii_case(fingerprint) => {
                 return Some(self.end(PeerEnd::HandshakeFailed));
             }
             State::Established(_) | State::Ended => {}
         }
         None
+    }
+
+    /// Sends the ClientHello, if this side is the DTLS client and has not sent it yet.
+    pub(super) fn connect(&mut self, now: Instant, events: &mut VecDeque<DtlsEvent>) {
+        if let State::Handshake(handshake) = &mut self.state {
+            let outcome = handshake.connect(now, &mut self.out);
+            self.apply_outcome(now, outcome, events);
+        }
     }
 
     fn end(&mut self, reason: PeerEnd) -> DtlsEvent {

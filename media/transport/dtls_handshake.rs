@@ -52,6 +52,7 @@ pub(super) struct Handshake {
     certificate: Arc<Certificate>,
     gcm: bool,
     avoids_gcm: bool,
+    is_client: bool,
     fingerprint: Option<String>,
     /// Datagrams that arrived before the remote description. A client that answers the server's offer may send its
     /// ClientHello before its answer arrives.
@@ -81,6 +82,7 @@ impl Handshake {
             certificate,
             gcm,
             avoids_gcm: false,
+            is_client: false,
             fingerprint: None,
             early: Vec::new(),
             early_at: None,
@@ -107,10 +109,26 @@ impl Handshake {
 
     /// Sets the expected fingerprint. Changes during the handshake are ignored: the certificate check uses the first
     /// one.
-    pub(super) fn set_fingerprint(&mut self, fingerprint: &str) {
+    pub(super) fn set_remote(&mut self, fingerprint: &str, is_client: bool) {
         if self.endpoint.is_none() {
-            self.fingerprint = Some(fingerprint.to_uppercase());
+            (self.fingerprint, self.is_client) = (Some(fingerprint.to_uppercase()), is_client);
         }
+    }
+
+    /// Begins the handshake as the client, with the SRTP profile that every endpoint has.
+    pub(super) fn connect(&mut self, now: Instant, out: &mut VecDeque<Vec<u8>>) -> Outcome {
+        let (Some(fingerprint), true, None) = (&self.fingerprint, self.is_client, &self.endpoint) else {
+            return Outcome::Pending;
+        };
+        let mut endpoint = Endpoint::new(VIRTUAL_PEER, TransportProtocol::UDP, None);
+        let config = self.config(&[], fingerprint.clone());
+        if config.and_then(|config| endpoint.connect(now, VIRTUAL_PEER, Arc::new(config), None)).is_err() {
+            return Outcome::Ended(PeerEnd::HandshakeFailed);
+        }
+        self.endpoint = Some(endpoint);
+        let sent = self.drain(out);
+        self.keep_flight(now, sent);
+        Outcome::Pending
     }
 
     pub(super) fn handle(&mut self, now: Instant, datagram: &[u8], out: &mut VecDeque<Vec<u8>>) -> Outcome {
@@ -122,6 +140,9 @@ impl Handshake {
         }
         let mut datagrams = vec![datagram.to_vec()];
         if self.endpoint.is_none() {
+            if self.is_client {
+                return Outcome::Dropped;
+            }
             let Some(hello) = self.hello.feed(datagram) else { return Outcome::Pending };
             datagrams = hello.datagrams;
             match self.config(&hello.profiles, fingerprint.clone()) {
@@ -194,7 +215,7 @@ impl Handshake {
             .with_extended_master_secret(ExtendedMasterSecretType::Require)
             .with_mtu(limits::HANDSHAKE_MTU)
             .with_flight_interval(limits::LIBRARY_FLIGHT_INTERVAL)
-            .build(false, None)
+            .build(self.is_client, None)
     }
 
     fn read(&mut self, now: Instant, datagram: &[u8], fingerprint: &str, out: &mut VecDeque<Vec<u8>>) -> Outcome {
@@ -332,9 +353,9 @@ fn secrets(state: &State) -> Option<(Secrets, u64)> {
     aligned.extend_from_slice(&blob);
     let state = rkyv::from_bytes::<SerializedState, rkyv::rancor::Error>(&aligned).ok()?;
     let sound = state.local_epoch == 1
-        && !state.is_client
         && state.cipher_suite_id == CipherSuiteId::Tls_Ecdhe_Ecdsa_With_Aes_128_Gcm_Sha256 as u16;
-    let secrets =
-        Secrets { master: state.master_secret, client_random: state.remote_random, server_random: state.local_random };
+    let (local, remote, is_client) = (state.local_random, state.remote_random, state.is_client);
+    let (client_random, server_random) = if is_client { (local, remote) } else { (remote, local) };
+    let secrets = Secrets { master: state.master_secret, client_random, server_random, is_client };
     sound.then_some((secrets, state.sequence_number))
 }

@@ -28,6 +28,9 @@ pub(super) struct Secrets {
     pub(super) master: Vec<u8>,
     pub(super) client_random: [u8; 32],
     pub(super) server_random: [u8; 32],
+    /// Whether this side is the DTLS client.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) is_client: bool,
 }
 
 impl std::fmt::Debug for Secrets {
@@ -136,13 +139,10 @@ impl RecordLayer {
     /// Derives the server's keys (RFC 5246 §6.3).
     pub(super) fn new(secrets: &Secrets, next_sequence: u64, window: ReplayWindow) -> Self {
         let block = secrets.pseudo_random("key expansion", &secrets.server_random, &secrets.client_random, 40);
-        Self {
-            inbound: Direction::new(&block[..16], &block[32..36]),
-            outbound: Direction::new(&block[16..32], &block[36..]),
-            next_sequence,
-            reserved: Reservation::default(),
-            window,
-        }
+        let (client, server) =
+            (Direction::new(&block[..16], &block[32..36]), Direction::new(&block[16..32], &block[36..]));
+        let (inbound, outbound) = if secrets.is_client { (server, client) } else { (client, server) };
+        Self { inbound, outbound, next_sequence, reserved: Reservation::default(), window }
     }
 
     /// Encrypts one record. `None` if no record number is left or the payload is too long. SCTP repeats what was not

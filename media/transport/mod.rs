@@ -138,15 +138,16 @@ impl Transport {
     }
 
     /// Applies the transport attributes of the remote description. Early DTLS datagrams wait for it. The transport ends
-    /// if the description makes the server the DTLS client, or changes the certificate of an established connection.
+    /// if the description makes the server the DTLS client of data channels, or changes the certificate of an established connection.
     pub fn set_remote(&mut self, remote: RemoteTransport) {
         if self.ended {
             return;
         }
         self.ice.set_remote(remote.ice);
-        if remote.setup == Setup::Passive {
+        let is_client = remote.setup == Setup::Passive;
+        if is_client && remote.sctp_port.is_some() {
             self.end(PeerEnd::HandshakeFailed);
-        } else if let Some(event) = self.dtls.set_fingerprint(&remote.fingerprint) {
+        } else if let Some(event) = self.dtls.set_remote(&remote.fingerprint, is_client) {
             self.dtls_events.push_back(event);
             self.handle_dtls_events(None);
         }
@@ -162,6 +163,10 @@ impl Transport {
     pub fn handle_stun(&mut self, now: Instant, path: Path, datagram: &[u8]) {
         if !self.ended {
             self.ice.handle(now, path, datagram);
+            if self.path().is_some() {
+                self.dtls.connect(now, &mut self.dtls_events);
+                self.handle_dtls_events(None);
+            }
             self.flush(now);
         }
     }
@@ -493,9 +498,11 @@ impl Transport {
     }
 }
 
+/// The keys of the remote side, and those of this one.
 fn srtp_keys(secrets: &dtls_record::Secrets, profile: SrtpProfile) -> Option<(Keys, Keys)> {
     let material = secrets.export_keying_material(SRTP_LABEL, profile.keying_material_length());
-    Keys::from_keying_material(profile, &material)
+    let (client, server) = Keys::from_keying_material(profile, &material)?;
+    Some(if secrets.is_client { (server, client) } else { (client, server) })
 }
 
 #[cfg(test)]

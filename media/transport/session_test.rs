@@ -159,7 +159,7 @@ fn changed_fingerprint_or_passive_client_ends_the_transport() {
     net.server.set_remote(remote.clone());
     assert_eq!(net.server.poll_event(), Some(TransportEvent::Closed(PeerEnd::HandshakeFailed)));
     let mut net = Net::with(&[GCM], 1_200, false, true);
-    remote.setup = Setup::Passive;
+    (remote.setup, remote.sctp_port) = (Setup::Passive, Some(5_000));
     net.server.set_remote(remote);
     net.step();
     assert!(net.has(&TransportEvent::Closed(PeerEnd::HandshakeFailed)));

@@ -1,6 +1,6 @@
 //! The section `ingress`: the RTMP port, and the addresses that senders are given.
 
-use super::Config;
+use super::{Config, ListenAddresses};
 use serde::{Deserialize, Serialize};
 
 /// The section `ingress`.
@@ -16,10 +16,12 @@ pub struct Ingress {
 }
 
 impl Config {
-    /// Port of RTMP, if it has one; 0 = chosen by the system.
+    /// Port and addresses of RTMP, if it is open; 0 = chosen by the system.
     #[must_use]
-    pub fn rtmp_port(&self) -> Option<u16> {
-        (self.ingress.rtmp_port != 0 || self.development && self.bind_ips().iter().all(std::net::IpAddr::is_loopback))
-            .then_some(self.ingress.rtmp_port)
+    pub fn rtmp_port(&self) -> Option<(u16, ListenAddresses)> {
+        match self.ingress.rtmp_port {
+            0 => self.development.then(|| (0, ListenAddresses::new(&[], true))),
+            port => Some((port, self.http_listen_addresses())),
+        }
     }
 }

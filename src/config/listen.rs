@@ -14,7 +14,7 @@ pub struct ListenAddresses {
 }
 
 impl ListenAddresses {
-    fn new(entries: &[String], development: bool) -> Self {
+    pub(super) fn new(entries: &[String], development: bool) -> Self {
         if entries.is_empty() && development {
             Self { ips: vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()], are_named: false }
         } else if entries.is_empty() || entries.iter().any(String::is_empty) {

@@ -12,7 +12,7 @@ use std::collections::BTreeSet;
 const PAGE: &str = include_str!("../../../docs/livekit-fields.md");
 /// The crate from whose definitions `SERVER_API` was made.
 const DEFINITIONS: &str = "name = \"livekit-protocol\"\nversion = \"0.8.2\"";
-const SERVICES: [&str; 3] = ["RoomService", "AgentDispatchService", "Egress"];
+const SERVICES: [&str; 4] = ["RoomService", "AgentDispatchService", "Egress", "Ingress"];
 /// Messages that clients send outside of these services.
 const MESSAGES: [&str; 5] =
     ["SignalRequest", "WrappedJoinRequest", "JoinRequest", "WorkerMessage", "RoomConfiguration"];
