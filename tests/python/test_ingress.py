@@ -54,8 +54,8 @@ async def state(node, info, status) -> api.IngressState:
 
 
 @contextlib.contextmanager
-def sender(options: str, url: str, ffmpeg="ffmpeg"):
-    with subprocess.Popen([ffmpeg, *SOURCE.split(), *options.split(), url], stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as process:
+def sender(options: str, url: str, ffmpeg="ffmpeg", source: str = SOURCE):
+    with subprocess.Popen([ffmpeg, *source.split(), *options.split(), url], stdin=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as process:
         try:
             yield process
         finally:

@@ -10,11 +10,13 @@ import numpy as np
 import pytest
 from certificates import write_certificate
 from livekit import api
+from netns import run
 from node import Node
 from participant import participants, until
 from s3_servers import Port
 from stream_servers import Nginx, flashes_and_beeps, inspect, seconds_without_gap, srt_listener
 from test_agent_protocol import call
+from test_ingress import create, sender
 from test_recordings import download, egress_api, only, over, probe
 from test_uploads import COMPLETE, FAILED, ProductionNode, actor_states, pipe
 from test_webhooks import move, receiver
@@ -27,8 +29,6 @@ LENGTH_S = int(os.environ.get("STARLING_STREAM_S", "40"))
 SMALL = api.EncodingOptions(width=320, height=180)
 # Streams reserve CPU of the declared capacity.
 ROOMY = ("--capacity", "16000m,1000Mbps")
-# The SDK sends 15 frames per second of such small pictures.
-EVERY_FRAME = {"video_encoding": {"max_framerate": 30, "max_bitrate": 300_000}}
 STATUS = api.StreamInfo.Status
 
 
@@ -51,6 +51,23 @@ def is_live(info) -> bool:
 async def stop(egress, begun) -> api.EgressInfo:
     await egress.stop_egress(api.StopEgressRequest(egress_id=begun.egress_id))
     return await over(egress, begun.egress_id)
+
+
+@contextlib.asynccontextmanager
+async def cameras(node, room: str, folder):
+    """Four senders that flash and beep in turn. They play files, because senders that encode cannot keep their rhythm on two cores."""
+    with contextlib.ExitStack() as senders:
+        for frame in (0, 8, 15, 23):
+            picture = f"color=black:s=320x180:r=30,drawbox=c=white:t=fill:enable='between(mod(n,30),{frame},{frame + 2})'"
+            sound = f"aevalsrc='0.5*sin(2*PI*440*t)*between(mod(t,1),{frame}/30,{frame + 3}/30)':s=16000"
+            options = f"-t {LENGTH_S + 60} -c:v libx264 -preset ultrafast -g 15 -c:a aac -aac_coder fast -ar 48000"
+            run("ffmpeg", "-f", "lavfi", "-i", picture, "-f", "lavfi", "-i", sound, *options.split(), str(folder / f"{frame}.flv"))
+        ingresses = [await create(node, room, name) for name in ("Ada", "Bob", "Cy", "Eve")]
+        # One process sends all, so that the flashes stay a quarter of a second apart.
+        inputs = " ".join(f"-re -i {folder}/{frame}.flv" for frame in (0, 8, 15, 23))
+        outputs = " ".join(f"-map {number} -c copy -f flv {it.url}/{it.stream_key}" for number, it in enumerate(ingresses))
+        senders.enter_context(sender(*outputs.rsplit(" ", 1), source=f"-v error {inputs}"))
+        yield
 
 
 @pytest.mark.gate
@@ -107,10 +124,7 @@ async def test_a_stream_outlasts_a_move_its_host_and_its_composer(say, room_name
         call(cluster.nodes["a"], "CreateRoom", room_name, name=room_name)
         if rooms(cluster.nodes["a"])[room_name]["host"] == "c":
             move(cluster.nodes["a"], room_name, "b")
-        # Senders that also decode each other cannot keep their rhythm on two cores.
-        senders = participants(cluster.nodes["a"], room_name, True, "Ada", "Bob", "Cy", "Eve", grants={"canSubscribe": False})
-        async with senders as people, egress_api(cluster.nodes["a"]) as egress:
-            await asyncio.gather(*(person.publish_flashes(250 * number, [255] * 3, 440, **EVERY_FRAME) for number, person in enumerate(people)))
+        async with cameras(cluster.nodes["a"], room_name, tmp_path), egress_api(cluster.nodes["a"]) as egress:
             begun = await egress.start_room_composite_egress(live(room_name, nginx.url("room"), srt))
             await status(egress, begun, is_live)
             await asyncio.sleep(LENGTH_S / 2)
@@ -135,8 +149,9 @@ async def test_a_stream_outlasts_a_move_its_host_and_its_composer(say, room_name
         offsets = np.array([(beeps - flash)[np.abs(beeps - flash).argmin()] for flash in flashes]) * 1000
         low, median, high = np.percentile(offsets, [5, 50, 95])
         say(f"{len(flashes)} flashes; sound {median:.0f} ms after the picture (p5 {low:.0f}, p95 {high:.0f}); back after {back_s:.1f} s")
-        # The senders share two cores with five nodes, and stall for tenths of a second. So only the median is judged.
-        assert len(flashes) > 0.85 * 4 * LENGTH_S and abs(median) < 40 and min(map(len, flashes_and_beeps(after, 2))) > 8
+        say(f"from {offsets.min():.0f} to {offsets.max():.0f} ms; {np.sum(np.abs(offsets) > 40)} beyond 40 ms")
+        # While the host changes, a flash or its beep may be missing.
+        assert len(flashes) > 0.85 * 4 * LENGTH_S and max(-low, high) < 40 and min(map(len, flashes_and_beeps(after, 2))) > 8
 
 
 async def test_certificates_are_verified_and_a_server_that_hangs_or_is_away_costs_only_its_output(room_name, tmp_path, monkeypatch):
