@@ -190,6 +190,11 @@ impl Meeting {
         self.records.take_changes()
     }
 
+    /// Sends all pages an event about state that the room itself keeps.
+    pub fn announce(&mut self, kind: &str, event: &impl Serialize) {
+        self.send(Vec::new(), kind, event);
+    }
+
     /// Sends an event to the pages of these participants, or of all if `to` is empty. An event that exceeds [`EVENT_BYTES_MAX`] is
     /// replaced by `{"type": TYPE}`, upon which the pages request the state.
     fn send(&mut self, to: Vec<String>, kind: &str, event: &impl Serialize) {

@@ -93,6 +93,11 @@ pub struct Reply {
 }
 
 impl Reply {
+    /// A successful response.
+    pub fn json(body: &impl Serialize) -> Self {
+        Self::of(Ok(serde_json::json!(body)))
+    }
+
     pub(crate) fn of(result: Result<serde_json::Value, MeetingError>) -> Self {
         match result {
             Ok(json) => Self { status: 200, body: json.to_string().into_bytes().into() },

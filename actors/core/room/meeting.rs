@@ -3,6 +3,7 @@
 
 use crate::effect::RoomEffect;
 use crate::room::RoomState;
+use crate::room::live::LIVE_STATE_PATH;
 use crate::state::member::Member;
 use starling_media_types::codec::Channel;
 use starling_meeting::{Caller, Meeting, MeetingEffect, Reply, TOPIC};
@@ -20,6 +21,9 @@ impl RoomState {
         let absent = || self.meeting.away(&from.identity).or_else(|| from.is_host.then(|| from.clone()));
         let mut caller = member.map(caller).or_else(absent)?;
         caller.is_host |= from.is_host;
+        if path == LIVE_STATE_PATH {
+            return Some(Reply::json(&self.live_state()));
+        }
         if Meeting::needs_people(path) {
             self.meeting.set_people(self.people());
         }

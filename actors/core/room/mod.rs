@@ -16,6 +16,7 @@ pub(crate) mod info;
 mod inspect;
 pub(crate) mod join;
 mod leave;
+mod live;
 mod meeting;
 mod merge;
 mod microphones;
@@ -86,6 +87,8 @@ pub struct RoomState {
     calendar: Calendar,
     /// Participants, publishers and whether the room is recorded, as clients were or are about to be sent them.
     counted: (usize, usize, bool),
+    /// The state that the meeting pages were last sent.
+    announced_live: live::LiveState,
     server_calls: ServerCalls,
     /// Responses of clients to calls of the server API, by the call's id, until the host has taken them.
     finished_rpcs: Vec<(String, lk::RpcResponse)>,
@@ -144,6 +147,7 @@ impl RoomState {
             numbers,
             calendar,
             counted: (0, 0, false),
+            announced_live: live::LiveState::default(),
             server_calls: ServerCalls::new(),
             finished_rpcs: Vec::new(),
             last_data_handle: 0,
@@ -262,6 +266,7 @@ impl RoomState {
             return;
         }
         self.stop_ended_auto_egress(now);
+        self.announce_live_state(now);
         while let Some((sid, message)) = self.answers.pop_front() {
             self.handle_endpoint(&sid, message, now);
         }
