@@ -8,6 +8,7 @@ use crate::meeting_command::MeetingCommand;
 use crate::operator_cli::{ApiFlags, Events, NodeCommand, ParticipantCommand, RoomCommand};
 use crate::recording_command::RecordingCommand;
 use crate::setup::Setup;
+use crate::stream_command::StreamCommand;
 use clap::{Args, Parser, Subcommand};
 use starling::config::duration::from_flag;
 use std::path::PathBuf;
@@ -68,6 +69,11 @@ pub(crate) enum Command {
     Recording {
         #[command(subcommand)]
         command: RecordingCommand,
+    },
+    /// Start, list and stop live streams.
+    Stream {
+        #[command(subcommand)]
+        command: StreamCommand,
     },
     /// Fill a cluster, or LiveKit's server, with synthetic people, and report what they experience.
     LoadTest(Box<LoadTest>),

@@ -19,6 +19,7 @@ mod recording_command;
 mod reload_command;
 mod setup;
 mod status_command;
+mod stream_command;
 mod tls_client;
 mod token_command;
 
@@ -79,6 +80,7 @@ fn run(cli: Cli) -> Result<(), AnyError> {
         Command::Meeting { command } => meeting_command::run(&command, now_s),
         Command::Events(arguments) => query_command::events(&arguments, now_s),
         Command::Recording { command } => recording_command::run(&command, now_s),
+        Command::Stream { command } => stream_command::run(&command, now_s),
         Command::LoadTest(arguments) => load_test_command::run(&arguments),
         Command::PasswordHash => print_password_hash(),
         Command::Ports(arguments) => {

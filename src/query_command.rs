@@ -181,14 +181,19 @@ fn participants_table(rooms: &Value) -> String {
     table(&heads, rows.collect())
 }
 
+/// Sends a request with the role viewer.
+pub(crate) fn get(flags: &ApiFlags, now_s: fn() -> i64, path: &str) -> Result<Value, AnyError> {
+    let client = AdminClient::new(&flags.access, AdminRole::Viewer, now_s)?;
+    Ok(runtime()?.block_on(client.get(path))?)
+}
+
 fn print(
     flags: &ApiFlags,
     now_s: fn() -> i64,
     path: &str,
     as_table: impl Fn(&Value) -> String,
 ) -> Result<(), AnyError> {
-    let client = AdminClient::new(&flags.access, AdminRole::Viewer, now_s)?;
-    let answer = runtime()?.block_on(client.get(path))?;
+    let answer = get(flags, now_s, path)?;
     if flags.json {
         println!("{answer}");
     } else {

@@ -11,6 +11,7 @@ mod live_feed;
 mod login;
 mod queries;
 pub(super) mod state;
+mod stream;
 
 use crate::config::AdminRole;
 use crate::http::clock;
@@ -72,6 +73,7 @@ fn api() -> OpenApiRouter<Arc<HttpState>> {
         .routes(routes!(queries::reports))
         .routes(routes!(queries::report))
         .routes(routes!(changes::record))
+        .routes(routes!(stream::stream))
         .routes(routes!(changes::stop_recording))
         .routes(routes!(changes::pause_recording))
         .routes(routes!(changes::resume_recording))

@@ -42,7 +42,9 @@ pub(crate) struct RecordingBody {
 /// Destination of a live stream.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct StreamDestination {
-    /// URL without the key.
+    /// `stream` (RTMP, RTMPS or SRT), `hls` or `images`.
+    kind: &'static str,
+    /// URL without the key; for HLS the playlist, and for images the prefix of their names.
     url: String,
     /// `connecting`, `live`, `finished` or `failed`.
     state: &'static str,
@@ -51,6 +53,24 @@ pub(crate) struct StreamDestination {
 }
 
 impl StreamDestination {
+    fn all(info: &lk::EgressInfo) -> Vec<Self> {
+        // Segments and images have no status of their own.
+        let state = match info.status() {
+            lk::EgressStatus::EgressStarting => "connecting",
+            lk::EgressStatus::EgressActive => "live",
+            lk::EgressStatus::EgressFailed => "failed",
+            _ => "finished",
+        };
+        let output = |kind, names: &[&String]| {
+            // A presigned address is a permission to download.
+            let name = names.iter().find(|name| !name.is_empty()).and_then(|name| name.split('?').next());
+            Self { kind, url: name.unwrap_or(kind).to_owned(), state, error: info.error.clone() }
+        };
+        let segments = info.segment_results.iter().map(|it| output("hls", &[&it.playlist_location, &it.playlist_name]));
+        let images = info.image_results.iter().map(|it| output("images", &[&it.filename_prefix]));
+        info.stream_results.iter().cloned().map(Self::of).chain(segments).chain(images).collect()
+    }
+
     fn of(result: lk::StreamInfo) -> Self {
         let state = match result.status() {
             lk::stream_info::Status::Active if result.started_at > 0 && result.error.is_empty() => "live",
@@ -58,7 +78,7 @@ impl StreamDestination {
             lk::stream_info::Status::Finished => "finished",
             lk::stream_info::Status::Failed => "failed",
         };
-        Self { url: result.url, state, error: result.error }
+        Self { kind: "stream", url: result.url, state, error: result.error }
     }
 }
 
@@ -108,6 +128,7 @@ impl RecordingBody {
             }
         });
         Self {
+            streams: StreamDestination::all(&info),
             status: info.status().as_str_name().trim_start_matches("EGRESS_").to_ascii_lowercase(),
             id: info.egress_id,
             room: info.room_name,
@@ -120,7 +141,6 @@ impl RecordingBody {
             left_s: None,
             error: info.error,
             file,
-            streams: info.stream_results.into_iter().map(StreamDestination::of).collect(),
         }
     }
 }

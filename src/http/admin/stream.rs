@@ -1,0 +1,78 @@
+//! `POST /rooms/{room}/stream`: starts a live stream. It is listed and stopped like a recording.
+
+use super::answer::{COMMON, answer};
+use super::body::RecordingBody;
+use super::change_request::ChangeRequest;
+use crate::derived_keys::derive_all;
+use crate::http::clock;
+use crate::http::recording_link::{self, RECORDING_LINKS};
+use crate::http::refusal::Refusal;
+use crate::http::state::HttpState;
+use axum::response::Response;
+use serde::{Deserialize, Serialize};
+use starling_protocol::livekit as lk;
+use starling_runtime::journal::EventFacts;
+use utoipa::ToSchema;
+
+/// Validity of the link to a watch page, seconds: 30 days, like other links to recordings.
+const LINK_VALIDITY_S: i64 = 30 * 24 * 3_600;
+
+/// Destinations and layout of a live stream.
+// Without `Debug`: the URLs contain keys.
+#[derive(Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct StreamRequest {
+    /// RTMP, RTMPS or SRT URLs with their keys.
+    urls: Vec<String>,
+    /// `grid` (the default), `speaker` or `single-speaker`.
+    layout: String,
+    /// Whether the cluster also serves the stream as HLS.
+    hls: bool,
+}
+
+/// A live stream that has been started.
+#[derive(Serialize, ToSchema)]
+struct StreamBody {
+    stream: RecordingBody,
+    /// With `hls`, the path of the watch page on any node. It needs no login.
+    watch_path: Option<String>,
+}
+
+impl StreamRequest {
+    fn egress_request(&self, room: &str) -> Result<lk::egress_info::Request, Refusal> {
+        if self.urls.is_empty() && !self.hls {
+            return Err(Refusal::Body("a stream needs urls or hls".into()));
+        }
+        let to_servers = lk::StreamOutput { urls: self.urls.clone(), ..Default::default() };
+        Ok(lk::egress_info::Request::RoomComposite(lk::RoomCompositeEgressRequest {
+            room_name: room.to_owned(),
+            layout: self.layout.clone(),
+            stream_outputs: (!self.urls.is_empty()).then_some(to_servers).into_iter().collect(),
+            segment_outputs: self.hls.then(lk::SegmentedFileOutput::default).into_iter().collect(),
+            ..Default::default()
+        }))
+    }
+}
+
+/// Starts a live stream of a room. If the same stream is running, returns that one. `POST /recordings/{id}/stop` ends
+/// it.
+#[utoipa::path(post, path = "/rooms/{room}/stream", tag = "act", request_body = StreamRequest,
+    params(("room" = String, Path, description = "Room name")),
+    responses((status = 200, body = StreamBody), (status = "default", description = COMMON)))]
+pub(super) async fn stream(change: ChangeRequest<StreamRequest>) -> Response {
+    let result = async {
+        let request = change.body.egress_request(&change.target)?;
+        let info = change.state.services()?.rooms.record_once(request).await?;
+        change.record("stream", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
+        let watch_path = change.body.hls.then(|| watch_path(&change.state, &info.egress_id)).flatten();
+        Ok(StreamBody { stream: RecordingBody::of(info), watch_path })
+    };
+    answer(result.await)
+}
+
+fn watch_path(state: &HttpState, id: &str) -> Option<String> {
+    let expires_at = u32::try_from(clock::now_s() + LINK_VALIDITY_S).unwrap_or(u32::MAX);
+    let keys = derive_all(&state.keys.get(), RECORDING_LINKS);
+    let (_, secret) = keys.first()?;
+    Some(format!("/w/{id}/{}", recording_link::encode(id, expires_at, secret)))
+}
