@@ -7,6 +7,7 @@
 // `&sound=1`           the browser blocks sound
 // `&host=1`            the user is a host
 // `&recording=on|paused`, `&reactions=1`, `&captions=1`
+// `&stream=live|failed` the room is live with a watch page, or its stream fails
 // `&waiting=2`         number of guests who wait; `&admission=waiting|locked`: the user waits
 // `&breakout=0|1`      breakout rooms are open, and the user is in this one
 // `&ended=REASON`      the meeting has ended
@@ -17,6 +18,7 @@ import type { Person, Picture, Quality } from './core/model';
 import type { Poll } from './core/polls';
 import { REACTIONS } from './core/reactions';
 import type { TrackSample } from './core/statistics';
+import { demoIngresses, demoStreams } from './demo-streams';
 import type { Invitations } from './entry';
 import type { Host } from './host';
 import type { Admission, Recording, Session, SessionListener } from './session';
@@ -120,6 +122,9 @@ function demoSession(search: string): Session {
     roomName: 'weekly-sync',
     fullRoomName: query.get('breakout') === '1' ? 'weekly-sync/breakout-1' : 'weekly-sync',
     shared: demoSharedState(query),
+    streams: demoStreams(query.get('stream')),
+    ingresses: demoIngresses,
+    isLive: () => query.get('stream') === 'live',
     captions: {
       listen(show) {
         const say = (id: number, text: string, final: boolean): void => show({ id: String(id), identity: `demo-${id}`, name: NAMES[id] ?? '', text, final });

@@ -28,14 +28,17 @@ import { applyEffects, turnCameraOn } from './effects';
 import { fileAddress, fileLimits, readFile, saveFile, sendFile } from './files';
 import { Gestures } from './gestures';
 import { type Host, hostOf } from './host';
+import { type Ingresses, ingressesOf } from './ingresses';
+import { LiveState } from './live-state';
 import { OtherNodes } from './other-nodes';
 import { mayUnmute, personOf } from './person';
 import { newId } from '../shared/new-id';
-import { apiBase, isRecordingPaused, pauseRecording, type RecordingLayout, startRecording, stopRecording } from './recording';
+import { apiBase, isRecordingPaused, pauseRecording, RecordingIsStreamed, type RecordingLayout, startRecording, stopRecording } from './recording';
 import { RecordingLinks, type WatchableRecording } from './recording-links';
 import { type Admission, both, type DeviceRole, type Recording, type Session, type SessionListener } from './session';
 import { RoomSharedState } from './shared-state';
 import { trackSamples } from './statistics';
+import { type Streams, streamsOf } from './streams';
 import { t } from './text';
 
 /** The attribute of participants who wait until a host lets them in. */
@@ -59,11 +62,15 @@ export class LiveSession implements Session {
   readonly room: Room;
   readonly shared: RoomSharedState;
   readonly captions: Captions;
+  readonly streams: Streams = streamsOf(() => this.room.name, () => this.access);
+  readonly ingresses: Ingresses = ingressesOf(() => this.room.name, () => this.access);
+  private readonly liveState: LiveState;
   private readonly chat: ChatChannel;
   private listener: SessionListener | undefined;
   private readonly audioElements = document.createElement('div');
   private access = { url: '', token: '' };
   private recordingPaused = false;
+  private wasRecorded = false;
   private readonly gestures: Gestures;
   private readonly otherNodes = new OtherNodes();
   /** Follows the recordings of the meeting, also after its end. */
@@ -97,7 +104,8 @@ export class LiveSession implements Session {
       history: (messages) => this.listener?.history(messages),
       problem: (text) => this.listener?.problem(text),
     });
-    this.recordingLinks = new RecordingLinks(this.room, () => [this.access.url, ...this.otherNodes.known]);
+    this.liveState = new LiveState(this.room, this.shared, () => this.recordingChanged());
+    this.recordingLinks = new RecordingLinks(this.room, () => [this.access.url, ...this.otherNodes.known], () => this.liveState.isRecorded);
     this.recordingLinks.listen({
       changed: () => this.listener?.changed(),
       ready: ({ url }) => this.notify(t('recordingReady', { link: url })),
@@ -131,6 +139,7 @@ export class LiveSession implements Session {
     } else {
       // While the user waited to be admitted, the server refused the request.
       void this.chat.requestHistory();
+      this.liveState.refresh();
     }
     this.listener = this.listener ? both(this.listener, listener) : listener;
     listener.link(linkOf(this.room.state));
@@ -214,8 +223,21 @@ export class LiveSession implements Session {
   }
 
   recording(): Recording {
-    if (this.room.isRecording) return 'on';
+    if (this.liveState.isRecorded) return 'on';
     return this.recordingPaused ? 'paused' : 'off';
+  }
+
+  isLive(): boolean {
+    return this.liveState.isLive;
+  }
+
+  private recordingChanged(): void {
+    const { isRecorded } = this.liveState;
+    this.listener?.changed();
+    if (isRecorded === this.wasRecorded) return;
+    this.wasRecorded = isRecorded;
+    this.recordingLinks.collect();
+    void this.updatePaused().then(() => (this.recording() === 'off' ? this.recordingLinks.withdraw() : undefined));
   }
 
   async startRecording(layout: RecordingLayout, isShared: boolean): Promise<void> {
@@ -259,7 +281,7 @@ export class LiveSession implements Session {
       await this.updatePaused();
     } catch (error) {
       console.warn('recording', error);
-      this.listener?.problem(t(problem));
+      this.listener?.problem(t(error instanceof RecordingIsStreamed ? 'recordingIsStreamed' : problem));
     }
   }
 
@@ -267,7 +289,7 @@ export class LiveSession implements Session {
   private async updatePaused(): Promise<void> {
     if (!this.canRecord()) return;
     const { url, token } = this.access;
-    const paused = !this.room.isRecording && (await isRecordingPaused(url, token, this.room.name).catch(() => false));
+    const paused = !this.liveState.isRecorded && (await isRecordingPaused(url, token, this.room.name).catch(() => false));
     if (paused === this.recordingPaused) return;
     this.recordingPaused = paused;
     this.listener?.changed();
@@ -416,10 +438,6 @@ export class LiveSession implements Session {
       .on(RoomEvent.TrackMuted, ({ source }, { isLocal }) => {
         // A host has stopped the sharing. The browser would go on capturing the screen, and sending its sound.
         if (isLocal && source === Track.Source.ScreenShare) void this.setScreen(false);
-      })
-      .on(RoomEvent.RecordingStatusChanged, () => {
-        changed();
-        void this.updatePaused().then(() => (this.recording() === 'off' ? this.recordingLinks.withdraw() : undefined));
       })
       .on(RoomEvent.SignalReconnecting, () => {
         this.listener?.link('signal');

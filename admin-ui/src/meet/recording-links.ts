@@ -48,6 +48,7 @@ export class RecordingLinks {
   constructor(
     private readonly room: Room,
     private readonly servers: () => readonly string[],
+    private readonly isRecorded: () => boolean,
   ) {
     const collect = (): void => this.collect();
     room
@@ -59,8 +60,7 @@ export class RecordingLinks {
         collect();
       })
       .on(RoomEvent.ParticipantConnected, collect)
-      .on(RoomEvent.ParticipantAttributesChanged, collect)
-      .on(RoomEvent.RecordingStatusChanged, collect);
+      .on(RoomEvent.ParticipantAttributesChanged, collect);
   }
 
   listen(listener: RecordingListener): void {
@@ -100,8 +100,8 @@ export class RecordingLinks {
   }
 
   /** Takes the links of the running recordings. */
-  private collect(): void {
-    if (!this.room.isRecording) return;
+  collect(): void {
+    if (!this.isRecorded()) return;
     for (const { attributes } of this.room.remoteParticipants.values()) {
       const path = attributes[RECORDING];
       if (isRecordingPath(path)) this.follow(path);
@@ -119,7 +119,7 @@ export class RecordingLinks {
 
   private async check(): Promise<void> {
     const now = Date.now();
-    const isRecorded = this.room.state === ConnectionState.Connected && this.room.isRecording;
+    const isRecorded = this.room.state === ConnectionState.Connected && this.isRecorded();
     for (const followed of this.followed.values()) {
       // While the room is recorded, the first response shows that the link is valid, and nothing else changes.
       if (isFinished(followed.recording) || now < followed.nextAt || (isRecorded && followed.nextAt > 0)) continue;

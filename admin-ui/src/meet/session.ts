@@ -6,10 +6,12 @@ import type { Person } from './core/model';
 import type { Reaction } from './core/reactions';
 import type { TrackSample } from './core/statistics';
 import type { Host } from './host';
+import type { Ingresses } from './ingresses';
 import type { FileLimits } from './core/problems';
 import type { RecordingLayout } from './recording';
 import type { WatchableRecording } from './recording-links';
 import type { SharedState } from './shared-state';
+import type { Streams } from './streams';
 
 export type DeviceRole = 'audioinput' | 'videoinput' | 'audiooutput';
 
@@ -69,6 +71,10 @@ export interface Session {
   /** What people share in the room: polls, notes and so on. */
   readonly shared: SharedState;
   readonly captions: CaptionSource;
+  /** Live streams of the room, for users who may record. */
+  readonly streams: Streams;
+  /** Streams into the room, for hosts. */
+  readonly ingresses: Ingresses;
   /** Adds a listener. */
   listen(listener: SessionListener): void;
   people(): Person[];
@@ -77,6 +83,8 @@ export interface Session {
   /** Whether the user's token allows recordings. */
   canRecord(): boolean;
   recording(): Recording;
+  /** Whether the room is streamed live. */
+  isLive(): boolean;
   startRecording(layout: RecordingLayout, isShared: boolean): Promise<void>;
   stopRecording(): Promise<void>;
   /** Recordings of this meeting that the user may watch. */

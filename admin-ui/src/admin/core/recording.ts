@@ -15,11 +15,14 @@ export interface Recording {
   error: string;
   file: { name: string; bytes: number; duration_ms: number; location: string; uploads?: string[] } | null;
   /** Destinations of a live stream. */
-  streams?: { url: string; state: string; error: string }[];
+  streams?: { kind?: string; url: string; state: string; error: string }[];
 }
 
 /** LiveKit's API has no status for paused recordings. */
 export const isPaused = (recording: Recording): boolean => recording.status === 'active' && recording.details === 'paused';
+
+/** Whether stopping it would end a live stream. Snapshots are none, and neither is a file whose destinations have all ended. */
+export const isStream = ({ streams }: Recording): boolean => (streams ?? []).some(({ kind, state }) => kind !== 'images' && (state === 'live' || state === 'connecting'));
 
 /** Nodes that capture or compose the recording: `on one`. */
 export function workers({ recorder, composers }: Recording): string {

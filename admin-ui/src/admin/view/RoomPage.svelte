@@ -2,12 +2,14 @@
 <script lang="ts">
   import { pathOf } from '../core/route';
   import { layers, addSamples, polylinePoints, type QualityHistory, type Quality } from '../core/quality';
+  import { isStream, type Recording } from '../core/recording';
   import { ago, kbps, participantCount } from '../core/text';
   import { mergeEvents, type ClusterEvent } from '../core/cluster';
   import { connection, HttpError } from '../connection.svelte';
   import { Operation } from '../operation.svelte';
   import Confirm from './Confirm.svelte';
   import Events from './Events.svelte';
+  import GoLive from './GoLive.svelte';
   import PageHeader from './PageHeader.svelte';
   import Scroll from './Scroll.svelte';
 
@@ -22,20 +24,33 @@
   let target = $state('');
   let confirmation = $state<{ title: string; text: string; verb: string; act: () => Promise<unknown> } | undefined>();
   let now = $state(Date.now());
+  /** The room's running egresses that are live streams. */
+  let streams = $state.raw<Recording[]>([]);
+  let isGoingLive = $state(false);
+  /** Response to the latest "Go live". */
+  let started = $state.raw<{ stream: Recording; watch_path: string | null } | undefined>();
 
   const live = $derived(Object.values(connection.cluster.rooms).find((other) => other.name === name));
   const targets = $derived(Object.values(connection.cluster.nodes).filter((node) => node.state === 'serving' && node.ready && node.node_id !== live?.host));
   /** Events that nodes keep beyond those with which the live stream begins. */
   let earlier = $state.raw<ClusterEvent[]>([]);
   const history = $derived(mergeEvents(earlier, connection.cluster.events.filter((event) => event.room === name)));
-  const recordings = $derived(room?.recordings ?? []);
+  const recordings = $derived((room?.recordings ?? []).filter((id) => !streams.some((stream) => stream.id === id)));
+  const failure = $derived(started?.stream.status === 'failed' ? started.stream.error : '');
   const operator = $derived(connection.identity?.role === 'operator');
   const path = $derived(`/rooms/${encodeURIComponent(name)}`);
 
   async function refresh(): Promise<void> {
     now = Date.now();
     try {
-      room = (await connection.get(path)) as RoomDetails;
+      const details = (await connection.get(path)) as RoomDetails;
+      const ids = details.recordings ?? [];
+      const isFollowed = started?.stream.ended_ms === 0;
+      const all = ids.length || isFollowed ? ((await connection.get('/recordings')) as { recordings: Recording[] }).recordings : [];
+      if (started) started = { ...started, stream: all.find(({ id }) => id === started?.stream.id) ?? started.stream };
+      // Both at once: otherwise "Stop recording" would apply to a stream for a moment.
+      streams = all.filter((egress) => ids.includes(egress.id) && isStream(egress));
+      room = { ...details, recordings: ids.filter((id) => all.some((egress) => egress.id === id)) };
       isGone = false;
       const quality = (await connection.get(`${path}/quality`)) as { participants: Quality[] };
       lines = addSamples(lines, quality.participants);
@@ -43,6 +58,7 @@
       if (!(error instanceof HttpError && error.status === 404)) return;
       isGone = true;
       room = undefined;
+      streams = [];
     }
   }
 
@@ -83,6 +99,11 @@
       {:else}
         <button class="secondary" onclick={() => run('Record', () => connection.post(`${path}/record`))}>Record</button>
       {/if}
+      {#if streams.length}
+        <button class="secondary" onclick={() => (confirmation = { title: `Stop the stream of ${name}?`, text: 'The stream ends for all viewers.', verb: 'Stop stream', act: () => Promise.all(streams.map(({ id }) => connection.post(`/recordings/${id}/stop`))) })}>Stop stream</button>
+      {:else}
+        <button class="secondary" onclick={() => (isGoingLive = true)}>Go live</button>
+      {/if}
       <button class="secondary danger" onclick={() => (confirmation = { title: `Close ${name}?`, text: `${participantCount(room?.participants.length ?? 0)} will be disconnected.`, verb: 'Close room', act: () => connection.post(`${path}/close`) })}>Close</button>
     {/if}
   </PageHeader>
@@ -93,6 +114,13 @@
       <div><dt>Epoch</dt><dd>{room.epoch}</dd></div>
       <div><dt>Participants</dt><dd>{room.participants.length}</dd></div>
       {#if recordings.length}<div><dt>Recording</dt><dd><a data-tone="accent" href={pathOf({ view: 'recordings' })}>{recordings.length === 1 ? 'active' : `${recordings.length} active`}</a></dd></div>{/if}
+      {#each streams.flatMap((stream) => stream.streams ?? []) as destination}
+        <div><dt>Stream</dt><dd><a data-tone={destination.state === 'failed' ? 'bad' : 'accent'} href={pathOf({ view: 'recordings' })} title={[destination.url, destination.error].filter(Boolean).join(': ')}>{destination.state}</a></dd></div>
+      {/each}
+      {#if started?.watch_path && streams.some(({ id }) => id === started?.stream.id)}
+        <div><dt>Viewers</dt><dd><a href={connection.origin + started.watch_path} target="_blank" rel="noopener">Watch page</a></dd></div>
+      {/if}
+      {#if failure}<div><dt>Stream</dt><dd data-tone="bad">failed: {failure}</dd></div>{/if}
       <div><dt>SID</dt><dd><code>{room.sid}</code></dd></div>
     </dl>
     <h2>Participants</h2>
@@ -126,6 +154,9 @@
   <h2>Events</h2>
   <Events events={history.slice(-50)} />
 </section>
+{#if isGoingLive}
+  <GoLive room={name} close={() => (isGoingLive = false)} start={(request) => { isGoingLive = false; void run('Go live', async () => (started = (await connection.post(`${path}/stream`, request)) as typeof started)); }} />
+{/if}
 {#if confirmation}
   <Confirm title={confirmation.title} text={confirmation.text} verb={confirmation.verb} close={() => (confirmation = undefined)}
     act={() => { const { verb, act } = confirmation!; confirmation = undefined; void run(verb, act); }} />

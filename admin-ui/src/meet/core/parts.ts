@@ -21,9 +21,9 @@ export type ControlName = (typeof CONTROLS)[number];
 
 const PARTS: readonly string[] = ['header', 'controls', 'invite', 'picture', 'view', 'theme', ...CONTROLS];
 
-/** Parts with other elements than the button of this name. The sign of a recording stays visible without the header. */
+/** Parts with other elements than the button of this name. The signs of a recording and a live stream stay visible without the header. */
 const ELEMENTS: Readonly<Record<string, string>> = {
-  header: '.top > :not(.recorded)',
+  header: '.top > :not(.recorded, .live-sign)',
   controls: '.bar',
   invite: '[data-control="invite"], [data-part="invite"]',
   chat: '[data-control="chat"], [data-panel="chat"], .toast[data-kind="chat"]',

@@ -3,6 +3,8 @@ import type { IconName } from '../../shared/icons';
 import type { Person } from '../core/model';
 import type { Session } from '../session';
 import { breakouts } from './breakouts';
+import { goLive } from './go-live';
+import { streamFromObs } from './obs-dialog';
 import { muteNotice } from './mute-notice';
 import { pollsFeature } from './polls-panel';
 import { documents } from './documents';
@@ -63,6 +65,8 @@ const FEATURES: readonly ((context: FeatureContext) => Feature)[] = [
   documents,
   whoCanJoin,
   breakouts,
+  goLive,
+  streamFromObs,
   muteNotice,
 ];
 

@@ -64,6 +64,7 @@ export function createMeeting(session: Session, { address, links, ended, deviceC
   const clock = h('span', { class: 'clock', 'aria-label': live('timeInMeeting') }, '0:00');
   const count = h('span', { class: 'count' });
   const recorded = h('span', { class: 'recorded', role: 'status', hidden: true }, h('span'));
+  const liveSign = h('span', { class: 'live-sign', role: 'status', title: live('meetingIsLive'), hidden: true }, live('live'));
   const viewButton = h('button', { type: 'button', class: 'round', 'data-control': 'view', 'aria-keyshortcuts': 'G', onclick: () => stage.toggleView() });
   const themeButton = h('button', { type: 'button', class: 'round', 'data-control': 'theme', onclick: () => flipTheme() });
   const pictureButton = h('button', { type: 'button', class: 'round', 'data-control': 'picture', 'aria-keyshortcuts': 'I', 'aria-label': live('pictureInPicture'), title: live('pictureInPicture'), onclick: () => void picture.toggle() }, icon('picture'));
@@ -73,6 +74,7 @@ export function createMeeting(session: Session, { address, links, ended, deviceC
     { class: 'top' },
     h('h1', { class: 'room-name', title: session.roomName, dir: 'auto' }, session.roomName),
     h('span', { class: 'top-facts' }, clock, count),
+    liveSign,
     recorded,
     h('span', { class: 'spacer' }),
     inviteButton,
@@ -298,6 +300,9 @@ export function createMeeting(session: Session, { address, links, ended, deviceC
     record.set(recording !== 'off' ? { icon: 'record', label: t('stopRecording'), short: t('stopRecording'), tone: 'active' } : { icon: 'record', label: t('recordMeeting'), short: t('record'), tone: 'plain' });
     pause.set(recording === 'paused' ? { icon: 'resume', label: t('resumeRecording'), short: t('resume'), tone: 'off' } : { icon: 'pause', label: t('pauseRecording'), short: t('pause'), tone: 'plain' });
     pause.root.hidden = recording === 'off' || !session.canRecord();
+    // People who look at the stage, or use a screen reader, would miss the sign.
+    if (liveSign.hidden && session.isLive()) toasts.add('info', t('meetingIsLive'));
+    liveSign.hidden = !session.isLive();
     recorded.hidden = recording === 'off';
     recorded.dataset['recording'] = recording;
     setText(recorded.firstElementChild as HTMLElement, t(recording === 'paused' ? 'recordingPaused' : 'recording'));

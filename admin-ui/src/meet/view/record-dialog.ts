@@ -7,7 +7,7 @@ import type { Session } from '../session';
 import { currentLocale, live, t } from '../text';
 import { dialog } from './dialog';
 
-const NAMES = { grid: 'layoutGrid', speaker: 'layoutSpeaker', 'single-speaker': 'layoutSingle', 'audio-only': 'layoutAudio' } as const satisfies Record<RecordingLayout, string>;
+export const LAYOUT_NAMES = { grid: 'layoutGrid', speaker: 'layoutSpeaker', 'single-speaker': 'layoutSingle', 'audio-only': 'layoutAudio' } as const satisfies Record<RecordingLayout, string>;
 
 export interface RecordDialog {
   readonly root: HTMLDialogElement;
@@ -16,7 +16,7 @@ export interface RecordDialog {
 
 /** `run` starts the recording, and shows that it is starting. */
 export function recordDialog(session: Session, run: (start: () => Promise<void>) => void): RecordDialog {
-  const layout = h('select', { name: 'layout' }, ...LAYOUTS.map((name) => h('option', { value: name, selected: name === recall('recording.layout') }, live(NAMES[name]))));
+  const layout = h('select', { name: 'layout' }, ...LAYOUTS.map((name) => h('option', { value: name, selected: name === recall('recording.layout') }, live(LAYOUT_NAMES[name]))));
   const share = h('input', { type: 'checkbox', name: 'share', checked: true });
   const encrypted = h('p', { class: 'note', hidden: true });
   const start = h('button', { type: 'button', class: 'primary', 'data-control': 'start-recording' }, icon('record'), live('startRecording'));

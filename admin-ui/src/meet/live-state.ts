@@ -1,0 +1,55 @@
+// Whether the room is live, and whether it is recorded. LiveKit's recording flag is set for both; the room's host has the difference.
+import { type Room, RoomEvent } from 'livekit-client';
+import type { SharedState } from './shared-state';
+
+interface State {
+  /** Whether the host sends an event for each change. */
+  readonly has_streams: boolean;
+  readonly live: boolean;
+  readonly recording: boolean;
+}
+
+export class LiveState {
+  private state: State | undefined;
+  /** Number of requests and events, by which a late response is recognised. */
+  private version = 0;
+
+  constructor(
+    private readonly room: Room,
+    private readonly shared: SharedState,
+    private readonly changed: () => void,
+  ) {
+    shared.on('live', (event) => (event ? this.update(event as State) : this.refresh()));
+    shared.onConnected(() => this.refresh());
+    room.on(RoomEvent.RecordingStatusChanged, () => {
+      if (!this.state?.has_streams) this.state = undefined;
+      changed();
+      this.refresh();
+    });
+  }
+
+  get isLive(): boolean {
+    return this.room.isRecording && this.state?.live === true;
+  }
+
+  /** Without the host's response, as from an older version, the flag counts as a recording. */
+  get isRecorded(): boolean {
+    return this.room.isRecording && (this.state?.recording ?? true);
+  }
+
+  /** Requests the state: events may have been missed. */
+  refresh(): void {
+    const version = ++this.version;
+    if (!this.room.isRecording) return;
+    const apply = (state: State | undefined): void => {
+      if (version === this.version) this.update(state);
+    };
+    this.shared.request<State>('live/state', {}).then(apply, () => apply(undefined));
+  }
+
+  private update(state: State | undefined): void {
+    this.version += 1;
+    this.state = state;
+    this.changed();
+  }
+}
