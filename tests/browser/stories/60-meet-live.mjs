@@ -74,6 +74,8 @@ async function tell(stage, nodes, server, receive) {
   await ada.click('[data-control=record]');
   await awaitSigns([ada, bob], 'Live');
 
+  for (const node of ['three', 'two']) await moveRoom(nodes[0], stage.room, node);
+  await awaitSigns([ada, bob], 'Live');
   await killHost(nodes, NAMES, stage.room);
   await awaitConnected([ada, bob]);
   const cem = await join('Cem');

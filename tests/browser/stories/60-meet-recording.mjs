@@ -26,7 +26,7 @@ export default {
       const cem = await open(1, 'Cem', { cam: '0' });
 
       await ada.click('[data-control=record]');
-      await ada.getByLabel('Layout').selectOption('speaker');
+      await ada.getByRole('combobox', { name: 'Layout' }).selectOption('speaker');
       await check(ada, 'dialog');
       await stage.screenshot(ada, 'meet-record');
       await ada.click('[data-control=start-recording]');

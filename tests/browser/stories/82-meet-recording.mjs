@@ -21,7 +21,7 @@ export default {
       const ada = await open(0, 'Ada');
       const bob = await open(1, 'Bob');
       await ada.click('[data-control=record]');
-      await ada.getByLabel('Layout').selectOption('audio-only');
+      await ada.getByRole('combobox', { name: 'Layout' }).selectOption('audio-only');
       await ada.click('[data-control=start-recording]');
       await until('Bob has the link', () => bob.evaluate(() => sessionStorage.getItem('starling.recordings')?.includes('/r/EG_')));
       await sleep(RECORDED_MS);

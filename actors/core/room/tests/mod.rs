@@ -8,6 +8,7 @@ mod data_tracks;
 mod entry;
 mod forward;
 mod limits;
+mod live;
 mod meeting;
 mod merge;
 mod microphones;
