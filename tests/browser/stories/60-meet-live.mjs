@@ -74,6 +74,8 @@ async function tell(stage, nodes, server, receive) {
   await ada.click('[data-control=record]');
   await awaitSigns([ada, bob], 'Live');
 
+  // If its node died before that, the stopped recording would still be listed as paused.
+  await until('the file is ready', async () => (await getAdmin(nodes[0], 'recordings')).recordings.some(({ status }) => status === 'complete'));
   for (const node of ['three', 'two']) await moveRoom(nodes[0], stage.room, node);
   await awaitSigns([ada, bob], 'Live');
   await killHost(nodes, NAMES, stage.room);

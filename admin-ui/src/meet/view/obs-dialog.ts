@@ -32,7 +32,8 @@ export function streamFromObs({ session, confirm }: FeatureContext): Feature {
   const whipKey = copyField('obs-token', new Live(() => 'Bearer Token'), true);
   const status = h('p', { class: 'note', role: 'status' });
   const error = h('p', { class: 'note error', role: 'alert', dir: 'auto' });
-  const fields = h('div', {}, protocolField, help, server.root, rtmpKey.root, whipKey.root);
+  // Chromium warns about password fields outside a form.
+  const fields = h('form', { onsubmit: (event: Event) => event.preventDefault() }, protocolField, help, server.root, rtmpKey.root, whipKey.root);
   const resetButton = h('button', { type: 'button', class: 'secondary', 'data-control': 'reset-key', onclick: () => confirm(t('resetKeyQuestion'), t('resetKey'), () => void run(reset)) }, live('resetKey'));
   const root = dialog('streamFromObs', h('div', { class: 'dialog-body' }, fields, status, error), h('footer', {}, resetButton));
   root.addEventListener('close', () => clearInterval(timer));
