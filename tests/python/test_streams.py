@@ -16,7 +16,7 @@ from participant import participants, until
 from s3_servers import Port
 from stream_servers import Nginx, flashes_and_beeps, inspect, seconds_without_gap, srt_listener
 from test_agent_protocol import call
-from test_ingress import create, sender
+from test_ingress import create, sender, state
 from test_recordings import download, egress_api, only, over, probe
 from test_uploads import COMPLETE, FAILED, ProductionNode, actor_states, pipe
 from test_webhooks import move, receiver
@@ -67,6 +67,8 @@ async def cameras(node, room: str, folder):
         inputs = " ".join(f"-re -i {folder}/{frame}.flv" for frame in (0, 8, 15, 23))
         outputs = " ".join(f"-map {number} -c copy -f flv {it.url}/{it.stream_key}" for number, it in enumerate(ingresses))
         senders.enter_context(sender(*outputs.rsplit(" ", 1), source=f"-v error {inputs}"))
+        for ingress in ingresses:
+            await state(node, ingress, api.IngressState.ENDPOINT_PUBLISHING)
         yield
 
 

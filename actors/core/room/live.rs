@@ -43,7 +43,7 @@ impl RoomState {
             state.has_streams |= has_streams;
             if info.status() == lk::EgressStatus::EgressActive && !self.room.paused.contains(id) {
                 state.live |= is_live(info);
-                state.recording |= !has_streams || !info.file_results.is_empty();
+                state.recording |= !has_streams || !info.file_results.is_empty() || !info.image_results.is_empty();
             }
         }
         state

@@ -23,6 +23,7 @@ export function demoStreams(state: string | null): Streams {
 }
 
 export const demoIngresses: Ingresses = {
+  isAllowed: () => true,
   list: async () => [],
   create: async (type) => ({ ingress_id: 'IN_demo', name: 'OBS', input_type: type, url: type === 'RTMP_INPUT' ? 'rtmp://meet.example.org/live' : 'https://meet.example.org/whip', stream_key: 'aMo5MAJOoCJRk1c8' }),
   delete: async () => undefined,

@@ -1,4 +1,5 @@
 // The addresses and keys with which OBS streams into the room, through LiveKit's ingress API.
+import { readToken } from './core/token';
 import { apiBase } from './recording';
 import { ApiError, post } from './twirp';
 
@@ -21,6 +22,7 @@ export interface Ingress {
 }
 
 export interface Ingresses {
+  isAllowed(): boolean;
   /** The room's ingresses for OBS. */
   list(): Promise<Ingress[]>;
   /** `undefined` for RTMP if the node has no port for it. */
@@ -31,6 +33,7 @@ export interface Ingresses {
 export function ingressesOf(room: () => string, access: () => { url: string; token: string }): Ingresses {
   const call = <T>(method: string, request: object): Promise<T> => post<T>(`${apiBase(access().url)}/twirp/livekit.Ingress/${method}`, access().token, request);
   return {
+    isAllowed: () => readToken(access().token)?.mayStreamIn ?? false,
     list: async () => ((await call<{ items?: Ingress[] }>('ListIngress', { room_name: room() })).items ?? []).filter(({ name }) => name === NAME),
     async create(type) {
       try {

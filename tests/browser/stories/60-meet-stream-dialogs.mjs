@@ -1,76 +1,62 @@
-// The dialogs "Stream from OBS" and "Go live" with a watch page, against intercepted requests: what the page sends and shows.
+// The dialogs "Stream from OBS" and "Go live" with a watch page. ffmpeg stands in for OBS.
 import assert from 'node:assert/strict';
+import { spawn } from 'node:child_process';
 import { until } from '../lib/check.mjs';
 import { inMeeting, joinMeeting, lookAt, openActivity } from '../lib/meeting.mjs';
 
-const awaitValue = (page, name, value) => until(`${name} is ${value}`, async () => (await page.locator(`[name=${name}]`).inputValue()) === value);
+const SENDER = '-v error -re -f lavfi -i testsrc2=s=320x180:r=15 -t 60 -c:v libx264 -preset ultrafast -tune zerolatency -pix_fmt yuv420p -g 15 -f flv';
+
+/** The value of a field, once it has one other than `before`. */
+const newValue = (page, name, before = '') =>
+  until(`a value in ${name}`, async () => {
+    const value = await page.locator(`[name=${name}]`).inputValue();
+    return value !== before && value;
+  });
 
 async function streamFromObs(stage, page) {
-  let [items, created, hasRtmp] = [[], 0, true];
-  await page.route('**/twirp/livekit.Ingress/*', route => {
-    const [method, request] = [route.request().url().split('/').pop(), route.request().postDataJSON()];
-    if (method === 'ListIngress') return route.fulfill({ json: { items } });
-    if (method === 'DeleteIngress') {
-      items = items.filter(item => item.ingress_id !== request.ingress_id);
-      return route.fulfill({ json: {} });
-    }
-    const isRtmp = request.input_type === 'RTMP_INPUT';
-    if (isRtmp && !hasRtmp) return route.fulfill({ status: 412, json: { code: 'failed_precondition', msg: 'no RTMP port' } });
-    created += 1;
-    const url = isRtmp ? 'rtmp://meet.example.org/live' : 'https://meet.example.org/whip';
-    items.push({ ...request, ingress_id: `IN_${created}`, stream_key: `key-${created}`, url, state: { status: 'ENDPOINT_INACTIVE' } });
-    return route.fulfill({ json: items.at(-1) });
-  });
   await openActivity(page, 'obs');
-  await awaitValue(page, 'obs-key', 'key-1');
-  assert.equal(items[0].room_name, stage.room);
+  const key = await newValue(page, 'obs-key');
   await page.context().grantPermissions(['clipboard-read', 'clipboard-write']);
   await page.click('[data-copy=obs-key]');
-  await until('the key is copied', async () => (await page.evaluate(() => navigator.clipboard.readText())) === 'key-1');
+  await until('the key is copied', async () => (await page.evaluate(() => navigator.clipboard.readText())) === key);
   const problems = await lookAt(stage, page, 'obs');
-  await page.keyboard.press('Escape');
-  await openActivity(page, 'obs');
-  items[0].state.status = 'ENDPOINT_PUBLISHING';
-  await page.getByText('OBS is connected.').waitFor();
-  assert.equal(created, 1, 'the ingress is reused');
-  await page.getByLabel('Protocol').selectOption('WHIP_INPUT');
-  await awaitValue(page, 'obs-token', 'key-2');
-  await page.click('[data-control=reset-key]');
-  await page.locator('dialog[open] .primary.danger').click();
-  await awaitValue(page, 'obs-token', 'key-3');
-  assert.equal(items.length, 1, 'both old keys are withdrawn');
-  await page.keyboard.press('Escape');
-
-  [items, hasRtmp] = [[], false];
-  await openActivity(page, 'obs');
-  await awaitValue(page, 'obs-token', 'key-4');
-  assert.equal(await page.getByLabel('Protocol').isVisible(), false);
+  const ffmpeg = spawn('ffmpeg', [...SENDER.split(' '), `${await newValue(page, 'obs-server')}/${key}`], { stdio: 'ignore' });
+  try {
+    await page.keyboard.press('Escape');
+    await until('the stream is on the stage', () => page.evaluate(() => [...document.querySelectorAll('video')].some(video => video.videoHeight === 180)));
+    await openActivity(page, 'obs');
+    await page.getByText('OBS is connected.').waitFor();
+    assert.equal(await newValue(page, 'obs-key'), key, 'the ingress is reused');
+    await page.getByLabel('Protocol').selectOption('WHIP_INPUT');
+    const token = await newValue(page, 'obs-token');
+    await page.click('[data-control=reset-key]');
+    await page.locator('dialog[open] .primary.danger').click();
+    await newValue(page, 'obs-token', token);
+    await until('the old key is withdrawn', () => ffmpeg.exitCode !== null);
+  } finally {
+    ffmpeg.kill('SIGKILL');
+  }
   await page.keyboard.press('Escape');
   return problems;
 }
 
 async function watchPage(stage, page) {
-  const items = [];
-  await page.route('**/twirp/livekit.Egress/*', route => {
-    if (route.request().url().endsWith('ListEgress')) return route.fulfill({ json: { items } });
-    items.push({ egress_id: 'EG_1', status: 'EGRESS_ACTIVE', segment_results: [{}], request: route.request().postDataJSON() });
-    return route.fulfill({ json: items[0] });
-  });
-  await page.route('**/recordings/EG_1/links', route => route.fulfill({ json: { path: '/w/EG_1/link' } }));
   await openActivity(page, 'live');
   await page.getByLabel('Stream to').selectOption('watch');
   await page.click('[data-control=start-stream]');
-  await awaitValue(page, 'watch-link', `${stage.node.url}/w/EG_1/link`);
-  assert.deepEqual(items[0].request, { room_name: stage.room, layout: 'grid', segment_outputs: [{}] });
+  const viewer = (await stage.open(await newValue(page, 'watch-link'))).page;
+  await until('the watch page plays', () => viewer.evaluate(() => document.querySelector('video')?.videoHeight === 720), 60_000);
   await page.emulateMedia({ colorScheme: 'dark' });
-  return lookAt(stage, page, 'watch-link');
+  const problems = await lookAt(stage, page, 'watch-link');
+  await page.click('[data-control=stop-stream]');
+  return problems;
 }
 
 export default {
   name: 'a host gets the key for OBS and the link to a watch page',
   modes: [null],
   async run(stage) {
-    const page = await joinMeeting(stage, stage.node, 'Ada', { video: { roomAdmin: true, roomRecord: true }, mic: '0' });
+    const page = await joinMeeting(stage, stage.node, 'Ada', { video: { roomAdmin: true, roomRecord: true, onlyRoom: true }, mic: '0' });
     await inMeeting(page);
     assert.deepEqual([...(await streamFromObs(stage, page)), ...(await watchPage(stage, page))], []);
   },

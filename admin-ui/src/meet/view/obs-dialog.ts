@@ -102,7 +102,7 @@ export function streamFromObs({ session, confirm }: FeatureContext): Feature {
   }
 
   return {
-    activities: [{ name: 'obs', icon: 'camera', label: () => t('streamFromObs'), isAvailable: () => session.host() !== undefined, open }],
+    activities: [{ name: 'obs', icon: 'camera', label: () => t('streamFromObs'), isAvailable: () => session.host() !== undefined && session.ingresses.isAllowed(), open }],
     dialogs: [root],
     ended: () => clearInterval(timer),
   };
