@@ -288,6 +288,8 @@ egress:
   allowed_networks: []
   # Encoder of live streams: x264, nvenc, qsv or vaapi. A node on which it does not work uses x264.
   video_encoder: x264
+  # Whether the id of an egress is enough to watch its HLS, at /w/ID and /hls/ID/index.m3u8. Otherwise viewers need a link.
+  public_hls: false
   # The bucket for requests that name none, as in LiveKit's egress service. At most one provider has settings. Without credentials
   # the node uses those of its environment.
   storage:

@@ -1,4 +1,4 @@
-// Three pages with shared assets. `npm run dev` forwards API requests to a node on port 7880.
+// Four pages with shared assets. `npm run dev` forwards API requests to a node on port 7880.
 import { svelte } from '@sveltejs/vite-plugin-svelte';
 import type { Plugin } from 'vite';
 import { defineConfig } from 'vitest/config';
@@ -16,6 +16,7 @@ const proxy = {
   '/admin/api': { target: NODE_ORIGIN, ws: true },
   '/files': { target: NODE_ORIGIN },
   '/recordings': { target: NODE_ORIGIN },
+  '/hls': { target: NODE_ORIGIN },
   '/debug': { target: NODE_ORIGIN },
 };
 
@@ -52,7 +53,7 @@ export default defineConfig({
     // The LiveKit client and Excalidraw are most of the size, each in one file that browsers cache.
     chunkSizeWarningLimit: 1300,
     rollupOptions: {
-      input: { meet: 'meet/index.html', admin: 'admin/index.html', watch: 'watch/index.html' },
+      input: { meet: 'meet/index.html', admin: 'admin/index.html', watch: 'watch/index.html', live: 'live/index.html' },
       // React's packages have a directive for servers.
       onwarn: (warning, warn) => void (warning.code !== 'MODULE_LEVEL_DIRECTIVE' && warn(warning)),
     },

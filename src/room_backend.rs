@@ -2,7 +2,7 @@
 
 use starling_agents::Agents;
 use starling_core::{Join, JoinError, Plan, RecordingControl, RoomsSnapshot};
-use starling_egress::{EgressError, EgressFilter, RecordingWork};
+use starling_egress::{EgressError, EgressFilter, HlsFile, HlsRequest, RecordingWork};
 use starling_media::worker::Relocation;
 use starling_node::{
     MovedRoom, NodeAnswer, NodeCall, OperatorError, ParticipantQuality, RoomAnswer, RoomCall, Rooms, Transfer,
@@ -152,6 +152,8 @@ room_backend! {
             rooms.recordings(&filter).await;
         /// Part of the file of a recording, from an offset on.
         fn read_recording(id: &'a str, from: u64) -> Option<ObjectPart> = rooms.egress().read_recording(id, from).await;
+        /// A playlist or a media file of a live stream.
+        fn hls_file(id: &'a str, request: HlsRequest) -> HlsFile = rooms.egress().hls_file(id, request).await;
         /// Stores a chat file for a room.
         fn store_file(new: NewFile, body: &'a mut FileBody) -> Result<ChatFile, FileError> =
             rooms.store_file(new, body).await;
@@ -172,6 +174,8 @@ room_backend! {
         fn relocate(room: &'a str, worker: usize) -> Result<Relocation, RelocateError> =
             rooms.relocate(room, worker).await;
     }
+    /// Whether viewers of HLS need no link.
+    fn is_hls_public() -> bool = rooms.egress().is_hls_public();
     /// The agent service of this node.
     fn agents() -> Option<Agents> = Some(rooms.agents().clone());
     /// Whether a meeting link was withdrawn: this one, or those of its room that were created by that time.

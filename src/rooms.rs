@@ -155,6 +155,7 @@ pub fn rooms_config(
         retention,
         delivery: config.egress.delivery(config.development),
         video_encoder: config.egress.video_encoder,
+        is_hls_public: config.egress.public_hls,
     };
     let storage = StorageConfig { location, uploads, keep_reports: config.report.keep };
     Ok(NodeConfig { rooms, egress, storage, issuer: None })

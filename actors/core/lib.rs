@@ -58,7 +58,7 @@ pub use recording::plan::{Plan, PlanError, set_layout};
 pub use recording::secrets::hide_secrets;
 pub use recording::selection::Selection;
 pub use recording::{
-    EgressCommand, RecordingControl, Roster, RosterParticipant, StreamChange, encrypted_tracks_error, file_name,
+    EgressCommand, RecordingControl, Roster, RosterParticipant, StreamChange, cuts, encrypted_tracks_error, file_name,
     streams,
 };
 pub use room::RoomState;

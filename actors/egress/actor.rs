@@ -2,6 +2,7 @@
 
 use crate::config::EgressConfig;
 use crate::disk_store::DiskStore;
+use crate::live::Composer;
 use crate::message::{EgressEvent, EgressMessage, EgressQuery, EgressRequest};
 use crate::progress::RecordingWork;
 use crate::recorder::RecorderMessage;
@@ -16,7 +17,6 @@ use starling_core::EgressCommand;
 use starling_media::id::RoomKey;
 use starling_rooms::NodeContext;
 use starling_runtime::calls::respond;
-use starling_streams::Streams;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -36,7 +36,7 @@ pub(crate) struct EgressActor;
 pub(crate) struct EgressArguments {
     pub shared: Arc<NodeContext>,
     pub config: EgressConfig,
-    pub streams: Arc<Streams>,
+    pub composer: Arc<Composer>,
     pub first_scan: watch::Sender<FirstScan>,
 }
 
@@ -53,7 +53,7 @@ impl Actor for EgressActor {
         let EgressArguments {
             shared,
             config: EgressConfig { folder, capture, retention, delivery, .. },
-            streams,
+            composer,
             first_scan,
         } = arguments;
         let disk_store = folder.map(DiskStore::new);
@@ -73,7 +73,7 @@ impl Actor for EgressActor {
             capture,
             retention,
             delivery: Arc::new(delivery),
-            streams,
+            composer,
             disk_store,
             uploads: Arc::default(),
             first_scan,
@@ -235,7 +235,7 @@ impl EgressService {
             }
             EgressQuery::Work { reply } => {
                 // Released nodes know no other kind of work.
-                let streams = self.streams.reservations().into_iter();
+                let streams = self.composer.streams.reservations().into_iter();
                 let streams = streams.map(|(id, _)| (id, RecordingWork::Composes { percent: 0, left_s: None }));
                 respond(reply, self.state.current_work().into_iter().chain(streams).collect());
             }
@@ -258,14 +258,14 @@ impl EgressService {
     fn tick(&mut self, now_ns: i64, myself: &ActorRef<EgressMessage>) {
         self.state.set_slots(self.slots());
         self.state.tick(now_ns);
-        self.streams.stop_unfed();
+        self.composer.expire();
         let (living, composing) = self.members();
         self.state.update_members(&living, now_ns);
         self.state.send_tombstones(&living.into_iter().filter(|member| *member != self.shared.me).collect());
         self.state.offer_compositions(&composing);
         self.state.leave_log_nodes(&self.replaceable_log_nodes());
         let capture_slots = u32::try_from(self.capture.recordings).unwrap_or(u32::MAX);
-        let stream_millicores = self.streams.reservations().iter().map(|(_, millicores)| millicores).sum();
+        let stream_millicores = self.composer.streams.reservations().iter().map(|(_, millicores)| millicores).sum();
         self.shared.recordings.send_replace(RecordingLoad {
             capture_slots,
             stream_millicores,

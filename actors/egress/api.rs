@@ -3,6 +3,8 @@
 use crate::actor::{EgressActor, EgressArguments};
 use crate::config::{DeliveryConfig, EgressConfig};
 use crate::disk_store::DiskStore;
+use crate::hls::Followed;
+use crate::live::Composer;
 use crate::message::{EgressMessage, EgressQuery};
 use crate::node_calls::{call_living_node, call_node, list_recordings, try_call_node};
 use crate::progress::RecordingWork;
@@ -88,7 +90,9 @@ pub struct Egress {
     pub(crate) shared: Arc<NodeContext>,
     pub(crate) service: ActorRef<EgressMessage>,
     pub(crate) disk_store: Option<DiskStore>,
-    pub(crate) streams: Arc<Streams>,
+    pub(crate) composer: Arc<Composer>,
+    pub(crate) followed: Arc<Followed>,
+    is_hls_public: bool,
     delivery: Arc<DeliveryConfig>,
     first_scan: watch::Receiver<FirstScan>,
 }
@@ -105,13 +109,33 @@ impl Egress {
         let (sender, first_scan) = watch::channel(progress);
         let folder = config.folder.clone().unwrap_or_else(std::env::temp_dir).join(".streams");
         let streams = StreamsConfig { allowed: delivery.allowed.clone(), video_encoder: config.video_encoder, folder };
-        let streams = Arc::new(Streams::new(streams));
-        let arguments =
-            EgressArguments { shared: Arc::clone(&shared), config, streams: Arc::clone(&streams), first_scan: sender };
+        let (composer, is_hls_public) =
+            (Arc::new(Composer::new(Streams::new(streams), Arc::clone(&delivery))), config.is_hls_public);
+        let arguments = EgressArguments {
+            shared: Arc::clone(&shared),
+            config,
+            composer: Arc::clone(&composer),
+            first_scan: sender,
+        };
         let (service, _) = Actor::spawn(None, EgressActor, arguments).await?;
         // The cell is empty: it is set only here.
         let _ = shared.egress.set(service.get_derived());
-        Ok(Self { shared, service, disk_store, streams, delivery, first_scan })
+        Ok(Self {
+            shared,
+            service,
+            disk_store,
+            composer,
+            followed: Arc::default(),
+            is_hls_public,
+            delivery,
+            first_scan,
+        })
+    }
+
+    /// Whether viewers of HLS need no link.
+    #[must_use]
+    pub const fn is_hls_public(&self) -> bool {
+        self.is_hls_public
     }
 
     /// Checks the servers that a request names, so that an application learns of a refusal before the meeting and not after it.
@@ -120,7 +144,7 @@ impl Egress {
     /// [`EgressError::Address`], and [`EgressError::Plan`] for a file without a bucket.
     pub async fn check_destinations(&self, plan: &Plan) -> Result<(), EgressError> {
         self.delivery.check(plan)?;
-        for bucket in plan.files.iter().filter_map(|file| file.bucket.as_ref()) {
+        for bucket in plan.buckets() {
             let refused = |source| EgressError::Address { destination: bucket.to_string(), source };
             check_host(bucket, &self.delivery.allowed).await.map_err(refused)?;
         }

@@ -21,6 +21,8 @@ pub struct EgressConfig {
     pub delivery: DeliveryConfig,
     /// The encoder of live streams.
     pub video_encoder: VideoEncoder,
+    /// Whether viewers of HLS need no link.
+    pub is_hls_public: bool,
 }
 
 /// Settings of uploads to the buckets of applications.
@@ -44,14 +46,24 @@ impl DeliveryConfig {
                 "each file but the first needs a bucket, in the request or in egress.storage",
             ));
         }
+        if plan.cuts.needs_default_bucket() && self.bucket.is_none() {
+            return Err(PlanError::Conflict(
+                "images, and segments with names, need a bucket, in the request or in egress.storage",
+            ));
+        }
         Ok(())
     }
 
     /// Where a file is uploaded to; `None` if only the cluster keeps it.
     pub(crate) fn destination(&self, file: &FileOutput) -> Option<Destination> {
+        self.destination_of(file.bucket.as_ref())
+    }
+
+    /// The bucket that a request names, or else that of the configuration.
+    pub(crate) fn destination_of(&self, named: Option<&Bucket>) -> Option<Destination> {
         Some(Destination {
-            bucket: file.bucket.as_ref().or(self.bucket.as_ref())?.clone(),
-            allowed: file.bucket.is_some().then(|| self.allowed.clone()),
+            bucket: named.or(self.bucket.as_ref())?.clone(),
+            allowed: named.is_some().then(|| self.allowed.clone()),
             prefix: self.prefix.clone(),
             signs_locations: self.signs_locations,
         })

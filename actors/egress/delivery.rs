@@ -105,7 +105,7 @@ fn manifests<'a>(plan: &Plan, egress: &lk::EgressInfo, destinations: &'a [Option
 }
 
 /// LiveKit's manifest, which leaves out empty fields.
-fn manifest(egress: &lk::EgressInfo) -> Value {
+pub(crate) fn manifest(egress: &lk::EgressInfo) -> Value {
     let files = egress.file_results.iter().map(|file| json!({ "filename": file.filename, "location": file.location }));
     let mut manifest = json!({
         "egress_id": egress.egress_id,
@@ -113,8 +113,14 @@ fn manifest(egress: &lk::EgressInfo) -> Value {
         "room_name": egress.room_name,
         "started_at": egress.started_at,
         "ended_at": egress.ended_at,
-        "files": files.collect::<Vec<_>>(),
     });
+    let playlists = egress.segment_results.iter().filter(|_| !egress.file_results.is_empty());
+    let playlists = playlists.map(|result| json!({ "location": result.playlist_location }));
+    for (field, entries) in [("files", files.collect::<Vec<_>>()), ("playlists", playlists.collect())] {
+        if !entries.is_empty() {
+            manifest[field] = entries.into();
+        }
+    }
     let of_request = match &egress.request {
         Some(Request::Participant(request)) => vec![("publisher_identity", &request.identity)],
         Some(Request::Track(request)) => vec![("track_id", &request.track_id)],

@@ -17,6 +17,8 @@ pub(crate) enum EgressEffect {
     UpdateLink { id: String },
     /// End the live stream.
     StopStream { id: String },
+    /// End a live stream with segments or images, and report when they are complete.
+    FinishCuts { id: String },
     /// Repeat the request to store the log, which shows the log node that the recorder still runs.
     RefreshRemoteLog { id: String, to: MemberId },
     /// Transfer a recording that has ended to the node that stores its log.

@@ -25,7 +25,7 @@ impl Egress {
     fn streams_to_hand_on(&self) -> usize {
         let view = Arc::clone(&self.shared.cluster.view().borrow());
         let has_other = view.living().any(|member| member.id != view.me && is_available(member, &[Role::Transcode]));
-        if has_other { self.streams.reservations().len() } else { 0 }
+        if has_other { self.composer.streams.reservations().len() } else { 0 }
     }
 
     /// Copies the recordings that no staying node has, and returns the rest. With a bucket, it only counts those that are not uploaded.

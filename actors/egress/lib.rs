@@ -4,6 +4,7 @@
 //! - `service`, `actor` (with `perform_effects`, `background_tasks`, `node_selection`): carries out what `state` decides
 //! - `recorder`: captures one room
 //! - `live`: feeds a stream to the node that composes it, and follows its destinations
+//! - `cuts`, `hls`: cut segments and images from a stream, and serve it as HLS on every node
 //! - `compose`, `delivery`: make the files of a recording, and upload them to the application's bucket
 //! - `disk_store`, `shared_store`: recordings on this node's disk, and in the store that all nodes share
 //! - `replication`, `evacuation`, `fetch_segments`, `node_calls`, `node_answers`: recordings on other nodes
@@ -17,12 +18,14 @@ mod compose;
 mod composition_state;
 mod config;
 mod control;
+mod cuts;
 mod delivery;
 mod delivery_state;
 mod disk_store;
 mod effect;
 mod evacuation;
 mod fetch_segments;
+mod hls;
 mod live;
 mod message;
 mod node_answers;
@@ -51,6 +54,7 @@ pub use crate::api::{Egress, EgressError, EgressFilter};
 pub use crate::config::{CaptureLimits, DeliveryConfig, EgressConfig, Retention};
 pub use crate::control::PAUSED;
 pub use crate::evacuation::RecordingEvacuation;
+pub use crate::hls::{HlsFile, HlsRequest};
 pub use crate::progress::RecordingWork;
 pub use crate::recording::download_path;
 pub use crate::report::reported;

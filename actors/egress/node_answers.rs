@@ -2,7 +2,6 @@
 
 use crate::api::Egress;
 use crate::disk_store::{DiskStore, read_part};
-use crate::live;
 use crate::message::{EgressMessage, EgressQuery, EgressRequest};
 use crate::wire::{EgressAnswer, EgressCall};
 use starling_cluster::limits::BODY_BYTES_MAX;
@@ -35,7 +34,7 @@ impl Egress {
                 EgressAnswer::Work(work.unwrap_or_default())
             }
             (EgressCall::Stream { id, call }, _) => {
-                EgressAnswer::Stream(live::answer(&self.shared, &self.streams, &id, call).await)
+                EgressAnswer::Stream(self.composer.answer(&self.shared, &id, call).await)
             }
             (_, None) => EgressAnswer::Nothing,
             (call, Some(disk_store)) => self.answer_with_disk_store(from.clone(), call, disk_store).await,

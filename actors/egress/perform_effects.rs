@@ -1,7 +1,7 @@
 //! Carries out the effects that [`EgressState`](crate::state::EgressState) returns.
 
 use crate::effect::EgressEffect;
-use crate::live::{Link, stop_everywhere};
+use crate::live::{Link, StreamUpdate, finish_everywhere, stop_everywhere};
 use crate::message::{EgressEvent, EgressMessage};
 use crate::recorder::{LogTarget, RecorderActor, RecorderArguments, RecorderMessage};
 use crate::recording::Recording;
@@ -27,8 +27,9 @@ impl EgressService {
                 EgressEffect::UpdateLayout { id } => self.update_layout(&id),
                 EgressEffect::UpdateLink { id } => self.update_link(&id),
                 EgressEffect::StopStream { id } => {
-                    tokio::spawn(stop_everywhere(Arc::clone(&self.shared), Arc::clone(&self.streams), id));
+                    tokio::spawn(stop_everywhere(Arc::clone(&self.shared), Arc::clone(&self.composer), id));
                 }
+                EgressEffect::FinishCuts { id } => self.finish_cuts(id, myself.clone()),
                 EgressEffect::RefreshRemoteLog { id, to } => {
                     self.send_recording(id, to, myself, |egress| EgressCall::StoreLog { egress }, |_, _, _| None);
                 }
@@ -98,6 +99,14 @@ impl EgressService {
         }
     }
 
+    fn finish_cuts(&self, id: String, myself: ActorRef<EgressMessage>) {
+        let (shared, composer) = (Arc::clone(&self.shared), Arc::clone(&self.composer));
+        tokio::spawn(async move {
+            let update = StreamUpdate::CutsFinished(finish_everywhere(&shared, &composer, &id).await);
+            let _ = myself.cast(EgressMessage::Event(EgressEvent::StreamUpdated { id, update }));
+        });
+    }
+
     fn update_layout(&self, id: &str) {
         // A recorder that starts later reads the layout from the plan.
         if let (Some(recorder), Ok(plan)) = (self.recorders.get(id), self.plan(id)) {
@@ -121,11 +130,11 @@ impl EgressService {
         myself: &ActorRef<EgressMessage>,
     ) -> Result<(), String> {
         let plan = self.plan(id).map_err(|error| error.to_string())?;
-        let egress = self.state.recordings().get(id).filter(|_| plan.streams.is_some());
+        let egress = self.state.recordings().get(id).filter(|_| plan.is_live());
         let updates = egress.map(|recording| watch::Sender::new(recording.egress.clone()));
         let link = updates.as_ref().map(|updates| Link {
             shared: Arc::clone(&self.shared),
-            streams: Arc::clone(&self.streams),
+            composer: Arc::clone(&self.composer),
             service: myself.clone(),
             id: id.to_owned(),
             egress: updates.subscribe(),

@@ -4,6 +4,7 @@ use crate::delivery_state::Delivery;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 use starling_cluster::member::MemberId;
+use starling_core::cuts::has_cuts;
 use starling_core::hide_secrets;
 use starling_media::id::RoomKey;
 use starling_protocol::json;
@@ -133,6 +134,12 @@ pub(crate) struct Recording {
     pub is_capture_deleted: bool,
     #[serde(skip)]
     pub is_paused: bool,
+    /// All segment and image outputs have failed.
+    #[serde(skip)]
+    pub have_cuts_failed: bool,
+    /// The last segments and images are uploaded, or given up.
+    #[serde(skip)]
+    pub are_cuts_finished: bool,
     /// The node that stores the log of this node's recorder.
     #[serde(skip)]
     pub log_node: Option<MemberId>,
@@ -175,6 +182,8 @@ impl Recording {
             is_unknown_elsewhere: false,
             is_capture_deleted: false,
             is_paused: false,
+            have_cuts_failed: false,
+            are_cuts_finished: false,
             log_node: None,
         }
     }
@@ -208,7 +217,7 @@ impl Recording {
     /// A recorder has started.
     pub(crate) fn start_capture(&mut self, now_ns: i64) {
         // A stream is active once a destination receives it.
-        if self.is_stream_only() && !self.egress.stream_results.is_empty() {
+        if self.is_stream_only() && (!self.egress.stream_results.is_empty() || has_cuts(&self.egress)) {
             return;
         }
         let first_starts = self.egress.file_results.iter_mut().map(|file| &mut file.started_at);

@@ -22,6 +22,9 @@ pub fn reported(mut info: lk::EgressInfo) -> lk::EgressInfo {
     if info.file_results.is_empty() && !info.stream_results.is_empty() {
         info.result = Some(lk::egress_info::Result::Stream(lk::StreamInfoList { info: info.stream_results.clone() }));
     }
+    if info.file_results.is_empty() && info.stream_results.is_empty() {
+        info.result = info.segment_results.first().cloned().map(lk::egress_info::Result::Segments).or(info.result);
+    }
     match status {
         // Applications take an end time as the sign that the file is ready.
         EgressStatus::EgressEnding => info.ended_at = 0,

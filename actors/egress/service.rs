@@ -2,6 +2,7 @@
 
 use crate::config::{CaptureLimits, DeliveryConfig, Retention};
 use crate::disk_store::DiskStore;
+use crate::live::Composer;
 use crate::recorder::RecorderMessage;
 use crate::shared_store::{FirstScan, UploadedRecordings};
 use crate::state::EgressState;
@@ -10,7 +11,6 @@ use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
 use starling_rooms::NodeContext;
 use starling_runtime::clock;
-use starling_streams::Streams;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use tokio::sync::watch;
@@ -31,7 +31,7 @@ pub(crate) struct EgressService {
     pub capture: CaptureLimits,
     pub retention: Retention,
     pub delivery: Arc<DeliveryConfig>,
-    pub streams: Arc<Streams>,
+    pub composer: Arc<Composer>,
     /// `None`: this node stores no recordings.
     pub disk_store: Option<DiskStore>,
     /// Recordings that this node has uploaded to the shared store.

@@ -5,6 +5,7 @@ use crate::progress::CompositionProgress;
 use crate::recording::{Recording, Stage};
 use crate::tombstones::Tombstones;
 use starling_cluster::member::{MemberId, RecordingLoad};
+use starling_core::cuts::has_cuts;
 use starling_core::streams::stream_urls;
 use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
@@ -291,7 +292,8 @@ impl EgressState {
             recording.egress.set_status(EgressStatus::EgressEnding);
             recording.egress.ended_at = now_ns;
             recording.egress.details.clear();
-            self.effects.extend(stream_urls(&recording.egress).map(|_| EgressEffect::StopStream { id: id.into() }));
+            let urls = stream_urls(&recording.egress).filter(|_| !has_cuts(&recording.egress));
+            self.effects.extend(urls.map(|_| EgressEffect::StopStream { id: id.into() }));
         }
         if recording.has_recorder {
             self.effects.push_back(EgressEffect::FinishRecorder { id: id.into(), is_paused: false });
@@ -304,6 +306,11 @@ impl EgressState {
     /// A recorder has written its whole log and ended.
     pub(crate) fn recorder_finished(&mut self, id: &str, now_ns: i64) {
         let Some(recording) = self.recordings.get_mut(id) else { return };
+        let is_ending = recording.room.is_none() && recording.next_stage.is_none_or(|next| next == Stage::Captured);
+        if is_ending && has_cuts(&recording.egress) && !recording.are_cuts_finished {
+            // Applications take the end of an egress as the sign that its playlist is complete.
+            return self.effects.push_back(EgressEffect::FinishCuts { id: id.into() });
+        }
         recording.has_recorder = false;
         if recording.room.is_some() {
             // The room returned, or the recording was resumed, before the recorder had ended.

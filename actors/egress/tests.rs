@@ -51,6 +51,7 @@ pub(crate) fn drive(state: &mut EgressState, now_ns: i64) -> Vec<String> {
             | EgressEffect::UpdateRoom { .. }
             | EgressEffect::UpdateLink { .. }
             | EgressEffect::StopStream { .. }
+            | EgressEffect::FinishCuts { .. }
             | EgressEffect::SendWebhook { .. } => {}
         }
     }

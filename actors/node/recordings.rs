@@ -2,7 +2,7 @@
 
 use crate::room_lists::in_time;
 use crate::rooms::Rooms;
-use starling_core::{Plan, PlanError, RecordingControl, RoomAnswer, RoomCall, StreamChange, set_layout, streams};
+use starling_core::{Plan, PlanError, RecordingControl, RoomAnswer, RoomCall, StreamChange, cuts, set_layout, streams};
 use starling_egress::{EgressError, EgressFilter, PAUSED};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
@@ -80,7 +80,7 @@ impl Rooms {
         }
         match &control {
             RecordingControl::Stop => info.set_status(EgressStatus::EgressEnding),
-            RecordingControl::Pause if streams::stream_urls(&info).is_some() => {
+            RecordingControl::Pause if streams::stream_urls(&info).is_some() || cuts::has_cuts(&info) => {
                 return Err(PlanError::Unsupported("a pause of a live stream").into());
             }
             RecordingControl::Pause => info.details = PAUSED.into(),

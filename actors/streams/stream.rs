@@ -41,6 +41,11 @@ impl Tags {
         Some((FlvWriter::new(state.headers.clone()), state.channel.as_ref().ok()?.subscribe()))
     }
 
+    /// A writer that has the headers so far.
+    pub(crate) fn writer(&self) -> FlvWriter {
+        FlvWriter::new(self.lock().headers.clone())
+    }
+
     fn handle(&self, event: EngineEvent) {
         let mut state = self.lock();
         match event {
@@ -60,7 +65,7 @@ impl Tags {
 pub(crate) struct Stream {
     id: String,
     engine: Engine,
-    tags: Tags,
+    pub(crate) tags: Tags,
     outputs: Vec<(Blob, watch::Receiver<OutputStatus>)>,
     pub(crate) millicores: u32,
     pub(crate) fed_at: Instant,
@@ -99,7 +104,7 @@ impl Stream {
             return StreamAnswer::Running;
         }
         let outputs = self.outputs.iter().map(|(_, status)| status.borrow().clone()).collect();
-        StreamAnswer::Fed { demand: self.engine.demand(), outputs }
+        StreamAnswer::Fed { demand: self.engine.demand(), outputs, cuts: None }
     }
 
     fn start_output(&self, url: &Blob, was_live: bool, allowed: &AllowedAddresses) -> watch::Receiver<OutputStatus> {

@@ -1,5 +1,6 @@
 //! All streams of this node, and the CPU that is reserved for them.
 
+use crate::cutter::Cutter;
 use crate::stream::Stream;
 use crate::wire::StreamAnswer;
 use starling_live::{Feed, VideoEncoder};
@@ -103,6 +104,11 @@ impl Streams {
             streams.remove(id);
         }
         answer
+    }
+
+    /// Subscribes to a stream, to cut it.
+    pub fn cutter(&self, id: &str) -> Option<Cutter> {
+        Cutter::new(&self.lock().get(id)?.tags)
     }
 
     /// Ends a stream.

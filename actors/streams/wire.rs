@@ -18,8 +18,19 @@ pub enum StreamCall {
         /// Each URL, and whether it has been live.
         urls: Vec<(Blob, bool)>,
     },
-    /// End it.
+    /// End it here. Its segments and images may continue on another node.
     Stop,
+    /// End it for good, and complete its segments and images. Repeated until they are.
+    Finish,
+    /// Check whether the node has its HLS.
+    FindParts,
+    /// Read the next parts of its HLS, after a short wait for one.
+    Parts {
+        /// The run of which the caller has parts.
+        run: i64,
+        /// The first part of that run that the caller lacks.
+        from: u64,
+    },
 }
 
 /// The answer to a [`StreamCall`].
@@ -33,7 +44,14 @@ pub enum StreamAnswer {
         demand: Demand,
         /// In the order of the URLs.
         outputs: Vec<OutputStatus>,
+        /// The segment and image outputs.
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        cuts: Option<Box<CutsStatus>>,
     },
+    /// The answer to [`StreamCall::Finish`].
+    Finishing(Box<CutsStatus>),
+    /// The answer to [`StreamCall::Parts`].
+    Parts(HlsUpdate),
     /// The node does not compose the stream.
     Unknown,
     /// The node cannot compose the stream, for this reason.
@@ -61,4 +79,87 @@ pub enum OutputState {
     Live,
     /// No further attempt is made.
     Failed,
+}
+
+/// The status of the outputs that are cut from a stream.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CutsStatus {
+    /// The HLS that nodes serve.
+    pub served: Option<CutStatus>,
+    /// The segments in a bucket.
+    pub segments: Option<CutStatus>,
+    /// In the order of the image outputs.
+    pub images: Vec<CutStatus>,
+    /// Location of the first manifest.
+    pub manifest_location: String,
+    /// Whether nothing is left to upload after [`StreamCall::Finish`].
+    pub is_finished: bool,
+}
+
+/// The status of one such output. The sums include those of earlier composing nodes.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct CutStatus {
+    /// Its state.
+    pub state: OutputState,
+    /// Why the last attempt has failed.
+    pub error: String,
+    /// Number of segments or images.
+    pub count: u64,
+    /// Size of the segments.
+    pub bytes: u64,
+    /// Length of the segments.
+    pub duration_ms: u64,
+    /// Location of the playlist in a bucket.
+    pub location: String,
+    /// Location of the live playlist in a bucket.
+    pub live_location: String,
+}
+
+/// The next parts of the HLS that nodes serve.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct HlsUpdate {
+    /// The run to which the parts belong.
+    pub run: HlsRun,
+    /// The parts, without a gap.
+    pub parts: Vec<HlsPart>,
+    /// Whether further parts are ready.
+    pub has_more: bool,
+    /// Whether the egress has ended with these parts.
+    pub is_ended: bool,
+}
+
+/// The time in which one encoder makes a stream.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct HlsRun {
+    /// Its start in milliseconds since the epoch, which identifies it.
+    pub id: i64,
+    /// Number of earlier runs.
+    pub discontinuities: u32,
+    /// Media sequence number of its first segment.
+    pub first_sequence: u64,
+    /// Length of a segment.
+    pub segment_ms: u32,
+    /// The initialization section.
+    pub init: Blob,
+}
+
+/// A partial segment.
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+pub struct HlsPart {
+    /// Its number in the run.
+    pub number: u64,
+    /// Media sequence number of its segment.
+    pub sequence: u64,
+    /// Its number in the segment.
+    pub index: u32,
+    /// Its start in the run, microseconds.
+    pub start_us: u64,
+    /// Its length, microseconds.
+    pub duration_us: u64,
+    /// Whether it starts with a key frame.
+    pub is_independent: bool,
+    /// Fragmented MP4.
+    pub bytes: Blob,
 }

@@ -19,6 +19,8 @@ pub struct Egress {
     pub allowed_networks: Vec<String>,
     /// The encoder of live streams.
     pub video_encoder: VideoEncoder,
+    /// Whether the id of an egress is enough to watch its HLS.
+    pub public_hls: bool,
     /// Uploads of recordings.
     pub storage: EgressStorage,
 }

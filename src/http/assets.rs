@@ -1,4 +1,4 @@
-//! The meeting page, the player of recordings and the admin page, which `build.rs` embeds in the binary.
+//! The meeting page, the players of recordings and live streams, and the admin page, which `build.rs` embeds in the binary.
 
 use super::response::text;
 use super::state::HttpState;
@@ -29,6 +29,11 @@ pub(super) async fn meet(State(state): State<Arc<HttpState>>) -> Response {
 /// `/r/{id}/{link}`: the player of a recording.
 pub(super) async fn watch(State(state): State<Arc<HttpState>>) -> Response {
     html(page("watch/index.html", &state.path_prefix))
+}
+
+/// `/w/{id}/{link}` and `/w/{id}`: the player of a live stream.
+pub(super) async fn live(State(state): State<Arc<HttpState>>) -> Response {
+    html(page("live/index.html", &state.path_prefix))
 }
 
 /// `/admin` and every view below it.

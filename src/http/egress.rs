@@ -18,6 +18,7 @@ use axum::http::{HeaderMap, Method, Uri};
 use axum::middleware::from_fn;
 use axum::response::Response;
 use axum::routing::get;
+use starling_core::cuts::has_cuts;
 use starling_core::{Plan, RecordingControl, StreamChange};
 use starling_egress::{EgressFilter, reported, requested_webhooks};
 use starling_node::Unavailable;
@@ -104,8 +105,8 @@ pub(super) async fn serve(
             return Err(TwirpError::new(Code::InvalidArgument, "a token for one room cannot name webhooks"));
         }
         // The node's own credentials could overwrite the recordings of others.
-        let files = Plan::of_request(Some(&request)).map(|plan| plan.files).unwrap_or_default();
-        if files.iter().filter_map(|file| file.bucket.as_ref()).any(|bucket| !bucket.has_credentials()) {
+        let plan = Plan::of_request(Some(&request));
+        if plan.is_ok_and(|plan| plan.buckets().iter().any(|bucket| !bucket.has_credentials())) {
             return Err(TwirpError::new(
                 Code::InvalidArgument,
                 "a token for one room must name the bucket's credentials",
@@ -168,7 +169,9 @@ async fn download(
     }
     let Some(ObjectPart { length, bytes }) = rooms.read_recording(&id, 0).await else {
         return match info.status() {
-            _ if info.file_results.is_empty() && !info.stream_results.is_empty() => Refusal::Unknown("recording"),
+            _ if info.file_results.is_empty() && (!info.stream_results.is_empty() || has_cuts(&info)) => {
+                Refusal::Unknown("recording")
+            }
             lk::EgressStatus::EgressComplete => Refusal::from(Unavailable::new("no node with the file answers")),
             _ => Refusal::Unknown("recording"),
         }

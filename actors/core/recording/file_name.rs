@@ -105,6 +105,23 @@ fn from_template(template: &str, egress: &lk::EgressInfo, track: Option<NamedTra
     path_with_ending(&path, ending)
 }
 
+/// A template with the placeholders of an egress filled in, other than those of a track.
+pub(super) fn filled(template: &str, egress: &lk::EgressInfo) -> String {
+    safe_path(&fill(template, &placeholders(egress, None)))
+}
+
+/// A time as the suffix of a name, such as `20261217181500250`.
+pub(super) fn timestamp(unix_ns: i64) -> String {
+    Time::of(unix_ns).digits()
+}
+
+/// A time such as `2026-12-17T18:15:00.250Z`.
+#[must_use]
+pub fn rfc_3339(unix_ns: i64) -> String {
+    let Time { date: (year, month, day), clock: (hour, minute, second), ms } = Time::of(unix_ns);
+    format!("{year:04}-{month:02}-{day:02}T{hour:02}:{minute:02}:{second:02}.{ms:03}Z")
+}
+
 fn path_with_ending(path: &str, ending: &str) -> String {
     let (folder, name) = path.split_at(path.rfind('/').map_or(0, |slash| slash + 1));
     format!("{folder}{}", with_ending(name, ending))

@@ -1,5 +1,6 @@
 //! Recordings as rooms see them: requests, changes, and the messages of a room to the egress service of its node.
 
+pub mod cuts;
 mod encoding;
 pub mod file_name;
 mod media_source;

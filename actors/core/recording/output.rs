@@ -1,4 +1,4 @@
-//! The outputs of an egress request: files, with their types and buckets.
+//! The outputs of an egress request: files with their types and buckets, and the others as requested.
 
 use crate::recording::file_name::media_ending;
 use crate::recording::plan::PlanError;
@@ -58,13 +58,23 @@ impl From<&lk::DirectFileOutput> for RequestedFile {
     }
 }
 
+/// A segment output with its own bucket.
+pub(super) fn segments(output: &lk::SegmentedFileOutput) -> (lk::SegmentedFileOutput, Option<Provider>) {
+    (output.clone(), provider_of!(output.output, segmented_file_output))
+}
+
+/// An image output with its own bucket.
+pub(super) fn images(output: &lk::ImageOutput) -> (lk::ImageOutput, Option<Provider>) {
+    (output.clone(), provider_of!(output.output, image_output))
+}
+
 /// Outputs of a request.
 #[derive(Default)]
 pub(super) struct Outputs {
     pub files: Vec<RequestedFile>,
     pub streams: usize,
-    pub segments: usize,
-    pub images: usize,
+    pub segments: Vec<(lk::SegmentedFileOutput, Option<Provider>)>,
+    pub images: Vec<(lk::ImageOutput, Option<Provider>)>,
     /// Whether they are those of `StartEgress`.
     pub is_unified: bool,
 }
@@ -82,15 +92,13 @@ impl Outputs {
     pub(super) fn of_unified(request: &lk::StartEgressRequest) -> Result<Self, PlanError> {
         let mut outputs = Self { is_unified: true, ..Self::default() };
         for output in &request.outputs {
+            let storage = output.storage.as_ref().or(request.storage.as_ref());
+            let provider = storage.and_then(|storage| storage.provider.clone());
             match output.config.as_ref().ok_or(PlanError::Missing("the kind of an output"))? {
-                lk::output::Config::File(file) => {
-                    let storage = output.storage.as_ref().or(request.storage.as_ref());
-                    let provider = storage.and_then(|storage| storage.provider.clone());
-                    outputs.files.push(RequestedFile { file: file.clone(), provider });
-                }
+                lk::output::Config::File(file) => outputs.files.push(RequestedFile { file: file.clone(), provider }),
                 lk::output::Config::Stream(_) => outputs.streams += 1,
-                lk::output::Config::Segments(_) => outputs.segments += 1,
-                lk::output::Config::Images(_) => outputs.images += 1,
+                lk::output::Config::Segments(it) => outputs.segments.push((it.clone(), segments(it).1.or(provider))),
+                lk::output::Config::Images(it) => outputs.images.push((it.clone(), images(it).1.or(provider))),
             }
         }
         if request.outputs.is_empty() { Err(PlanError::Missing("outputs")) } else { Ok(outputs) }
@@ -98,14 +106,14 @@ impl Outputs {
 
     /// The files, at least one unless there is a stream. The cluster keeps only the first.
     pub(super) fn files(mut self, content: Content) -> Result<Vec<FileOutput>, PlanError> {
-        let others = [(self.segments, "a segment output"), (self.images, "an image output")];
-        if let Some((_, what)) = others.into_iter().find(|(count, _)| *count > 0) {
-            return Err(PlanError::Unsupported(what));
+        if !self.images.is_empty() && !content.has_video {
+            return Err(PlanError::Conflict("an image output needs video"));
         }
+        let is_live = self.streams + self.segments.len() + self.images.len() > 0;
         if self.files.len() > FILES_MAX {
             return Err(PlanError::TooManyFiles(self.files.len()));
         }
-        if self.files.is_empty() && self.streams == 0 {
+        if self.files.is_empty() && !is_live {
             self.files.push(RequestedFile::default());
         }
         let file = |(index, requested): (usize, &RequestedFile)| {
@@ -127,7 +135,7 @@ impl Outputs {
         };
         let files = self.files.iter().enumerate().map(file).collect::<Result<Vec<_>, PlanError>>()?;
         let lacks_mp3 = files.iter().all(|file| file.file_type != FileType::Mp3);
-        let lacks_aac = self.streams == 0 && files.iter().all(|file| file.file_type != FileType::Mp4);
+        let lacks_aac = !is_live && files.iter().all(|file| file.file_type != FileType::Mp4);
         match content.audio_codec {
             lk::AudioCodec::AcMp3 if lacks_mp3 => {
                 Err(PlanError::Conflict("the audio codec MP3 needs the file type MP3"))

@@ -1,12 +1,13 @@
 //! Translation of LiveKit's egress requests into a [`Plan`]: tracks, composition and file name.
 
+use crate::recording::cuts::Cuts;
 use crate::recording::encoding;
 use crate::recording::encoding::Format;
 use crate::recording::media_source;
-use crate::recording::output::{Content, FILES_MAX, FileOutput, Outputs};
-use crate::recording::selection::Selection;
+use crate::recording::output::{self, Content, FILES_MAX, FileOutput, Outputs};
+use crate::recording::selection::{Selection, VideoSource};
 use crate::recording::streams::{self, StreamError};
-use starling_actor_types::bucket::BucketError;
+use starling_actor_types::bucket::{Bucket, BucketError};
 use starling_actor_types::stream_url::StreamUrl;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
@@ -61,6 +62,8 @@ pub struct Plan {
     pub files: Vec<FileOutput>,
     /// The destinations, if it is a live stream.
     pub streams: Option<Vec<StreamUrl>>,
+    /// The segment and image outputs, which make it a live stream too.
+    pub cuts: Cuts,
     /// The first option that Starling does not serve. A new request is refused for it. Recordings that earlier versions have started in
     /// spite of it are composed without it.
     pub refused: Option<PlanError>,
@@ -115,8 +118,8 @@ macro_rules! outputs_of {
         let mut outputs = Outputs {
             files: $request.file_outputs.iter().map(Into::into).collect(),
             streams: $request.stream_outputs.len(),
-            segments: $request.segment_outputs.len(),
-            images: $request.image_outputs.len(),
+            segments: $request.segment_outputs.iter().map(output::segments).collect(),
+            images: $request.image_outputs.iter().map(output::images).collect(),
             is_unified: false,
         };
         match &$request.output {
@@ -124,7 +127,8 @@ macro_rules! outputs_of {
             Some(Output::File(file)) if $request.file_outputs.contains(file) => {}
             Some(Output::File(file)) => outputs.files.push(file.into()),
             Some(Output::Stream(_)) => outputs.streams += 1,
-            Some(Output::Segments(_)) => outputs.segments += 1,
+            Some(Output::Segments(it)) if $request.segment_outputs.contains(it) => {}
+            Some(Output::Segments(it)) => outputs.segments.push(output::segments(it)),
             None => {}
         }
         outputs
@@ -135,6 +139,16 @@ impl Plan {
     /// The layout at the start; a grid for a single track.
     pub fn layout(&self) -> Layout {
         self.composition.as_ref().map_or(Layout::Grid, |composition| composition.layout)
+    }
+
+    /// Whether a node composes it while it runs.
+    pub const fn is_live(&self) -> bool {
+        self.streams.is_some() || !self.cuts.is_empty()
+    }
+
+    /// The buckets that the request names.
+    pub fn buckets(&self) -> Vec<&Bucket> {
+        self.files.iter().filter_map(|file| file.bucket.as_ref()).chain(self.cuts.buckets()).collect()
     }
 
     /// Translates a request.
@@ -186,6 +200,12 @@ impl Plan {
             Selection::Media { audio, .. } => audio.as_ref().is_none_or(|sources| !sources.is_empty()),
             Selection::Participant { .. } | Selection::Tracks(_) => true,
         };
+        let cuts = Cuts::new(&outputs.segments, &outputs.images)?;
+        let is_of_track = matches!(selection, Selection::Tracks(_) | Selection::Media { video: Some(_), .. })
+            && !matches!(selection, Selection::Media { video: Some(VideoSource::Participant { .. }), .. });
+        if is_of_track && cuts.templates().any(|template| template.contains("{publisher_identity}")) {
+            return Err(PlanError::Unsupported("{publisher_identity} in the names of a track's segments or images"));
+        }
         let files = outputs.files(Content { has_audio, has_video: layout != Layout::AudioOnly, audio_codec })?;
         let has_names = matches!(selection, Selection::Room { .. });
         let file_type = files.first().map_or(FileType::Mp4, |file| file.file_type);
@@ -196,19 +216,31 @@ impl Plan {
             composition,
             files,
             streams: None,
+            cuts,
             refused: refused.map(PlanError::Unsupported),
         })
     }
 
     /// A plan for the copy of one track.
     fn copied(room: &str, track: String, outputs: Outputs) -> Result<Self, PlanError> {
+        if !outputs.segments.is_empty() || !outputs.images.is_empty() {
+            return Err(PlanError::Unsupported("a segment or image output with PASSTHROUGH"));
+        }
         if outputs.files.iter().any(|requested| requested.file.file_type != 0) {
             return Err(PlanError::Conflict("with PASSTHROUGH the track's codec decides the file_type"));
         }
         let files =
             outputs.files(Content { has_audio: true, has_video: true, audio_codec: lk::AudioCodec::DefaultAc })?;
         let selection = Selection::Tracks(vec![track]);
-        Ok(Self { room: room.to_owned(), selection, composition: None, files, streams: None, refused: None })
+        Ok(Self {
+            room: room.to_owned(),
+            selection,
+            composition: None,
+            files,
+            streams: None,
+            cuts: Cuts::default(),
+            refused: None,
+        })
     }
 }
 
@@ -278,8 +310,8 @@ fn participant_plan(request: &lk::ParticipantEgressRequest) -> Result<Plan, Plan
     let outputs = Outputs {
         files: request.file_outputs.iter().map(Into::into).collect(),
         streams: request.stream_outputs.len(),
-        segments: request.segment_outputs.len(),
-        images: request.image_outputs.len(),
+        segments: request.segment_outputs.iter().map(output::segments).collect(),
+        images: request.image_outputs.iter().map(output::images).collect(),
         is_unified: false,
     };
     let selection = Selection::Participant { identity: request.identity.clone(), screen: request.screen_share };

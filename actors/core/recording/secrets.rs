@@ -46,31 +46,59 @@ fn hide_file(file: &mut lk::EncodedFileOutput) {
     hide_in!(&mut file.output, lk::encoded_file_output::Output);
 }
 
-/// Hides the credentials in the request of a recording. Requests with segments or images are refused, and never shown.
+fn hide_segments(segments: &mut lk::SegmentedFileOutput) {
+    hide_in!(&mut segments.output, lk::segmented_file_output::Output);
+}
+
+fn hide_images(images: &mut lk::ImageOutput) {
+    hide_in!(&mut images.output, lk::image_output::Output);
+}
+
+/// Hides the credentials in the lists of outputs that several kinds of requests have.
+macro_rules! hide_lists {
+    ($request:expr) => {{
+        $request.file_outputs.iter_mut().for_each(hide_file);
+        $request.segment_outputs.iter_mut().for_each(hide_segments);
+        $request.image_outputs.iter_mut().for_each(hide_images);
+    }};
+}
+
+/// Hides the credentials in the request of a recording.
 #[expect(deprecated, reason = "older clients name the output there")]
 pub fn hide_secrets(info: &mut lk::EgressInfo) {
     let urls = outputs_mut(info.request.as_mut()).into_iter().flat_map(|output| &mut output.urls);
     urls.for_each(|url| *url = hide_key(url));
     match &mut info.request {
         Some(Request::RoomComposite(request)) => {
-            request.file_outputs.iter_mut().for_each(hide_file);
-            if let Some(lk::room_composite_egress_request::Output::File(file)) = &mut request.output {
-                hide_file(file);
+            hide_lists!(request);
+            match &mut request.output {
+                Some(lk::room_composite_egress_request::Output::File(file)) => hide_file(file),
+                Some(lk::room_composite_egress_request::Output::Segments(segments)) => hide_segments(segments),
+                _ => {}
             }
         }
         Some(Request::TrackComposite(request)) => {
-            request.file_outputs.iter_mut().for_each(hide_file);
-            if let Some(lk::track_composite_egress_request::Output::File(file)) = &mut request.output {
-                hide_file(file);
+            hide_lists!(request);
+            match &mut request.output {
+                Some(lk::track_composite_egress_request::Output::File(file)) => hide_file(file),
+                Some(lk::track_composite_egress_request::Output::Segments(segments)) => hide_segments(segments),
+                _ => {}
             }
         }
-        Some(Request::Participant(request)) => request.file_outputs.iter_mut().for_each(hide_file),
+        Some(Request::Participant(request)) => hide_lists!(request),
         Some(Request::Track(request)) => {
             if let Some(lk::track_egress_request::Output::File(file)) = &mut request.output {
                 hide_in!(&mut file.output, lk::direct_file_output::Output);
             }
         }
         Some(Request::Egress(request)) => {
+            for output in &mut request.outputs {
+                match &mut output.config {
+                    Some(lk::output::Config::Segments(segments)) => hide_segments(segments),
+                    Some(lk::output::Config::Images(images)) => hide_images(images),
+                    _ => {}
+                }
+            }
             let of_outputs = request.outputs.iter_mut().filter_map(|output| output.storage.as_mut());
             for storage in of_outputs.chain(&mut request.storage) {
                 hide_in!(&mut storage.provider, lk::storage_config::Provider);
@@ -94,7 +122,12 @@ mod tests {
             json!({"azure": {"containerName": "b", "accountKey": "HIDDEN"}}),
         ] {
             let files = json!({"file": bucket, "fileOutputs": [bucket]});
+            let cuts = json!({"segments": bucket, "segmentOutputs": [bucket], "imageOutputs": [bucket]});
             for info in [
+                json!({"roomComposite": cuts}),
+                json!({"trackComposite": cuts}),
+                json!({"participant": {"segmentOutputs": [bucket], "imageOutputs": [bucket]}}),
+                json!({"egress": {"outputs": [{"segments": bucket}, {"images": bucket}]}}),
                 json!({"roomComposite": files}),
                 json!({"trackComposite": files}),
                 json!({"participant": {"fileOutputs": [bucket]}}),

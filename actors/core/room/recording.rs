@@ -71,6 +71,7 @@ impl RoomState {
         let names = file_name::planned(&info, &self.roster()).into_iter();
         info.file_results = names.map(|filename| lk::FileInfo { filename, ..Default::default() }).collect();
         info.stream_results = streams::stream_urls(&info).iter().flatten().map(streams::new_result).collect();
+        Plan::of_request(info.request.as_ref()).map(|plan| plan.cuts).unwrap_or_default().add_results(&mut info);
         self.room.recordings.insert(info.egress_id.clone(), info.clone());
         self.effects.push_back(RoomEffect::Record { info: Box::new(info.clone()), is_paused: false });
         self.admit_recorders();

@@ -1,24 +1,102 @@
-//! Answers calls about streams, also those of this node's own recorders.
+//! Answers calls about streams, also those of this node's own recorders and viewers.
 
+use crate::config::DeliveryConfig;
+use crate::cuts::RunningCuts;
 use starling_cluster::member::Role;
 use starling_core::Plan;
 use starling_protocol::livekit as lk;
 use starling_rooms::NodeContext;
+use starling_runtime::clock;
 use starling_streams::{StreamAnswer, StreamCall, Streams};
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
 
-pub(crate) async fn answer(shared: &NodeContext, streams: &Streams, id: &str, call: StreamCall) -> StreamAnswer {
-    match call {
-        StreamCall::Find => streams.find(id),
-        StreamCall::Feed { feed, urls } => streams.feed(id, feed, urls),
-        StreamCall::Stop => streams.stop(id),
-        StreamCall::Start(egress) => {
-            let plan = egress.read::<lk::EgressInfo>().ok().and_then(|it| Plan::of_request(it.request.as_ref()).ok());
-            match (plan.and_then(|plan| plan.composition), free_millicores(shared)) {
-                (Some(composition), Some(free)) => streams.start(id, composition, free).await,
-                (None, _) => StreamAnswer::Refused("this version cannot read the request".to_owned()),
-                (_, None) => StreamAnswer::Refused("it drains, or lacks the role transcode".to_owned()),
+/// Time after the end of an egress in which its last uploads may succeed, and viewers can fetch its last parts.
+pub(super) const FINISH_MAX: Duration = Duration::from_secs(90);
+/// Longest wait for the next part, well within the timeout of a call.
+const PART_WAIT: Duration = Duration::from_secs(1);
+
+/// The streams that this node composes, and their cuts.
+#[derive(Debug)]
+pub(crate) struct Composer {
+    pub streams: Streams,
+    delivery: Arc<DeliveryConfig>,
+    /// By the id of the egress.
+    cuts: Mutex<BTreeMap<String, RunningCuts>>,
+}
+
+impl Composer {
+    pub(crate) fn new(streams: Streams, delivery: Arc<DeliveryConfig>) -> Self {
+        Self { streams, delivery, cuts: Mutex::default() }
+    }
+
+    fn cuts(&self) -> MutexGuard<'_, BTreeMap<String, RunningCuts>> {
+        self.cuts.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Ends the streams that nobody feeds, and drops the cuts of streams that have ended.
+    pub(crate) fn expire(&self) {
+        self.streams.stop_unfed();
+        let is_running = |id: &str| self.streams.find(id) == StreamAnswer::Running;
+        self.cuts()
+            .retain(|id, cuts| cuts.finished_at().map_or_else(|| is_running(id), |at| clock::now() < at + FINISH_MAX));
+    }
+
+    pub(crate) async fn answer(&self, shared: &NodeContext, id: &str, call: StreamCall) -> StreamAnswer {
+        let window = || self.cuts().get(id).and_then(|cuts| cuts.window.clone());
+        match call {
+            StreamCall::Find => self.streams.find(id),
+            StreamCall::Feed { feed, urls } => {
+                let mut answer = self.streams.feed(id, feed, urls);
+                if let StreamAnswer::Fed { cuts, .. } = &mut answer {
+                    *cuts = self.cuts().get(id).map(|cuts| Box::new(cuts.status()));
+                }
+                answer
             }
+            StreamCall::Stop => {
+                self.cuts().remove(id);
+                self.streams.stop(id)
+            }
+            StreamCall::Finish => {
+                let status = self.cuts().get(id).inspect(|cuts| cuts.finish()).map(RunningCuts::status);
+                self.streams.stop(id);
+                status.map_or(StreamAnswer::Unknown, |status| StreamAnswer::Finishing(Box::new(status)))
+            }
+            StreamCall::FindParts => window().map_or(StreamAnswer::Unknown, |_| StreamAnswer::Running),
+            StreamCall::Parts { run, from } => {
+                let Some(mut window) = window() else { return StreamAnswer::Unknown };
+                let news = async { window.wait_for(|window| window.has_news(run, from)).await.is_ok() };
+                if tokio::time::timeout(PART_WAIT, news).await == Ok(false) {
+                    return StreamAnswer::Unknown;
+                }
+                StreamAnswer::Parts(window.borrow().update(run, from))
+            }
+            StreamCall::Start(egress) => self.start(shared, id, egress.read().unwrap_or_default()).await,
         }
+    }
+
+    async fn start(&self, shared: &NodeContext, id: &str, egress: lk::EgressInfo) -> StreamAnswer {
+        let Ok(Plan { composition: Some(mut composition), cuts, .. }) = Plan::of_request(egress.request.as_ref())
+        else {
+            return StreamAnswer::Refused("this version cannot read the request".to_owned());
+        };
+        let Some(free) = free_millicores(shared) else {
+            return StreamAnswer::Refused("it drains, or lacks the role transcode".to_owned());
+        };
+        if cuts.needs_default_bucket() && self.delivery.bucket.is_none() {
+            return StreamAnswer::Refused("it has no bucket in egress.storage".to_owned());
+        }
+        if cuts.has_odd_interval() {
+            composition.encoding.key_frame_ms.get_or_insert(1_000);
+        }
+        let (encoding, is_new) = (composition.encoding, self.streams.find(id) == StreamAnswer::Unknown);
+        let answer = self.streams.start(id, composition, free).await;
+        if answer == StreamAnswer::Running && is_new && !cuts.is_empty() {
+            let cuts = RunningCuts::start(egress, cuts, &encoding, &self.delivery, || self.streams.cutter(id));
+            self.cuts().insert(id.to_owned(), cuts);
+        }
+        answer
     }
 }
 

@@ -1,6 +1,7 @@
 //! Finds the node that composes a stream or starts one, and feeds it. Runs as long as its recorder.
 
-use super::{FeedBuffer, StreamUpdate, answer};
+use super::composing_node::{Composer, FINISH_MAX};
+use super::{FeedBuffer, StreamUpdate};
 use crate::message::{EgressEvent, EgressMessage};
 use crate::node_selection::is_available;
 use crate::recorder::RecorderMessage;
@@ -16,7 +17,7 @@ use starling_rooms::NodeContext;
 use starling_runtime::blob::Blob;
 use starling_runtime::stream_url::StreamUrl;
 use starling_runtime::{clock, node_calls};
-use starling_streams::{StreamAnswer, StreamCall, Streams};
+use starling_streams::{CutsStatus, StreamAnswer, StreamCall};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::watch;
@@ -27,12 +28,14 @@ const FEED_INTERVAL: Duration = Duration::from_millis(20);
 const CALL_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time between two searches for a node.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
+/// Time between two checks of the last uploads.
+const FINISH_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The way from one recorder to its composing node.
 #[derive(Debug)]
 pub(crate) struct Link {
     pub shared: Arc<NodeContext>,
-    pub streams: Arc<Streams>,
+    pub composer: Arc<Composer>,
     pub service: ActorRef<EgressMessage>,
     pub id: String,
     /// The egress, with its present destinations.
@@ -90,7 +93,7 @@ impl Link {
     }
 
     async fn call(&self, node: &MemberId, call: StreamCall) -> Option<StreamAnswer> {
-        call_node(&self.shared, &self.streams, node, &self.id, call).await
+        call_node(&self.shared, &self.composer, node, &self.id, call).await
     }
 
     /// The node that has the stream and can keep it, or else one that accepts it. A draining node keeps it until another one does.
@@ -138,6 +141,7 @@ impl Link {
         let (mut ticks, began) = (tokio::time::interval(FEED_INTERVAL), clock::now());
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         let (mut urls, mut reported, mut demanded) = (Vec::new(), Vec::new(), Demand::default());
+        let mut reported_cuts = None;
         self.egress.mark_changed();
         while clock::now() < began + 10 * SEARCH_INTERVAL || !self.is_replaceable(node) {
             ticks.tick().await;
@@ -146,14 +150,18 @@ impl Link {
             }
             let sent = urls.iter().map(|(url, was_live)| (url.reveal().as_bytes().to_vec().into(), *was_live));
             let call = StreamCall::Feed { feed: lock(records).take(), urls: sent.collect() };
-            let (demand, outputs) = match self.call(node, call).await {
-                Some(StreamAnswer::Fed { demand, outputs }) => (demand, outputs),
+            let (demand, outputs, cuts) = match self.call(node, call).await {
+                Some(StreamAnswer::Fed { demand, outputs, cuts }) => (demand, outputs, cuts),
                 Some(StreamAnswer::Refused(why)) => return self.report(StreamUpdate::Waiting(why)),
                 _ => return,
             };
             if demand != demanded {
                 demanded = demand;
                 let _ = recorder.cast(RecorderMessage::Demand(demanded.clone()));
+            }
+            if let Some(cuts) = cuts.filter(|cuts| reported_cuts.as_ref() != Some(cuts)) {
+                reported_cuts = Some(cuts.clone());
+                self.report(StreamUpdate::Cuts(cuts));
             }
             let outputs: Vec<_> = urls.iter().map(|(url, _)| url.clone()).zip(outputs).collect();
             if outputs != reported {
@@ -173,7 +181,7 @@ fn destinations(mut egress: lk::EgressInfo) -> Vec<(StreamUrl, bool)> {
 }
 
 /// The living nodes with the role `transcode`. Those without participants come first.
-fn transcoders(shared: &NodeContext, id: &str) -> Vec<MemberId> {
+pub(crate) fn transcoders(shared: &NodeContext, id: &str) -> Vec<MemberId> {
     let view = Arc::clone(&shared.cluster.view().borrow());
     let has_role = |member: &Member| member.metadata.as_ref().is_some_and(|it| it.roles.contains(&Role::Transcode));
     let mut nodes = ranked(&view, id, |member| member.is_alive() && has_role(member));
@@ -184,21 +192,43 @@ fn transcoders(shared: &NodeContext, id: &str) -> Vec<MemberId> {
 }
 
 /// Ends a stream on whichever node has it.
-pub(crate) async fn stop_everywhere(shared: Arc<NodeContext>, streams: Arc<Streams>, id: String) {
+pub(crate) async fn stop_everywhere(shared: Arc<NodeContext>, composer: Arc<Composer>, id: String) {
     let nodes = transcoders(&shared, &id);
-    join_all(nodes.iter().map(|node| call_node(&shared, &streams, node, &id, StreamCall::Stop))).await;
+    join_all(nodes.iter().map(|node| call_node(&shared, &composer, node, &id, StreamCall::Stop))).await;
+}
+
+/// Ends a stream with segments or images, and waits for their last uploads. Returns their status, if a node has them.
+pub(crate) async fn finish_everywhere(shared: &NodeContext, composer: &Composer, id: &str) -> Option<Box<CutsStatus>> {
+    let (mut nodes, mut status, deadline) = (transcoders(shared, id), None, clock::now() + FINISH_MAX);
+    while !nodes.is_empty() && clock::now() < deadline {
+        let answers =
+            join_all(nodes.iter().map(|node| call_node(shared, composer, node, id, StreamCall::Finish))).await;
+        let mut unfinished = Vec::new();
+        for (node, answer) in nodes.into_iter().zip(answers) {
+            match answer {
+                Some(StreamAnswer::Finishing(cuts)) if cuts.is_finished => return Some(cuts),
+                Some(StreamAnswer::Finishing(cuts)) => status = Some(cuts),
+                None if shared.cluster.view().borrow().alive(&node).is_some() => {}
+                _ => continue,
+            }
+            unfinished.push(node);
+        }
+        nodes = unfinished;
+        tokio::time::sleep(FINISH_INTERVAL).await;
+    }
+    status
 }
 
 /// `None` if the node does not answer in time, or dies.
-async fn call_node(
+pub(crate) async fn call_node(
     shared: &NodeContext,
-    streams: &Streams,
+    composer: &Composer,
     node: &MemberId,
     id: &str,
     call: StreamCall,
 ) -> Option<StreamAnswer> {
     if *node == shared.me {
-        return Some(answer(shared, streams, id, call).await);
+        return Some(composer.answer(shared, id, call).await);
     }
     let (call, mut view) =
         (NodeCall::Archive { call: EgressCall::Stream { id: id.to_owned(), call } }, shared.cluster.view());

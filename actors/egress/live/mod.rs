@@ -10,7 +10,7 @@ mod feed;
 mod link;
 mod results;
 
-pub(crate) use composing_node::answer;
+pub(crate) use composing_node::Composer;
 pub(crate) use feed::FeedBuffer;
-pub(crate) use link::{Link, RunningLink, stop_everywhere};
+pub(crate) use link::{Link, RunningLink, call_node, finish_everywhere, stop_everywhere, transcoders};
 pub(crate) use results::StreamUpdate;

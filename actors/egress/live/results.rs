@@ -1,15 +1,17 @@
 //! Keeps the status of an egress and its `stream_results` in step with the composing node.
 
+use crate::cuts::{apply_status, finish_results};
 use crate::effect::EgressEffect;
 use crate::recording::Recording;
 use crate::state::EgressState;
+use starling_core::cuts::has_cuts;
 use starling_core::streams::{end_stream, finish_result, stream_result, stream_urls, update_streams};
 use starling_core::{Plan, StreamChange};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use starling_protocol::livekit::stream_info::Status;
 use starling_runtime::stream_url::StreamUrl;
-use starling_streams::{OutputState, OutputStatus, millicores};
+use starling_streams::{CutsStatus, OutputState, OutputStatus, millicores};
 
 /// The start of `details` while no node composes a stream.
 const WAITING: &str = "waits for a node that streams";
@@ -23,13 +25,17 @@ pub enum StreamUpdate {
     Started,
     /// The state of the destinations, and what this link has last reported of the same node.
     Outputs { outputs: Vec<(StreamUrl, OutputStatus)>, earlier: Vec<(StreamUrl, OutputStatus)> },
+    /// The status of the segment and image outputs.
+    Cuts(Box<CutsStatus>),
+    /// Their status after the end of the egress; `None` if no node has them.
+    CutsFinished(Option<Box<CutsStatus>>),
 }
 
 impl Recording {
     /// Whether it has live outputs and no file.
     pub(crate) fn is_stream_only(&self) -> bool {
         self.egress.file_results.is_empty()
-            && (!self.egress.stream_results.is_empty() || stream_urls(&self.egress).is_some())
+            && (!self.egress.stream_results.is_empty() || has_cuts(&self.egress) || stream_urls(&self.egress).is_some())
     }
 
     /// The CPU that its stream waits for.
@@ -43,9 +49,10 @@ impl Recording {
     pub(crate) fn finish_streams(&mut self, now_ns: i64) {
         let active = self.egress.stream_results.iter_mut().filter(|result| result.status() == Status::Active);
         active.for_each(|result| finish_result(result, None, now_ns));
+        let has_cut = finish_results(&mut self.egress, now_ns);
         if self.is_stream_only() {
             let has_failed = !self.egress.error.is_empty();
-            let is_aborted = self.egress.stream_results.iter().all(|result| result.started_at == 0);
+            let is_aborted = !has_cut && self.egress.stream_results.iter().all(|result| result.started_at == 0);
             self.complete(String::new());
             if has_failed {
                 self.egress.set_status(EgressStatus::EgressFailed);
@@ -59,12 +66,19 @@ impl Recording {
 
 impl EgressState {
     pub(crate) fn stream_updated(&mut self, id: &str, update: StreamUpdate, now_ns: i64) {
+        if let StreamUpdate::CutsFinished(cuts) = update {
+            return self.cuts_finished(id, cuts.as_deref(), now_ns);
+        }
         let Some(recording) = self.recordings.get_mut(id).filter(|recording| recording.room.is_some()) else { return };
         let (before, egress) = (recording.egress.clone(), &mut recording.egress);
         match update {
             StreamUpdate::Waiting(why) => egress.details = format!("{WAITING}: {why}"),
             StreamUpdate::Started => {
                 egress.details.clear();
+                let starts = egress.segment_results.iter().map(|result| result.started_at);
+                if starts.chain(egress.image_results.iter().map(|result| result.started_at)).any(|at| at > 0) {
+                    egress.retry_count = before.retry_count.saturating_add(1);
+                }
                 let was_live =
                     |result: &&mut lk::StreamInfo| result.status() == Status::Active && result.started_at > 0;
                 for result in egress.stream_results.iter_mut().filter(was_live) {
@@ -73,8 +87,19 @@ impl EgressState {
                     egress.retry_count = before.retry_count.saturating_add(1);
                 }
             }
+            StreamUpdate::Cuts(cuts) => {
+                let verdict = apply_status(egress, &cuts, now_ns);
+                if verdict.is_live {
+                    egress.set_status(EgressStatus::EgressActive);
+                }
+                egress.details = verdict.errors;
+                recording.have_cuts_failed = verdict.has_failed;
+            }
+            StreamUpdate::CutsFinished(_) => {}
             StreamUpdate::Outputs { outputs, earlier } => {
-                egress.details.clear();
+                if egress.details.starts_with(WAITING) {
+                    egress.details.clear();
+                }
                 for (url, status) in outputs {
                     let known = earlier.iter().find(|(known, _)| *known == url).map(|(_, it)| it.retries);
                     output_updated(
@@ -87,9 +112,28 @@ impl EgressState {
                 }
             }
         }
-        if before != recording.egress {
+        if before != recording.egress || recording.have_cuts_failed {
             self.streams_changed(id, &before, now_ns);
         }
+    }
+
+    /// The egress has waited for the last segments and images, and can end now.
+    fn cuts_finished(&mut self, id: &str, cuts: Option<&CutsStatus>, now_ns: i64) {
+        let Some(recording) = self.recordings.get_mut(id) else { return };
+        let egress = &mut recording.egress;
+        let is_uploaded =
+            egress.segment_results.iter().any(|it| it.segment_count > 0 && !it.playlist_location.starts_with('/'));
+        let error = match cuts.map(|cuts| (apply_status(egress, cuts, now_ns).errors, cuts.is_finished)) {
+            Some((errors, is_finished)) if is_finished || !errors.is_empty() => errors,
+            Some(_) => "the last uploads have not succeeded in time".to_owned(),
+            None if is_uploaded => "the composing node was lost before the playlist got its end".to_owned(),
+            None => String::new(),
+        };
+        if !error.is_empty() {
+            egress.error = error;
+        }
+        recording.are_cuts_finished = true;
+        self.recorder_finished(id, now_ns);
     }
 
     /// Applies `UpdateStream`, which the server API has checked.
@@ -102,7 +146,7 @@ impl EgressState {
         }
     }
 
-    /// Publishes a change. An egress without a file ends with its last destination, as in LiveKit.
+    /// Publishes a change. An egress without a file ends with its last output, as in LiveKit.
     fn streams_changed(&mut self, id: &str, before: &lk::EgressInfo, now_ns: i64) {
         let Some(recording) = self.recordings.get_mut(id) else { return };
         let states = |egress: &lk::EgressInfo| -> Vec<_> {
@@ -113,8 +157,9 @@ impl EgressState {
                 .collect()
         };
         let has_urls = |egress: &lk::EgressInfo| stream_urls(egress).is_some_and(|urls| !urls.is_empty());
+        let may_be_last = if has_cuts(before) { recording.have_cuts_failed } else { has_urls(before) };
         if let Some((room, _)) =
-            recording.room.filter(|_| recording.is_stream_only() && has_urls(before) && !has_urls(&recording.egress))
+            recording.room.filter(|_| recording.is_stream_only() && may_be_last && !has_urls(&recording.egress))
         {
             let last = recording.egress.stream_results.iter().rfind(|result| result.ended_at == now_ns);
             let failed = last.filter(|result| result.status() == Status::Failed);

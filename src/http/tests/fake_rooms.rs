@@ -350,6 +350,14 @@ impl RoomBackend for FakeRooms {
         Box::pin(async move { answers(&info.room_name).map(|()| vec![info]) })
     }
 
+    fn hls_file<'a>(&'a self, _: &'a str, _: starling_egress::HlsRequest) -> BoxFuture<'a, starling_egress::HlsFile> {
+        Box::pin(async { starling_egress::HlsFile::NoStream })
+    }
+
+    fn is_hls_public(&self) -> bool {
+        false
+    }
+
     fn read_recording<'a>(&'a self, id: &'a str, from: u64) -> BoxFuture<'a, Option<ObjectPart>> {
         let rest = usize::try_from(from).ok().and_then(|from| FILE.get(from..)).unwrap_or_default();
         // Like a disk that returns few bytes at a time.

@@ -1,4 +1,6 @@
-//! Recordings for people without an account: the links with which they watch, the player page, and the progress until the file is ready.
+//! Recordings and live streams for people without an account: the links with which they watch, the player page, and the progress until the file is ready.
+
+mod hls;
 
 use super::access::{self, public_url, query};
 use super::admin::read_json;
@@ -33,6 +35,10 @@ const VALIDITY_MAX_S: i64 = 366 * 24 * 3_600;
 pub(super) fn router() -> Router<Arc<HttpState>> {
     Router::new()
         .route("/r/{id}/{link}", get(assets::watch))
+        .route("/w/{id}/{link}", get(assets::live))
+        .route("/w/{id}", get(assets::live))
+        .route("/hls/{id}/{link}/{file}", get(hls::file).options(preflight))
+        .route("/hls/{id}/{file}", get(hls::file).options(preflight))
         .route("/recordings/{id}/links", post(create).options(preflight))
         .route("/recordings/{id}/status", get(status))
         .layer(from_fn(open_to_pages))
@@ -48,12 +54,16 @@ struct LinkRequest {
 
 /// Whether the request has a valid link to this recording, in the parameter `link`.
 pub(super) fn has_link(state: &HttpState, uri: &Uri, id: &str) -> bool {
-    let keys = derive_all(&state.keys.get(), RECORDING_LINKS);
-    query(uri).get("link").is_some_and(|link| recording_link::is_valid(link, id, &keys, clock::now_s()))
+    query(uri).get("link").is_some_and(|link| is_link(state, link, id))
+}
+
+fn is_link(state: &HttpState, link: &str, id: &str) -> bool {
+    recording_link::is_valid(link, id, &derive_all(&state.keys.get(), RECORDING_LINKS), clock::now_s())
 }
 
 /// `POST /recordings/{id}/links`: `{"url": "https://…/r/ID/LINK", "path": "/r/ID/LINK", "expires_at": 1800000000}`, for a token that may
-/// record the room. The recording may still be running.
+/// record the room. The recording may still be running. For HLS that the nodes serve, the link leads to the watch page `/w/ID/LINK`, and
+/// `playlist` has the URL for other players.
 async fn create(
     State(state): State<Arc<HttpState>>,
     Path(id): Path<String>,
@@ -80,10 +90,15 @@ async fn create(
     let expires_at = u32::try_from(clock::now_s() + validity_s).unwrap_or(u32::MAX);
     let keys = derive_all(&state.keys.get(), RECORDING_LINKS);
     let (_, secret) = keys.first().ok_or_else(|| refused(Refusal::Starting))?;
-    let path = format!("/r/{id}/{}", recording_link::encode(&id, expires_at, secret));
+    let (link, is_live) = (recording_link::encode(&id, expires_at, secret), hls::is_served(&recording));
+    let path = format!("/{}/{id}/{link}", if is_live { "w" } else { "r" });
     tracing::info!(recording = id, room = recording.room_name, validity_s, "link to a recording created");
-    let url = format!("{}{path}", public_url(&state, &headers));
-    Ok(json(StatusCode::OK, &json!({ "url": url, "path": path, "expires_at": expires_at })))
+    let base = public_url(&state, &headers);
+    let mut answer = json!({ "url": format!("{base}{path}"), "path": path, "expires_at": expires_at });
+    if is_live {
+        answer["playlist"] = format!("{base}/hls/{id}/{link}/{}", hls::PLAYLIST).into();
+    }
+    Ok(json(StatusCode::OK, &answer))
 }
 
 /// `GET /recordings/{id}/status?link=…`: `{"room": "weekly-board", "status": "EGRESS_ENDING", "percent": 40, …}`.

@@ -1,0 +1,137 @@
+//! Cuts a stream into HLS parts, segments or images, by an ffmpeg of its own. No text of a user is among its arguments.
+
+use crate::fmp4::{Fmp4Splitter, Fragment};
+use crate::stream::Tags;
+use crate::transport_stream::{Segment, TsSplitter};
+use starling_live::flv::{FlvWriter, Tag};
+use std::process::Stdio;
+use std::time::Duration;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::process::{Child, Command};
+use tokio::sync::broadcast::Receiver;
+use tokio::sync::broadcast::error::RecvError;
+use tokio::time::timeout;
+
+const INPUT: &str = "-nostdin -v error -analyzeduration 100000 -fpsprobesize 0 -threads 1 -f flv -i pipe:0";
+/// Removes the filler (NAL type 12) of the constant bit rate, which would cost each viewer megabits for a still picture, and its timing
+/// messages (6), which in a transport stream would precede the parameter set that they refer to.
+const COPY: &str = "-map 0:v -map 0:a -c copy -bsf:v filter_units=remove_types=6|12";
+const PARTS: &str = "-movflags empty_moov+default_base_moof+frag_keyframe+skip_trailer -frag_duration 490000 -f mp4";
+/// Longest time in which ffmpeg takes a tag, or makes an image.
+const TIMEOUT: Duration = Duration::from_secs(10);
+const TOO_SLOW: &str = "this node is too slow for the stream";
+
+/// A stream from its next key frame on. Each method returns when the stream ends, or with the reason of a failure.
+#[derive(Debug)]
+pub struct Cutter {
+    tags: Tags,
+    writer: FlvWriter,
+    receiver: Receiver<Tag>,
+}
+
+impl Cutter {
+    pub(crate) fn new(tags: &Tags) -> Option<Self> {
+        tags.subscribe().map(|(writer, receiver)| Self { tags: tags.clone(), writer, receiver })
+    }
+
+    /// Cuts fragmented MP4, at each key frame and after half a second.
+    ///
+    /// # Errors
+    /// If ffmpeg fails or lags.
+    pub async fn parts(self, mut take: impl FnMut(Fragment)) -> Result<(), String> {
+        let mut splitter = Fmp4Splitter::default();
+        let each = |bytes: &[u8]| {
+            splitter.push(bytes).into_iter().for_each(&mut take);
+            Ok(())
+        };
+        self.copy(PARTS, each).await
+    }
+
+    /// Cuts a transport stream whose times begin at `start_ms`, at the first key frame after `frames_min` pictures.
+    ///
+    /// # Errors
+    /// If ffmpeg fails or lags, and the error of `take`.
+    pub async fn segments(
+        self,
+        frames_min: u32,
+        start_ms: u64,
+        mut take: impl FnMut(Segment) -> Result<(), String>,
+    ) -> Result<(), String> {
+        let (mut splitter, format) = (TsSplitter::new(frames_min), format!("-output_ts_offset {start_ms}ms -f mpegts"));
+        self.copy(&format, |bytes| splitter.push(bytes).into_iter().try_for_each(&mut take)).await?;
+        splitter.finish().map_or(Ok(()), take)
+    }
+
+    /// Makes a JPEG of the first key frame in each interval. A side of 0 follows from the other one.
+    ///
+    /// # Errors
+    /// If ffmpeg fails or lags, and the error of `take`.
+    pub async fn images(
+        mut self,
+        interval_ms: u32,
+        size: (u32, u32),
+        mut take: impl FnMut(Vec<u8>) -> Result<(), String>,
+    ) -> Result<(), String> {
+        let scale = match size {
+            (0, 0) => "iw:ih".to_owned(),
+            (0, height) => format!("-1:{height}"),
+            (width, 0) => format!("{width}:-1"),
+            (width, height) => format!("{width}:{height}"),
+        };
+        let arguments = format!("-an -frames:v 1 -vf scale={scale} -threads 1 -c:v mjpeg -q:v 3 -f image2pipe");
+        let mut last_interval = None;
+        while let Some(tag) = next(&mut self.receiver).await? {
+            // The half of a second keeps a rounded time in its interval.
+            let interval = Some(tag.at_ms().saturating_add(500) / interval_ms.max(1));
+            if tag.is_key_frame() && interval != last_interval {
+                last_interval = interval;
+                let file = self.tags.writer().write(&tag);
+                take(timeout(TIMEOUT, convert(&arguments, file)).await.map_err(|_| TOO_SLOW)??)?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn copy(mut self, format: &str, mut take: impl FnMut(&[u8]) -> Result<(), String>) -> Result<(), String> {
+        let mut child = ffmpeg(&format!("{COPY} {format} -flush_packets 1"))?;
+        let (mut input, mut output) = child.stdin.take().zip(child.stdout.take()).ok_or("ffmpeg has no pipes")?;
+        let writing = async move {
+            while let Some(tag) = next(&mut self.receiver).await? {
+                let written = timeout(TIMEOUT, input.write_all(&self.writer.write(&tag))).await;
+                written.map_err(|_| TOO_SLOW)?.map_err(|_| "ffmpeg has ended")?;
+            }
+            Ok::<(), String>(())
+        };
+        let reading = async {
+            let mut buffer = vec![0; 64 * 1_024];
+            while let Ok(length @ 1..) = output.read(&mut buffer).await {
+                take(&buffer[..length])?;
+            }
+            Ok(())
+        };
+        tokio::try_join!(writing, reading).map(drop)
+    }
+}
+
+async fn next(receiver: &mut Receiver<Tag>) -> Result<Option<Tag>, String> {
+    match receiver.recv().await {
+        Ok(tag) => Ok(Some(tag)),
+        Err(RecvError::Closed) => Ok(None),
+        Err(RecvError::Lagged(_)) => Err(TOO_SLOW.to_owned()),
+    }
+}
+
+fn ffmpeg(output: &str) -> Result<Child, String> {
+    let mut command = Command::new("ffmpeg");
+    command.args(INPUT.split(' ')).args(output.split(' ')).arg("pipe:1");
+    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true);
+    command.spawn().map_err(|error| format!("cannot run ffmpeg: {error}"))
+}
+
+async fn convert(arguments: &str, file: Vec<u8>) -> Result<Vec<u8>, String> {
+    let mut child = ffmpeg(arguments)?;
+    let mut input = child.stdin.take().ok_or("ffmpeg has no pipes")?;
+    let (_, output) = tokio::join!(async move { input.write_all(&file).await }, child.wait_with_output());
+    let image = output.map(|output| output.stdout).unwrap_or_default();
+    if image.is_empty() { Err("ffmpeg has made no image".to_owned()) } else { Ok(image) }
+}

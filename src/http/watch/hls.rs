@@ -1,0 +1,79 @@
+//! The playlist and the media files of a live stream: with a link, or without one if `egress.public_hls` is on.
+
+use super::{find, is_link};
+use crate::http::access::query;
+use crate::http::refusal::Refusal;
+use crate::http::response::text;
+use crate::http::state::HttpState;
+use axum::extract::{Path, State};
+use axum::http::{StatusCode, Uri, header};
+use axum::response::{IntoResponse, Response};
+use serde::Deserialize;
+use starling_core::Plan;
+use starling_egress::{HlsFile, HlsRequest};
+use starling_protocol::livekit as lk;
+use std::sync::Arc;
+
+pub(super) const PLAYLIST: &str = "index.m3u8";
+
+/// The parts of an address.
+#[derive(Debug, Deserialize)]
+pub(super) struct Address {
+    id: String,
+    link: Option<String>,
+    file: String,
+}
+
+/// Whether every node serves this egress as HLS.
+pub(super) fn is_served(info: &lk::EgressInfo) -> bool {
+    Plan::of_request(info.request.as_ref()).is_ok_and(|plan| plan.cuts.is_served())
+}
+
+/// `GET /hls/{id}/{link}/{file}` and `GET /hls/{id}/{file}`: 503 before the stream has started, and 410 after its last parts are gone.
+pub(super) async fn file(State(state): State<Arc<HttpState>>, Path(address): Path<Address>, uri: Uri) -> Response {
+    answer(&state, address, &uri).await.unwrap_or_else(|refusal| refusal.response())
+}
+
+async fn answer(state: &HttpState, Address { id, link, file }: Address, uri: &Uri) -> Result<Response, Refusal> {
+    let rooms = Arc::clone(&state.services()?.rooms);
+    if !link.map_or_else(|| rooms.is_hls_public(), |link| is_link(state, &link, &id)) {
+        return Err(Refusal::Permission);
+    }
+    let (request, content_type, cache) = if file == PLAYLIST {
+        let Some(awaited) = awaited_part(uri) else {
+            return Ok(text(
+                StatusCode::BAD_REQUEST,
+                "_HLS_msn and _HLS_part are numbers, and _HLS_part needs _HLS_msn",
+            ));
+        };
+        let cache = if awaited == HlsRequest::Playlist(None) { "no-cache" } else { "max-age=6" };
+        (awaited, "application/vnd.apple.mpegurl", cache)
+    } else {
+        (HlsRequest::of_media(&file).ok_or(Refusal::Unknown("file"))?, "video/mp4", "max-age=60, immutable")
+    };
+    match rooms.hls_file(&id, request).await {
+        HlsFile::Found(bytes) => {
+            return Ok(([(header::CONTENT_TYPE, content_type), (header::CACHE_CONTROL, cache)], bytes).into_response());
+        }
+        HlsFile::Missing if file != PLAYLIST => return Err(Refusal::Unknown("file")),
+        HlsFile::Pending => {}
+        HlsFile::Missing | HlsFile::NoStream => {
+            let info = find(&*rooms, &id).await?.filter(is_served).ok_or(Refusal::Unknown("stream"))?;
+            if info.status() >= lk::EgressStatus::EgressEnding {
+                return Ok(text(StatusCode::GONE, "the stream has ended"));
+            }
+        }
+    }
+    let waiting = text(StatusCode::SERVICE_UNAVAILABLE, "the stream has not started, or is interrupted");
+    Ok(([(header::RETRY_AFTER, "1")], waiting).into_response())
+}
+
+/// The request for the playlist, which may be a blocking reload; `None` for wrong parameters.
+fn awaited_part(uri: &Uri) -> Option<HlsRequest> {
+    let query = query(uri);
+    let part = query.get("_HLS_part").map(|part| part.parse()).transpose().ok()?;
+    match query.get("_HLS_msn") {
+        Some(sequence) => Some(HlsRequest::Playlist(Some((sequence.parse().ok()?, part)))),
+        None => part.is_none().then_some(HlsRequest::Playlist(None)),
+    }
+}
