@@ -54,7 +54,8 @@ pub use error::JoinError;
 pub use host::HostedRoom;
 pub use input::{ImportedSession, MergeSource, RoomInput};
 pub use recording::output::FileOutput;
-pub use recording::plan::{Plan, PlanError, set_layout};
+pub use recording::plan::{Plan, set_layout};
+pub use recording::plan_error::PlanError;
 pub use recording::secrets::hide_secrets;
 pub use recording::selection::Selection;
 pub use recording::{

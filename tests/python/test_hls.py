@@ -81,7 +81,9 @@ def decoded_frames(source) -> int:
 
 
 def image_size(path) -> str:
-    return subprocess.check_output(["ffprobe", "-v", "error", "-show_entries", "stream=codec_name,width,height", "-of", "csv=p=0", path], text=True).strip()
+    return subprocess.check_output(
+        ["ffprobe", "-v", "error", "-show_entries", "stream=codec_name,width,height", "-of", "csv=p=0", path], text=True
+    ).strip()
 
 
 @pytest.mark.gate
@@ -205,6 +207,22 @@ async def test_segments_and_images_reach_a_bucket_that_was_away_and_no_secret_is
         assert [image_size(tmp_path / name) for name in ("a/small_00001.jpeg", "b/latest.jpeg")] == ["mjpeg,160,90", "mjpeg,320,180"]
         manifest = json.loads(store.read(f"a/{info.egress_id}.json"))
         assert manifest["playlists"][0]["location"] == result.playlist_location and info.manifest_location.endswith(f"a/{info.egress_id}.json")
+
+
+async def test_start_egress_serves_hls_although_its_stream_url_fails(room_name):
+    with Node(ROOMY) as node:
+        call(node, "CreateRoom", room_name, name=room_name)
+        outputs = [{"segments": {}}, {"stream": {"urls": [f"rtmp://{Port().address}/live/key"]}}]
+        request = {"room_name": room_name, "template": {"audio_only": True}, "advanced": {"width": 320, "height": 180}, "outputs": outputs}
+        code, body = post(node, "/twirp/livekit.Egress/StartEgress", token("", "ops", RECORDER), request)
+        assert code == 200, body
+        begun = api.EgressInfo(egress_id=json.loads(body)["egress_id"])
+        async with egress_api(node) as egress:
+            info = await status(egress, begun, lambda info: info.stream_results[0].status == api.StreamInfo.Status.FAILED)
+            await status(egress, begun, segments_at_least(info.segment_results[0].segment_count + 1))
+            assert "ENDLIST" not in playlist(link(node, begun)["playlist"])
+            call(node, "DeleteRoom", room_name, room=room_name)
+            assert (await over(egress, begun.egress_id)).status == COMPLETE
 
 
 async def test_wrong_credentials_fail_the_egress_with_the_reason(room_name):

@@ -1,7 +1,7 @@
 //! Cuts: the outputs that are cut from a live stream, which are HLS segments and images.
 
 use crate::recording::file_name::{filled, media_ending, timestamp};
-use crate::recording::plan::PlanError;
+use crate::recording::plan_error::PlanError;
 use starling_actor_types::bucket::Bucket;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;

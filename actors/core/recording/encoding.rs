@@ -1,6 +1,6 @@
 //! Translation of LiveKit's encoding options.
 
-use crate::recording::plan::PlanError;
+use crate::recording::plan_error::PlanError;
 use starling_protocol::livekit as lk;
 use starling_recording::compose::{AudioMixing, Canvas, Encoding};
 

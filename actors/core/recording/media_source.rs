@@ -1,6 +1,6 @@
 //! The source `media` of `StartEgress`: at most one video, and audio by routes.
 
-use crate::recording::plan::PlanError;
+use crate::recording::plan_error::PlanError;
 use crate::recording::selection::{Selection, VideoSource};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::audio_route::Match;

@@ -6,6 +6,7 @@ pub mod file_name;
 mod media_source;
 pub(crate) mod output;
 pub(crate) mod plan;
+pub(crate) mod plan_error;
 pub(crate) mod secrets;
 pub(crate) mod selection;
 pub mod streams;

@@ -1,14 +1,11 @@
 //! The outputs of an egress request: files with their types and buckets, and the others as requested.
 
 use crate::recording::file_name::media_ending;
-use crate::recording::plan::PlanError;
+use crate::recording::plan_error::{FILES_MAX, PlanError};
 use starling_actor_types::bucket::Bucket;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::storage_config::Provider;
 use starling_recording::compose::FileType;
-
-/// Files of one recording.
-pub(super) const FILES_MAX: usize = 4;
 
 /// A file of a recording.
 #[derive(Clone, Debug, PartialEq)]

@@ -4,50 +4,16 @@ use crate::recording::cuts::Cuts;
 use crate::recording::encoding;
 use crate::recording::encoding::Format;
 use crate::recording::media_source;
-use crate::recording::output::{self, Content, FILES_MAX, FileOutput, Outputs};
+use crate::recording::output::{self, Content, FileOutput, Outputs};
+use crate::recording::plan_error::{FILEPATH_BYTES_MAX, PlanError};
 use crate::recording::selection::{Selection, VideoSource};
-use crate::recording::streams::{self, StreamError};
-use starling_actor_types::bucket::{Bucket, BucketError};
+use crate::recording::streams;
+use starling_actor_types::bucket::Bucket;
 use starling_actor_types::stream_url::StreamUrl;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
 use starling_protocol::livekit::start_egress_request::Source;
-use starling_recording::compose::{AudioMixing, Composition, FileType, Layout, LayoutError};
-
-/// Longest template of a file's name: the limit for names in S3.
-const FILEPATH_BYTES_MAX: usize = 1_024;
-
-/// Errors in a request.
-#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub enum PlanError {
-    /// An option of LiveKit that Starling does not have.
-    #[error("{0} is not supported")]
-    Unsupported(&'static str),
-    /// The template of the file's name is too long.
-    #[error("filepath has {0} bytes, at most {FILEPATH_BYTES_MAX} are allowed")]
-    FilepathTooLong(usize),
-    /// The request has too many files.
-    #[error("{0} file outputs are named, at most {FILES_MAX} are allowed")]
-    TooManyFiles(usize),
-    /// Options do not fit together.
-    #[error("{0}")]
-    Conflict(&'static str),
-    /// A bucket is described wrongly.
-    #[error(transparent)]
-    Bucket(#[from] BucketError),
-    /// The destinations of a stream are wrong.
-    #[error(transparent)]
-    Stream(#[from] StreamError),
-    /// A required field is empty.
-    #[error("{0} is missing")]
-    Missing(&'static str),
-    /// The layout of a recording without one was to be changed.
-    #[error("only recordings of whole rooms with video have a layout")]
-    NoLayout,
-    /// Unknown layout, or an invalid size.
-    #[error(transparent)]
-    Layout(#[from] LayoutError),
-}
+use starling_recording::compose::{AudioMixing, Composition, FileType, Layout};
 
 /// Settings of a recording.
 #[derive(Clone, Debug, PartialEq)]

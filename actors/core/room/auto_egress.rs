@@ -1,7 +1,8 @@
 //! Automatic egress of single participants and tracks, as configured by the token that created the room. Each recording
 //! ends with its participant or track.
 
-use crate::recording::plan::{Plan, PlanError};
+use crate::recording::plan::Plan;
+use crate::recording::plan_error::PlanError;
 use crate::room::RoomState;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;

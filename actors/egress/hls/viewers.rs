@@ -17,7 +17,7 @@ use tokio::sync::watch;
 
 /// Streams that one node copies at a time.
 const FOLLOWED_MAX: usize = 128;
-/// Time without a request after which a copy is dropped.
+/// Time without a request, or since the end of the stream, after which a copy is dropped.
 const UNWATCHED_MAX: Duration = Duration::from_secs(30);
 /// Longest wait of a request: three default segments, as HLS asks.
 const REQUEST_WAIT: Duration = Duration::from_secs(6);
@@ -79,7 +79,7 @@ impl Egress {
         let (mut source, mut was_found) = (None, false);
         while self.followed.is_watched(id) {
             if window.borrow().is_ended {
-                tokio::time::sleep(SEARCH_INTERVAL).await;
+                return tokio::time::sleep(UNWATCHED_MAX).await;
             } else if let Some(node) = &source {
                 if self.copy_parts(id, node, window).await.is_none() {
                     source = None;
@@ -99,8 +99,10 @@ impl Egress {
 
     /// Viewers get the parts only once the copy has caught up, since a player would otherwise start far behind.
     async fn copy_parts(&self, id: &str, node: &MemberId, window: &watch::Sender<Window>) -> Option<()> {
-        let (mut run, mut from) = (window.borrow().run.id, 0);
-        from += window.borrow().next_number();
+        let (mut run, mut from) = {
+            let window = window.borrow();
+            (window.run.id, window.next_number())
+        };
         let mut updates: Vec<HlsUpdate> = Vec::new();
         // A link that is slower than the stream never catches up.
         while updates.last().is_none_or(|update| update.has_more) && updates.len() < 64 {

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 /// Whole segments that are kept. Playlists list fewer, so that a late player still finds what it has read of.
 const SEGMENTS_MAX: u64 = 9;
-/// Memory of one stream on one node. The default stream needs 8 MB.
+/// Memory of one stream on one node. The default stream needs at most 8 MB.
 const BYTES_MAX: usize = 64 << 20;
 /// Size beyond which an update gets no further part, so that it delays other calls between the nodes only briefly.
 const UPDATE_BYTES: usize = 512 << 10;

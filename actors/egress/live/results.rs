@@ -119,7 +119,7 @@ impl EgressState {
 
     /// The egress has waited for the last segments and images, and can end now.
     fn cuts_finished(&mut self, id: &str, cuts: Option<&CutsStatus>, now_ns: i64) {
-        let Some(recording) = self.recordings.get_mut(id) else { return };
+        let Some(recording) = self.recordings.get_mut(id).filter(|it| !it.are_cuts_finished) else { return };
         let egress = &mut recording.egress;
         let is_uploaded =
             egress.segment_results.iter().any(|it| it.segment_count > 0 && !it.playlist_location.starts_with('/'));

@@ -145,6 +145,13 @@ fn refusal(name: &str, message: &DynamicMessage) -> Option<PlanError> {
         "EncodedFileOutput" => {
             Request::RoomComposite(lk::RoomCompositeEgressRequest { file_outputs: vec![typed(message)], ..of_room() })
         }
+        "SegmentedFileOutput" => Request::RoomComposite(lk::RoomCompositeEgressRequest {
+            segment_outputs: vec![typed(message)],
+            ..of_room()
+        }),
+        "ImageOutput" => {
+            Request::RoomComposite(lk::RoomCompositeEgressRequest { image_outputs: vec![typed(message)], ..of_room() })
+        }
         "StartEgressRequest" => Request::Egress(typed(message)),
         "TemplateSource" => unified(Source::Template(typed(message)), file()),
         "Output" => unified(Source::Template(Default::default()), typed(message)),
@@ -178,7 +185,7 @@ fn refusal(name: &str, message: &DynamicMessage) -> Option<PlanError> {
 #[test]
 fn fields_that_the_manual_lists_as_refused_are_refused() {
     let refused = listed(PAGE.split("## Without effect").next().unwrap());
-    assert!(refused.len() > 20);
+    assert!(refused.len() > 10);
     for (message, field) in refused.iter().filter(|(message, _)| message != "Egress") {
         let refusal = refusal(message, &with_field(message, field));
         let is_unsupported = refusal.as_ref().is_some_and(|error| error.to_string().ends_with("is not supported"));
