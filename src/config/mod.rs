@@ -301,7 +301,7 @@ impl Config {
 
 const PATH_PREFIX_RULE: &str =
     "a path such as /video, without a slash at its end, whose first part is no route of the node such as /admin";
-/// First parts of the node's routes.
+/// First parts of routes that a prefix would hide. Newer routes are left out, because released configurations may have them as their prefix.
 const ROUTES: [&str; 14] = [
     "admin",
     "agent",

@@ -1,10 +1,12 @@
 //! Recordings as rooms see them: requests, changes, and the messages of a room to the egress service of its node.
 
+pub mod cuts;
 mod encoding;
 pub mod file_name;
 mod media_source;
 pub(crate) mod output;
 pub(crate) mod plan;
+pub(crate) mod plan_error;
 pub(crate) mod secrets;
 pub(crate) mod selection;
 pub mod streams;
