@@ -156,6 +156,7 @@ async fn observe(state: &HttpState, rooms: &Rooms) -> Observation {
     let registered = rooms.registered_participants();
     let metrics = counted.filter(|_| before == registered);
     let mut websockets = state.connected.participants();
+    websockets.extend(state.ingress.service().iter().flat_map(|ingress| ingress.participants()));
     let (listed, expected) = tokio::join!(rooms.participants_in_rooms(), rooms.cluster_census());
     if let Some(only_rooms) = &expected.only_rooms {
         websockets.retain(|(room, _)| only_rooms.contains(room));

@@ -109,6 +109,7 @@ mod tests {
     fn unsupported_and_wrong_fields_are_refused_by_name() {
         for (mut request, cause) in [
             (json!({"inputType": "URL_INPUT"}), "URL input"),
+            (json!({"url": "https://example.org/a.mp4"}), "URL input"),
             (json!({"inputType": "WHIP_INPUT", "enableTranscoding": true}), "transcoding of WHIP"),
             (json!({"inputType": "WHIP_INPUT", "video": {"preset": 0}}), "transcoding of WHIP"),
             (json!({"bypassTranscoding": true}), "RTMP needs transcoding"),

@@ -15,6 +15,16 @@ use tokio::sync::watch;
 /// Lifetime of the claims with which a sender joins, seconds.
 const CLAIMS_S: i64 = 600;
 
+/// The end of a stream.
+#[derive(Clone, Debug)]
+pub(crate) enum End {
+    /// The sender has ended it.
+    Finished,
+    /// Somebody else has ended it on purpose, in this way.
+    Stopped(String),
+    Failed(String),
+}
+
 /// A sender whose key was accepted.
 pub(crate) struct Running {
     pub(crate) service: Arc<Ingress>,
@@ -111,16 +121,16 @@ impl Running {
         }
     }
 
-    /// Waits until the ingress is deleted or changed, or has another sender. Returns the reason.
-    pub(crate) async fn superseded(&mut self) -> String {
+    /// Waits until the ingress is deleted or changed, or has another sender.
+    pub(crate) async fn superseded(&mut self) -> End {
         loop {
             let entry = self.service.registry.table().get(&self.info.ingress_id).cloned().unwrap_or_default();
-            let Some(info) = entry.info else { return "the ingress was deleted".into() };
+            let Some(info) = entry.info else { return End::Stopped("the ingress was deleted".into()) };
             if (lk::IngressInfo { name: self.info.name.clone(), enabled: self.info.enabled, ..info }) != self.info {
-                return "the ingress was changed; connect again".into();
+                return End::Stopped("the ingress was changed; connect again".into());
             }
             if entry.state.resource_id != self.state.resource_id {
-                return "another sender has connected with the same key".into();
+                return End::Stopped("another sender has connected with the same key".into());
             }
             // The service has the other end.
             let _ = self.changes.changed().await;
@@ -136,11 +146,14 @@ impl Running {
         }
     }
 
-    /// Takes the sender's participant as the room sees it.
-    pub(crate) async fn seen(&mut self, participant: &lk::ParticipantInfo) {
-        if participant.tracks.is_empty() || participant.tracks == self.state.tracks {
-            return;
+    /// Takes the sender's participant as the room sees it. Tracks that the room has withdrawn cannot be offered again.
+    pub(crate) async fn seen(&mut self, participant: Option<&lk::ParticipantInfo>) -> Result<(), End> {
+        if participant.and_then(|it| it.permission.as_ref()).is_some_and(|permission| !permission.can_publish) {
+            return Err(End::Stopped("the permission to publish was withdrawn".into()));
         }
+        let Some(participant) = participant.filter(|it| !it.tracks.is_empty() && it.tracks != self.state.tracks) else {
+            return Ok(());
+        };
         let is_first = self.state.status() == Status::EndpointBuffering;
         self.state.set_status(Status::EndpointPublishing);
         self.state.tracks.clone_from(&participant.tracks);
@@ -155,13 +168,16 @@ impl Running {
             tracing::info!(ingress = self.info.ingress_id, room = self.info.room_name, "ingress started");
             self.announce("ingress_started");
         }
+        Ok(())
     }
 
-    pub(crate) async fn end(mut self, result: Result<(), String>) {
+    pub(crate) async fn end(mut self, end: &End) {
         let was_publishing = self.state.status() == Status::EndpointPublishing;
-        self.state.set_status(if result.is_ok() { Status::EndpointInactive } else { Status::EndpointError });
-        (self.state.error, self.state.ended_at) = (result.err().unwrap_or_default(), now_ns());
-        tracing::info!(ingress = self.info.ingress_id, error = self.state.error, "ingress ended");
+        (self.state.status, self.state.ended_at) = (Status::EndpointInactive as i32, now_ns());
+        if let End::Failed(error) = end {
+            (self.state.status, self.state.error) = (Status::EndpointError as i32, error.clone());
+        }
+        tracing::info!(ingress = self.info.ingress_id, ?end, "ingress ended");
         self.report().await;
         if was_publishing {
             self.announce("ingress_ended");

@@ -7,7 +7,7 @@ use crate::table::Entry;
 use futures_util::future::join_all;
 use starling_cluster::messaging::{IncomingMessage, Unreadable};
 use starling_core::PendingWebhook;
-use starling_node::Rooms;
+use starling_node::{ParticipantKey, Rooms};
 use starling_protocol::limits::Limits;
 use starling_protocol::livekit as lk;
 use starling_runtime::blob::Blob;
@@ -38,6 +38,8 @@ pub struct Ingress {
     pub(crate) registry: Registry,
     /// WHIP and WHEP sessions, each of which ends when its sender is dropped.
     pub(crate) resources: Mutex<BTreeMap<String, oneshot::Sender<()>>>,
+    /// The participants whose signalling this service does.
+    pub(crate) sessions: Mutex<Vec<ParticipantKey>>,
     /// CPU that the transcoders of RTMP senders have reserved, in thousandths of a core.
     pub(crate) millicores: AtomicU32,
 }
@@ -46,11 +48,22 @@ impl Ingress {
     /// Starts the service, whose tasks run as long as `tasks`.
     pub fn start(rooms: Rooms, calls: IngressCalls, tasks: &mut JoinSet<()>) -> Arc<Self> {
         let registry = Registry::new(Arc::clone(rooms.context()));
-        let this = Arc::new(Self { rooms, registry, resources: Mutex::default(), millicores: AtomicU32::new(0) });
+        let this = Arc::new(Self {
+            rooms,
+            registry,
+            resources: Mutex::default(),
+            sessions: Mutex::default(),
+            millicores: AtomicU32::new(0),
+        });
         tasks.spawn(Arc::clone(&this).answer_calls(calls));
         tasks.spawn(Arc::clone(&this).keep_stored());
         tasks.spawn(Arc::clone(&this).keep_synced());
         this
+    }
+
+    /// The participants whose signalling ends here without a WebSocket.
+    pub fn participants(&self) -> Vec<ParticipantKey> {
+        lock(&self.sessions).clone()
     }
 
     async fn answer_calls(self: Arc<Self>, mut calls: IngressCalls) {

@@ -1,8 +1,11 @@
 //! A participant's session in a room, for a sender or viewer that has no signalling of its own.
 
 use crate::error::IngressError;
+use crate::registry::lock;
+use crate::running::End;
+use crate::service::Ingress;
 use starling_core::Join;
-use starling_node::Rooms;
+use starling_node::ParticipantKey;
 use starling_protocol::join::{Dialect, JoinParameters};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::leave_request::Action;
@@ -12,6 +15,7 @@ use starling_protocol::token::Claims;
 use starling_rooms::{Session, SessionOutput};
 use starling_runtime::calls::Unavailable;
 use std::net::SocketAddr;
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 
@@ -25,6 +29,18 @@ pub(crate) struct Ended {
     pub(crate) reason: lk::DisconnectReason,
     /// Whether another join is expected to work.
     pub(crate) may_return: bool,
+}
+
+impl From<Ended> for End {
+    fn from(ended: Ended) -> Self {
+        use lk::DisconnectReason as Reason;
+        match ended.reason {
+            Reason::DuplicateIdentity | Reason::ParticipantRemoved | Reason::RoomDeleted | Reason::RoomClosed => {
+                Self::Stopped(ended.to_string())
+            }
+            _ => Self::Failed(ended.to_string()),
+        }
+    }
 }
 
 impl std::fmt::Display for Ended {
@@ -44,7 +60,8 @@ impl std::fmt::Display for Ended {
 
 #[derive(Debug)]
 pub(crate) struct Signalling {
-    rooms: Rooms,
+    service: Arc<Ingress>,
+    participant: ParticipantKey,
     session: Session,
     /// Attaches the session at its next host. It is a task, because a second attempt would be refused.
     successor: Option<JoinHandle<Option<Session>>>,
@@ -55,7 +72,7 @@ pub(crate) struct Signalling {
 impl Signalling {
     /// With `follows_moves`, the caller's connection can switch to the address of another host.
     pub(crate) async fn join(
-        rooms: &Rooms,
+        service: &Arc<Ingress>,
         claims: Claims,
         remote: SocketAddr,
         follows_moves: bool,
@@ -68,11 +85,13 @@ impl Signalling {
             ..Default::default()
         };
         let parameters = JoinParameters { dialect: Dialect::SinglePeer, client, ..JoinParameters::default() };
-        let session = rooms.join(Join { claims, parameters, remote, rejoins: false }).await?;
+        let participant = (claims.video.room.clone(), claims.sub.clone());
+        let session = service.rooms.join(Join { claims, parameters, remote, rejoins: false }).await?;
         let Some(Response::Join(joined)) = session.first.message() else {
             return Err(Unavailable::new("the room is moving").into());
         };
-        Ok(Self { rooms: rooms.clone(), session, successor: None, joined, offers: 0 })
+        lock(&service.sessions).push(participant.clone());
+        Ok(Self { service: Arc::clone(service), participant, session, successor: None, joined, offers: 0 })
     }
 
     /// If the session has ended, [`Self::next`] says so.
@@ -100,7 +119,7 @@ impl Signalling {
                     None => {}
                 },
                 Some(SessionOutput::HandedOver(successor)) => {
-                    let rooms = self.rooms.clone();
+                    let rooms = self.service.rooms.clone();
                     self.successor = Some(tokio::spawn(async move { rooms.follow_session(&successor).await }));
                 }
                 Some(SessionOutput::Close) | None => return Err(moved()),
@@ -152,5 +171,9 @@ impl Signalling {
 impl Drop for Signalling {
     fn drop(&mut self) {
         self.send(Request::Leave(lk::LeaveRequest::default()));
+        let mut sessions = lock(&self.service.sessions);
+        if let Some(index) = sessions.iter().position(|known| *known == self.participant) {
+            sessions.swap_remove(index);
+        }
     }
 }

@@ -3,7 +3,7 @@
 use crate::encoding::track_request;
 use crate::error::{IngressError, invalid};
 use crate::registry::lock;
-use crate::running::Running;
+use crate::running::{End, Running};
 use crate::service::Ingress;
 use crate::signalling::Signalling;
 use starling_media::codec::Kind;
@@ -60,7 +60,7 @@ impl Ingress {
                 Ok(answer)
             }
             Err(error) => {
-                running.end(Err(error.to_string())).await;
+                running.end(&End::Failed(error.to_string())).await;
                 Err(error)
             }
         }
@@ -90,13 +90,13 @@ impl Ingress {
     }
 
     async fn publish(
-        &self,
+        self: &Arc<Self>,
         claims: Claims,
         info: &lk::IngressInfo,
         (offer, media): (&str, &[OfferedMedia]),
         remote: SocketAddr,
     ) -> Result<(Signalling, String), IngressError> {
-        let mut signalling = Signalling::join(&self.rooms, claims, remote, false).await?;
+        let mut signalling = Signalling::join(self, claims, remote, false).await?;
         let tracks = media.iter().enumerate().map(|(index, media)| track(info, index, media)).collect();
         let answer = signalling.negotiate(tracks, offer).await?.sdp;
         if answer.matches("\na=recvonly").count() < media.len() {
@@ -122,7 +122,7 @@ fn sent_media(offer: &str) -> Result<Vec<OfferedMedia>, IngressError> {
     if media.is_empty() { Err(invalid("the offer sends neither audio nor video")) } else { Ok(media) }
 }
 
-/// An offer names no sizes, so layers are announced as those of 720p.
+/// An offer names no sizes, so simulcast layers are announced as those of 720p.
 fn track(info: &lk::IngressInfo, index: usize, media: &OfferedMedia) -> lk::AddTrackRequest {
     let cid = format!("whip-{index}");
     if media.kind == Kind::Audio {
@@ -134,10 +134,13 @@ fn track(info: &lk::IngressInfo, index: usize, media: &OfferedMedia) -> lk::AddT
             ..track_request(info, lk::TrackType::Audio, &cid)
         };
     }
-    let count = media.layers.clamp(1, 3) as i32;
+    let count = media.layers.min(3) as i32;
+    if count < 2 {
+        return track_request(info, lk::TrackType::Video, &cid);
+    }
     let layer = |index: i32| {
-        let (halvings, quality) = (count - 1 - index, if count == 1 { lk::VideoQuality::High as i32 } else { index });
-        lk::VideoLayer { quality, width: 1_280 >> halvings, height: 720 >> halvings, ..Default::default() }
+        let halvings = count - 1 - index;
+        lk::VideoLayer { quality: index, width: 1_280 >> halvings, height: 720 >> halvings, ..Default::default() }
     };
     lk::AddTrackRequest {
         width: 1_280,
@@ -148,18 +151,20 @@ fn track(info: &lk::IngressInfo, index: usize, media: &OfferedMedia) -> lk::AddT
 }
 
 async fn follow_ingress(mut signalling: Signalling, mut resource: Resource, mut running: Running) {
-    let result = loop {
-        tokio::select! {
-            _ = &mut resource.stopped => break Ok(()),
-            reason = running.superseded() => break Err(reason),
-            message = signalling.next() => match message {
-                Ok(message) => if let Some(own) = signalling.own(&message) {
-                    running.seen(own).await;
-                },
-                Err(ended) => break Err(ended.to_string()),
-            },
+    let end = loop {
+        let message = tokio::select! {
+            _ = &mut resource.stopped => break End::Finished,
+            end = running.superseded() => break end,
+            message = signalling.next() => message,
+        };
+        let seen = match message {
+            Ok(message) => running.seen(signalling.own(&message)).await,
+            Err(ended) => Err(ended.into()),
+        };
+        if let Err(end) = seen {
+            break end;
         }
     };
     drop((signalling, resource));
-    running.end(result).await;
+    running.end(&end).await;
 }

@@ -20,12 +20,13 @@ impl Value {
         Self::Text(text.to_owned())
     }
 
-    pub(crate) fn number_of(&self, name: &str) -> Option<f64> {
+    pub(crate) fn field(&self, name: &str) -> Option<&Self> {
         let Self::Object(fields) = self else { return None };
-        fields.iter().find_map(|field| match field {
-            (key, Self::Number(number)) if key == name => Some(*number),
-            _ => None,
-        })
+        fields.iter().find(|(key, _)| key == name).map(|(_, value)| value)
+    }
+
+    pub(crate) fn number_of(&self, name: &str) -> Option<f64> {
+        if let Self::Number(number) = self.field(name)? { Some(*number) } else { None }
     }
 
     /// Texts are the server's own, and shorter than 64 KiB.

@@ -107,6 +107,7 @@ enum Stage {
 #[derive(Debug, Default)]
 pub struct Session {
     stage: Stage,
+    application: String,
     input: Vec<u8>,
     /// Bytes of `input` that have been handled.
     handled: usize,
@@ -214,6 +215,9 @@ impl Session {
         let result = |value| [Value::text("_result"), Value::Number(*transaction), Value::Null, value];
         match (name.as_str(), arguments) {
             ("connect", _) => {
+                if let Some(Value::Text(application)) = arguments.first().and_then(|it| it.field("app")) {
+                    self.application.clone_from(application);
+                }
                 self.control(WINDOW_SIZE, &WINDOW_BYTES.to_be_bytes());
                 self.control(PEER_BANDWIDTH, &[&WINDOW_BYTES.to_be_bytes()[..], &[2]].concat());
                 let mut reply = result(information("status", "NetConnection.Connect.Success", "connected"));
@@ -225,11 +229,15 @@ impl Session {
             ("publish", _) if self.stage == Stage::Publishing => {
                 return Err(RtmpError::Unsupported("a second stream on one connection"));
             }
-            ("publish", [_, Value::Text(key), ..]) => {
-                // Some encoders append parameters.
-                return Ok(Some(Event::Publish(key.split('?').next().unwrap_or_default().trim().to_owned())));
+            ("publish", _) => {
+                // Some encoders have the key in the server's URL, or append parameters.
+                let key = match arguments {
+                    [_, Value::Text(key), ..] if !key.is_empty() => key,
+                    _ => &self.application,
+                };
+                let path = key.split('?').next().unwrap_or_default().trim_matches([' ', '/']);
+                return Ok(Some(Event::Publish(path.rsplit('/').next().unwrap_or_default().to_owned())));
             }
-            ("publish", _) => return Ok(Some(Event::Publish(String::new()))),
             ("play", _) => return Err(RtmpError::Unsupported("playing over RTMP")),
             ("FCUnpublish" | "deleteStream" | "closeStream", _) if self.stage == Stage::Publishing => {
                 return Ok(Some(Event::Finished));

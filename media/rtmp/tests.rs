@@ -1,3 +1,5 @@
+//! Tests of whole connections, and of the packetizer.
+
 use crate::amf::Value;
 use crate::h264::{Packetizer, display_delay_ms};
 use crate::session::{COMMAND, HANDSHAKE_BYTES};

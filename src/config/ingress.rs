@@ -1,6 +1,5 @@
 //! The section `ingress`: the RTMP port, and the addresses that senders are given.
 
-use super::{Config, ListenAddresses};
 use serde::{Deserialize, Serialize};
 
 /// The section `ingress`.
@@ -13,15 +12,4 @@ pub struct Ingress {
     pub rtmp_base_url: String,
     /// URL that WHIP senders are given; empty = `/whip` at the address by which the API was called.
     pub whip_base_url: String,
-}
-
-impl Config {
-    /// Port and addresses of RTMP, if it is open; 0 = chosen by the system.
-    #[must_use]
-    pub fn rtmp_port(&self) -> Option<(u16, ListenAddresses)> {
-        match self.ingress.rtmp_port {
-            0 => self.development.then(|| (0, ListenAddresses::new(&[], true))),
-            port => Some((port, self.http_listen_addresses())),
-        }
-    }
 }

@@ -14,7 +14,7 @@ pub struct ListenAddresses {
 }
 
 impl ListenAddresses {
-    pub(super) fn new(entries: &[String], development: bool) -> Self {
+    fn new(entries: &[String], development: bool) -> Self {
         if entries.is_empty() && development {
             Self { ips: vec![Ipv4Addr::LOCALHOST.into(), Ipv6Addr::LOCALHOST.into()], are_named: false }
         } else if entries.is_empty() || entries.iter().any(String::is_empty) {
@@ -36,6 +36,15 @@ impl Config {
     #[must_use]
     pub fn http_listen_addresses(&self) -> ListenAddresses {
         ListenAddresses::new(&self.bind_addresses, self.development)
+    }
+
+    /// Port and addresses of RTMP, if it is open; 0 = chosen by the system.
+    #[must_use]
+    pub fn rtmp_port(&self) -> Option<(u16, ListenAddresses)> {
+        match self.ingress.rtmp_port {
+            0 => self.development.then(|| (0, ListenAddresses::new(&[], true))),
+            port => Some((port, self.http_listen_addresses())),
+        }
     }
 
     /// Addresses of the TURN ports. In development mode they default to those of HTTP, as for media.

@@ -11,6 +11,7 @@ mod development;
 mod download;
 mod egress;
 mod files;
+mod ingress_state;
 pub(crate) mod listen;
 mod login_attempts;
 mod meetings;

@@ -1,6 +1,7 @@
 //! State that the handlers of all routes share.
 
 use super::admin::state::AdminState;
+use super::ingress_state::IngressState;
 use super::meetings::state::MeetingState;
 use super::passwords::Passwords;
 use super::public_name::configured_origins;
@@ -9,7 +10,6 @@ use super::rtc::connected_participants::{ConnectedParticipants, Registration};
 use super::rtc::pending_rejoins::{PendingRejoins, is_rejoin_request};
 use super::rtc::websocket_handoff::HandoffQueue;
 use super::start_wait::StartWait;
-use super::whip::IngressState;
 use crate::config::{Config, Upload};
 use crate::room_backend::RoomBackend;
 use metrics_exporter_prometheus::PrometheusHandle;

@@ -5,7 +5,6 @@ use super::refusal::Refusal;
 use super::response::{open_to_pages, text};
 use super::rtc::{PeerMode, checked_join};
 use super::state::HttpState;
-use crate::config;
 use axum::Router;
 use axum::extract::{ConnectInfo, DefaultBodyLimit, Path, State};
 use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
@@ -13,38 +12,12 @@ use axum::middleware::{from_fn, map_response};
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, delete, post};
 use starling_ingress::{Answer, Ingress, IngressError};
-use starling_node::Unavailable;
 use starling_protocol::token::Claims;
 use std::net::SocketAddr;
-use std::sync::{Arc, OnceLock};
+use std::sync::Arc;
 
 /// Largest offer. That of a browser has about 10 kB.
 const OFFER_BYTES_MAX: usize = 256 << 10;
-
-/// The ingress service and the RTMP port, once the node has started them.
-#[derive(Debug)]
-pub(crate) struct IngressState {
-    pub(super) settings: config::Ingress,
-    started: OnceLock<(Arc<Ingress>, Option<u16>)>,
-}
-
-impl IngressState {
-    pub(super) fn new(settings: config::Ingress) -> Self {
-        Self { settings, started: OnceLock::new() }
-    }
-
-    pub(crate) fn start(&self, service: Arc<Ingress>, rtmp_port: Option<u16>) {
-        self.started.get_or_init(|| (service, rtmp_port));
-    }
-
-    pub(super) fn service(&self) -> Result<&Arc<Ingress>, IngressError> {
-        Ok(&self.started.get().ok_or_else(|| Unavailable::new("node is starting"))?.0)
-    }
-
-    pub(super) fn rtmp_port(&self) -> Option<u16> {
-        self.started.get()?.1
-    }
-}
 
 pub(super) fn router() -> Router<Arc<HttpState>> {
     let empty = || async { StatusCode::NO_CONTENT };

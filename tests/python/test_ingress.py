@@ -13,6 +13,7 @@ from conda_forge import program
 from livekit import api
 from node import KEY, SECRET, Node, token
 from participant import participants, until
+from test_agent_protocol import call
 from test_uploads import ProductionNode
 from test_webhooks import move, receiver
 
@@ -122,6 +123,22 @@ async def test_layers_on_request_one_track_alone_and_other_codecs(room_name):
                 assert "other than H.264" in (await state(node, alone, STATE.ENDPOINT_ERROR)).error
 
 
+async def test_ten_bits_are_transcoded_the_audit_agrees_and_a_withdrawn_permission_ends_the_stream(room_name):
+    with Cluster(ROOMY) as cluster:
+        node = cluster.start("a")
+        info = await create(node, room_name, "obs")
+        assert os.stat(f"{cluster.directory.name}/a/storage/ingress").st_mode & 0o77 == 0
+        async with participants(node, room_name, True, "ada") as (ada,):
+            with sender(f"{PLAIN} -pix_fmt yuv420p10le", f"{info.url}/{info.stream_key}/") as process:
+                # A difference is reported once two audits have found it.
+                await receives(ada, "obs")
+                await until("25 s of pictures", lambda: ada.video["obs"]["frames"] > 25 * 15, 60)
+                assert "self-audit" not in node.tail(1_000)
+                call(node, "UpdateParticipant", room_name, identity="obs", permission={"can_publish": False})
+                await last_words(process)
+                assert not (await state(node, info, STATE.ENDPOINT_INACTIVE)).error
+
+
 async def test_ffmpeg_publishes_by_whip_with_a_key_and_with_a_token(room_name):
     ffmpeg = ffmpeg_8()
     with Cluster(ROOMY) as cluster:
@@ -174,7 +191,7 @@ async def test_rtmp_follows_its_room_and_ingresses_outlive_any_node_and_all(room
 async def test_wrong_senders_and_callers_are_refused_with_the_reason(room_name):
     with ProductionNode() as node:
 
-        def call(method: str, grants: dict, **body) -> tuple[int, str]:
+        def manage(method: str, grants: dict, **body) -> tuple[int, str]:
             headers = {"Authorization": f"Bearer {token(room_name, 'host', grants)}", "Content-Type": "application/json"}
             return request(node, "POST", f"/twirp/livekit.Ingress/{method}", headers, json.dumps(body))[:2]
 
@@ -182,7 +199,7 @@ async def test_wrong_senders_and_callers_are_refused_with_the_reason(room_name):
         with pytest.raises(api.TwirpError, match=r"ingress\.rtmp_port"):
             await create(node, room_name, "obs")
         other, host = await create(node, "other", "obs", input_type=api.WHIP_INPUT, enabled=False), {"roomAdmin": True, "onlyRoom": True}
-        own = json.loads(call("CreateIngress", host, room_name=room_name, participant_identity="obs", input_type="WHIP_INPUT")[1])
+        own = json.loads(manage("CreateIngress", host, room_name=room_name, participant_identity="obs", input_type="WHIP_INPUT")[1])
         for method, grants, body in (
             ("ListIngress", {"roomAdmin": True}, {"room_name": room_name}),
             ("ListIngress", host, {}),
@@ -191,7 +208,7 @@ async def test_wrong_senders_and_callers_are_refused_with_the_reason(room_name):
             ("UpdateIngress", host, {"ingress_id": own["ingress_id"], "room_name": "other"}),
             ("CreateIngress", host, {"room_name": "other", "participant_identity": "obs", "input_type": "WHIP_INPUT"}),
         ):
-            assert call(method, grants, **body)[0] == 401, (method, body)
+            assert manage(method, grants, **body)[0] == 401, (method, body)
         viewer = {**SDP, "Authorization": f"Bearer {token(room_name, 'viewer')}"}
         for path, headers, offer, status, reason in (
             ("/whip/wrong", SDP, OFFER, 401, "stream key is wrong"),

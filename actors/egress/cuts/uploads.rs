@@ -59,6 +59,7 @@ impl Uploader {
     }
 
     /// A function that queues an object of some bytes, and the other end.
+    #[expect(clippy::type_complexity, reason = "an alias cannot name a closure")]
     fn queue<T>(&self) -> (impl Fn(usize, T) -> Result<(), String>, mpsc::Receiver<Queued<T>>) {
         let ((sender, receiver), space) = (mpsc::channel(QUEUE_OBJECTS), Arc::new(Semaphore::new(QUEUE_BYTES)));
         let push = move |bytes: usize, object| {

@@ -1,6 +1,7 @@
 //! The RTMP port and its connections.
 
 use super::publisher::{self, Input};
+use crate::running::End;
 use crate::service::Ingress;
 use starling_protocol::livekit as lk;
 use starling_rtmp::{Event, Session};
@@ -55,16 +56,18 @@ impl Ingress {
         drop(place);
         connection.session.accept();
         let (inputs, received) = mpsc::channel(INPUTS_MAX);
-        let result = {
+        let end = {
             let mut publishing = std::pin::pin!(publisher::run(&mut running, received, remote));
             tokio::select! {
-                result = &mut publishing => result,
-                result = connection.read_media(inputs) => publishing.await.and(result),
+                end = &mut publishing => end,
+                result = connection.read_media(inputs) => {
+                    let end = publishing.await;
+                    result.map_or_else(End::Failed, |()| end)
+                }
             }
         };
-        let reason = result.clone().err();
-        running.end(result).await;
-        if let Some(reason) = reason {
+        running.end(&end).await;
+        if let End::Stopped(reason) | End::Failed(reason) = end {
             connection.refuse(&reason).await;
         }
     }

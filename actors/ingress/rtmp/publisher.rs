@@ -5,7 +5,7 @@ use super::streams::Streams;
 use super::transcoder::{Encoded, Transcoder};
 use crate::encoding::{self, AudioEncoding, VideoEncoding, track_request};
 use crate::error::IngressError;
-use crate::running::Running;
+use crate::running::{End, Running};
 use crate::service::Ingress;
 use crate::signalling::Signalling;
 use starling_client::{DtlsIdentity, MediaPacket, Outbox, Uplink};
@@ -42,8 +42,7 @@ pub(super) enum Input {
 
 /// Why a session has ended.
 enum Exit {
-    Finished,
-    Failed(String),
+    Ended(End),
     /// Another attempt may work.
     Lost(String),
 }
@@ -53,13 +52,13 @@ impl From<IngressError> for Exit {
         match &error {
             IngressError::Unavailable(_) => Self::Lost(error.to_string()),
             IngressError::Join(refusal) if refusal.status() == 503 => Self::Lost(error.to_string()),
-            _ => Self::Failed(error.to_string()),
+            _ => failed(error),
         }
     }
 }
 
 fn failed(error: impl ToString) -> Exit {
-    Exit::Failed(error.to_string())
+    Exit::Ended(End::Failed(error.to_string()))
 }
 
 /// The sender's tags, each with the time at which it is due.
@@ -71,7 +70,7 @@ struct Feed {
 
 impl Feed {
     async fn read(&mut self) -> Result<(), Exit> {
-        match self.inputs.recv().await.ok_or(Exit::Finished)? {
+        match self.inputs.recv().await.ok_or(Exit::Ended(End::Finished))? {
             Input::Metadata(metadata) => self.source.metadata = metadata,
             Input::Media(media) => {
                 self.waiting.push_back((self.source.take(&media, clock::now()).map_err(failed)?, media))
@@ -98,7 +97,7 @@ impl Feed {
         loop {
             match self.waiting.front() {
                 Some((due, _)) if *due > clock::now() => sleep_until((*due).into()).await,
-                Some(_) => return self.waiting.pop_front().map(|(_, media)| media).ok_or(Exit::Finished),
+                Some(_) => return self.waiting.pop_front().map(|(_, media)| media).ok_or(Exit::Ended(End::Finished)),
                 None => self.read().await?,
             }
         }
@@ -106,11 +105,7 @@ impl Feed {
 }
 
 /// Runs until the inputs end, or the stream cannot continue.
-pub(super) async fn run(
-    running: &mut Running,
-    inputs: mpsc::Receiver<Input>,
-    remote: SocketAddr,
-) -> Result<(), String> {
+pub(super) async fn run(running: &mut Running, inputs: mpsc::Receiver<Input>, remote: SocketAddr) -> End {
     let (mut feed, mut attempts) = (Feed { inputs, source: Source::default(), waiting: VecDeque::new() }, 0);
     loop {
         let began = clock::now();
@@ -120,11 +115,11 @@ pub(super) async fn run(
         };
         attempts = if clock::now() > began + 2 * SILENCE_MAX { 1 } else { attempts + 1 };
         match exit {
-            Exit::Finished => return Ok(()),
+            Exit::Ended(end) => return end,
             Exit::Lost(reason) if attempts < ATTEMPTS_MAX => {
                 tracing::info!(ingress = running.info.ingress_id, reason, "ingress joins again")
             }
-            Exit::Failed(reason) | Exit::Lost(reason) => return Err(reason),
+            Exit::Lost(reason) => return End::Failed(reason),
         }
         sleep_until((began + Duration::from_secs(1)).into()).await;
     }
@@ -179,7 +174,7 @@ impl Publisher {
         let (shape, Metadata { width, height, frame_rate }) = (feed.source.shape, feed.source.metadata);
         let audio = encoding::audio(running.info.audio.as_ref())?;
         let video = encoding::video(running.info.video.as_ref())?
-            .or_else(|| shape.has_b_frames.then(|| VideoEncoding::like_source(frame_rate)));
+            .or_else(|| shape.needs_transcoding.then(|| VideoEncoding::like_source(frame_rate)));
         let video = video.filter(|_| shape.has_video).map(|video| video.fitted((width, height)));
         let millicores =
             video.as_ref().map_or(0, VideoEncoding::millicores) + u32::from(shape.has_audio) * AUDIO_MILLICORES;
@@ -193,7 +188,7 @@ impl Publisher {
             streams.picture(0, 0, &config.body, |_| {}).map_err(failed)?;
         }
         let mut uplink = Uplink::new(Arc::new(DtlsIdentity::generate().map_err(failed)?));
-        let mut signalling = Signalling::join(&running.service.rooms, running.claims(), remote, true).await?;
+        let mut signalling = Signalling::join(&running.service, running.claims(), remote, true).await?;
         let tracks = tracks(&running.info, shape.has_audio.then_some(audio), &sizes);
         let answer = signalling.negotiate(tracks, &streams.offer(uplink.local())).await?.sdp;
         if answer.matches("\na=recvonly").count() < usize::from(shape.has_audio) + usize::from(shape.has_video) {
@@ -227,14 +222,11 @@ impl Publisher {
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             let step = tokio::select! {
-                reason = running.superseded() => Err(Exit::Failed(reason)),
+                end = running.superseded() => Err(Exit::Ended(end)),
                 message = self.signalling.next() => match message {
-                    Ok(message) => {
-                        self.handle_signal(&message, running).await;
-                        Ok(())
-                    }
+                    Ok(message) => self.handle_signal(&message, running).await,
                     Err(ended) if ended.may_return => Err(Exit::Lost(ended.to_string())),
-                    Err(ended) => Err(failed(ended)),
+                    Err(ended) => Err(Exit::Ended(ended.into())),
                 },
                 received = self.socket.recv_from(&mut datagram) => {
                     if let Ok((length, from)) = received
@@ -267,12 +259,11 @@ impl Publisher {
         }
     }
 
-    async fn handle_signal(&mut self, message: &Response, running: &mut Running) {
+    async fn handle_signal(&mut self, message: &Response, running: &mut Running) -> Result<(), Exit> {
         if let Response::Trickle(trickle) = message {
             self.uplink.handle_trickle(trickle, clock::now());
-        } else if let Some(own) = self.signalling.own(message) {
-            running.seen(own).await;
         }
+        running.seen(self.signalling.own(message)).await.map_err(Exit::Ended)
     }
 
     fn tick(&mut self, is_report_due: bool, began: Instant) -> Result<(), Exit> {
@@ -292,8 +283,9 @@ impl Publisher {
     }
 
     fn handle_media(&mut self, media: &Media, source: &Source, output: &mpsc::Sender<Encoded>) -> Result<(), Exit> {
-        let has_b_frames = if self.video.is_some() { self.shape.has_b_frames } else { source.shape.has_b_frames };
-        if (Shape { has_b_frames, ..source.shape }) != self.shape {
+        let needs_transcoding =
+            if self.video.is_some() { self.shape.needs_transcoding } else { source.shape.needs_transcoding };
+        if (Shape { needs_transcoding, ..source.shape }) != self.shape {
             return Err(Exit::Lost("the stream has changed its tracks".into()));
         }
         if !media.is_config() {

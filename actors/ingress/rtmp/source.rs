@@ -17,8 +17,8 @@ const CATCH_UP: i64 = 50;
 pub(super) struct Shape {
     pub(super) has_audio: bool,
     pub(super) has_video: bool,
-    /// WebRTC shows pictures in the order of their arrival.
-    pub(super) has_b_frames: bool,
+    /// WebRTC shows pictures in the order of their arrival, and browsers decode only 8 bits in 4:2:0.
+    pub(super) needs_transcoding: bool,
 }
 
 #[derive(Debug, Default)]
@@ -45,9 +45,11 @@ impl Source {
             self.shape.has_audio |= !media.is_config();
         } else if let Some(delay_ms) = display_delay_ms(&media.body)? {
             self.shape.has_video = true;
-            self.shape.has_b_frames |= delay_ms != 0;
+            self.shape.needs_transcoding |= delay_ms != 0;
         }
         if media.is_config() {
+            // The profiles Baseline, Main and High.
+            self.shape.needs_transcoding |= index == 1 && !matches!(media.body.get(6), Some(66 | 77 | 100));
             self.configs[index] = Some(media.clone());
             return Ok(now);
         }
@@ -65,11 +67,12 @@ impl Source {
 
     /// Writes the formats and the average bit rates into the state of the ingress.
     pub(super) fn describe(&self, state: &mut lk::IngressState) {
-        let [audio_bps, video_bps] =
-            self.bytes.map(|bytes| (bytes * 8_000 / u64::from(self.length_ms.max(1_000))) as u32);
+        // The first seconds say little about the average.
+        let length_ms = u64::from(self.length_ms) * u64::from(self.length_ms >= 3_000);
+        let [audio_bps, video_bps] = self.bytes.map(|bytes| (bytes * 8_000).checked_div(length_ms).unwrap_or(0) as u32);
         let Metadata { width, height, frame_rate: framerate } = self.metadata;
         state.video = self.shape.has_video.then(|| lk::InputVideoState {
-            mime_type: "video/h264".into(),
+            mime_type: "video/H264".into(),
             average_bitrate: video_bps,
             width,
             height,
@@ -107,7 +110,7 @@ mod tests {
         let (mut source, now) = (Source::default(), Instant::now());
         let mut wait = |at_ms, delay| {
             let media = Media { kind: MediaKind::Video, at_ms, body: vec![0x27, 1, 0, 0, delay] };
-            ((source.take(&media, now).unwrap() - now).as_millis(), source.shape.has_b_frames)
+            ((source.take(&media, now).unwrap() - now).as_millis(), source.shape.needs_transcoding)
         };
         assert_eq!(
             [wait(7_000, 0), wait(7_300, 0), wait(7_400, 0), wait(90_000, 33)],

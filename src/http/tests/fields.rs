@@ -186,7 +186,9 @@ fn refusal(name: &str, message: &DynamicMessage) -> Option<PlanError> {
 fn fields_that_the_manual_lists_as_refused_are_refused() {
     let refused = listed(PAGE.split("## Without effect").next().unwrap());
     assert!(refused.len() > 10);
-    for (message, field) in refused.iter().filter(|(message, _)| message != "Egress") {
+    for (message, field) in
+        refused.iter().filter(|(message, _)| !["Egress", "CreateIngressRequest"].contains(&&**message))
+    {
         let refusal = refusal(message, &with_field(message, field));
         let is_unsupported = refusal.as_ref().is_some_and(|error| error.to_string().ends_with("is not supported"));
         assert!(is_unsupported, "{message}.{field}: {refusal:?}");

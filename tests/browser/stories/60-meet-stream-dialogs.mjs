@@ -4,7 +4,8 @@ import { spawn } from 'node:child_process';
 import { until } from '../lib/check.mjs';
 import { inMeeting, joinMeeting, lookAt, openActivity } from '../lib/meeting.mjs';
 
-const SENDER = '-v error -re -f lavfi -i testsrc2=s=320x180:r=15 -t 60 -c:v libx264 -preset ultrafast -tune zerolatency -pix_fmt yuv420p -g 15 -f flv';
+const SENDER =
+  '-v error -re -f lavfi -i testsrc2=s=320x180:r=15 -t 60 -c:v libx264 -preset ultrafast -tune zerolatency -pix_fmt yuv420p -g 15 -f flv';
 
 /** The value of a field, once it has one other than `before`. */
 const newValue = (page, name, before = '') =>
@@ -23,7 +24,9 @@ async function streamFromObs(stage, page) {
   const ffmpeg = spawn('ffmpeg', [...SENDER.split(' '), `${await newValue(page, 'obs-server')}/${key}`], { stdio: 'ignore' });
   try {
     await page.keyboard.press('Escape');
-    await until('the stream is on the stage', () => page.evaluate(() => [...document.querySelectorAll('video')].some(video => video.videoHeight === 180)));
+    await until('the stream is on the stage', () =>
+      page.evaluate(() => [...document.querySelectorAll('video')].some(video => video.videoHeight === 180)),
+    );
     await openActivity(page, 'obs');
     await page.getByText('OBS is connected.').waitFor();
     assert.equal(await newValue(page, 'obs-key'), key, 'the ingress is reused');

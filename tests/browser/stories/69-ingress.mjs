@@ -8,7 +8,8 @@ import { Node } from '../lib/node.mjs';
 import { PageServer } from '../lib/page_server.mjs';
 
 const FILES = { '/subscriber': ['page/subscriber.html', 'text/html'], '/subscriber.js': ['page/subscriber.js', 'text/javascript'] };
-const SOURCE = '-v error -re -f lavfi -i testsrc2=s=640x360:r=15 -f lavfi -i sine=f=440,volume=4 -c:v libx264 -preset veryfast -pix_fmt yuv420p -g 15';
+const SOURCE =
+  '-v error -re -f lavfi -i testsrc2=s=640x360:r=15 -f lavfi -i sine=f=440,volume=4 -c:v libx264 -preset veryfast -pix_fmt yuv420p -g 15';
 const SENDERS = {
   plain: ['RTMP_INPUT', '-tune zerolatency -c:a aac -f flv'],
   'b-frames': ['RTMP_INPUT', '-bf 2 -c:a aac -f flv'],
@@ -20,7 +21,8 @@ async function negotiate({ url, token, publishes }) {
   const peer = new RTCPeerConnection();
   const media = publishes && (await navigator.mediaDevices.getUserMedia({ audio: true, video: { width: 1280, height: 720 } }));
   const sendEncodings = [4, 2, 1].map((scaleResolutionDownBy, index) => ({ rid: 'lmh'[index], scaleResolutionDownBy }));
-  for (const track of media ? media.getTracks() : []) peer.addTransceiver(track, { direction: 'sendonly', ...(track.kind === 'video' && { sendEncodings }) });
+  for (const track of media ? media.getTracks() : [])
+    peer.addTransceiver(track, { direction: 'sendonly', ...(track.kind === 'video' && { sendEncodings }) });
   for (const kind of media ? [] : ['audio', 'video']) peer.addTransceiver(kind, { direction: 'recvonly' });
   await peer.setLocalDescription();
   const headers = { 'content-type': 'application/sdp', authorization: `Bearer ${token}` };
@@ -28,7 +30,11 @@ async function negotiate({ url, token, publishes }) {
   if (response.status !== 201) throw new Error(`${response.status}: ${await response.text()}`);
   await peer.setRemoteDescription({ type: 'answer', sdp: await response.text() });
   const received = async () => [...(await peer.getStats()).values()].filter(each => each.type === 'inbound-rtp');
-  for (let tries = 0; !publishes && (await received()).filter(each => each.framesDecoded > 20 || each.packetsReceived * (each.kind === 'audio') > 50).length < 2; tries++) {
+  for (
+    let tries = 0;
+    !publishes && (await received()).filter(each => each.framesDecoded > 20 || each.packetsReceived * (each.kind === 'audio') > 50).length < 2;
+    tries++
+  ) {
     if (tries > 200) throw new Error(`nothing plays: ${JSON.stringify(await received())}`);
     await new Promise(resolve => setTimeout(resolve, 100));
   }
@@ -60,12 +66,20 @@ export default {
       const headers = { 'content-type': 'application/json', authorization: `Bearer ${stage.token('admin', { video: { ingressAdmin: true } })}` };
       for (const [identity, [input_type, options]] of Object.entries(SENDERS)) {
         const body = JSON.stringify({ input_type, room_name: stage.room, participant_identity: identity });
-        const { url, stream_key } = await (await fetch(new URL('/twirp/livekit.Ingress/CreateIngress', node.url), { method: 'POST', headers, body })).json();
-        const ffmpeg = spawn(identity === 'whip' ? process.env.FFMPEG_8 : 'ffmpeg', `${SOURCE} ${options} ${url}/${stream_key}`.split(' '), { stdio: 'ignore' });
+        const { url, stream_key } = await (
+          await fetch(new URL('/twirp/livekit.Ingress/CreateIngress', node.url), { method: 'POST', headers, body })
+        ).json();
+        const ffmpeg = spawn(identity === 'whip' ? process.env.FFMPEG_8 : 'ffmpeg', `${SOURCE} ${options} ${url}/${stream_key}`.split(' '), {
+          stdio: 'ignore',
+        });
         closing.unshift(() => ffmpeg.kill('SIGKILL'));
         await ada.decodes(identity, 'camera', 20);
         await ada.hears(identity);
-        await fox.until(`20 frames of ${identity}`, name => window.subscriber.videos().some(video => video.identity === name && video.frames > 20), identity);
+        await fox.until(
+          `20 frames of ${identity}`,
+          name => window.subscriber.videos().some(video => video.identity === name && video.frames > 20),
+          identity,
+        );
         for (const page of [ada.page, fox]) {
           const status = await page.evaluate(negotiate, { url: new URL(`/whep/${identity}`, node.url).href, token: stage.token('viewer') });
           if (status !== 200) throw new Error(`DELETE: ${status}`);

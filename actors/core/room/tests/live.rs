@@ -24,12 +24,12 @@ fn signs(room: &mut Room) -> (bool, bool) {
 }
 
 #[test]
-fn only_streams_are_live_and_only_files_are_recordings() {
+fn only_streams_are_live_and_files_and_images_are_recordings() {
     for (results, expected) in [
         (json!({"fileResults": [{}]}), (false, true)),
         (json!({"streamResults": [{}]}), (true, false)),
         (json!({"segmentResults": [{}]}), (true, false)),
-        (json!({"imageResults": [{}]}), (false, false)),
+        (json!({"imageResults": [{}]}), (false, true)),
         (json!({"fileResults": [{}], "streamResults": [{}]}), (true, true)),
         (json!({"fileResults": [{}], "streamResults": [{"status": "FAILED"}]}), (false, true)),
     ] {
