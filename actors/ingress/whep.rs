@@ -5,7 +5,7 @@ use crate::service::Ingress;
 use crate::signalling::Signalling;
 use crate::whip::Answer;
 use starling_media::codec::Kind;
-use starling_media::sdp::offered_media;
+use starling_media::sdp::media_of_offer;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::signal_request::Message as Request;
 use starling_protocol::livekit::signal_response::Message as Response;
@@ -32,7 +32,7 @@ impl Ingress {
         remote: SocketAddr,
     ) -> Result<Answer, IngressError> {
         let kinds: Vec<Kind> =
-            offered_media(offer).map_err(invalid)?.iter().filter(|it| !it.is_sent).map(|it| it.kind).collect();
+            media_of_offer(offer).map_err(invalid)?.iter().filter(|it| !it.is_sent).map(|it| it.kind).collect();
         if kinds.is_empty() {
             return Err(invalid("the offer has no recvonly section"));
         }

@@ -7,7 +7,7 @@ use crate::running::{End, Running};
 use crate::service::Ingress;
 use crate::signalling::Signalling;
 use starling_media::codec::Kind;
-use starling_media::sdp::{OfferedMedia, offered_media};
+use starling_media::sdp::{OfferedMedia, media_of_offer};
 use starling_protocol::livekit as lk;
 use starling_protocol::token::Claims;
 use starling_runtime::ids::Ids;
@@ -117,7 +117,7 @@ impl Ingress {
 }
 
 fn sent_media(offer: &str) -> Result<Vec<OfferedMedia>, IngressError> {
-    let mut media = offered_media(offer).map_err(invalid)?;
+    let mut media = media_of_offer(offer).map_err(invalid)?;
     media.retain(|media| media.is_sent);
     if media.is_empty() { Err(invalid("the offer sends neither audio nor video")) } else { Ok(media) }
 }

@@ -29,7 +29,7 @@ pub use candidates::{
     highest_local_preference, next_local_preference,
 };
 pub use offer::Offerer;
-pub use offered_media::{OfferedMedia, offered_media};
+pub use offered_media::{OfferedMedia, media_of_offer};
 pub use parse::{MAX_BYTES, MAX_SECTIONS};
 pub use validate::validate_local;
 

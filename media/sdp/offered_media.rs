@@ -23,7 +23,7 @@ pub struct OfferedMedia {
 ///
 /// # Errors
 /// [`SdpError`] if the offer cannot be answered.
-pub fn offered_media(sdp: &str) -> Result<Vec<OfferedMedia>, SdpError> {
+pub fn media_of_offer(sdp: &str) -> Result<Vec<OfferedMedia>, SdpError> {
     let offer = parse(sdp)?;
     offer.remote()?;
     let describe = |section: &Section| {
