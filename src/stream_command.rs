@@ -32,12 +32,12 @@ pub(crate) struct Start {
     room: String,
     /// RTMP, RTMPS or SRT URLs with their keys. `-` reads URLs from the standard input, one per line, which keeps the
     /// keys out of the shell's history.
-    #[arg(value_name = "URL", required_unless_present = "hls")]
+    #[arg(value_name = "DESTINATION")]
     destinations: Vec<String>,
-    /// Serve the stream from the cluster as HLS, and print the address of its watch page.
+    /// Serve the stream from the cluster as HLS, and print the addresses of its watch page and its playlist.
     #[arg(long)]
     hls: bool,
-    /// Arrangement of the videos: grid, speaker or single-speaker.
+    /// Arrangement of the videos: grid, speaker, single or audio-only.
     #[arg(long, default_value = "grid")]
     layout: String,
     #[command(flatten)]
@@ -59,13 +59,17 @@ pub(crate) fn run(command: &StreamCommand, now_s: fn() -> i64) -> Result<(), Any
 }
 
 fn start(Start { room, destinations, hls, layout, flags }: &Start, now_s: fn() -> i64) -> Result<(), AnyError> {
+    if destinations.is_empty() && !hls {
+        return Err("give the URL of a destination, or --hls".into());
+    }
     let body = json!({ "urls": read_urls(destinations)?, "layout": layout, "hls": hls });
     let path = format!("/admin/api/v1/rooms/{}/stream", encode_segment(room));
     let started = operate_command::run(flags, now_s, async |client| client.post(&path, &body).await)?;
     let id = text(&started["stream"]["id"]);
     let mut sentence = format!("{room} is going live as {id}; `starling stream list` shows its state");
-    if !started["watch_path"].is_null() {
-        sentence = format!("{sentence}\nwatch page, on any node: {}", text(&started["watch_path"]));
+    if let Some(link) = started["watch_path"].as_str().and_then(|path| path.strip_prefix("/w/")) {
+        let node = flags.access.url.trim_end_matches('/');
+        sentence = format!("{sentence}\nwatch page: {node}/w/{link}\nplaylist:   {node}/hls/{link}/index.m3u8");
     }
     print_answer(flags, &started, &sentence);
     Ok(())

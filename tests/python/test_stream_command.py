@@ -8,7 +8,7 @@ from stream_servers import Nginx
 from test_agent_protocol import call
 from test_streams import ROOMY
 
-from cluster import admin, command, until
+from cluster import admin, command, get, until
 
 
 def start_from_input(node, room: str, lines: str) -> subprocess.CompletedProcess:
@@ -46,7 +46,7 @@ def test_a_wrong_stream_is_refused_with_the_reason(room_name):
         call(node, "CreateRoom", room_name, name=room_name)
         url = "rtmp://127.0.0.1:1/live/HIDDEN"
         for refused, reason in [
-            (command(node, "stream", "start", room_name), "<URL>"),
+            (command(node, "stream", "start", room_name), "or --hls"),
             (start_from_input(node, room_name, "\n"), "the standard input has no URL"),
             (command(node, "stream", "start", room_name, "http://127.0.0.1:1/live/HIDDEN"), "rtmp"),
             (command(node, "stream", "start", room_name, url, "--layout", "mosaic"), "mosaic"),
@@ -54,3 +54,10 @@ def test_a_wrong_stream_is_refused_with_the_reason(room_name):
         ]:
             assert refused.returncode != 0 and reason in refused.stderr and "HIDDEN" not in refused.stderr, refused
         assert admin(node, "recordings")["recordings"] == []
+
+
+def test_the_printed_playlist_plays(room_name):
+    with Node(ROOMY) as node:
+        call(node, "CreateRoom", room_name, name=room_name)
+        playlist = command(node, "stream", "start", room_name, "--hls").stdout.split()[-1]
+        until("the playlist has parts", lambda: "EXT-X-PART:" in get(node, playlist.removeprefix(f"http://{node.address}"))[1])

@@ -37,7 +37,7 @@ pub(super) async fn file(State(state): State<Arc<HttpState>>, Path(address): Pat
 async fn answer(state: &HttpState, Address { id, link, file }: Address, uri: &Uri) -> Result<Response, Refusal> {
     let rooms = Arc::clone(&state.services()?.rooms);
     if !link.map_or_else(|| rooms.is_hls_public(), |link| is_link(state, &link, &id)) {
-        return Err(Refusal::Permission);
+        return Ok(text(StatusCode::UNAUTHORIZED, "permissions denied: the link is missing, wrong or has expired"));
     }
     let (request, content_type, cache) = if file == PLAYLIST {
         let Some(awaited) = awaited_part(uri) else {
