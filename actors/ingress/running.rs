@@ -20,7 +20,7 @@ const CLAIMS_S: i64 = 600;
 pub(crate) enum End {
     /// The sender has ended it.
     Finished,
-    /// Somebody else has ended it on purpose, in this way.
+    /// A host, an application or another sender has ended the stream on purpose; with the reason.
     Stopped(String),
     Failed(String),
 }

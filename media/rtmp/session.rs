@@ -86,11 +86,11 @@ pub struct Metadata {
 pub enum Event {
     /// The sender wants to publish with this key. [`Session::accept`] or [`Session::refuse`] answers it.
     Publish(String),
-    /// It describes its stream.
+    /// The sender describes its stream.
     Metadata(Metadata),
     /// Sound or a picture.
     Media(Media),
-    /// It has ended its stream.
+    /// The sender has ended its stream.
     Finished,
 }
 

@@ -4,7 +4,7 @@ use starling_protocol::livekit as lk;
 use starling_streams::{CutStatus, CutsStatus, OutputState};
 use std::collections::BTreeSet;
 
-/// What the status of the cuts means for their egress.
+/// Consequences of the status of the cuts for their egress.
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Verdict {
     /// An output takes the stream.
