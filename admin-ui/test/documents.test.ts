@@ -3,7 +3,8 @@ import * as Y from 'yjs';
 import { type Drawn, fromText, ownChanges, toText, versionOf, withOthersChanges } from '../src/meet/core/drawing';
 import { editBetween, moved } from '../src/meet/core/shared-text';
 import { fromBase64, SharedDocument, toBase64 } from '../src/meet/shared-document';
-import { RequestRefused, type SharedState } from '../src/meet/shared-state';
+import type { SharedState } from '../src/meet/shared-state';
+import { ApiError } from '../src/meet/twirp';
 
 describe('the text field of the notes', () => {
   it.each([
@@ -93,17 +94,17 @@ function host(refuse: () => number | undefined): SharedState & { readonly doc: Y
     if (path === 'documents/sync')
       return { update: toBase64(Y.encodeStateAsUpdate(doc, fromBase64(vector))), vector: toBase64(Y.encodeStateVector(doc)) };
     const status = refuse();
-    if (status) throw new RequestRefused(status, 'refused');
+    if (status) throw new ApiError(status, 'refused');
     Y.applyUpdate(doc, fromBase64(update));
     return { complete: doc.store.pendingStructs === null };
   };
   return {
     doc,
     request: request as SharedState['request'],
-    on: () => undefined,
-    onConnected: () => undefined,
+    on: () => () => undefined,
+    onConnected: () => () => undefined,
     broadcast: () => undefined,
-    onBroadcast: () => undefined,
+    onBroadcast: () => () => undefined,
   };
 }
 

@@ -16,7 +16,7 @@ describe('backgrounds', () => {
   });
   it('name the limit for a file that is too large', () => {
     expect(pictureProblem({ name: 'sea.png', size: 20_000_000 })).toBeUndefined();
-    expect(pictureProblem({ name: 'sea.png', size: 20_000_001 })).toBe('sea.png is too large: pictures can be up to 20 MB.');
+    expect(pictureProblem({ name: 'sea.png', size: 20_000_001 })).toBe('sea.png is too large. The limit is 20 MB.');
   });
 });
 

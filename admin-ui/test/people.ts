@@ -5,6 +5,8 @@ export function person(identity: string, change: Partial<Person> = {}): Person {
     identity,
     name: identity,
     isLocal: identity === 'me',
+    isHost: false,
+    locks: [],
     joinedAt: 0,
     micOn: true,
     mayUnmute: true,

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { openVotes, type Poll, pollTable, share } from '../src/meet/core/polls';
+import { openVotes, type Poll, share } from '../src/meet/core/polls';
 
 const poll = (change: Partial<Poll>): Poll => ({
   id: 'a',
@@ -25,12 +25,4 @@ test('counts the open polls without a vote of the user', () => {
 test('an option without voters has no share', () => {
   expect(share(poll({ results: [] }), 0)).toBe(0);
   expect(share(poll({ voters: 4, results: [{ votes: 1, names: [] }] }), 0)).toBe(0.25);
-});
-
-test('a spreadsheet does not calculate what people wrote', () => {
-  const table = pollTable(
-    [poll({ question: '=1+1', options: ['a "b"'], results: [{ votes: 2, names: ['Ada', '@Bob'] }] })],
-    ['Question', 'Option', 'Votes', 'Names'],
-  );
-  expect(table).toBe('\uFEFF"Question","Option","Votes","Names"\r\n"\'=1+1","a ""b""","2","Ada; @Bob"\r\n');
 });

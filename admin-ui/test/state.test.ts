@@ -73,7 +73,7 @@ describe('the banner', () => {
   it('distinguishes a lost signal connection from lost media', () => {
     const up = connection(initialConnection, 'up', 0);
     expect(bannerOf(up, 0)).toBeUndefined();
-    expect(bannerOf(connection(up, 'signal', 0), 0)?.text).toContain('still be heard');
+    expect(bannerOf(connection(up, 'signal', 0), 0)?.text).toContain('still be able to see and hear you');
     expect(bannerOf(connection(up, 'full', 0), 0)?.text).toContain('Reconnecting audio');
   });
   it('reports a recovery for a while, but not the first connection', () => {

@@ -105,8 +105,8 @@ describe('files', () => {
   it('are rejected before the upload if they exceed the server’s limits', () => {
     const limits = { bytes_max: 50_000_000, types: ['pdf'] };
     expect(fileProblem({ name: 'Plan.PDF', size: 5 }, limits)).toBeUndefined();
-    expect(fileProblem({ name: 'plan.exe', size: 5 }, limits)).toBe('plan.exe cannot be sent. You can send these types: pdf.');
-    expect(fileProblem({ name: 'plan.pdf', size: 50_000_001 }, limits)).toBe('plan.pdf is too large: files can be up to 50 MB.');
+    expect(fileProblem({ name: 'plan.exe', size: 5 }, limits)).toBe("Can't send plan.exe. Allowed file types: pdf.");
+    expect(fileProblem({ name: 'plan.pdf', size: 50_000_001 }, limits)).toBe('plan.pdf is too large. The limit is 50 MB.');
   });
 });
 
@@ -132,11 +132,11 @@ describe('tokens', () => {
     expect(readToken(token({ video: { room: 'r', roomRecord: true } }))?.mayRecord).toBe(true);
   });
   it('that cannot work are rejected before the request', () => {
-    expect(tokenProblem('hello', 0)).toContain('not an access token');
-    expect(tokenProblem('a.%%%.c', 0)).toContain('not an access token');
-    expect(tokenProblem(token([1]), 0)).toContain('not an access token');
+    expect(tokenProblem('hello', 0)).toContain("isn't a valid access token");
+    expect(tokenProblem('a.%%%.c', 0)).toContain("isn't a valid access token");
+    expect(tokenProblem(token([1]), 0)).toContain("isn't a valid access token");
     expect(tokenProblem(token({ exp: 5, video: { room: 'r' } }), 5000)).toContain('expired');
-    expect(tokenProblem(token({ exp: 5 }), 0)).toContain('not for a room');
+    expect(tokenProblem(token({ exp: 5 }), 0)).toContain("doesn't include a room");
     expect(tokenProblem(token({ exp: 5, video: { room: 'r' } }), 4999)).toBeUndefined();
   });
 });
@@ -144,23 +144,23 @@ describe('tokens', () => {
 describe('problems', () => {
   it('with devices have an instruction for the user', () => {
     expect(deviceProblem('camera', 'NotAllowedError')).toContain('address bar');
-    expect(deviceProblem('microphone', 'NotFoundError')).toContain('Microphone: none found');
-    expect(deviceProblem('camera', 'NotReadableError')).toContain('another program');
-    expect(deviceProblem('camera', 'InsecureContext')).toContain('https');
+    expect(deviceProblem('microphone', 'NotFoundError')).toContain('Microphone not found');
+    expect(deviceProblem('camera', 'NotReadableError')).toContain('another app');
+    expect(deviceProblem('camera', 'InsecureContext')).toContain('HTTPS');
     expect(deviceProblem('camera', 'Odd')).toBe('Camera: it could not be started.');
   });
   it.each([
     [{ reason: 'NotAllowed', status: 401, message: 'token is expired (exp)' }, 'has expired'],
-    [{ reason: 'NotAllowed', status: 401, message: 'invalid API key' }, 'does not accept this access token'],
+    [{ reason: 'NotAllowed', status: 401, message: 'invalid API key' }, "access token isn't valid"],
     [{ reason: 'NotAllowed', status: 403, message: 'room exceeded max participants' }, 'full'],
-    [{ reason: 'NotAllowed', status: 404, message: 'requested room does not exist' }, 'does not exist'],
+    [{ reason: 'NotAllowed', status: 404, message: 'requested room does not exist' }, "doesn't exist"],
     [{ reason: 'InternalError', status: 503, message: '' }, 'busy'],
     [{ reason: 'InternalError', status: 429, message: '' }, 'full'],
-    [{ reason: 'Refused', status: 400, message: 'room name length exceeds limits (max 256 bytes, got 257)' }, 'name of this room is too long'],
-    [{ reason: 'ServerUnreachable', message: 'x' }, 'cannot be reached'],
-    [{ reason: 'Timeout', message: 'x' }, 'in time'],
+    [{ reason: 'Refused', status: 400, message: 'room name length exceeds limits (max 256 bytes, got 257)' }, 'room name is too long'],
+    [{ reason: 'ServerUnreachable', message: 'x' }, "Can't reach"],
+    [{ reason: 'Timeout', message: 'x' }, 'took too long'],
     [{ reason: 'InternalError', message: 'could not establish pc connection' }, 'firewall'],
-    [{ reason: 'Other', message: `odd\n${'x'.repeat(500)}` }, 'You could not join: odd x'],
+    [{ reason: 'Other', message: `odd\n${'x'.repeat(500)}` }, "Couldn't join: odd x"],
   ])('with joining: %o', (failure, text) => {
     expect(joinProblem(failure)).toContain(text);
     expect(joinProblem(failure).length).toBeLessThan(230);

@@ -2,7 +2,7 @@
 import '../style/base.css';
 import './admin.css';
 import { mount } from 'svelte';
-import { applyTheme } from '../shared/theme';
+import { applyTheme } from '../shared/theme.svelte';
 import App from './view/App.svelte';
 import { connection } from './connection.svelte';
 

@@ -4,10 +4,13 @@ import { tokenPath } from './core/params';
 import { type JoinFailure, joinProblem } from './core/problems';
 import type { EntryProblem } from './entry';
 import { apiBase } from './recording';
+import { t } from './text';
 
 export interface Access {
   readonly token: string;
   readonly url: string | undefined;
+  /** The stored title of the meeting. */
+  readonly title?: string | null;
 }
 
 /** Timeout of a request, milliseconds. */
@@ -20,7 +23,7 @@ export async function requestToken(room: string, identity: string, name: string)
   try {
     response = await fetch(basePath + tokenPath(room, identity, name), { cache: 'no-store', signal: AbortSignal.timeout(TOKEN_TIMEOUT) });
   } catch {
-    return { problem: 'The server cannot be reached. Check your connection and try again.' };
+    return { problem: t('serverUnreachable') };
   }
   if (response.status === 404) return 'needs-token';
   if (!response.ok) {

@@ -1,6 +1,7 @@
 // Chat messages on LiveKit's data channel, and those that the room's host has kept.
 import { type Room, RoomEvent } from 'livekit-client';
 import { type ChatMessage, fileAttributes, fileOf, fileText, type Recipient } from './core/chat';
+import { isHost } from './person';
 import type { SharedState } from './shared-state';
 import { t } from './text';
 
@@ -21,6 +22,8 @@ interface Content {
   readonly reply_to?: string;
   readonly attributes?: Readonly<Record<string, string>> | undefined;
   readonly is_edited?: boolean;
+  /** Only in stored messages. */
+  readonly is_host?: boolean;
 }
 
 interface StoredMessage extends Content {
@@ -81,8 +84,10 @@ export class ChatChannel {
 
   /** Requests the messages from before the user joined, or that were sent during an interruption. */
   async requestHistory(): Promise<void> {
+    const { name: room } = this.room;
     try {
       const { now, messages } = await this.shared.request<History>('chat/history', {});
+      if (this.room.name !== room) return;
       const names = new Map(messages.map(({ identity, name }) => [identity, name]));
       // The clocks of server and browser differ.
       const difference = Date.now() - now;
@@ -121,6 +126,7 @@ export class ChatChannel {
       id,
       identity,
       name: nameOf(identity),
+      isHost: content.is_host ?? isHost(this.room.getParticipantByIdentity(identity)),
       own: identity === this.room.localParticipant.identity,
       text: file ? fileText(file) : content.text.slice(0, TEXT_MAX),
       at,

@@ -6,14 +6,17 @@
 // `&panel=chat`        presses this control
 // `&sound=1`           the browser blocks sound
 // `&host=1`            the user is a host
+// `&polls=1`           the room has polls
+// `&locks=chat,notes`  these locks apply to the user
 // `&recording=on|paused`, `&reactions=1`, `&captions=1`
 // `&stream=live|failed` the room is live with a watch page, or its stream fails
-// `&waiting=2`         number of guests who wait; `&admission=waiting|locked`: the user waits
+// `&waiting=2`         number of guests who wait; `&admission=waiting|locked|host`: the user waits
 // `&breakout=0|1`      breakout rooms are open, and the user is in this one
 // `&ended=REASON`      the meeting has ended
 import { remember } from '../shared/store';
 import type { ChatMessage } from './core/chat';
 import type { Link } from './core/connection';
+import { locksOf } from './core/locks';
 import type { Person, Picture, Quality } from './core/model';
 import type { Poll } from './core/polls';
 import { REACTIONS } from './core/reactions';
@@ -21,11 +24,11 @@ import type { TrackSample } from './core/statistics';
 import { demoIngresses, demoStreams } from './demo-streams';
 import type { Invitations } from './entry';
 import type { Host } from './host';
+import { roomChannel } from './room-channel';
 import type { Admission, Recording, Session, SessionListener } from './session';
 import type { SharedState } from './shared-state';
-import { farewellPage } from './view/farewell';
-import { createMeeting } from './view/meeting';
-import { waitingPage } from './view/waiting-page';
+import { Meeting } from './state/meeting.svelte';
+import { showScreen } from './state/screen.svelte';
 
 const NAMES = ['Ana López', 'Jonas Weber', 'Mei Tanaka', 'Samuel Okafor', 'Priya Raman', 'Lukas', 'Zoë van der Berg-Achternaamsma', 'Ivan Petrov', 'Fatima Zahra', 'Ole Hansen', 'Chloé Martin', 'Kofi Mensah'];
 const QUALITIES: Quality[] = ['excellent', 'good', 'excellent', 'poor', 'excellent', 'lost'];
@@ -35,48 +38,49 @@ function demoPoll({ results, ...poll }: Partial<Omit<Poll, 'results'>> & { resul
   return { ...empty, ...poll, results: results?.map((votes) => ({ votes, names: NAMES.slice(0, votes) })) ?? null };
 }
 
-/** Responses of the server by path. */
-const RESPONSES: Record<string, unknown> = {
-  'polls/list': {
-    polls: [
-      demoPoll({ id: 'a', question: 'Which day suits you for the next workshop?', options: ['Tuesday', 'Wednesday afternoon', 'Friday'], choices: [1], voters: 7, results: [2, 4, 1] }),
-      demoPoll({ id: 'b', question: 'Shall we record the meetings?', options: ['Yes', 'No'], anonymous: true }),
-    ],
-  },
-  'documents/sync': { update: 'AAA=', vector: 'AA==' },
-  'documents/update': { complete: true },
-};
+const POLLS = [
+  demoPoll({ id: 'a', question: 'Which day suits you for the next workshop?', options: ['Tuesday', 'Wednesday afternoon', 'Friday'], choices: [1], voters: 7, results: [2, 4, 1] }),
+  demoPoll({ id: 'b', question: 'Shall we record the meetings?', options: ['Yes', 'No'], anonymous: true }),
+];
+
+/** Notes with the text "1. Release", as Yjs encodes them. */
+const NOTES = 'AQEBAAQBBHRleHQKMS4gUmVsZWFzZQA=';
 
 function demoSharedState(query: URLSearchParams): SharedState {
   const open = query.has('breakout');
   const people = NAMES.map((name, i) => ({ identity: `demo-${i}`, name, room: open ? i % 3 : 0 }));
   const waiting = people.slice(7, 7 + Number(query.get('waiting')));
   const responses: Record<string, unknown> = {
-    ...RESPONSES,
+    'polls/list': { polls: query.has('polls') ? POLLS : [] },
+    'documents/sync': { update: NOTES, vector: 'AQEK' },
+    'documents/update': { complete: true },
+    'documents/versions': { versions: [1, 2, 3].map((age) => ({ id: String(age), at: Date.now() - age * 300_000, names: NAMES.slice(age, 2 * age) })) },
+    'documents/version': { update: NOTES },
+    'locks/state': { everybody: ['private_chat', 'screen'], may_unmute: true },
     'entry/state': { mode: waiting.length > 0 ? 'waiting' : 'open', waiting },
     'breakouts/state': { open, rooms: ['Room 1', 'Room 2'], room: Number(query.get('breakout')), remaining_ms: 540_000, people: people.slice(0, 4) },
   };
   return {
     request: async <T>(path: string) => (responses[path] ?? {}) as T,
-    on: () => undefined,
+    on: () => () => undefined,
     broadcast: () => undefined,
-    onBroadcast: () => undefined,
-    onConnected: (listener) => listener(),
+    onBroadcast: () => () => undefined,
+    onConnected(listener) {
+      queueMicrotask(listener);
+      return () => undefined;
+    },
   };
 }
 
 /** Shows the state that the address describes. */
-export function showDemo(app: HTMLElement, search: string): void {
+export function showDemo(search: string): void {
   const again = (): void => location.reload();
   const admission = new URLSearchParams(search).get('admission') as Admission | null;
-  if (admission) {
-    const page = waitingPage(NAMES[0] ?? '', [], again);
-    page.show(admission);
-    return app.replaceChildren(page.root);
-  }
+  const title = 'Weekly sync';
+  if (admission) return showScreen({ kind: 'waiting', admission, name: NAMES[0] ?? '', title, tracks: [], leave: again });
   const session = demoSession(search);
-  const ended = (reason: string | undefined): void => app.replaceChildren(farewellPage(reason, undefined, again, again));
-  app.replaceChildren(createMeeting(session, { address: location.href, links: session.host() && demoInvitations, ended, deviceChosen: () => undefined }));
+  const ended = (reason: string | undefined): void => showScreen({ kind: 'farewell', reason, recordings: undefined, rejoin: again, back: again });
+  showScreen({ kind: 'meeting', meeting: new Meeting(session, { title, address: location.href, links: session.host() && demoInvitations, ended }) });
 }
 
 function demoSession(search: string): Session {
@@ -91,6 +95,8 @@ function demoSession(search: string): Session {
   let listener: SessionListener | undefined;
   let recording = (query.get('recording') ?? 'off') as Recording;
   let hand = 0;
+  const hostAt = query.get('host') === '1' ? 0 : 1;
+  const state = demoSharedState(query);
   const spotlight = Number(query.get('spotlight') ?? -1);
   const pictures = Array.from({ length: count }, (_, i) => drawnPicture(i));
   const shareScreen = drawnScreen();
@@ -101,6 +107,8 @@ function demoSession(search: string): Session {
       identity: `demo-${i}`,
       name: (NAMES[i % NAMES.length] ?? '') + (i < NAMES.length ? '' : ` ${i}`),
       isLocal: i === 0,
+      isHost: i === hostAt,
+      locks: i === 0 ? locksOf(query.get('locks') ?? '') : [],
       joinedAt: i,
       micOn: i === 0 ? own.mic : i % 3 !== 2,
       mayUnmute: i !== 5,
@@ -116,12 +124,13 @@ function demoSession(search: string): Session {
     };
   };
   const say = (i: number, text: string, ago: number, more: Partial<ChatMessage> = {}): void =>
-    listener?.message({ id: `m${ago}`, identity: `demo-${i}`, name: NAMES[i] ?? '', own: i === 0, text, at: Date.now() - ago, state: 'sent', ...more });
+    listener?.message({ id: `m${ago}`, identity: `demo-${i}`, name: NAMES[i] ?? '', own: i === 0, isHost: i === hostAt, text, at: Date.now() - ago, state: 'sent', ...more });
 
   return {
     roomName: 'weekly-sync',
     fullRoomName: query.get('breakout') === '1' ? 'weekly-sync/breakout-1' : 'weekly-sync',
-    shared: demoSharedState(query),
+    shared: state,
+    channel: () => roomChannel(state, state.request, () => true),
     streams: demoStreams(query.get('stream')),
     ingresses: demoIngresses,
     isLive: () => query.get('stream') === 'live',
@@ -174,6 +183,7 @@ function demoSession(search: string): Session {
     setMic: async (on) => void (own.mic = on),
     setCamera: async (on) => void (own.camera = on),
     setScreen: async (on) => void (own.screen = on),
+    present: async () => void (own.screen = true),
     mayRaiseHand: () => true,
     raiseHand: async (raised) => void (hand = raised ? Date.now() : 0),
     mayReact: () => true,

@@ -1,6 +1,6 @@
 // The local media devices, and the tracks of the lobby.
 import { createAudioAnalyser, createLocalAudioTrack, createLocalVideoTrack, type LocalAudioTrack, type LocalVideoTrack, VideoPresets } from 'livekit-client';
-import { cameraBackground } from './background';
+import { cameraBackground } from './background.svelte';
 import type { DeviceRole } from './session';
 import { t } from './text';
 

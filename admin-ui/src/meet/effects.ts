@@ -1,9 +1,9 @@
 // The user's background and noise suppression in a meeting.
 import { LocalAudioTrack, type Room, RoomEvent, Track } from 'livekit-client';
-import { cameraBackground } from './background';
+import { cameraBackground } from './background.svelte';
 import { deviceProblem } from './core/problems';
 import { openCamera, prepareCamera } from './devices';
-import { noiseSuppression } from './noise';
+import { noiseSuppression } from './noise.svelte';
 import { t } from './text';
 
 /** Applies the user's settings to the tracks that the room publishes from now on. */

@@ -1,12 +1,12 @@
 // The application that shows the meeting page in a frame: receives its commands, and sends it events.
-import { showTheme } from '../shared/theme';
+import { showTheme } from '../shared/theme.svelte';
 import { type Command, type Commands, embedEvents, type JoinRequest, mayEmbed, readCommand, THEMES } from './core/embed';
 import type { Person } from './core/model';
 import type { Params } from './core/params';
 import { partProblem } from './core/parts';
 import type { Session, SessionListener } from './session';
 import { useLanguage } from './text';
-import { hideParts } from './view/hidden-parts';
+import { hideParts } from './hidden-parts';
 
 export interface EmbedActions {
   /** Joins, or shows the start page. The outcome follows as `joined` or `failed`. */
@@ -85,7 +85,6 @@ export class Embedding {
       link: nothing,
       joined: nothing,
       left: nothing,
-      moved: nothing,
       reacted: nothing,
       soundBlocked: nothing,
     };
@@ -105,7 +104,6 @@ export class Embedding {
     else if (!session) return this.answer(id, `${name}: the user is not in a meeting`);
     else if (name === 'leave') await session.leave();
     else return this.answer(id, await setMedia(session, name, value));
-    document.querySelector('.meeting')?.dispatchEvent(new Event('appearance'));
     this.answer(id, undefined);
   }
 

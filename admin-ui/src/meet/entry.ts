@@ -1,9 +1,13 @@
 // Access to meetings without a token from an application: logins, links, and the exchange of both for a token.
 import { basePath } from '../shared/base-path';
+import { newId } from '../shared/new-id';
+import { recall, remember } from '../shared/store';
 import type { Access } from './access';
+import { applyBrand, type Brand } from './brand.svelte';
 import { joinProblem } from './core/problems';
 import { apiBase } from './recording';
 import { t } from './text';
+import { post } from './twirp';
 
 /** Timeout of a request, milliseconds. */
 const TIMEOUT = 8000;
@@ -13,6 +17,15 @@ export type Role = 'guest' | 'host';
 /** Reasons for which the server refuses a link, or requests one or a login. */
 export const ENTRY_PROBLEMS = ['link_expired', 'link_withdrawn', 'link_invalid', 'link_required', 'login_required'] as const;
 export type EntryProblem = (typeof ENTRY_PROBLEMS)[number];
+
+/** For each reason, the keys of its heading and its advice. */
+export const ENTRY_TEXTS = {
+  link_expired: ['linkExpired', 'askForLink'],
+  link_withdrawn: ['linkWithdrawn', 'askForLink'],
+  link_invalid: ['linkInvalid', 'linkInvalidText'],
+  link_required: ['linkRequired', 'askForLink'],
+  login_required: ['loginRequired', undefined],
+} as const;
 
 /** Access mode of the server, and the login of the user. */
 export interface Entry {
@@ -24,6 +37,9 @@ export interface Entry {
   readonly user: string | null;
   /** Why the user cannot join now. */
   readonly problem: EntryProblem | null;
+  /** The stored title of the meeting in the page's path. */
+  readonly title?: string | null;
+  readonly brand?: Brand;
 }
 
 /** A meeting in the path of the page, `/m/ROOM/LINK` or `/m/ROOM`. */
@@ -43,7 +59,7 @@ export function meetingPath(pathname: string, base = ''): MeetingPath | undefine
   }
 }
 
-const request = (path: string, method: string, body?: object): Promise<Response> =>
+export const request = (path: string, method: string, body?: object): Promise<Response> =>
   fetch(`${basePath}${path}`, {
     method,
     cache: 'no-store',
@@ -57,6 +73,7 @@ export async function readEntry(meeting: MeetingPath | undefined): Promise<Entry
   try {
     const response = await request(`/meet/session?${query}`, 'GET');
     const entry = response.ok ? ((await response.json()) as Entry) : undefined;
+    if (entry?.brand) applyBrand(entry.brand);
     return entry?.access === 'off' ? undefined : entry;
   } catch {
     return undefined;
@@ -73,11 +90,18 @@ export function takeLoginFailure(): 'loginFailed' | 'loginRefused' | undefined {
   return result === 'refused' ? 'loginRefused' : 'loginFailed';
 }
 
+/** A secret from which the server derives the user's identity, so that opening a link again does not make a new participant. */
+function browserSecret(): string {
+  const secret = recall('browser') ?? newId();
+  remember('browser', secret);
+  return secret;
+}
+
 /** A token for the room, by the link, by the login, or for everybody. */
-export async function enter(room: string, name: string, link: string | undefined): Promise<Access | { readonly refused: EntryProblem } | { readonly problem: string }> {
+export async function enter(room: string, name: string, link: string | undefined, title: string | undefined): Promise<Access | { readonly refused: EntryProblem } | { readonly problem: string }> {
   let response: Response;
   try {
-    response = await request('/meet/join', 'POST', { room, name, link });
+    response = await request('/meet/join', 'POST', { room, name, link, title, browser: browserSecret() });
   } catch {
     return { problem: t('serverUnreachable') };
   }
@@ -111,20 +135,14 @@ export interface Invitations {
 }
 
 export function invitations(room: string, access: () => { url: string; token: string }): Invitations {
+  const firstUrl = access().url;
   const call = async (path: string, body: object): Promise<unknown> => {
     const { url, token } = access();
-    const response = await fetch(`${apiBase(url)}${path}`, {
-      method: 'POST',
-      headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
-      body: JSON.stringify({ room, ...body }),
-      signal: AbortSignal.timeout(TIMEOUT),
-    });
-    if (!response.ok) throw new Error(`${path}: ${response.status}`);
-    return response.json();
+    return post(apiBase(url) + path, token, { room, ...body });
   };
   return {
-    // Others reach the cluster by the name that this browser uses.
-    create: async (role, seconds) => `${location.origin}${basePath}${((await call('/meet/links', { role, expires_s: seconds })) as { path: string }).path}`,
+    // Others reach the cluster by the name that this browser uses, unless that node has died.
+    create: async (role, seconds) => `${access().url === firstUrl ? location.origin + basePath : apiBase(access().url)}${((await call('/meet/links', { role, expires_s: seconds })) as { path: string }).path}`,
     withdraw: async () => void (await call('/meet/links/withdraw', {})),
   };
 }

@@ -1,4 +1,5 @@
 // Uploads and downloads chat files with the meeting's token.
+import { saveBlob } from '../shared/save-file';
 import type { SentFile } from './core/chat';
 import type { FileLimits } from './core/problems';
 import { apiBase } from './recording';
@@ -38,11 +39,5 @@ export async function readFile(url: string, token: string, file: SentFile): Prom
 
 /** Downloads a file and saves it through the browser. A plain link would carry the token in its address. */
 export async function saveFile(url: string, token: string, file: SentFile): Promise<void> {
-  const address = URL.createObjectURL(await readFile(url, token, file));
-  const anchor = document.createElement('a');
-  anchor.href = address;
-  anchor.download = file.name;
-  anchor.click();
-  // The browser has read the object by then.
-  setTimeout(() => URL.revokeObjectURL(address), 60_000);
+  saveBlob(file.name, await readFile(url, token, file));
 }

@@ -6,9 +6,7 @@ import { SPOTLIGHT } from './core/spotlight';
 import { readToken } from './core/token';
 import { apiBase } from './recording';
 import type { SharedState } from './shared-state';
-
-/** Timeout of a request, milliseconds. */
-const TIMEOUT = 8000;
+import { post } from './twirp';
 
 export type HostSource = 'microphone' | 'camera' | 'screen';
 
@@ -37,13 +35,7 @@ export function hostOf(room: Room, shared: SharedState, access: () => { url: str
   if (!claims?.mayHost) return undefined;
   const call = async (method: string, request: object): Promise<void> => {
     const { url, token } = access();
-    const response = await fetch(`${apiBase(url)}/twirp/livekit.RoomService/${method}`, {
-      method: 'POST',
-      headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
-      body: JSON.stringify({ room: room.name, ...request }),
-      signal: AbortSignal.timeout(TIMEOUT),
-    });
-    if (!response.ok) throw new Error(`${method}: ${response.status}`);
+    await post(`${apiBase(url)}/twirp/livekit.RoomService/${method}`, token, { room: room.name, ...request });
   };
   const mute = async (identity: string, source: HostSource): Promise<void> => {
     const track = room.getParticipantByIdentity(identity)?.getTrackPublication(SOURCES[source]);

@@ -31,10 +31,11 @@ import { type Host, hostOf } from './host';
 import { type Ingresses, ingressesOf } from './ingresses';
 import { LiveState } from './live-state';
 import { OtherNodes } from './other-nodes';
-import { mayUnmute, personOf } from './person';
+import { isLocked, mayUnmute, personOf } from './person';
 import { newId } from '../shared/new-id';
 import { apiBase, isRecordingPaused, pauseRecording, RecordingIsStreamed, type RecordingLayout, startRecording, stopRecording } from './recording';
 import { RecordingLinks, type WatchableRecording } from './recording-links';
+import type { RoomChannel } from './room-channel';
 import { type Admission, both, type DeviceRole, type Recording, type Session, type SessionListener } from './session';
 import { RoomSharedState } from './shared-state';
 import { trackSamples } from './statistics';
@@ -121,10 +122,14 @@ export class LiveSession implements Session {
     return this.room.name;
   }
 
+  channel(): RoomChannel {
+    return this.shared.channel();
+  }
+
   /** `undefined` once the user has been let in. */
   admission(): Admission | undefined {
     const state = this.room.localParticipant.attributes[ADMISSION];
-    return state === 'waiting' || state === 'locked' ? state : undefined;
+    return state === 'waiting' || state === 'locked' || state === 'host' ? state : undefined;
   }
 
   /** The server's URL, and the latest token. */
@@ -196,6 +201,10 @@ export class LiveSession implements Session {
   publish(tracks: readonly LocalTrack[]): void {
     for (const track of tracks) {
       const source = track.kind === Track.Kind.Video ? Track.Source.Camera : Track.Source.Microphone;
+      if (source === Track.Source.Camera && isLocked(this.room.localParticipant, 'camera')) {
+        track.stop();
+        continue;
+      }
       this.room.localParticipant.publishTrack(track, { source }).catch((error: unknown) => {
         track.stop();
         console.warn(`publishing the ${source} failed`, error);
@@ -301,10 +310,12 @@ export class LiveSession implements Session {
   }
 
   async setCamera(on: boolean): Promise<void> {
+    if (on && isLocked(this.room.localParticipant, 'camera')) return this.listener?.problem(t('cameraLocked'));
     await this.withProblem('camera', () => (on ? turnCameraOn(this.room) : this.room.localParticipant.setCameraEnabled(false)));
   }
 
   async setScreen(on: boolean): Promise<void> {
+    if (on && isLocked(this.room.localParticipant, 'screen')) return this.listener?.problem(t('screenLocked'));
     await this.withProblem('screen', () =>
       this.room.localParticipant.setScreenShareEnabled(
         on,
@@ -312,6 +323,11 @@ export class LiveSession implements Session {
         { screenShareEncoding: ScreenSharePresets.h1080fps15.encoding },
       ),
     );
+  }
+
+  async present(track: MediaStreamTrack): Promise<void> {
+    await this.setScreen(false);
+    await this.room.localParticipant.publishTrack(track, { source: Track.Source.ScreenShare, screenShareEncoding: ScreenSharePresets.h1080fps15.encoding });
   }
 
   mayRaiseHand(): boolean {
@@ -447,7 +463,7 @@ export class LiveSession implements Session {
         this.listener?.link('full');
         void this.findOtherNode();
       })
-      .on(RoomEvent.Moved, () => this.listener?.moved())
+      .on(RoomEvent.Moved, changed)
       .on(RoomEvent.Reconnected, () => this.connected())
       .on(RoomEvent.Connected, () => this.connected())
       .on(RoomEvent.Disconnected, (reason) => {

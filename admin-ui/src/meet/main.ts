@@ -1,26 +1,29 @@
-// The flow of the meeting page: lobby, meeting, farewell.
+// The flow of the meeting page: start page, lobby, waiting room, meeting, farewell.
 import type { LocalTrack, Room } from 'livekit-client';
+import { mount } from 'svelte';
 import '../style/base.css';
 import '../style/lobby.css';
 import '../style/meeting.css';
 import '../style/polls.css';
+import '../style/documents.css';
+import '../style/start.css';
 import { basePath } from '../shared/base-path';
-import { recall, remember } from '../shared/store';
-import { applyTheme } from '../shared/theme';
+import { recall } from '../shared/store';
+import { applyTheme } from '../shared/theme.svelte';
 import { type Access, type AccessResult, refusalOf, requestToken } from './access';
 import type { JoinRequest } from './core/embed';
 import { addressOf, inviteLink, makeIdentity, readParams, roomKey, signalUrl } from './core/params';
 import { joinProblem } from './core/problems';
 import { tokenProblem } from './core/token';
 import { applyAppearance, Embedding } from './embed';
-import { enter, type Entry, type EntryProblem, invitations, logOut, meetingPath, readEntry, takeLoginFailure } from './entry';
+import { ENTRY_TEXTS, enter, type Entry, type EntryProblem, invitations, logOut, meetingPath, readEntry, takeLoginFailure } from './entry';
 import { joinFailure, LiveSession } from './live';
 import { type CurrentMeeting, meetingBeforeReload, storeMeeting } from './reload';
+import { Lobby, type LobbyChoice } from './state/lobby.svelte';
+import { Meeting } from './state/meeting.svelte';
+import { type Account, showScreen } from './state/screen.svelte';
 import { startLanguage, t } from './text';
-import { createLobby, type Lobby, type LobbyChoice } from './view/lobby';
-import { createMeeting } from './view/meeting';
-import { farewellPage } from './view/farewell';
-import { entryProblem, loginPage } from './view/login';
+import App from './view/App.svelte';
 import { waitForHost } from './waiting';
 
 declare global {
@@ -31,7 +34,7 @@ declare global {
 }
 
 window.starling = { room: undefined };
-const app = document.querySelector<HTMLElement>('#app') as HTMLElement;
+mount(App, { target: document.querySelector('#app') as HTMLElement });
 const params = readParams(location.search);
 applyTheme();
 applyAppearance(params);
@@ -40,6 +43,7 @@ const path = meetingPath(location.pathname, basePath);
 /** Access without a token, if the server has it. */
 let entry: Entry | undefined;
 let loginFailure = takeLoginFailure();
+const firstAddress = location.href;
 /** The meeting to join, or the one that was joined last. */
 let meeting: CurrentMeeting = {
   room: path?.room ?? params.room,
@@ -75,15 +79,15 @@ async function accessTo(room: string, name: string, pass: string | undefined): P
   if (!entry) return requestToken(room, identityFor(name), name);
   const earlier: Access | undefined = pass ? { token: pass, url: signalUrl(location.origin + basePath) } : undefined;
   if (earlier?.url && !(await refusalOf(earlier.url, earlier.token))) return earlier;
-  return enter(room, name, path?.link);
+  return enter(room, name, path?.link, meeting.title);
 }
 
 /** Shows why the user cannot join, or the login. */
 function showLogin(problem: EntryProblem | undefined): void {
   if (!entry) return;
-  if (problem) embedding?.failed(entryProblem(problem));
-  const back = problem ? undefined : () => void showLobby().start();
-  app.replaceChildren(loginPage({ problem, entry, failure: loginFailure, loggedIn: () => void showStart(), back }));
+  if (problem) embedding?.failed(t(ENTRY_TEXTS[problem][0]));
+  const back = problem ? undefined : () => void showLobby().preview.start();
+  showScreen({ kind: 'login', problem, entry, failure: loginFailure, loggedIn: () => void restart(), back });
   loginFailure = undefined;
 }
 
@@ -91,14 +95,43 @@ function showLogin(problem: EntryProblem | undefined): void {
 async function mayJoin(): Promise<boolean> {
   entry = await readEntry(path);
   if (meeting.token || !entry) return true;
+  if (entry.title) meeting = { ...meeting, title: entry.title };
   if (entry.user && !meeting.name) meeting = { ...meeting, name: entry.user };
   if (!entry.problem && !loginFailure) return true;
   showLogin(entry.problem ?? undefined);
   return false;
 }
 
-async function showStart(): Promise<void> {
-  if (await mayJoin()) await showLobby().start();
+/** Begins again after the user has logged in or out. */
+async function restart(): Promise<void> {
+  if (await mayJoin()) showFirstScreen();
+}
+
+/** The start page for users whose address names no meeting, otherwise the lobby. */
+function showFirstScreen(): Lobby | undefined {
+  const account = accountOf(() => undefined);
+  if (account?.user && !path && !params.room && !params.embed) {
+    const join = (room: string): void => {
+      meeting = { ...meeting, room, title: undefined };
+      void showLobby().preview.start();
+    };
+    history.replaceState(null, '', firstAddress);
+    showScreen({ kind: 'start', account, join });
+    return undefined;
+  }
+  const lobby = showLobby();
+  void lobby.preview.start();
+  return lobby;
+}
+
+/** `leave` runs before the screen changes. */
+function accountOf(leave: () => void): Account | undefined {
+  if (!entry || meeting.token || !(entry.passwords || entry.openid)) return undefined;
+  const logIn = (): void => {
+    leave();
+    showLogin(undefined);
+  };
+  return { user: entry.user, logIn, logOut: () => void logOut().then(leave).then(restart) };
 }
 
 function showLobby(): Lobby {
@@ -106,29 +139,29 @@ function showLobby(): Lobby {
   let cancelled = false;
 
   const refuse = (problem: string): void => {
-    lobby.problem(problem);
+    lobby.problem = problem;
     embedding?.failed(problem);
   };
   const join = async (choice: LobbyChoice): Promise<void> => {
     cancelled = false;
-    lobby.problem('');
-    lobby.joining(true);
     const isExact = choice.token !== undefined || path?.link !== undefined || (params.exact && choice.room === params.room);
-    const pass = choice.room === meeting.room && choice.name === meeting.name ? meeting.pass : undefined;
+    const room = isExact ? choice.room : roomKey(choice.room);
+    const pass = room === meeting.room && choice.name === meeting.name ? meeting.pass : undefined;
     meeting = {
-      room: isExact ? choice.room : roomKey(choice.room),
+      room,
+      title: (room === meeting.room && meeting.title) || choice.room,
       name: choice.name || meeting.name || t('guest'),
       token: choice.token,
       mic: choice.mic,
       camera: choice.camera,
     };
-    const { room, name } = meeting;
+    const { name } = meeting;
     let server: { url: string; token: string } | undefined;
     try {
-      const access = choice.token ? { token: choice.token, url: undefined } : await accessTo(room, name, pass);
+      const access: AccessResult = choice.token ? { token: choice.token, url: undefined } : await accessTo(room, name, pass);
       if (cancelled) return;
       if (access === 'needs-token') {
-        lobby.needToken();
+        lobby.needsToken = true;
         return refuse(t('needsToken'));
       }
       if ('problem' in access) return refuse(access.problem);
@@ -136,50 +169,44 @@ function showLobby(): Lobby {
         lobby.leave();
         return showLogin(access.refused);
       }
-      session = new LiveSession({ singlePeerConnection: params.singlePeerConnection, adaptiveStream: params.adaptiveStream, devices: choice.devices });
+      if (access.title) meeting = { ...meeting, title: access.title };
+      session = new LiveSession({ singlePeerConnection: params.singlePeerConnection, adaptiveStream: params.adaptiveStream, devices: { ...lobby.preview.chosen } });
       window.starling.room = session.room;
       server = { url: access.url ?? signalUrl(location.origin + basePath), token: access.token };
       await session.join(server.url, server.token);
       if (cancelled) return await session.leave();
-      lobby.close();
-      enterMeeting(session, choice.tracks);
+      enterMeeting(session, lobby.preview.handOver());
     } catch (error) {
       const refusal = server && !cancelled ? await refusalOf(server.url, server.token) : undefined;
       if (!cancelled) refuse(joinProblem(refusal ?? joinFailure(error)));
-    } finally {
-      lobby.joining(false);
     }
   };
 
-  const account = entry && !meeting.token && (entry.passwords || entry.openid) ? { user: entry.user, logIn: () => leaveFor(() => showLogin(undefined)), logOut: () => leaveFor(() => void logOut().then(showStart)) } : undefined;
-  const leaveFor = (next: () => void): void => {
-    lobby.leave();
-    next();
+  const cancel = (): void => {
+    cancelled = true;
+    void session?.leave();
+    embedding?.failed(t('joinCancelled'));
   };
-  const lobby = createLobby({
-    ...meeting,
-    fixedRoom: path?.link !== undefined,
-    account,
-    join: (choice) => void join(choice),
-    cancel: () => {
-      cancelled = true;
-      void session?.leave();
-      lobby.joining(false);
-      embedding?.failed(t('joinCancelled'));
-    },
-  });
-  app.replaceChildren(lobby.root);
+  const isRoomFixed = path !== undefined && (path.link !== undefined || Boolean(entry?.title));
+  const lobby = new Lobby({ ...meeting, isRoomFixed, join, cancel });
+  showScreen({ kind: 'lobby', lobby, account: accountOf(() => lobby.leave()) });
   return lobby;
 }
 
 /** Shows the meeting, or a page on which the user waits until a host lets them in. */
 function enterMeeting(session: LiveSession, tracks: readonly LocalTrack[]): void {
-  const admitted = (): void => showMeeting(session, tracks);
-  const waiting = waitForHost(session, { name: meeting.name, tracks, admitted, ended: (reason) => showFarewell(session, reason) });
-  if (!waiting) return admitted();
-  meeting = { ...passed(session), room: session.roomName };
-  storeMeeting(meeting);
-  app.replaceChildren(waiting);
+  waitForHost(session, {
+    waits(admission) {
+      meeting = { ...passed(session), room: session.roomName };
+      storeMeeting(meeting);
+      showScreen({ kind: 'waiting', admission, name: meeting.name, title: meeting.title ?? meeting.room, tracks, leave: () => void session.leave() });
+    },
+    admitted: () => showMeeting(session, tracks),
+    ended(reason) {
+      for (const track of tracks) track.stop();
+      showFarewell(session, reason);
+    },
+  });
 }
 
 function showFarewell(session: LiveSession, reason: string | undefined): void {
@@ -192,22 +219,23 @@ function showFarewell(session: LiveSession, reason: string | undefined): void {
     session.recordingLinks.close();
     next();
   };
-  app.replaceChildren(farewellPage(reason, session.recordingLinks, leave(() => void rejoin()), leave(() => void showLobby().start())));
+  showScreen({ kind: 'farewell', reason, recordings: session.recordingLinks, rejoin: leave(() => void rejoin()), back: leave(showFirstScreen) });
 }
 
 function showMeeting(session: LiveSession, tracks: readonly LocalTrack[]): void {
   const isHost = entry !== undefined && session.host() !== undefined;
-  const view = createMeeting(session, {
-    address: path?.link ? `${location.origin}${location.pathname}` : inviteLink(location.origin + basePath, session.roomName, entry !== undefined),
+  const title = meeting.title ?? session.roomName;
+  const view = new Meeting(session, {
+    title,
+    address: path?.link ? `${location.origin}${location.pathname}` : inviteLink(location.origin + basePath, session.roomName, entry !== undefined, title),
     links: isHost ? invitations(session.roomName, () => session.credentials) : undefined,
     ended: (reason) => showFarewell(session, reason),
-    deviceChosen: (role, id) => remember(`device.${role}`, id),
   });
   live = session;
   meeting = { ...passed(session), room: session.roomName };
   storeMeeting(meeting);
   history.replaceState(null, '', addressOf(location.href, session.roomName, basePath));
-  app.replaceChildren(view);
+  showScreen({ kind: 'meeting', meeting: view });
   session.publish(tracks);
   embedding?.joined(session);
 }
@@ -229,7 +257,7 @@ for (const event of ['beforeunload', 'pagehide']) {
 
 async function rejoin(): Promise<void> {
   const lobby = showLobby();
-  await lobby.start();
+  await lobby.preview.start();
   lobby.submit();
 }
 
@@ -237,7 +265,7 @@ async function rejoin(): Promise<void> {
 async function joinFor({ room, name, token, mic = true, camera = true, check = false }: JoinRequest): Promise<void> {
   meeting = { room: room ?? '', name: name ?? (meeting.name || t('guest')), token, mic, camera };
   if (!(await mayJoin())) return;
-  if (check) await showLobby().start();
+  if (check) await showLobby().preview.start();
   else await rejoin();
   // The start page shows it, and joins no meeting.
   const problem = token && tokenProblem(token, Date.now());
@@ -248,7 +276,7 @@ async function begin(): Promise<void> {
   await startLanguage(params.language);
   if (params.autojoin && !meeting.name) meeting = { ...meeting, name: t('guest') };
   if (import.meta.env.DEV || import.meta.env.MODE === 'demo') {
-    if (new URLSearchParams(location.search).has('demo')) return (await import('./demo')).showDemo(app, location.search);
+    if (new URLSearchParams(location.search).has('demo')) return (await import('./demo')).showDemo(location.search);
   }
   if (params.embed && parent !== window) {
     embedding = new Embedding({ join: (request) => void joinFor(request), session: () => live });
@@ -263,10 +291,9 @@ async function begin(): Promise<void> {
   }
   if (!(await mayJoin())) return;
   if (params.autojoin) return rejoin();
-  const lobby = showLobby();
-  void lobby.start();
+  const lobby = showFirstScreen();
   // Requested early, so that the form shows at once whether a token must be pasted.
-  if (!entry && !params.token && (await requestToken(params.room || 'lobby', 'probe', 'probe')) === 'needs-token') lobby.needToken();
+  if (lobby && !entry && !params.token && (await requestToken(params.room || 'lobby', 'probe', 'probe')) === 'needs-token') lobby.needsToken = true;
 }
 
 void begin();

@@ -1,10 +1,7 @@
-// Pictures of the pages of a PDF file, drawn by PDF.js in the browser. Loaded when a file is added to the whiteboard.
+// Pictures of the pages of a PDF file, drawn by PDF.js in the browser. Loaded when a file is presented or added to the whiteboard.
 import { GlobalWorkerOptions, getDocument, type PDFPageProxy } from 'pdfjs-dist/legacy/build/pdf.mjs';
 import worker from 'pdfjs-dist/legacy/build/pdf.worker.min.mjs?url';
-
-/** Longer side of a picture, pixels: 10-point text on A4 stays legible. */
-const PIXELS = 1800;
-const JPEG_QUALITY = 0.85;
+import type { Size } from './core/layout';
 
 /** Addresses of the decoders for scanned pages, of symbol fonts, and of the usual Chinese, Japanese and Korean encodings. */
 const RESOURCES = import.meta.glob<string>(
@@ -28,41 +25,35 @@ class BinaryDataFactory {
   }
 }
 
-export interface PagePicture {
-  /** JPEG. */
-  readonly dataURL: string;
-  readonly width: number;
-  readonly height: number;
-}
-
 export interface Pdf {
   readonly pages: number;
-  /** The first page has the number 1. */
-  draw(page: number): Promise<PagePicture>;
+  /** Draws a page so that it fits `limit`, in pixels. The first page has the number 1. */
+  draw(page: number, limit: Size): Promise<HTMLCanvasElement>;
+  close(): void;
 }
 
-/** Opens a file for the time of `use`. Rejects if the file is no PDF or needs a password. */
-export async function withPdf(file: Blob, use: (pdf: Pdf) => Promise<void>): Promise<void> {
+/** Rejects if the file is no PDF or needs a password. */
+export async function openPdf(file: Blob): Promise<Pdf> {
   GlobalWorkerOptions.workerSrc = worker;
   const loading = getDocument({ data: await file.arrayBuffer(), BinaryDataFactory, useWorkerFetch: false });
+  const close = (): void => void loading.destroy();
   try {
     const opened = await loading.promise;
-    await use({ pages: opened.numPages, draw: async (page) => draw(await opened.getPage(page)) });
-  } finally {
-    await loading.destroy();
+    return { pages: opened.numPages, draw: async (page, limit) => draw(await opened.getPage(page), limit), close };
+  } catch (error) {
+    close();
+    throw error;
   }
 }
 
-async function draw(page: PDFPageProxy): Promise<PagePicture> {
+async function draw(page: PDFPageProxy, limit: Size): Promise<HTMLCanvasElement> {
   const natural = page.getViewport({ scale: 1 });
-  const viewport = page.getViewport({ scale: PIXELS / Math.max(natural.width, natural.height) });
-  const size = { width: Math.ceil(viewport.width), height: Math.ceil(viewport.height) };
+  const viewport = page.getViewport({ scale: Math.min(limit.width / natural.width, limit.height / natural.height) });
+  const size = { width: Math.max(1, Math.round(viewport.width)), height: Math.max(1, Math.round(viewport.height)) };
   // In a page that is written from the right, the canvas would misplace each glyph.
   const canvas = Object.assign(document.createElement('canvas'), size, { dir: 'ltr' });
   // With the intent `display`, PDF.js waits for animation frames, which a hidden tab does not get.
   await page.render({ canvas, viewport, intent: 'print' }).promise;
   page.cleanup();
-  // White paper has no visible edge on the whiteboard.
-  canvas.getContext('2d')?.strokeRect(1, 1, size.width - 2, size.height - 2);
-  return { dataURL: canvas.toDataURL('image/jpeg', JPEG_QUALITY), ...size };
+  return canvas;
 }

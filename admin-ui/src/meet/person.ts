@@ -1,11 +1,16 @@
 // Translates participants of the LiveKit client into the model of the page.
 import { ConnectionQuality, type Participant, Track, type TrackPublication } from 'livekit-client';
 import { newId } from '../shared/new-id';
+import { type Lock, locksOf } from './core/locks';
 import type { Person, Picture, Quality } from './core/model';
 import { SPOTLIGHT, spotlightTime } from './core/spotlight';
 
 /** The attribute of participants whom a host keeps muted. */
 const KEPT_MUTED = 'starling.muted';
+
+/** Attributes that only the server sets. */
+const HOST = 'starling.host';
+const LOCKS = 'starling.locks';
 
 const QUALITIES: Record<ConnectionQuality, Quality> = {
   [ConnectionQuality.Excellent]: 'excellent',
@@ -19,11 +24,16 @@ const trackKeys = new WeakMap<object, string>();
 
 export const mayUnmute = (p: Participant): boolean => !p.attributes[KEPT_MUTED];
 
+export const isHost = (p: Participant | undefined): boolean => p?.attributes[HOST] === 'true';
+export const isLocked = (p: Participant, lock: Lock): boolean => locksOf(p.attributes[LOCKS]).includes(lock);
+
 export function personOf(p: Participant, handAt: number): Person {
   return {
     identity: p.identity,
     name: p.name || p.identity,
     isLocal: p.isLocal,
+    isHost: isHost(p),
+    locks: locksOf(p.attributes[LOCKS]),
     joinedAt: p.joinedAt?.getTime() ?? 0,
     micOn: p.isMicrophoneEnabled,
     mayUnmute: mayUnmute(p),

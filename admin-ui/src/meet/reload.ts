@@ -2,6 +2,8 @@
 
 export interface CurrentMeeting {
   readonly room: string;
+  /** The meeting's stored title, or the room's name as it was typed. */
+  readonly title?: string | undefined;
   readonly name: string;
   /** The token that the user pasted. */
   readonly token: string | undefined;

@@ -10,6 +10,7 @@ import type { Ingresses } from './ingresses';
 import type { FileLimits } from './core/problems';
 import type { RecordingLayout } from './recording';
 import type { WatchableRecording } from './recording-links';
+import type { RoomChannel } from './room-channel';
 import type { SharedState } from './shared-state';
 import type { Streams } from './streams';
 
@@ -18,8 +19,8 @@ export type DeviceRole = 'audioinput' | 'videoinput' | 'audiooutput';
 /** Only clients that may record see `paused`. */
 export type Recording = 'off' | 'on' | 'paused';
 
-/** Why the user is not in the meeting yet. In a locked meeting, hosts are not asked. */
-export type Admission = 'waiting' | 'locked';
+/** Why the user is not in the meeting yet. In a locked meeting, hosts are not asked; `host`: no host has come yet. */
+export type Admission = 'waiting' | 'locked' | 'host';
 
 export interface SessionListener {
   /** Participants, tracks, speakers or connection qualities changed. */
@@ -27,8 +28,6 @@ export interface SessionListener {
   link(link: Link): void;
   joined(name: string): void;
   left(name: string): void;
-  /** The user goes to another room of the meeting. */
-  moved(): void;
   message(message: ChatMessage): void;
   /** Messages that the server has kept, after each connection. */
   history(messages: readonly ChatMessage[]): void;
@@ -53,7 +52,6 @@ export function both(first: SessionListener, second: SessionListener): SessionLi
     link: pass('link'),
     joined: pass('joined'),
     left: pass('left'),
-    moved: pass('moved'),
     message: pass('message'),
     history: pass('history'),
     reacted: pass('reacted'),
@@ -68,8 +66,10 @@ export interface Session {
   readonly roomName: string;
   /** Name of the room on the server. */
   readonly fullRoomName: string;
-  /** What people share in the room: polls, notes and so on. */
+  /** Requests and events of whichever room the user is in. */
   readonly shared: SharedState;
+  /** Requests and events of the current room only, for what people share in it: polls, notes and so on. */
+  channel(): RoomChannel;
   readonly captions: CaptionSource;
   /** Live streams of the room, for users who may record. */
   readonly streams: Streams;
@@ -95,6 +95,8 @@ export interface Session {
   setMic(on: boolean): Promise<void>;
   setCamera(on: boolean): Promise<void>;
   setScreen(on: boolean): Promise<void>;
+  /** Publishes a video as the user's shared screen. `setScreen(false)` stops it. */
+  present(track: MediaStreamTrack): Promise<void>;
   mayRaiseHand(): boolean;
   raiseHand(raised: boolean): Promise<void>;
   mayReact(): boolean;

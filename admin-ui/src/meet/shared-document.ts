@@ -1,6 +1,7 @@
 // A document that everyone in the room changes: it sends the user's changes to the room's host and applies those of the others.
 import * as Y from 'yjs';
-import { RequestRefused, type SharedState } from './shared-state';
+import type { SharedState } from './shared-state';
+import { ApiError } from './twirp';
 
 export type DocumentName = 'notes' | 'whiteboard';
 
@@ -55,7 +56,7 @@ export class SharedDocument {
     try {
       const vector = toBase64(Y.encodeStateVector(doc));
       const host = await this.shared.request<{ update: string; vector: string }>('documents/sync', { document: this.name, vector });
-      if (doc !== this.doc) return;
+      if (doc !== this.doc || this.isClosed) return;
       Y.applyUpdate(doc, fromBase64(host.update), this);
       this.listener.loaded();
       if (this.mayWrite()) this.send(Y.encodeStateAsUpdate(doc, fromBase64(host.vector)));
@@ -68,6 +69,7 @@ export class SharedDocument {
   close(): void {
     this.isClosed = true;
     clearTimeout(this.timer);
+    void this.flush();
     this.doc.destroy();
   }
 
@@ -95,7 +97,7 @@ export class SharedDocument {
       if (!complete) void this.sync();
     } catch (error) {
       console.warn(`sending a change of the ${this.name} failed`, error);
-      if (error instanceof RequestRefused) this.replace(error.status === TOO_LARGE);
+      if (error instanceof ApiError && !this.isClosed) this.replace(error.status === TOO_LARGE);
       else this.retry();
     }
     this.isSending = false;

@@ -1,6 +1,9 @@
 // Requests to the room's host for chat history, polls, notes and so on, and the events that it sends.
-import { ConnectionState, type Room, RoomEvent } from 'livekit-client';
+import { ConnectionState, type Room, RoomEvent, type RoomEventCallbacks } from 'livekit-client';
+import { readToken } from './core/token';
 import { apiBase } from './recording';
+import { type RoomChannel, roomChannel } from './room-channel';
+import { ApiError, refusal } from './twirp';
 
 /** Topic of the server's events. */
 const TOPIC = 'starling.meeting';
@@ -11,16 +14,7 @@ const REPEAT_MS = 20_000;
 /** Pause between two attempts, milliseconds. */
 const PAUSE_MS = 300;
 
-/** The server has refused the request; `message` is its text. */
-export class RequestRefused extends Error {
-  constructor(
-    readonly status: number,
-    message: string,
-  ) {
-    super(message);
-  }
-}
-
+/** Each `on…` returns the function that removes its listener. */
 export interface SharedState {
   /**
    * Sends a request to the room's host: `path` is `FEATURE/METHOD`. It is repeated if a node dies meanwhile, so that `body` needs ids
@@ -28,16 +22,16 @@ export interface SharedState {
    */
   request<T>(path: string, body: object): Promise<T>;
   /** `event` is `undefined` if it was too large to be sent: request the state then. */
-  on(type: string, listener: (event: unknown) => void): void;
+  on(type: string, listener: (event: unknown) => void): () => void;
   /** Sends the other participants a message that may get lost, such as a position. */
   broadcast(topic: string, message: object): void;
-  onBroadcast(topic: string, listener: (message: unknown, identity: string) => void): void;
+  onBroadcast(topic: string, listener: (message: unknown, identity: string) => void): () => void;
   /** Called after each connection of the room: events may have been missed. */
-  onConnected(listener: () => void): void;
+  onConnected(listener: () => void): () => void;
 }
 
 export class RoomSharedState implements SharedState {
-  private readonly listeners = new Map<string, (event: unknown) => void>();
+  private readonly listeners = new Set<{ readonly type: string; readonly listener: (event: unknown) => void }>();
 
   constructor(
     private readonly room: Room,
@@ -49,11 +43,24 @@ export class RoomSharedState implements SharedState {
     });
   }
 
-  async request<T>(path: string, body: object): Promise<T> {
+  /** The channel of the room in which the user is now. */
+  channel(): RoomChannel {
+    const { name } = this.room;
+    let own = '';
+    // The token names the room of a request, and a move replaces it.
+    const token = (): string => {
+      if (readToken(this.access().token)?.room === name) own = this.access().token;
+      if (!own) throw new Error('the token for this room has not arrived yet');
+      return own;
+    };
+    return roomChannel(this, (path, body) => this.request(path, body, token), () => this.room.name === name);
+  }
+
+  async request<T>(path: string, body: object, token = (): string => this.access().token): Promise<T> {
     const end = Date.now() + REPEAT_MS;
     for (;;) {
       try {
-        return (await this.attempt(path, body)) as T;
+        return (await this.attempt(path, body, token())) as T;
       } catch (error) {
         if (!isTemporary(error) || Date.now() > end || this.room.state === ConnectionState.Disconnected) throw error;
         await new Promise((resolve) => setTimeout(resolve, PAUSE_MS));
@@ -61,8 +68,10 @@ export class RoomSharedState implements SharedState {
     }
   }
 
-  on(type: string, listener: (event: unknown) => void): void {
-    this.listeners.set(type, listener);
+  on(type: string, listener: (event: unknown) => void): () => void {
+    const entry = { type, listener };
+    this.listeners.add(entry);
+    return () => void this.listeners.delete(entry);
   }
 
   broadcast(topic: string, message: object): void {
@@ -70,38 +79,41 @@ export class RoomSharedState implements SharedState {
     void this.room.localParticipant.publishData(payload, { reliable: false, topic }).catch(() => undefined);
   }
 
-  onBroadcast(topic: string, listener: (message: unknown, identity: string) => void): void {
-    this.room.on(RoomEvent.DataReceived, (payload, participant, _, received) => {
+  onBroadcast(topic: string, listener: (message: unknown, identity: string) => void): () => void {
+    const receive: RoomEventCallbacks['dataReceived'] = (payload, participant, _, received) => {
       if (received !== topic || !participant) return;
       try {
         listener(JSON.parse(new TextDecoder().decode(payload)), participant.identity);
       } catch (error) {
         console.warn(`unreadable message on ${topic}`, error);
       }
-    });
+    };
+    this.room.on(RoomEvent.DataReceived, receive);
+    return () => void this.room.off(RoomEvent.DataReceived, receive);
   }
 
-  onConnected(listener: () => void): void {
+  onConnected(listener: () => void): () => void {
     this.room.on(RoomEvent.Connected, listener).on(RoomEvent.Reconnected, listener).on(RoomEvent.Moved, listener);
     if (this.room.state === ConnectionState.Connected) listener();
+    return () => void this.room.off(RoomEvent.Connected, listener).off(RoomEvent.Reconnected, listener).off(RoomEvent.Moved, listener);
   }
 
-  private async attempt(path: string, body: object): Promise<unknown> {
-    const { url, token } = this.access();
+  private async attempt(path: string, body: object, token: string): Promise<unknown> {
+    const { url } = this.access();
     const response = await fetch(`${apiBase(url)}/meet/room/${path}`, {
       method: 'POST',
       headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
       body: JSON.stringify(body),
       signal: AbortSignal.timeout(ATTEMPT_MS),
     });
-    if (!response.ok) throw new RequestRefused(response.status, await response.text());
+    if (!response.ok) throw await refusal(response);
     return response.json();
   }
 
   private receive(payload: Uint8Array): void {
     try {
       const { type, event } = JSON.parse(new TextDecoder().decode(payload)) as { type: string; event?: unknown };
-      this.listeners.get(type)?.(event ?? undefined);
+      for (const entry of this.listeners) if (entry.type === type) entry.listener(event ?? undefined);
     } catch (error) {
       console.warn('unreadable event of the server', error);
     }
@@ -109,4 +121,4 @@ export class RoomSharedState implements SharedState {
 }
 
 /** The node is dying or starting, or the room is between two hosts. While the user is in the meeting, the room exists. */
-const isTemporary = (error: unknown): boolean => !(error instanceof RequestRefused) || error.status >= 500 || error.message.startsWith('no such participant in the room');
+const isTemporary = (error: unknown): boolean => !(error instanceof ApiError) || error.status >= 500 || error.message.startsWith('no such participant in the room');

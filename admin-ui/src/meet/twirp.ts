@@ -22,6 +22,16 @@ export async function post<T>(url: string, token: string, request: object): Prom
     signal: AbortSignal.timeout(TIMEOUT),
   });
   if (response.ok) return (await response.json()) as T;
-  const refusal = (await response.json().catch(() => undefined)) as { msg?: string } | undefined;
-  throw new ApiError(response.status, refusal?.msg ?? `HTTP ${response.status}`);
+  throw await refusal(response);
+}
+
+/** The error for a response, whose body is JSON with `msg`, or plain text. */
+export async function refusal(response: Response): Promise<ApiError> {
+  const text = await response.text().catch(() => '');
+  const isPlain = response.headers.get('content-type')?.startsWith('text/plain');
+  try {
+    return new ApiError(response.status, (isPlain ? text : (JSON.parse(text) as { msg?: string }).msg) || `HTTP ${response.status}`);
+  } catch {
+    return new ApiError(response.status, `HTTP ${response.status}`);
+  }
 }

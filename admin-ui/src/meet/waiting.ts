@@ -1,48 +1,44 @@
-// Between the start page and the meeting: the user waits until a host lets them in.
-import type { LocalTrack } from 'livekit-client';
+// Between the lobby and the meeting: the user waits until a host lets them in.
+import { DENIED } from './core/problems';
 import type { LiveSession } from './live';
-import type { SessionListener } from './session';
-import { waitingPage } from './view/waiting-page';
+import type { Admission } from './session';
 
-export interface WaitingOptions {
-  readonly name: string;
-  /** Tracks of the start page; they belong to the meeting later. */
-  readonly tracks: readonly LocalTrack[];
-  readonly admitted: () => void;
-  readonly ended: (reason: string | undefined) => void;
+export interface WaitingListener {
+  /** Called at once, and for each new reason. */
+  waits(admission: Admission): void;
+  admitted(): void;
+  ended(reason: string | undefined): void;
 }
 
-/** Shows a page for as long as the user waits; `undefined` if they need not. */
-export function waitForHost(session: LiveSession, { name, tracks, admitted, ended }: WaitingOptions): HTMLElement | undefined {
-  const first = session.admission();
-  if (!first) return undefined;
-  const page = waitingPage(name, tracks, () => void session.leave());
-  page.show(first);
+/** Follows the session for as long as the user waits. */
+export function waitForHost(session: LiveSession, listener: WaitingListener): void {
+  let shown: Admission | undefined;
+  let isOver = false;
+  const check = (): void => {
+    const admission = session.admission();
+    if (isOver || (admission && admission === shown)) return;
+    shown = admission;
+    isOver = !admission;
+    if (admission) listener.waits(admission);
+    else listener.admitted();
+  };
+  check();
+  if (isOver) return;
   const ignore = (): void => undefined;
-  const listener: SessionListener = {
+  session.listen({
     // The new permissions arrive with the same update as the end of the wait, but after it.
-    changed: () =>
-      queueMicrotask(() => {
-        const state = session.admission();
-        if (state) return page.show(state);
-        if (!page.close()) return;
-        admitted();
-      }),
+    changed: () => queueMicrotask(check),
     ended(reason) {
-      if (!page.close()) return;
-      for (const track of tracks) track.stop();
-      ended(reason);
+      if (!isOver) listener.ended(reason === 'PARTICIPANT_REMOVED' ? DENIED : reason);
+      isOver = true;
     },
     link: ignore,
     history: ignore,
     joined: ignore,
     left: ignore,
-    moved: ignore,
     message: ignore,
     reacted: ignore,
     problem: ignore,
     soundBlocked: ignore,
-  };
-  session.listen(listener);
-  return page.root;
+  });
 }

@@ -1,6 +1,6 @@
 // Line icons on a 24-unit grid, in the code: the page loads no images from other servers.
 
-const PATHS = {
+export const ICONS = {
   mic: 'M12 3a3 3 0 0 0-3 3v6a3 3 0 0 0 6 0V6a3 3 0 0 0-3-3zM5.5 11.500a6.5 6.5 0 0 0 13 0M12 18v3',
   micOff: 'M4 4l16 16M9 9v3a3 3 0 0 0 5 2.200M15 12V6a3 3 0 0 0-5.8-1.100M5.5 11.500a6.5 6.5 0 0 0 10.6 5M18.5 11.500c0 .9-.2 1.7-.5 2.500M12 18v3',
   camera: 'M4.5 6.500h8.500a2 2 0 0 1 2 2v7a2 2 0 0 1-2 2H4.500a2 2 0 0 1-2-2v-7a2 2 0 0 1 2-2zM15 10.500l5.2-3a.9.9 0 0 1 1.3.8v7.400a.9.9 0 0 1-1.3.8l-5.2-3',
@@ -52,39 +52,12 @@ const PATHS = {
   check: 'M5 12.500l4.5 4.500L19 7.5',
   lock: 'M6.500 11h11a1.500 1.500 0 0 1 1.500 1.500v6.500a1.500 1.500 0 0 1-1.500 1.500h-11A1.500 1.500 0 0 1 5 19v-6.500A1.500 1.500 0 0 1 6.500 11zM8 11V8a4 4 0 0 1 8 0v3M12 14.500v2.500',
   crown: 'M4 18.500h16M4.500 15.500L3.500 7l4.800 3.500L12 5l3.700 5.500L20.500 7l-1 8.500z',
+  trash: 'M4.500 7h15M9.500 7V4.500h5V7M6.500 7l.8 12a1 1 0 0 0 1 1h7.400a1 1 0 0 0 1-1l.8-12M10 11v5.500M14 11v5.500',
+  history: 'M4 12a8 8 0 1 0 2.500-5.800L4 8.500M4 4v4.500h4.500M12 8v4.500l3 1.500',
+  shield: 'M12 3.500l7.500 2.500v5.500c0 4.500-3 7.500-7.500 9-4.500-1.500-7.500-4.500-7.500-9V6zM9 12l2.200 2.200L15.200 10',
+  slides: 'M3 4.500h18M4.500 4.500V14a1.500 1.500 0 0 0 1.500 1.500h12a1.500 1.500 0 0 0 1.500-1.500V4.500M12 15.500V17M8.500 20.500L12 17l3.500 3.500M8.500 12l2.500-3 2 2 2.500-3',
+  remove: 'M10 11.500a3.500 3.500 0 1 0 0-7 3.500 3.500 0 0 0 0 7zM3.500 19.500c.5-3.500 3-5 6.500-5s6 1.500 6.500 5M16.500 10.500h5',
   activities: 'M7.500 11a3.500 3.500 0 1 0 0-7 3.500 3.500 0 0 0 0 7zM13.500 4.500H20V11h-6.500zM4.500 14H11v6H4.500zM17 13.500l3.700 6.500h-7.400z',
 } as const;
 
-export type IconName = keyof typeof PATHS;
-
-const SVG = 'http://www.w3.org/2000/svg';
-
-export function icon(name: IconName): SVGSVGElement {
-  const svg = document.createElementNS(SVG, 'svg');
-  svg.setAttribute('viewBox', '0 0 24 24');
-  svg.setAttribute('class', 'icon');
-  svg.setAttribute('aria-hidden', 'true');
-  const path = document.createElementNS(SVG, 'path');
-  path.setAttribute('d', PATHS[name]);
-  svg.append(path);
-  return svg;
-}
-
-/** Three bars for the connection quality; CSS colours them. */
-export function bars(): SVGSVGElement {
-  const svg = document.createElementNS(SVG, 'svg');
-  svg.setAttribute('viewBox', '0 0 12 12');
-  svg.setAttribute('class', 'bars');
-  svg.setAttribute('aria-hidden', 'true');
-  for (let index = 0; index < 3; index += 1) {
-    const bar = document.createElementNS(SVG, 'rect');
-    const height = 4 + index * 4;
-    bar.setAttribute('x', String(index * 4.5));
-    bar.setAttribute('y', String(12 - height));
-    bar.setAttribute('width', '3');
-    bar.setAttribute('height', String(height));
-    bar.setAttribute('rx', '1');
-    svg.append(bar);
-  }
-  return svg;
-}
+export type IconName = keyof typeof ICONS;

@@ -40,7 +40,8 @@ export function describeEvent(event: ClusterEvent): string {
     case 'mismatch':
       return `Counters on ${event.node} do not match`;
     case 'recording':
-      return `Recording of ${room} is ${event.action ?? 'changed'} on ${event.node}${event.why ? `: ${event.why}` : ''}`;
+    case 'stream':
+      return `${event.kind === 'stream' ? 'Live stream' : 'Recording'} of ${room} is ${event.action ?? 'changed'} on ${event.node}${event.why ? `: ${event.why}` : ''}`;
     case 'failed':
       return `An error ended a ${event.action ?? 'task'}${event.room ? `: ${event.room}` : ''} on ${to}`;
     default:
@@ -57,7 +58,7 @@ export function routeOfEvent(event: ClusterEvent): Route | undefined {
 
 /** Severity of an event, for its color. */
 export function tone({ kind, action }: ClusterEvent): 'good' | 'warn' | 'bad' | 'plain' {
-  if (kind === 'recording') return action === 'failed' ? 'bad' : 'plain';
+  if (kind === 'recording' || kind === 'stream') return action === 'failed' ? 'bad' : 'plain';
   if (kind === 'member') return action === 'dead' ? 'bad' : action === 'suspect' ? 'warn' : 'plain';
   if (['mismatch', 'refused', 'host_failed', 'failed'].includes(kind)) return 'bad';
   if (['replaced', 'move_refused', 'merged', 'drain_late'].includes(kind)) return 'warn';
@@ -68,7 +69,7 @@ export function tone({ kind, action }: ClusterEvent): 'good' | 'warn' | 'bad' | 
 export const KINDS: Record<string, string[]> = {
   All: [],
   Rooms: ['placed', 'replaced', 'rescued', 'moved', 'move_refused', 'merged', 'refused'],
-  Recordings: ['recording'],
+  Recordings: ['recording', 'stream'],
   Moves: ['moved', 'move_refused', 'replaced', 'rescued'],
   Nodes: ['member', 'host_failed', 'drain_started', 'drain_late', 'drained', 'drain_cancelled'],
   Operators: ['ordered', 'login'],

@@ -1,7 +1,7 @@
 <!-- Actors of a node: counts by type, a search, and the state of a selected actor. -->
 <script lang="ts">
   import { connection } from '../connection.svelte';
-  import Modal from './Modal.svelte';
+  import Dialog from '../../shared/controls/Dialog.svelte';
   import Scroll from './Scroll.svelte';
 
   interface Kind { kind: string; count: number; waiting: number; answer_ms: number | null; failures: number }
@@ -88,8 +88,8 @@
   </div>
 </div>
 {#if shown}
-  <Modal title="{shown.actor.kind} {SINGLE.includes(shown.actor.kind) ? '' : shown.actor.name}" close={() => (shown = undefined)}>
+  <Dialog wide title="{shown.actor.kind} {SINGLE.includes(shown.actor.kind) ? '' : shown.actor.name}" close={() => (shown = undefined)}>
     <Scroll label="State of the actor" short><pre>{shown.text}</pre></Scroll>
     <footer><button class="primary" onclick={() => (shown = undefined)}>Close</button></footer>
-  </Modal>
+  </Dialog>
 {/if}

@@ -1,7 +1,7 @@
 <!-- Frame of the admin page: navigation, user, status bar and keyboard shortcuts around the current view. -->
 <script lang="ts">
   import { basePath } from '../../shared/base-path';
-  import { applyTheme, isDark } from '../../shared/theme';
+  import { applyTheme, isDark } from '../../shared/theme.svelte';
   import { routeOf, pathOf, type Route } from '../core/route';
   import { connection } from '../connection.svelte';
   import Login from './Login.svelte';

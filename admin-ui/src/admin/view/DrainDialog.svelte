@@ -3,7 +3,7 @@
   import { describePlan } from '../core/text';
   import Scroll from './Scroll.svelte';
   import { connection } from '../connection.svelte';
-  import Modal from './Modal.svelte';
+  import Dialog from '../../shared/controls/Dialog.svelte';
 
   interface Preview { fits: boolean; rooms: { room: string; participants: number; to: string | null; why: string | null }[] }
 
@@ -30,7 +30,7 @@
   }
 </script>
 
-<Modal title="Drain {node}" {close}>
+<Dialog wide title="Drain {node}" {close}>
   <p>The rooms move to other nodes, and the node gets no new ones. No participant is disconnected, and the drain can be cancelled.</p>
   <p class="plan" data-tone={preview && !preview.fits ? 'bad' : 'good'} role="status">{preview ? describePlan(preview) : 'Planning…'}</p>
   {#if preview?.rooms.length}
@@ -51,4 +51,4 @@
     <button class="secondary" onclick={close}>Cancel</button>
     <button class="primary" onclick={() => void drain()}>Drain</button>
   </footer>
-</Modal>
+</Dialog>

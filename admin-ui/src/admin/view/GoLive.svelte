@@ -1,7 +1,7 @@
 <!-- The dialog in which an operator starts a live stream of a room. -->
 <script lang="ts">
   import { streamUrl } from '../../meet/core/streams';
-  import Modal from './Modal.svelte';
+  import Dialog from '../../shared/controls/Dialog.svelte';
   let { room, start, close }: { room: string; start: (request: { urls: string[]; layout: string; hls: boolean }) => void; close: () => void } = $props();
   let server = $state('');
   let key = $state('');
@@ -14,7 +14,7 @@
   }
 </script>
 
-<Modal title={`Go live in ${room}`} {close}>
+<Dialog wide title={`Go live in ${room}`} {close}>
   <form onsubmit={submit}>
     <label class="field"><span>Server URL (RTMP, RTMPS or SRT)</span><input bind:value={server} required={!hls} placeholder="rtmps://example.org/live" autocomplete="off" spellcheck="false" /></label>
     <label class="field"><span>Stream key</span><input type="password" bind:value={key} autocomplete="one-time-code" /></label>
@@ -27,4 +27,4 @@
       <button class="primary">Go live</button>
     </footer>
   </form>
-</Modal>
+</Dialog>

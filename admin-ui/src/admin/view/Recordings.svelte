@@ -6,7 +6,7 @@
   import { moment } from '../core/text';
   import { connection } from '../connection.svelte';
   import { Operation } from '../operation.svelte';
-  import Confirm from './Confirm.svelte';
+  import Confirm from '../../shared/controls/Confirm.svelte';
   import PageHeader from './PageHeader.svelte';
   import Scroll from './Scroll.svelte';
 

@@ -1,6 +1,6 @@
 <!-- Roles of a node. -->
 <script lang="ts">
-  import Modal from './Modal.svelte';
+  import Dialog from '../../shared/controls/Dialog.svelte';
 
   let { node, roles, act, close }: { node: string; roles: string[]; act: (roles: string[]) => void; close: () => void } = $props();
   const ALL: [string, string][] = [['room', 'Hosts rooms'], ['record', 'Captures recordings'], ['transcode', 'Composes recordings']];
@@ -8,7 +8,7 @@
   let selected = $state([...roles]);
 </script>
 
-<Modal title="Roles of {node}" {close}>
+<Dialog wide title="Roles of {node}" {close}>
   {#each ALL as [role, does] (role)}
     <label class="check"><input type="checkbox" value={role} bind:group={selected} /><span><b>{role}</b> {does}</span></label>
   {/each}
@@ -17,4 +17,4 @@
     <button class="secondary" onclick={close}>Cancel</button>
     <button class="primary" onclick={() => act(ALL.map(([role]) => role).filter((role) => selected.includes(role)))}>Change roles</button>
   </footer>
-</Modal>
+</Dialog>

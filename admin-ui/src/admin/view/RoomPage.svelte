@@ -7,7 +7,7 @@
   import { mergeEvents, type ClusterEvent } from '../core/cluster';
   import { connection, HttpError } from '../connection.svelte';
   import { Operation } from '../operation.svelte';
-  import Confirm from './Confirm.svelte';
+  import Confirm from '../../shared/controls/Confirm.svelte';
   import Events from './Events.svelte';
   import GoLive from './GoLive.svelte';
   import PageHeader from './PageHeader.svelte';
@@ -126,7 +126,7 @@
     <h2>Participants</h2>
     <Scroll label="Participants">
       <table>
-        <thead><tr><th>Identity</th><th>Nodes</th><th>State</th><th>RTT</th><th>Loss</th><th>Upstream</th><th>Layers, kbit/s</th><th class="number">Estimate</th><th class="number">Tracks in/out</th><th>Time in meeting</th>{#if operator}<th class="acts"><span class="visually-hidden">Actions</span></th>{/if}</tr></thead>
+        <thead><tr><th>Identity</th><th>Nodes</th><th>State</th><th>RTT</th><th>Loss</th><th>Upstream</th><th>Layers, kbit/s</th><th>Estimate</th><th>Tracks in/out</th><th>Time in meeting</th>{#if operator}<th class="acts"><span class="visually-hidden">Actions</span></th>{/if}</tr></thead>
         <tbody>
           {#each room.participants as participant (participant.sid)}
             {@const line = lines.get(participant.sid)}
@@ -134,12 +134,12 @@
               <td>{participant.identity}{#if participant.name && participant.name !== participant.identity} <small>{participant.name}</small>{/if}</td>
               <td class="path"><span>{participant.entry}</span>{#if participant.entry !== room.host}{" → "}<span>{room.host}</span>{/if}</td>
               <td data-tone={participant.connected ? undefined : 'bad'}>{participant.connected ? participant.state.toLowerCase() : 'disconnected'}</td>
-              <td class="graph">{#if line?.now.rtt_ms == null}–{:else}{@render graph(line.rtts, 100)}{Math.round(line.now.rtt_ms)} ms{/if}</td>
-              <td class="graph" data-tone={(line?.loss ?? 0) > 0.02 ? 'bad' : undefined}>{#if line?.loss === undefined}–{:else}{@render graph(line.losses, 0.05)}{(line.loss * 100).toFixed(1)} %{/if}</td>
-              <td class="graph">{#if line}{@render graph(line.received, 1)}{kbps(line.now.received_bps)}{/if}</td>
+              <td class="graph">{#if line?.now.rtt_ms == null}–{:else}<span>{Math.round(line.now.rtt_ms)} ms</span>{@render graph(line.rtts, 100)}{/if}</td>
+              <td class="graph" data-tone={(line?.loss ?? 0) > 0.02 ? 'bad' : undefined}>{#if line?.loss === undefined}–{:else}<span>{(line.loss * 100).toFixed(1)} %</span>{@render graph(line.losses, 0.05)}{/if}</td>
+              <td class="graph">{#if line}<span>{kbps(line.now.received_bps)}</span>{@render graph(line.received, 1)}{/if}</td>
               <td>{line ? layers(line.now) : ''}</td>
-              <td class="number">{line?.now.estimate_bps ? kbps(line.now.estimate_bps) : '–'}</td>
-              <td class="number">{participant.tracks} / {participant.subscriptions}{#if line?.now.paused}<small>{line.now.paused} paused</small>{/if}</td>
+              <td>{line?.now.estimate_bps ? kbps(line.now.estimate_bps) : '–'}</td>
+              <td>{participant.tracks} / {participant.subscriptions}{#if line?.now.paused}<small>{line.now.paused} paused</small>{/if}</td>
               <td>{ago(now - participant.joined_at_ms)}</td>
               {#if operator}
                 <td class="acts"><button class="plain" onclick={() => (confirmation = { title: `Remove ${participant.identity}?`, text: `${participant.identity} is disconnected from ${name} and needs a new token to join again.`, verb: 'Remove', act: () => connection.post(`${path}/participants/${encodeURIComponent(participant.identity)}/remove`) })}>Remove</button></td>

@@ -3,7 +3,7 @@
   import type { Route } from '../core/route';
   import { participantCount } from '../core/text';
   import { connection } from '../connection.svelte';
-  import Modal from './Modal.svelte';
+  import Dialog from '../../shared/controls/Dialog.svelte';
 
   const RESULTS_MAX = 12;
   interface Result { key: string; kind: string; name: string; more: string; route: Route }
@@ -50,7 +50,7 @@
   }
 </script>
 
-<Modal title="Search" {close}>
+<Dialog wide title="Search" {close}>
   <!-- svelte-ignore a11y_autofocus -->
   <input class="search" type="search" bind:value={text} onkeydown={onKeydown} oninput={() => (selected = 0)} placeholder="Room, node or participant" autofocus
     role="combobox" aria-expanded="true" aria-controls="found" aria-label="Room, node or participant" aria-activedescendant={results[selected] ? `found-${selected}` : undefined} />
@@ -62,4 +62,4 @@
       </li>
     {/each}
   </ul>
-</Modal>
+</Dialog>

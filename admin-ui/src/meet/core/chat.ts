@@ -21,6 +21,8 @@ export interface ChatMessage {
   readonly identity: string;
   readonly name: string;
   readonly own: boolean;
+  /** Whether the author is a host, according to the server. */
+  readonly isHost?: boolean;
   readonly text: string;
   /** Milliseconds since the epoch. */
   readonly at: number;
@@ -57,6 +59,7 @@ export type ChatEvent =
   | { readonly type: 'history'; readonly messages: readonly ChatMessage[] }
   | { readonly type: 'state'; readonly id: string; readonly state: ChatMessage['state'] }
   | { readonly type: 'file'; readonly id: string; readonly file?: SentFile; readonly done?: number }
+  | { readonly type: 'delete'; readonly identity: string; readonly id: string }
   | { readonly type: 'open'; readonly open: boolean };
 
 export function chat(state: ChatState, event: ChatEvent): ChatState {
@@ -71,13 +74,17 @@ export function chat(state: ChatState, event: ChatEvent): ChatState {
       const { id, file, done } = event;
       return { ...state, messages: state.messages.map((m) => (m.own && m.id === id ? { ...m, ...(file ? { file } : {}), ...(done === undefined ? {} : { done }) } : m)) };
     }
+    case 'delete': {
+      const messages = state.messages.filter((m) => m.id !== event.id || m.identity !== event.identity);
+      return { ...state, messages, unread: Math.min(state.unread, messages.length) };
+    }
     case 'open':
       return { ...state, open: event.open, unread: event.open ? 0 : state.unread };
   }
 }
 
 /** Distinguishes the messages of all participants. */
-export const keyOf = ({ identity, id }: ChatMessage): string => JSON.stringify([identity, id]);
+export const keyOf = ({ identity, id }: ChatMessage): string => `${identity.length} ${identity} ${id}`;
 
 /** Adds a message. One with the id of an earlier message of its author replaces that one's text. */
 function receive(state: ChatState, message: ChatMessage): ChatState {
@@ -94,9 +101,9 @@ function receive(state: ChatState, message: ChatMessage): ChatState {
 function addHistory(state: ChatState, history: readonly ChatMessage[]): ChatState {
   const stored = new Map(history.map((m) => [keyOf(m), m]));
   const updated = state.messages.map((m) => {
-    const { at, text, edited } = stored.get(keyOf(m)) ?? m;
+    const { at, text, edited, isHost } = stored.get(keyOf(m)) ?? m;
     const isStored = stored.delete(keyOf(m));
-    return isStored ? { ...m, at, text, state: 'sent' as const, ...(edited ? { edited } : {}) } : m;
+    return isStored ? { ...m, at, text, state: 'sent' as const, ...(edited ? { edited } : {}), ...(isHost ? { isHost } : {}) } : m;
   });
   const added = [...stored.values()];
   const messages = [...updated, ...added].sort((a, b) => a.at - b.at).slice(-CHAT_MAX);

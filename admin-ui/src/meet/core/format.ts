@@ -1,12 +1,18 @@
 // Formats names, initials, colours, times and sizes.
 
+/** "al-", with which many family names begin. It is not part of their initials. */
+const ARABIC_ARTICLE = /^ال(?=..)/u;
+const JOINING_SCRIPT = /[\p{Script=Arabic}\p{Script=Syriac}\p{Script=Nko}\p{Script=Mongolian}\p{Script=Adlam}]/u;
+
 /** Up to two letters for a name; "?" for a name without letters or digits. */
 export function initials(name: string): string {
   const words = name.trim().split(/[\s._-]+/).filter((word) => /[\p{L}\p{N}]/u.test(word));
-  const letter = (word: string | undefined): string => [...(word?.replace(/[^\p{L}\p{N}]/gu, '') ?? '')][0] ?? '';
+  const letter = (word: string | undefined): string => [...(word?.replace(/[^\p{L}\p{N}]/gu, '').replace(ARABIC_ARTICLE, '') ?? '')][0] ?? '';
   const first = letter(words[0]);
   const last = words.length > 1 ? letter(words.at(-1)) : '';
-  return (first + last).toLocaleUpperCase() || '?';
+  // Arabic letters would join into a word.
+  const joiner = last && JOINING_SCRIPT.test(first) ? '\u200C' : '';
+  return (first + joiner + last).toLocaleUpperCase() || '?';
 }
 
 /** A hue in degrees, the same for an identity in every browser. */
@@ -26,9 +32,15 @@ export function duration(milliseconds: number): string {
   return hours > 0 ? `${hours}:${two(minutes)}:${two(seconds % 60)}` : `${minutes}:${two(seconds % 60)}`;
 }
 
+/** Creating a format takes longer than drawing a chat message. */
+const clocks = new Map<string, Intl.DateTimeFormat>();
+
 /** Hours and minutes in the format of the user's locale. */
 export function clock(at: number, locale?: string, timeZone?: string): string {
-  return new Intl.DateTimeFormat(locale, { hour: 'numeric', minute: '2-digit', timeZone }).format(at);
+  const key = `${locale} ${timeZone}`;
+  const format = clocks.get(key) ?? new Intl.DateTimeFormat(locale, { hour: 'numeric', minute: '2-digit', timeZone });
+  clocks.set(key, format);
+  return format.format(at);
 }
 
 const SIZE_UNITS = ['byte', 'kilobyte', 'megabyte', 'gigabyte', 'terabyte'];
@@ -36,9 +48,13 @@ const SIZE_UNITS = ['byte', 'kilobyte', 'megabyte', 'gigabyte', 'terabyte'];
 const unit = (value: number, name: string, digits: number, locale?: string): string =>
   new Intl.NumberFormat(locale, { style: 'unit', unit: name, maximumFractionDigits: digits }).format(value);
 
-/** `512 kB`, `1.5 MB`, `2 GB`. */
+/** `10 minutes`, `1 day`. */
+export const inWords = (value: number, name: string, locale?: string): string => value.toLocaleString(locale, { style: 'unit', unit: name, unitDisplay: 'long' });
+
+/** `17 bytes`, `512 kB`, `1.5 MB`, `2 GB`. */
 export function size(bytes: number, locale?: string): string {
-  const place = bytes < 1000 ? 0 : Math.min(SIZE_UNITS.length - 1, Math.floor(Math.log10(bytes) / 3));
+  if (bytes < 1000) return inWords(bytes, 'byte', locale);
+  const place = Math.min(SIZE_UNITS.length - 1, Math.floor(Math.log10(bytes) / 3));
   return unit(bytes / 1000 ** place, SIZE_UNITS[place] as string, place > 1 ? 1 : 0, locale);
 }
 

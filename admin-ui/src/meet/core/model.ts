@@ -1,4 +1,5 @@
 // The model of a meeting, independent of the LiveKit client and the DOM.
+import type { Lock } from './locks';
 
 export type Quality = 'excellent' | 'good' | 'poor' | 'lost' | 'unknown';
 
@@ -13,6 +14,9 @@ export interface Person {
   readonly identity: string;
   readonly name: string;
   readonly isLocal: boolean;
+  readonly isHost: boolean;
+  /** The locks that apply to the participant. */
+  readonly locks: readonly Lock[];
   /** Milliseconds since the epoch. */
   readonly joinedAt: number;
   readonly micOn: boolean;

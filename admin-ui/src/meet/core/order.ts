@@ -52,11 +52,14 @@ function quietestSeat(order: readonly string[], present: ReadonlyMap<string, Per
   return best;
 }
 
+const collator = new Intl.Collator();
+export const byName = (a: { readonly name: string }, b: { readonly name: string }): number => collator.compare(a.name, b.name);
+
 const compareHands = (a: Person, b: Person): number => (a.handAt === b.handAt ? 0 : a.handAt === 0 ? 1 : b.handAt === 0 ? -1 : a.handAt - b.handAt);
 
 /** The order of the participant list: raised hands in their order, then the user, then by name. */
 export function forList(people: readonly Person[]): Person[] {
   return [...people].sort(
-    (a, b) => compareHands(a, b) || Number(b.isLocal) - Number(a.isLocal) || a.name.localeCompare(b.name) || (a.identity < b.identity ? -1 : 1),
+    (a, b) => compareHands(a, b) || Number(b.isLocal) - Number(a.isLocal) || byName(a, b) || (a.identity < b.identity ? -1 : 1),
   );
 }

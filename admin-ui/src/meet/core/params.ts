@@ -54,9 +54,11 @@ export function roomKey(name: string): string {
 }
 
 /** A link for other participants: the room without the user's name and token. `short`: the server needs no token. */
-export function inviteLink(origin: string, room: string, short = false): string {
-  if (short && room === roomKey(room)) return `${origin}/m/${encodeURIComponent(room)}`;
-  return `${origin}/meet?room=${encodeURIComponent(room)}${room === roomKey(room) ? '' : '&exact=1'}`;
+export function inviteLink(origin: string, room: string, short = false, title = room): string {
+  // The link keeps the case in which the name was typed, and leads to the same room.
+  const name = encodeURIComponent(roomKey(title) === room ? title : room);
+  if (short && room === roomKey(room)) return `${origin}/m/${name}`;
+  return `${origin}/meet?room=${name}${room === roomKey(room) ? '' : '&exact=1'}`;
 }
 
 /** The page's address with the room of the meeting, for a reload or a copy. `base` is the path below which the node's pages are. */

@@ -43,15 +43,7 @@ export const openVotes = (polls: readonly Poll[]): number => polls.filter((poll)
 /** Share of the voters who chose the option, 0 to 1. */
 export const share = (poll: Poll, index: number): number => (poll.results?.[index]?.votes ?? 0) / Math.max(1, poll.voters);
 
-/** A table for spreadsheets, one line for each option. */
-export function pollTable(polls: readonly Poll[], headings: readonly string[]): string {
-  const lines = polls.flatMap((poll) => poll.options.map((option, index) => [poll.question, option, String(poll.results?.[index]?.votes ?? ''), (poll.results?.[index]?.names ?? []).join('; ')]));
-  // Excel takes a file for UTF-8 only with the byte order mark.
-  return `\uFEFF${[headings, ...lines].map((line) => line.map(cell).join(',')).join('\r\n')}\r\n`;
-}
-
-/** Spreadsheets would calculate a text that begins like a formula; an apostrophe keeps it a text. */
-function cell(text: string): string {
-  const safe = /^[=+\-@\t\r]/.test(text) ? `'${text}` : text;
-  return `"${safe.replaceAll('"', '""')}"`;
+/** Rows for a spreadsheet, one for each option: question, option, votes and names. */
+export function pollRows(polls: readonly Poll[]): (string | number)[][] {
+  return polls.flatMap(({ question, options, results }) => options.map((option, index) => [question, option, results?.[index]?.votes ?? '', results?.[index]?.names.join(', ') ?? '']));
 }

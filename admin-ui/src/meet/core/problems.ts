@@ -79,6 +79,9 @@ export function joinProblem(failure: JoinFailure): string {
 /** One line of at most 200 characters: the server's text has any length. */
 const clean = (message: string): string => message.replace(/\s+/g, ' ').trim().slice(0, 200);
 
+/** The page's own reason for a user who was removed from the waiting room. */
+export const DENIED = 'DENIED';
+
 export interface Farewell {
   readonly title: string;
   readonly text: string;
@@ -96,7 +99,10 @@ export function farewell(reason: string | undefined): Farewell {
       return { title: t('stoppedTitle'), text: t('stoppedText'), rejoin: true };
     case 'PARTICIPANT_REMOVED':
       return { title: t('removedTitle'), text: t('removedText'), rejoin: false };
+    case DENIED:
+      return { title: t('deniedTitle'), text: t('deniedText'), rejoin: false };
     case 'ROOM_DELETED':
+      return { title: t('endedTitle'), text: t('endedByHost'), rejoin: false };
     case 'ROOM_CLOSED':
       return { title: t('endedTitle'), text: t('endedText'), rejoin: false };
     case 'JOIN_FAILURE':

@@ -1,7 +1,7 @@
 // The texts of the meeting page in the user's language. English is part of the page; other languages are loaded when they
 // are used.
-import { Live, refreshLive } from '../../shared/dom';
 import { recall, remember } from '../../shared/store';
+import { current } from './current.svelte';
 import { en } from './en';
 
 export type Key = keyof typeof en;
@@ -40,33 +40,23 @@ export const LOADERS: { readonly [L in Language]?: () => Promise<Texts> } = {
 
 const RIGHT_TO_LEFT: readonly string[] = ['ar'];
 
-let texts: Texts = en;
-let current: Language = 'en';
-/** The browser's variant of the language, such as `en-GB`, for dates and numbers. */
-let locale: string | undefined;
-
-export const language = (): Language => current;
-export const currentLocale = (): string | undefined => locale;
+export const language = (): Language => current.language;
+export const currentLocale = (): string | undefined => current.locale;
 
 /** The text of a key in the current language. */
 export function t<K extends Key>(key: K, ...[values]: Values<K>): string {
-  return fill(texts[key], (values ?? {}) as Record<string, string | number>, locale ?? current);
+  return fill(current.texts[key], (values ?? {}) as Record<string, string | number>, current.locale ?? current.language);
 }
 
 /** A number in the digits of the language. */
-export const digits = (value: number): string => new Intl.NumberFormat(locale ?? current).format(value);
-
-/** A text in an element that follows a change of the language. */
-export function live<K extends Key>(key: K, ...values: Values<K>): Live {
-  return new Live(() => t(key, ...values));
-}
+export const digits = (value: number): string => value.toLocaleString(current.locale ?? current.language);
 
 export function fill(text: string | Plural, values: Readonly<Record<string, string | number>>, inLocale: string): string {
   const form = typeof text === 'string' ? text : (text[new Intl.PluralRules(inLocale).select(Number(values['count']))] ?? text.other);
   // One pass: a placeholder within a user's text is not replaced.
   return form.replace(/\{(\w+)\}/g, (whole, name: string) => {
     const value = values[name];
-    return typeof value === 'number' ? new Intl.NumberFormat(inLocale).format(value) : (value ?? whole);
+    return typeof value === 'number' ? value.toLocaleString(inLocale) : (value ?? whole);
   });
 }
 
@@ -96,15 +86,14 @@ export async function chooseLanguage(next: Language): Promise<void> {
 /** Changes the language of the page. */
 export async function useLanguage(next: Language): Promise<void> {
   try {
-    texts = (await LOADERS[next]?.()) ?? en;
+    current.texts = (await LOADERS[next]?.()) ?? en;
   } catch {
     // Offline, or the node was updated: the page stays in its language.
     return;
   }
-  current = next;
+  current.language = next;
   const browser = preferred(navigator.languages.filter((tag) => tag.toLowerCase().startsWith(next)));
-  locale = browser.language === next ? browser.locale : next;
+  current.locale = browser.language === next ? browser.locale : next;
   document.documentElement.lang = next;
   document.documentElement.dir = RIGHT_TO_LEFT.includes(next) ? 'rtl' : 'ltr';
-  refreshLive(document);
 }

@@ -1,0 +1,74 @@
+<!-- The watch page of a live stream, at /w/ID/LINK or /w/ID. -->
+<script lang="ts">
+  import { onMount } from 'svelte';
+  import { brand } from '../meet/brand.svelte';
+  import { language } from '../meet/text';
+  import { basePath } from '../shared/base-path';
+  import { canPlay, play } from './player';
+  import { TEXTS } from './text';
+
+  type Stream = 'waiting' | 'live' | 'interrupted' | 'ended' | 'gone' | 'unsupported';
+
+  const RETRY_MS = 1000;
+  const [id, link] = location.pathname.slice(basePath.length).split('/').slice(2);
+  const playlist = `${basePath}/hls/${id}/${link ? `${link}/` : ''}index.m3u8`;
+  const texts = TEXTS[language()];
+  let video: HTMLVideoElement;
+  let stream = $state<Stream>('waiting');
+  let title = $state(texts.title);
+  let isMuted = $state(false);
+
+  /** The state that the playlist shows; `undefined` if it is not there yet. */
+  async function probe(): Promise<Stream | undefined> {
+    const response = await fetch(playlist, { cache: 'no-store' }).catch(() => undefined);
+    if (response?.status === 401 || response?.status === 404) return 'gone';
+    if (response?.status === 410) return 'ended';
+    const text = response?.ok ? await response.text().catch(() => undefined) : undefined;
+    if (text === undefined) return undefined;
+    return text.includes('#EXT-X-ENDLIST') ? 'ended' : 'live';
+  }
+
+  /** Only viewers with a link get the name of the room. */
+  async function readTitle(): Promise<void> {
+    const response = link ? await fetch(`${basePath}/recordings/${id}/status?link=${link}`) : undefined;
+    if (response?.ok) title = ((await response.json()) as { room: string }).room || title;
+  }
+
+  /** Plays the stream, and returns the state with which it is over. */
+  async function watch(): Promise<Stream> {
+    if (!canPlay(video)) return 'unsupported';
+    for (;;) {
+      const found = await probe();
+      if (found === 'gone' || found === 'ended') return found;
+      if (found === 'live') {
+        await play(video, playlist);
+        if ((await probe()) === 'ended') return 'ended';
+        stream = 'interrupted';
+      } else {
+        await new Promise(resolve => setTimeout(resolve, RETRY_MS));
+      }
+    }
+  }
+
+  onMount(() => {
+    readTitle().catch(() => undefined);
+    void watch().then(last => (stream = last));
+  });
+</script>
+
+<svelte:head><title>{title} · {brand.name}</title></svelte:head>
+
+<main class="broadcast" data-stream={stream}>
+  <header>
+    <h1 dir="auto">{title}</h1>
+    {#if isMuted}
+      <button type="button" class="secondary" onclick={() => (isMuted = false)}>{texts.unmute}</button>
+    {/if}
+  </header>
+  <div class="screen">
+    <!-- svelte-ignore a11y_media_has_caption -->
+    <!-- biome-ignore lint/a11y/useMediaCaption: streams have no captions. -->
+    <video controls playsinline aria-label={texts.title} onplaying={() => (stream = 'live')} bind:muted={isMuted} bind:this={video}></video>
+    <p role="status">{texts[stream]}</p>
+  </div>
+</main>

@@ -1,0 +1,33 @@
+// The attendance of a meeting as rows of a spreadsheet.
+
+/** One time that a meeting took place. Times are seconds since the epoch. */
+export interface AttendedSession {
+  readonly started_at: number;
+  readonly ended_at: number | null;
+  readonly people: readonly Attendee[];
+}
+
+interface Attendee {
+  readonly identity: string;
+  readonly name: string;
+  readonly joined_at: number;
+  readonly left_at: number | null;
+  readonly seconds: number;
+}
+
+/** Session, name, joined, left and minutes. Spreadsheets of every locale read the times, `2026-12-27 14:05`, as dates. */
+export function attendanceRows(sessions: readonly AttendedSession[], timeZone?: string): (string | number)[][] {
+  const format = new Intl.DateTimeFormat('sv', { dateStyle: 'short', timeStyle: 'short', timeZone });
+  const time = (seconds: number | null): string => (seconds === null ? '' : format.format(seconds * 1000));
+  return sessions.flatMap(({ started_at, people }) =>
+    people
+      .toSorted((a, b) => a.name.localeCompare(b.name))
+      .map(({ identity, name, joined_at, left_at, seconds }) => [
+        time(started_at),
+        name || identity,
+        time(joined_at),
+        time(left_at),
+        Math.ceil(seconds / 60),
+      ]),
+  );
+}

@@ -1,0 +1,20 @@
+// Locks, with which hosts restrict what others may do. The server enforces them.
+
+export const LOCKS = ['chat', 'private_chat', 'screen', 'camera', 'notes', 'whiteboard'] as const;
+export type Lock = (typeof LOCKS)[number];
+
+/** For each lock, the texts of its switch and of the notice for people to whom it applies. */
+export const LOCK_TEXTS = {
+  chat: { allow: 'allowChat', notice: 'chatLocked' },
+  private_chat: { allow: 'allowPrivateChat', notice: 'privateChatLocked' },
+  screen: { allow: 'allowScreen', notice: 'screenLocked' },
+  camera: { allow: 'allowCamera', notice: 'cameraLocked' },
+  notes: { allow: 'allowNotes', notice: 'notesLocked' },
+  whiteboard: { allow: 'allowWhiteboard', notice: 'whiteboardLocked' },
+} as const satisfies Record<Lock, object>;
+
+const NONE: readonly Lock[] = [];
+
+/** The locks in a participant's attribute `starling.locks`. */
+export const locksOf = (attribute: string | undefined): readonly Lock[] =>
+  attribute ? LOCKS.filter(lock => attribute.split(',').includes(lock)) : NONE;

@@ -1,0 +1,100 @@
+// A presented PDF as a video: the current page with the presenter's strokes, on a canvas.
+import type { Size } from './core/layout';
+import type { Pdf } from './pdf-pages';
+
+/** Largest picture, pixels. An upright A4 page has 10-point text of 17 pixels. */
+const LIMIT: Size = { width: 1920, height: 1440 };
+/** Interval of the frames while nothing changes, milliseconds. Late joiners and recordings need frames of a still page too. */
+const FRAME_MS = 200;
+/** Frames a second while the presenter draws. */
+const FRAME_RATE = 15;
+/** Width of a stroke, as a part of the picture's longer side. */
+const PEN_WIDTH = 1 / 300;
+
+export interface Stroke {
+  readonly colour: string;
+  /** Pixels of the canvas. */
+  readonly points: [number, number][];
+}
+
+export class Slides {
+  readonly canvas: HTMLCanvasElement;
+  readonly track: MediaStreamTrack;
+  private readonly strokes = new Map<number, Stroke[]>();
+  private readonly timer: ReturnType<typeof setInterval>;
+  private page = 1;
+  private wanted = 1;
+
+  /** The first page sets the size, which encoders need in even numbers. `ended` is called when the track was stopped elsewhere. */
+  private constructor(
+    private readonly pdf: Pdf,
+    private picture: HTMLCanvasElement,
+    ended: () => void,
+  ) {
+    const even = (side: number): number => Math.max(16, side - (side % 2));
+    this.canvas = Object.assign(document.createElement('canvas'), { width: even(picture.width), height: even(picture.height) });
+    this.paint();
+    this.track = this.canvas.captureStream(FRAME_RATE).getVideoTracks()[0] as MediaStreamTrack;
+    this.track.contentHint = 'detail';
+    this.timer = setInterval(() => (this.track.readyState === 'ended' ? ended() : this.paint()), FRAME_MS);
+  }
+
+  static async open(pdf: Pdf, ended: () => void): Promise<Slides> {
+    return new Slides(pdf, await pdf.draw(1, LIMIT), ended);
+  }
+
+  get pages(): number {
+    return this.pdf.pages;
+  }
+
+  /** Shows a page once it is drawn, unless a later call has asked for another one. */
+  async show(page: number): Promise<void> {
+    this.wanted = page;
+    const picture = await this.pdf.draw(page, this.canvas);
+    if (page !== this.wanted) return;
+    [this.page, this.picture] = [page, picture];
+    this.paint();
+  }
+
+  /** Begins a stroke on the current page; the caller adds its points, and paints. */
+  addStroke(colour: string): Stroke {
+    const stroke: Stroke = { colour, points: [] };
+    this.strokes.set(this.page, [...(this.strokes.get(this.page) ?? []), stroke]);
+    return stroke;
+  }
+
+  undo(): void {
+    this.strokes.get(this.page)?.pop();
+    this.paint();
+  }
+
+  erase(): void {
+    this.strokes.delete(this.page);
+    this.paint();
+  }
+
+  paint(): void {
+    const { canvas, picture } = this;
+    const context = canvas.getContext('2d', { alpha: false }) as CanvasRenderingContext2D;
+    context.fillStyle = '#fff';
+    context.fillRect(0, 0, canvas.width, canvas.height);
+    context.drawImage(picture, Math.round((canvas.width - picture.width) / 2), Math.round((canvas.height - picture.height) / 2));
+    Object.assign(context, { lineWidth: Math.max(canvas.width, canvas.height) * PEN_WIDTH, lineCap: 'round', lineJoin: 'round' });
+    for (const { colour, points } of this.strokes.get(this.page) ?? []) {
+      context.strokeStyle = colour;
+      context.beginPath();
+      // The offset makes a dot of a stroke with one point.
+      for (const [index, [x, y]] of points.entries()) {
+        if (index === 0) context.moveTo(x - 0.1, y);
+        context.lineTo(x, y);
+      }
+      context.stroke();
+    }
+  }
+
+  close(): void {
+    clearInterval(this.timer);
+    this.track.stop();
+    this.pdf.close();
+  }
+}

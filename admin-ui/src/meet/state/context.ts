@@ -1,0 +1,18 @@
+// What the parts of a room's state need from the meeting around it.
+import type { Person } from '../core/model';
+import type { RoomChannel } from '../room-channel';
+import type { Session } from '../session';
+import type { Notices } from './notices.svelte';
+
+export interface RoomContext {
+  readonly session: Session;
+  readonly channel: RoomChannel;
+  readonly notices: Notices;
+  readonly title: string;
+  /** Whether the user is still in this room. */
+  isCurrent(): boolean;
+  me(): Person | undefined;
+  nameOf(identity: string): string;
+  /** The name of a file that the user saves: the meeting's title, the content and the date. */
+  fileName(content: string, extension: string): string;
+}

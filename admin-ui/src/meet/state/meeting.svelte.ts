@@ -1,0 +1,232 @@
+// The state of the meeting view for one session. The parts that belong to a room are in `room`, which a move replaces.
+import { recall, remember } from '../../shared/store';
+import { copyInvite } from '../copy-invite';
+import { isBreakout } from '../core/breakouts';
+import { addCaption, type Caption, expireCaptions } from '../core/captions';
+import { connection, initialConnection, moved } from '../core/connection';
+import { handPlaces } from '../core/hands';
+import type { Lock } from '../core/locks';
+import type { Person } from '../core/model';
+import { keepUnchanged } from '../core/people';
+import { addReaction, expireReactions, type ShownReaction } from '../core/reactions';
+import type { Invitations } from '../entry';
+import type { Host } from '../host';
+import type { Recording, Session, SessionListener } from '../session';
+import { playSound } from '../sounds.svelte';
+import { t } from '../text';
+import { Breakouts } from './breakouts.svelte';
+import { announceChanges } from './changes';
+import { announcement } from './chat.svelte';
+import type { RoomContext } from './context';
+import { LiveStreams } from './live-streams.svelte';
+import { Notices } from './notices.svelte';
+import { Room } from './room.svelte';
+import { Stage } from './stage.svelte';
+
+export type PanelName = 'chat' | 'people' | 'polls' | 'notes' | 'entry' | 'locks' | 'breakouts';
+export type DialogName = 'settings' | 'shortcuts' | 'invite' | 'record' | 'live' | 'obs' | 'end';
+
+export interface MeetingOptions {
+  readonly title: string;
+  /** Address for other participants. */
+  readonly address: string;
+  /** Links that the user may create, as a host of the meeting. */
+  readonly links: Invitations | undefined;
+  readonly ended: (reason: string | undefined) => void;
+}
+
+/** Interval for updates of time-dependent parts, milliseconds. */
+const TICK_MS = 500;
+
+export class Meeting {
+  readonly notices = new Notices();
+  readonly stage = new Stage();
+  readonly breakouts: Breakouts;
+  readonly streams: LiveStreams;
+  readonly startedAt = Date.now();
+  now = $state(Date.now());
+  room: Room;
+  people = $state.raw<readonly Person[]>([]);
+  readonly me = $derived(this.people.find(({ isLocal }) => isLocal));
+  readonly handPlaces = $derived(handPlaces(this.people));
+  /** The controls of a host; the user may become one during the meeting. */
+  host = $state.raw<Host>();
+  /** What the user's token allows. */
+  readonly may = $state({ sendData: true, record: false, raiseHand: false, react: false, streamIn: false });
+  recording = $state<Recording>('off');
+  isLive = $state(false);
+  isInBreakout = $state(false);
+  connection = $state.raw(initialConnection);
+  isSoundBlocked = $state(false);
+  reactions = $state.raw<readonly ShownReaction[]>([]);
+  captions = $state.raw<readonly Caption[]>([]);
+  showsCaptions = $state(recall('captions') === 'on');
+  showsWhiteboard = $state(false);
+  showsStatistics = $state(false);
+  panel = $state<PanelName>();
+  dialog = $state<DialogName>();
+  private isScheduled = false;
+  private hasEnded = false;
+  private readonly timer = setInterval(() => this.tick(), TICK_MS);
+
+  constructor(
+    readonly session: Session,
+    readonly options: MeetingOptions,
+  ) {
+    this.host = session.host();
+    this.room = $state.raw(this.enterRoom());
+    this.breakouts = new Breakouts(session.shared, this.notices);
+    this.streams = new LiveStreams(session.streams, () => this.dialog === 'live', this.notices.problem);
+    session.captions.listen(segment => (this.captions = addCaption(this.captions, segment, Date.now())));
+    session.captions.read(this.showsCaptions);
+    session.listen(this.listener());
+    this.refresh();
+  }
+
+  isLocked(lock: Lock): boolean {
+    return this.me?.locks.includes(lock) ?? false;
+  }
+
+  /** Opens a panel, or closes the open one. */
+  show(panel: PanelName | undefined): void {
+    this.panel = panel;
+    this.room.chat.apply({ type: 'open', open: panel === 'chat' });
+    if (panel === 'chat') this.notices.clear('chat');
+    if (panel === 'notes') this.room.documents.unseen.delete('notes');
+  }
+
+  togglePanel(panel: PanelName): void {
+    this.show(this.panel === panel ? undefined : panel);
+  }
+
+  toggleWhiteboard(): void {
+    this.showsWhiteboard = !this.showsWhiteboard;
+    this.room.documents.unseen.delete('whiteboard');
+  }
+
+  toggleCaptions(): void {
+    this.showsCaptions = !this.showsCaptions;
+    remember('captions', this.showsCaptions ? 'on' : 'off');
+    this.session.captions.read(this.showsCaptions);
+  }
+
+  invite(): void {
+    if (this.options.links && !this.isInBreakout) this.dialog = 'invite';
+    else void copyInvite(this.options.address, this.notices.inform);
+  }
+
+  /** Reads the session once for events that arrive together. A hidden page gets no animation frames. */
+  readonly changed = (): void => {
+    if (this.isScheduled) return;
+    this.isScheduled = true;
+    if (document.hidden) setTimeout(() => this.refresh());
+    else requestAnimationFrame(() => this.refresh());
+  };
+
+  private refresh(): void {
+    const { session } = this;
+    this.isScheduled = false;
+    if (this.hasEnded) return;
+    this.followMove();
+    const before = this.people;
+    this.people = keepUnchanged(before, session.people());
+    if (this.people !== before) announceChanges(before, this.people, this.notices.inform);
+    this.stage.apply({ type: 'people', people: this.people, now: Date.now() });
+    this.refreshHost();
+    const streamIn = this.host !== undefined && session.ingresses.isAllowed();
+    Object.assign(this.may, {
+      sendData: session.canChat(),
+      record: session.canRecord(),
+      raiseHand: session.mayRaiseHand(),
+      react: session.mayReact(),
+      streamIn,
+    });
+    this.isInBreakout = isBreakout(session.fullRoomName);
+    this.recording = session.recording();
+    if (session.isLive() === this.isLive) return;
+    this.isLive = !this.isLive;
+    // People who look at the stage, or use a screen reader, would miss the sign.
+    if (this.isLive) this.notices.inform(t('meetingIsLive'));
+    if (this.may.record) void this.streams.refresh();
+  }
+
+  private refreshHost(): void {
+    const host = this.session.host();
+    if (host?.mayEnd === this.host?.mayEnd) return;
+    if (host && !this.host) {
+      this.notices.inform(t('nowHost'));
+      this.room.rules.refresh();
+    }
+    this.host = host;
+  }
+
+  private tick(): void {
+    this.now = Date.now();
+    this.notices.expire(this.now);
+    this.reactions = expireReactions(this.reactions, this.now);
+    this.captions = expireCaptions(this.captions, this.now);
+    // The large tile can change with time alone.
+    this.refresh();
+  }
+
+  private enterRoom(): Room {
+    const { session, notices } = this;
+    const { title } = this.options;
+    const name = session.fullRoomName;
+    const context: RoomContext = {
+      session,
+      notices,
+      title,
+      channel: session.channel(),
+      isCurrent: () => session.fullRoomName === name,
+      me: () => this.me,
+      nameOf: identity => this.people.find(person => person.identity === identity)?.name ?? identity,
+      // The Swedish format is that of ISO 8601, in the user's time zone.
+      fileName: (content, extension) => `${title} ${content} ${new Date().toLocaleDateString('sv')}.${extension}`,
+    };
+    return new Room(context, document => (document === 'notes' ? this.panel === 'notes' : this.showsWhiteboard));
+  }
+
+  /** The room in which the user is now. */
+  private followMove(): Room {
+    if (this.room.context.isCurrent()) return this.room;
+    this.room.close();
+    this.room = this.enterRoom();
+    this.connection = moved(this.connection, Date.now());
+    this.show(this.panel);
+    // A dialog or question was about the other room, and its people have not left.
+    this.dialog = this.dialog === 'settings' ? 'settings' : undefined;
+    this.notices.question = undefined;
+    this.notices.clear('leave');
+    this.captions = [];
+    return this.room;
+  }
+
+  private listener(): SessionListener {
+    const { notices } = this;
+    return {
+      changed: this.changed,
+      link: link => (this.connection = connection(this.connection, link, Date.now())),
+      joined: name => notices.add('join', name),
+      left: name => this.connection.link === 'up' && notices.add('leave', name),
+      message: message => {
+        const { chat } = this.followMove();
+        const { unread } = chat.state;
+        chat.apply({ type: 'message', message });
+        if (chat.state.unread > unread) notices.add('chat', announcement(message));
+        if (chat.state.unread > unread || (document.hidden && !message.own)) playSound('message');
+      },
+      history: messages => this.followMove().chat.apply({ type: 'history', messages }),
+      reacted: (name, reaction) => (this.reactions = addReaction(this.reactions, name, reaction, Date.now())),
+      problem: notices.problem,
+      soundBlocked: isBlocked => (this.isSoundBlocked = isBlocked),
+      ended: reason => {
+        this.hasEnded = true;
+        clearInterval(this.timer);
+        this.streams.pause();
+        this.room.close();
+        this.options.ended(reason);
+      },
+    };
+  }
+}

@@ -1,0 +1,115 @@
+// The user's camera and microphone before the meeting.
+import type { LocalAudioTrack, LocalTrack, LocalVideoTrack } from 'livekit-client';
+import { SvelteMap } from 'svelte/reactivity';
+import { recall, remember } from '../../shared/store';
+import { cameraBackground } from '../background.svelte';
+import type { DeviceKind } from '../core/problems';
+import { type Devices, hasMedia, listDevices, openCamera, openMicrophone, prepareCamera } from '../devices';
+import type { DeviceRole } from '../session';
+
+const nameOf = (failure: unknown): string => (failure instanceof Error ? failure.name : '');
+
+export class Preview {
+  camera = $state.raw<LocalVideoTrack>();
+  microphone = $state.raw<LocalAudioTrack>();
+  wantsCamera = $state(false);
+  wantsMic = $state(false);
+  found = $state.raw<Devices>({ audioinput: [], videoinput: [], audiooutput: [] });
+  /** Ids of the devices that the user has selected. */
+  readonly chosen = $state<Partial<Record<DeviceRole, string>>>({});
+  /** The name of the error with which each device has failed. */
+  readonly failures = new SvelteMap<DeviceKind, string>();
+  /** Resolves when the background effect on an open camera works. */
+  private cameraReady: Promise<unknown> = Promise.resolve();
+  private isClosed = false;
+
+  constructor(mic: boolean, camera: boolean) {
+    [this.wantsMic, this.wantsCamera] = [mic, camera];
+    for (const role of ['audioinput', 'videoinput', 'audiooutput'] as const) {
+      const stored = recall(`device.${role}`);
+      if (stored) this.chosen[role] = stored;
+    }
+    cameraBackground.ended = failure => void this.setCamera(false).then(() => this.failures.set('camera', failure));
+  }
+
+  /** Opens the selected devices; resolves when each is open or has failed. */
+  async start(): Promise<void> {
+    await Promise.all([this.setMic(this.wantsMic), this.setCamera(this.wantsCamera)]);
+    if (!hasMedia()) for (const kind of ['camera', 'microphone'] as const) this.failures.set(kind, 'InsecureContext');
+    await this.list();
+  }
+
+  async setCamera(on: boolean): Promise<void> {
+    this.wantsCamera = on;
+    this.camera?.stop();
+    this.camera = undefined;
+    this.failures.delete('camera');
+    if (!on) return;
+    try {
+      const track = await this.open('videoinput', openCamera);
+      this.cameraReady = prepareCamera(track).then(() => (this.isClosed || !this.wantsCamera || this.camera ? track.stop() : (this.camera = track)));
+      await this.cameraReady;
+    } catch (failure) {
+      this.wantsCamera = false;
+      this.failures.set('camera', nameOf(failure));
+    }
+    await this.list();
+  }
+
+  async setMic(on: boolean): Promise<void> {
+    this.wantsMic = on;
+    this.microphone?.stop();
+    this.microphone = undefined;
+    this.failures.delete('microphone');
+    if (!on) return;
+    try {
+      const track = await this.open('audioinput', openMicrophone);
+      if (this.isClosed || !this.wantsMic || this.microphone) track.stop();
+      else this.microphone = track;
+    } catch (failure) {
+      this.wantsMic = false;
+      this.failures.set('microphone', nameOf(failure));
+    }
+    await this.list();
+  }
+
+  async choose(role: DeviceRole, id: string): Promise<void> {
+    this.chosen[role] = id;
+    remember(`device.${role}`, id);
+    if (role === 'videoinput') await this.setCamera(true);
+    if (role === 'audioinput') await this.setMic(true);
+  }
+
+  /** The device that is open, or else the selected one. */
+  inUse(role: DeviceRole): string | undefined {
+    const track = { audioinput: this.microphone, videoinput: this.camera, audiooutput: undefined }[role];
+    return track?.mediaStreamTrack.getSettings().deviceId ?? this.chosen[role];
+  }
+
+  async list(): Promise<void> {
+    this.found = await listDevices();
+  }
+
+  /** Resolves when a camera that is being opened has its background. */
+  async ready(): Promise<void> {
+    await this.cameraReady.catch(() => undefined);
+  }
+
+  /** Returns the open tracks, which belong to the caller from now on. */
+  handOver(): LocalTrack[] {
+    this.isClosed = true;
+    return [this.microphone, this.camera].filter(track => track !== undefined);
+  }
+
+  /** Falls back to the default device if the selected one is no longer connected. */
+  private async open<T>(role: DeviceRole, open: (id: string | undefined) => Promise<T>): Promise<T> {
+    const id = this.chosen[role];
+    try {
+      return await open(id);
+    } catch (failure) {
+      if (!id || nameOf(failure) !== 'OverconstrainedError') throw failure;
+      delete this.chosen[role];
+      return open(undefined);
+    }
+  }
+}

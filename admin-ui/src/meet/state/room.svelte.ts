@@ -1,0 +1,32 @@
+// Everything that belongs to one room of the meeting. It is discarded when the user moves to another room.
+import type { DocumentName } from '../shared-document';
+import { Chat } from './chat.svelte';
+import type { RoomContext } from './context';
+import { Documents } from './documents.svelte';
+import { Polls } from './polls.svelte';
+import { Presentation } from './presentation.svelte';
+import { Rules } from './rules.svelte';
+
+export class Room {
+  readonly chat: Chat;
+  readonly polls: Polls;
+  readonly documents: Documents;
+  readonly rules: Rules;
+  readonly presentation: Presentation;
+
+  constructor(
+    readonly context: RoomContext,
+    isOpen: (document: DocumentName) => boolean,
+  ) {
+    this.chat = new Chat(context);
+    this.polls = new Polls(context);
+    this.documents = new Documents(context, isOpen);
+    this.rules = new Rules(context);
+    this.presentation = new Presentation(context);
+  }
+
+  close(): void {
+    this.presentation.stop();
+    this.context.channel.close();
+  }
+}

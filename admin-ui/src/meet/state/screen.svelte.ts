@@ -1,0 +1,65 @@
+// The screen that the meeting page shows. `main.ts` decides about it.
+import type { LocalTrack } from 'livekit-client';
+import type { Entry, EntryProblem } from '../entry';
+import type { RecordingLinks } from '../recording-links';
+import type { Admission } from '../session';
+import type { Lobby } from './lobby.svelte';
+import type { Meeting } from './meeting.svelte';
+
+/** The login of the user, on a server that has logins. */
+export interface Account {
+  /** Name of the user who has logged in. */
+  readonly user: string | null;
+  readonly logIn: () => void;
+  readonly logOut: () => void;
+}
+
+export interface LoginScreen {
+  /** Why the user cannot join; `undefined` if the user only wants to log in. */
+  readonly problem: EntryProblem | undefined;
+  readonly entry: Entry;
+  /** The failure of a login at the OpenID Connect provider. */
+  readonly failure: 'loginFailed' | 'loginRefused' | undefined;
+  readonly loggedIn: () => void;
+  /** Leads back to the lobby, if the user may join without a login. */
+  readonly back: (() => void) | undefined;
+}
+
+export interface StartScreen {
+  readonly account: Account;
+  /** Leads to the lobby of a room whose name the user has typed. */
+  readonly join: (room: string) => void;
+}
+
+export interface WaitingScreen {
+  readonly admission: Admission;
+  readonly name: string;
+  readonly title: string;
+  /** Tracks of the lobby; they belong to the meeting later. */
+  readonly tracks: readonly LocalTrack[];
+  readonly leave: () => void;
+}
+
+export interface FarewellScreen {
+  /** The name of LiveKit's DisconnectReason. */
+  readonly reason: string | undefined;
+  readonly recordings: RecordingLinks | undefined;
+  readonly rejoin: () => void;
+  readonly back: () => void;
+}
+
+export type Screen =
+  | ({ readonly kind: 'login' } & LoginScreen)
+  | ({ readonly kind: 'start' } & StartScreen)
+  | { readonly kind: 'lobby'; readonly lobby: Lobby; readonly account: Account | undefined }
+  | ({ readonly kind: 'waiting' } & WaitingScreen)
+  | { readonly kind: 'meeting'; readonly meeting: Meeting }
+  | ({ readonly kind: 'farewell' } & FarewellScreen);
+
+let current = $state.raw<Screen>();
+
+export const currentScreen = (): Screen | undefined => current;
+
+export function showScreen(screen: Screen): void {
+  current = screen;
+}

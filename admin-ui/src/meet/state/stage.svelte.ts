@@ -1,0 +1,24 @@
+// The user's view of the stage: grid or speaker, the pinned tile, and the page.
+import { recall, remember } from '../../shared/store';
+import { DESKTOP_PAGE, PAGE_SIZES } from '../core/layout';
+import { initialStage, type StageEvent, stage, viewOf } from '../core/stage';
+
+/** Machines with this many cores decode the largest page of the grid. */
+const MANY_CORES = 8;
+
+export class Stage {
+  state = $state.raw(initialStage);
+  readonly view = $derived(viewOf(this.state));
+  /** Largest number of tiles on a page of the grid. */
+  pageSize = $state(Number(recall('tiles')) || (navigator.hardwareConcurrency >= MANY_CORES ? PAGE_SIZES[3] : DESKTOP_PAGE));
+
+  apply(event: StageEvent): void {
+    const next = stage(this.state, event);
+    if (JSON.stringify(next) !== JSON.stringify(this.state)) this.state = next;
+  }
+
+  choosePageSize(size: number): void {
+    remember('tiles', String(size));
+    this.pageSize = size;
+  }
+}

@@ -1,0 +1,37 @@
+<!-- The meeting page: one screen at a time. -->
+<script lang="ts">
+  import { brand } from '../brand.svelte';
+  import { currentScreen } from '../state/screen.svelte';
+  import Farewell from './entrance/Farewell.svelte';
+  import Lobby from './entrance/Lobby.svelte';
+  import Login from './entrance/Login.svelte';
+  import WaitingRoom from './entrance/WaitingRoom.svelte';
+  import Meeting from './meeting/Meeting.svelte';
+  import StartPage from './start/StartPage.svelte';
+
+  const screen = $derived(currentScreen());
+  const title = $derived.by(() => {
+    if (screen?.kind !== 'meeting') return brand.name;
+    const { unread } = screen.meeting.room.chat.state;
+    return `${unread > 0 ? `(${unread}) ` : ''}${screen.meeting.options.title} · ${brand.name}`;
+  });
+</script>
+
+<svelte:head><title>{title}</title></svelte:head>
+
+<!-- Each screen is a list of one: its components then keep their own props while they are removed. -->
+{#each screen ? [screen] : [] as shown (shown)}
+  {#if shown.kind === 'login'}
+    <Login {...shown} />
+  {:else if shown.kind === 'start'}
+    <StartPage {...shown} />
+  {:else if shown.kind === 'lobby'}
+    <Lobby lobby={shown.lobby} account={shown.account} />
+  {:else if shown.kind === 'waiting'}
+    <WaitingRoom {...shown} />
+  {:else if shown.kind === 'meeting'}
+    <Meeting meeting={shown.meeting} />
+  {:else}
+    <Farewell {...shown} />
+  {/if}
+{/each}

@@ -1,0 +1,113 @@
+<!-- The whiteboard of one room, over the stage. Excalidraw is loaded when it is first opened, and stays until the user leaves the room. -->
+<script lang="ts">
+  import { onDestroy, untrack } from 'svelte';
+  import Icon from '../../../shared/controls/Icon.svelte';
+  import IconButton from '../../../shared/controls/IconButton.svelte';
+  import type { Meeting } from '../../state/meeting.svelte';
+  import type { Room } from '../../state/room.svelte';
+  import { language, t } from '../../text';
+  import type { Pointer, Whiteboard } from '../../whiteboard/board';
+  import { pagePictures } from '../../whiteboard/pdf';
+  import { chooseFiles, PDF } from '../common/choose-files';
+  import VersionsDialog from './VersionsDialog.svelte';
+
+  /** Topic of the participants' pointers, which are JSON. */
+  const POINTER_TOPIC = 'starling.pointer';
+  /** Shortest time between two positions of the user's pointer, milliseconds. */
+  const POINTER_MS = 60;
+  /** Excalidraw's names of the page's languages. */
+  const LANGUAGES = { en: 'en', de: 'de-DE', es: 'es-ES', fr: 'fr-FR', pt: 'pt-BR', hi: 'hi-IN', zh: 'zh-CN', ja: 'ja-JP', ar: 'ar-SA' } as const;
+
+  let { meeting, room }: { meeting: Meeting; room: Room } = $props();
+  const { session, channel, notices, title, nameOf, isCurrent } = $derived(room.context);
+  const mayWrite = $derived(meeting.may.sendData && !meeting.isLocked('whiteboard'));
+  let canvas: HTMLElement;
+  let board = $state.raw<Whiteboard>();
+  let isLoading = false;
+  let pointedAt = 0;
+  let progress = $state('');
+  let showsVersions = $state(false);
+
+  function pointed(pointer: Pointer): void {
+    if (Date.now() - pointedAt < POINTER_MS || !mayWrite) return;
+    pointedAt = Date.now();
+    channel.broadcast(POINTER_TOPIC, pointer);
+  }
+
+  async function load(): Promise<void> {
+    if (isLoading) return;
+    isLoading = true;
+    const module = await import('../../whiteboard/board').catch(() => undefined);
+    if (!module) {
+      [isLoading, meeting.showsWhiteboard] = [false, false];
+      notices.problem(t('partNotLoaded'));
+    }
+    if (!module || !isCurrent()) return;
+    const loaded = module.whiteboard(canvas, {
+      shared: channel,
+      name: title,
+      mayWrite: () => mayWrite,
+      language: () => LANGUAGES[language()],
+      menuLabel: () => t('more'),
+      full: () => notices.problem(t('whiteboardFull')),
+      pointed,
+      upload: file => session.sendFile(file, () => undefined),
+      download: file => session.readFile(file),
+      pictureFailed: () => notices.problem(t('pictureFailed')),
+    });
+    channel.onBroadcast(POINTER_TOPIC, (pointer, identity) => loaded.point(identity, nameOf(identity), pointer as Pointer));
+    room.documents.attach('whiteboard', loaded);
+    board = loaded;
+  }
+
+  async function addPdf(file: File): Promise<void> {
+    const pages = await pagePictures(file, (page, all) => (progress = t('pdfPage', { page, pages: all })));
+    progress = '';
+    if (typeof pages === 'string') notices.problem(pages);
+    else board?.addPages(pages);
+  }
+
+  function ondropcapture(event: DragEvent): void {
+    const file = event.dataTransfer?.files[0];
+    if (file?.type !== 'application/pdf' || !mayWrite) return;
+    // Excalidraw would refuse the file.
+    event.preventDefault();
+    event.stopPropagation();
+    void addPdf(file);
+  }
+
+  $effect(() => {
+    if (!meeting.showsWhiteboard) return;
+    canvas.querySelector<HTMLElement>('.excalidraw')?.focus();
+    void untrack(load);
+  });
+  // Runs again when the language or the permission changes, which `draw` reads.
+  $effect(() => board?.draw());
+  onDestroy(() => board?.close());
+</script>
+
+<section class="sheet whiteboard" aria-label={t('whiteboard')} hidden={!meeting.showsWhiteboard} {ondropcapture}>
+  <header class="panel-head">
+    <h2>{t('whiteboard')}</h2>
+    <span class="sheet-note"
+      >{meeting.isLocked('whiteboard')
+        ? t('whiteboardLocked')
+        : meeting.recording !== 'off' || meeting.isLive
+          ? t('whiteboardNotCaptured')
+          : ''}</span
+    >
+    {#if mayWrite}
+      <button type="button" class="secondary slim" disabled={!board} onclick={() => chooseFiles(PDF, addPdf)}>
+        <Icon name="file" />{progress || t('addPdf')}
+      </button>
+    {/if}
+    {#if meeting.host}
+      <IconButton icon="history" label={t('versionHistory')} onclick={() => (showsVersions = true)} />
+    {/if}
+    <IconButton icon="close" label={t('closeWhiteboard')} onclick={() => meeting.toggleWhiteboard()} />
+  </header>
+  <div class="whiteboard-canvas" bind:this={canvas}></div>
+</section>
+{#if showsVersions}
+  <VersionsDialog {room} name="whiteboard" close={() => (showsVersions = false)} />
+{/if}

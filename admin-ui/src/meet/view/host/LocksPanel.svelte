@@ -1,0 +1,18 @@
+<!-- Host controls: the permissions of everybody. -->
+<script lang="ts">
+  import type { Meeting } from '../../state/meeting.svelte';
+  import { t } from '../../text';
+  import Panel from '../common/Panel.svelte';
+  import Permissions from './Permissions.svelte';
+
+  let { meeting }: { meeting: Meeting } = $props();
+</script>
+
+<Panel {meeting} name="locks" label={t('hostControls')}>
+  <div class="panel-body">
+    <div class="panel-fields">
+      <Permissions {meeting} />
+      <p class="hint">{t('permissionsHint')}</p>
+    </div>
+  </div>
+</Panel>

@@ -1,0 +1,29 @@
+<!-- The switches for the locks of everybody, or of one participant. -->
+<script lang="ts">
+  import Switch from '../../../shared/controls/Switch.svelte';
+  import { LOCK_TEXTS, LOCKS } from '../../core/locks';
+  import type { Person } from '../../core/model';
+  import type { Meeting } from '../../state/meeting.svelte';
+  import { t } from '../../text';
+
+  let { meeting, person }: { meeting: Meeting; person?: Person } = $props();
+  const { rules } = $derived(meeting.room);
+  const locks = $derived(person?.locks ?? rules.locks.everybody);
+
+  async function allowUnmute(isAllowed: boolean): Promise<void> {
+    if (meeting.host) await meeting.notices.run(meeting.host.allowUnmute(isAllowed, person?.identity));
+  }
+</script>
+
+<fieldset class="choices">
+  <legend>{person ? t('allowPerson', { name: person.name }) : t('allowEveryone')}</legend>
+  <Switch name="microphone" label={t('allowMicrophone')} on={person?.mayUnmute ?? rules.locks.may_unmute} set={allowUnmute} />
+  {#each LOCKS as lock (lock)}
+    <Switch
+      name={lock}
+      label={t(LOCK_TEXTS[lock].allow)}
+      on={!locks.includes(lock)}
+      set={isAllowed => rules.setLock(lock, !isAllowed, person?.identity)}
+    />
+  {/each}
+</fieldset>

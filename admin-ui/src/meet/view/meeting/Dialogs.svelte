@@ -1,0 +1,32 @@
+<!-- The open dialog of the meeting. -->
+<script lang="ts">
+  import type { Meeting } from '../../state/meeting.svelte';
+  import EndDialog from '../host/EndDialog.svelte';
+  import InviteDialog from '../host/InviteDialog.svelte';
+  import GoLiveDialog from '../streams/GoLiveDialog.svelte';
+  import ObsDialog from '../streams/ObsDialog.svelte';
+  import RecordDialog from '../streams/RecordDialog.svelte';
+  import Settings from './Settings.svelte';
+  import Shortcuts from './Shortcuts.svelte';
+
+  let { meeting }: { meeting: Meeting } = $props();
+  const close = (): void => {
+    meeting.dialog = undefined;
+  };
+</script>
+
+{#if meeting.dialog === 'settings'}
+  <Settings {meeting} {close} />
+{:else if meeting.dialog === 'shortcuts'}
+  <Shortcuts {close} />
+{:else if meeting.dialog === 'invite' && meeting.options.links}
+  <InviteDialog links={meeting.options.links} notices={meeting.notices} {close} />
+{:else if meeting.dialog === 'record'}
+  <RecordDialog {meeting} {close} />
+{:else if meeting.dialog === 'live'}
+  <GoLiveDialog streams={meeting.streams} notices={meeting.notices} {close} />
+{:else if meeting.dialog === 'obs'}
+  <ObsDialog ingresses={meeting.session.ingresses} notices={meeting.notices} {close} />
+{:else if meeting.dialog === 'end'}
+  <EndDialog {meeting} {close} />
+{/if}

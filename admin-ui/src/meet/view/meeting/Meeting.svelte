@@ -1,0 +1,81 @@
+<!-- The meeting: header, stage, panels, controls and dialogs. -->
+<script lang="ts">
+  import Icon from '../../../shared/controls/Icon.svelte';
+  import { bannerOf } from '../../core/connection';
+  import type { Meeting } from '../../state/meeting.svelte';
+  import { t } from '../../text';
+  import BreakoutCard from '../breakouts/BreakoutCard.svelte';
+  import BreakoutsPanel from '../breakouts/BreakoutsPanel.svelte';
+  import ChatPanel from '../chat/ChatPanel.svelte';
+  import Notices from '../common/Notices.svelte';
+  import NotesPanel from '../documents/NotesPanel.svelte';
+  import Presenter from '../documents/Presenter.svelte';
+  import Whiteboard from '../documents/Whiteboard.svelte';
+  import EntryPanel from '../host/EntryPanel.svelte';
+  import LocksPanel from '../host/LocksPanel.svelte';
+  import PeoplePanel from '../people/PeoplePanel.svelte';
+  import PollsPanel from '../polls/PollsPanel.svelte';
+  import Captions from '../stage/Captions.svelte';
+  import Reactions from '../stage/Reactions.svelte';
+  import Stage from '../stage/Stage.svelte';
+  import Statistics from '../stage/Statistics.svelte';
+  import ControlBar from './ControlBar.svelte';
+  import Dialogs from './Dialogs.svelte';
+  import Header from './Header.svelte';
+  import Keyboard from './Keyboard.svelte';
+  import Prompts from './Prompts.svelte';
+
+  let { meeting }: { meeting: Meeting } = $props();
+  const banner = $derived(bannerOf(meeting.connection, meeting.now));
+  /** A list of one, so that the components of a room keep that room while a move removes them. */
+  const rooms = $derived([meeting.room]);
+</script>
+
+<Keyboard {meeting} />
+<div class="meeting" data-panel={meeting.panel ?? ''} data-link={meeting.connection.link}>
+  <Header {meeting} />
+  <main class="middle">
+    <div class="stage-wrap">
+      <Stage {meeting} />
+      <Reactions reactions={meeting.reactions} />
+      {#if meeting.showsCaptions}
+        <Captions captions={meeting.captions} />
+      {/if}
+      {#each rooms as room (room)}
+        {#if room.presentation.slides}
+          <Presenter presentation={room.presentation} slides={room.presentation.slides} />
+        {/if}
+        <Whiteboard {meeting} {room} />
+      {/each}
+      <BreakoutCard {meeting} />
+      <Prompts {meeting} />
+      {#if meeting.showsStatistics}
+        <Statistics measure={() => meeting.session.statistics()} close={() => (meeting.showsStatistics = false)} />
+      {/if}
+      <div class="banner" role="status" data-banner data-tone={banner?.tone}>{banner?.text}</div>
+      {#if meeting.isSoundBlocked}
+        <button type="button" class="sound" onclick={() => meeting.session.enableSound()}><Icon name="sound" />{t('enableSound')}</button>
+      {/if}
+      <Notices notices={meeting.notices} />
+    </div>
+    {#each rooms as room (room)}
+      <ChatPanel {meeting} chat={room.chat} />
+      <NotesPanel {meeting} {room} />
+      {#if meeting.panel === 'people'}
+        <PeoplePanel {meeting} />
+      {/if}
+      {#if meeting.panel === 'polls'}
+        <PollsPanel {meeting} polls={room.polls} />
+      {/if}
+      {#if meeting.panel === 'entry'}
+        <EntryPanel {meeting} rules={room.rules} />
+      {/if}
+      {#if meeting.panel === 'locks'}
+        <LocksPanel {meeting} />
+      {/if}
+    {/each}
+    <BreakoutsPanel {meeting} />
+  </main>
+  <ControlBar {meeting} />
+  <Dialogs {meeting} />
+</div>

@@ -1,0 +1,19 @@
+<!-- The list of keyboard shortcuts. -->
+<script lang="ts">
+  import { SHORTCUTS } from '../../core/shortcuts';
+  import { t } from '../../text';
+  import Dialog from '../common/Dialog.svelte';
+
+  let { close }: { close: () => void } = $props();
+</script>
+
+<Dialog title={t('shortcuts')} {close}>
+  <dl class="keys">
+    {#each SHORTCUTS as { key, does } (key)}
+      <div>
+        <dt><kbd>{key === ' ' ? t('space') : key.toUpperCase()}</kbd></dt>
+        <dd>{t(does)}</dd>
+      </div>
+    {/each}
+  </dl>
+</Dialog>

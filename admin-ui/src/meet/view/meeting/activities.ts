@@ -1,0 +1,49 @@
+// The entries of the menu "Activities".
+import type { MenuItem } from '../../../shared/controls/menu';
+import type { IconName } from '../../../shared/icons';
+import { openVotes } from '../../core/polls';
+import type { Meeting } from '../../state/meeting.svelte';
+import { digits, t } from '../../text';
+import { chooseFiles, PDF } from '../common/choose-files';
+
+export interface Activity extends MenuItem {
+  /** Number of new things, such as polls without the user's vote. */
+  readonly news: number;
+}
+
+function present(meeting: Meeting): void {
+  if (meeting.isLocked('screen')) meeting.notices.problem(t('screenLocked'));
+  else {
+    chooseFiles(PDF, file => {
+      meeting.showsWhiteboard = false;
+      void meeting.room.presentation.start(file);
+    });
+  }
+}
+
+export function activitiesOf(meeting: Meeting): Activity[] {
+  const { room, may, breakouts } = meeting;
+  const isHost = meeting.host !== undefined;
+  const unseen = (name: 'notes' | 'whiteboard'): number => Number(room.documents.unseen.has(name));
+  const item = (name: string, icon: IconName, label: string, act: () => void, news = 0): Activity => {
+    return { name, icon, label, act, news, badge: news > 0 ? digits(news) : undefined };
+  };
+  const isStreaming = meeting.isLive || meeting.streams.running.length > 0;
+  return [
+    item('polls', 'chart', t('polls'), () => meeting.show('polls'), openVotes(room.polls.all)),
+    item('present', 'slides', t('presentPdf'), () => present(meeting)),
+    item('notes', 'notes', t('notes'), () => meeting.show('notes'), unseen('notes')),
+    item(
+      'whiteboard',
+      'pencil',
+      t(meeting.showsWhiteboard ? 'closeWhiteboard' : 'whiteboard'),
+      () => meeting.toggleWhiteboard(),
+      unseen('whiteboard'),
+    ),
+    isHost && item('entry', 'lock', t('whoCanJoin'), () => meeting.show('entry'), room.rules.entry.waiting.length),
+    isHost && item('locks', 'shield', t('hostControls'), () => meeting.show('locks')),
+    (isHost || (breakouts.plan.open && breakouts.plan.may_choose)) && item('breakouts', 'grid', t('breakoutRooms'), () => meeting.show('breakouts')),
+    may.record && item('live', 'live', t(isStreaming ? 'liveStreaming' : 'goLive'), () => (meeting.dialog = 'live')),
+    may.streamIn && item('obs', 'camera', t('streamFromObs'), () => (meeting.dialog = 'obs')),
+  ].filter(activity => typeof activity === 'object');
+}

@@ -1,0 +1,58 @@
+// The entries of a participant's menu.
+import type { MenuItem } from '../../../shared/controls/menu';
+import type { IconName } from '../../../shared/icons';
+import type { Person } from '../../core/model';
+import type { Host } from '../../host';
+import type { Meeting } from '../../state/meeting.svelte';
+import type { Notices } from '../../state/notices.svelte';
+import { t } from '../../text';
+
+type Entry = MenuItem | false | undefined;
+
+export function personActions(meeting: Meeting, person: Person, showPermissions: () => void): MenuItem[] {
+  const { identity, name, isLocal } = person;
+  const { host, notices } = meeting;
+  const write = (): void => {
+    meeting.room.chat.recipient = { identity, name };
+    meeting.show('chat');
+  };
+  const entries: Entry[] = [
+    ...(host ? mediaActions(host, person, notices) : []),
+    !isLocal && { name: 'write', icon: 'chat', label: t('sendPrivateMessage'), act: write },
+    ...(host && !isLocal ? roleActions(host, person, notices, showPermissions) : []),
+  ];
+  return entries.filter(entry => typeof entry === 'object');
+}
+
+function mediaActions(host: Host, person: Person, notices: Notices): Entry[] {
+  const { identity, name, isLocal, mayUnmute } = person;
+  const item = (key: string, icon: IconName, label: string, request: () => Promise<void>): MenuItem => {
+    return { name: key, icon, label, act: () => void notices.run(request()) };
+  };
+  const isChosen = person.spotlightAt > 0;
+  const spotlight = item('spotlight', 'spotlight', isChosen ? t('endSpotlight') : t('spotlight', { name }), () =>
+    host.spotlight(isChosen ? undefined : identity),
+  );
+  if (isLocal) return [spotlight];
+  return [
+    person.micOn && item('mute', 'micOff', t('muteName', { name }), () => host.mute(identity, 'microphone')),
+    !mayUnmute && item('unmute', 'mic', t('letUnmute', { name }), () => host.allowUnmute(true, identity)),
+    person.cameraOn && item('camera', 'cameraOff', t('stopCameraOf', { name }), () => host.mute(identity, 'camera')),
+    person.screenOn && item('screen', 'screen', t('stopScreenOf', { name }), () => host.mute(identity, 'screen')),
+    person.handAt > 0 && item('hand', 'hand', t('lowerHandOf', { name }), () => host.lowerHand(identity)),
+    spotlight,
+  ];
+}
+
+function roleActions(host: Host, { identity, name, isHost }: Person, notices: Notices, showPermissions: () => void): Entry[] {
+  const ask = (title: string, verb: string, act: () => Promise<void>) => (): void => {
+    notices.question = { title, verb, act };
+  };
+  const makeHost = ask(t('makeHostQuestion', { name }), t('makeHostVerb'), () => host.makeHost(identity));
+  const remove = ask(t('removeQuestion', { name }), t('remove'), () => host.remove(identity));
+  return [
+    !isHost && { name: 'permissions', icon: 'shield', label: t('changePermissions'), act: showPermissions },
+    !isHost && { name: 'cohost', icon: 'crown', label: t('makeHost', { name }), act: makeHost },
+    { name: 'remove', icon: 'remove', label: t('removeName', { name }), isDangerous: true, act: remove },
+  ];
+}

@@ -1,0 +1,77 @@
+<!-- The tiles of the current page. Tiles on other pages have no video element, so the server pauses their videos. -->
+<script lang="ts">
+  import Icon from '../../../shared/controls/Icon.svelte';
+  import IconButton from '../../../shared/controls/IconButton.svelte';
+  import { placeTiles } from '../../core/tile-places';
+  import { gradual } from '../../state/gradual.svelte';
+  import type { Meeting } from '../../state/meeting.svelte';
+  import { t } from '../../text';
+  import Tile from './Tile.svelte';
+
+  /** Tiles that are created in one task. */
+  const TILES_AT_ONCE = 4;
+
+  let { meeting }: { meeting: Meeting } = $props();
+  const stage = $derived(meeting.stage);
+  let width = $state(0);
+  let height = $state(0);
+  /** Tiles follow a resize without animation; a change of participants or view is animated. */
+  let isResizing = $state(false);
+  let order: readonly string[] = [];
+
+  /** Beside the whiteboard or the user's slides, the stage is a strip with cameras only. */
+  const isStrip = $derived(meeting.showsWhiteboard || meeting.room.presentation.slides !== undefined);
+  const places = $derived.by(() => {
+    if (width === 0 || height === 0) return undefined;
+    const state = isStrip ? { ...stage.state, chosen: 'grid' as const, forced: false, pinned: undefined } : stage.state;
+    const people = isStrip ? meeting.people.map(person => (person.isLocal ? { ...person, screenOn: false } : person)) : meeting.people;
+    const placed = placeTiles(state, people, order, { width, height }, stage.pageSize);
+    order = placed.order;
+    return placed;
+  });
+  const tiles = gradual(
+    () => places?.tiles ?? [],
+    ({ id }) => id,
+    TILES_AT_ONCE,
+  );
+
+  const turn = (by: number): void => stage.apply({ type: 'page', page: (places?.page ?? 0) + by });
+
+  $effect.pre(() => {
+    isResizing = width * height > 0;
+    const timer = setTimeout(() => (isResizing = false), 100);
+    return () => clearTimeout(timer);
+  });
+</script>
+
+<section class="stage" aria-label={t('peopleInMeeting')} bind:clientWidth={width} bind:clientHeight={height}>
+  <div class={['floor', { still: isResizing }]}>
+    {#if places?.vacancy && !isStrip}
+      {@const rect = places.vacancy}
+      <div class="alone" style:transform="translate({rect.x}px, {rect.y}px)" style:width="{rect.width}px" style:height="{rect.height}px">
+        <div class="alone-inner">
+          <h2>{t('alone')}</h2>
+          {#if !meeting.isInBreakout && !meeting.breakouts.plan.open}
+            <p data-part="invite">{t('sendInvite')}</p>
+            <button type="button" class="primary" data-part="invite" onclick={() => meeting.invite()}><Icon name="link" />{t('copyInvite')}</button>
+          {/if}
+        </div>
+      </div>
+    {/if}
+    {#each tiles.items as tile (tile.id)}
+      <Tile
+        {tile}
+        isPinned={stage.state.pinned === tile.id}
+        handPlace={meeting.handPlaces.get(tile.person.identity)}
+        pin={() => stage.apply({ type: 'pin', tile: tile.id })}
+      />
+    {/each}
+  </div>
+  {#if places && places.pages > 1}
+    <div class="pager">
+      <IconButton icon="left" label={t('previousPage')} disabled={places.page === 0} onclick={() => turn(-1)} />
+      <span class="pager-where" aria-live="polite">{t('pageOf', { page: places.page + 1, pages: places.pages })}</span>
+      <IconButton icon="right" label={t('nextPage')} disabled={places.page === places.pages - 1} onclick={() => turn(1)} />
+    </div>
+  {/if}
+</section>

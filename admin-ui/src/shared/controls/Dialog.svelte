@@ -1,0 +1,41 @@
+<!-- A modal dialog, open for as long as it is mounted. An element with `data-focus` gets the focus. -->
+<script lang="ts">
+  import type { Snippet } from 'svelte';
+  import IconButton from './IconButton.svelte';
+
+  interface Props {
+    title: string;
+    close: () => void;
+    /** Name of the close button; without it, the dialog has none. */
+    closeLabel?: string | undefined;
+    wide?: boolean;
+    children: Snippet;
+  }
+
+  let { title, close, closeLabel, wide = false, children }: Props = $props();
+  const id = $props.id();
+
+  function open(dialog: HTMLDialogElement): () => void {
+    const opener = document.activeElement;
+    // Not on `click`, which also follows a text selection that ends outside the dialog.
+    dialog.addEventListener('pointerdown', ({ target }) => target === dialog && close());
+    dialog.showModal();
+    dialog.querySelector<HTMLElement>('[data-focus]')?.focus();
+    // Browsers return the focus when a dialog is closed, but not when it is removed.
+    return () => {
+      if (opener instanceof HTMLElement && document.activeElement === document.body) opener.focus();
+    };
+  }
+</script>
+
+<dialog class={['dialog', { wide }]} aria-labelledby={id} onclose={close} {@attach open}>
+  <div class="dialog-content">
+    <header>
+      <h2 {id} dir="auto">{title}</h2>
+      {#if closeLabel}
+        <IconButton icon="close" label={closeLabel} onclick={close} />
+      {/if}
+    </header>
+    {@render children()}
+  </div>
+</dialog>

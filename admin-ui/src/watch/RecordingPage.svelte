@@ -1,0 +1,42 @@
+<!-- The page of a recording. The same link shows the progress until the file is ready. -->
+<script lang="ts">
+  import { brand } from '../meet/brand.svelte';
+  import { filePath, nextWait, progressOf, type RecordingStatus } from '../meet/core/recordings';
+  import { progressText } from '../meet/recording-progress';
+  import { t } from '../meet/text';
+  import { basePath } from '../shared/base-path';
+  import Player from './Player.svelte';
+
+  const path = location.pathname.slice(basePath.length);
+  let status = $state.raw<RecordingStatus>();
+  let isGone = $state(false);
+  const progress = $derived(status && progressOf(status));
+  const title = $derived(isGone ? t('recordingGone') : status && t('recordingOf', { room: status.room }));
+
+  async function follow(): Promise<void> {
+    for (let waited = 0; ; waited += nextWait(waited)) {
+      const response = await fetch(basePath + filePath(path, '/status'), { cache: 'no-store' }).catch(() => undefined);
+      isGone = response?.status === 401 || response?.status === 404;
+      if (response?.ok) status = (await response.json()) as RecordingStatus;
+      if (isGone || progress?.state === 'ready' || progress?.state === 'failed') return;
+      await new Promise(resolve => setTimeout(resolve, nextWait(waited)));
+    }
+  }
+
+  void follow();
+</script>
+
+<svelte:head><title>{title ? `${title} · ${brand.name}` : brand.name}</title></svelte:head>
+
+{#if title}
+  <main class="watch">
+    <h1 dir="auto">{title}</h1>
+    {#if status && progress && !isGone}
+      {#if progress.state === 'ready'}
+        <Player {status} {title} file={basePath + filePath(path)} />
+      {:else}
+        <p role="status" data-recording={progress.state}>{progressText(progress)}</p>
+      {/if}
+    {/if}
+  </main>
+{/if}
