@@ -12,7 +12,7 @@ import { Stage } from './lib/stage.mjs';
 
 const HERE = import.meta.dirname;
 export const OUTPUT = path.resolve(HERE, '../../target/e2e');
-const STORY_MS = 300_000; // timeout of one story
+const STORY_MS = 300_000; // timeout of a story without `limitMs`
 const CLEAN_UP_MS = 60_000;
 const UNTIL_MS = 1_000 * (process.env.STARLING_TESTS_UNTIL ?? Infinity); // seconds since the Unix epoch; later stories are skipped
 
@@ -49,7 +49,7 @@ async function tell(story, shared) {
     const own = story.node !== undefined;
     if (!own) shared.node = shared.node && !shared.node.exit ? shared.node : await Node.open();
     stage = new Stage({ browser: shared.browser, node: own ? await Node.open(story.node) : shared.node, own, story, output: OUTPUT });
-    await bounded('the story', story.run(stage), STORY_MS);
+    await bounded('the story', story.run(stage), story.limitMs ?? STORY_MS);
     if (stage.node.exit && !story.ends) throw new Error(`the node ended: ${JSON.stringify(stage.node.exit)}`);
     result.status = 'passed';
   } catch (error) {

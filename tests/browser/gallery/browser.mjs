@@ -7,7 +7,7 @@ import { Browser } from '../lib/browser.mjs';
 import { SNAPSHOT } from './replies.mjs';
 
 const PAGES = path.resolve(import.meta.dirname, '../../../admin-ui/dist-demo');
-const TYPES = { '.html': 'text/html', '.js': 'text/javascript', '.css': 'text/css', '.svg': 'image/svg+xml' };
+const TYPES = { '.html': 'text/html', '.js': 'text/javascript', '.mjs': 'text/javascript', '.css': 'text/css', '.svg': 'image/svg+xml' };
 /** Time for the demo's videos and texts, milliseconds. */
 const SETTLE_MS = 400;
 const DESKTOP = { width: 1280, height: 720 };

@@ -7,6 +7,7 @@
 //   turned   true: the phone is held sideways, and an upright tablet replaces the desktop
 //   quick    true: part of `make test`, in the dark theme on a phone
 //   readme   name of a picture in docs/images, which the desktop's dark theme renews
+import { BLUE, presentPdf, RED } from '../lib/pdf.mjs';
 import { admin, loggedOut, SIX_NODES } from './replies.mjs';
 
 const press = key => page => page.keyboard.press(key);
@@ -26,11 +27,32 @@ const clickMore = name => async page => {
 /** Opens an entry of the menu "Activities". */
 const activity = name => async page => {
   await page.keyboard.press('a');
-  await page.click(`[data-activity=${name}]`);
+  await page.click(`[data-item=${name}]`);
 };
 
 /** `GET /meet/session` of a node on which people need a link or a login. */
 const entry = (problem, more) => ({ '/meet/session': { access: 'link', passwords: true, openid: false, user: null, problem, ...more } });
+
+/** The start page of a user, with the name and colour of a school. */
+const MINE = {
+  ...entry(null, { user: 'ada', brand: { name: 'Northfield School', logo: null, color: '#1fb58f' } }),
+  '/meet/meetings': {
+    meetings: [
+      { room: 'a', title: 'Maths 7B', path: '/m/maths-7b-x7k2/aMo5MAJOoCJRk1c8h2vXbA', entry: 'waiting', wait_for_host: true, locks: [] },
+      { room: 'b', title: 'Staff meeting', path: '/m/staff-meeting-9q4a/h2vXbAaMo5MAJOoCJRk1c8', entry: 'open', wait_for_host: false, locks: [] },
+    ],
+  },
+  '/meet/recordings': {
+    recordings: ['preparing', 'ready'].map(status => ({
+      id: status,
+      title: 'Maths 7B',
+      started_at: 1_790_000_000,
+      duration_s: 2712,
+      status,
+      path: '/r/a/b',
+    })),
+  },
+};
 
 const PLAYER = '/r/EG_demo/aMo5MAJOoCJRk1c8h2vXbA';
 const recording = status => ({
@@ -42,6 +64,9 @@ export const STATES = [
   { name: 'start', open: '/meet?name=Ada', replies: entry(null, { access: 'open' }), act: preview, quick: true },
   { name: 'start with a token', open: '/meet', act: preview },
   { name: 'start with a link', open: '/m/weekly-board/abc', replies: entry(null), act: preview },
+  { name: 'my meetings', open: '/meet', replies: MINE, quick: true },
+  { name: 'my meetings, none yet', open: '/meet', replies: { ...MINE, '/meet/meetings': { meetings: [] }, '/meet/recordings': { recordings: [] } } },
+  { name: 'new meeting', open: '/meet', replies: MINE, act: click('new-meeting') },
   { name: 'login', open: '/meet', replies: entry('login_required', { access: 'login', openid: true }), quick: true },
   { name: 'link needed', open: '/meet', replies: entry('link_required') },
   { name: 'link expired', open: '/m/weekly-board/abc', replies: entry('link_expired', { passwords: false }) },
@@ -56,6 +81,7 @@ export const STATES = [
     },
   },
   { name: 'waiting for a host', open: '/meet?demo=1&admission=waiting' },
+  { name: 'waiting for the host to come', open: '/meet?demo=1&admission=host' },
   { name: 'meeting locked', open: '/meet?demo=1&admission=locked' },
 
   // In the meeting
@@ -77,11 +103,18 @@ export const STATES = [
   { name: 'chat', open: '/meet?demo=6', act: press('c'), quick: true },
   { name: 'people', open: '/meet?demo=6', act: press('p') },
   { name: 'people, for a host', open: '/meet?demo=6&host=1', act: press('p'), quick: true },
+  { name: 'menu of a person', open: '/meet?demo=14&host=1', act: steps(press('p'), button('More options for Mei Tanaka')) },
+  { name: 'host controls', open: '/meet?demo=6&host=1', act: activity('locks') },
+  { name: 'chat, for a host', open: '/meet?demo=6&host=1', act: press('c') },
+  { name: 'chat is locked', open: '/meet?demo=6&locks=chat', act: press('c') },
   { name: 'activities', open: '/meet?demo=6', act: press('a') },
-  { name: 'polls', open: '/meet?demo=6', act: activity('polls') },
+  { name: 'a poll has started', open: '/meet?demo=6&polls=1' },
+  { name: 'polls', open: '/meet?demo=6&polls=1', act: activity('polls') },
   { name: 'new poll', open: '/meet?demo=6', act: steps(activity('polls'), button('New poll')) },
   { name: 'notes', open: '/meet?demo=4', act: steps(activity('notes'), page => page.getByLabel('Shared notes').fill('1. Release\n2. Translations')) },
   { name: 'whiteboard', open: '/meet?demo=4', act: steps(activity('whiteboard'), page => page.locator('canvas.interactive').waitFor()) },
+  { name: 'version history', open: '/meet?demo=4&host=1', act: steps(activity('notes'), button('Version history')) },
+  { name: 'presenting a PDF', open: '/meet?demo=4', act: page => presentPdf(page, [BLUE, RED]) },
   { name: 'mute everyone', open: '/meet?demo=4&host=1', act: steps(press('p'), button('Mute everyone')) },
   { name: 'end for everyone', open: '/meet?demo=4&host=1', act: steps(press('p'), button('End for everyone')) },
   { name: 'guests wait', open: '/meet?demo=4&host=1&waiting=2' },
@@ -118,6 +151,7 @@ export const STATES = [
   // After the meeting
   { name: 'left', open: '/meet?demo=2', act: click('leave') },
   { name: 'removed', open: '/meet?demo=2&ended=PARTICIPANT_REMOVED' },
+  { name: 'denied', open: '/meet?demo=2&ended=DENIED' },
   { name: 'player, not ready', open: PLAYER, replies: recording('EGRESS_ENDING') },
   { name: 'player', open: PLAYER, replies: recording('EGRESS_COMPLETE') },
   { name: 'player, link expired', open: PLAYER },

@@ -1,4 +1,5 @@
 // Meeting pages at the nodes of a cluster.
+import { readFile } from 'node:fs/promises';
 import { accessibilityProblems } from './axe.mjs';
 import { until } from './check.mjs';
 import { awaitMembers, getAdmin, withCluster } from './cluster.mjs';
@@ -8,10 +9,15 @@ export const DESKTOP = { width: 1280, height: 720 };
 export const PHONE = { width: 390, height: 844 };
 
 /** Opens the meeting page of a node and joins; `video` has grants of the token. */
-export async function joinMeeting(stage, node, name, { video = {}, viewport = DESKTOP, cam = '0', mic = '1', init } = {}) {
-  const token = stage.token(name.toLowerCase(), { name, video: { canUpdateOwnMetadata: true, ...video } });
+export async function joinMeeting(
+  stage,
+  node,
+  name,
+  { identity = name.toLowerCase(), video = {}, viewport = DESKTOP, cam = '0', mic = '1', init, colorScheme = 'light' } = {},
+) {
+  const token = stage.token(identity, { name, video: { canUpdateOwnMetadata: true, ...video } });
   const query = new URLSearchParams({ token, autojoin: '1', cam, mic });
-  return (await stage.open(`${node.url}/meet?${query}`, { viewport, colorScheme: 'light', init })).page;
+  return (await stage.open(`${node.url}/meet?${query}`, { viewport, colorScheme, init })).page;
 }
 
 export const inMeeting = page => page.locator('[data-control=leave]').waitFor();
@@ -49,8 +55,10 @@ export const largest = page =>
 
 /** Opens one of the panels in the menu "Activities". */
 export async function openActivity(page, name) {
-  await page.keyboard.press('a');
-  await page.click(`[data-activity=${name}]`);
+  const more = page.locator('[data-control=more]');
+  if (await more.isVisible()) await more.click();
+  await page.click('[data-control=activities]');
+  await page.click(`[data-item=${name}]`);
 }
 
 /** Names of the participants in the same room, without the user. */
@@ -87,4 +95,65 @@ export async function lookAt(stage, page, name) {
   }
   await page.setViewportSize(DESKTOP);
   return problems;
+}
+
+export const clickButton = (page, name) => page.getByRole('button', { name, exact: true }).click();
+
+/** Chooses an entry in the menu of a participant; the list of people has to be open. */
+export async function actOn(page, name, entry) {
+  await clickButton(page, `More options for ${name}`);
+  await page.getByRole('menuitem', { name: entry }).click();
+}
+
+/** Answers the file picker that `open` opens. */
+export async function pickFile(page, open, name, mimeType, content) {
+  const [chooser] = await Promise.all([page.waitForEvent('filechooser'), open()]);
+  await chooser.setFiles({ name, mimeType, buffer: Buffer.from(content) });
+}
+
+export const attachFile = (page, ...file) => pickFile(page, () => clickButton(page, 'Attach files'), ...file);
+
+/** The content of the file that `save` downloads. */
+export async function download(page, save) {
+  const [file] = await Promise.all([page.waitForEvent('download'), save()]);
+  return readFile(await file.path());
+}
+
+export async function say(page, text) {
+  await page.locator('[data-panel=chat] textarea').fill(text);
+  await page.keyboard.press('Enter');
+  await page.locator('.chat-row.own[data-state=sent]', { hasText: text }).waitFor();
+}
+
+/** Launches a poll; the panel of the polls has to be open. */
+export async function launchPoll(page, question, options) {
+  await clickButton(page, 'New poll');
+  await page.getByLabel('Question').fill(question);
+  for (const [index, option] of options.entries()) await page.getByLabel(`Option ${index + 1}`).fill(option);
+  await clickButton(page, 'Launch poll');
+  await page.getByRole('dialog').waitFor({ state: 'detached' });
+}
+
+export const awaitRoom = (page, name) =>
+  until(`the page is in ${name}`, () =>
+    page.evaluate(room => window.starling.room.name === room && window.starling.room.state === 'connected', name),
+  );
+
+/** Flags of a node at which guests need a link, and `ada` logs in with the password `correct horse`. */
+export const WITH_LOGIN = [
+  ...['--set', 'meetings.access=link', '--set'],
+  'meetings.users=[{name: ada, password_hash: "$argon2id$v=19$m=19456,t=2,p=1$MBocezFUPdycQCyVa1fmMw$99tUvr4mXi9BzQJRCeL4QjFJfjcvOK0aJK4PMCxkWPw"}]',
+];
+
+export async function logIn(page, password = 'correct horse') {
+  await page.getByLabel('Username').fill('ada');
+  await page.getByLabel('Password').fill(password);
+  await page.click('[data-control=log-in]');
+}
+
+/** Opens a link and joins without devices. */
+export async function followLink(page, link, name) {
+  await page.goto(`${link}?cam=0&mic=0`);
+  await page.getByLabel('Your name').fill(name);
+  await page.click('[data-control=join]');
 }

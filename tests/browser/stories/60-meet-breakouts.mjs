@@ -2,13 +2,12 @@
 import assert from 'node:assert/strict';
 import { until } from '../lib/check.mjs';
 import { awaitMembers, withCluster } from '../lib/cluster.mjs';
-import { awaitConnected, awaitOthers, inMeeting, joinMeeting, killHost, lookAt, openActivity } from '../lib/meeting.mjs';
+import { awaitConnected, awaitOthers, awaitRoom, inMeeting, joinMeeting, killHost, lookAt, openActivity } from '../lib/meeting.mjs';
 
 const NAMES = ['one', 'two', 'three'];
 const MOVED_MS = 30_000;
 
 const room = page => page.evaluate(() => window.starling.room.name);
-const awaitRoom = (page, name) => until(`the page is in ${name}`, async () => (await room(page)) === name, MOVED_MS);
 
 export default {
   name: 'people go to breakout rooms and come back, also when the node of the main room dies',
@@ -47,7 +46,7 @@ export default {
       await awaitOthers(ada, 'bob', MOVED_MS);
       await killHost(nodes, NAMES, stage.room);
       await awaitConnected([ada, bob, cem]);
-      await ada.getByLabel('Message to all rooms').fill('Five more minutes');
+      await ada.getByLabel('Broadcast a message to all rooms').fill('Five more minutes');
       await ada.keyboard.press('Enter');
       for (const page of [bob, cem]) await page.getByText('Ada to all rooms: Five more minutes').waitFor();
       problems.push(...(await lookAt(stage, bob, 'breakouts-guest')));
@@ -60,14 +59,9 @@ export default {
       await ada.waitForFunction(() => [...document.querySelectorAll('.tile video')].some(video => video.videoWidth > 0));
 
       // Rooms by chance, which people may change.
-      await ada.getByLabel('People choose their rooms').check();
+      await ada.getByLabel('Let people choose their room').check();
       await ada.click('[data-control=breakouts-random]');
-      // The server refuses new rooms while it calls people back from the previous ones.
-      const opens = async () => {
-        const [response] = await Promise.all([ada.waitForResponse(/breakouts\/open/), ada.click('[data-control=breakouts-open]')]);
-        return response.ok();
-      };
-      await until('the rooms open again', opens, MOVED_MS, 2_000);
+      await ada.click('[data-control=breakouts-open]');
       await until('each room has one guest', async () => [await room(bob), await room(cem)].sort().join() === [red, blue].join());
       await awaitConnected([bob, cem]);
       await openActivity(bob, 'breakouts');

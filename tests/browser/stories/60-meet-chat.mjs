@@ -5,6 +5,7 @@ import { readFile } from 'node:fs/promises';
 import { accessibilityProblems } from '../lib/axe.mjs';
 import { until } from '../lib/check.mjs';
 import { awaitMembers, getAdmin, withCluster } from '../lib/cluster.mjs';
+import { actOn, attachFile, say } from '../lib/meeting.mjs';
 
 const CONTINUED_MS = 30_000;
 const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, colorScheme: 'dark' };
@@ -20,29 +21,23 @@ async function join(stage, node, name, options) {
   return page;
 }
 
-async function write(page, text) {
-  await page.locator('.chat-form textarea').fill(text);
-  await page.keyboard.press('Enter');
-  await page.locator('.chat-row.own[data-state=sent]', { hasText: text }).waitFor();
-}
-
 async function replyTo(page, text, reply) {
   const row = page.locator('.chat-row', { hasText: text }).first();
   await row.hover();
   await row.locator('.chat-reply').click();
-  await write(page, reply);
+  await say(page, reply);
 }
 
 /** Ada and Bob write to everyone, send a file, and write to each other. */
 async function talk(ada, bob) {
-  await write(ada, 'The agenda');
-  await ada.setInputFiles('.chat-form input[type=file]', { name: 'plan.txt', mimeType: 'text/plain', buffer: Buffer.from('Plan B') });
+  await say(ada, 'The agenda');
+  await attachFile(ada, 'plan.txt', 'text/plain', 'Plan B');
   await bob.locator('a.chat-file').waitFor();
   await replyTo(bob, 'The agenda', 'Thank you');
   await ada.click('[data-control=people]');
-  await ada.getByRole('button', { name: 'Private message to Bob' }).click();
-  await write(ada, 'Only for Bob');
-  await bob.getByText('Private, to you').waitFor();
+  await actOn(ada, 'Bob', 'Send private message');
+  await say(ada, 'Only for Bob');
+  await bob.getByText('Private message to you').waitFor();
   await replyTo(bob, 'Only for Bob', 'Only for Ada');
   await ada.getByText('Only for Ada').waitFor();
 }
@@ -88,7 +83,7 @@ export default {
       }
       const joe = await join(stage, survivor, 'Joe');
       await checkLate(joe);
-      await write(joe, 'Hello all');
+      await say(joe, 'Hello all');
       for (const page of [ada, bob, eve]) await page.getByText('Hello all').first().waitFor({ timeout: CONTINUED_MS });
       assert.equal((await texts(ada)).length, 6);
       assert.equal((await texts(eve)).length, 4);

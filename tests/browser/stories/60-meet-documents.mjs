@@ -10,7 +10,7 @@ const WORDS = 30;
 
 const open = async (page, activity) => {
   await page.click('[data-control=activities]');
-  await page.click(`[data-activity=${activity}]`);
+  await page.click(`[data-item=${activity}]`);
 };
 
 const notes = page => page.getByLabel('Shared notes').inputValue();
@@ -65,7 +65,7 @@ export default {
       await ada.keyboard.press('p');
       await Promise.all([bob.getByText('Ada is drawing on the whiteboard').waitFor(), draw(ada, [0.3, 0.4], [0.6, 0.4], 500)]);
       await open(bob, 'notes');
-      await Promise.all([ada.getByText('Bob is writing in the notes').waitFor(), bob.getByLabel('Shared notes').pressSequentially('Agenda: ')]);
+      await Promise.all([ada.getByText('Bob is editing the notes').waitFor(), bob.getByLabel('Shared notes').pressSequentially('Agenda: ')]);
 
       const { host } = (await getAdmin(nodes[1], 'rooms')).rooms.find(({ name }) => name === stage.room);
       const died = nodes[names.indexOf(host)];
@@ -89,7 +89,7 @@ export default {
           error.message += `: ${await notes(page)}`;
           throw error;
         });
-      const [saved] = await Promise.all([cem.waitForEvent('download'), cem.getByRole('button', { name: 'Save as a file' }).click()]);
+      const [saved] = await Promise.all([cem.waitForEvent('download'), cem.getByRole('button', { name: 'Save notes' }).click()]);
       assert.ok((await readFile(await saved.path(), 'utf8')).includes(expected));
       await open(cem, 'whiteboard');
       await cem.locator('.whiteboard canvas.interactive').waitFor();

@@ -7,7 +7,7 @@ import { accessibilityProblems } from '../lib/axe.mjs';
 import { Browser, WEBGL } from '../lib/browser.mjs';
 import { until } from '../lib/check.mjs';
 import { voiceFile } from '../lib/voice.mjs';
-import { onThreeNodes } from '../lib/meeting.mjs';
+import { clickButton, onThreeNodes, pickFile } from '../lib/meeting.mjs';
 
 const EFFECT_MS = 120_000; // for the first frame of an effect, whose shaders are compiled on the processor
 
@@ -85,7 +85,7 @@ export default {
       await ada.locator('[data-control=settings]').click();
       await check('settings');
       await stage.screenshot(ada, 'meet-background');
-      await ada.getByRole('radio', { name: 'Blurred' }).check();
+      await ada.getByRole('radio', { name: 'Blur' }).check();
       await until('Bob sees a blurred background', async () => (await look(bob, 'ada'))?.edge < plain.edge / 2, EFFECT_MS);
       await ada.getByRole('radio', { name: 'Lake' }).check();
       const seenColours = [];
@@ -97,16 +97,16 @@ export default {
       };
       await until('Bob sees the lake', isLake, EFFECT_MS);
 
-      const file = ada.locator('dialog input[type=file]');
-      await file.setInputFiles({ name: 'notes.png', mimeType: 'image/png', buffer: Buffer.from('not a picture') });
-      await ada.getByText('notes.png is not a picture that your browser can read.').waitFor();
+      const upload = (...file) => pickFile(ada, () => clickButton(ada, 'Upload a background image'), ...file);
+      await upload('notes.png', 'image/png', 'not a picture');
+      await ada.getByText("Couldn't open notes.png.").waitFor();
       const red = await ada.evaluate(() => {
         const canvas = document.createElement('canvas');
         canvas.getContext('2d').fillStyle = '#d01010';
         canvas.getContext('2d').fillRect(0, 0, 300, 150);
         return canvas.toDataURL().split(',')[1];
       });
-      await file.setInputFiles({ name: 'red.png', mimeType: 'image/png', buffer: Buffer.from(red, 'base64') });
+      await upload('red.png', 'image/png', Buffer.from(red, 'base64'));
       await until("Bob sees Ada's own picture", async () => (await look(bob, 'ada'))?.red > 150, EFFECT_MS);
       const cem = await join('Cem', { mic: '0' });
       await until('a late joiner sees it too', async () => (await look(cem, 'ada'))?.red > 150, EFFECT_MS);
@@ -118,7 +118,7 @@ export default {
         const heard = await listen(bob, 'ada');
         return heard.loud > 0.02 && heard;
       });
-      await ada.getByRole('switch', { name: 'Suppress background noise' }).check();
+      await ada.getByRole('switch', { name: 'Noise suppression' }).check();
       await until('Bob hears Ada without the noise', async () => {
         const heard = await listen(bob, 'ada');
         return heard.loud > noisy.loud / 3 && heard.quiet < noisy.quiet / 3;

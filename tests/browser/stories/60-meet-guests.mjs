@@ -3,11 +3,9 @@ import assert from 'node:assert/strict';
 import { createHmac } from 'node:crypto';
 import { accessibilityProblems } from '../lib/axe.mjs';
 import { accessToken } from '../lib/token.mjs';
+import { clickButton, inMeeting, logIn, PHONE, WITH_LOGIN } from '../lib/meeting.mjs';
 
-const PHONE = { width: 390, height: 844 };
 const SMALL_PHONE = { width: 360, height: 640 };
-/** Of the password `correct horse`. */
-const HASH = '$argon2id$v=19$m=19456,t=2,p=1$MBocezFUPdycQCyVa1fmMw$99tUvr4mXi9BzQJRCeL4QjFJfjcvOK0aJK4PMCxkWPw';
 
 async function api(stage, path, body) {
   const response = await fetch(`${stage.node.url}${path}`, {
@@ -35,13 +33,11 @@ async function fitsPhone(page, what) {
   return (await accessibilityProblems(page)).map(problem => `${what}: ${problem}`);
 }
 
-const inMeeting = page => page.locator('[data-control=leave]').waitFor();
-
 export default {
   name: 'guests join by link on a phone, and hosts invite them',
   modes: [null],
   gate: [null],
-  node: ['--set', 'meetings.access=link', '--set', `meetings.users=[{name: ada, password_hash: "${HASH}"}]`],
+  node: WITH_LOGIN,
   async run(stage) {
     const problems = [];
     const { path } = await api(stage, '/meet/links', {});
@@ -59,15 +55,13 @@ export default {
     await host.getByText('You need a link to join').waitFor();
     await stage.screenshot(host, 'guest-login-phone');
     problems.push(...(await fitsPhone(host, 'login')));
-    await host.getByLabel('User name').fill('ada');
-    await host.getByLabel('Password').fill('wrong');
-    await host.click('[data-control=log-in]');
-    await host.getByText('Wrong user name or password.').waitFor();
-    await host.getByLabel('Password').fill('correct horse');
-    await host.click('[data-control=log-in]');
+    await logIn(host, 'wrong');
+    await host.getByText('Incorrect username or password.').waitFor();
+    await logIn(host);
     await host.getByLabel('Room').fill(stage.room);
     await stage.screenshot(host, 'guest-user-phone');
     problems.push(...(await fitsPhone(host, 'start page of a user')));
+    await host.click('[data-control=join-by-name]');
     await host.click('[data-control=join]');
     await inMeeting(host);
     await host.getByText('2 people').waitFor({ state: 'attached' });
@@ -75,7 +69,7 @@ export default {
     // The host copies a link for further guests.
     await host.context().grantPermissions(['clipboard-read', 'clipboard-write']);
     await host.click('[data-control=invite]');
-    await host.getByLabel('Valid for').selectOption({ label: '1 day' });
+    await host.getByLabel('Expires after').selectOption({ label: '1 day' });
     await stage.screenshot(host, 'guest-invite-phone');
     problems.push(...(await fitsPhone(host, 'invitation')));
     await host.click('[data-control=create-link]');
@@ -90,7 +84,9 @@ export default {
     // All links are withdrawn. A reload continues the meeting, for the host too.
     await host.click('[data-control=invite]');
     await host.click('[data-control=withdraw-links]');
-    await host.getByText('The links to this meeting no longer work.').waitFor();
+    await host.getByRole('heading', { name: 'Revoke all links to this meeting?' }).waitFor();
+    await clickButton(host, 'Revoke all links');
+    await host.getByText('All links to this meeting have been revoked.').waitFor();
     for (const page of [guest, host]) {
       await page.reload();
       await inMeeting(page);
@@ -100,9 +96,9 @@ export default {
     await host.getByRole('button', { name: 'Mute everyone' }).waitFor();
 
     const refused = [
-      [path, 'This link was withdrawn', 'guest-withdrawn-phone'],
+      [path, 'This link is no longer valid', 'guest-withdrawn-phone'],
       [expiredLink(stage.room), 'This link has expired', 'guest-expired-phone'],
-      [`/m/${stage.room}/${path.split('/').at(-1).slice(0, 15)}`, 'This link does not work', 'guest-damaged-phone'],
+      [`/m/${stage.room}/${path.split('/').at(-1).slice(0, 15)}`, "This link doesn't work", 'guest-damaged-phone'],
     ];
     for (const [link, text, screenshot] of refused) {
       const page = await stage.visit(link, { viewport: SMALL_PHONE });

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { accessibilityProblems } from '../lib/axe.mjs';
 import { until } from '../lib/check.mjs';
-import { micOn, onThreeNodes } from '../lib/meeting.mjs';
+import { actOn, micOn, onThreeNodes } from '../lib/meeting.mjs';
 
 const hands = page =>
   page.evaluate(() =>
@@ -21,7 +21,7 @@ export default {
     // Bob's token does not let him change his attributes: his hand is a message.
     const bob = await join('Bob', { video: { canUpdateOwnMetadata: false } });
     await bob.keyboard.press('h');
-    await ada.getByText('Bob raised a hand').waitFor();
+    await ada.getByText('Bob raised their hand').waitFor();
     await ada.keyboard.press('h');
     const order = [
       ['camera:bob', '1'],
@@ -61,23 +61,25 @@ export default {
     await ada.keyboard.press('p');
     await check('people, for a host');
     await stage.screenshot(ada, 'meet-host');
-    await ada.getByRole('button', { name: "Lower Bob's hand" }).click();
+    await actOn(ada, 'Bob', "Lower Bob's hand");
     await until("Bob's hand is lowered", async () => (await hands(cem)).join() === 'camera:ada,1');
-    await ada.getByRole('button', { name: 'Mute Bob' }).click();
+    await actOn(ada, 'Bob', 'Mute Bob');
     await until('Bob is muted', async () => (await micOn(cem, 'bob')) === false);
     await cem.keyboard.press('v');
-    await ada.getByRole('button', { name: "Turn off Cem's camera" }).click();
-    await cem.getByRole('button', { name: 'Turn camera on' }).waitFor();
+    await ada.getByRole('img', { name: 'Camera on' }).waitFor();
+    await actOn(ada, 'Cem', "Turn off Cem's camera");
+    await cem.getByRole('button', { name: 'Turn on camera' }).waitFor();
     await cem.keyboard.press('s');
-    await ada.getByRole('button', { name: "Stop Cem's screen sharing" }).click();
+    await ada.locator('[data-person=cem]').getByText('Presenting').waitFor();
+    await actOn(ada, 'Cem', "Stop Cem's presentation");
     await cem.waitForFunction(() => !window.starling.room.localParticipant.getTrackPublication('screen_share'));
-    await ada.getByRole('button', { name: 'Remove Bob' }).click();
+    await actOn(ada, 'Bob', 'Remove Bob from the meeting');
     await check('question');
     await ada.getByRole('button', { name: 'Remove', exact: true }).click();
-    await bob.getByText('You were removed').waitFor();
+    await bob.getByText("You've been removed").waitFor();
     await ada.getByRole('button', { name: 'End for everyone' }).click();
     await ada.getByRole('dialog').getByRole('button', { name: 'End for everyone' }).click();
-    await cem.getByText('The meeting has ended').waitFor();
+    await cem.getByText('The host ended the meeting.').waitFor();
     assert.deepEqual(problems, []);
   }),
 };

@@ -46,7 +46,7 @@ async function tell(stage, nodes, server, receive) {
     await ada.click('[data-control=start-stream]');
   };
   await start('nonsense');
-  await ada.getByText('The server refused the request').waitFor();
+  await ada.getByText("That didn't work").waitFor();
   await start(server);
   await ada.locator('[data-stream=failed] p').waitFor();
   const problems = await lookAt(stage, ada, 'live-failed');

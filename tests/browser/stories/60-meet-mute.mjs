@@ -1,9 +1,8 @@
 // A host mutes everyone and decides who may unmute. The server enforces it, also for late joiners and after the room's node has died.
 import assert from 'node:assert/strict';
 import { until } from '../lib/check.mjs';
-import { awaitConnected, awaitOthers, largest, lookAt, micOn, onThreeNodes } from '../lib/meeting.mjs';
+import { actOn, awaitConnected, awaitOthers, clickButton, largest, lookAt, micOn, onThreeNodes } from '../lib/meeting.mjs';
 
-const click = (page, name) => page.getByRole('button', { name, exact: true }).click();
 const awaitMic = (page, identity, on) => until(`${identity} is ${on ? 'heard' : 'muted'}`, async () => (await micOn(page, identity)) === on);
 
 /** Total energy of the sound that a page has received of a participant, and its limit for silence. */
@@ -15,9 +14,9 @@ const energy = (page, identity) =>
 const SILENCE = 0.001;
 
 async function muteEveryone(page, mayUnmute) {
-  await click(page, 'Mute everyone');
-  await page.getByLabel('People may unmute themselves').setChecked(mayUnmute);
-  await click(page.getByRole('dialog'), 'Mute everyone');
+  await clickButton(page, 'Mute everyone');
+  await page.getByLabel('Allow people to unmute themselves').setChecked(mayUnmute);
+  await clickButton(page.getByRole('dialog'), 'Mute everyone');
 }
 
 /** Unmutes without the page's buttons, and waits until the server has muted the client again. */
@@ -41,13 +40,13 @@ export default {
     await awaitMic(ada, 'bob', true);
 
     await muteEveryone(ada, false);
-    await bob.getByText('A host has muted you.').waitFor();
+    await bob.getByText('The host has muted you.').waitFor();
     await awaitMic(bob, 'bob', false);
     await unmuteInVain(bob, 'bob');
     const refusal = await bob.evaluate(() => window.starling.room.localParticipant.setAttributes({ 'starling.muted': '' }).catch(String));
     assert.match(refusal, /only hosts/);
     await bob.keyboard.press('h');
-    await click(ada, 'Show Bob large to everyone');
+    await actOn(ada, 'Bob', 'Spotlight Bob for everyone');
     assert.deepEqual(await lookAt(stage, ada, 'meet-kept-muted'), []);
 
     await kill();
@@ -59,13 +58,14 @@ export default {
     await until('the spotlight has outlived the node', async () => (await largest(cem)) === 'camera:bob');
     await unmuteInVain(bob, 'bob');
 
-    await click(ada, 'Let Bob unmute');
-    await bob.getByText('You can unmute now.').waitFor();
+    await actOn(ada, 'Bob', 'Allow Bob to unmute');
+    await bob.getByText('You can now unmute yourself.').waitFor();
     await bob.keyboard.press('m');
     await awaitMic(cem, 'bob', true);
     await unmuteInVain(cem, 'cem');
-    await click(ada, 'Let everyone unmute');
-    await cem.getByText('You can unmute now.').waitFor();
+    await clickButton(ada, 'Host controls');
+    await ada.getByRole('switch', { name: 'Unmute themselves' }).check();
+    await cem.getByText('You can now unmute yourself.').waitFor();
     assert.ok((await energy(ada, 'cem')) < SILENCE, 'Ada has heard nothing of Cem');
     await cem.keyboard.press('m');
     await until('Ada hears Cem', async () => (await energy(ada, 'cem')) > SILENCE);

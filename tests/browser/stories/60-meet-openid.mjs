@@ -55,10 +55,10 @@ export default {
       const page = await visit(strict);
       await page.click('[data-control=openid]');
       await page.getByRole('link', { name: 'Cancel' }).click();
-      await page.getByRole('alert').getByText('The login failed').waitFor();
+      await page.getByRole('alert').getByText('Login failed').waitFor();
       await stage.screenshot(page, 'openid-failed');
       await logIn(page, 'eve');
-      await page.getByRole('alert').getByText('Your account is not allowed').waitFor();
+      await page.getByRole('alert').getByText("Your account isn't allowed").waitFor();
       await stage.screenshot(page, 'openid-refused');
       assert.deepEqual(await accessibilityProblems(page), []);
       const colour = await page.getByRole('alert').evaluate(alert => getComputedStyle(alert).color);

@@ -1,40 +1,20 @@
-// Pages of a PDF file on the whiteboard, for a participant at another node and for one who joins after the room's node has died.
+// A PDF file on the whiteboard and as a presentation, for a participant at another node and for one who joins after the room's node has died.
 import assert from 'node:assert/strict';
 import { until } from '../lib/check.mjs';
-import { lookAt, onThreeNodes, openActivity } from '../lib/meeting.mjs';
+import { clickButton, lookAt, onThreeNodes, openActivity, pickFile } from '../lib/meeting.mjs';
+import { awaitSlide, BLUE, drawAcross, GREEN, presentPdf, RED, shareOfColour, slides } from '../lib/pdf.mjs';
 
-const RED = [220, 40, 40];
-const BLUE = [40, 40, 220];
-
-/** Has Chromium print one slide for each colour. */
-async function slides(stage, colours) {
-  const { page } = await stage.open('about:blank');
-  const slide = (colour, index) =>
-    `<div style="break-before: page"><h1>Übersicht ${index + 1}</h1><p style="height: 400px; background: rgb(${colour})"></div>`;
-  await page.setContent(colours.map(slide).join(''));
-  return page.pdf({ landscape: true, printBackground: true });
-}
-
-async function addPdf(page, name, buffer) {
-  const [chooser] = await Promise.all([page.waitForEvent('filechooser'), page.getByRole('button', { name: 'Add PDF' }).click()]);
-  await chooser.setFiles({ name, mimeType: 'application/pdf', buffer });
-}
+const addPdf = (page, name, content) => pickFile(page, () => clickButton(page, 'Add PDF'), name, 'application/pdf', content);
 
 /** Whether a fiftieth of the whiteboard has this colour. */
-const shows = (page, colour) =>
-  page.locator('.whiteboard canvas.static').evaluate((canvas, wanted) => {
-    const { data } = canvas.getContext('2d').getImageData(0, 0, canvas.width, canvas.height);
-    let found = 0;
-    for (let at = 0; at < data.length; at += 4) found += wanted.every((value, part) => Math.abs(data[at + part] - value) < 12);
-    return found > (canvas.width * canvas.height) / 50;
-  }, colour);
+const shows = async (page, colour) => (await page.evaluate(shareOfColour, ['.whiteboard canvas.static', colour, 12])) > 1 / 50;
 
 export default {
-  name: 'everyone sees the pages of a PDF file on the whiteboard',
+  name: 'everyone sees a PDF file, on the whiteboard and presented',
   modes: [null],
   gate: [null],
   run: onThreeNodes(async (stage, { nodes, join, kill }) => {
-    const [ada, bob] = [await join('Ada', { mic: '0' }), await join('Bob', { mic: '0' })];
+    const [ada, bob] = [await join('Ada', { mic: '0', colorScheme: 'dark' }), await join('Bob', { mic: '0' })];
     const foreign = [];
     ada.on(
       'request',
@@ -45,17 +25,36 @@ export default {
       await page.locator('.whiteboard canvas.static').waitFor();
     }
     await addPdf(ada, 'notes.pdf', Buffer.from('plain text'));
-    await ada.getByText('notes.pdf cannot be opened.').waitFor();
-    await addPdf(ada, 'book.pdf', await slides(stage, Array(51).fill(RED)));
-    await ada.getByText('book.pdf is too long: PDF files can have up to 50 pages.').waitFor();
-    await addPdf(ada, 'slides.pdf', await slides(stage, [RED, BLUE]));
+    await ada.getByText("Couldn't open notes.pdf.").waitFor();
+    await addPdf(ada, 'book.pdf', await slides(ada, Array(51).fill(RED)));
+    await ada.getByText('book.pdf is too long. The whiteboard takes PDFs of up to 50 pages.').waitFor();
+    await addPdf(ada, 'slides.pdf', await slides(ada, [RED, BLUE]));
     for (const page of [ada, bob]) await until('the first page is shown', () => shows(page, RED));
     await bob.keyboard.press('Shift+1');
     await until('Bob has the second page', () => shows(bob, BLUE));
+    assert.equal(
+      await ada.locator('.whiteboard canvas.static').evaluate(canvas => getComputedStyle(canvas).filter),
+      'none',
+      'the dark theme keeps the pen black',
+    );
+
+    for (const page of [ada, bob]) await clickButton(page, 'Close whiteboard');
+    await presentPdf(ada, [BLUE, GREEN]);
+    await awaitSlide(bob, BLUE);
+    await ada.keyboard.press('PageDown');
+    await awaitSlide(bob, GREEN);
+    await drawAcross(ada, '.slide canvas');
+    await awaitSlide(bob, RED, 0.0003);
     assert.deepEqual(foreign, [], 'the page requests nothing from other hosts');
 
     await kill();
     const cem = await join('Cem', { mic: '0' });
+    await awaitSlide(cem, GREEN);
+    await awaitSlide(cem, RED, 0.0003);
+    await clickButton(ada, 'Previous slide');
+    await awaitSlide(cem, BLUE);
+    await clickButton(ada, 'Stop presenting');
+    await cem.locator('.tile[data-kind=screen]').waitFor({ state: 'detached' });
     await openActivity(cem, 'whiteboard');
     for (const colour of [RED, BLUE]) await until('the late joiner sees both pages', () => shows(cem, colour));
     assert.deepEqual(await lookAt(stage, cem, 'meet-pdf'), []);

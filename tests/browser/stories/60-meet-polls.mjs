@@ -23,7 +23,7 @@ export default {
       };
       const showPolls = async page => {
         await page.keyboard.press('a');
-        await page.locator('[data-activity=polls]').click();
+        await page.locator('[data-item=polls]').click();
       };
       const vote = async (page, option) => {
         await page.getByLabel(option).check();
@@ -41,7 +41,7 @@ export default {
       await ada.getByLabel('Option 1').fill('Monday');
       await ada.getByLabel('Option 2').fill('Friday');
       assert.deepEqual(await accessibilityProblems(ada), []);
-      await ada.getByRole('button', { name: 'Start the poll' }).click();
+      await ada.getByRole('button', { name: 'Launch poll' }).click();
       await bob.getByText('Ada asks: Which day? <b>').waitFor();
       await showPolls(bob);
       await vote(bob, 'Friday');
@@ -57,17 +57,17 @@ export default {
       await until('all see three votes', async () => (await Promise.all([ada, bob, cem].map(results))).every(each => each === '1,2'));
       await stage.screenshot(ada, 'meet-polls');
       assert.deepEqual(await accessibilityProblems(ada), []);
-      await ada.getByRole('button', { name: 'Close the poll' }).click();
-      await cem.locator('.poll-rules', { hasText: 'Closed' }).waitFor();
+      await ada.getByRole('button', { name: 'End poll' }).click();
+      await cem.locator('.poll-rules', { hasText: 'Ended' }).waitFor();
 
       await ada.getByRole('button', { name: 'New poll' }).click();
       for (const [label, text] of Object.entries({ Question: 'Drinks?', 'Option 1': 'Tea', 'Option 2': 'Coffee' }))
         await ada.getByLabel(label).fill(text);
-      await ada.getByLabel('Anonymous: nobody').check();
-      await ada.getByRole('button', { name: 'Start the poll' }).click();
+      await ada.getByLabel('Anonymous: no one').check();
+      await ada.getByRole('button', { name: 'Launch poll' }).click();
       await vote(bob, 'Coffee');
-      await ada.getByText('1 person has voted').waitFor();
-      const [saved] = await Promise.all([ada.waitForEvent('download'), ada.getByRole('button', { name: 'Save the results' }).click()]);
+      await ada.getByText('1 person voted').waitFor();
+      const [saved] = await Promise.all([ada.waitForEvent('download'), ada.getByRole('button', { name: 'Save poll results' }).click()]);
       const table = await readFile(await saved.path(), 'utf8');
       assert.match(table, /Friday.*Bob/);
       assert.match(table, /Coffee\W+1\W*$/m, 'anonymous votes have no names');

@@ -27,10 +27,11 @@ export default {
 
       await ada.click('[data-control=record]');
       await ada.getByRole('combobox', { name: 'Layout' }).selectOption('speaker');
+      await ada.getByRole('dialog').getByText("The whiteboard, notes and chat aren't").waitFor();
       await check(ada, 'dialog');
       await stage.screenshot(ada, 'meet-record');
       await ada.click('[data-control=start-recording]');
-      await ada.getByText('The recording will be here').first().waitFor();
+      await ada.getByText('The recording will be available here').first().waitFor();
       for (const page of [ada, bob]) await page.getByText('Recording', { exact: true }).first().waitFor();
 
       await cem.getByRole('button', { name: 'Join', exact: true }).click();
@@ -38,7 +39,7 @@ export default {
       await sleep(RECORDED_MS);
       await ada.click('[data-control=record]');
       await cem.click('[data-control=leave]');
-      await cem.getByText('Watch the recording').waitFor();
+      await cem.getByText('Watch recording').waitFor();
       await check(cem, 'farewell');
       await stage.screenshot(cem, 'meet-farewell-recording');
       await ada.getByText('Recording', { exact: true }).first().waitFor({ state: 'hidden' });

@@ -22,6 +22,8 @@ export default {
     await join(ada, 'Ada', `  ${room.toUpperCase()} `);
     await inMeeting(ada);
     assert.equal(new URL(ada.url()).searchParams.get('room'), room);
+    assert.equal(await ada.locator('.room-name').textContent(), room.toUpperCase(), 'the title keeps its case');
+    for (const name of ['Raise hand', 'Leave meeting']) assert.ok(await ada.getByRole('button', { name }).isVisible(), name);
     const leave = await ada.locator('[data-control=leave]').boundingBox();
     assert.ok(leave.x + leave.width <= PHONE.width, `the button ends at ${leave.x + leave.width} px`);
     await stage.screenshot(ada, 'meet-long-name-phone');
@@ -33,7 +35,7 @@ export default {
     await inMeeting(bob);
     await bob.getByText('2 people').waitFor();
     await bob.click('[data-control=leave]');
-    await bob.getByRole('button', { name: 'Back to start' }).waitFor();
+    await bob.getByRole('button', { name: 'Return to home screen' }).waitFor();
     await bob.reload();
     await bob.locator('[data-control=join]').waitFor();
 

@@ -11,9 +11,9 @@ export default {
       const { page, context } = await browser.page(`${stage.node.url}/meet`);
       await page.locator('.preview.playing').waitFor();
       await (await context.newCDPSession(page)).send('Emulation.setCPUThrottlingRate', { rate: 2 });
-      await page.getByRole('radio', { name: 'Blurred' }).check();
+      await page.getByRole('radio', { name: 'Blur' }).check();
       await page.getByText('this device is too slow for background effects').waitFor({ timeout: 200_000 });
-      await page.getByRole('button', { name: 'Turn camera on' }).waitFor();
+      await page.getByRole('button', { name: 'Turn on camera' }).waitFor();
       assert.ok(await page.getByRole('radio', { name: 'None' }).isChecked());
     } finally {
       await browser.close();

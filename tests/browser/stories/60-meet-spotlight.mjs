@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { accessibilityProblems } from '../lib/axe.mjs';
 import { until } from '../lib/check.mjs';
-import { largest, onThreeNodes } from '../lib/meeting.mjs';
+import { actOn, largest, onThreeNodes } from '../lib/meeting.mjs';
 
 export default {
   name: 'a late joiner sees the participant whom the host shows large',
@@ -18,7 +18,7 @@ export default {
     assert.match(String(own), /only hosts/);
 
     await ada.keyboard.press('p');
-    await ada.getByRole('button', { name: 'Show Bob large to everyone' }).click();
+    await actOn(ada, 'Bob', 'Spotlight Bob for everyone');
     for (const page of [ada, dan]) await until('Bob is large', async () => (await largest(page)) === 'camera:bob');
     const cem = await join('Cem', { mic: '0' });
     await until('Bob is large for the late joiner', async () => (await largest(cem)) === 'camera:bob');
@@ -27,9 +27,9 @@ export default {
     await ada.setViewportSize({ width: 360, height: 740 });
     await stage.screenshot(ada, 'meet-spotlight-phone');
 
-    await ada.getByRole('button', { name: 'Show Dan large to everyone' }).click();
+    await actOn(ada, 'Dan', 'Spotlight Dan for everyone');
     await until('Dan is large instead', async () => (await largest(cem)) === 'camera:dan');
-    await ada.getByRole('button', { name: 'Stop showing Dan large to everyone' }).click();
+    await actOn(ada, 'Dan', 'Remove spotlight');
     await until('all see the grid again', async () => (await largest(cem)) === null);
   }),
 };

@@ -12,7 +12,7 @@ export default {
     const { page: cem } = await stage.open(`${nodes[2].url}/meet?cam=0&token=${stage.token('cem', { name: 'Cem' })}`);
     await cem.waitForFunction(() => document.querySelector('[role=meter]')?.ariaValueNow > 0);
     await cem.getByRole('button', { name: 'Test microphone' }).click();
-    for (const name of ['Listen to yourself…', 'Test microphone']) await cem.getByRole('button', { name }).waitFor();
+    for (const name of ['Playing back…', 'Test microphone']) await cem.getByRole('button', { name }).waitFor();
     await cem.click('[data-control=join]');
     await inMeeting(cem);
     await awaitOthers(cem, 'ada,bob');

@@ -1,7 +1,7 @@
 // A host lets guests in from the waiting room. The room's host dies while one of them waits.
 import assert from 'node:assert/strict';
 import { awaitMembers, withCluster } from '../lib/cluster.mjs';
-import { awaitConnected, awaitOthers, hostOf, inMeeting, joinMeeting, killHost, lookAt, openActivity, others } from '../lib/meeting.mjs';
+import { actOn, awaitConnected, awaitOthers, hostOf, inMeeting, joinMeeting, killHost, lookAt, openActivity, others } from '../lib/meeting.mjs';
 
 const NAMES = ['one', 'two', 'three'];
 
@@ -23,7 +23,7 @@ export default {
       const host = await hostOf(nodes, NAMES, stage.room);
       const lasting = nodes.findLast(node => node !== host);
       const cem = await joinMeeting(stage, lasting, 'Cem', { cam: '1' });
-      await cem.getByRole('heading', { name: 'Please wait a moment' }).waitFor();
+      await cem.getByRole('heading', { name: 'The host will let you in soon' }).waitFor();
       await ada.getByText('Cem wants to join').waitFor();
       problems.push(...(await lookAt(stage, cem, 'waiting-guest')), ...(await lookAt(stage, ada, 'waiting-card')));
       assert.equal(await others(cem), '', 'who waits sees nobody');
@@ -31,7 +31,7 @@ export default {
 
       await killHost(nodes, NAMES, stage.room);
       await awaitConnected([ada, bob, cem]);
-      await cem.getByRole('heading', { name: 'Please wait a moment' }).waitFor();
+      await cem.getByRole('heading', { name: 'The host will let you in soon' }).waitFor();
       await openActivity(ada, 'entry');
       await ada.getByRole('button', { name: 'Admit Cem' }).waitFor();
       problems.push(...(await lookAt(stage, ada, 'waiting-list')));
@@ -46,22 +46,22 @@ export default {
       await inMeeting(cem);
       await ada.selectOption('[data-control=entry-mode]', 'locked');
       await ada.keyboard.press('p');
-      await ada.getByRole('button', { name: 'Remove Cem' }).click();
+      await actOn(ada, 'Cem', 'Remove Cem');
       await ada.getByRole('button', { name: 'Remove', exact: true }).click();
-      await cem.getByRole('button', { name: 'Back to start' }).click();
+      await cem.getByRole('button', { name: 'Return to home screen' }).click();
       await cem.click('[data-control=join]');
       await cem.getByRole('heading', { name: 'This meeting is locked' }).waitFor();
 
       // A co-host has the same controls.
-      await ada.getByRole('button', { name: 'Make Bob a host' }).click();
+      await actOn(ada, 'Bob', 'Make Bob a host');
       problems.push(...(await lookAt(stage, ada, 'cohost-question')));
       await ada.getByRole('button', { name: 'Make host', exact: true }).click();
-      await bob.getByText('You are a host now.').waitFor();
+      await bob.getByText("You're now a host.").waitFor();
       await openActivity(bob, 'entry');
       await bob.selectOption('[data-control=entry-mode]', 'open');
       await inMeeting(cem);
       await bob.keyboard.press('p');
-      await bob.getByRole('button', { name: 'Remove Cem' }).waitFor();
+      await bob.locator('[data-person=bob] .host-mark').waitFor();
       await cem.keyboard.press('h');
       await bob.getByRole('button', { name: 'Lower all hands' }).click();
       await cem.getByRole('button', { name: 'Raise hand' }).waitFor();

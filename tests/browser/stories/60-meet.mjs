@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { accessibilityProblems } from '../lib/axe.mjs';
 import { meetStory } from '../lib/meet.mjs';
+import { attachFile } from '../lib/meeting.mjs';
 
 const story = meetStory('two participants meet on the meeting page', ['Ada Lovelace', 'Bob Moran'], async (pages, stage) => {
   await stage.screenshot(pages[0], 'meet-two');
@@ -29,11 +30,7 @@ const story = meetStory('two participants meet on the meeting page', ['Ada Lovel
   await pages[1].waitForSelector('.recorded[hidden]', { state: 'attached' });
   // A file in the chat is downloaded by the other participant.
   for (const page of pages) await page.click('[data-control=chat]');
-  await pages[0].setInputFiles('.chat-form input[type=file]', {
-    name: 'Übersicht.html',
-    mimeType: 'text/html',
-    buffer: Buffer.from('<script>alert(1)</script>'),
-  });
+  await attachFile(pages[0], 'Übersicht.html', 'text/html', '<script>alert(1)</script>');
   const [saved] = await Promise.all([pages[1].waitForEvent('download'), pages[1].click('a.chat-file')]);
   assert.equal(saved.suggestedFilename(), 'Übersicht.html');
   assert.equal(await readFile(await saved.path(), 'utf8'), '<script>alert(1)</script>');

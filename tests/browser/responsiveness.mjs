@@ -1,0 +1,99 @@
+#!/usr/bin/env node
+// Measures the longest tasks of the meeting page's main thread with 49 tiles and 300 people, all of them real clients of one node.
+// usage: responsiveness.mjs [people]
+import { Bots } from './lib/bots.mjs';
+import { Browser } from './lib/browser.mjs';
+import { sleep, until } from './lib/check.mjs';
+import { inMeeting, joinMeeting } from './lib/meeting.mjs';
+import { Node } from './lib/node.mjs';
+import { Stage } from './lib/stage.mjs';
+
+const PEOPLE = Number(process.argv[2] ?? 300);
+const CAMERAS = 48;
+/** Chromium allows a page 255 WebSockets. */
+const BOTS_PER_PAGE = 130;
+const TASK_MS_MAX = 100;
+
+function observeTasks() {
+  localStorage.setItem('starling.tiles', '49');
+  window.tasks = [];
+  new PerformanceObserver(list => window.tasks.push(...list.getEntries().map(({ duration }) => duration))).observe({ type: 'longtask' });
+}
+
+/** A small picture, because the encoders of all bots share the machine with the page. */
+async function publishCamera({ room, number }) {
+  const canvas = Object.assign(document.createElement('canvas'), { width: 160, height: 90 });
+  const context = canvas.getContext('2d');
+  setInterval(() => Object.assign(context, { fillStyle: `hsl(${number * 40 + performance.now() / 50} 50% 50%)` }).fillRect(0, 0, 160, 90), 500);
+  await room.localParticipant.publishTrack(canvas.captureStream().getVideoTracks()[0], { source: 'camera', simulcast: false });
+}
+
+async function fill(stage) {
+  const crowds = [];
+  for (let joined = 0; joined < PEOPLE - 1; ) {
+    const count = Math.min(joined === 0 ? CAMERAS : BOTS_PER_PAGE, PEOPLE - 1 - joined);
+    const bots = await Bots.open(stage);
+    await bots.join(
+      stage.node,
+      Array.from({ length: count }, (_, index) =>
+        stage.token(`pupil-${joined + index}`, { name: `Pupil ${joined + index}`, video: { canUpdateOwnMetadata: true } }),
+      ),
+    );
+    crowds.push(bots);
+    joined += count;
+  }
+  await crowds[0].each(publishCamera);
+  return crowds[0];
+}
+
+async function measure(stage) {
+  const cameras = await fill(stage);
+  const page = await joinMeeting(stage, stage.node, 'Ada', {
+    mic: '0',
+    video: { roomAdmin: true },
+    viewport: { width: 1920, height: 1080 },
+    init: observeTasks,
+  });
+  const count = (selector, wanted) =>
+    until(`${wanted} of ${selector}`, () => page.evaluate(([s, n]) => document.querySelectorAll(s).length >= n, [selector, wanted]), undefined, 500);
+  const press = selector => page.evaluate(found => void setTimeout(() => document.querySelector(found).click()), selector);
+  const steps = {
+    joining: () => inMeeting(page).then(() => count('.tile.playing', CAMERAS)),
+    'ten quiet seconds': () => sleep(10_000),
+    'opening People': () => press('[data-control=people]').then(() => count('[data-person]', PEOPLE)),
+    'scrolling People': () => page.mouse.move(1700, 500).then(() => page.mouse.wheel(0, 6000)),
+    '48 raised hands': () =>
+      cameras
+        .each(({ room }) => room.localParticipant.setAttributes({ 'starling.hand': String(Date.now()) }))
+        .then(() => count('.person-hand', CAMERAS)),
+    'opening the chat': () => press('[data-control=chat]').then(() => count('[data-control=chat-to] option', PEOPLE)),
+    '48 messages': () =>
+      cameras
+        .each(async ({ room }) => void (await room.localParticipant.sendText('Hello', { topic: 'lk.chat' })))
+        .then(() => count('.chat-row', CAMERAS)),
+    'next page of tiles': () => press('.pager button:last-of-type').then(() => count('.tile:not(.playing)', 49)),
+    'first page again': () => press('.pager button').then(() => count('.tile.playing', CAMERAS)),
+  };
+  const rows = [];
+  for (const [step, run] of Object.entries(steps)) {
+    await run();
+    await sleep(2000);
+    const tasks = await page.evaluate(() => window.tasks.splice(0));
+    rows.push({
+      step,
+      'longest task, ms': tasks.length ? Math.max(...tasks) : '< 50',
+      'tasks over 100 ms': tasks.filter(ms => ms > TASK_MS_MAX).length,
+    });
+  }
+  console.table(rows);
+  return rows.slice(1).every(row => row['tasks over 100 ms'] === 0);
+}
+
+const [browser, node] = [await Browser.open(), await Node.open()];
+const stage = new Stage({ browser, node, own: true, story: {} });
+try {
+  process.exitCode = (await measure(stage)) ? 0 : 1;
+} finally {
+  await stage.close();
+  await browser.close();
+}
