@@ -69,6 +69,12 @@ impl Subscription {
         }
     }
 
+    /// Whether a sender report was sent.
+    #[must_use]
+    pub const fn has_reported(&self) -> bool {
+        self.reports.count > 0
+    }
+
     /// Appends a sender report if any packet was sent. `ntp` is the local clock, used if the publisher's clock is
     /// unknown.
     pub fn sender_report(&mut self, now: Instant, ntp: u64, out: &mut Vec<u8>) {

@@ -128,7 +128,8 @@ impl Composer {
         let sizes: BTreeMap<_, _> =
             self.wanted.iter().filter_map(|(sid, size)| Some((sid.clone(), (*size)?))).collect();
         let lacks_key = |(sid, size): &(&String, &Size)| {
-            self.tracks.get(*sid).is_some_and(|track| track.receiver.awaits_key || self.size_of(track) != Some(**size))
+            let track = self.tracks.get(*sid).filter(|track| !track.receiver.holds_frames());
+            track.is_some_and(|track| track.receiver.awaits_key || self.size_of(track) != Some(**size))
         };
         Demand { key_frames: sizes.iter().filter(lacks_key).map(|(sid, _)| sid.clone()).collect(), sizes }
     }
@@ -189,7 +190,7 @@ impl Composer {
         Some(&mut self.tracks.get_mut(self.room.sid_of(number)?)?.receiver)
     }
 
-    /// A track that an earlier recorder has sent keeps its decoder.
+    /// A track that an earlier recorder has sent keeps its decoder and its clock.
     fn add_track(&mut self, sid: &str, participant: &str, codec: Codec) {
         let publisher = self.room.person(participant).filter(|_| !codec.is_video());
         let channel = publisher.map_or(Channel::Both, |person| {
@@ -197,9 +198,11 @@ impl Composer {
             self.composition.audio_mixing.channel(sid, publisher, &mut self.heard)
         });
         self.heard.truncate(HEARD_MAX);
-        let decoder = self.tracks.get(sid).and_then(|track| track.decoder);
-        let track = Track { receiver: Receiver::new(codec), channel, decoder, may_restart_at_us: 0 };
-        self.tracks.insert(sid.to_owned(), track);
+        let earlier = self.tracks.remove(sid);
+        let decoder = earlier.as_ref().and_then(|track| track.decoder);
+        let receiver = earlier.map(|track| track.receiver).filter(|receiver| receiver.codec == codec);
+        let receiver = receiver.map_or_else(|| Receiver::new(codec), Receiver::continued);
+        self.tracks.insert(sid.to_owned(), Track { receiver, channel, decoder, may_restart_at_us: 0 });
     }
 
     /// Plans the scene, and passes complete frames to the decoders.

@@ -1,4 +1,4 @@
-//! The packets of one track in one epoch, assembled into frames that a decoder can use.
+//! The packets of one track, assembled into frames that a decoder can use.
 
 use crate::clock::TrackClock;
 use starling_recording::Codec;
@@ -6,7 +6,7 @@ use starling_recording::depacketize::{Depacketizer, Frame};
 use starling_recording::reorder_buffer::{BufferOutput, ReorderBuffer};
 use starling_recording::rtp::{RtpPacket, Unwrapper};
 
-/// Longest wait for a retransmission. The rest of the composer's delay is left for decoding.
+/// Longest wait for a retransmission, and for a video's first sender report. The rest of the composer's delay is left for decoding.
 const REORDER_US: i64 = 250_000;
 
 #[derive(Debug)]
@@ -18,6 +18,9 @@ pub(crate) struct Receiver {
     unwrapper: Unwrapper,
     reorder_buffer: ReorderBuffer,
     depacketizer: Depacketizer,
+    /// Until then, pictures wait for the first sender report, which relates them to the sound. `None` before the first packet.
+    report_due_us: Option<i64>,
+    frames: Vec<Frame>,
 }
 
 impl Receiver {
@@ -29,7 +32,16 @@ impl Receiver {
             unwrapper: Unwrapper::new(codec.clock_rate()),
             reorder_buffer: ReorderBuffer::new(REORDER_US).starting_at_once(),
             depacketizer: Depacketizer::new(codec),
+            report_due_us: None,
+            frames: Vec::new(),
         }
+    }
+
+    /// Continues with the packets of another recorder. They have new sequence numbers but the publisher's timestamps, so the
+    /// clock stays valid. A new host needs seconds for its first sender reports, without which picture and sound come apart.
+    pub(crate) fn continued(self) -> Self {
+        let Self { codec, clock, unwrapper, report_due_us, .. } = self;
+        Self { clock, unwrapper, report_due_us, ..Self::new(codec) }
     }
 
     pub(crate) fn packet(&mut self, packet: &[u8], now_us: i64) {
@@ -37,6 +49,7 @@ impl Receiver {
         let (sequence, timestamp) = self.unwrapper.packet(&packet, now_us);
         if !packet.payload.is_empty() {
             self.clock.packet(self.to_us(timestamp), now_us);
+            self.report_due_us.get_or_insert(now_us + REORDER_US);
         }
         self.reorder_buffer.packet(sequence, timestamp, &packet, now_us);
     }
@@ -44,12 +57,18 @@ impl Receiver {
     pub(crate) fn report(&mut self, ntp: u64, timestamp: u32, now_us: i64) {
         if let Some(timestamp) = self.unwrapper.report(timestamp, now_us) {
             self.clock.report(ntp, self.to_us(timestamp));
+            self.report_due_us = Some(now_us);
         }
+    }
+
+    /// Whether decodable pictures wait for the first sender report.
+    pub(crate) fn holds_frames(&self) -> bool {
+        !self.frames.is_empty()
     }
 
     /// The frames that are complete and decodable.
     pub(crate) fn take_frames(&mut self, now_us: i64) -> Vec<Frame> {
-        let (mut decodable, mut frames) = (Vec::new(), Vec::new());
+        let mut frames = Vec::new();
         self.reorder_buffer.advance(now_us);
         while let Some(next) = self.reorder_buffer.pop() {
             let is_damaged = match next {
@@ -64,11 +83,12 @@ impl Receiver {
             };
             for frame in frames.drain(..) {
                 self.awaits_key &= !frame.key;
-                decodable.extend((!self.awaits_key).then_some(frame));
+                self.frames.extend((!self.awaits_key).then_some(frame));
             }
             self.awaits_key |= is_damaged && self.codec.is_video();
         }
-        decodable
+        let awaits_report = self.codec.is_video() && self.report_due_us.is_some_and(|due| now_us < due);
+        if awaits_report { Vec::new() } else { std::mem::take(&mut self.frames) }
     }
 
     pub(crate) fn to_us(&self, timestamp: i64) -> i64 {

@@ -1,4 +1,7 @@
-"""Rooms go live to RTMP, RTMPS and SRT servers. STARLING_STREAM_S sets the length of the story with four cameras."""
+"""Rooms go live to RTMP, RTMPS and SRT servers.
+
+STARLING_STREAM_S sets the length of the story with four cameras. With it, every flash must be within 40 ms of its sound, which needs a quiet machine.
+"""
 
 import asyncio
 import contextlib
@@ -154,6 +157,10 @@ async def test_a_stream_outlasts_a_move_its_host_and_its_composer(say, room_name
         say(f"from {offsets.min():.0f} to {offsets.max():.0f} ms; {np.sum(np.abs(offsets) > 40)} beyond 40 ms")
         # While the host changes, a flash or its beep may be missing.
         assert len(flashes) > 0.85 * 4 * LENGTH_S and max(-low, high) < 40 and min(map(len, flashes_and_beeps(after, 2))) > 8
+        if "STARLING_STREAM_S" in os.environ:
+            # The start, the move and each kill may cut off a beep. Its flash is then paired with the neighbour's, a quarter of a second away.
+            paired = offsets[np.abs(offsets) < 200]
+            assert len(offsets) - len(paired) <= 4 and np.abs(paired).max() <= 40, np.column_stack([flashes, offsets])[np.abs(offsets) > 40]
 
 
 async def test_certificates_are_verified_and_a_server_that_hangs_or_is_away_costs_only_its_output(room_name, tmp_path, monkeypatch):

@@ -17,13 +17,27 @@ struct Studio {
     /// Luma in the middle of the left and the right half, and the first sample, of each frame.
     output: Vec<(u8, u8, i16)>,
     cards: usize,
+    /// Time by which the sound reaches the host later than the picture, as after transcoding.
+    sound_lag_us: i64,
+    /// Added to all timestamps, like the random start of another simulcast layer.
+    first_timestamp: u32,
 }
 
 impl Studio {
     fn new(layout: Layout) -> Self {
         let composer = Composer::new(Composition::new(layout, "128x72".parse().unwrap()));
         let (decoders, sequences) = Default::default();
-        Self { composer, now_us: 0, epoch: 1, decoders, sequences, output: Vec::new(), cards: 0 }
+        Self {
+            composer,
+            now_us: 0,
+            epoch: 1,
+            decoders,
+            sequences,
+            output: Vec::new(),
+            cards: 0,
+            sound_lag_us: 0,
+            first_timestamp: 0,
+        }
     }
 
     fn handle(&mut self, input: Input) {
@@ -69,19 +83,41 @@ impl Studio {
         for _ in 0..ms / 20 {
             let is_key = !self.composer.demand().key_frames.is_empty();
             for &(track, value) in tracks {
-                let (rate, payload) = match track {
-                    ..100 => (90, vec![0x10, u8::from(!is_key), 0, 0, 0x9d, 1, 0x2a, 64, 0, 36, 0, value]),
-                    _ => (48, vec![0xf8, value]),
+                let (captured_us, payload) = match track {
+                    ..100 => (self.now_us, vec![0x10, u8::from(!is_key), 0, 0, 0x9d, 1, 0x2a, 64, 0, 36, 0, value]),
+                    _ => (self.now_us - self.sound_lag_us, vec![0xf8, value]),
                 };
+                let timestamp = self.timestamp(track, captured_us);
                 let sequence = self.sequences.entry(track).or_default();
                 *sequence += 1;
-                let timestamp = (self.now_us / MS * rate) as u32 + self.epoch as u32 * 1_000_000;
                 let header = [&[0x80, 0x80][..], &sequence.to_be_bytes(), &timestamp.to_be_bytes(), &[0; 4]].concat();
                 self.send(Record::Rtp { track, packet: [header, payload].concat() });
             }
             self.handle(Input::Tick);
             self.now_us += 20 * MS;
         }
+    }
+
+    fn timestamp(&self, track: u16, captured_us: i64) -> u32 {
+        self.first_timestamp.wrapping_add((captured_us / MS * if track < 100 { 90 } else { 48 }) as u32)
+    }
+
+    fn report(&mut self, tracks: [u16; 2]) {
+        let ntp = (self.now_us.unsigned_abs() << 32) / 1_000_000;
+        let report = |track| Record::SenderReport { track, ntp, timestamp: self.timestamp(track, self.now_us) };
+        self.handle(Input::Feed(Feed { epoch: self.epoch, records: tracks.map(report).to_vec() }));
+    }
+
+    /// Changes the picture and the sound at the same moment of capture.
+    fn clap(&mut self, [video, audio]: [u16; 2], value: u8) {
+        self.run(self.sound_lag_us / MS, &[(video, value), (audio, value - 1)]);
+        self.run(40, &[(video, value), (audio, value)]);
+    }
+
+    /// Frames by which the sound of a clap follows its picture.
+    fn lag_of_clap(&self, value: u8) -> isize {
+        let picture = self.output.iter().position(|frame| frame.0 == value).unwrap();
+        self.output.iter().position(|frame| frame.2 == i16::from(value)).unwrap().cast_signed() - picture.cast_signed()
     }
 
     /// Each change of the output, with its time in tenths of a second.
@@ -126,12 +162,45 @@ fn picture_stays_while_the_room_moves_and_who_has_left_meanwhile_disappears() {
     studio.publish("ada", 0, Codec::Vp8);
     studio.publish("bob", 1, Codec::Vp8);
     studio.run(1_000, &[(0, 50), (1, 70)]);
-    studio.epoch = 2;
+    (studio.epoch, studio.first_timestamp) = (2, 1_000_000);
     studio.publish("ada", 7, Codec::Vp8);
     studio.run(4_000, &[(7, 55)]);
     studio.epoch = 1;
     studio.run(1_000, &[(7, 99)]);
     assert_eq!(studio.changes()[1..], [(5, (50, 70, 0)), (15, (55, 70, 0)), (45, (55, 55, 0))]);
+}
+
+#[test]
+fn late_sound_stays_with_its_picture_until_the_new_host_sends_reports() {
+    for first_timestamp in [0, 1 << 30] {
+        let mut studio = Studio { sound_lag_us: 100 * MS, ..Studio::new(Layout::Grid) };
+        studio.publish("ada", 0, Codec::Vp8);
+        studio.publish("ada", 100, Codec::Opus);
+        studio.run(500, &[(0, 50), (100, 50)]);
+        studio.report([0, 100]);
+        studio.run(500, &[(0, 50), (100, 50)]);
+        studio.clap([0, 100], 51);
+        studio.run(860, &[]);
+        (studio.epoch, studio.first_timestamp) = (2, first_timestamp);
+        studio.publish("ada", 7, Codec::Vp8);
+        studio.publish("ada", 107, Codec::Opus);
+        studio.clap([7, 107], 52);
+        studio.run(1_000, &[]);
+        assert_eq!([51, 52].map(|value| studio.lag_of_clap(value)), [0, 0], "{first_timestamp}");
+    }
+}
+
+#[test]
+fn first_pictures_of_a_track_wait_for_its_first_report() {
+    let mut studio = Studio { sound_lag_us: 100 * MS, ..Studio::new(Layout::Grid) };
+    studio.publish("ada", 0, Codec::Vp8);
+    studio.publish("ada", 100, Codec::Opus);
+    studio.run(1_000, &[(100, 50)]);
+    studio.clap([0, 100], 51);
+    assert!(studio.composer.demand().key_frames.is_empty());
+    studio.report([0, 100]);
+    studio.run(1_000, &[]);
+    assert_eq!(studio.lag_of_clap(51), 0);
 }
 
 #[test]

@@ -95,6 +95,12 @@ impl WorkerCore {
         if entry.muted {
             subscription.pause();
         }
+        if peer.is_recorder {
+            // A live stream needs the publisher's clock from its first picture on, and the next report may take seconds.
+            for (layer, report) in entry.sources.iter().filter_map(|source| Some((source.layer, source.report?))) {
+                subscription.handle_source_report(report.at, layer, report.ntp, report.rtp);
+            }
+        }
         entry.add_subscriber(Subscriber::new(index, codec, preference, subscription));
         self.subscriptions_changed(track, index);
         self.peers[index].subscriptions.push(SubscriptionRef { track, ssrc: section.ssrc, rtx_ssrc: section.rtx_ssrc });

@@ -108,10 +108,12 @@ impl WorkerCore {
         }
         if self.peers[index].next_report <= now + VISIT_SLACK {
             self.peers[index].next_report = now + REPORT_INTERVAL;
-            self.send_reports(now, ntp, index, arena);
+            self.send_reports(now, ntp, index, false, arena);
             self.open_silent_tracks(now, index, arena);
             self.retry_redirect(now, index, arena);
             self.request_checkpoint_if_due(index);
+        } else if self.peers[index].is_recorder {
+            self.send_reports(now, ntp, index, true, arena);
         }
         if self.peers.get(index).is_some_and(|peer| peer.next_quality <= now) {
             self.peers[index].next_quality = now + QUALITY_INTERVAL;
@@ -153,14 +155,17 @@ impl WorkerCore {
         is_any
     }
 
-    fn send_reports(&mut self, now: Instant, ntp: u64, index: usize, arena: &mut SendArena) {
+    /// With `only_first`, skips the subscriptions that have sent a report.
+    fn send_reports(&mut self, now: Instant, ntp: u64, index: usize, only_first: bool, arena: &mut SendArena) {
         let mut rtcp = std::mem::take(&mut self.rtcp);
         let references = self.peers[index].subscriptions.clone();
         for batch in references.chunks(REPORTS_PER_COMPOUND) {
             rtcp.clear();
             for reference in batch {
                 let track = self.tracks.get_mut(reference.track);
-                if let Some(subscriber) = track.and_then(|track| track.subscriber_mut(index, reference.ssrc)) {
+                if let Some(subscriber) = track.and_then(|track| track.subscriber_mut(index, reference.ssrc))
+                    && !(only_first && subscriber.subscription.has_reported())
+                {
                     subscriber.subscription.sender_report(now, ntp, &mut rtcp);
                 }
             }

@@ -265,6 +265,7 @@ impl Track {
     /// Restarts all subscriptions of a source whose numbering has changed.
     pub(super) fn restart_source(&mut self, source: usize) {
         let layer = self.sources[source].layer;
+        self.sources[source].report = None;
         for subscriber in &mut self.subscribers {
             subscriber.subscription.source_restarted(layer);
         }

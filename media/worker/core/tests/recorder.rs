@@ -91,6 +91,19 @@ fn recorder_receives_the_clients_packets_and_sender_reports() {
 }
 
 #[test]
+fn recorder_receives_its_first_sender_report_within_250_ms() {
+    let mut world = World::new(50);
+    world.connected(1);
+    world.publish_audio(0, 10);
+    world.run(2_300);
+    let mut capture = record(&mut world, &[(10, Kind::Audio)]);
+    world.run(240);
+    assert_eq!(of(&mut world, &mut capture, 1).1, 1);
+    world.run(600);
+    assert_eq!(of(&mut world, &mut capture, 1).1, 0, "later ones come each second");
+}
+
+#[test]
 fn recorder_can_request_a_key_frame() {
     let mut world = World::new(51);
     world.connected(1);
