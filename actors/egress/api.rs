@@ -13,7 +13,7 @@ use crate::shared_store::{FirstScan, delete_objects, read_result};
 use crate::wire::{EgressAnswer, EgressCall};
 use futures_util::future::{join_all, try_join_all};
 use ractor::{Actor, ActorRef, SpawnErr};
-use starling_core::{Plan, PlanError};
+use starling_core::{CallRefusal, Plan, PlanError};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use starling_rooms::NodeContext;
@@ -79,6 +79,9 @@ pub enum EgressError {
     /// The room has too many recordings.
     #[error("the room has too many recordings")]
     TooMany,
+    /// The room has refused a change.
+    #[error(transparent)]
+    Refused(CallRefusal),
     /// The room or a node did not answer.
     #[error(transparent)]
     Unavailable(#[from] Unavailable),

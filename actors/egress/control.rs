@@ -3,6 +3,7 @@
 //! A pause ends the recorder, whose log ends with the event `Paused`. Another recorder continues under the next epoch.
 
 use crate::effect::EgressEffect;
+use crate::recording::Recording;
 use crate::state::EgressState;
 use starling_core::{RecordingControl, set_layout};
 
@@ -18,14 +19,20 @@ impl EgressState {
             RecordingControl::Resume => self.pause(id, false, now_ns),
             RecordingControl::UpdateStream(change) => self.update_stream(id, change, now_ns),
             RecordingControl::UpdateLayout { layout } => {
-                let wanted = self.recordings.get_mut(id).filter(|recording| recording.room.is_some());
-                // The server API has refused unknown layouts.
-                if wanted.is_some_and(|recording| set_layout(&mut recording.egress, layout).is_ok()) {
+                // The room has refused unknown layouts.
+                if self.count_update(id).is_some_and(|recording| set_layout(&mut recording.egress, layout).is_ok()) {
                     self.publish_change(id, now_ns);
                     self.effects.push_back(EgressEffect::UpdateLayout { id: id.into() });
                 }
             }
         }
+    }
+
+    /// Counts an update from the room, and returns the recording if it runs.
+    pub(crate) fn count_update(&mut self, id: &str) -> Option<&mut Recording> {
+        let recording = self.recordings.get_mut(id).filter(|recording| recording.room.is_some())?;
+        recording.updates = recording.updates.saturating_add(1);
+        Some(recording)
     }
 
     /// Pauses or resumes a recording.

@@ -134,6 +134,9 @@ pub(crate) struct Recording {
     pub is_capture_deleted: bool,
     #[serde(skip)]
     pub is_paused: bool,
+    /// Updates of the layout or the destinations that the room has sent.
+    #[serde(skip)]
+    pub updates: u32,
     /// All segment and image outputs have failed.
     #[serde(skip)]
     pub have_cuts_failed: bool,
@@ -182,6 +185,7 @@ impl Recording {
             is_unknown_elsewhere: false,
             is_capture_deleted: false,
             is_paused: false,
+            updates: 0,
             have_cuts_failed: false,
             are_cuts_finished: false,
             log_node: None,

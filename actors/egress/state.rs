@@ -342,7 +342,7 @@ impl EgressState {
         recording.egress.updated_at = now_ns;
         if let Some((room, _)) = recording.room {
             let info = Box::new(recording.egress.clone());
-            self.effects.push_back(EgressEffect::UpdateRoom { room, info });
+            self.effects.push_back(EgressEffect::UpdateRoom { room, info, updates: recording.updates });
         }
         self.effects.push_back(EgressEffect::Save { id: id.into() });
         self.announce(id);

@@ -96,7 +96,7 @@ fn room_receives_the_error_of_a_recording_that_cannot_start() {
     assert!(matches!(state.poll_effect(), Some(EgressEffect::StartRecorder { .. })));
     state.recorder_started("a", Err("no data_dir".into()), S);
     let update = std::iter::from_fn(|| state.poll_effect()).find_map(|effect| match effect {
-        EgressEffect::UpdateRoom { room, info } => Some((room, info.status(), info.error)),
+        EgressEffect::UpdateRoom { room, info, .. } => Some((room, info.status(), info.error)),
         _ => None,
     });
     assert_eq!(update, Some((ROOM, EgressStatus::EgressFailed, "no data_dir".into())));

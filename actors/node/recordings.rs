@@ -2,7 +2,9 @@
 
 use crate::room_lists::in_time;
 use crate::rooms::Rooms;
-use starling_core::{Plan, PlanError, RecordingControl, RoomAnswer, RoomCall, StreamChange, cuts, set_layout, streams};
+use starling_core::{
+    CallRefusal, Plan, PlanError, RecordingControl, RoomAnswer, RoomCall, StreamChange, cuts, set_layout, streams,
+};
 use starling_egress::{EgressError, EgressFilter, PAUSED};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
@@ -71,7 +73,7 @@ impl Rooms {
     /// Changes a running recording on any node.
     ///
     /// # Errors
-    /// [`EgressError`] for an unknown recording, one that has ended, and an unknown layout.
+    /// [`EgressError`] for an unknown recording, one that has ended, an unknown layout, and a change that the room refuses.
     pub async fn control_recording(&self, id: &str, control: RecordingControl) -> Result<lk::EgressInfo, EgressError> {
         let filter = EgressFilter { id: id.into(), ..EgressFilter::default() };
         let mut info = self.recordings(&filter).await?.pop().ok_or(EgressError::Unknown)?;
@@ -93,7 +95,8 @@ impl Rooms {
             }
         }
         match self.call(&info.room_name, RoomCall::OrderRecording { id: id.into(), order: control }).await? {
-            RoomAnswer::Nothing => Err(EgressError::Unknown),
+            RoomAnswer::Nothing | RoomAnswer::Refused(CallRefusal::NoRoom) => Err(EgressError::Unknown),
+            RoomAnswer::Refused(refusal) => Err(EgressError::Refused(refusal)),
             _ => Ok(info),
         }
     }

@@ -125,9 +125,12 @@ impl Refusal {
             Self::Body(_) => StatusCode::BAD_REQUEST,
             Self::Egress(EgressError::Plan(_) | EgressError::Address { .. }) => StatusCode::BAD_REQUEST,
             Self::Egress(EgressError::NoRoom | EgressError::Unknown) => StatusCode::NOT_FOUND,
-            Self::Egress(EgressError::Encrypted(_) | EgressError::Over { .. } | EgressError::Running(_)) => {
-                StatusCode::CONFLICT
-            }
+            Self::Egress(
+                EgressError::Encrypted(_)
+                | EgressError::Over { .. }
+                | EgressError::Running(_)
+                | EgressError::Refused(_),
+            ) => StatusCode::CONFLICT,
             Self::File(error) => file_status(error),
             Self::Links(_) => StatusCode::CONFLICT,
             Self::Operator(error) => operator_status(error),

@@ -222,6 +222,21 @@ async def test_a_draining_node_hands_its_stream_on(room_name, tmp_path):
             assert admin(node, "recordings")["recordings"][0]["composers"] == ["second"]
 
 
+async def test_of_racing_updates_exactly_those_succeed_that_are_applied(room_name):
+    # Without the CPU the stream waits, so that no destination is tried and ends.
+    with Node(("--capacity", "100m,1000Mbps")) as node:
+        call(node, "CreateRoom", room_name, name=room_name)
+        async with egress_api(node) as egress:
+            begun, server = await egress.start_room_composite_egress(live(room_name)), Port().address
+            updates = [
+                api.UpdateStreamRequest(egress_id=begun.egress_id, add_output_urls=[f"rtmp://{server}/{number % 12}/key"]) for number in range(24)
+            ]
+            answers = await asyncio.gather(*map(egress.update_stream, updates), return_exceptions=True)
+            refusals = [answer.code for answer in answers if isinstance(answer, api.TwirpError)]
+            assert len(refusals) == 16 and set(refusals) <= {"failed_precondition", "invalid_argument"}, answers
+            await status(egress, begun, lambda info: len(info.stream_results) == 8)
+
+
 async def test_loopback_is_refused_without_the_setting(room_name):
     with ProductionNode() as node:
         call(node, "CreateRoom", room_name, name=room_name)

@@ -137,6 +137,9 @@ pub enum CallRefusal {
     /// The participant belongs to another room, whose next update would undo the change.
     #[error("the participant is forwarded from another room; change it there")]
     Forwarded,
+    /// An `UpdateStream` has lost a race with another one, or with the failure of a destination.
+    #[error("the destinations of the egress have changed meanwhile, so none of the update was applied")]
+    StreamChanged,
 }
 
 /// One of the attempts to deliver a call to the room's host.

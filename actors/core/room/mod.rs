@@ -56,7 +56,7 @@ use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::response::EncodedResponse;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -89,6 +89,8 @@ pub struct RoomState {
     counted: (usize, usize, bool),
     /// The state that the meeting pages were last sent.
     announced_live: live::LiveState,
+    /// Updates of the layout or the destinations that this node's egress service was sent, by the id of the egress.
+    recording_updates: BTreeMap<String, u32>,
     server_calls: ServerCalls,
     /// Responses of clients to calls of the server API, by the call's id, until the host has taken them.
     finished_rpcs: Vec<(String, lk::RpcResponse)>,
@@ -148,6 +150,7 @@ impl RoomState {
             calendar,
             counted: (0, 0, false),
             announced_live: live::LiveState::default(),
+            recording_updates: BTreeMap::new(),
             server_calls: ServerCalls::new(),
             finished_rpcs: Vec::new(),
             last_data_handle: 0,

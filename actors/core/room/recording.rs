@@ -1,9 +1,10 @@
 //! Recordings of the room. Their requests are part of the room document, so that they continue on the next host.
 
+use crate::calls::wire::CallRefusal;
 use crate::effect::RoomEffect;
 use crate::endpoint::{Endpoint, Recorder};
 use crate::legacy;
-use crate::recording::plan::Plan;
+use crate::recording::plan::{Plan, set_layout};
 use crate::recording::{RecordingControl, Roster, RosterParticipant, encrypted_tracks_error, file_name, streams};
 use crate::room::RoomState;
 use crate::state::member::Member;
@@ -108,20 +109,32 @@ impl RoomState {
     }
 
     /// Controls a recording. Returns whether it exists.
-    pub(crate) fn order_recording(&mut self, id: &str, order: RecordingControl, now: Instant) -> bool {
-        match order {
-            RecordingControl::Stop => self.stop_recording(id, now),
-            RecordingControl::Pause => self.pause_recording(id, true, now),
-            RecordingControl::Resume => self.pause_recording(id, false, now),
-            RecordingControl::UpdateLayout { .. } | RecordingControl::UpdateStream(_) => {
-                let is_there = self.room.recordings.contains_key(id);
-                if is_there {
-                    // The egress actor reports the change.
-                    self.effects.push_back(RoomEffect::OrderRecording { id: id.into(), order });
-                }
-                is_there
+    pub(crate) fn order_recording(
+        &mut self,
+        id: &str,
+        order: RecordingControl,
+        now: Instant,
+    ) -> Result<bool, CallRefusal> {
+        let now_ns = self.unix_ns(now);
+        let Some(info) = self.room.recordings.get_mut(id) else { return Ok(false) };
+        match &order {
+            RecordingControl::Stop => return Ok(self.stop_recording(id, now)),
+            RecordingControl::Pause => return Ok(self.pause_recording(id, true, now)),
+            RecordingControl::Resume => return Ok(self.pause_recording(id, false, now)),
+            // A newer node may have accepted a layout that this one lacks.
+            RecordingControl::UpdateLayout { layout } => {
+                set_layout(info, layout).map_err(|_| CallRefusal::Unreadable)?
+            }
+            // The server API has checked the change, so only another one can have made it invalid.
+            RecordingControl::UpdateStream(change) => {
+                streams::update_streams(info, &change.add, &change.remove, now_ns)
+                    .map_err(|_| CallRefusal::StreamChanged)?
             }
         }
+        let updates = self.recording_updates.entry(id.into()).or_default();
+        *updates = updates.saturating_add(1);
+        self.effects.push_back(RoomEffect::OrderRecording { id: id.into(), order });
+        Ok(true)
     }
 
     /// Stops a recording. Returns whether it existed.
@@ -153,6 +166,15 @@ impl RoomState {
         true
     }
 
+    /// Handles a status that the egress service has sent after applying this number of the room's updates. One that lacks an update
+    /// would undo it, and a newer status follows.
+    pub(crate) fn recording_reported(&mut self, info: lk::EgressInfo, updates: u32, now: Instant) {
+        let is_outdated = self.recording_updates.get(&info.egress_id).is_some_and(|ordered| updates < *ordered);
+        if !is_outdated || info.status() >= EgressStatus::EgressEnding {
+            self.recording_updated(info, now);
+        }
+    }
+
     /// Handles the new status of a recording.
     pub(crate) fn recording_updated(&mut self, info: lk::EgressInfo, now: Instant) {
         let is_over = info.status() >= EgressStatus::EgressEnding;
@@ -169,6 +191,7 @@ impl RoomState {
     }
 
     fn recordings_changed(&mut self, now: Instant) {
+        self.recording_updates.retain(|id, _| self.room.recordings.contains_key(id));
         if self.room.recordings.is_empty() && self.members.remove(RECORDERS).is_some() {
             self.remove_quality_requests(RECORDERS, now);
         }
@@ -177,6 +200,7 @@ impl RoomState {
 
     /// Continues the recordings of a restored room.
     pub(super) fn continue_recordings(&mut self) {
+        self.recording_updates.clear();
         for (id, info) in &self.room.recordings {
             let is_paused = self.room.paused.contains(id);
             self.effects.push_back(RoomEffect::Record { info: Box::new(info.clone()), is_paused });

@@ -134,7 +134,7 @@ impl RoomState {
                 ));
             }
             RoomCall::OrderRecording { id, order } => {
-                return Ok(RoomAnswer::done(self.order_recording(&id, order, now)));
+                return Ok(RoomAnswer::done(self.order_recording(&id, order, now)?));
             }
             RoomCall::CreateDispatch { request } => {
                 return Ok(RoomAnswer::of(&self.create_dispatch(read(&request)?, now).ok_or(CallRefusal::TooMany)?));

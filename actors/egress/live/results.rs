@@ -136,14 +136,18 @@ impl EgressState {
         self.recorder_finished(id, now_ns);
     }
 
-    /// Applies `UpdateStream`, which the server API has checked.
+    /// Applies an `UpdateStream` that the room has applied. The room's destinations are those here, and those whose failure it has
+    /// not received yet. Only the removal of such a destination can fail, and it has ended already.
     pub(crate) fn update_stream(&mut self, id: &str, change: &StreamChange, now_ns: i64) {
-        let Some(recording) = self.recordings.get_mut(id).filter(|recording| recording.room.is_some()) else { return };
-        let before = recording.egress.clone();
-        match update_streams(&mut recording.egress, &change.add, &change.remove, now_ns) {
-            Ok(()) => self.streams_changed(id, &before, now_ns),
-            Err(error) => tracing::warn!(recording = id, %error, "UpdateStream not applied: another change came first"),
+        let Some(Recording { egress, .. }) = self.count_update(id) else { return };
+        let before = egress.clone();
+        for url in change.remove.chunks(1) {
+            let _ = update_streams(egress, &[], url, now_ns);
         }
+        if let Err(error) = update_streams(egress, &change.add, &[], now_ns) {
+            tracing::error!(recording = id, %error, "destinations that the room has accepted are not added");
+        }
+        self.streams_changed(id, &before, now_ns);
     }
 
     /// Publishes a change. An egress without a file ends with its last output, as in LiveKit.
@@ -166,7 +170,7 @@ impl EgressState {
             recording.egress.error =
                 failed.map(|result| format!("{}: {}", result.url, result.error)).unwrap_or_default();
             let info = lk::EgressInfo { status: EgressStatus::EgressEnding as i32, ..recording.egress.clone() };
-            self.effects.push_back(EgressEffect::UpdateRoom { room, info: Box::new(info) });
+            self.effects.push_back(EgressEffect::UpdateRoom { room, info: Box::new(info), updates: recording.updates });
             return self.stop(id, now_ns);
         }
         if states(before) != states(&recording.egress) {
@@ -194,5 +198,36 @@ fn output_updated(egress: &mut lk::EgressInfo, url: &StreamUrl, status: &OutputS
             }
             egress.set_status(EgressStatus::EgressActive);
         }
+    }
+}
+
+#[cfg(test)]
+pub(crate) mod tests {
+    use super::*;
+    use crate::tests::{ROOM, S, drive, info};
+
+    /// An egress that is live at these URLs.
+    pub(crate) fn live(urls: &[&str]) -> lk::EgressInfo {
+        let output = lk::StreamOutput { urls: urls.iter().map(ToString::to_string).collect(), ..Default::default() };
+        let request = lk::RoomCompositeEgressRequest { stream_outputs: vec![output], ..Default::default() };
+        lk::EgressInfo {
+            request: Some(lk::egress_info::Request::RoomComposite(request)),
+            stream_results: vec![lk::StreamInfo { started_at: S, ..Default::default() }; urls.len()],
+            status: EgressStatus::EgressActive as i32,
+            started_at: S,
+            ..info("a")
+        }
+    }
+
+    #[test]
+    fn update_is_applied_although_a_url_to_remove_has_just_failed() {
+        let ([a, b, c], mut state) =
+            (["rtmp://a/live/k", "rtmp://b/live/k", "rtmp://c/live/k"], EgressState::default());
+        state.record(ROOM, 0, live(&[a, b]), false, S);
+        end_stream(&mut state.recordings.get_mut("a").unwrap().egress, &a.parse().unwrap(), Some("refused".into()), S);
+        drive(&mut state, S);
+        state.update_stream("a", &StreamChange { add: vec![c.into()], remove: vec![a.into(), b.into()] }, 2 * S);
+        let Some(EgressEffect::UpdateRoom { info, updates, .. }) = state.poll_effect() else { panic!("no status") };
+        assert_eq!((stream_urls(&info), updates), (Some(vec![c.parse().unwrap()]), 1));
     }
 }

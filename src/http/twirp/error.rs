@@ -76,6 +76,7 @@ impl From<EgressError> for TwirpError {
     fn from(error: EgressError) -> Self {
         let code = match error {
             EgressError::Plan(_) | EgressError::Address { .. } => Code::InvalidArgument,
+            EgressError::Refused(refusal) => return refusal.into(),
             EgressError::TooMany => Code::ResourceExhausted,
             EgressError::Unavailable(_) => Code::Unavailable,
             EgressError::NoRoom | EgressError::Unknown => Code::NotFound,
@@ -96,9 +97,10 @@ impl From<CallRefusal> for TwirpError {
         let code = match refusal {
             CallRefusal::Full | CallRefusal::TooMany => Code::ResourceExhausted,
             CallRefusal::IdentityTaken => Code::AlreadyExists,
-            CallRefusal::TokenRevoked | CallRefusal::UnmuteDisabled | CallRefusal::Forwarded => {
-                Code::FailedPrecondition
-            }
+            CallRefusal::TokenRevoked
+            | CallRefusal::UnmuteDisabled
+            | CallRefusal::Forwarded
+            | CallRefusal::StreamChanged => Code::FailedPrecondition,
             CallRefusal::NoRoom | CallRefusal::NoParticipant | CallRefusal::NoTrack | CallRefusal::NoDispatch => {
                 Code::NotFound
             }

@@ -143,6 +143,25 @@ fn paused_recording_is_not_shown_to_clients() {
     assert!(!room.state.pause_recording("EG_x", true, room.now));
 }
 
+#[test]
+fn second_of_two_racing_stream_updates_is_refused() {
+    let mut room = Room::new();
+    let request = serde_json::json!({ "roomComposite": { "streamOutputs": [{ "urls": ["rtmp://a/live/k"] }] } });
+    let before = room.state.start_recording(serde_json::from_value(request).unwrap(), room.now).unwrap();
+    let add = |room: &mut Room| {
+        let change = crate::StreamChange { add: vec!["rtmp://b/live/k".into()], remove: Vec::new() };
+        room.state.order_recording(&before.egress_id, RecordingControl::UpdateStream(change), room.now)
+    };
+    assert_eq!(add(&mut room), Ok(true));
+    room.state.recording_reported(before.clone(), 0, room.now);
+    assert_eq!(add(&mut room), Err(crate::CallRefusal::StreamChanged), "an earlier status does not undo the update");
+    let mut stored: lk::EgressInfo = room.state.document().room.recordings[&before.egress_id].read().unwrap();
+    assert_eq!(stored.stream_results.len(), 2, "the next host has the new destination");
+    crate::streams::end_stream(&mut stored, &"rtmp://b/live/k".parse().unwrap(), Some("refused".into()), 1);
+    room.state.recording_reported(stored, 1, room.now);
+    assert_eq!(add(&mut room), Ok(true), "the destination has failed");
+}
+
 /// Subjects of started recordings, and the number of stopped ones.
 fn started_and_stopped(room: &mut Room) -> (Vec<String>, usize) {
     room.state.finish_input(room.now);
