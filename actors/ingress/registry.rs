@@ -33,6 +33,8 @@ pub(crate) enum Call {
     Merge { entries: String, is_last: bool },
     /// End a WHIP or WHEP session, if the receiver has it.
     Stop { resource: String },
+    /// Check whether the receiver has a WHIP or WHEP session.
+    Has { resource: String },
 }
 
 /// Calls of other nodes that wait for the ingress service.

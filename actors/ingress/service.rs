@@ -70,6 +70,7 @@ impl Ingress {
         while let Some(IncomingMessage { body, reply, .. }) = calls.0.recv().await {
             let done = encoding::decode(&body).ok().and_then(|call| match call {
                 Call::Stop { resource } => Some(lock(&self.resources).remove(&resource).is_some()),
+                Call::Has { resource } => Some(lock(&self.resources).contains_key(&resource)),
                 Call::Merge { entries, is_last } => {
                     self.registry.merge(serde_json::from_str(&entries).ok()?);
                     self.registry.was_sent.fetch_or(is_last, Ordering::Relaxed);
@@ -204,14 +205,25 @@ impl Ingress {
     /// # Errors
     /// [`Unavailable`] if a node that may have it does not answer.
     pub async fn stop(&self, resource: &str) -> Result<bool, Unavailable> {
-        if lock(&self.resources).remove(resource).is_some() {
-            return Ok(true);
-        }
-        let (others, call) =
-            (other_nodes(&*self.rooms.context().cluster), Call::Stop { resource: resource.to_owned() });
-        let answers = join_all(others.iter().map(|other| self.registry.call(other, &call))).await;
-        let existed = answers.contains(&Some(true));
-        if existed || !answers.contains(&None) { Ok(existed) } else { Err(Unavailable::new("a node does not answer")) }
+        let was_here = lock(&self.resources).remove(resource).is_some();
+        Ok(was_here || self.any_other_node(&Call::Stop { resource: resource.to_owned() }).await?)
+    }
+
+    /// Whether any node has this WHIP or WHEP session.
+    ///
+    /// # Errors
+    /// [`Unavailable`] if a node that may have it does not answer.
+    pub async fn has_session(&self, resource: &str) -> Result<bool, Unavailable> {
+        let is_here = lock(&self.resources).contains_key(resource);
+        Ok(is_here || self.any_other_node(&Call::Has { resource: resource.to_owned() }).await?)
+    }
+
+    /// Whether another node answers the call with yes.
+    async fn any_other_node(&self, call: &Call) -> Result<bool, Unavailable> {
+        let others = other_nodes(&*self.rooms.context().cluster);
+        let answers = join_all(others.iter().map(|other| self.registry.call(other, call))).await;
+        let is_yes = answers.contains(&Some(true));
+        if is_yes || !answers.contains(&None) { Ok(is_yes) } else { Err(Unavailable::new("a node does not answer")) }
     }
 
     /// Sends a webhook without the stream key.

@@ -27,7 +27,7 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
         .route("/whip/", open(post(with_key)))
         .route("/whip/{key}", open(post(with_key)))
         .route("/whip/v1", open(post(with_token)))
-        .route("/whip/v1/{resource}", open(delete(stop).patch(trickle)))
+        .route("/whip/v1/{resource}", delete(stop).patch(trickle).get(session).options(empty))
         .route("/whep", open(post(watch)))
         .route("/whep/{participant}", open(post(watch)))
         .layer(DefaultBodyLimit::max(OFFER_BYTES_MAX))
@@ -100,12 +100,24 @@ async fn stop(State(state): State<Arc<HttpState>>, Path(resource): Path<String>)
     }
 }
 
+/// `GET /whip/v1/{resource}`: no content while the session exists (RFC 9725, section 4.1).
+async fn session(State(state): State<Arc<HttpState>>, Path(resource): Path<String>) -> Result<StatusCode, Response> {
+    let service = state.ingress.service().map_err(refused)?;
+    let exists = service.has_session(&resource).await.map_err(|error| refused(error.into()))?;
+    if exists { Ok(StatusCode::NO_CONTENT) } else { Err(Refusal::Unknown("session").response()) }
+}
+
 /// A client's candidates are not needed, because its ICE checks show its addresses.
-async fn trickle(headers: HeaderMap) -> Response {
+async fn trickle(
+    state: State<Arc<HttpState>>,
+    resource: Path<String>,
+    headers: HeaderMap,
+) -> Result<StatusCode, Response> {
+    let found = session(state, resource).await?;
     if headers.get(header::IF_MATCH).is_some_and(|tag| tag == "*" || tag == "\"*\"") {
-        return text(StatusCode::UNPROCESSABLE_ENTITY, "an ICE restart is not supported: start a new session");
+        return Err(text(StatusCode::UNPROCESSABLE_ENTITY, "an ICE restart is not supported: start a new session"));
     }
-    StatusCode::NO_CONTENT.into_response()
+    Ok(found)
 }
 
 fn claims(state: &HttpState, remote: SocketAddr, uri: &Uri, headers: &HeaderMap) -> Result<Claims, Refusal> {

@@ -224,3 +224,17 @@ async def test_wrong_senders_and_callers_are_refused_with_the_reason(room_name):
         status, _, headers = request(node, "POST", f"/whip/{own['stream_key']}", SDP, OFFER)
         resource = {name.lower(): value for name, value in headers.items()}["location"].removeprefix(f"http://{node.address}")
         assert [status, request(node, "DELETE", resource)[0], request(node, "DELETE", resource)[0]] == [201, 200, 404]
+
+
+async def test_every_node_knows_whether_a_whip_session_exists(room_name):
+    with Cluster() as cluster:
+        a, b = cluster.start("a"), cluster.start("b")
+        cluster.await_all()
+        info = await create(a, room_name, "obs", input_type=api.WHIP_INPUT)
+        headers = request(a, "POST", f"/whip/{info.stream_key}", SDP, OFFER)[2]
+        resource = {name.lower(): value for name, value in headers.items()}["location"].removeprefix(f"http://{a.address}")
+
+        def statuses() -> set[int]:
+            return {request(node, method, resource)[0] for node in (a, b) for method in ("PATCH", "GET")}
+
+        assert [statuses(), request(b, "DELETE", resource)[0], statuses()] == [{204}, 200, {404}]
