@@ -3,11 +3,12 @@
 //! Each sender is a participant, whose signalling the node that accepted it does on its behalf.
 //!
 //! - `request`, `encoding`: LiveKit's requests, and the tracks that follow from them
-//! - `table`, `registry`: the ingresses, which every node knows and stores
+//! - `table`, `digest`, `registry`: the ingresses, which every node knows and stores
 //! - `service`, `running`: the API, and the senders at this node
 //! - `signalling`, `whip`, `whep`: sessions with one offer and one answer
 //! - `rtmp`: the RTMP port, ffmpeg, and a WebRTC connection to the room's host
 
+mod digest;
 mod encoding;
 mod error;
 mod registry;

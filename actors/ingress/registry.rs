@@ -1,6 +1,7 @@
 //! Keeps the table of ingresses the same on all nodes and in the object storage, so that it survives the loss of any node and a restart
 //! of all.
 
+use crate::digest::{Digest, Transfer};
 use crate::table::{Entry, Table, Version, version_after};
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
@@ -26,13 +27,15 @@ const WAITING_CALLS_MAX: usize = 1_024;
 const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 const STORAGE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// A request to another node. The answer is a `bool`.
+/// A request to another node. The answer is a `bool`, except for [`Call::Compare`].
 #[derive(Debug, Serialize, Deserialize)]
 pub(crate) enum Call {
     /// Merge these entries, given as JSON. `is_last`: the receiver now has all that the sender knows.
     Merge { entries: String, is_last: bool },
     /// End a WHIP or WHEP session, if the receiver has it.
     Stop { resource: String },
+    /// Compare the tables. The answer is that of [`Transfer::request`].
+    Compare { digest: Digest },
     /// Check whether the receiver has a WHIP or WHEP session.
     Has { resource: String },
 }
@@ -74,12 +77,13 @@ pub(crate) struct Registry {
     table: Mutex<Table>,
     /// The nodes that have acknowledged everything.
     synced: Mutex<BTreeSet<MemberId>>,
+    transfer: Mutex<Transfer>,
     /// Changes with the table.
     pub(crate) changes: watch::Sender<()>,
     is_stored: AtomicBool,
     /// Whether the storage has been read, and whether another node has sent its table.
     was_read: AtomicBool,
-    pub(crate) was_sent: AtomicBool,
+    was_sent: AtomicBool,
     /// Folders have no conditional writes.
     storing: tokio::sync::Mutex<()>,
 }
@@ -94,8 +98,8 @@ pub(crate) fn next_version(before: Version) -> Version {
 
 impl Registry {
     pub(crate) fn new(node: Arc<NodeContext>) -> Self {
-        let (table, synced, changes, is_stored, was_read, was_sent, storing) = Default::default();
-        Self { node, table, synced, changes, is_stored, was_read, was_sent, storing }
+        let (table, synced, transfer, changes, is_stored, was_read, was_sent, storing) = Default::default();
+        Self { node, table, synced, transfer, changes, is_stored, was_read, was_sent, storing }
     }
 
     pub(crate) fn table(&self) -> MutexGuard<'_, Table> {
@@ -109,14 +113,27 @@ impl Registry {
         self.was_sent.load(Ordering::Relaxed) || self.was_read.load(Ordering::Relaxed) && has_asked_all()
     }
 
-    pub(crate) fn merge(&self, entries: Vec<Entry>) {
+    fn merge(&self, entries: Vec<Entry>) {
         if self.table().merge(entries, clock::calendar().unix_ms) {
             self.is_stored.store(false, Ordering::Relaxed);
         }
         self.changes.send_replace(());
     }
 
-    /// Applies a change here and on the other nodes. Those that do not answer get the whole table later.
+    /// Answers [`Call::Compare`].
+    pub(crate) fn compare(&self, from: &MemberId, digest: &[u64]) -> Option<Vec<u8>> {
+        let own = self.table().digest(clock::calendar().unix_ms);
+        lock(&self.transfer).request(from, digest, &own, clock::now())
+    }
+
+    /// Carries out [`Call::Merge`].
+    pub(crate) fn receive(&self, from: &MemberId, entries: Vec<Entry>, is_last: bool) {
+        self.merge(entries);
+        self.was_sent.fetch_or(is_last, Ordering::Relaxed);
+        lock(&self.transfer).received(from, is_last, clock::now());
+    }
+
+    /// Applies a change here and on the other nodes. Those that do not answer get it with the next sync.
     pub(crate) async fn publish(&self, entry: Entry) {
         self.merge(vec![entry.clone()]);
         let entries = &[entry];
@@ -128,7 +145,7 @@ impl Registry {
         join_all(other_nodes(&*self.node.cluster).into_iter().map(send)).await;
     }
 
-    /// Sends the table to the nodes that may lack a part of it.
+    /// Compares the table with the nodes that may lack a part of it, and sends the parts that differ.
     pub(crate) async fn sync(&self) {
         let mut others = other_nodes(&*self.node.cluster);
         {
@@ -139,9 +156,10 @@ impl Registry {
         if others.is_empty() {
             return;
         }
-        let entries: Vec<Entry> = self.table().entries().cloned().collect();
         let is_whole = self.was_read.load(Ordering::Relaxed);
+        let compare = Call::Compare { digest: self.table().digest(clock::calendar().unix_ms) };
         let send = async |to: MemberId| {
+            let Some(entries) = self.entries_for(&to, &compare).await else { return };
             for batch in entries.chunks(BATCH_MAX) {
                 if !self.send(&to, batch, false).await {
                     return;
@@ -152,6 +170,18 @@ impl Registry {
             }
         };
         join_all(others.into_iter().map(send)).await;
+    }
+
+    /// The entries that a node may lack; `None` if it does not answer, or is receiving those of another node.
+    async fn entries_for(&self, to: &MemberId, compare: &Call) -> Option<Vec<Entry>> {
+        match self.node.cluster.call(to, INGRESS, encoding::encode(compare).ok()?, CALL_TIMEOUT).await {
+            Ok(answer) => {
+                encoding::decode::<Option<Vec<u8>>>(&answer).ok()?.map(|parts| self.table().entries_of(&parts))
+            }
+            // Older nodes cannot compare.
+            Err(CallError::Unreadable { .. }) => Some(self.table().entries().cloned().collect()),
+            Err(_) => None,
+        }
     }
 
     async fn send(&self, to: &MemberId, entries: &[Entry], is_last: bool) -> bool {
@@ -194,5 +224,18 @@ impl Registry {
         self.is_stored.fetch_and(is_stored, Ordering::Relaxed);
         self.was_read.fetch_or(is_stored, Ordering::Relaxed);
         is_stored
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn calls_of_nodes_without_digests_stay_readable() {
+        let read = |call| encoding::decode::<Call>(&encoding::encode(&call).unwrap()).unwrap();
+        let merge = read(serde_json::json!({ "Merge": { "entries": "[]", "is_last": true } }));
+        assert!(matches!(merge, Call::Merge { is_last: true, .. }));
+        assert!(matches!(read(serde_json::json!({ "Stop": { "resource": "WH_a" } })), Call::Stop { .. }));
     }
 }

@@ -16,7 +16,7 @@ use starling_runtime::ids::Ids;
 use starling_runtime::node_calls::{answer, other_nodes};
 use starling_runtime::{clock, encoding};
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -67,17 +67,16 @@ impl Ingress {
     }
 
     async fn answer_calls(self: Arc<Self>, mut calls: IngressCalls) {
-        while let Some(IncomingMessage { body, reply, .. }) = calls.0.recv().await {
-            let done = encoding::decode(&body).ok().and_then(|call| match call {
-                Call::Stop { resource } => Some(lock(&self.resources).remove(&resource).is_some()),
-                Call::Has { resource } => Some(lock(&self.resources).contains_key(&resource)),
+        while let Some(IncomingMessage { from, body, reply, .. }) = calls.0.recv().await {
+            let body = encoding::decode(&body).ok().and_then(|call| match call {
+                Call::Stop { resource } => encoding::encode(&lock(&self.resources).remove(&resource).is_some()).ok(),
+                Call::Has { resource } => encoding::encode(&lock(&self.resources).contains_key(&resource)).ok(),
+                Call::Compare { digest } => encoding::encode(&self.registry.compare(&from, &digest)).ok(),
                 Call::Merge { entries, is_last } => {
-                    self.registry.merge(serde_json::from_str(&entries).ok()?);
-                    self.registry.was_sent.fetch_or(is_last, Ordering::Relaxed);
-                    Some(true)
+                    self.registry.receive(&from, serde_json::from_str(&entries).ok()?, is_last);
+                    encoding::encode(&true).ok()
                 }
             });
-            let body = done.and_then(|done| encoding::encode(&done).ok());
             answer(reply, body.ok_or_else(|| Unreadable { why: "unknown call about ingresses".into() }));
         }
     }

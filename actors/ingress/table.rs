@@ -40,6 +40,11 @@ impl Entry {
         Some(lk::IngressInfo { state: Some(self.state.clone()), ..self.info.clone()? })
     }
 
+    /// Whether it is a deletion that is no longer kept.
+    pub(crate) const fn is_expired(&self, now_ms: i64) -> bool {
+        self.info.is_none() && self.version.0 <= now_ms - TOMBSTONE_MS
+    }
+
     pub(crate) fn has_sender(&self) -> bool {
         matches!(self.state.status(), Status::EndpointBuffering | Status::EndpointPublishing)
     }
@@ -78,8 +83,7 @@ impl Table {
     /// Returns whether any settings have changed.
     pub(crate) fn merge(&mut self, entries: impl IntoIterator<Item = Entry>, now_ms: i64) -> bool {
         let mut is_changed = false;
-        for entry in entries.into_iter().filter(|entry| entry.info.is_some() || entry.version.0 > now_ms - TOMBSTONE_MS)
-        {
+        for entry in entries.into_iter().filter(|entry| !entry.is_expired(now_ms)) {
             let rank = |entry: &Entry| (entry.info.is_none(), entry.version);
             is_changed |= self.0.get(&entry.id).is_none_or(|known| rank(known) < rank(&entry));
             let known = self.0.entry(entry.id.clone()).or_insert_with(|| entry.clone());
