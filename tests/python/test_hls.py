@@ -106,10 +106,11 @@ async def test_a_node_serves_hls_to_viewers_with_a_link(room_name):
                 public.replace("index", "A" * 22 + "/index"),
                 f"{url}?_HLS_part=1",
                 f"{url}?_HLS_msn=x",
+                f"{url}?_HLS_msn={awaited + 1_000}",
                 f"{base}part-1-1.m4s",
                 f"{base}x",
             ]
-            assert [fetch(it)[0] for it in wrong] == [401, 401, 400, 400, 404, 404]
+            assert [fetch(it)[0] for it in wrong] == [401, 401, 400, 400, 400, 404, 404]
             info = await stop(egress, begun)
         (result,) = info.segment_results
         assert info.status == COMPLETE and result.segment_count >= 3 and result.size and 0 < result.started_at < result.ended_at, info

@@ -4,6 +4,11 @@ use super::playlist::playlist;
 use super::window::Window;
 use bytes::Bytes;
 
+/// Segments after the one that is being written that a reload may await (RFC 8216bis, section 6.2.5.2).
+const SEGMENTS_AHEAD_MAX: u64 = 2;
+/// The same for parts after the last one: the RFC's 3 s, and 1 s for a copy that is behind the viewer's playlist.
+const PARTS_AHEAD_MAX: u32 = 8;
+
 /// A viewer's request. Media files are named by their run and a number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HlsRequest {
@@ -26,6 +31,8 @@ pub enum HlsFile {
     Missing,
     /// The stream does not have the file yet.
     Pending,
+    /// The awaited segment or part is further ahead than a blocking reload may ask for.
+    TooFarAhead,
     /// No node has the stream.
     NoStream,
 }
@@ -49,6 +56,13 @@ impl HlsRequest {
     pub(super) fn answer(self, window: &Window) -> HlsFile {
         let absent = |is_next: bool| if is_next && !window.is_ended { HlsFile::Pending } else { HlsFile::Missing };
         let Some(last) = window.parts.back() else { return absent(true) };
+        if let Self::Playlist(Some((sequence, part))) = self
+            && !window.is_ended
+            && (sequence > last.sequence + SEGMENTS_AHEAD_MAX
+                || sequence == last.sequence && part.is_some_and(|part| part > last.index + PARTS_AHEAD_MAX))
+        {
+            return HlsFile::TooFarAhead;
+        }
         let found = match self {
             Self::Playlist(Some((sequence, part)))
                 if !window.is_ended && (last.sequence, last.index) < (sequence, part.unwrap_or(u32::MAX)) =>
@@ -85,10 +99,13 @@ mod tests {
         let answer = |request: HlsRequest| match request.answer(&window(7, 0, 6, 1)) {
             HlsFile::Found(_) => 'F',
             HlsFile::Pending => 'p',
+            HlsFile::TooFarAhead => '!',
             _ => '-',
         };
         let reloads = [(0, None), (0, Some(4)), (1, Some(1)), (1, Some(2)), (1, None)];
         assert_eq!(String::from_iter(reloads.map(|it| answer(HlsRequest::Playlist(Some(it))))), "FFFpp");
+        let far = [(1, Some(9)), (1, Some(10)), (3, None), (4, Some(0)), (u64::MAX, None)];
+        assert_eq!(String::from_iter(far.map(|it| answer(HlsRequest::Playlist(Some(it))))), "p!p!!");
         let names =
             ["init-7-0.mp4", "part-7-5.m4s", "part-7-6.m4s", "part-7-99.m4s", "part-6-1.m4s", "segment-7-0.m4s"];
         assert_eq!(String::from_iter(names.map(|name| answer(HlsRequest::of_media(name).unwrap()))), "FFp--F");

@@ -56,6 +56,11 @@ async fn answer(state: &HttpState, Address { id, link, file }: Address, uri: &Ur
             return Ok(([(header::CONTENT_TYPE, content_type), (header::CACHE_CONTROL, cache)], bytes).into_response());
         }
         HlsFile::Missing if file != PLAYLIST => return Err(Refusal::Unknown("file")),
+        HlsFile::TooFarAhead => {
+            let limit =
+                "_HLS_msn or _HLS_part is too far ahead: at most 2 segments or 8 parts after the playlist's last";
+            return Ok(text(StatusCode::BAD_REQUEST, limit));
+        }
         HlsFile::Pending => {}
         HlsFile::Missing | HlsFile::NoStream => {
             let info = find(&*rooms, &id).await?.filter(is_served).ok_or(Refusal::Unknown("stream"))?;
