@@ -67,12 +67,17 @@ fn start(Start { room, destinations, hls, layout, flags }: &Start, now_s: fn() -
     let started = operate_command::run(flags, now_s, async |client| client.post(&path, &body).await)?;
     let id = text(&started["stream"]["id"]);
     let mut sentence = format!("{room} is going live as {id}; `starling stream list` shows its state");
-    if let Some(link) = started["watch_path"].as_str().and_then(|path| path.strip_prefix("/w/")) {
-        let node = flags.access.url.trim_end_matches('/');
-        sentence = format!("{sentence}\nwatch page: {node}/w/{link}\nplaylist:   {node}/hls/{link}/index.m3u8");
+    if let Some((page, playlist)) = hls_urls(flags, &started) {
+        sentence = format!("{sentence}\nwatch page: {page}\nplaylist:   {playlist}");
     }
     print_answer(flags, &started, &sentence);
     Ok(())
+}
+
+/// The URLs of the watch page and the playlist, from an answer with a `watch_path`.
+fn hls_urls(flags: &ApiFlags, answer: &Value) -> Option<(String, String)> {
+    let (node, link) = (flags.access.url.trim_end_matches('/'), answer["watch_path"].as_str()?.strip_prefix("/w/")?);
+    Some((format!("{node}/w/{link}"), format!("{node}/hls/{link}/index.m3u8")))
 }
 
 fn read_urls(arguments: &[String]) -> Result<Vec<String>, AnyError> {
@@ -88,12 +93,32 @@ fn read_urls(arguments: &[String]) -> Result<Vec<String>, AnyError> {
 }
 
 fn print_streams(flags: &ApiFlags, now_s: fn() -> i64) -> Result<(), AnyError> {
-    let answer = query_command::get(flags, now_s, "/admin/api/v1/recordings")?;
+    let mut answer = query_command::get(flags, now_s, "/admin/api/v1/recordings")?;
+    for egress in answer["recordings"].as_array_mut().into_iter().flatten() {
+        add_link(flags, now_s, egress)?;
+    }
     let streams: Vec<&Value> =
         list(&answer["recordings"]).iter().filter(|egress| !list(&egress["streams"]).is_empty()).collect();
     let rows = streams.iter().flat_map(|egress| list(&egress["streams"]).iter().map(|it| row(egress, it)));
     let table = table(&["ID", "ROOM", "STATE", "DESTINATION", "REASON"], rows.collect());
     print_answer(flags, &json!({ "recordings": streams }), table.trim_end());
+    Ok(())
+}
+
+/// Replaces the path of a running stream's playlist, which answers 401, by its URL with a link.
+fn add_link(flags: &ApiFlags, now_s: fn() -> i64, egress: &mut Value) -> Result<(), AnyError> {
+    let path = format!("/admin/api/v1/recordings/{}/link", encode_segment(&text(&egress["id"])));
+    let is_served = |it: &&mut Value| {
+        matches!(it["state"].as_str(), Some("connecting" | "live"))
+            && it["kind"] == "hls"
+            && text(&it["url"]).starts_with("/hls/")
+    };
+    if let Some(destination) = egress["streams"].as_array_mut().into_iter().flatten().find(is_served) {
+        let answer = operate_command::run(flags, now_s, async |client| client.post(&path, &json!({})).await)?;
+        if let Some((_, playlist)) = hls_urls(flags, &answer) {
+            destination["url"] = playlist.into();
+        }
+    }
     Ok(())
 }
 

@@ -61,3 +61,5 @@ def test_the_printed_playlist_plays(room_name):
         call(node, "CreateRoom", room_name, name=room_name)
         playlist = command(node, "stream", "start", room_name, "--hls").stdout.split()[-1]
         until("the playlist has parts", lambda: "EXT-X-PART:" in get(node, playlist.removeprefix(f"http://{node.address}"))[1])
+        listed = command(node, "stream", "list").stdout.split()[-2]
+        assert "EXT-X-PART:" in get(node, listed.removeprefix(f"http://{node.address}"))[1], listed

@@ -74,6 +74,7 @@ fn api() -> OpenApiRouter<Arc<HttpState>> {
         .routes(routes!(queries::report))
         .routes(routes!(changes::record))
         .routes(routes!(stream::stream))
+        .routes(routes!(stream::link))
         .routes(routes!(changes::stop_recording))
         .routes(routes!(changes::pause_recording))
         .routes(routes!(changes::resume_recording))

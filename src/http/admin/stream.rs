@@ -1,13 +1,14 @@
-//! `POST /rooms/{room}/stream`: starts a live stream. It is listed and stopped like a recording.
+//! Starts a live stream, and makes links to its watch page. A stream is listed and stopped like a recording.
 
 use super::answer::{COMMON, answer};
-use super::body::RecordingBody;
+use super::body::{Empty, RecordingBody};
 use super::change_request::ChangeRequest;
 use crate::derived_keys::derive_all;
 use crate::http::clock;
 use crate::http::recording_link::{self, RECORDING_LINKS};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
+use crate::http::watch::{find, is_served};
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use starling_protocol::livekit as lk;
@@ -38,6 +39,13 @@ struct StreamBody {
     watch_path: Option<String>,
 }
 
+/// A new link to a stream's HLS.
+#[derive(Serialize, ToSchema)]
+struct LinkBody {
+    /// Path of the watch page on any node. It needs no login.
+    watch_path: String,
+}
+
 impl StreamRequest {
     fn egress_request(&self, room: &str) -> Result<lk::egress_info::Request, Refusal> {
         if self.urls.is_empty() && !self.hls {
@@ -66,6 +74,19 @@ pub(super) async fn stream(change: ChangeRequest<StreamRequest>) -> Response {
         change.record("stream", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
         let watch_path = change.body.hls.then(|| watch_path(&change.state, &info.egress_id)).flatten();
         Ok(StreamBody { stream: RecordingBody::of(info), watch_path })
+    };
+    answer(result.await)
+}
+
+/// Makes a link to a stream that the cluster serves as HLS, valid for 30 days.
+#[utoipa::path(post, path = "/recordings/{id}/link", tag = "act", request_body = Empty,
+    params(("id" = String, Path, description = "Id of the stream")),
+    responses((status = 200, body = LinkBody), (status = "default", description = COMMON)))]
+pub(super) async fn link(change: ChangeRequest<Empty>) -> Response {
+    let result = async {
+        let info = find(&*change.state.services()?.rooms, &change.target).await?;
+        info.filter(is_served).ok_or(Refusal::Unknown("stream"))?;
+        Ok(LinkBody { watch_path: watch_path(&change.state, &change.target).ok_or(Refusal::Starting)? })
     };
     answer(result.await)
 }

@@ -2,6 +2,8 @@
 
 mod hls;
 
+pub(super) use hls::is_served;
+
 use super::access::{self, public_url, query};
 use super::admin::read_json;
 use super::assets;
@@ -90,7 +92,7 @@ async fn create(
     let expires_at = u32::try_from(clock::now_s() + validity_s).unwrap_or(u32::MAX);
     let keys = derive_all(&state.keys.get(), RECORDING_LINKS);
     let (_, secret) = keys.first().ok_or_else(|| refused(Refusal::Starting))?;
-    let (link, is_live) = (recording_link::encode(&id, expires_at, secret), hls::is_served(&recording));
+    let (link, is_live) = (recording_link::encode(&id, expires_at, secret), is_served(&recording));
     let path = format!("/{}/{id}/{link}", if is_live { "w" } else { "r" });
     tracing::info!(recording = id, room = recording.room_name, validity_s, "link to a recording created");
     let base = public_url(&state, &headers);
