@@ -216,6 +216,7 @@ impl EgressService {
             EgressRequest::Has { id } => state.has_original(&id),
             EgressRequest::AcceptComposition { egress, origin } => state.accept_composition(*egress, origin),
             EgressRequest::CompositionResult { egress } => state.composition_result(*egress, now_ns),
+            EgressRequest::Stopped { id } => state.stop_copy(&id, now_ns),
             EgressRequest::Retry { id } => state.retry(&id, now_ns),
             EgressRequest::Delete { id } => state.delete(&id, now_ns),
             EgressRequest::DeleteAll { ids } => {

@@ -194,6 +194,14 @@ impl Egress {
         }
     }
 
+    /// Marks the copies of a recording that its room has stopped, so that no node lists it as running after the host's death. A node
+    /// that does not answer gets the status from the host, or ends its copy once the host is lost.
+    pub async fn stop_copies(&self, id: &str) {
+        let (call, others) = (EgressCall::Stopped { id: id.into() }, other_nodes(&*self.shared.cluster));
+        self.answer_call(&self.shared.me, call.clone()).await;
+        join_all(others.iter().map(|member| call_node(&self.shared, member, call.clone()))).await;
+    }
+
     /// Sends a request to this node, then to one node after the other, until one can answer it.
     async fn first_answer(&self, call: EgressCall) -> Result<EgressAnswer, Unavailable> {
         let (mut answer, mut silent) = (self.answer_call(&self.shared.me, call.clone()).await, None);

@@ -95,6 +95,8 @@ pub enum EgressRequest {
     CompositionResult { egress: Box<lk::EgressInfo> },
     /// Compose a recording again whose composition has failed.
     Retry { id: String },
+    /// Mark this node's copy of a recording as stopped.
+    Stopped { id: String },
     /// Delete a recording that has ended.
     Delete { id: String },
     /// Delete recordings that were deleted while this node was down.

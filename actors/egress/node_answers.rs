@@ -29,6 +29,7 @@ impl Egress {
             (EgressCall::ListAfter { id }, _) => self.list_after(&id).await,
             (EgressCall::Delete { id }, disk_store) => self.delete_here(id, disk_store).await,
             (EgressCall::DeleteAll { ids }, _) => self.request(EgressRequest::DeleteAll { ids }).await,
+            (EgressCall::Stopped { id }, _) => self.request(EgressRequest::Stopped { id }).await,
             (EgressCall::Work, _) => {
                 let work = ask(&self.service, |reply| EgressMessage::Query(EgressQuery::Work { reply })).await;
                 EgressAnswer::Work(work.unwrap_or_default())

@@ -161,6 +161,24 @@ pub(crate) fn read_egress<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
     json::from_value(&value).map_err(Error::custom)
 }
 
+/// Sets the status of a recording that was stopped.
+pub(crate) fn mark_ending(egress: &mut lk::EgressInfo, ended_at: i64) {
+    egress.set_status(EgressStatus::EgressEnding);
+    egress.ended_at = ended_at;
+    egress.details.clear();
+}
+
+/// The status to store for a copy. One that was sent before the recording was stopped may arrive after the stop.
+pub(crate) fn keep_stopped(copy: Option<&Recording>, mut received: lk::EgressInfo) -> lk::EgressInfo {
+    if let Some(copy) = copy.filter(|copy| copy.egress.status() == EgressStatus::EgressEnding)
+        && received.status() < EgressStatus::EgressEnding
+        && received.updated_at <= copy.egress.ended_at
+    {
+        mark_ending(&mut received, copy.egress.ended_at);
+    }
+    received
+}
+
 impl Recording {
     pub(crate) fn new(stage: Stage, egress: lk::EgressInfo) -> Self {
         Self {

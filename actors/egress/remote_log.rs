@@ -3,7 +3,7 @@
 
 use crate::effect::EgressEffect;
 use crate::progress::RecordingWork;
-use crate::recording::{Recording, Stage};
+use crate::recording::{Recording, Stage, keep_stopped};
 use crate::state::EgressState;
 use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;
@@ -31,6 +31,7 @@ impl EgressState {
         if is_own || self.tombstones.contains(&id) {
             return false;
         }
+        let egress = keep_stopped(existing, egress);
         let is_changed = existing.is_none_or(|existing| !existing.has_remote_recorder() || existing.egress != egress);
         let recording = Recording { origin: Some(writer), ..Recording::new(Stage::Capturing, egress) };
         self.evict_oldest();

@@ -2,7 +2,7 @@
 
 use crate::effect::EgressEffect;
 use crate::progress::CompositionProgress;
-use crate::recording::{Recording, Stage};
+use crate::recording::{Recording, Stage, keep_stopped, mark_ending};
 use crate::tombstones::Tombstones;
 use starling_cluster::member::{MemberId, RecordingLoad};
 use starling_core::cuts::has_cuts;
@@ -108,6 +108,7 @@ impl EgressState {
         if existing.is_some_and(|existing| !matches!(existing.stage, Stage::Replica | Stage::MovedAway)) {
             return true;
         }
+        let egress = keep_stopped(existing, egress);
         let is_changed =
             existing.is_none_or(|existing| existing.egress != egress || existing.origin.as_ref() != Some(&origin));
         if is_changed {
@@ -116,6 +117,17 @@ impl EgressState {
             self.recordings.insert(id.clone(), recording);
             self.effects.push_back(EgressEffect::Save { id });
         }
+        true
+    }
+
+    /// The room has stopped a recording of which this node may have a copy. Returns whether it has one that was still running.
+    pub(crate) fn stop_copy(&mut self, id: &str, now_ns: i64) -> bool {
+        let is_running_copy =
+            |it: &&mut Recording| it.room.is_none() && it.egress.status() < EgressStatus::EgressEnding;
+        let Some(recording) = self.recordings.get_mut(id).filter(is_running_copy) else { return false };
+        // `updated_at` stays, so that lists prefer the host's status.
+        mark_ending(&mut recording.egress, now_ns);
+        self.effects.push_back(EgressEffect::Save { id: id.into() });
         true
     }
 
@@ -294,9 +306,7 @@ impl EgressState {
         recording.room = None;
         recording.next_stage = Some(next);
         if next == Stage::Captured {
-            recording.egress.set_status(EgressStatus::EgressEnding);
-            recording.egress.ended_at = now_ns;
-            recording.egress.details.clear();
+            mark_ending(&mut recording.egress, now_ns);
             let urls = stream_urls(&recording.egress).filter(|_| !has_cuts(&recording.egress));
             self.effects.extend(urls.map(|_| EgressEffect::StopStream { id: id.into() }));
         }

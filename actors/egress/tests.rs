@@ -388,3 +388,22 @@ fn running_and_moved_recordings_are_kept_until_they_end() {
     assert_eq!(at(&mut state, 1_260), ["delete a"]);
     assert!(state.recordings().is_empty());
 }
+
+#[test]
+fn replica_of_a_stopped_recording_is_not_active_although_its_host_is_lost() {
+    let (mut state, host) = (EgressState::default(), member("ND_host"));
+    let paused = lk::EgressInfo { status: EgressStatus::EgressActive as i32, details: "paused".into(), ..info("a") };
+    state.set_slots(1);
+    state.store_replica(paused.clone(), host.clone());
+    assert!(state.stop_copy("a", 5 * S));
+    // The host sent this status before the stop.
+    state.store_replica(paused, host);
+    assert_eq!(
+        (status(&state, "a"), state.recordings()["a"].egress.details.as_str()),
+        (EgressStatus::EgressEnding, "")
+    );
+    [6, 36].into_iter().for_each(|second| state.update_members(&BTreeSet::new(), second * S));
+    state.search_finished("a", false, 36 * S);
+    assert_eq!(drive(&mut state, 36 * S), ["search a", "compose a"]);
+    assert_eq!(state.recordings()["a"].egress.ended_at, 5 * S);
+}

@@ -43,6 +43,8 @@ pub enum EgressCall {
     Retry { id: String },
     /// Check whether the node has the recording itself, not only a replica.
     Has { id: String },
+    /// The room has stopped the recording. Its host may die before it has updated the copies.
+    Stopped { id: String },
     /// Delete a recording that has ended.
     #[serde(rename = "Discard")]
     Delete { id: String },

@@ -94,10 +94,16 @@ impl Rooms {
                 self.egress().check_destinations(&Plan::of_request(info.request.as_ref())?).await?;
             }
         }
+        let is_stop = control == RecordingControl::Stop;
         match self.call(&info.room_name, RoomCall::OrderRecording { id: id.into(), order: control }).await? {
             RoomAnswer::Nothing | RoomAnswer::Refused(CallRefusal::NoRoom) => Err(EgressError::Unknown),
             RoomAnswer::Refused(refusal) => Err(EgressError::Refused(refusal)),
-            _ => Ok(info),
+            _ => {
+                if is_stop {
+                    self.egress().stop_copies(id).await;
+                }
+                Ok(info)
+            }
         }
     }
 }

@@ -8,6 +8,7 @@ import contextlib
 import os
 import ssl
 import time
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -24,7 +25,7 @@ from test_recordings import download, egress_api, only, over, probe
 from test_uploads import COMPLETE, FAILED, ProductionNode, actor_states, pipe
 from test_webhooks import move, receiver
 
-from cluster import Cluster, admin, command, rooms
+from cluster import Cluster, admin, command, rooms, serving
 
 pytestmark = pytest.mark.timeout(1_200)
 
@@ -235,6 +236,20 @@ async def test_of_racing_updates_exactly_those_succeed_that_are_applied(room_nam
             refusals = [answer.code for answer in answers if isinstance(answer, api.TwirpError)]
             assert len(refusals) == 16 and set(refusals) <= {"failed_precondition", "invalid_argument"}, answers
             await status(egress, begun, lambda info: len(info.stream_results) == 8)
+
+
+async def test_an_egress_that_is_stopped_just_before_its_host_dies_is_not_listed_as_running(room_name):
+    with Cluster(("--capacity", "100m,1000Mbps")) as cluster:
+        node, host = cluster.start("copy", "--roles", "record"), cluster.start("host", "--roles", "room,record")
+        cluster.await_all()
+        call(node, "CreateRoom", room_name, name=room_name)
+        async with egress_api(node) as egress:
+            begun = await egress.start_room_composite_egress(api.RoomCompositeEgressRequest(room_name=room_name, file_outputs=[{}]))
+            await until("the replica", lambda: any(Path(cluster.directory.name).glob(f"copy/recordings/{begun.egress_id}/egress.json")))
+            await egress.stop_egress(api.StopEgressRequest(egress_id=begun.egress_id))
+            host.kill()
+            await until("the host is missing", lambda: serving(node) == {"copy"})
+            assert [it["status"] for it in admin(node, "recordings")["recordings"]] == ["ending"]
 
 
 async def test_loopback_is_refused_without_the_setting(room_name):
