@@ -199,13 +199,16 @@ impl EgressState {
         // While another node has the recording, a replica remains a replica, as its own node may return.
         let is_orphaned = recording.stage == Stage::Capturing || recording.stage == Stage::Replica && !is_elsewhere;
         if recording.room.is_none() && is_orphaned {
+            if !is_elsewhere && recording.is_stream_only() && recording.egress.status() < EgressStatus::EgressEnding {
+                recording.egress.error = "the stream was lost with the host of its room".into();
+            }
             recording.end_capture(if is_elsewhere { Stage::MovedAway } else { Stage::Captured }, now_ns);
             recording.origin = None;
             // A stream has no composition whose end would be announced.
-            let has_ended = recording.stage == Stage::Done;
-            self.effects.push_back(EgressEffect::Save { id: id.into() });
-            if has_ended {
-                self.announce(id);
+            if recording.stage == Stage::Done {
+                self.publish_change(id, now_ns);
+            } else {
+                self.effects.push_back(EgressEffect::Save { id: id.into() });
             }
             self.start_compositions();
         }

@@ -202,12 +202,13 @@ fn output_updated(egress: &mut lk::EgressInfo, url: &StreamUrl, status: &OutputS
 }
 
 #[cfg(test)]
-pub(crate) mod tests {
+mod tests {
     use super::*;
-    use crate::tests::{ROOM, S, drive, info};
+    use crate::tests::{ROOM, S, drive, info, member};
+    use std::collections::BTreeSet;
 
     /// An egress that is live at these URLs.
-    pub(crate) fn live(urls: &[&str]) -> lk::EgressInfo {
+    fn live(urls: &[&str]) -> lk::EgressInfo {
         let output = lk::StreamOutput { urls: urls.iter().map(ToString::to_string).collect(), ..Default::default() };
         let request = lk::RoomCompositeEgressRequest { stream_outputs: vec![output], ..Default::default() };
         lk::EgressInfo {
@@ -216,6 +217,25 @@ pub(crate) mod tests {
             status: EgressStatus::EgressActive as i32,
             started_at: S,
             ..info("a")
+        }
+    }
+
+    #[test]
+    fn stream_that_is_lost_with_its_host_ends_with_one_webhook() {
+        for (was_stopped, expected) in [(false, EgressStatus::EgressFailed), (true, EgressStatus::EgressComplete)] {
+            let mut state = EgressState::default();
+            state.store_replica(live(&["rtmp://a/live/HIDDEN"]), member("ND_host"));
+            assert!(!was_stopped || state.stop_copy("a", 2 * S));
+            [2, 32].into_iter().for_each(|second| state.update_members(&BTreeSet::new(), second * S));
+            assert_eq!(drive(&mut state, 32 * S), ["search a"]);
+            (0..2).for_each(|_| state.search_finished("a", false, 32 * S));
+            let webhooks = std::iter::from_fn(|| state.poll_effect()).filter_map(|effect| match effect {
+                EgressEffect::SendWebhook { event, egress, .. } => {
+                    Some((event, egress.status(), egress.error.contains("lost")))
+                }
+                _ => None,
+            });
+            assert_eq!(Vec::from_iter(webhooks), [("egress_ended", expected, !was_stopped)]);
         }
     }
 
