@@ -2,6 +2,7 @@
 
 use crate::control::PAUSED;
 use crate::effect::EgressEffect;
+use crate::live::is_stream_only;
 use crate::recording::{AnnouncedState, Stage};
 use crate::report::reported;
 use crate::service::EgressService;
@@ -52,7 +53,8 @@ impl EgressService {
         let why = Some(egress.error.clone()).filter(|error| !error.is_empty());
         let facts =
             EventFacts { room: Some(egress.room_name.clone()), action: Some(action), why, ..Default::default() };
-        self.shared.journal.record(EventKind::Recording, facts);
+        let kind = if is_stream_only(&egress) { EventKind::Stream } else { EventKind::Recording };
+        self.shared.journal.record(kind, facts);
         let created_at = clock::calendar().unix_ms / 1_000;
         let requested = egress.request.as_ref().map(requested_webhooks).unwrap_or_default();
         let requested = requested.iter().map(|webhook| webhook.url.clone()).collect();

@@ -54,6 +54,8 @@ pub enum EventKind {
     Failed,
     /// A recording started, paused, ended or was composed.
     Recording,
+    /// A live stream without a file started, changed or ended.
+    Stream,
     /// A kind that only newer versions have.
     #[serde(other)]
     Unknown,

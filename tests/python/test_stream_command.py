@@ -38,6 +38,8 @@ def test_a_stream_is_started_listed_and_stopped_without_showing_its_key(room_nam
         assert nginx.files("a-HIDDEN-0123456789")
         events = admin(node, "events")
         assert any(event.get("action") == "stream" for event in events["events"]), events
+        ended = [event["kind"] for event in events["events"] if event["action"] == "complete"]
+        assert ended == ["stream"] and any(event["kind"] == "recording" for event in events["events"]), events
         assert "HIDDEN" not in str([started.stdout, table, events, node.tail(100_000)])
 
 

@@ -31,11 +31,15 @@ pub enum StreamUpdate {
     CutsFinished(Option<Box<CutsStatus>>),
 }
 
+/// Whether an egress has live outputs and no file.
+pub(crate) fn is_stream_only(egress: &lk::EgressInfo) -> bool {
+    egress.file_results.is_empty()
+        && (!egress.stream_results.is_empty() || has_cuts(egress) || stream_urls(egress).is_some())
+}
+
 impl Recording {
-    /// Whether it has live outputs and no file.
     pub(crate) fn is_stream_only(&self) -> bool {
-        self.egress.file_results.is_empty()
-            && (!self.egress.stream_results.is_empty() || has_cuts(&self.egress) || stream_urls(&self.egress).is_some())
+        is_stream_only(&self.egress)
     }
 
     /// The CPU that its stream waits for.

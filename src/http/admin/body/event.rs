@@ -25,7 +25,7 @@ pub(crate) struct EventBody {
     pub(crate) at_ms: i64,
     /// `placed`, `replaced`, `rescued`, `moved`, `move_refused`, `merged`, `refused`, `host_failed`, `drain_started`,
     /// `drain_late`, `drained`, `drain_cancelled`, `member`, `ordered`, `login`, `mismatch`, `failed`,
-    /// `recording`.
+    /// `recording`, `stream`.
     pub(crate) kind: String,
     pub(crate) room: Option<String>,
     pub(crate) from: Option<String>,
