@@ -39,6 +39,14 @@ pub fn supports_migration(client: &ClientInfo) -> bool {
     }
 }
 
+/// `ClientInfo.other_sdks` of a WHIP or WHEP session.
+pub const WHIP_CLIENT: &str = "whip";
+
+/// Whether a client's session ends when its room moves: it can neither follow nor resume.
+pub(crate) fn ends_with_move(client: &ClientInfo) -> bool {
+    client.other_sdks == WHIP_CLIENT
+}
+
 /// Whether the client is a page in Safari, or in another browser of an iPhone or iPad.
 pub(crate) fn is_safari(client: &ClientInfo) -> bool {
     client.sdk() == Sdk::Js && client.browser.eq_ignore_ascii_case("safari")

@@ -44,8 +44,8 @@ pub enum RoomEffect {
     Recorded { sid: String, number: u64, is_replicated: bool },
     /// Wait until the session's actor has handled the room's messages, then pass the call back as `RoomInput::Applied`.
     AwaitSession { sid: String, request: RequestId, id: String, answer: RoomAnswer },
-    /// The number of connected participants has changed.
-    Load { participants: u32 },
+    /// The number of connected participants has changed, or whether a move would end a session.
+    Load { participants: u32, is_pinned: bool },
 
     /// Start a recording.
     Record { info: Box<lk::EgressInfo>, is_paused: bool },

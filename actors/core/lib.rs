@@ -33,7 +33,7 @@ pub use agents::{AgentCommand, AgentEvent, AgentKind, JobAcceptance, JobReport, 
 pub use calls::route::{CallEvent, CallRoute, CallStep};
 pub use calls::survey::{HeldRoom, Survey};
 pub use calls::wire::{Attempt, CallRefusal, HostReply, RoomAnswer, RoomCall};
-pub use client::{Join, WebSocket, supports_migration};
+pub use client::{Join, WHIP_CLIENT, WebSocket, supports_migration};
 pub use client_codecs::{DisabledCodecs, replace_disabled_codecs};
 pub use config::{IceServer, Limits, NodeIdentity, RoomRules, RoomsConfig, TRACK_CHOICES_MAX, TokenSigner};
 pub use continuity::checkpoint_store::{CheckpointRefusal, CheckpointStore, Claimed, SILENT_HOST_CHECKPOINTS_KEPT};

@@ -4,7 +4,7 @@ use crate::error::IngressError;
 use crate::registry::lock;
 use crate::running::End;
 use crate::service::Ingress;
-use starling_core::Join;
+use starling_core::{Join, WHIP_CLIENT};
 use starling_node::ParticipantKey;
 use starling_protocol::join::{Dialect, JoinParameters};
 use starling_protocol::livekit as lk;
@@ -77,9 +77,11 @@ impl Signalling {
         remote: SocketAddr,
         follows_moves: bool,
     ) -> Result<Self, IngressError> {
-        let sdk = if follows_moves { lk::client_info::Sdk::Rust } else { lk::client_info::Sdk::Unknown };
+        let (sdk, other_sdks) =
+            if follows_moves { (lk::client_info::Sdk::Rust, "") } else { (lk::client_info::Sdk::Unknown, WHIP_CLIENT) };
         let client = lk::ClientInfo {
             sdk: sdk as i32,
+            other_sdks: other_sdks.into(),
             protocol: PROTOCOL,
             address: remote.ip().to_string(),
             ..Default::default()

@@ -51,12 +51,14 @@ pub enum Input {
         /// The epoch from the request.
         epoch: Epoch,
     },
-    /// The number of connected participants in a room of this node changed.
+    /// The participants of a room of this node changed.
     RoomLoad {
         /// The room's name.
         room: String,
         /// The number of connected participants.
         participants: u32,
+        /// Whether a move would end a session. Such a room moves for a drain or an operator, but not for balance.
+        is_pinned: bool,
     },
     /// A room of this node ended by itself.
     RoomEnded {

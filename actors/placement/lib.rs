@@ -228,7 +228,7 @@ impl Roles {
             Input::Received { from, message } => self.receive(context, from, message),
             Input::RoomStarted { room, .. } => host.room_started(context, &room),
             Input::RoomRefused { room, .. } => host.room_refused(context, &room),
-            Input::RoomLoad { room, participants } => host.set_participants(&room, participants),
+            Input::RoomLoad { room, participants, is_pinned } => host.set_load(context, &room, participants, is_pinned),
             Input::RoomEnded { room } => host.room_ended(context, &room),
             Input::Attach { request, room, epoch } => host.attach(context, request, room, epoch),
             Input::Move { request, room, to } => operator_moves.request(context, request, room, to),
@@ -292,6 +292,7 @@ impl Roles {
             Message::Abort { room, epoch } => host.aborted(context, &from, &room, &epoch),
             Message::Migrated { room, epoch } => host.migrated(context, &from, room, epoch),
             Message::Orphaned { room, epoch, host } => directory.report_orphan(context, &from, room, epoch, host),
+            Message::Pinned { room } => directory.postpone_rebalance(context, &from, &room),
             Message::Placed { room, epoch } => orphan_reports.placed(&room, &epoch),
         }
     }

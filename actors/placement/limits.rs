@@ -98,6 +98,8 @@ pub const REBALANCE_AFTER: Duration = Duration::from_secs(30);
 pub const REBALANCE_INTERVAL: Duration = Duration::from_secs(15);
 /// A room stays at its host for at least this long before it moves for balance, also after a failed migration.
 pub const REBALANCE_COOLDOWN: Duration = Duration::from_secs(600);
+/// Interval at which a host repeats that a room is pinned; well within [`REBALANCE_COOLDOWN`], so that a message may be lost.
+pub const PIN_INTERVAL: Duration = Duration::from_secs(60);
 /// An operator's move without an answer fails after this time, which is longer than a directory node needs to cancel a
 /// migration.
 pub const MOVE_TIMEOUT: Duration = Duration::from_secs(4);

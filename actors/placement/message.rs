@@ -199,6 +199,11 @@ pub enum Message {
         /// The room's epoch.
         epoch: Epoch,
     },
+    /// From the host to the directory node: a move would end a session, so the room's rest starts again. Released nodes drop it.
+    Pinned {
+        /// The room's name.
+        room: String,
+    },
 }
 
 /// An operator's request to move a room.
@@ -415,6 +420,7 @@ impl Message {
             | Self::Abort { room, .. }
             | Self::Migrated { room, .. }
             | Self::Orphaned { room, .. }
+            | Self::Pinned { room }
             | Self::Placed { room, .. } => check_name(room),
             Self::Register { rooms } if rooms.len() > REGISTRATIONS_MAX => {
                 Err(MessageError::Registrations { rooms: rooms.len(), limit: REGISTRATIONS_MAX })

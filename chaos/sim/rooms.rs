@@ -100,7 +100,9 @@ impl World {
             }
             Output::CallReply { number, reply } => self.send_call_reply(node, number, reply),
             Output::Data { to, sender, sequence } => self.receive_data(node, room, &to, &sender, sequence),
-            Output::Load(participants) => self.input(node, Input::RoomLoad { room: room.to_owned(), participants }),
+            Output::Load(participants) => {
+                self.input(node, Input::RoomLoad { room: room.to_owned(), participants, is_pinned: false })
+            }
             Output::Ended { sid } => self.session_ended(node, room, &sid),
             Output::Synced { epoch } => self.report_synced(node, Input::Synced { room: room.to_owned(), epoch }),
             Output::FreezeFailed { epoch } => {

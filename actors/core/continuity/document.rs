@@ -169,6 +169,9 @@ pub struct ParticipantRecord {
     pub supports_migration: bool,
     /// The client cannot begin a new DTLS session, so it needs its connections at the next host although it resumes there.
     pub keeps_dtls_session: bool,
+    /// The client can neither follow its room nor resume, as with WHIP and WHEP.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub ends_with_move: bool,
     /// Whether the client is Safari.
     pub is_safari: bool,
     /// Codecs that the client must not use.

@@ -33,7 +33,7 @@ pub struct HostedRoom {
     held_for_calls: replication::Held,
     /// Calls that wait for a client's response, by their id.
     rpcs: BTreeMap<String, RequestId>,
-    reported_load: usize,
+    reported_load: (usize, bool),
     effects: VecDeque<RoomEffect>,
 }
 
@@ -49,7 +49,7 @@ impl HostedRoom {
             held: replication::Held::default(),
             held_for_calls: replication::Held::default(),
             rpcs: BTreeMap::new(),
-            reported_load: 0,
+            reported_load: (0, false),
             effects: VecDeque::new(),
         }
     }
@@ -154,9 +154,9 @@ impl HostedRoom {
     /// Completes an input: reports the load, replicates the changes, and releases the outputs that the standby allows.
     fn finish_input(&mut self, now: Instant) {
         self.room.finish_input(now);
-        let load = self.room.connected_count();
+        let load @ (connected, is_pinned) = (self.room.connected_count(), self.room.is_pinned());
         if !self.room.is_retired() && std::mem::replace(&mut self.reported_load, load) != load {
-            self.emit(RoomEffect::Load { participants: u32::try_from(load).unwrap_or(u32::MAX) });
+            self.emit(RoomEffect::Load { participants: u32::try_from(connected).unwrap_or(u32::MAX), is_pinned });
         }
         self.answer_finished_rpcs();
         if self.room.is_closed() {

@@ -50,6 +50,11 @@ impl RoomState {
         if self.config.handover { counts.noticing } else { counts.participants }
     }
 
+    /// Whether a move of the room would end a session.
+    pub(crate) fn is_pinned(&self) -> bool {
+        self.members.counts().ending_with_move > 0
+    }
+
     /// Number of participants that do not wait for a resume. If two nodes host one room, placement prefers the one with more.
     pub(crate) fn connected_count(&self) -> usize {
         self.members.counts().connected

@@ -1,6 +1,6 @@
 //! Clients that join and resume.
 
-use crate::client::{Join, WebSocket, is_safari, keeps_dtls_session, supports_migration};
+use crate::client::{Join, WebSocket, ends_with_move, is_safari, keeps_dtls_session, supports_migration};
 use crate::client_codecs::DisabledCodecs;
 use crate::config::RoomsConfig;
 use crate::continuity::document::ParticipantRecord;
@@ -235,6 +235,7 @@ pub fn first_record(join: &Join, config: &RoomsConfig, media: MediaSettings) -> 
         sdk: client.sdk,
         supports_migration: supports_migration(client),
         keeps_dtls_session: keeps_dtls_session(client),
+        ends_with_move: ends_with_move(client),
         is_safari: is_safari(client),
         disabled_codecs: DisabledCodecs::of(client),
         ice_lite: config.ice_lite && !join.parameters.disable_ice_lite,

@@ -67,6 +67,13 @@ impl Directory {
         }
     }
 
+    /// Starts the rest of a pinned room again. A new entry rests anyway, so a new directory node needs no earlier message.
+    pub(crate) fn postpone_rebalance(&mut self, context: &Context<'_>, from: &MemberId, room: &str) {
+        if let Some(entry) = self.entries.get_mut(room).filter(|entry| entry.host == *from) {
+            entry.since = context.now;
+        }
+    }
+
     /// Selects the largest rested room of the source that closes at most half of the difference: several directory
     /// nodes may start a move at the same time.
     fn select_room(&self, context: &Context<'_>, extremes: &Extremes) -> Option<String> {

@@ -19,7 +19,8 @@ pub(crate) struct Entry {
     /// The node with the room's replica.
     pub standby: Option<MemberId>,
     pub registered_at: Instant,
-    /// Start of the room's rest before it may move for balance: its placement, its last move or its last failed move.
+    /// Start of the room's rest before it may move for balance: its placement, its last move, its last failed move or
+    /// the last time that its host pinned it.
     pub since: Instant,
     /// The time of this node's last decision between two hosts, or of its last commit of a migration.
     pub decided_at: Option<Instant>,

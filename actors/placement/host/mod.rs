@@ -13,7 +13,7 @@ use crate::host::attach::DelayedAttach;
 use crate::host::migrate_in::{Arrival, Prepared};
 use crate::host::migrate_out::Outgoing;
 use crate::ledger::Ledger;
-use crate::limits::{FLOORS_MAX, REGISTER_FAST_INTERVAL, REGISTER_FAST_PERIOD, REGISTER_INTERVAL};
+use crate::limits::{FLOORS_MAX, PIN_INTERVAL, REGISTER_FAST_INTERVAL, REGISTER_FAST_PERIOD, REGISTER_INTERVAL};
 use crate::lru_map::LruMap;
 use crate::message::{FreezeRefusal, Message, Registration};
 use crate::redirects::Redirects;
@@ -53,6 +53,8 @@ struct Hosted {
     participants: u32,
     /// The room's standby, as last registered.
     standby: Option<MemberId>,
+    /// The time of the next [`Message::Pinned`]; `None` unless the room is pinned.
+    pin_at: Option<Instant>,
     phase: Phase,
 }
 
@@ -270,9 +272,10 @@ impl Host {
         context.send_to_directory(room, Message::Unregister { room: room.to_owned(), epoch: hosted.epoch });
     }
 
-    pub(super) fn set_participants(&mut self, room: &str, participants: u32) {
+    pub(super) fn set_load(&mut self, context: &Context<'_>, room: &str, participants: u32, is_pinned: bool) {
         if let Some(hosted) = self.rooms.get_mut(room) {
             hosted.participants = participants;
+            hosted.pin_at = is_pinned.then(|| hosted.pin_at.unwrap_or(context.now));
         }
     }
 
@@ -316,6 +319,10 @@ impl Host {
             for directory_node in context.cluster.directory_and_successor(room).into_iter().flatten() {
                 batches.add(context, directory_node, registration(context, room, hosted));
             }
+            if let Some(pin_at) = hosted.pin_at.as_mut().filter(|at| **at <= context.now) {
+                *pin_at = context.now + PIN_INTERVAL;
+                context.send_to_directory(room, Message::Pinned { room: room.clone() });
+            }
         }
         batches.send_remaining(context);
         self.notify_sources(context);
@@ -331,7 +338,7 @@ impl Host {
             self.register_at = Some(context.now + REGISTER_INTERVAL);
         }
         let standby = context.cluster.standby(&room, context.me);
-        self.rooms.insert(room.clone(), Hosted { epoch: epoch.clone(), participants: 0, standby, phase });
+        self.rooms.insert(room.clone(), Hosted { epoch: epoch.clone(), participants: 0, standby, pin_at: None, phase });
         self.start_or_serve(context, room, epoch, replica_at);
     }
 

@@ -1,7 +1,7 @@
 //! Migrations that even out the load of the nodes.
 
 use crate::cost::Cost;
-use crate::tests::{TestNode, member, serving, view_of};
+use crate::tests::{TestNode, member, room_of, serving, view_of};
 use crate::{Effect, Epoch, Input, Message, PlacementEvent, PlacementSettings, Registration, RoomHints, standby};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
@@ -133,6 +133,35 @@ fn rested_rooms_move_until_the_loads_are_similar() {
     (0..600).for_each(|_| floor.step());
     assert_eq!(floor.moved.len(), moves, "no move without a change of load");
     assert!(floor.moved.values().all(|times| times.len() == 1));
+}
+
+#[test]
+fn other_rooms_move_instead_of_a_pinned_one() {
+    let mut floor = Floor::new(30);
+    floor.add(1, 1, 12);
+    let largest = floor.rooms.keys().next().unwrap().clone();
+    floor.add(19, 1, 9);
+    for step in 0..200 {
+        floor.step();
+        if step % 6 == 0 {
+            floor.directory.receive(&floor.ids[1], Message::Pinned { room: largest.clone() });
+        }
+    }
+    assert!(floor.spread() <= 0.35 && !floor.moved.contains_key(&largest), "{:?}", floor.moved);
+}
+
+#[test]
+fn host_pins_a_room_each_minute_while_a_move_would_end_a_session() {
+    let (directory, me) = (member("ND_a", 1), member("ND_b", 1));
+    let (room, epoch) = (room_of(&directory, &[&directory, &me]), Epoch { counter: 1, decider: directory.clone() });
+    let mut host = TestNode::settled(&me, &[&directory]);
+    host.receive(&directory, Message::Assign { room: room.clone(), epoch, participants: 1, replica_at: None });
+    let pins = [false, true, false].map(|is_pinned| {
+        host.input(Input::RoomLoad { room: room.clone(), participants: 1, is_pinned });
+        let effects = (0..1_500).flat_map(|_| host.advance(100));
+        effects.filter(|it| matches!(it, Effect::Send { message: Message::Pinned { .. }, .. })).count()
+    });
+    assert_eq!(pins, [0, 3, 0]);
 }
 
 #[test]

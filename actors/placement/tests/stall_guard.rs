@@ -22,7 +22,7 @@ fn host_of(room: &str, directory: &MemberId) -> TestNode {
         Message::Assign { room: room.clone(), epoch: epoch.clone(), participants: 0, replica_at: None },
     );
     host.input(Input::RoomStarted { room: room.clone(), epoch });
-    host.input(Input::RoomLoad { room, participants: 4 });
+    host.input(Input::RoomLoad { room, participants: 4, is_pinned: false });
     host.advance(3_000);
     host
 }

@@ -18,6 +18,7 @@ impl ParticipantState {
             sdk: self.sdk,
             supports_migration: self.supports_migration,
             keeps_dtls_session: self.keeps_dtls_session,
+            ends_with_move: self.ends_with_move,
             is_safari: self.is_safari,
             disabled_codecs: self.disabled_codecs.clone(),
             negotiates_channels: self.negotiates_channels,

@@ -62,8 +62,9 @@ impl RunningRoom {
             }
             RoomEffect::Reply { request, reply, .. } => self.reply(request, reply),
             RoomEffect::AwaitSession { sid, request, id, answer } => self.await_session(&sid, request, id, answer),
-            RoomEffect::Load { participants } => {
-                drop(self.placement.cast(PlacementMessage::Input(Input::RoomLoad { room: self.name(), participants })))
+            RoomEffect::Load { participants, is_pinned } => {
+                let load = Input::RoomLoad { room: self.name(), participants, is_pinned };
+                drop(self.placement.cast(PlacementMessage::Input(load)))
             }
             RoomEffect::Record { info, is_paused } => {
                 context.send_to_egress(EgressCommand::Record { room, worker: self.worker, info, is_paused })

@@ -240,7 +240,7 @@ impl Room {
     fn output(&self, effect: RoomEffect) -> Option<Output> {
         let replica = |document| Replica { epoch: self.core.epoch().clone(), document };
         Some(match effect {
-            RoomEffect::Load { participants } => Output::Load(participants),
+            RoomEffect::Load { participants, .. } => Output::Load(participants),
             RoomEffect::TargetCaughtUp { epoch } => Output::Synced { epoch },
             RoomEffect::FreezeFailed { epoch } => Output::FreezeFailed { epoch },
             RoomEffect::KeepDeparted(departed) => Output::KeepDeparted(departed),

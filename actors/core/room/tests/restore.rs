@@ -57,6 +57,17 @@ fn firefox_resumes_a_restored_session_only_with_its_connections() {
 }
 
 #[test]
+fn room_is_pinned_while_it_has_a_whip_session() {
+    let (mut room, ..) = meeting();
+    assert!(!room.state.is_pinned());
+    room.try_join("obs", |join| join.parameters.client.other_sdks = crate::WHIP_CLIENT.into()).unwrap();
+    let sid = room.state.members.sid_of("obs").unwrap().clone();
+    assert!(room.state.is_pinned());
+    room.state.members.remove(&sid);
+    assert!(!room.state.is_pinned());
+}
+
+#[test]
 fn participants_who_would_notice_a_move_are_counted() {
     let (mut room, alice, bob) = meeting();
     assert_eq!(room.state.noticing_count(), 2, "an unknown SDK resumes");

@@ -186,6 +186,8 @@ pub(crate) struct ParticipantState {
     pub supports_migration: bool,
     /// The client cannot begin a new DTLS session. Its connections move with the room, and it resumes on them.
     pub keeps_dtls_session: bool,
+    /// The client can neither follow its room nor resume.
+    pub ends_with_move: bool,
     /// Whether the client is a page in Safari, or in another browser of an iPhone or iPad.
     pub is_safari: bool,
     pub disabled_codecs: DisabledCodecs,
@@ -280,6 +282,7 @@ impl ParticipantState {
             sdk: start.sdk,
             supports_migration: start.supports_migration,
             keeps_dtls_session: start.keeps_dtls_session,
+            ends_with_move: start.ends_with_move,
             is_safari: start.is_safari,
             disabled_codecs: start.disabled_codecs.clone(),
             negotiates_channels: start.negotiates_channels,
