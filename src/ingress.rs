@@ -1,7 +1,7 @@
 //! The ingress service of a node, and its RTMP port.
 
 use crate::http::HttpState;
-use starling_ingress::{Ingress, IngressCalls};
+use starling_ingress::{Ingress, IngressCalls, Reservations};
 use starling_node::Rooms;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -13,6 +13,7 @@ use tokio::task::JoinSet;
 pub(crate) struct RunningIngress {
     pub(crate) tasks: JoinSet<()>,
     pub(crate) rtmp_addresses: Vec<SocketAddr>,
+    pub(crate) reservations: Arc<Reservations>,
 }
 
 impl RunningIngress {
@@ -23,7 +24,8 @@ impl RunningIngress {
         for listener in rtmp {
             tasks.spawn(Arc::clone(&service).serve_rtmp(listener));
         }
+        let reservations = Arc::clone(&service.reservations);
         state.ingress.start(service, rtmp_addresses.first().map(SocketAddr::port));
-        Self { tasks, rtmp_addresses }
+        Self { tasks, rtmp_addresses, reservations }
     }
 }

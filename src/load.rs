@@ -8,9 +8,11 @@ use crate::media_metrics::{count_traffic, export_tracks};
 use crate::turn::media_addresses;
 use starling_cluster::Cluster;
 use starling_cluster::member::{Capacity, Load, RecordingLoad};
+use starling_ingress::Reservations;
 use starling_media::command::{MediaCommand, WorkerLoad};
 use starling_media::worker::MediaPlane;
 use starling_node::Rooms;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
 use tokio::time::{MissedTickBehavior, interval, timeout};
@@ -96,14 +98,26 @@ fn decayed(published_ms: u32, lag: Duration) -> u32 {
 }
 
 /// Measures and publishes the load until the task is aborted.
-pub(crate) async fn report(cluster: Cluster, rooms: Rooms, media: MediaPlane, capacity: Capacity) {
+pub(crate) async fn report(
+    cluster: Cluster,
+    rooms: Rooms,
+    media: MediaPlane,
+    ingress: Arc<Reservations>,
+    capacity: Capacity,
+) {
     metrics::gauge!("starling_node_capacity_cpu_millicores").set(f64::from(capacity.cpu_millicores));
     metrics::gauge!("starling_node_capacity_egress_mbps").set(f64::from(capacity.egress_mbps));
     let lag = ControlLag::default();
-    tokio::join!(lag.measure(), publish(&cluster, &rooms, &media, &lag));
+    tokio::join!(lag.measure(), publish(&cluster, &rooms, &media, &ingress, &lag));
 }
 
-async fn publish(cluster: &Cluster, rooms_here: &Rooms, media: &MediaPlane, control: &ControlLag) {
+async fn publish(
+    cluster: &Cluster,
+    rooms_here: &Rooms,
+    media: &MediaPlane,
+    ingress: &Reservations,
+    control: &ControlLag,
+) {
     let mut workers = vec![WorkerLoad::default(); media.worker_count()];
     let mut meter = LoadMeter::new(read(media, &mut workers, true).await, Instant::now());
     let mut load = Load::default();
@@ -113,16 +127,14 @@ async fn publish(cluster: &Cluster, rooms_here: &Rooms, media: &MediaPlane, cont
     loop {
         ticks.tick().await;
         let recordings = rooms_here.recording_load();
-        meter.measure(
-            read(media, &mut workers, recordings.composing > 0 || recordings.stream_millicores > 0).await,
-            Instant::now(),
-        );
+        let reserved = recordings.stream_millicores.saturating_add(ingress.report());
+        meter.measure(read(media, &mut workers, recordings.composing > 0 || reserved > 0).await, Instant::now());
         let (rooms, participants) = rooms_here.counts();
         let slowest = workers.iter().map(|worker| worker.lag).max().unwrap_or_default();
         let lag = (control.take(), slowest);
         load = Load {
-            // Placement must leave the CPU of live streams alone, which unlike a composition cannot wait.
-            cpu_millicores: meter.cpu_millicores.saturating_add(recordings.stream_millicores),
+            // Placement must leave the CPU of streams out and in alone, which unlike a composition cannot wait.
+            cpu_millicores: meter.cpu_millicores.saturating_add(reserved),
             egress_mbps: meter.egress_mbps,
             egress_kbps: meter.egress_kbps,
             rooms,
@@ -130,7 +142,7 @@ async fn publish(cluster: &Cluster, rooms_here: &Rooms, media: &MediaPlane, cont
             control_lag_ms: decayed(load.control_lag_ms, lag.0),
             media_lag_ms: decayed(load.media_lag_ms, lag.1),
             recordings: RecordingLoad {
-                ffmpeg_millicores: meter.ffmpeg_millicores.saturating_sub(recordings.stream_millicores),
+                ffmpeg_millicores: meter.ffmpeg_millicores.saturating_sub(reserved),
                 ..recordings
             },
             noticing_participants: rooms_here.noticing_participants(),

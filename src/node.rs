@@ -203,8 +203,9 @@ impl Node {
         let webhook = webhook::start(config.webhook.clone(), state.keys.clone(), Arc::clone(rooms.context()));
         tokio::spawn(machine::report(cluster::data_dir(&config)));
         tokio::spawn(watchdog::run(media.plane.clone()));
-        let load = tokio::spawn(load::report(cluster.clone(), rooms.clone(), media.plane, metadata.capacity));
         let ingress = RunningIngress::start(&state, rooms.clone(), ingress_calls, rtmp);
+        let reserved = Arc::clone(&ingress.reservations);
+        let load = tokio::spawn(load::report(cluster.clone(), rooms.clone(), media.plane, reserved, metadata.capacity));
         state.start_serving(Arc::new(rooms.clone()), cluster.view());
         inherited_websockets.continue_all(&state);
         state.has_handoff.store(false, Ordering::Release);

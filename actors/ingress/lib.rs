@@ -6,13 +6,14 @@
 //! - `table`, `digest`, `registry`: the ingresses, which every node knows and stores
 //! - `service`, `running`: the API, and the senders at this node
 //! - `signalling`, `whip`, `whep`: sessions with one offer and one answer
-//! - `rtmp`: the RTMP port, ffmpeg, and a WebRTC connection to the room's host
+//! - `rtmp`, `reservations`: the RTMP port, ffmpeg and its CPU, and a WebRTC connection to the room's host
 
 mod digest;
 mod encoding;
 mod error;
 mod registry;
 mod request;
+mod reservations;
 mod rtmp;
 mod running;
 mod service;
@@ -23,5 +24,6 @@ mod whip;
 
 pub use error::IngressError;
 pub use registry::{IngressCalls, divert_calls};
+pub use reservations::Reservations;
 pub use service::Ingress;
 pub use whip::Answer;

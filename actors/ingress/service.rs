@@ -3,6 +3,7 @@
 use crate::error::IngressError;
 use crate::registry::{Call, IngressCalls, Registry, lock, next_version};
 use crate::request;
+use crate::reservations::Reservations;
 use crate::table::Entry;
 use futures_util::future::join_all;
 use starling_cluster::messaging::{IncomingMessage, Unreadable};
@@ -16,7 +17,6 @@ use starling_runtime::ids::Ids;
 use starling_runtime::node_calls::{answer, other_nodes};
 use starling_runtime::{clock, encoding};
 use std::collections::BTreeMap;
-use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -40,8 +40,8 @@ pub struct Ingress {
     pub(crate) resources: Mutex<BTreeMap<String, oneshot::Sender<()>>>,
     /// The participants whose signalling this service does.
     pub(crate) sessions: Mutex<Vec<ParticipantKey>>,
-    /// CPU that the transcoders of RTMP senders have reserved, in thousandths of a core.
-    pub(crate) millicores: AtomicU32,
+    /// CPU that the transcoders of RTMP senders have reserved.
+    pub reservations: Arc<Reservations>,
 }
 
 impl Ingress {
@@ -53,7 +53,7 @@ impl Ingress {
             registry,
             resources: Mutex::default(),
             sessions: Mutex::default(),
-            millicores: AtomicU32::new(0),
+            reservations: Arc::default(),
         });
         tasks.spawn(Arc::clone(&this).answer_calls(calls));
         tasks.spawn(Arc::clone(&this).keep_stored());

@@ -17,7 +17,7 @@ from test_agent_protocol import call
 from test_uploads import ProductionNode
 from test_webhooks import move, receiver
 
-from cluster import Cluster, request, rooms
+from cluster import Cluster, metric, request, rooms
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -121,6 +121,15 @@ async def test_layers_on_request_one_track_alone_and_other_codecs(room_name):
                 await until("sound alone", lambda: ada.audio.get("alone", {}).get("loudest", 0) > 0.1)
             with sender("-an -c:v flv1 -f flv", f"{alone.url}/{alone.stream_key}"):
                 assert "other than H.264" in (await state(node, alone, STATE.ENDPOINT_ERROR)).error
+
+
+async def test_the_cpu_that_transcoding_reserves_counts_as_load(room_name):
+    with Node(ROOMY) as node:
+        layers = [{"quality": api.VideoQuality.HIGH, "width": 1280, "height": 720, "bitrate": 500_000}]
+        info = await create(node, room_name, "obs", video={"options": {"frame_rate": 60, "layers": layers}})
+        with sender(PLAIN, f"{info.url}/{info.stream_key}", source="-v error -re -f lavfi -i color=s=1280x720:r=5"):
+            await until("the load has the reservation", lambda: metric(node, "starling_node_cpu_millicores") >= 700)
+        await until("the reservation has ended", lambda: metric(node, "starling_node_cpu_millicores") < 350)
 
 
 async def test_ten_bits_are_transcoded_the_audit_agrees_and_a_withdrawn_permission_ends_the_stream(room_name):

@@ -5,6 +5,7 @@ use super::streams::Streams;
 use super::transcoder::{Encoded, Transcoder};
 use crate::encoding::{self, AudioEncoding, VideoEncoding, track_request};
 use crate::error::IngressError;
+use crate::reservations::Reservation;
 use crate::running::{End, Running};
 use crate::service::Ingress;
 use crate::signalling::Signalling;
@@ -18,7 +19,6 @@ use starling_runtime::clock;
 use std::collections::VecDeque;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 use tokio::net::UdpSocket;
 use tokio::sync::mpsc;
@@ -125,29 +125,11 @@ pub(super) async fn run(running: &mut Running, inputs: mpsc::Receiver<Input>, re
     }
 }
 
-/// CPU for transcoding, until this is dropped.
-struct Reservation(Arc<Ingress>, u32);
-
-impl Reservation {
-    fn take(service: &Arc<Ingress>, millicores: u32) -> Result<Self, Exit> {
-        let view = Arc::clone(&service.rooms.view().borrow());
-        let own = view.members.get(&view.me.node_id).and_then(|member| member.metadata.as_ref());
-        let free = own.map_or(u32::MAX, |it| it.capacity.cpu_millicores.saturating_sub(it.load.cpu_millicores));
-        let free = free.saturating_sub(service.millicores.fetch_add(millicores, Ordering::Relaxed));
-        let reservation = Self(Arc::clone(service), millicores);
-        let [needed, free] = [millicores, free].map(|millicores| f64::from(millicores) / 1_000.0);
-        if needed > free {
-            Err(failed(format!("transcoding needs {needed:.2} cores, and {free:.2} are free on this node")))
-        } else {
-            Ok(reservation)
-        }
-    }
-}
-
-impl Drop for Reservation {
-    fn drop(&mut self) {
-        self.0.millicores.fetch_sub(self.1, Ordering::Relaxed);
-    }
+fn reserve(service: &Ingress, millicores: u32) -> Result<Reservation, Exit> {
+    let view = Arc::clone(&service.rooms.view().borrow());
+    let own = view.members.get(&view.me.node_id).and_then(|member| member.metadata.as_ref());
+    let (capacity, load) = own.map_or((u32::MAX, 0), |it| (it.capacity.cpu_millicores, it.load.cpu_millicores));
+    service.reservations.take(millicores, capacity, load).map_err(failed)
 }
 
 /// One session in the room.
@@ -178,7 +160,7 @@ impl Publisher {
         let video = video.filter(|_| shape.has_video).map(|video| video.fitted((width, height)));
         let millicores =
             video.as_ref().map_or(0, VideoEncoding::millicores) + u32::from(shape.has_audio) * AUDIO_MILLICORES;
-        let reservation = Reservation::take(&running.service, millicores)?;
+        let reservation = reserve(&running.service, millicores)?;
         let sizes: Vec<(u32, u32)> = match &video {
             Some(video) => video.layers.iter().map(|layer| (layer.width, layer.height)).collect(),
             None => Vec::from_iter(shape.has_video.then_some(if width > 0 { (width, height) } else { (1_280, 720) })),
