@@ -10,7 +10,7 @@ use crate::http::listen::TcpMedia;
 use crate::http_servers::{HttpPorts, HttpServers, ListenError};
 use crate::https_certificate::HttpsCertificate;
 use crate::ingress::RunningIngress;
-use crate::media::{self, MediaConfig};
+use crate::media::{self, Media, MediaConfig};
 use crate::reload::{ChangedSettings, adopt};
 use crate::room_backend::BoxFuture;
 use crate::rooms::{rooms_config, set_limits, webhook_urls};
@@ -20,12 +20,13 @@ use crate::turn_port::TurnPort;
 use crate::{VERSION, audit, load, machine, member_events, restart, telemetry, watchdog, webhook};
 use starling_certificates::FileError;
 use starling_cluster::identity::{Identity, IdentityError};
-use starling_cluster::key::KeyError;
-use starling_cluster::member::NodeMetadata;
+use starling_cluster::key::{ClusterKeys, KeyError};
+use starling_cluster::member::{Capacity, NodeMetadata};
 use starling_cluster::messaging::ClusterHandle;
 use starling_cluster::{Cluster, JoinError};
-use starling_media::worker::MediaStartError;
-use starling_node::{ClusterConnection, DrainPlan, Rooms};
+use starling_ingress::IngressCalls;
+use starling_media::worker::{MediaPlane, MediaStartError, TurnRequest};
+use starling_node::{ClusterConnection, DrainPlan, NodeConfig, Rooms};
 use starling_storage::StorageError;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -105,11 +106,8 @@ pub struct Node {
     cluster: Cluster,
     rooms: Rooms,
     sessions_gone: mpsc::Receiver<()>,
-    load: JoinHandle<()>,
-    audit: JoinHandle<()>,
-    scaling: JoinHandle<()>,
-    /// Task that renews the certificate.
-    certificate: Option<JoinHandle<()>>,
+    /// Tasks that publish the load, audit the node, advise on scaling and renew the certificate.
+    tasks: Vec<JoinHandle<()>>,
     /// Tasks that serve `turn.udp_port`.
     turn_tasks: JoinSet<()>,
     ingress: RunningIngress,
@@ -158,62 +156,33 @@ impl Node {
         drop(std::mem::take(&mut inherited.listeners));
         let inherited_websockets = restart::inherited_websockets(inherited);
 
-        let turn = config.has_turn().then(|| BuiltInTurn::new(&config));
-        let turn_port = TurnPort::open(&config).await?;
-        let turn_on_https = turn.as_ref().filter(|_| config.has_turn_on_https());
-        let https = if turn_on_https.is_some() { ports.https_addresses() } else { Vec::new() };
-        // Firewalls that let HTTP/3 pass let media on this port pass too.
-        let common_udp_port = ports.https_addresses().first().map(SocketAddr::port);
-        let (requests, turn_requests) = mpsc::channel(TURN_REQUESTS_MAX);
-        let requests = turn_on_https.is_some().then_some(requests);
-        let media_config = MediaConfig::new(&config, cores(config.capacity));
-        let media_config = MediaConfig { https, common_udp_port, turn_requests: requests, ..media_config };
-        let media = media::start(&media_config).await?;
+        let (media, turn) = start_media(&config, &ports).await?;
         metadata.media = media_addresses(&media.plane);
         let (state, sessions_gone) = HttpState::new(&config, media.plane.clone(), metrics);
         let mut rooms_config = rooms_config(&config, state.keys.clone(), &metadata)?;
+        rooms_config.issuer = certificate.issuer.clone();
         state.has_handoff.store(inherited_websockets.len() > 0, Ordering::Release);
-        let tcp_media = turn_on_https.map(|turn| TcpMedia { ice: media.plane.clone(), turn: turn.server.clone() });
-        let (certificates, turn_server) = (&certificate.certificates, turn.as_ref().map(|turn| turn.server.clone()));
+        let (certificates, turn_server) =
+            (&certificate.certificates, turn.as_ref().map(|turn| turn.built_in.server.clone()));
+        let turn_on_https = turn_server.clone().filter(|_| config.has_turn_on_https());
+        let tcp_media = turn_on_https.map(|turn| TcpMedia { ice: media.plane.clone(), turn });
         let http_servers = HttpServers::start(&state, ports, certificates, tcp_media, turn_server, store.is_some());
 
-        let addresses = ClusterAddresses::choose(&config).await?;
-        let advertised = cluster_keys.is_some().then(|| addresses.advertise.ip());
-        metadata.http = url_for_browsers(&config, &http_servers, advertised);
-        if cluster_keys.is_none() {
-            tracing::info!("no cluster key: this node is alone and opens no cluster port");
-        }
-        let (deliver, inbound) = starling_node::inbox();
-        let (deliver, ingress_calls) = starling_ingress::divert_calls(deliver);
-        let cluster =
-            Cluster::start(cluster::cluster_config(&config, cluster_keys, addresses, metadata.clone()), deliver)
-                .await?;
-        let connection = ClusterConnection { cluster: Arc::new(cluster.clone()), inbox: inbound };
-        rooms_config.issuer = certificate.issuer.clone();
-        let mut turn_tasks = JoinSet::new();
-        if let Some(turn) = turn {
-            turn.set_view(cluster.view());
-            turn.serve_datagrams(turn_requests, media.plane.clone());
+        let (cluster, connection, ingress_calls) =
+            join_cluster(&config, cluster_keys, &http_servers, &mut metadata).await?;
+        let turn_tasks = turn.map_or_else(JoinSet::new, |turn| {
             let https = http_servers.https_addresses.first().map(|https| (https.port(), media.plane.common_udp_port()));
-            let urls = turn_port.urls(&metadata.media).into_iter().chain(urls_by_name(&config, certificates, https));
-            rooms_config.rooms.ice_servers.extend(urls.map(|url| Arc::new(turn.for_clients(url)) as _));
-            turn_tasks = turn_port.serve(&turn.server);
-        }
+            turn.serve(&cluster, &media.plane, urls_by_name(&config, certificates, https), &mut rooms_config)
+        });
         let rooms = Rooms::start(rooms_config, media.plane.clone(), media.events, connection).await?;
         let webhook = webhook::start(config.webhook.clone(), state.keys.clone(), Arc::clone(rooms.context()));
-        tokio::spawn(machine::report(cluster::data_dir(&config)));
-        tokio::spawn(watchdog::run(media.plane.clone()));
         let ingress = RunningIngress::start(&state, rooms.clone(), ingress_calls, rtmp);
-        let reserved = Arc::clone(&ingress.reservations);
-        let load = tokio::spawn(load::report(cluster.clone(), rooms.clone(), media.plane, reserved, metadata.capacity));
         state.start_serving(Arc::new(rooms.clone()), cluster.view());
         inherited_websockets.continue_all(&state);
         state.has_handoff.store(false, Ordering::Release);
-        let audit = tokio::spawn(audit::watch(Arc::clone(&state), rooms.clone()));
-        let scaling = tokio::spawn(advise(Arc::clone(&state), cluster.clone()));
-        let certificate = certificate.renew(Arc::new(cluster.clone()));
-        tokio::spawn(member_events::watch(cluster.view(), rooms.clone()));
-        tokio::spawn(crate::http::admin::live::poll_cluster(Arc::clone(&state)));
+
+        let mut tasks = start_tasks(&config, &state, &cluster, &rooms, &ingress, metadata.capacity);
+        tasks.extend(certificate.renew(Arc::new(cluster.clone())));
         tracing::info!(node = %metadata.member, http = ?http_servers.http_addresses, https = ?http_servers.https_addresses, cluster = ?cluster.address(), "node started");
         Ok(Self {
             metadata,
@@ -222,10 +191,7 @@ impl Node {
             cluster,
             rooms,
             sessions_gone,
-            load,
-            audit,
-            scaling,
-            certificate,
+            tasks,
             turn_tasks,
             ingress,
             drain: drain_plan(&config, store.is_some()),
@@ -353,15 +319,93 @@ impl Node {
         if sends_last_webhooks && timeout(WEBHOOKS_STOP_TIMEOUT, self.webhook.flush()).await.is_err() {
             tracing::warn!(limit = ?WEBHOOKS_STOP_TIMEOUT, "webhooks were not delivered in time");
         }
-        self.load.abort();
-        self.audit.abort();
-        self.scaling.abort();
-        self.certificate.iter().for_each(JoinHandle::abort);
+        self.tasks.iter().for_each(JoinHandle::abort);
         self.cluster.leave().await;
         self.http_servers.stop().await;
         self.turn_tasks.shutdown().await;
         tracing::info!(node = %self.metadata.member, "node stopped");
     }
+}
+
+/// The built-in TURN server before it serves: its relays need the view of the cluster.
+struct WaitingTurn {
+    built_in: BuiltInTurn,
+    port: TurnPort,
+    /// Datagrams that reach the media plane's common UDP port.
+    requests: mpsc::Receiver<TurnRequest>,
+}
+
+impl WaitingTurn {
+    /// Adds the server's URLs to those that rooms send to clients. Returns the tasks that serve `turn.udp_port`.
+    fn serve(
+        self,
+        cluster: &Cluster,
+        media: &MediaPlane,
+        urls_by_name: Vec<String>,
+        config: &mut NodeConfig,
+    ) -> JoinSet<()> {
+        let Self { built_in, port, requests } = self;
+        built_in.set_view(cluster.view());
+        built_in.serve_datagrams(requests, media.clone());
+        let urls = port.urls(&media_addresses(media)).into_iter().chain(urls_by_name);
+        config.rooms.ice_servers.extend(urls.map(|url| Arc::new(built_in.for_clients(url)) as _));
+        port.serve(&built_in.server)
+    }
+}
+
+/// Starts the media plane, and opens the ports of TURN if it is on.
+async fn start_media(config: &Config, ports: &HttpPorts) -> Result<(Media, Option<WaitingTurn>), StartError> {
+    let (port, (sender, requests)) = (TurnPort::open(config).await?, mpsc::channel(TURN_REQUESTS_MAX));
+    let turn = config.has_turn().then(|| WaitingTurn { built_in: BuiltInTurn::new(config), port, requests });
+    let has_turn_on_https = config.has_turn_on_https();
+    let media_config = MediaConfig {
+        https: if has_turn_on_https { ports.https_addresses() } else { Vec::new() },
+        // Firewalls that let HTTP/3 pass let media on this port pass too.
+        common_udp_port: ports.https_addresses().first().map(SocketAddr::port),
+        turn_requests: has_turn_on_https.then_some(sender),
+        ..MediaConfig::new(config, cores(config.capacity))
+    };
+    Ok((media::start(&media_config).await?, turn))
+}
+
+/// Completes the metadata with the URL for browsers, and joins the cluster. Also returns the two inboxes for other nodes' messages.
+async fn join_cluster(
+    config: &Config,
+    keys: Option<ClusterKeys>,
+    http_servers: &HttpServers,
+    metadata: &mut NodeMetadata,
+) -> Result<(Cluster, ClusterConnection, IngressCalls), StartError> {
+    let addresses = ClusterAddresses::choose(config).await?;
+    metadata.http = url_for_browsers(config, http_servers, keys.is_some().then(|| addresses.advertise.ip()));
+    if keys.is_none() {
+        tracing::info!("no cluster key: this node is alone and opens no cluster port");
+    }
+    let (deliver, inbox) = starling_node::inbox();
+    let (deliver, ingress_calls) = starling_ingress::divert_calls(deliver);
+    let cluster = Cluster::start(cluster::cluster_config(config, keys, addresses, metadata.clone()), deliver).await?;
+    let connection = ClusterConnection { cluster: Arc::new(cluster.clone()), inbox };
+    Ok((cluster, connection, ingress_calls))
+}
+
+/// Starts the tasks that watch a serving node. Returns those that have to be aborted when it stops.
+fn start_tasks(
+    config: &Config,
+    state: &Arc<HttpState>,
+    cluster: &Cluster,
+    rooms: &Rooms,
+    ingress: &RunningIngress,
+    capacity: Capacity,
+) -> Vec<JoinHandle<()>> {
+    tokio::spawn(machine::report(cluster::data_dir(config)));
+    tokio::spawn(watchdog::run(state.media.clone()));
+    tokio::spawn(member_events::watch(cluster.view(), rooms.clone()));
+    tokio::spawn(crate::http::admin::live::poll_cluster(Arc::clone(state)));
+    let reserved = Arc::clone(&ingress.reservations);
+    vec![
+        tokio::spawn(load::report(cluster.clone(), rooms.clone(), state.media.clone(), reserved, capacity)),
+        tokio::spawn(audit::watch(Arc::clone(state), rooms.clone())),
+        tokio::spawn(advise(Arc::clone(state), cluster.clone())),
+    ]
 }
 
 async fn advise(state: Arc<HttpState>, cluster: Cluster) {
