@@ -28,6 +28,8 @@ use tokio::time::sleep_until;
 const PROBE_MS: u32 = 500;
 const PROBE_TAGS_MAX: usize = 128;
 const TICK: Duration = Duration::from_millis(100);
+/// Ticks that each send sender reports, before one follows each second. Receivers cannot align picture and sound without one.
+const FIRST_REPORT_TICKS: u32 = 30;
 /// Time without a datagram of the host after which the publisher joins again.
 const SILENCE_MAX: Duration = Duration::from_secs(8);
 /// Attempts to join in a row, a second apart.
@@ -226,7 +228,7 @@ impl Publisher {
                         feed.source.describe(&mut running.state);
                         running.report().await;
                     }
-                    self.tick(count.is_multiple_of(10), began)
+                    self.tick(count < FIRST_REPORT_TICKS || count.is_multiple_of(10), began)
                 }
             };
             if let Err(exit) = step {
