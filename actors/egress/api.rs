@@ -13,7 +13,7 @@ use crate::shared_store::{FirstScan, delete_objects, read_result};
 use crate::wire::{EgressAnswer, EgressCall};
 use futures_util::future::{join_all, try_join_all};
 use ractor::{Actor, ActorRef, SpawnErr};
-use starling_core::{Plan, PlanError};
+use starling_core::{CallRefusal, Plan, PlanError};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use starling_rooms::NodeContext;
@@ -79,6 +79,9 @@ pub enum EgressError {
     /// The room has too many recordings.
     #[error("the room has too many recordings")]
     TooMany,
+    /// The room has refused a change.
+    #[error(transparent)]
+    Refused(CallRefusal),
     /// The room or a node did not answer.
     #[error(transparent)]
     Unavailable(#[from] Unavailable),
@@ -189,6 +192,14 @@ impl Egress {
             EgressAnswer::Done => Ok(()),
             _ => Err(EgressError::Unknown),
         }
+    }
+
+    /// Marks the copies of a recording that its room has stopped, so that no node lists it as running after the host's death. A node
+    /// that does not answer gets the status from the host, or ends its copy once the host is lost.
+    pub async fn stop_copies(&self, id: &str) {
+        let (call, others) = (EgressCall::Stopped { id: id.into() }, other_nodes(&*self.shared.cluster));
+        self.answer_call(&self.shared.me, call.clone()).await;
+        join_all(others.iter().map(|member| call_node(&self.shared, member, call.clone()))).await;
     }
 
     /// Sends a request to this node, then to one node after the other, until one can answer it.

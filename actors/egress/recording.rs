@@ -134,6 +134,9 @@ pub(crate) struct Recording {
     pub is_capture_deleted: bool,
     #[serde(skip)]
     pub is_paused: bool,
+    /// Updates of the layout or the destinations that the room has sent.
+    #[serde(skip)]
+    pub updates: u32,
     /// All segment and image outputs have failed.
     #[serde(skip)]
     pub have_cuts_failed: bool,
@@ -156,6 +159,24 @@ pub(crate) fn read_egress<'de, D: Deserializer<'de>>(deserializer: D) -> Result<
     let value = serde_json::Value::deserialize(deserializer)?;
     value.get("status").map(EgressStatus::deserialize).transpose().map_err(Error::custom)?;
     json::from_value(&value).map_err(Error::custom)
+}
+
+/// Sets the status of a recording that was stopped.
+pub(crate) fn mark_ending(egress: &mut lk::EgressInfo, ended_at: i64) {
+    egress.set_status(EgressStatus::EgressEnding);
+    egress.ended_at = ended_at;
+    egress.details.clear();
+}
+
+/// The status to store for a copy. One that was sent before the recording was stopped may arrive after the stop.
+pub(crate) fn keep_stopped(copy: Option<&Recording>, mut received: lk::EgressInfo) -> lk::EgressInfo {
+    if let Some(copy) = copy.filter(|copy| copy.egress.status() == EgressStatus::EgressEnding)
+        && received.status() < EgressStatus::EgressEnding
+        && received.updated_at <= copy.egress.ended_at
+    {
+        mark_ending(&mut received, copy.egress.ended_at);
+    }
+    received
 }
 
 impl Recording {
@@ -182,6 +203,7 @@ impl Recording {
             is_unknown_elsewhere: false,
             is_capture_deleted: false,
             is_paused: false,
+            updates: 0,
             have_cuts_failed: false,
             are_cuts_finished: false,
             log_node: None,

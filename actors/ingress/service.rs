@@ -3,6 +3,7 @@
 use crate::error::IngressError;
 use crate::registry::{Call, IngressCalls, Registry, lock, next_version};
 use crate::request;
+use crate::reservations::Reservations;
 use crate::table::Entry;
 use futures_util::future::join_all;
 use starling_cluster::messaging::{IncomingMessage, Unreadable};
@@ -16,7 +17,6 @@ use starling_runtime::ids::Ids;
 use starling_runtime::node_calls::{answer, other_nodes};
 use starling_runtime::{clock, encoding};
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -40,8 +40,8 @@ pub struct Ingress {
     pub(crate) resources: Mutex<BTreeMap<String, oneshot::Sender<()>>>,
     /// The participants whose signalling this service does.
     pub(crate) sessions: Mutex<Vec<ParticipantKey>>,
-    /// CPU that the transcoders of RTMP senders have reserved, in thousandths of a core.
-    pub(crate) millicores: AtomicU32,
+    /// CPU that the transcoders of RTMP senders have reserved.
+    pub reservations: Arc<Reservations>,
 }
 
 impl Ingress {
@@ -53,7 +53,7 @@ impl Ingress {
             registry,
             resources: Mutex::default(),
             sessions: Mutex::default(),
-            millicores: AtomicU32::new(0),
+            reservations: Arc::default(),
         });
         tasks.spawn(Arc::clone(&this).answer_calls(calls));
         tasks.spawn(Arc::clone(&this).keep_stored());
@@ -67,16 +67,16 @@ impl Ingress {
     }
 
     async fn answer_calls(self: Arc<Self>, mut calls: IngressCalls) {
-        while let Some(IncomingMessage { body, reply, .. }) = calls.0.recv().await {
-            let done = encoding::decode(&body).ok().and_then(|call| match call {
-                Call::Stop { resource } => Some(lock(&self.resources).remove(&resource).is_some()),
+        while let Some(IncomingMessage { from, body, reply, .. }) = calls.0.recv().await {
+            let body = encoding::decode(&body).ok().and_then(|call| match call {
+                Call::Stop { resource } => encoding::encode(&lock(&self.resources).remove(&resource).is_some()).ok(),
+                Call::Has { resource } => encoding::encode(&lock(&self.resources).contains_key(&resource)).ok(),
+                Call::Compare { digest } => encoding::encode(&self.registry.compare(&from, &digest)).ok(),
                 Call::Merge { entries, is_last } => {
-                    self.registry.merge(serde_json::from_str(&entries).ok()?);
-                    self.registry.was_sent.fetch_or(is_last, Ordering::Relaxed);
-                    Some(true)
+                    self.registry.receive(&from, serde_json::from_str(&entries).ok()?, is_last);
+                    encoding::encode(&true).ok()
                 }
             });
-            let body = done.and_then(|done| encoding::encode(&done).ok());
             answer(reply, body.ok_or_else(|| Unreadable { why: "unknown call about ingresses".into() }));
         }
     }
@@ -204,14 +204,25 @@ impl Ingress {
     /// # Errors
     /// [`Unavailable`] if a node that may have it does not answer.
     pub async fn stop(&self, resource: &str) -> Result<bool, Unavailable> {
-        if lock(&self.resources).remove(resource).is_some() {
-            return Ok(true);
-        }
-        let (others, call) =
-            (other_nodes(&*self.rooms.context().cluster), Call::Stop { resource: resource.to_owned() });
-        let answers = join_all(others.iter().map(|other| self.registry.call(other, &call))).await;
-        let existed = answers.contains(&Some(true));
-        if existed || !answers.contains(&None) { Ok(existed) } else { Err(Unavailable::new("a node does not answer")) }
+        let was_here = lock(&self.resources).remove(resource).is_some();
+        Ok(was_here || self.any_other_node(&Call::Stop { resource: resource.to_owned() }).await?)
+    }
+
+    /// Whether any node has this WHIP or WHEP session.
+    ///
+    /// # Errors
+    /// [`Unavailable`] if a node that may have it does not answer.
+    pub async fn has_session(&self, resource: &str) -> Result<bool, Unavailable> {
+        let is_here = lock(&self.resources).contains_key(resource);
+        Ok(is_here || self.any_other_node(&Call::Has { resource: resource.to_owned() }).await?)
+    }
+
+    /// Whether another node answers the call with yes.
+    async fn any_other_node(&self, call: &Call) -> Result<bool, Unavailable> {
+        let others = other_nodes(&*self.rooms.context().cluster);
+        let answers = join_all(others.iter().map(|other| self.registry.call(other, call))).await;
+        let is_yes = answers.contains(&Some(true));
+        if is_yes || !answers.contains(&None) { Ok(is_yes) } else { Err(Unavailable::new("a node does not answer")) }
     }
 
     /// Sends a webhook without the stream key.

@@ -38,6 +38,8 @@ def test_a_stream_is_started_listed_and_stopped_without_showing_its_key(room_nam
         assert nginx.files("a-HIDDEN-0123456789")
         events = admin(node, "events")
         assert any(event.get("action") == "stream" for event in events["events"]), events
+        ended = [event["kind"] for event in events["events"] if event["action"] == "complete"]
+        assert ended == ["stream"] and any(event["kind"] == "recording" for event in events["events"]), events
         assert "HIDDEN" not in str([started.stdout, table, events, node.tail(100_000)])
 
 
@@ -61,3 +63,5 @@ def test_the_printed_playlist_plays(room_name):
         call(node, "CreateRoom", room_name, name=room_name)
         playlist = command(node, "stream", "start", room_name, "--hls").stdout.split()[-1]
         until("the playlist has parts", lambda: "EXT-X-PART:" in get(node, playlist.removeprefix(f"http://{node.address}"))[1])
+        listed = command(node, "stream", "list").stdout.split()[-2]
+        assert "EXT-X-PART:" in get(node, listed.removeprefix(f"http://{node.address}"))[1], listed

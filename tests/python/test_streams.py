@@ -1,10 +1,14 @@
-"""Rooms go live to RTMP, RTMPS and SRT servers. STARLING_STREAM_S sets the length of the story with four cameras."""
+"""Rooms go live to RTMP, RTMPS and SRT servers.
+
+STARLING_STREAM_S sets the length of the story with four cameras. With it, every flash must be within 40 ms of its sound, which needs a quiet machine.
+"""
 
 import asyncio
 import contextlib
 import os
 import ssl
 import time
+from pathlib import Path
 
 import numpy as np
 import pytest
@@ -21,7 +25,7 @@ from test_recordings import download, egress_api, only, over, probe
 from test_uploads import COMPLETE, FAILED, ProductionNode, actor_states, pipe
 from test_webhooks import move, receiver
 
-from cluster import Cluster, admin, command, rooms
+from cluster import Cluster, admin, command, rooms, serving
 
 pytestmark = pytest.mark.timeout(1_200)
 
@@ -154,6 +158,10 @@ async def test_a_stream_outlasts_a_move_its_host_and_its_composer(say, room_name
         say(f"from {offsets.min():.0f} to {offsets.max():.0f} ms; {np.sum(np.abs(offsets) > 40)} beyond 40 ms")
         # While the host changes, a flash or its beep may be missing.
         assert len(flashes) > 0.85 * 4 * LENGTH_S and max(-low, high) < 40 and min(map(len, flashes_and_beeps(after, 2))) > 8
+        if "STARLING_STREAM_S" in os.environ:
+            # The start, the move and each kill may cut off a beep. Its flash is then paired with the neighbour's, a quarter of a second away.
+            paired = offsets[np.abs(offsets) < 200]
+            assert len(offsets) - len(paired) <= 4 and np.abs(paired).max() <= 40, np.column_stack([flashes, offsets])[np.abs(offsets) > 40]
 
 
 async def test_certificates_are_verified_and_a_server_that_hangs_or_is_away_costs_only_its_output(room_name, tmp_path, monkeypatch):
@@ -213,6 +221,35 @@ async def test_a_draining_node_hands_its_stream_on(room_name, tmp_path):
             assert await asyncio.to_thread(first.stop, 70) == 0
             await status(egress, begun, lambda info: info.retry_count == 1 and is_live(info))
             assert admin(node, "recordings")["recordings"][0]["composers"] == ["second"]
+
+
+async def test_of_racing_updates_exactly_those_succeed_that_are_applied(room_name):
+    # Without the CPU the stream waits, so that no destination is tried and ends.
+    with Node(("--capacity", "100m,1000Mbps")) as node:
+        call(node, "CreateRoom", room_name, name=room_name)
+        async with egress_api(node) as egress:
+            begun, server = await egress.start_room_composite_egress(live(room_name)), Port().address
+            updates = [
+                api.UpdateStreamRequest(egress_id=begun.egress_id, add_output_urls=[f"rtmp://{server}/{number % 12}/key"]) for number in range(24)
+            ]
+            answers = await asyncio.gather(*map(egress.update_stream, updates), return_exceptions=True)
+            refusals = [answer.code for answer in answers if isinstance(answer, api.TwirpError)]
+            assert len(refusals) == 16 and set(refusals) <= {"failed_precondition", "invalid_argument"}, answers
+            await status(egress, begun, lambda info: len(info.stream_results) == 8)
+
+
+async def test_an_egress_that_is_stopped_just_before_its_host_dies_is_not_listed_as_running(room_name):
+    with Cluster(("--capacity", "100m,1000Mbps")) as cluster:
+        node, host = cluster.start("copy", "--roles", "record"), cluster.start("host", "--roles", "room,record")
+        cluster.await_all()
+        call(node, "CreateRoom", room_name, name=room_name)
+        async with egress_api(node) as egress:
+            begun = await egress.start_room_composite_egress(api.RoomCompositeEgressRequest(room_name=room_name, file_outputs=[{}]))
+            await until("the replica", lambda: any(Path(cluster.directory.name).glob(f"copy/recordings/{begun.egress_id}/egress.json")))
+            await egress.stop_egress(api.StopEgressRequest(egress_id=begun.egress_id))
+            host.kill()
+            await until("the host is missing", lambda: serving(node) == {"copy"})
+            assert [it["status"] for it in admin(node, "recordings")["recordings"]] == ["ending"]
 
 
 async def test_loopback_is_refused_without_the_setting(room_name):
