@@ -411,6 +411,12 @@ meetings:
   # Sites that may show the meeting page in a frame and control it, such as [https://app.example.org, "https://*.example.com"];
   # ["*"] = all. Empty = any site may show it and none may control it; with `development`, pages on this machine may.
   embed_origins: []
+  # Name of the service on the meeting page and in its title; up to 64 characters.
+  name: Starling
+  # PNG, JPEG, WebP or SVG file of up to 1 MB that the meeting page shows; empty = none.
+  logo: ""
+  # Accent colour of the meeting page, such as "#1a73e8"; empty = the built-in one. Without the quotes, # begins a comment.
+  color: ""
 
 # Port of /metrics; 0 = off. LiveKit's older name of prometheus.port, which overrides it when set.
 prometheus_port: 0

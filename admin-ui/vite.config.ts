@@ -11,6 +11,9 @@ const proxy = {
   '/meet/join': { target: NODE_ORIGIN },
   '/meet/links': { target: NODE_ORIGIN },
   '/meet/login': { target: NODE_ORIGIN },
+  '/meet/logo': { target: NODE_ORIGIN },
+  '/meet/meetings': { target: NODE_ORIGIN },
+  '/meet/recordings': { target: NODE_ORIGIN },
   '/meet/session': { target: NODE_ORIGIN },
   '/meet/token': { target: NODE_ORIGIN },
   '/admin/api': { target: NODE_ORIGIN, ws: true },
@@ -20,23 +23,33 @@ const proxy = {
   '/debug': { target: NODE_ORIGIN },
 };
 
-/** Compresses WebAssembly and what belongs to it, Excalidraw and PDF.js, to a third. The node sends these files with `content-encoding: gzip`. */
+/** Files that are compressed already, and the pages, which the node changes before it sends them. */
+const SENT_AS_BUILT = /\.(avif|gif|html|jpe?g|mp3|ogg|opus|png|webp|woff2?)$/;
+/** Files that also get a copy in Brotli. Copies of WebAssembly, models, PDF.js and Excalidraw would add 4 MB to the binary. */
+const WITH_BROTLI = /^assets\/(?!pdf|vision_wasm|whiteboard)[^/]*\.(css|js|svg)$/;
+/** The levels 10 and 11 save another 8 %, but take 10 to 20 times as long. */
+const BROTLI_QUALITY = 9;
+
+/** Loads a module of Node.js, whose types the pages' sources must not see. */
+const nodeModule = (name: string) => import(/* @vite-ignore */ `node:${name}`);
+
+/** Replaces the built files by `NAME.gz`, and adds `NAME.br` to some. The node selects one by `Accept-Encoding`, or decompresses. */
 const compressAssets: Plugin = {
   name: 'compress-assets',
   apply: (_, { mode }) => mode === 'production',
-  generateBundle: {
-    // Vite completes the code of dynamic imports in the same step.
-    order: 'post',
-    async handler(_, bundle) {
-      for (const file of Object.values(bundle)) {
-        const isLarge = file.type === 'asset' ? /\.(bcmap|m?js|tflite|wasm)$|\/whiteboard-.*\.css$/.test(file.fileName) : ['pdf-pages', 'whiteboard'].includes(file.name);
-        if (!isLarge) continue;
-        const source = file.type === 'asset' ? (file.source as Uint8Array<ArrayBuffer>) : file.code;
-        const compressed = new Blob([source]).stream().pipeThrough(new CompressionStream('gzip'));
-        this.emitFile({ type: 'asset', fileName: `${file.fileName}.gz`, source: new Uint8Array(await new Response(compressed).arrayBuffer()) });
-        delete bundle[file.fileName];
-      }
-    },
+  async writeBundle({ dir }, bundle) {
+    const [fs, util, zlib] = await Promise.all(['fs/promises', 'util', 'zlib'].map(nodeModule));
+    const brotliOptions = { params: { [zlib.constants.BROTLI_PARAM_QUALITY]: BROTLI_QUALITY } };
+    const compress = async (name: string): Promise<void> => {
+      const path = `${dir}/${name}`;
+      const content = await fs.readFile(path);
+      await fs.writeFile(`${path}.gz`, await util.promisify(zlib.gzip)(content));
+      if (WITH_BROTLI.test(name)) await fs.writeFile(`${path}.br`, await util.promisify(zlib.brotliCompress)(content, brotliOptions));
+      // Applications and tests also read the embedding script from the folder.
+      if (name in bundle) await fs.rm(path);
+    };
+    const names = [...Object.keys(bundle), 'meet/embed.js', 'meet/embed.d.ts'];
+    await Promise.all(names.filter((name) => !SENT_AS_BUILT.test(name)).map(compress));
   },
 };
 

@@ -108,6 +108,9 @@ pub struct VideoGrants {
     /// much for the host of one meeting.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub only_room: bool,
+    /// Extension: a node has issued the token for a link or a login, so the room's stored meeting applies.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub meeting_page: bool,
 }
 
 impl VideoGrants {

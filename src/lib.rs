@@ -29,6 +29,7 @@ pub mod room_backend;
 pub mod rooms;
 mod scaling;
 mod start_check;
+mod stored_meetings;
 pub mod telemetry;
 mod turn;
 mod turn_credentials;

@@ -4,7 +4,7 @@ use crate::operate_command::{print_answer, run as request};
 use crate::operator_cli::ApiFlags;
 use crate::status_command::text;
 use clap::{Args, Subcommand};
-use serde_json::json;
+use serde_json::{Value, json};
 use starling::config::duration::from_flag;
 use std::time::Duration;
 
@@ -20,6 +20,8 @@ pub(crate) enum MeetingCommand {
         /// Validity of the link, such as 12h or 7d; at most 366d.
         #[arg(long, default_value = "7d", value_parser = from_flag)]
         expires: Duration,
+        #[command(flatten)]
+        settings: MeetingSettings,
         #[command(flatten)]
         flags: ApiFlags,
     },
@@ -50,13 +52,45 @@ impl MeetingRoom {
     }
 }
 
+/// Settings that the meeting keeps for all of its links; those without a flag stay as they are.
+#[derive(Args)]
+pub(crate) struct MeetingSettings {
+    /// Title of the meeting, which the meeting page shows in place of the room's name.
+    #[arg(long)]
+    title: Option<String>,
+    /// Guests wait until a host admits them; --waiting-room=false turns that off.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    waiting_room: Option<bool>,
+    /// Guests wait until a host has joined; --wait-for-host=false turns that off.
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true, default_missing_value = "true")]
+    wait_for_host: Option<bool>,
+    /// Features that guests cannot use, separated by commas, or none.
+    #[arg(long, value_delimiter = ',', value_parser = ["chat", "private_chat", "screen", "camera", "notes", "whiteboard", "none"])]
+    locks: Option<Vec<String>>,
+}
+
+impl MeetingSettings {
+    /// The fields of the request. Those without a flag are left out, because released nodes refuse them.
+    fn fields(&self) -> impl Iterator<Item = (&'static str, Value)> {
+        let locks = self.locks.as_ref().map(|locks| locks.iter().filter(|lock| *lock != "none").collect::<Vec<_>>());
+        let fields = [
+            ("title", json!(self.title)),
+            ("entry", json!(self.waiting_room.map(|has_one| if has_one { "waiting" } else { "open" }))),
+            ("wait_for_host", json!(self.wait_for_host)),
+            ("locks", json!(locks)),
+        ];
+        fields.into_iter().filter(|(_, value)| !value.is_null())
+    }
+}
+
 type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Runs a `starling meeting` command.
 pub(crate) fn run(command: &MeetingCommand, now_s: fn() -> i64) -> Result<(), AnyError> {
     match command {
-        MeetingCommand::Link { meeting, role, expires, flags } => {
-            let body = json!({ "room": meeting.name(), "role": role, "expires_s": expires.as_secs() });
+        MeetingCommand::Link { meeting, role, expires, settings, flags } => {
+            let mut body = json!({ "room": meeting.name(), "role": role, "expires_s": expires.as_secs() });
+            settings.fields().for_each(|(name, value)| body[name] = value);
             let made = request(flags, now_s, async |client| client.post("/meet/links", &body).await)?;
             print_answer(flags, &made, &text(&made["url"]));
         }

@@ -14,6 +14,7 @@ use crate::media::{self, MediaConfig};
 use crate::reload::{ChangedSettings, adopt};
 use crate::room_backend::BoxFuture;
 use crate::rooms::{rooms_config, set_limits, webhook_urls};
+use crate::stored_meetings;
 use crate::telemetry::LevelError;
 use crate::turn::{BuiltInTurn, media_addresses, urls_by_name};
 use crate::turn_port::TurnPort;
@@ -113,6 +114,8 @@ pub struct Node {
     /// Tasks that serve `turn.udp_port`.
     turn_tasks: JoinSet<()>,
     ingress: RunningIngress,
+    /// Task that exchanges the stored meetings with the other nodes and the storage.
+    meeting_tasks: JoinSet<()>,
     drain: DrainPlan,
     webhook: Arc<webhook::WebhookSender>,
     /// Store for the sockets that the next process continues with.
@@ -185,6 +188,7 @@ impl Node {
         }
         let (deliver, inbound) = starling_node::inbox();
         let (deliver, ingress_calls) = starling_ingress::divert_calls(deliver);
+        let (deliver, meeting_calls) = stored_meetings::divert_calls(deliver);
         let cluster =
             Cluster::start(cluster::cluster_config(&config, cluster_keys, addresses, metadata.clone()), deliver)
                 .await?;
@@ -205,6 +209,7 @@ impl Node {
         tokio::spawn(watchdog::run(media.plane.clone()));
         let load = tokio::spawn(load::report(cluster.clone(), rooms.clone(), media.plane, metadata.capacity));
         let ingress = RunningIngress::start(&state, rooms.clone(), ingress_calls, rtmp);
+        let meeting_tasks = state.start_meetings(&rooms.context().cluster, &rooms.context().storage, meeting_calls);
         state.start_serving(Arc::new(rooms.clone()), cluster.view());
         inherited_websockets.continue_all(&state);
         state.has_handoff.store(false, Ordering::Release);
@@ -227,6 +232,7 @@ impl Node {
             certificate,
             turn_tasks,
             ingress,
+            meeting_tasks,
             drain: drain_plan(&config, store.is_some()),
             webhook,
             store,
@@ -337,6 +343,7 @@ impl Node {
         }
         self.state.stop();
         self.ingress.tasks.shutdown().await;
+        self.meeting_tasks.shutdown().await;
         self.cluster.set_draining(true);
         // Otherwise, other nodes send the remaining events.
         let sends_last_webhooks = !self.rooms.others_take_rooms();

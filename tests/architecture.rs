@@ -43,7 +43,7 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it.
-const CRATES: [(&str, &str); 28] = [
+const CRATES: [(&str, &str); 29] = [
     ("protocol", ""),
     ("cluster/types", "protocol"),
     ("cluster", "cluster-types protocol"),
@@ -61,6 +61,7 @@ const CRATES: [(&str, &str); 28] = [
     ("actors/runtime", "actor-types cluster protocol"),
     ("actors/certificates", "cluster protocol runtime"),
     ("actors/storage", "actor-types certificates cluster placement runtime"),
+    ("actors/registry", "cluster runtime storage"),
     ("actors/revocation", "cluster protocol runtime storage"),
     ("actors/webhooks", "cluster core media-types runtime"),
     ("actors/rooms", "cluster core media meeting placement protocol runtime storage webhooks"),
@@ -102,13 +103,14 @@ const STATE_MACHINES: [&str; 7] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 52] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 53] = [
     ("protocol", &["starling_"]),
     ("cluster/types", EFFECTS),
     ("media/types", EFFECTS),
     ("actors/types", EFFECTS),
     ("actors/core", EFFECTS),
     ("actors/scaling", EFFECTS),
+    ("actors/registry", &["axum", "starling_rooms::"]),
     ("actors/revocation", &["axum", "starling_rooms::"]),
     ("actors/webhooks", &["axum", "starling_rooms::"]),
     ("cluster/membership", EFFECTS),

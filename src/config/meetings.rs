@@ -1,5 +1,6 @@
 //! The section `meetings`: access to the meeting page without a token from an application.
 
+use super::brand;
 use super::cluster::list;
 use super::error::ConfigError;
 use super::users::check_users;
@@ -99,12 +100,18 @@ pub struct Meetings {
     /// none may control it, except pages on this machine in development mode.
     #[serde(deserialize_with = "list")]
     pub embed_origins: Vec<String>,
+    /// Name of the service, which the pages show.
+    pub name: String,
+    /// PNG, JPEG, WebP or SVG file that the pages show; empty = none.
+    pub logo: String,
+    /// Accent colour of the pages, `#rrggbb`; empty = the built-in one.
+    pub color: String,
 }
 
 impl Default for Meetings {
     fn default() -> Self {
-        let (access, users, openid, embed_origins) = Default::default();
-        Self { access, users, session: 7 * 24 * 3_600, openid, embed_origins }
+        let (access, users, openid, embed_origins, logo, color) = Default::default();
+        Self { access, users, session: 7 * 24 * 3_600, openid, embed_origins, name: "Starling".into(), logo, color }
     }
 }
 
@@ -163,6 +170,7 @@ impl Meetings {
         let settings = ["meetings.users", "meetings.users: name", "meetings.users: password_hash"];
         let users = self.users.iter().map(|user| (user.name.as_str(), &user.password_hash));
         errors.extend(check_users(settings, users).err());
+        errors.extend(brand::errors(&self.name, &self.logo, &self.color));
         let wrong_origins = self.embed_origins.iter().filter(|origin| !is_embed_origin(origin));
         errors.extend(wrong_origins.map(|origin| {
             let bounds = "a list of origins such as https://app.example.org or https://*.example.org, without a path, or [\"*\"]";

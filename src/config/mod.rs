@@ -3,6 +3,7 @@
 
 mod admin;
 mod api_keys;
+mod brand;
 pub mod cluster;
 pub mod duration;
 mod egress;
@@ -27,6 +28,7 @@ mod without_effect;
 mod yaml;
 
 pub use admin::{Admin, AdminRole, User};
+pub(crate) use brand::Logo;
 pub use cluster::{Cluster, ConfiguredCapacity};
 pub use egress::{Egress, EgressStorage};
 pub use error::ConfigError;

@@ -1,10 +1,11 @@
 //! The meeting page, the players of recordings and live streams, and the admin page, which `build.rs` embeds in the binary.
 
+use super::encoding::{accepts, decompressed};
 use super::response::text;
 use super::state::HttpState;
 use axum::body::Body;
 use axum::extract::{Path, State};
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{Html, IntoResponse, Response};
 use std::sync::Arc;
 
@@ -17,23 +18,25 @@ const HASHED: &str = "public, max-age=31536000, immutable";
 const FRESH: &str = "no-cache";
 /// Start of the addresses of these files in the built pages.
 const BUILT_ASSETS: &str = "\"../assets/";
+/// Title of the built pages, except the admin page.
+const BUILT_TITLE: &str = "<title>Starling</title>";
 
 /// `/meet`.
 pub(super) async fn meet(State(state): State<Arc<HttpState>>) -> Response {
     let origins = &state.meetings.embed_origins;
-    let mut response = html(origins.insert(&page("meet/index.html", &state.path_prefix)));
+    let mut response = html(origins.insert(&named_page("meet/index.html", &state)));
     origins.protect(&mut response);
     response
 }
 
 /// `/r/{id}/{link}`: the player of a recording.
 pub(super) async fn watch(State(state): State<Arc<HttpState>>) -> Response {
-    html(page("watch/index.html", &state.path_prefix))
+    html(named_page("watch/index.html", &state))
 }
 
 /// `/w/{id}/{link}` and `/w/{id}`: the player of a live stream.
 pub(super) async fn live(State(state): State<Arc<HttpState>>) -> Response {
-    html(page("live/index.html", &state.path_prefix))
+    html(named_page("live/index.html", &state))
 }
 
 /// `/admin` and every view below it.
@@ -42,35 +45,56 @@ pub(super) async fn admin(State(state): State<Arc<HttpState>>) -> Response {
 }
 
 /// `/assets/…`.
-pub(super) async fn file(Path(path): Path<String>) -> Response {
-    let name = format!("assets/{path}");
-    let content_type =
-        HeaderValue::from_static(mime_guess::from_path(&name).first_raw().unwrap_or("application/octet-stream"));
-    if let Some(content) = embedded(&name) {
-        return response(content, content_type, HASHED);
-    }
-    // `admin-ui/vite.config.ts` compresses WebAssembly and models. All browsers that can run them read gzip.
-    let Some(content) = embedded(&format!("{name}.gz")) else {
-        return text(StatusCode::NOT_FOUND, "no such file");
-    };
-    ([(header::CONTENT_ENCODING, "gzip")], response(content, content_type, HASHED)).into_response()
+pub(super) async fn file(Path(path): Path<String>, headers: HeaderMap) -> Response {
+    let content_type = mime_guess::from_path(&path).first_raw().unwrap_or("application/octet-stream");
+    negotiated(&format!("assets/{path}"), &headers, content_type, HASHED)
 }
 
 /// Start page for browsers at `/`.
-pub(super) fn landing(prefix: &str) -> Response {
+pub(super) fn landing(state: &HttpState) -> Response {
     const HEAD: &str = "<!doctype html><html lang=\"en\"><meta charset=\"utf-8\">\
-        <meta name=\"viewport\" content=\"width=device-width\"><title>Starling</title>\
-        <style>:root{color-scheme:light dark}body{font:1rem system-ui;margin:4rem auto;max-width:30rem;padding:0 1rem}</style>\
-        <h1>Starling</h1><p>This node is running.</p>";
+        <meta name=\"viewport\" content=\"width=device-width\">\
+        <style>:root{color-scheme:light dark}body{font:1rem system-ui;margin:4rem auto;max-width:30rem;padding:0 1rem}</style>";
+    let (prefix, name) = (&state.path_prefix, escaped(&state.meetings.config.name));
     let links = format!(
         "<ul><li><a href=\"{prefix}/meet\">Join a meeting</a></li><li><a href=\"{prefix}/admin\">Administration</a></li></ul></html>"
     );
-    Html(format!("{HEAD}{links}")).into_response()
+    Html(format!("{HEAD}<title>{name}</title><h1>{name}</h1><p>This node is running.</p>{links}")).into_response()
 }
 
 /// A file outside `assets/`, whose name stays the same in all versions.
-pub(super) fn unhashed(name: &str, content_type: &'static str) -> Response {
-    response(embedded(name).unwrap_or_default(), HeaderValue::from_static(content_type), FRESH)
+pub(super) fn unhashed(name: &str, request: &HeaderMap, content_type: &'static str) -> Response {
+    negotiated(name, request, content_type, FRESH)
+}
+
+/// The smallest form of a file that the client accepts. `admin-ui/vite.config.ts` replaces files by `NAME.gz`, and adds `NAME.br` to some.
+fn negotiated(name: &str, request: &HeaderMap, content_type: &'static str, cache: &'static str) -> Response {
+    let compressed = |ending| embedded(&format!("{name}.{ending}"));
+    let accepted = [("br", "br"), ("gzip", "gz")]
+        .into_iter()
+        .find_map(|(coding, ending)| Some((coding, compressed(ending).filter(|_| accepts(request, coding))?)));
+    let answer = |body: Body| {
+        ([(header::VARY, "Accept-Encoding")], response(body, HeaderValue::from_static(content_type), cache))
+    };
+    if let Some((coding, content)) = accepted {
+        ([(header::CONTENT_ENCODING, coding)], answer(content.into())).into_response()
+    } else if let Some(content) = embedded(name) {
+        answer(content.into()).into_response()
+    } else if let Some((length, body)) = compressed("gz").map(decompressed) {
+        ([(header::CONTENT_LENGTH, length)], answer(body)).into_response()
+    } else {
+        text(StatusCode::NOT_FOUND, "no such file")
+    }
+}
+
+/// HTML of a page whose title is `meetings.name`.
+fn named_page(name: &str, state: &HttpState) -> String {
+    let title = format!("<title>{}</title>", escaped(&state.meetings.config.name));
+    page(name, &state.path_prefix).replacen(BUILT_TITLE, &title, 1)
+}
+
+fn escaped(text: &str) -> String {
+    text.replace('&', "&amp;").replace('<', "&lt;").replace('>', "&gt;")
 }
 
 /// HTML of a page, whose files are below `prefix`.

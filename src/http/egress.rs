@@ -3,7 +3,7 @@
 use super::admin::may_look;
 use super::download::Download;
 use super::refusal::Refusal;
-use super::response::open_to_pages;
+use super::response::{open_to_pages, preflight};
 use super::state::HttpState;
 use super::twirp::call::Call;
 use super::twirp::error::{Code, TwirpError};
@@ -32,7 +32,7 @@ use std::sync::Arc;
 
 /// Routes of downloads.
 pub(super) fn router() -> Router<Arc<HttpState>> {
-    Router::new().route("/recordings/{id}", get(download)).layer(from_fn(open_to_pages))
+    Router::new().route("/recordings/{id}", get(download).options(preflight)).layer(from_fn(open_to_pages))
 }
 
 /// `POST /twirp/starling.Egress/{method}`: `PauseEgress` and `ResumeEgress`, with the messages of `StopEgress`.

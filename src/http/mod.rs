@@ -10,6 +10,7 @@ mod cookies;
 mod development;
 mod download;
 mod egress;
+mod encoding;
 mod files;
 mod ingress_state;
 pub(crate) mod listen;
@@ -18,6 +19,7 @@ mod meetings;
 mod monitoring;
 mod other_nodes;
 mod passwords;
+mod pasted_links;
 mod proxy_protocol;
 mod public_name;
 mod recording_link;
@@ -39,7 +41,7 @@ pub use state::HttpState;
 
 use axum::Extension;
 use axum::Router;
-use axum::middleware::map_request_with_state;
+use axum::middleware::{from_fn_with_state, map_request_with_state};
 use axum::routing::{any, get, post};
 use rtc::PeerMode;
 use std::sync::Arc;
@@ -90,15 +92,16 @@ pub fn router(state: Arc<HttpState>) -> Router {
             .route("/debug/move", post(development::relocate));
     }
     let replace_proxy = map_request_with_state(Arc::clone(&state), client_address::replace_proxy);
+    let clean_links = from_fn_with_state(Arc::clone(&state), pasted_links::redirect);
     let prefix = state.path_prefix.clone();
     if prefix.is_empty() {
-        return router.layer(replace_proxy).with_state(state);
+        return router.layer(replace_proxy).layer(clean_links).with_state(state);
     }
     // `nest` leaves out the slash after the prefix.
     router = router.route(&format!("{prefix}/"), get(monitoring::health));
     let router = router.layer(replace_proxy).with_state(state);
     // A proxy may leave the prefix in the path, or remove it.
-    Router::new().nest(&prefix, router.clone()).merge(router)
+    Router::new().nest(&prefix, router.clone()).merge(router).layer(clean_links)
 }
 
 /// Routes of the metrics port.

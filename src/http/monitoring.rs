@@ -25,7 +25,7 @@ pub(super) async fn health(State(state): State<Arc<HttpState>>, headers: HeaderM
     let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or_default();
     let mut response = match (state.is_ready(), accept.contains("text/html")) {
         (false, _) => text(StatusCode::NOT_ACCEPTABLE, "Not Ready"),
-        (true, true) => assets::landing(&state.path_prefix),
+        (true, true) => assets::landing(&state),
         (true, false) => text(StatusCode::OK, "OK"),
     };
     // Pages of other sites check this route before they connect.

@@ -12,18 +12,23 @@ use super::rtc::websocket_handoff::HandoffQueue;
 use super::start_wait::StartWait;
 use crate::config::{Config, Upload};
 use crate::room_backend::RoomBackend;
+use crate::stored_meetings::StoredMeetings;
 use metrics_exporter_prometheus::PrometheusHandle;
 use starling_cluster::View;
+use starling_cluster::messaging::ClusterHandle;
 use starling_media::worker::MediaPlane;
 use starling_node::ParticipantKey;
 use starling_protocol::keys::{KeyRing, Secret};
 use starling_protocol::limits::Limits;
 use starling_protocol::response::EncodedResponse;
+use starling_registry::Calls;
 use starling_runtime::live_setting::LiveSetting;
+use starling_storage::Storage;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::sync::{SetOnce, mpsc, watch};
+use tokio::task::JoinSet;
 
 /// Rooms and cluster, which exist once the node has joined its cluster.
 #[derive(Debug)]
@@ -121,6 +126,28 @@ impl HttpState {
         if self.services.set(ClusterServices { rooms, view }).is_err() {
             tracing::debug!("the node accepts sessions already");
         }
+    }
+
+    /// Reads the stored meetings, and keeps them up to date for as long as the returned task runs.
+    pub(crate) fn start_meetings(
+        &self,
+        cluster: &Arc<dyn ClusterHandle>,
+        storage: &Arc<Storage>,
+        calls: Calls,
+    ) -> JoinSet<()> {
+        let stored = self.meetings.stored.get_or_init(|| StoredMeetings::new(Arc::clone(cluster), Arc::clone(storage)));
+        JoinSet::from_iter([Arc::clone(stored).run(calls)])
+    }
+
+    /// The stored meetings, once this node has all of them.
+    ///
+    /// # Errors
+    /// [`Refusal`] while the node starts or stops, and if neither the storage nor another node provides them.
+    pub(super) async fn stored_meetings(&self) -> Result<&StoredMeetings, Refusal> {
+        self.services()?;
+        let stored = self.meetings.stored.get().ok_or(Refusal::Starting)?;
+        stored.complete().await?;
+        Ok(stored)
     }
 
     /// Refuses new sessions from now on.

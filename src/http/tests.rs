@@ -31,6 +31,7 @@ use starling_node::NodeCall;
 use starling_protocol::keys::{KeyRing, Secret};
 use starling_protocol::livekit as lk;
 use starling_protocol::token::{Claims, VideoGrants, sign};
+use starling_storage::{Storage, StorageConfig};
 use std::net::SocketAddr;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
@@ -58,6 +59,7 @@ struct Server {
     rooms: Arc<FakeRooms>,
     state: Arc<HttpState>,
     _stop: watch::Sender<listen::ServerPhase>,
+    _meetings: tokio::task::JoinSet<()>,
 }
 
 async fn server(change: impl FnOnce(&mut Config)) -> Server {
@@ -71,12 +73,16 @@ async fn server(change: impl FnOnce(&mut Config)) -> Server {
 }
 
 async fn serve(state: Arc<HttpState>, rooms: Arc<FakeRooms>) -> Server {
+    let cluster: Arc<dyn ClusterHandle> = Arc::new(alone());
+    let config = StorageConfig::default();
+    let storage = Arc::new(Storage::open(config, Arc::clone(&cluster)).expect("storage"));
+    let meetings = state.start_meetings(&cluster, &storage, tokio::sync::mpsc::channel(1).1);
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
     let address = listener.local_addr().expect("address");
     let (stop, stopped) = watch::channel(listen::ServerPhase::Open);
     let service = listen::Service::http(router(Arc::clone(&state)));
     tokio::spawn(listen::serve(listener, service, listen::ConnectionLimits::default(), stopped));
-    Server { address, rooms, state, _stop: stop }
+    Server { address, rooms, state, _stop: stop, _meetings: meetings }
 }
 
 /// A cluster with a single node.

@@ -11,7 +11,7 @@ use tracing_subscriber::reload::Handle;
 const LIVEKIT_LEVELS: [(&str, &str); 4] =
     [("warning", "warn"), ("dpanic", "error"), ("panic", "error"), ("fatal", "error")];
 /// Crates of a node that write log lines.
-const CRATES: [&str; 18] = [
+const CRATES: [&str; 19] = [
     "starling",
     "starling_agents",
     "starling_certificates",
@@ -25,6 +25,7 @@ const CRATES: [&str; 18] = [
     "starling_placement",
     "starling_protocol",
     "starling_recording",
+    "starling_registry",
     "starling_rooms",
     "starling_runtime",
     "starling_scaling",

@@ -2,10 +2,22 @@
 //! host still has one report. Joins, leaves and new tracks are recorded at once, durations every ten seconds.
 
 use crate::room::RoomState;
+use serde_json::json;
 use starling_actor_types::report::Report;
+use starling_meeting::Reply;
 use std::time::Instant;
 
+/// Path of the request with which a host reads the attendance of a running room.
+pub(super) const ATTENDANCE_STATE_PATH: &str = "attendance/state";
+
 impl RoomState {
+    /// The report up to now, and the identities of the participants who are in the room.
+    pub(super) fn attendance_state(&mut self, now: Instant) -> Reply {
+        let report = self.report(now);
+        let present = self.members.participants().filter(|member| !member.waits).map(|member| &member.info.identity);
+        Reply::json(&json!({ "report": report, "present": present.collect::<Vec<_>>() }))
+    }
+
     /// The report of an ended room; `None` if nobody joined.
     pub(crate) fn report(&mut self, now: Instant) -> Option<Report> {
         self.record_attendances(now, true);

@@ -3,6 +3,7 @@
 
 use crate::effect::RoomEffect;
 use crate::room::RoomState;
+use crate::room::attendance::ATTENDANCE_STATE_PATH;
 use crate::room::live::LIVE_STATE_PATH;
 use crate::state::member::Member;
 use starling_media_types::codec::Channel;
@@ -21,6 +22,9 @@ impl RoomState {
         let absent = || self.meeting.away(&from.identity).or_else(|| from.is_host.then(|| from.clone()));
         let mut caller = member.map(caller).or_else(absent)?;
         caller.is_host |= from.is_host;
+        if path == ATTENDANCE_STATE_PATH && caller.is_host {
+            return Some(self.attendance_state(now));
+        }
         if path == LIVE_STATE_PATH {
             return Some(Reply::json(&self.live_state()));
         }

@@ -1,16 +1,16 @@
 //! Requests of pages in breakout rooms. The main room of the meeting performs them.
 
+use super::settings::ask_room;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
+use serde_json::json;
 use starling_meeting::{Caller, Reply};
 use starling_node::{RoomAnswer, RoomCall, Transfer, TransferError};
 use starling_runtime::blob::Blob;
 
 /// Whether participants of a main room may be in breakout rooms.
 pub(super) async fn are_open(state: &HttpState, main: &str) -> Result<bool, Refusal> {
-    let from = Caller { is_host: true, ..Caller::default() };
-    let call = RoomCall::Meeting { from, path: "breakouts/state".into(), body: b"{}".to_vec().into() };
-    let RoomAnswer::Meeting(reply) = state.services()?.rooms.call_room(main, call).await? else { return Ok(false) };
+    let Some(reply) = ask_room(state, main, "breakouts/state", &json!({})).await? else { return Ok(false) };
     let plan: serde_json::Value = serde_json::from_slice(&reply.body.bytes()).unwrap_or_default();
     Ok(plan["open"] == true)
 }

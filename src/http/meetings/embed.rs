@@ -1,22 +1,22 @@
 //! The script with which other sites embed the meeting page.
 
 use crate::http::assets;
-use axum::http::{HeaderName, HeaderValue, header};
+use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::response::Response;
 
 /// `GET /meet/embed.js`.
-pub(super) async fn script() -> Response {
-    shared("meet/embed.js", "text/javascript; charset=utf-8")
+pub(super) async fn script(headers: HeaderMap) -> Response {
+    shared("meet/embed.js", &headers, "text/javascript; charset=utf-8")
 }
 
 /// `GET /meet/embed.d.ts`: the types of the script.
-pub(super) async fn types() -> Response {
-    shared("meet/embed.d.ts", "text/plain; charset=utf-8")
+pub(super) async fn types(headers: HeaderMap) -> Response {
+    shared("meet/embed.d.ts", &headers, "text/plain; charset=utf-8")
 }
 
 /// A file that pages of other sites may load.
-fn shared(name: &str, content_type: &'static str) -> Response {
-    let mut response = assets::unhashed(name, content_type);
+fn shared(name: &str, request: &HeaderMap, content_type: &'static str) -> Response {
+    let mut response = assets::unhashed(name, request, content_type);
     for (name, value) in [
         (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),
         (HeaderName::from_static("cross-origin-resource-policy"), "cross-origin"),

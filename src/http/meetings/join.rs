@@ -1,10 +1,12 @@
 //! `POST /meet/join`: a token for a link, for a login, or for everybody, as `meetings.access` says.
 
 use super::breakouts;
+use super::identity::{Browser, random_identity};
 use super::link::{LinkError, MeetingLink};
 use super::login::user;
 use super::refusal::MeetingRefusal;
 use super::role::Role;
+use super::settings::{checked_title, origin, room_config};
 use super::state::LINKS;
 use crate::config::MeetingAccess;
 use crate::derived_keys::derive_all;
@@ -13,20 +15,16 @@ use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
 use crate::http::{access, clock};
+use crate::stored_meetings::{Change, StoredMeeting, StoredMeetings};
 use axum::body::Bytes;
 use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
-use rand::Rng;
 use serde::Deserialize;
 use serde_json::json;
+use starling_node::RoomCall;
 use starling_protocol::token;
 use std::sync::Arc;
-
-/// Letters of a name that its identity has.
-const IDENTITY_LETTERS_MAX: usize = 40;
-/// Random letters of an identity. Without them, a guest could replace another participant by using the same name.
-const RANDOM_LETTERS: usize = 10;
 
 /// Request for a token.
 #[derive(Debug, Default, Deserialize)]
@@ -37,9 +35,13 @@ pub(super) struct JoinRequest {
     name: String,
     /// Last part of the link, if the participant has one.
     link: Option<String>,
+    /// Random secret with which a browser keeps its identity.
+    browser: Option<String>,
+    /// The room's name as it was typed, for a meeting that has no title yet.
+    title: Option<String>,
 }
 
-/// `{"token": "…", "url": "wss://…", "role": "guest"}`.
+/// `{"token": "…", "url": "wss://…", "role": "guest", "title": "Maths 7B"}`.
 pub(super) async fn join(
     State(state): State<Arc<HttpState>>,
     headers: HeaderMap,
@@ -55,21 +57,50 @@ pub(super) async fn join(
     limits.check_name(name).map_err(Refusal::from)?;
     let now = clock::now_s();
     let entitlement = entitlement(&state, &headers, &request.room, request.link.as_deref(), now)?;
-    let role = role(&state, &request.room, entitlement).await?;
-    let claims = role.claims(&request.room, identity(name), name.to_owned(), now);
-    let signed = state.keys.get().first().and_then(|(key, secret)| token::sign(&claims, key, secret).ok());
-    let token = signed.ok_or(Refusal::Starting)?;
-    metrics::counter!("starling_meetings_tokens_total", "role" => if role == Role::Host { "host" } else { "guest" })
-        .increment(1);
-    Ok(json(StatusCode::OK, &json!({ "token": token, "url": access::websocket_url(&state, &headers), "role": role })))
+    let title = request.title.as_deref().map(checked_title).transpose()?;
+    let browser = request.browser.as_deref().map(|secret| Browser {
+        secret,
+        room: &request.room,
+        user: entitlement.user.as_deref(),
+        has_host_link: entitlement.by_link == Some(Role::Host),
+    });
+    browser.as_ref().map(Browser::check).transpose()?;
+    let keys = state.keys.get();
+    let (key, secret) = keys.first().ok_or(Refusal::Starting)?;
+    let stored = state.stored_meetings().await?;
+    let meeting = stored.get(&request.room);
+    let as_host = browser.map(|browser| browser.identity(Role::Host, secret));
+    let role = role(&state, &request.room, &entitlement, meeting.as_ref(), as_host).await?;
+    let mut settings = meeting.map(|meeting| meeting.settings()).unwrap_or_default();
+    if let Some(title) = title.filter(|_| role == Role::Host && settings.title.is_none()) {
+        settings.title = store_title(stored, &request.room, entitlement.user.clone(), title).await;
+    }
+    let identity = browser.map_or_else(|| random_identity(name), |browser| browser.identity(role, secret));
+    let mut claims = role.claims(&request.room, identity, name.to_owned(), now);
+    claims.room_config = room_config(&settings);
+    let token = token::sign(&claims, key, secret).map_err(|_| Refusal::Starting)?;
+    metrics::counter!("starling_meetings_tokens_total", "role" => role.name()).increment(1);
+    let url = access::websocket_url(&state, &headers);
+    Ok(json(StatusCode::OK, &json!({ "token": token, "url": url, "role": role, "title": settings.title })))
+}
+
+/// Gives a meeting its title, and returns it if the meeting keeps it. Neither a limit nor a slow storage keeps the host out.
+async fn store_title(stored: &StoredMeetings, room: &str, owner: Option<String>, title: String) -> Option<String> {
+    if owner.is_none() && title == room {
+        return Some(title);
+    }
+    let change = Change { title: Some(title), ..Change::default() };
+    let changed = stored.change(room, origin(owner), &change).await;
+    changed.inspect_err(|error| tracing::warn!(room, %error, "title of a meeting not stored")).ok()?.settings().title
 }
 
 /// Valid link and login of a request.
-#[derive(Clone, Copy, Debug)]
+#[derive(Clone, Debug)]
 pub(super) struct Entitlement {
     /// Role of a valid link.
     by_link: Option<Role>,
-    is_user: bool,
+    /// The user who has logged in, as the owner of meetings.
+    user: Option<String>,
 }
 
 /// Checks link and login.
@@ -83,7 +114,8 @@ pub(super) fn entitlement(
     link: Option<&str>,
     now: i64,
 ) -> Result<Entitlement, MeetingRefusal> {
-    let is_user = user(state, headers, now).is_some();
+    let user = user(state, headers, now).map(|user| user.as_owner());
+    let is_user = user.is_some();
     match state.meetings.config.access {
         MeetingAccess::Off => return Err(MeetingRefusal::Off),
         MeetingAccess::Login if !is_user => return Err(MeetingRefusal::LoginRequired),
@@ -95,26 +127,45 @@ pub(super) fn entitlement(
         Some(Err(refusal)) if !is_user => return Err(refusal),
         checked => checked.and_then(Result::ok).map(|link| link.role),
     };
-    Ok(Entitlement { by_link, is_user })
+    Ok(Entitlement { by_link, user })
 }
 
-/// The higher one of the roles that the link and `meetings.access` give.
-async fn role(state: &HttpState, room: &str, entitlement: Entitlement) -> Result<Role, Refusal> {
-    let Entitlement { by_link, is_user } = entitlement;
-    let by_access = match state.meetings.config.access {
-        MeetingAccess::Open | MeetingAccess::Link if is_user => Role::Host,
-        MeetingAccess::Open | MeetingAccess::Login => role_in(state, room).await?,
+/// The highest one of the roles that the link, the ownership and `meetings.access` give. `as_host` is the identity that the browser
+/// has as a host.
+async fn role(
+    state: &HttpState,
+    room: &str,
+    Entitlement { by_link, user }: &Entitlement,
+    meeting: Option<&StoredMeeting>,
+    as_host: Option<String>,
+) -> Result<Role, Refusal> {
+    let is_owner = user.is_some() && meeting.and_then(StoredMeeting::owner) == user.as_deref();
+    // Otherwise a guest who comes early would be the host, and pass the waiting room.
+    let has_own_host = meeting.is_some_and(|meeting| {
+        meeting.is_reserved()
+            || meeting.settings().restrict_guests() && (meeting.owner().is_some() || by_link.is_some())
+    });
+    Ok(match state.meetings.config.access {
+        _ if is_owner || *by_link == Some(Role::Host) => Role::Host,
+        MeetingAccess::Open | MeetingAccess::Link if user.is_some() => Role::Host,
+        MeetingAccess::Open | MeetingAccess::Login => {
+            let is_host = !has_own_host && !has_begun(state, room).await? || is_present(state, room, as_host).await?;
+            if is_host { Role::Host } else { Role::Guest }
+        }
         MeetingAccess::Link | MeetingAccess::Off => Role::Guest,
-    };
-    Ok(by_link.map_or(by_access, |by_link| by_link.max(by_access)))
+    })
 }
 
 /// The first participant of a meeting is its host. A meeting whose participants are in breakout rooms has begun before.
-async fn role_in(state: &HttpState, room: &str) -> Result<Role, Refusal> {
+async fn has_begun(state: &HttpState, room: &str) -> Result<bool, Refusal> {
     let rooms = state.services()?.rooms.list_rooms(vec![room.to_owned()]).await?;
-    let has_begun = rooms.iter().any(|room| room.num_participants > 0)
-        || (!rooms.is_empty() && breakouts::are_open(state, room).await?);
-    Ok(if has_begun { Role::Guest } else { Role::Host })
+    Ok(rooms.iter().any(|room| room.num_participants > 0)
+        || (!rooms.is_empty() && breakouts::are_open(state, room).await?))
+}
+
+async fn is_present(state: &HttpState, room: &str, identity: Option<String>) -> Result<bool, Refusal> {
+    let Some(identity) = identity else { return Ok(false) };
+    Ok(state.services()?.rooms.call_room(room, RoomCall::Participant { identity }).await?.is_done())
 }
 
 /// Checks a link, also whether it was withdrawn.
@@ -128,42 +179,4 @@ pub(super) fn check_link(state: &HttpState, room: &str, link: &str, now: i64) ->
         return Err(MeetingRefusal::LinkWithdrawn);
     }
     Ok(link)
-}
-
-/// An identity from the name and random letters: `ana-lopez-x7k2m9q4ab`.
-fn identity(name: &str) -> String {
-    let mut identity = String::new();
-    for letter in name.to_lowercase().chars().take(IDENTITY_LETTERS_MAX) {
-        if letter.is_alphanumeric() {
-            identity.push(letter);
-        } else if !identity.is_empty() && !identity.ends_with('-') {
-            identity.push('-');
-        }
-    }
-    if identity.is_empty() {
-        identity.push_str("guest");
-    }
-    if !identity.ends_with('-') {
-        identity.push('-');
-    }
-    let mut random = rand::rng();
-    let letters = (0..RANDOM_LETTERS).map(|_| char::from(random.sample(rand::distr::Alphanumeric)));
-    identity.extend(letters.map(|letter| letter.to_ascii_lowercase()));
-    identity
-}
-
-#[cfg(test)]
-mod tests {
-    use super::identity;
-
-    #[test]
-    fn identity_has_the_name_and_random_letters() {
-        for (name, start) in [("Ana López!", "ana-lópez-"), ("  ", "guest-"), ("🙂 B", "b-"), ("田中", "田中-")]
-        {
-            let made = identity(name);
-            assert!(made.starts_with(start) && made.chars().count() == start.chars().count() + 10, "{made}");
-        }
-        assert_ne!(identity("a"), identity("a"));
-        assert!(identity(&"x".repeat(999)).len() < 60);
-    }
 }

@@ -4,6 +4,7 @@ use super::join::check_link;
 use super::link::{MeetingLink, VALIDITY_MAX_S};
 use super::refusal::MeetingRefusal;
 use super::role::Role;
+use super::settings::{self, Entry, SettingsRequest};
 use super::state::LINKS;
 use crate::config::MeetingAccess;
 use crate::derived_keys::derive_all;
@@ -12,12 +13,12 @@ use crate::http::admin::{may_operate, read_json};
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
-use crate::http::{access, clock};
+use crate::http::{access, clock, pasted_links};
+use crate::stored_meetings::{Change, Lock};
 use axum::body::Bytes;
 use axum::extract::{ConnectInfo, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
-use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use rand::Rng;
 use serde::Deserialize;
 use serde_json::json;
@@ -29,8 +30,6 @@ use std::sync::Arc;
 
 /// Validity of a link whose request has none, seconds: 7 days.
 const VALIDITY_S: i64 = 7 * 24 * 3_600;
-/// Characters to encode in a segment of a path: all but the unreserved ones (RFC 3986 §2.3).
-const ENCODED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'.').remove(b'_').remove(b'~');
 
 /// Request for a link.
 #[derive(Debug, Default, Deserialize)]
@@ -40,6 +39,11 @@ pub(super) struct LinkRequest {
     role: Role,
     /// Validity, seconds.
     expires_s: Option<i64>,
+    /// This field and the following ones are settings of the meeting, as in [`SettingsRequest`].
+    title: Option<String>,
+    entry: Option<Entry>,
+    wait_for_host: Option<bool>,
+    locks: Option<Vec<Lock>>,
 }
 
 /// Request to withdraw a link, or all links of a room.
@@ -58,7 +62,7 @@ pub(super) async fn create(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, MeetingRefusal> {
-    let LinkRequest { room, role, expires_s } = read_json(&headers, &body)?;
+    let LinkRequest { room, role, expires_s, title, entry, wait_for_host, locks } = read_json(&headers, &body)?;
     let who = authorize(&state, remote, &headers, &room)?;
     state.limits.get().check_room_name(&room).map_err(Refusal::from)?;
     let validity_s = expires_s.unwrap_or(VALIDITY_S);
@@ -66,16 +70,32 @@ pub(super) async fn create(
         let error = format!("expires_s is {validity_s}, but must be from 1 to {VALIDITY_MAX_S} (366 days)");
         return Err(Refusal::Body(error).into());
     }
+    let change = SettingsRequest { title, entry, wait_for_host, locks }.change()?;
+    if change != Change::default() {
+        settings::change(&state, &room, &change).await?;
+    } else if let Some(stored) = state.meetings.stored.get() {
+        stored.record_use(&room).await;
+    }
     // A link that is created right after all links of the room were withdrawn is valid.
     let created_at = clock::now_s().max(state.services()?.rooms.links_withdrawn_until(&room) + 1);
     let link = MeetingLink { created_at, validity_s, role, number: rand::rng().random_range(0..32) };
-    let keys = derive_all(&state.keys.get(), LINKS);
-    let (_, secret) = keys.first().ok_or(Refusal::Starting)?;
-    let path = format!("/m/{}/{}", utf8_percent_encode(&room, ENCODED), link.encode(&room, secret));
+    let path = link_path(&state, &room, &link)?;
     tracing::info!(who, room, ?role, validity_s, "meeting link created");
     let url = format!("{}{path}", public_url(&state, &headers));
     let answer = json!({ "url": url, "path": path, "role": role, "expires_at": link.expires_at() });
     Ok(json(StatusCode::OK, &answer))
+}
+
+/// `/m/ROOM`.
+pub(super) fn room_path(room: &str) -> String {
+    format!("/m/{}", pasted_links::encode(room))
+}
+
+/// `/m/ROOM/LINK`.
+pub(super) fn link_path(state: &HttpState, room: &str, link: &MeetingLink) -> Result<String, Refusal> {
+    let keys = derive_all(&state.keys.get(), LINKS);
+    let (_, secret) = keys.first().ok_or(Refusal::Starting)?;
+    Ok(format!("{}/{}", room_path(room), link.encode(room, secret)))
 }
 
 /// `POST /meet/links/withdraw`: every node refuses the links from now on. Participants who are in the meeting stay.
@@ -87,26 +107,36 @@ pub(super) async fn withdraw(
 ) -> Result<Response, MeetingRefusal> {
     let WithdrawRequest { room, link } = read_json(&headers, &body)?;
     let who = authorize(&state, remote, &headers, &room)?;
-    let now = clock::now_s();
-    let links = match &link {
-        Some(link) => {
-            let link = link.rsplit('/').next().unwrap_or_default();
-            match check_link(&state, &room, link, now) {
-                Ok(link) => Some(Revocation::of_link(&room, &link.id(), link.expires_at())),
-                // Every node refuses the link already.
-                Err(MeetingRefusal::LinkExpired | MeetingRefusal::LinkWithdrawn) => None,
-                Err(refusal) => return Err(refusal),
-            }
-        }
-        None => Some(Revocation::of_all_links(&room, now, now + VALIDITY_MAX_S)),
-    };
-    if let Some(links) = links {
-        state.services()?.rooms.withdraw_links(links).await.map_err(Refusal::from)?;
+    match &link {
+        Some(link) => withdraw_one(&state, &room, &pasted_links::link_in(link)).await?,
+        None => withdraw_all(&state, &room).await?,
     }
-    // Also for a link that is refused already: this may repeat a request that the storage failed.
-    state.services()?.rooms.store_withdrawn_links().await.map_err(Refusal::from)?;
     tracing::info!(who, room, all = link.is_none(), "meeting links withdrawn");
     Ok(json(StatusCode::OK, &json!({ "done": "withdrawn" })))
+}
+
+async fn withdraw_one(state: &HttpState, room: &str, link: &str) -> Result<(), MeetingRefusal> {
+    let rooms = &state.services()?.rooms;
+    match check_link(state, room, link, clock::now_s()) {
+        Ok(link) => {
+            rooms
+                .withdraw_links(Revocation::of_link(room, &link.id(), link.expires_at()))
+                .await
+                .map_err(Refusal::from)?;
+        }
+        // Every node refuses the link already, but this may repeat a request that the storage failed.
+        Err(MeetingRefusal::LinkExpired | MeetingRefusal::LinkWithdrawn) => {}
+        Err(refusal) => return Err(refusal),
+    }
+    Ok(rooms.store_withdrawn_links().await.map_err(Refusal::from)?)
+}
+
+pub(super) async fn withdraw_all(state: &HttpState, room: &str) -> Result<(), Refusal> {
+    let rooms = &state.services()?.rooms;
+    // Links that were created in the second of the previous withdrawal are dated one second later.
+    let until = clock::now_s().max(rooms.links_withdrawn_until(room) + 1);
+    rooms.withdraw_links(Revocation::of_all_links(room, until, until + VALIDITY_MAX_S)).await?;
+    Ok(rooms.store_withdrawn_links().await?)
 }
 
 /// Checks that a request may manage the links of a room; returns the name of its sender. Hosts and applications send an

@@ -1,10 +1,13 @@
 //! Logins to the meeting page. The cookie is a signed token, which every node accepts.
 
+use super::refusal::MeetingRefusal;
 use super::state::LOGINS;
+use crate::config::MeetingAccess;
 use crate::derived_keys::derive_all;
 use crate::http::admin::read_json;
 use crate::http::clock;
 use crate::http::cookies::Cookie;
+use crate::http::public_name::is_same_origin;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use axum::body::Bytes;
@@ -33,6 +36,13 @@ pub(super) struct MeetingUser {
     pub(super) by_password: bool,
 }
 
+impl MeetingUser {
+    /// The user as the owner of meetings. A name in the configuration may equal an id at the provider.
+    pub(super) fn as_owner(&self) -> String {
+        format!("{}:{}", if self.by_password { PASSWORD } else { OPENID }, self.id)
+    }
+}
+
 /// A login with a password.
 #[derive(Debug, Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
@@ -52,6 +62,18 @@ pub(super) fn user(state: &HttpState, headers: &HeaderMap, now: i64) -> Option<M
         _ => !config.openid.is_google() || config.openid.domains.is_empty(),
     };
     is_valid.then_some(MeetingUser { id: claims.sub, name: claims.name, by_password })
+}
+
+/// The user who has logged in, as the owner of meetings.
+///
+/// # Errors
+/// [`MeetingRefusal`] without a login, and for pages of other sites, to whose requests browsers may add the cookie.
+pub(super) fn owner(state: &HttpState, headers: &HeaderMap) -> Result<String, MeetingRefusal> {
+    if state.meetings.config.access == MeetingAccess::Off {
+        return Err(MeetingRefusal::Off);
+    }
+    let user = user(state, headers, clock::now_s()).ok_or(MeetingRefusal::LoginRequired)?;
+    if is_same_origin(state, headers) { Ok(user.as_owner()) } else { Err(Refusal::Permission.into()) }
 }
 
 /// `POST /meet/session` with user and password.

@@ -1,25 +1,34 @@
-//! The meeting page for people without a token from an application: their logins, links to meetings, and the exchange of
-//! both for a token.
+//! The meeting page for people without a token from an application: their logins, links to meetings, the exchange of
+//! both for a token, and the meetings that users own.
 
+mod attendance;
 mod breakouts;
 mod embed;
 mod embed_origins;
+mod identity;
 mod join;
 mod link;
 mod links;
 mod login;
+mod logo;
 mod openid;
+mod own_meetings;
+mod own_recordings;
 mod refusal;
 mod role;
 mod room;
+pub(super) mod running;
 mod session;
+mod settings;
 pub(super) mod state;
 
 use super::assets;
+use super::response::{open_to_pages, preflight};
 use super::state::HttpState;
 use axum::Router;
 use axum::extract::DefaultBodyLimit;
-use axum::routing::{get, post};
+use axum::middleware::from_fn;
+use axum::routing::{get, patch, post};
 use std::sync::Arc;
 
 /// Largest body of a request, bytes.
@@ -27,16 +36,25 @@ const BODY_BYTES_MAX: usize = 16 * 1024;
 
 /// Routes of the meeting page. All nodes have them, also with `meetings.access: off`.
 pub(super) fn router() -> Router<Arc<HttpState>> {
+    // A page that continues at this node has another origin. Its cookies count for nothing here.
+    let for_tokens = Router::new()
+        .route("/meet/links", post(links::create).options(preflight))
+        .route("/meet/links/withdraw", post(links::withdraw).options(preflight))
+        .layer(from_fn(open_to_pages));
     Router::new()
+        .merge(for_tokens)
         .route("/m/{room}", get(assets::meet))
         .route("/m/{room}/{link}", get(assets::meet))
         .route("/meet/embed.js", get(embed::script))
         .route("/meet/embed.d.ts", get(embed::types))
         .route("/meet/join", post(join::join))
-        .route("/meet/links", post(links::create))
-        .route("/meet/links/withdraw", post(links::withdraw))
         .route("/meet/login", get(openid::begin))
         .route("/meet/login/callback", get(openid::complete))
+        .route("/meet/logo", get(logo::logo))
+        .route("/meet/meetings", get(own_meetings::list).post(own_meetings::create))
+        .route("/meet/meetings/{room}", patch(own_meetings::change).delete(own_meetings::delete))
+        .route("/meet/meetings/{room}/attendance", get(attendance::list))
+        .route("/meet/recordings", get(own_recordings::list))
         .route("/meet/session", get(session::session).post(login::log_in).delete(login::log_out))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .merge(room::router())

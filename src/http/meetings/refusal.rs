@@ -2,6 +2,7 @@
 
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
+use crate::stored_meetings::TooManyMeetings;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
@@ -22,6 +23,8 @@ pub(super) enum MeetingRefusal {
     #[error("joining needs a login")]
     LoginRequired,
     #[error(transparent)]
+    TooMany(#[from] TooManyMeetings),
+    #[error(transparent)]
     Other(#[from] Refusal),
 }
 
@@ -35,6 +38,7 @@ impl MeetingRefusal {
             Self::LinkWithdrawn => Some("link_withdrawn"),
             Self::LinkRequired => Some("link_required"),
             Self::LoginRequired => Some("login_required"),
+            Self::TooMany(_) => Some("too_many_meetings"),
             Self::Other(_) => None,
         }
     }
@@ -47,6 +51,7 @@ impl IntoResponse for MeetingRefusal {
             Self::LinkInvalid => StatusCode::FORBIDDEN,
             Self::LinkExpired | Self::LinkWithdrawn => StatusCode::GONE,
             Self::LinkRequired | Self::LoginRequired => StatusCode::UNAUTHORIZED,
+            Self::TooMany(_) => StatusCode::CONFLICT,
             Self::Other(refusal) => return refusal.response(),
         };
         json(status, &json!({ "code": self.code(), "msg": self.to_string() }))

@@ -18,6 +18,10 @@ pub(super) enum Role {
 }
 
 impl Role {
+    pub(super) fn name(self) -> &'static str {
+        if self == Self::Host { "host" } else { "guest" }
+    }
+
     /// Claims of a participant's token.
     pub(super) fn claims(self, room: &str, identity: String, name: String, now_s: i64) -> Claims {
         let is_host = self == Self::Host;
@@ -29,6 +33,7 @@ impl Role {
             room_create: is_host,
             room_record: is_host,
             only_room: true,
+            meeting_page: true,
             ..VideoGrants::default()
         };
         Claims { sub: identity, name, nbf: Some(now_s), exp: now_s + TOKEN_SECONDS, video, ..Claims::default() }

@@ -1,9 +1,11 @@
 //! Requests of meeting pages for what people share in a room: `POST /meet/room/FEATURE/METHOD` with the participant's access token.
 //! The room's host performs them (`actors/meeting`).
 
-use super::breakouts;
+use super::refusal::MeetingRefusal;
+use super::settings::is_success;
+use super::{breakouts, running};
 use crate::http::refusal::Refusal;
-use crate::http::response::{open_to_pages, preflight};
+use crate::http::response::{open_to_pages, preflight, text};
 use crate::http::state::HttpState;
 use crate::http::{access, clock};
 use axum::Router;
@@ -16,6 +18,7 @@ use axum::routing::post;
 use starling_meeting::breakouts::main_room;
 use starling_meeting::{Caller, Reply};
 use starling_node::{RoomAnswer, RoomCall};
+use starling_protocol::token::Claims;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -36,19 +39,33 @@ async fn perform(
     headers: HeaderMap,
     body: Bytes,
 ) -> Response {
-    match forward(&state, &format!("{feature}/{method}"), &headers, body).await {
-        Ok(reply) => response(reply),
-        Err(refusal) => refusal.response(),
-    }
+    let performed = async {
+        let (path, claims) = (format!("{feature}/{method}"), participant(&state, &headers)?);
+        let reply = forward(&state, &path, &claims, body.clone()).await?;
+        // The room decides who is a host, so it comes first.
+        if is_success(&reply) {
+            running::store_change(&state, &headers, &claims.video, &path, &body).await?;
+        }
+        Ok::<_, MeetingRefusal>(response(reply))
+    };
+    performed.await.unwrap_or_else(|refusal| match refusal {
+        // Errors of this route are plain text.
+        MeetingRefusal::TooMany(limit) => text(StatusCode::CONFLICT, format!("the change is not stored: {limit}")),
+        refusal => refusal.into_response(),
+    })
 }
 
-async fn forward(state: &HttpState, path: &str, headers: &HeaderMap, body: Bytes) -> Result<Reply, Refusal> {
+fn participant(state: &HttpState, headers: &HeaderMap) -> Result<Claims, Refusal> {
     let claims = access::claims(headers, &BTreeMap::new(), &state.keys.get(), clock::now_s())?;
     let claims =
         claims.filter(|claims| claims.video.room_join || claims.video.room_admin).ok_or(Refusal::Permission)?;
     if claims.video.room.is_empty() {
         return Err(Refusal::NoRoom);
     }
+    Ok(claims)
+}
+
+async fn forward(state: &HttpState, path: &str, claims: &Claims, body: Bytes) -> Result<Reply, Refusal> {
     let (room, identity) = (&claims.video.room, claims.identity());
     if path.starts_with("breakouts/")
         && let Some((main, _)) = main_room(room)

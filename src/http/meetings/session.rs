@@ -1,4 +1,4 @@
-//! `GET /meet/session`: access mode and logins, for the start page.
+//! `GET /meet/session`: access mode, logins and brand, for the start page.
 
 use super::join::entitlement;
 use super::login::user;
@@ -13,19 +13,30 @@ use serde_json::json;
 use std::sync::Arc;
 
 /// Access mode, ways to log in, name of the user who has logged in, and the reason why the user cannot join with the link
-/// `?room=R&link=L`, or without one.
+/// `?room=R&link=L`, or without one; otherwise the title of the meeting.
 pub(super) async fn session(State(state): State<Arc<HttpState>>, uri: Uri, headers: HeaderMap) -> Response {
     let (config, now) = (&state.meetings.config, clock::now_s());
     let query = access::query(&uri);
     let (room, link) = (query.get("room").map_or("", String::as_str), query.get("link").map(String::as_str));
     let is_on = config.access != MeetingAccess::Off;
-    let problem = entitlement(&state, &headers, room, link, now).err().and_then(|refusal| refusal.code());
+    let refusal = entitlement(&state, &headers, room, link, now).err();
+    let problem = refusal.as_ref().and_then(|refusal| refusal.code());
+    // The page shows the room's name while the title is unknown, and the join reports why.
+    let stored = if refusal.is_none() && !room.is_empty() { state.stored_meetings().await.ok() } else { None };
+    let title = stored.and_then(|stored| stored.get(room)?.settings().title);
+    let brand = json!({
+        "name": config.name,
+        "logo": state.meetings.logo.as_ref().map(|_| "/meet/logo"),
+        "color": (!config.color.is_empty()).then(|| config.color.to_ascii_lowercase()),
+    });
     let answer = json!({
         "access": config.access,
         "passwords": is_on && !config.users.is_empty(),
         "openid": is_on && state.meetings.provider.is_some(),
         "user": user(&state, &headers, now).map(|user| user.name),
         "problem": problem,
+        "title": title,
+        "brand": brand,
     });
     json(StatusCode::OK, &answer)
 }

@@ -2,7 +2,9 @@
 
 use super::embed_origins::EmbedOrigins;
 use super::openid::provider::Provider;
-use crate::config::{Config, Meetings};
+use crate::config::{Config, Logo, Meetings};
+use crate::stored_meetings::StoredMeetings;
+use std::sync::{Arc, OnceLock};
 
 /// Purpose of the derived keys that sign links.
 pub(super) const LINKS: &str = "starling meeting link";
@@ -14,7 +16,10 @@ pub(super) const OPENID_LOGINS: &str = "starling meeting OpenID Connect login";
 /// Settings of the meeting page.
 #[derive(Debug)]
 pub(crate) struct MeetingState {
-    pub(super) config: Meetings,
+    pub(crate) config: Meetings,
+    pub(super) logo: Option<Logo>,
+    /// Set once the node has joined its cluster.
+    pub(crate) stored: OnceLock<Arc<StoredMeetings>>,
     /// Sites that may embed the meeting page.
     pub(crate) embed_origins: EmbedOrigins,
     /// The OpenID Connect provider, if there is one.
@@ -28,7 +33,11 @@ impl MeetingState {
         let port = if config.tls.port == 443 { String::new() } else { format!(":{}", config.tls.port) };
         let domain = config.tls.domain.first().map(|domain| format!("https://{domain}{port}"));
         let public_url = domain.or_else(|| Some(config.admin.url.clone()).filter(|url| !url.is_empty()));
+        // The check of the configuration has read the file a moment ago.
+        let logo = Logo::read(&config.meetings.logo).inspect_err(|error| tracing::error!(%error, "logo not read"));
         Self {
+            logo: logo.ok().flatten(),
+            stored: OnceLock::new(),
             provider: Provider::new(&config.meetings.openid),
             public_url: public_url.map_or_else(String::new, |url| format!("{url}{}", config.path_prefix)),
             embed_origins: EmbedOrigins::new(config),

@@ -121,7 +121,8 @@ fn publish_only(claims: &mut Claims, suffix: &str) -> Result<(), Refusal> {
     if suffix.is_empty() {
         return Ok(());
     }
-    if claims.video.can_publish == Some(false) {
+    // With another identity, a guest of the meeting page would escape the rules that a host has set for that guest.
+    if claims.video.can_publish == Some(false) || claims.video.meeting_page {
         return Err(Refusal::Permission);
     }
     claims.video.can_subscribe = Some(false);

@@ -14,9 +14,11 @@ mod unacked_requests;
 pub(crate) mod websocket_handoff;
 
 use super::clock;
+use super::meetings::running;
 use super::refusal::Refusal;
 use super::response::text;
 use super::state::HttpState;
+use crate::room_backend::AcceptedSession;
 use axum::Extension;
 use axum::extract::{ConnectInfo, Request, State};
 use axum::http::{HeaderMap, HeaderValue, Method, StatusCode, Uri, header};
@@ -50,10 +52,7 @@ pub(super) async fn open(
             participant = (join.claims.video.room.clone(), join.claims.sub.clone());
             resume_by = ResumeBy::of(join.parameters.client.sdk());
             join.rejoins = !join.parameters.reconnect && state.take_pending_rejoin(&participant);
-            match state.services_after_start().await {
-                Ok(services) => services.rooms.join(join).await.map_err(Refusal::from),
-                Err(refusal) => Err(refusal),
-            }
+            start_session(&state, join).await
         }
         Err(refusal) => Err(refusal),
     };
@@ -83,6 +82,17 @@ pub(super) async fn open(
         };
         served.instrument(span)
     })
+}
+
+async fn start_session(state: &Arc<HttpState>, mut join: Join) -> Result<AcceptedSession, Refusal> {
+    let rooms = &state.services_after_start().await?.rooms;
+    running::update_token(state, &mut join).await?;
+    let (grants, is_resume) = (join.claims.video.clone(), join.parameters.reconnect);
+    let session = rooms.join(join).await?;
+    if !is_resume {
+        running::record_join(state, &grants);
+    }
+    Ok(session)
 }
 
 /// Checks a join without starting a session. Clients request this after a refused WebSocket, because browsers do not

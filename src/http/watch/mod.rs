@@ -40,7 +40,7 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
         .route("/hls/{id}/{link}/{file}", get(hls::file).options(preflight))
         .route("/hls/{id}/{file}", get(hls::file).options(preflight))
         .route("/recordings/{id}/links", post(create).options(preflight))
-        .route("/recordings/{id}/status", get(status))
+        .route("/recordings/{id}/status", get(status).options(preflight))
         .layer(from_fn(open_to_pages))
 }
 
@@ -59,6 +59,19 @@ pub(super) fn has_link(state: &HttpState, uri: &Uri, id: &str) -> bool {
 
 fn is_link(state: &HttpState, link: &str, id: &str) -> bool {
     recording_link::is_valid(link, id, &derive_all(&state.keys.get(), RECORDING_LINKS), clock::now_s())
+}
+
+/// The last part of a new link, and its expiry.
+fn new_link(state: &HttpState, id: &str, validity_s: i64) -> Result<(String, u32), Refusal> {
+    let expires_at = u32::try_from(clock::now_s() + validity_s).unwrap_or(u32::MAX);
+    let keys = derive_all(&state.keys.get(), RECORDING_LINKS);
+    let (_, secret) = keys.first().ok_or(Refusal::Starting)?;
+    Ok((recording_link::encode(id, expires_at, secret), expires_at))
+}
+
+/// The path of the player of a recording, with a new link.
+pub(super) fn recording_path(state: &HttpState, id: &str) -> Result<String, Refusal> {
+    Ok(format!("/r/{id}/{}", new_link(state, id, VALIDITY_S)?.0))
 }
 
 /// `POST /recordings/{id}/links`: `{"url": "https://…/r/ID/LINK", "path": "/r/ID/LINK", "expires_at": 1800000000}`, for a token that may
@@ -87,10 +100,8 @@ async fn create(
         let error = format!("expires_s is {validity_s}, but must be from 1 to {VALIDITY_MAX_S} (366 days)");
         return Err(refused(Refusal::Body(error)));
     }
-    let expires_at = u32::try_from(clock::now_s() + validity_s).unwrap_or(u32::MAX);
-    let keys = derive_all(&state.keys.get(), RECORDING_LINKS);
-    let (_, secret) = keys.first().ok_or_else(|| refused(Refusal::Starting))?;
-    let (link, is_live) = (recording_link::encode(&id, expires_at, secret), hls::is_served(&recording));
+    let (link, expires_at) = new_link(&state, &id, validity_s).map_err(refused)?;
+    let is_live = hls::is_served(&recording);
     let path = format!("/{}/{id}/{link}", if is_live { "w" } else { "r" });
     tracing::info!(recording = id, room = recording.room_name, validity_s, "link to a recording created");
     let base = public_url(&state, &headers);

@@ -1,0 +1,281 @@
+//! Keeps a table the same on all nodes and in the object storage.
+
+use crate::table::Table;
+use futures_util::future::join_all;
+use serde::{Deserialize, Serialize};
+use starling_cluster::member::MemberId;
+use starling_cluster::messaging::{CallError, ClusterHandle, IncomingMessage, Unreadable};
+use starling_runtime::calls::Unavailable;
+use starling_runtime::node_calls::{answer, other_nodes};
+use starling_runtime::{clock, encoding};
+use starling_storage::Storage;
+use std::collections::BTreeSet;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::{Duration, Instant};
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
+
+/// Entries in one message: at most 0.6 MB.
+const BATCH_MAX: usize = 50;
+const CALL_TIMEOUT: Duration = Duration::from_secs(1);
+const SYNC_INTERVAL: Duration = Duration::from_secs(1);
+const STORAGE_TIMEOUT: Duration = Duration::from_secs(5);
+const STORAGE_RETRY: Duration = Duration::from_secs(5);
+/// Time after its start for which a node waits for the tables of all other nodes. After it, one table suffices.
+const ALL_TABLES_WAIT: Duration = Duration::from_secs(2);
+/// Time for which a request waits until a node that has just started has the table.
+const START_WAIT: Duration = Duration::from_secs(5);
+
+/// A request to another node. The answer is a `bool`.
+#[derive(Debug, Serialize, Deserialize)]
+enum Call {
+    /// Merge these entries, given as JSON. `is_last`: the receiver now has all that the sender has.
+    Merge { entries: String, is_last: bool },
+}
+
+/// Progress of the exchange with the other nodes and the storage.
+#[derive(Debug, Default)]
+struct Exchange {
+    /// Nodes that have acknowledged the whole table.
+    synced: BTreeSet<MemberId>,
+    /// Nodes that have sent their whole table, or whose version has none.
+    received: BTreeSet<MemberId>,
+    /// Nodes that have sent changes. If one of them dies, its last change may have reached only some nodes.
+    writers: BTreeSet<MemberId>,
+    /// Whether the storage has been read.
+    was_read: bool,
+    /// Whether another node has sent its whole table.
+    was_sent: bool,
+    is_complete: bool,
+}
+
+/// This node's copy of a table.
+#[derive(Debug)]
+pub struct Registry<T> {
+    cluster: Arc<dyn ClusterHandle>,
+    storage: Arc<Storage>,
+    started: Instant,
+    table: Mutex<T>,
+    exchange: Mutex<Exchange>,
+    changes: watch::Sender<()>,
+    is_stored: AtomicBool,
+    /// Folders have no conditional writes.
+    storing: tokio::sync::Mutex<()>,
+}
+
+impl<T: Table> Registry<T> {
+    /// An empty table, which [`Self::run`] fills.
+    pub fn new(cluster: Arc<dyn ClusterHandle>, storage: Arc<Storage>) -> Self {
+        let (table, exchange, changes, is_stored, storing) = Default::default();
+        Self { cluster, storage, started: clock::now(), table, exchange, changes, is_stored, storing }
+    }
+
+    /// Keeps the other nodes and the storage up to date, and never returns.
+    pub async fn run(&self) {
+        tokio::join!(self.keep_stored(), self.keep_synced());
+    }
+
+    /// The table, to read it. Changes go through [`Self::merge`] or [`Self::publish`].
+    pub fn table(&self) -> MutexGuard<'_, T> {
+        self.table.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Changes with the table.
+    pub fn changes(&self) -> watch::Receiver<()> {
+        self.changes.subscribe()
+    }
+
+    fn exchange(&self) -> MutexGuard<'_, Exchange> {
+        self.exchange.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Whether this node has the whole table, so that an entry which it lacks does not exist.
+    pub fn is_complete(&self) -> bool {
+        let mut exchange = self.exchange();
+        if !exchange.is_complete {
+            let has_all = other_nodes(&*self.cluster).iter().all(|other| exchange.received.contains(other));
+            let is_late = clock::now() > self.started + ALL_TABLES_WAIT;
+            exchange.is_complete = exchange.was_read && has_all || exchange.was_sent && (has_all || is_late);
+        }
+        exchange.is_complete
+    }
+
+    /// Waits until [`Self::is_complete`].
+    ///
+    /// # Errors
+    /// [`Unavailable`] if neither the storage nor the other nodes provide the table in time.
+    pub async fn complete(&self) -> Result<(), Unavailable> {
+        let waiting = async {
+            while !self.is_complete() {
+                sleep(Duration::from_millis(20)).await;
+            }
+        };
+        let error = |_| Unavailable::new(format!("this node has not read the {} yet", T::NAME));
+        timeout(START_WAIT, waiting).await.map_err(error)
+    }
+
+    /// Applies changes to this node's copy. Returns whether they are new.
+    pub fn merge(&self, entries: Vec<T::Entry>) -> bool {
+        let is_changed = self.table().merge(entries, clock::calendar().unix_ms);
+        if is_changed {
+            self.is_stored.store(false, Ordering::Relaxed);
+        }
+        self.changes.send_replace(());
+        is_changed
+    }
+
+    /// Applies a change here and on the other nodes. Those that do not answer get the whole table later.
+    pub async fn publish(&self, entry: T::Entry) {
+        self.merge(vec![entry.clone()]);
+        let entries = &[entry];
+        let send = async |to: MemberId| {
+            let mut delivery = Delivery { exchange: &self.exchange, to: &to, is_acknowledged: false };
+            delivery.is_acknowledged = self.send(&to, entries, false).await;
+        };
+        join_all(other_nodes(&*self.cluster).into_iter().map(send)).await;
+    }
+
+    /// Answers the call of another node.
+    pub fn serve(&self, IncomingMessage { from, body, reply, .. }: IncomingMessage) {
+        let merged = encoding::decode(&body).ok().and_then(|Call::Merge { entries, is_last }| {
+            let is_changed = self.merge(serde_json::from_str(&entries).ok()?);
+            let mut exchange = self.exchange();
+            if is_changed {
+                exchange.writers.insert(from.clone());
+            }
+            if is_last {
+                exchange.was_sent = true;
+                exchange.received.insert(from);
+            }
+            encoding::encode(&true).ok()
+        });
+        answer(reply, merged.ok_or_else(|| Unreadable { why: format!("unknown call about {}", T::NAME) }));
+    }
+
+    async fn keep_synced(&self) {
+        let mut view = self.cluster.view();
+        loop {
+            self.sync().await;
+            // Views of a large cluster change all the time.
+            sleep(SYNC_INTERVAL / 10).await;
+            if self.is_complete() {
+                let _ = timeout(SYNC_INTERVAL, view.changed()).await;
+            }
+        }
+    }
+
+    /// Sends the table to the nodes that may lack a part of it.
+    async fn sync(&self) {
+        let mut others = other_nodes(&*self.cluster);
+        {
+            let mut exchange = self.exchange();
+            if exchange.writers.iter().any(|writer| !others.contains(writer)) {
+                exchange.writers.clear();
+                exchange.synced.clear();
+            }
+            exchange.synced.retain(|member| others.contains(member));
+            exchange.received.retain(|member| others.contains(member));
+            others.retain(|member| !exchange.synced.contains(member));
+            if others.is_empty() || !(exchange.was_read || exchange.was_sent) {
+                return;
+            }
+            // Before the table is copied, so that a change which fails meanwhile causes another round.
+            exchange.synced.extend(others.iter().cloned());
+        }
+        let entries: Vec<T::Entry> = self.table().entries().cloned().collect();
+        let send = async |to: MemberId| {
+            let mut delivery = Delivery { exchange: &self.exchange, to: &to, is_acknowledged: false };
+            for batch in entries.chunks(BATCH_MAX) {
+                if !self.send(&to, batch, false).await {
+                    return;
+                }
+            }
+            delivery.is_acknowledged = self.send(&to, &[], true).await;
+        };
+        join_all(others.into_iter().map(send)).await;
+    }
+
+    /// Returns whether the node has answered.
+    async fn send(&self, to: &MemberId, entries: &[T::Entry], is_last: bool) -> bool {
+        let Ok(entries) = serde_json::to_string(entries) else { return false };
+        let Ok(call) = encoding::encode(&Call::Merge { entries, is_last }) else { return false };
+        match self.cluster.call(to, T::TOPIC, call, CALL_TIMEOUT).await {
+            Ok(_) => true,
+            // Older versions do not have this table.
+            Err(CallError::Unreadable { .. }) => {
+                self.exchange().received.insert(to.clone());
+                true
+            }
+            Err(_) => false,
+        }
+    }
+
+    async fn keep_stored(&self) {
+        let mut changes = self.changes();
+        loop {
+            if !self.store().await {
+                sleep(STORAGE_RETRY).await;
+            } else if changes.changed().await.is_err() {
+                return;
+            }
+        }
+    }
+
+    /// Merges the table with the stored one, if it has changed. Returns whether both are the same; otherwise [`Self::run`] keeps trying.
+    pub async fn store(&self) -> bool {
+        timeout(STORAGE_TIMEOUT, self.merge_stored()).await == Ok(true)
+    }
+
+    async fn merge_stored(&self) -> bool {
+        let _writing = self.storing.lock().await;
+        if self.is_stored.swap(true, Ordering::Relaxed) {
+            return true;
+        }
+        let mut attempt = StorageAttempt { is_stored: &self.is_stored, has_succeeded: false };
+        let mut is_readable = true;
+        let merge = |stored: Option<&[u8]>| {
+            // An object that cannot be read is left for the operator, and not overwritten.
+            let stored = stored.map_or(Ok(Vec::new()), serde_json::from_slice::<Vec<T::Entry>>);
+            let stored = stored
+                .inspect_err(|error| tracing::error!(key = T::KEY, line = error.line(), "stored table cannot be read"));
+            is_readable = stored.is_ok();
+            let stored = stored.ok()?;
+            if self.table().merge(stored.clone(), clock::calendar().unix_ms) {
+                self.exchange().synced.clear();
+            }
+            let all: Vec<T::Entry> = self.table().entries().cloned().collect();
+            (all != stored).then(|| serde_json::to_vec(&all).ok().map(Into::into))?
+        };
+        attempt.has_succeeded = self.storage.merge_object(T::KEY, merge).await && is_readable;
+        self.exchange().was_read |= attempt.has_succeeded;
+        attempt.has_succeeded
+    }
+}
+
+/// Entries on their way to a node. Without an acknowledgement, also if the request is cancelled, the node gets the whole table later.
+struct Delivery<'a> {
+    exchange: &'a Mutex<Exchange>,
+    to: &'a MemberId,
+    is_acknowledged: bool,
+}
+
+impl Drop for Delivery<'_> {
+    fn drop(&mut self) {
+        if !self.is_acknowledged {
+            self.exchange.lock().unwrap_or_else(PoisonError::into_inner).synced.remove(self.to);
+        }
+    }
+}
+
+/// A write of the table. If it fails or is cancelled, the table counts as not stored.
+struct StorageAttempt<'a> {
+    is_stored: &'a AtomicBool,
+    has_succeeded: bool,
+}
+
+impl Drop for StorageAttempt<'_> {
+    fn drop(&mut self) {
+        self.is_stored.fetch_and(self.has_succeeded, Ordering::Relaxed);
+    }
+}

@@ -1,0 +1,162 @@
+//! `GET /meet/meetings/{room}/attendance`: the participants of each session of a meeting, from the reports of its rooms.
+
+use super::own_meetings::own_meeting;
+use super::refusal::MeetingRefusal;
+use super::settings::ask_room;
+use crate::http::refusal::Refusal;
+use crate::http::response::json;
+use crate::http::state::HttpState;
+use crate::stored_meetings::StoredMeeting;
+use axum::extract::{Path, State};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use serde::{Deserialize, Serialize};
+use serde_json::json;
+use starling_meeting::breakouts::{main_room, room_name};
+use starling_storage::Report;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+/// Reports that are read at the same time.
+const PARALLEL_READS: usize = 16;
+
+/// The report of a room that has ended, or the answer of a running one to `attendance/state`.
+#[derive(Debug, Default, Deserialize)]
+struct RoomAttendance {
+    /// `None` if nobody has joined.
+    report: Option<Report>,
+    /// Identities of the participants who are in the room now.
+    present: BTreeSet<String>,
+}
+
+/// One time that a meeting took place. Times are seconds since the epoch.
+#[derive(Debug, PartialEq, Serialize)]
+struct Session {
+    started_at: i64,
+    ended_at: Option<i64>,
+    people: Vec<Person>,
+}
+
+#[derive(Debug, PartialEq, Serialize)]
+struct Person {
+    identity: String,
+    name: String,
+    joined_at: i64,
+    left_at: Option<i64>,
+    seconds: i64,
+}
+
+/// Lists the sessions, the newest first.
+pub(super) async fn list(
+    State(state): State<Arc<HttpState>>,
+    Path(room): Path<String>,
+    headers: HeaderMap,
+) -> Result<Response, MeetingRefusal> {
+    let meeting = own_meeting(&state, &headers, &room).await?;
+    Ok(json(StatusCode::OK, &json!({ "sessions": sessions(read_rooms(&state, &meeting).await?) })))
+}
+
+/// Running rooms come first, so that a room which ends meanwhile is found by its report.
+async fn read_rooms(state: &HttpState, meeting: &StoredMeeting) -> Result<Vec<RoomAttendance>, Refusal> {
+    let numbers: BTreeSet<usize> = meeting.rooms.values().map(|(_, number)| *number).chain([0]).collect();
+    let running = stream::iter(numbers).map(|number| running_room(state, room_name(&meeting.room, number)));
+    let mut found: Vec<RoomAttendance> = running.buffered(PARALLEL_READS).try_collect().await?;
+    let mut ended: BTreeSet<String> = meeting.rooms.keys().cloned().collect();
+    for report in found.iter().filter_map(|room| room.report.as_ref()) {
+        ended.remove(&report.sid);
+    }
+    let rooms = &state.services()?.rooms;
+    let reports = stream::iter(ended).map(|sid| async move { rooms.report(&sid).await });
+    let reports: Vec<Option<Report>> = reports.buffered(PARALLEL_READS).try_collect().await?;
+    found.extend(reports.into_iter().map(|report| RoomAttendance { report, present: BTreeSet::new() }));
+    Ok(found)
+}
+
+async fn running_room(state: &HttpState, room: String) -> Result<RoomAttendance, Refusal> {
+    let Some(reply) = ask_room(state, &room, "attendance/state", &json!({})).await? else {
+        return Ok(RoomAttendance::default());
+    };
+    serde_json::from_slice(&reply.body.bytes()).map_err(|_| Refusal::Unreadable)
+}
+
+/// Each main room is a session, to which the breakout rooms belong that opened before the next one.
+fn sessions(rooms: Vec<RoomAttendance>) -> Vec<Session> {
+    let mut rooms: Vec<_> = rooms.into_iter().filter_map(|room| Some((room.report?, room.present))).collect();
+    rooms.sort_by_key(|(report, _)| report.started_ms);
+    let groups = rooms.chunk_by(|_, (next, _)| main_room(&next.room).is_some());
+    // The report of the oldest main room expires before those of its breakout rooms.
+    groups.filter(|rooms| main_room(&rooms[0].0.room).is_none()).map(session).rev().collect()
+}
+
+fn session(rooms: &[(Report, BTreeSet<String>)]) -> Session {
+    let mut stays: BTreeMap<&str, Vec<_>> = BTreeMap::new();
+    for stay in rooms.iter().flat_map(|(report, _)| &report.participants) {
+        stays.entry(&stay.identity).or_default().push(stay);
+    }
+    let people = stays.into_iter().filter_map(|(identity, stays)| {
+        let last = stays.iter().max_by_key(|stay| stay.left_ms)?;
+        let is_present = rooms.iter().any(|(_, present)| present.contains(identity));
+        Some(Person {
+            identity: identity.to_owned(),
+            name: last.name.clone(),
+            joined_at: stays.iter().map(|stay| stay.joined_ms).min()? / 1_000,
+            left_at: (!is_present).then_some(last.left_ms / 1_000),
+            seconds: (stays.iter().map(|stay| stay.present_ms).sum::<i64>() + 500) / 1_000,
+        })
+    });
+    let mut people: Vec<Person> = people.collect();
+    people.sort_by_key(|person| person.joined_at);
+    let left_at: Option<Vec<i64>> = people.iter().map(|person| person.left_at).collect();
+    Session {
+        started_at: rooms.first().map_or(0, |(report, _)| report.started_ms / 1_000),
+        ended_at: left_at.and_then(|times| times.into_iter().max()),
+        people,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use starling_storage::Attendance;
+
+    /// A room with stays of identity, join, leave and seconds.
+    fn room(name: &str, started_s: i64, stays: &[(&str, i64, i64, i64)], present: &[&str]) -> RoomAttendance {
+        let stay = |&(identity, joined_s, left_s, seconds): &(&str, i64, i64, i64)| Attendance {
+            identity: identity.into(),
+            name: identity.to_uppercase(),
+            joined_ms: joined_s * 1_000,
+            left_ms: left_s * 1_000,
+            present_ms: seconds * 1_000,
+            ..Attendance::default()
+        };
+        let participants = stays.iter().map(stay).collect();
+        let report = Report { room: name.into(), started_ms: started_s * 1_000, participants, ..Report::default() };
+        RoomAttendance { report: Some(report), present: present.iter().map(|&it| it.to_owned()).collect() }
+    }
+
+    #[test]
+    fn time_in_breakout_rooms_counts_for_their_session() {
+        let rooms = vec![
+            room("a/breakout-1", 510, &[("cem", 510, 530, 20)], &["cem"]),
+            room("a", 100, &[("ada", 100, 200, 100), ("cem", 110, 190, 50)], &[]),
+            room("a/breakout-2", 120, &[("cem", 120, 150, 30)], &[]),
+            room("a", 500, &[("cem", 500, 510, 10)], &[]),
+            room("a/breakout-1", 20, &[("eve", 20, 30, 10)], &[]),
+            RoomAttendance::default(),
+        ];
+        let person = |identity: &str, joined_at, left_at, seconds| Person {
+            identity: identity.into(),
+            name: identity.to_uppercase(),
+            joined_at,
+            left_at,
+            seconds,
+        };
+        let earlier = vec![person("ada", 100, Some(200), 100), person("cem", 110, Some(190), 80)];
+        let expected = [
+            Session { started_at: 500, ended_at: None, people: vec![person("cem", 500, None, 30)] },
+            Session { started_at: 100, ended_at: Some(200), people: earlier },
+        ];
+        assert_eq!(sessions(rooms), expected);
+    }
+}

@@ -1,0 +1,63 @@
+//! `GET /meet/recordings`: the recordings of the meetings of the user who has logged in.
+
+use super::login::owner;
+use super::refusal::MeetingRefusal;
+use crate::http::refusal::Refusal;
+use crate::http::response::json;
+use crate::http::state::HttpState;
+use crate::http::watch;
+use crate::stored_meetings::StoredMeeting;
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
+use serde_json::{Value, json};
+use starling_core::cuts::has_cuts;
+use starling_egress::EgressFilter;
+use starling_meeting::breakouts::main_room;
+use starling_protocol::livekit::{EgressInfo, EgressStatus};
+use std::sync::Arc;
+
+const NS_PER_S: i64 = 1_000_000_000;
+
+/// Lists the recordings, the newest first.
+pub(super) async fn list(State(state): State<Arc<HttpState>>, headers: HeaderMap) -> Result<Response, MeetingRefusal> {
+    let owner = owner(&state, &headers)?;
+    let meetings = state.stored_meetings().await?.of_owner(&owner);
+    let all = state.services()?.rooms.recordings(EgressFilter::default()).await.map_err(Refusal::from)?;
+    let mut own: Vec<_> = all.iter().filter_map(|info| Some((info, meeting_of(info, &meetings)?))).collect();
+    own.sort_by_key(|(info, _)| std::cmp::Reverse(started_ns(info)));
+    let recordings: Result<Vec<Value>, _> = own.into_iter().map(|(info, it)| body(&state, info, it)).collect();
+    Ok(json(StatusCode::OK, &json!({ "recordings": recordings? })))
+}
+
+/// The meeting of which a file is recorded. Earlier recordings of a room with the same name are those of other people.
+fn meeting_of<'a>(info: &EgressInfo, meetings: &'a [StoredMeeting]) -> Option<&'a StoredMeeting> {
+    let room = main_room(&info.room_name).map_or(info.room_name.as_str(), |(main, _)| main);
+    let is_only_stream = info.file_results.is_empty() && (!info.stream_results.is_empty() || has_cuts(info));
+    meetings.iter().find(|it| !is_only_stream && it.room == room && it.created_ms() <= started_ns(info) / 1_000_000)
+}
+
+/// A recording that is starting has no start yet.
+fn started_ns(info: &EgressInfo) -> i64 {
+    if info.started_at > 0 { info.started_at } else { info.updated_at }
+}
+
+fn body(state: &HttpState, info: &EgressInfo, meeting: &StoredMeeting) -> Result<Value, Refusal> {
+    let file = info.file_results.first().filter(|file| !file.location.is_empty());
+    let status = match info.status() {
+        EgressStatus::EgressStarting | EgressStatus::EgressActive => "recording",
+        EgressStatus::EgressEnding => "preparing",
+        EgressStatus::EgressComplete | EgressStatus::EgressLimitReached if file.is_some() => "ready",
+        _ => "failed",
+    };
+    let path = (status != "failed").then(|| watch::recording_path(state, &info.egress_id)).transpose()?;
+    Ok(json!({
+        "id": info.egress_id,
+        "room": meeting.room,
+        "title": meeting.settings().title.unwrap_or_else(|| meeting.room.clone()),
+        "started_at": started_ns(info) / NS_PER_S,
+        "duration_s": file.map(|file| (file.duration + NS_PER_S / 2) / NS_PER_S),
+        "status": status,
+        "path": path,
+    }))
+}

@@ -1,0 +1,105 @@
+//! The bond between running rooms and stored meetings: a room begins with the stored settings, and its hosts change them.
+
+use super::login::owner;
+use super::refusal::MeetingRefusal;
+use super::settings::{origin, room_config};
+use crate::http::refusal::Refusal;
+use crate::http::state::HttpState;
+use crate::stored_meetings::{Change, Lock, StoredMeeting};
+use axum::http::HeaderMap;
+use serde::Deserialize;
+use starling_core::Join;
+use starling_meeting::EntryMode;
+use starling_meeting::breakouts::main_room;
+use starling_node::RoomCall;
+use starling_protocol::livekit as lk;
+use starling_protocol::token::VideoGrants;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+/// The fields of `entry/mode` and `locks/set`.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct HostRequest {
+    mode: Option<EntryMode>,
+    wait_for_host: Option<bool>,
+    locks: BTreeMap<Lock, bool>,
+    identity: Option<String>,
+}
+
+/// The stored meeting that applies to a token. Tokens that released nodes have issued or refreshed lack `meeting_page`.
+fn meeting_of(state: &HttpState, grants: &VideoGrants) -> Option<StoredMeeting> {
+    let room = main_room(&grants.room).map_or(grants.room.as_str(), |(main, _)| main);
+    state.meetings.stored.get().filter(|_| grants.only_room)?.get(room)
+}
+
+/// Replaces the settings in a token of the meeting page, which may be older than the last change of its meeting.
+///
+/// # Errors
+/// [`Refusal`] if this node has not read the stored meetings yet. A resume does not wait for them.
+pub(crate) async fn update_token(state: &HttpState, join: &mut Join) -> Result<(), Refusal> {
+    let grants = &join.claims.video;
+    if grants.meeting_page && !join.parameters.reconnect {
+        state.stored_meetings().await?;
+    }
+    if let Some(meeting) = meeting_of(state, grants).filter(|meeting| meeting.room == grants.room)
+        && (grants.meeting_page || join.claims.room_config.is_none())
+    {
+        join.claims.room_config = room_config(&meeting.settings());
+    }
+    Ok(())
+}
+
+/// Records in the background that a participant has joined a room of a stored meeting.
+pub(crate) fn record_join(state: &Arc<HttpState>, grants: &VideoGrants) {
+    let Some(meeting) = meeting_of(state, grants) else { return };
+    let (state, name) = (Arc::clone(state), grants.room.clone());
+    tokio::spawn(async move {
+        let recorded = async {
+            let stored = state.stored_meetings().await?;
+            stored.record_use(&meeting.room).await;
+            // Only owners read the attendance.
+            if meeting.owner().is_some()
+                && let Some(room) = state.services()?.rooms.call_room(&name, RoomCall::Room).await?.message()
+            {
+                let (lk::Room { sid, creation_time, .. }, breakout) = (room, main_room(&name));
+                stored.record_room(&meeting.room, sid, creation_time, breakout.map_or(0, |(_, number)| number)).await;
+            }
+            Ok::<_, Refusal>(())
+        };
+        if let Err(error) = recorded.await {
+            tracing::warn!(room = name, %error, "a room may be missing from the attendance of its meeting");
+        }
+    });
+}
+
+/// Stores a request that the room has performed, if it changes a setting that meetings keep.
+pub(super) async fn store_change(
+    state: &Arc<HttpState>,
+    headers: &HeaderMap,
+    grants: &VideoGrants,
+    path: &str,
+    body: &[u8],
+) -> Result<(), MeetingRefusal> {
+    if !matches!(path, "entry/mode" | "locks/set")
+        || main_room(&grants.room).is_some()
+        || !(grants.meeting_page || meeting_of(state, grants).is_some())
+    {
+        return Ok(());
+    }
+    let request: HostRequest = serde_json::from_slice(body).map_err(|error| Refusal::Body(error.to_string()))?;
+    let change = match path {
+        // A door that stayed locked would keep the next meeting's guests out without asking the host.
+        "entry/mode" => Change {
+            has_waiting_room: request.mode.map(|mode| mode != EntryMode::Open),
+            waits_for_host: request.wait_for_host,
+            ..Change::default()
+        },
+        _ if request.identity.is_some() => return Ok(()),
+        _ => Change { locks: request.locks, ..Change::default() },
+    };
+    let stored = state.stored_meetings().await?;
+    stored.change(&grants.room, origin(owner(state, headers).ok()), &change).await?;
+    record_join(state, grants);
+    Ok(stored.store().await.map_err(Refusal::from)?)
+}

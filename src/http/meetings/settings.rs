@@ -1,0 +1,117 @@
+//! Settings of stored meetings in requests, in tokens and in running rooms.
+
+use super::refusal::MeetingRefusal;
+use crate::http::refusal::Refusal;
+use crate::http::state::HttpState;
+use crate::stored_meetings::{Change, Lock, Origin, Settings, StoredMeeting, TITLE_CHARS_MAX};
+use axum::http::StatusCode;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use starling_meeting::{Caller, Reply};
+use starling_node::{RoomAnswer, RoomCall, Unavailable};
+use starling_runtime::clock;
+
+/// How guests enter a stored meeting.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub(super) enum Entry {
+    Open,
+    Waiting,
+}
+
+impl Entry {
+    pub(super) fn of(has_waiting_room: bool) -> Self {
+        if has_waiting_room { Self::Waiting } else { Self::Open }
+    }
+}
+
+/// New settings of a meeting; those that are missing stay as they are.
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct SettingsRequest {
+    pub(super) title: Option<String>,
+    pub(super) entry: Option<Entry>,
+    pub(super) wait_for_host: Option<bool>,
+    /// All locks for everybody; the others end.
+    pub(super) locks: Option<Vec<Lock>>,
+}
+
+impl SettingsRequest {
+    pub(super) fn change(self) -> Result<Change, Refusal> {
+        let locks = self.locks.map(|locks| Lock::ALL.map(|lock| (lock, locks.contains(&lock))));
+        Ok(Change {
+            title: self.title.as_deref().map(checked_title).transpose()?,
+            has_waiting_room: self.entry.map(|entry| entry == Entry::Waiting),
+            waits_for_host: self.wait_for_host,
+            locks: locks.into_iter().flatten().collect(),
+        })
+    }
+}
+
+/// A title without its outer spaces.
+pub(super) fn checked_title(title: &str) -> Result<String, Refusal> {
+    let (title, length) = (title.trim(), title.trim().chars().count());
+    if !(1..=TITLE_CHARS_MAX).contains(&length) {
+        return Err(Refusal::Body(format!("title has {length} characters, but must have 1 to {TITLE_CHARS_MAX}")));
+    }
+    if title.contains(char::is_control) {
+        return Err(Refusal::Body("title must be one line without control characters".into()));
+    }
+    Ok(title.to_owned())
+}
+
+/// The origin of a meeting that is first stored now.
+pub(super) fn origin(owner: Option<String>) -> Origin {
+    Origin { created_ms: clock::calendar().unix_ms, owner, is_reserved: false }
+}
+
+/// The `roomConfig` of a token, with which a new room has these settings.
+pub(super) fn room_config(settings: &Settings) -> Option<Value> {
+    settings.restrict_guests().then(|| json!({ "tags": settings.tags() }))
+}
+
+/// Changes a meeting on all nodes, in its room if that is running, and in the storage.
+pub(super) async fn change(state: &HttpState, room: &str, change: &Change) -> Result<StoredMeeting, MeetingRefusal> {
+    let stored = state.stored_meetings().await?;
+    let meeting = stored.change(room, origin(None), change).await?;
+    let (applied, is_stored) = tokio::join!(apply_to_room(state, room, change), stored.store());
+    is_stored.map_err(Refusal::from)?;
+    applied?;
+    Ok(meeting)
+}
+
+async fn apply_to_room(state: &HttpState, room: &str, change: &Change) -> Result<(), Refusal> {
+    let mut entry = serde_json::Map::new();
+    entry.extend(change.has_waiting_room.map(|has_one| ("mode".to_owned(), json!(Entry::of(has_one)))));
+    entry.extend(change.waits_for_host.map(|waits| ("wait_for_host".to_owned(), json!(waits))));
+    let requests = [
+        (!change.locks.is_empty()).then(|| ("locks/set", json!({ "locks": change.locks }))),
+        (!entry.is_empty()).then(|| ("entry/mode", entry.into())),
+    ];
+    for (path, body) in requests.into_iter().flatten() {
+        if let Some(reply) = ask_room(state, room, path, &body).await?.filter(|reply| !is_success(reply)) {
+            let reason = String::from_utf8_lossy(&reply.body.bytes()).into_owned();
+            return Err(Unavailable::new(format!("the change applies only from the next meeting on: {reason}")).into());
+        }
+    }
+    Ok(())
+}
+
+/// Sends a request to a room with the rights of a host; `None` if the room is not running.
+pub(super) async fn ask_room(
+    state: &HttpState,
+    room: &str,
+    path: &str,
+    body: &Value,
+) -> Result<Option<Reply>, Refusal> {
+    let from = Caller { is_host: true, ..Caller::default() };
+    let call = RoomCall::Meeting { from, path: path.into(), body: body.to_string().into_bytes().into() };
+    match state.services()?.rooms.call_room(room, call).await? {
+        RoomAnswer::Meeting(reply) => Ok(Some(reply)),
+        _ => Ok(None),
+    }
+}
+
+pub(super) fn is_success(reply: &Reply) -> bool {
+    StatusCode::from_u16(reply.status).is_ok_and(|status| status.is_success())
+}

@@ -1,0 +1,212 @@
+//! All stored meetings of the cluster, with their limits.
+
+use super::meeting::{Origin, StoredMeeting};
+use super::settings::Change;
+use starling_cluster::messaging::Topic;
+use starling_registry::{Table, Version};
+use std::collections::BTreeMap;
+
+const DAY_MS: i64 = 24 * 3_600_000;
+const MEETINGS_MAX: usize = 10_000;
+/// So that people without a login cannot use up the meetings of users.
+const WITHOUT_OWNER_MAX: usize = 5_000;
+const OF_ONE_OWNER_MAX: usize = 500;
+/// Interval at which the use of a meeting is recorded.
+pub(super) const USE_INTERVAL_MS: i64 = 30 * DAY_MS;
+/// Time for which an unused meeting without an owner is kept: longer than [`USE_INTERVAL_MS`] and the validity of a link together.
+const UNUSED_MS: i64 = 400 * DAY_MS;
+/// Time for which a deletion is kept. A node that was down for longer brings the meeting back.
+const DELETION_MS: i64 = 90 * DAY_MS;
+/// Deletions that are kept; beyond them the oldest goes.
+const DELETIONS_MAX: usize = 10_000;
+
+/// Reason why a further meeting is not stored.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+pub(crate) enum TooManyMeetings {
+    #[error("you have {OF_ONE_OWNER_MAX} meetings, which is the limit: delete one first")]
+    OfOwner,
+    #[error("this cluster stores {WITHOUT_OWNER_MAX} meetings without an owner, which is the limit")]
+    WithoutOwner,
+    #[error("this cluster stores {MEETINGS_MAX} meetings, which is the limit")]
+    OfCluster,
+}
+
+/// Meetings and deletions by room.
+#[derive(Debug, Default, PartialEq)]
+pub(crate) struct MeetingTable(BTreeMap<String, StoredMeeting>);
+
+impl MeetingTable {
+    pub(super) fn get(&self, room: &str) -> Option<&StoredMeeting> {
+        self.0.get(room).filter(|meeting| meeting.origin.is_some())
+    }
+
+    pub(super) fn meetings(&self) -> impl Iterator<Item = &StoredMeeting> {
+        self.0.values().filter(|meeting| meeting.origin.is_some())
+    }
+
+    /// The meeting after a change. If the room has none, a new one with this origin.
+    pub(super) fn changed(
+        &self,
+        room: &str,
+        origin: Origin,
+        change: &Change,
+        now: Version,
+    ) -> Result<StoredMeeting, TooManyMeetings> {
+        let mut meeting = match self.get(room) {
+            Some(meeting) => meeting.clone(),
+            None => {
+                self.check_limits(origin.owner.as_deref())?;
+                StoredMeeting::new(room, self.0.get(room).map_or(0, |deleted| deleted.deleted_ms), Some(origin))
+            }
+        };
+        meeting.apply(change, now);
+        Ok(meeting)
+    }
+
+    /// The entry that deletes the meeting of a room.
+    pub(super) fn deletion(&self, room: &str, now_ms: i64) -> StoredMeeting {
+        StoredMeeting::new(room, self.0.get(room).map_or(now_ms, |known| now_ms.max(known.deleted_ms + 1)), None)
+    }
+
+    fn check_limits(&self, owner: Option<&str>) -> Result<(), TooManyMeetings> {
+        let of_owner = self.meetings().filter(|meeting| meeting.owner() == owner).count();
+        match owner {
+            Some(_) if of_owner >= OF_ONE_OWNER_MAX => Err(TooManyMeetings::OfOwner),
+            None if of_owner >= WITHOUT_OWNER_MAX => Err(TooManyMeetings::WithoutOwner),
+            _ if self.meetings().count() >= MEETINGS_MAX => Err(TooManyMeetings::OfCluster),
+            _ => Ok(()),
+        }
+    }
+}
+
+fn has_expired(meeting: &StoredMeeting, now_ms: i64) -> bool {
+    match &meeting.origin {
+        None => meeting.deleted_ms <= now_ms - DELETION_MS,
+        Some(origin) => origin.owner.is_none() && meeting.used_ms <= now_ms - UNUSED_MS,
+    }
+}
+
+impl Table for MeetingTable {
+    type Entry = StoredMeeting;
+
+    const NAME: &str = "stored meetings";
+    const TOPIC: Topic = Topic(0x0a00);
+    const KEY: &str = "meetings/meetings.json";
+
+    fn entries(&self) -> impl Iterator<Item = &StoredMeeting> {
+        self.0.values()
+    }
+
+    fn merge(&mut self, entries: Vec<StoredMeeting>, now_ms: i64) -> bool {
+        let mut is_changed = false;
+        for entry in entries.into_iter().filter(|entry| !has_expired(entry, now_ms)) {
+            let before = self.0.get(&entry.room).cloned();
+            let known = self.0.entry(entry.room.clone()).or_insert_with(|| entry.clone());
+            known.merge(entry);
+            is_changed |= before.as_ref() != Some(known);
+        }
+        if is_changed {
+            let deletions = self.entries().filter(|entry| entry.origin.is_none());
+            let mut deleted_ms: Vec<i64> = deletions.map(|entry| entry.deleted_ms).collect();
+            deleted_ms.sort_unstable();
+            let kept_after = deleted_ms.iter().rev().nth(DELETIONS_MAX).copied().unwrap_or(0);
+            self.0.retain(|_, it| !has_expired(it, now_ms) && (it.origin.is_some() || it.deleted_ms > kept_after));
+        }
+        is_changed
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::stored_meetings::meeting::ROOMS_MAX;
+    use crate::stored_meetings::{Lock, Settings};
+
+    fn origin(owner: Option<&str>, created_ms: i64) -> Origin {
+        Origin { created_ms, owner: owner.map(str::to_owned), is_reserved: false }
+    }
+
+    fn table(entries: impl IntoIterator<Item = StoredMeeting>) -> MeetingTable {
+        let mut table = MeetingTable::default();
+        table.merge(entries.into_iter().collect(), 10);
+        table
+    }
+
+    fn created(room: &str, owner: Option<&str>, at_ms: i64, change: &Change) -> StoredMeeting {
+        MeetingTable::default().changed(room, origin(owner, at_ms), change, (at_ms, 0)).unwrap()
+    }
+
+    #[test]
+    fn changes_at_different_nodes_all_last_in_any_order() {
+        let waiting = Change { has_waiting_room: Some(true), title: Some("Old".into()), ..Change::default() };
+        let locks = |lock| Change { locks: [(lock, true)].into(), title: Some("New".into()), ..Change::default() };
+        let mut changes = [
+            created("a", Some("ada"), 1, &waiting),
+            created("a", Some("bob"), 2, &locks(Lock::Chat)),
+            created("a", None, 3, &locks(Lock::Notes)),
+        ];
+        let locks = [Lock::Chat, Lock::Notes].into();
+        let expected = Settings { title: Some("New".into()), has_waiting_room: true, waits_for_host: false, locks };
+        for turn in 0..6 {
+            changes.swap(turn % 2, turn % 2 + 1);
+            let mut merged = table(changes.clone());
+            assert!(!merged.merge(changes.to_vec(), 10));
+            let meeting = merged.get("a").unwrap();
+            assert_eq!((meeting.owner(), &meeting.settings()), (Some("ada"), &expected));
+        }
+    }
+
+    #[test]
+    fn deletion_wins_and_the_next_meeting_inherits_nothing() {
+        let old = created("a", Some("ada"), 9, &Change { waits_for_host: Some(true), ..Change::default() });
+        let deletion = table([old.clone()]).deletion("a", 5);
+        let deleted = table([deletion.clone(), old.clone()]);
+        assert_eq!(deleted.get("a"), None);
+        let new = deleted.changed("a", origin(Some("bob"), 6), &Change::default(), (6, 0)).unwrap();
+        let merged = table([old.clone(), new, deletion, old]);
+        assert_eq!(merged.get("a").map(|it| (it.owner(), it.settings())), Some((Some("bob"), Settings::default())));
+    }
+
+    #[test]
+    fn limits_refuse_new_meetings_but_no_changes() {
+        let filled = |count: usize, owner: fn(usize) -> Option<String>| {
+            table((0..count).map(|at| created(&at.to_string(), owner(at).as_deref(), 1, &Change::default())))
+        };
+        let refusal =
+            |table: &MeetingTable, room, owner| table.changed(room, origin(owner, 2), &Change::default(), (2, 0)).err();
+        let cases = [
+            (filled(OF_ONE_OWNER_MAX, |_| Some("ada".into())), [Some(TooManyMeetings::OfOwner), None]),
+            (filled(WITHOUT_OWNER_MAX, |_| None), [None, Some(TooManyMeetings::WithoutOwner)]),
+            (filled(MEETINGS_MAX, |at| Some(at.to_string())), [Some(TooManyMeetings::OfCluster); 2]),
+        ];
+        for (table, expected) in cases {
+            assert_eq!([refusal(&table, "new", Some("ada")), refusal(&table, "new", None)], expected);
+            assert_eq!(refusal(&table, "0", Some("ada")), None);
+        }
+    }
+
+    #[test]
+    fn unused_meetings_without_an_owner_and_old_rooms_go() {
+        let mut owned = created("owned", Some("ada"), 1, &Change::default());
+        owned.rooms = (0..=ROOMS_MAX).map(|at| (format!("RM_{at}"), (at as i64, 0))).collect();
+        let mut table = table([owned, created("unused", None, 1, &Change::default())]);
+        table.merge(vec![created("used", None, UNUSED_MS, &Change::default())], UNUSED_MS + 1);
+        assert_eq!(table.meetings().map(|it| it.room.as_str()).collect::<Vec<_>>(), ["owned", "used"]);
+        let rooms = &table.get("owned").unwrap().rooms;
+        assert!(rooms.len() == ROOMS_MAX && !rooms.contains_key("RM_0"));
+    }
+
+    #[test]
+    fn stored_format_stays_readable() {
+        let stored = r#"{"room":"a","deleted_ms":0,"origin":{"created_ms":1,"owner":"password:ada","is_reserved":true},
+            "used_ms":1,"title":[[1,2],"Maths 7B"],"has_waiting_room":[[1,2],true],"waits_for_host":[[1,2],true],
+            "locks":{"private_chat":[[1,2],true],"notes":[[1,2],true],"later":[[1,2],true]},"rooms":{"RM_a":[1,0]}}"#;
+        let meeting: StoredMeeting = serde_json::from_str(stored).unwrap();
+        let tags = [
+            ("starling.entry", "waiting".to_owned()),
+            ("starling.locks", "private_chat,notes".to_owned()),
+            ("starling.wait_for_host", "true".to_owned()),
+        ];
+        assert_eq!((meeting.owner(), meeting.settings().tags()), (Some("password:ada"), tags.into()));
+    }
+}
