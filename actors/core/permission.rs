@@ -1,12 +1,17 @@
 //! Conversion between token grants and LiveKit's `ParticipantPermission`.
 
 use crate::legacy;
+use starling_meeting::{Lock, Locks};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::{Kind, KindDetail};
 use starling_protocol::token::{Claims, VideoGrants};
 
 /// Attribute of a participant that a host keeps muted. The room sets it, and the participant's actor enforces it.
 pub const MUTED_ATTRIBUTE: &str = "starling.muted";
+/// Attribute with the locks that apply to a participant. The room sets it, and the participant's actor enforces it for tracks.
+pub(crate) const LOCKS_ATTRIBUTE: &str = "starling.locks";
+/// Attribute of the hosts in a room that a meeting page uses.
+pub(crate) const HOST_ATTRIBUTE: &str = "starling.host";
 
 /// The permission for a token's grants.
 pub fn from_grants(grants: &VideoGrants) -> lk::ParticipantPermission {
@@ -45,6 +50,34 @@ pub fn into_grants(permission: &lk::ParticipantPermission, grants: &mut VideoGra
 pub fn may_publish(permission: &lk::ParticipantPermission, source: i32) -> bool {
     let sources = &permission.can_publish_sources;
     permission.can_publish && (sources.is_empty() || sources.contains(&source))
+}
+
+/// The locks that apply to a participant.
+pub(crate) fn locks(info: &lk::ParticipantInfo) -> Locks {
+    info.attributes.get(LOCKS_ATTRIBUTE).map(|names| Locks::parse(names)).unwrap_or_default()
+}
+
+/// Whether a lock forbids a participant's track of this type and source. A track whose source does not fit its type could show anything.
+pub fn is_track_locked(publisher: &lk::ParticipantInfo, track_type: i32, source: i32) -> bool {
+    let locks = locks(publisher);
+    match (track_type == lk::TrackType::Video as i32, lk::TrackSource::try_from(source)) {
+        (true, Ok(lk::TrackSource::Camera)) => locks.has(Lock::Camera),
+        (true, Ok(lk::TrackSource::ScreenShare)) => locks.has(Lock::Screen),
+        (true, _) => has_video_lock(publisher),
+        (false, Ok(lk::TrackSource::Microphone)) => false,
+        (false, _) => locks.has(Lock::Screen),
+    }
+}
+
+/// Whether the participant's camera or screen is locked. It may then publish one video at most.
+pub fn has_video_lock(publisher: &lk::ParticipantInfo) -> bool {
+    let locks = locks(publisher);
+    locks.has(Lock::Camera) || locks.has(Lock::Screen)
+}
+
+/// Whether [`into_grants`] has written these grants, which it does only for participants who have entered a room.
+pub(crate) fn is_refreshed(grants: &VideoGrants) -> bool {
+    grants.can_subscribe_metrics.is_some() && grants.can_manage_agent_session.is_some()
 }
 
 /// The participant's kind.

@@ -27,7 +27,7 @@ pub struct RoomSettings {
     pub egress: lk::RoomEgress,
     /// Agents to dispatch. A room keeps their dispatches in place of this list.
     pub agents: Vec<lk::RoomAgentDispatch>,
-    /// Tags, of which `starling.entry` has an effect. A room keeps that effect in place of the tags.
+    /// Tags, some of which configure the meeting. A room keeps that effect in place of the tags.
     pub tags: HashMap<String, String>,
 }
 

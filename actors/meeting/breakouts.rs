@@ -18,6 +18,8 @@ const MINUTES_MAX: usize = 240;
 /// Interval and duration of the attempts to call everybody back. Participants who reconnect miss some.
 const RECALL_INTERVAL_MS: i64 = 2_000;
 const RECALL_MS: i64 = 20_000;
+/// Interval at which open breakout rooms receive the rules again, in case they have missed a change.
+const SHARING_INTERVAL_MS: i64 = 10_000;
 
 const MINUTE_MS: i64 = 60_000;
 const PLAN: &str = "breakouts/plan";
@@ -37,10 +39,20 @@ pub enum BreakoutEffect {
         /// Number of their next room.
         to: usize,
     },
-    /// Move everybody in a breakout room to the main room.
+    /// Move everybody in a breakout room to the main room, except those whose place is there by then.
     Recall {
         /// Number of the room.
         room: usize,
+    },
+    /// Copy the rules of the main room to the breakout rooms that exist.
+    ShareRules {
+        /// Number of the breakout rooms.
+        rooms: usize,
+    },
+    /// Report to the main room that a participant was removed from this breakout room.
+    Removed {
+        /// Identity of the participant.
+        identity: String,
     },
     /// End a breakout room.
     Close {
@@ -77,9 +89,12 @@ struct Plan {
     /// Whether participants choose their rooms.
     may_choose: bool,
     has_timer: bool,
+    opened_at_ms: i64,
     ends_at_ms: i64,
     /// End of the attempts to call everybody back; `None` while the rooms are open.
     recall_until_ms: Option<i64>,
+    /// Number of rooms of the previous plans, while participants are still being called back from them.
+    former_rooms: usize,
     /// The latest message to all rooms, for pages that were reconnecting or changing rooms when it was sent.
     message: Option<Announcement>,
 }
@@ -97,6 +112,8 @@ struct Place {
     name: String,
     is_host: bool,
     room: usize,
+    /// The next room of a participant who is still on the way back from the previous breakout rooms, and moves on after arriving.
+    next: Option<usize>,
 }
 
 #[derive(Deserialize)]
@@ -148,9 +165,9 @@ impl Meeting {
 
     /// A participant who is in a breakout room.
     pub fn away(&self, identity: &str) -> Option<Caller> {
-        let Place { name, is_host, room } = self.records.get(&place_key(identity))?;
+        let Place { name, is_host, room, .. } = self.records.get(&place_key(identity))?;
         let is_host = is_host || self.is_cohost(identity);
-        (room > 0).then(|| Caller { identity: identity.into(), name, is_host, may_write: true })
+        (room > 0).then(|| Caller { identity: identity.into(), name, is_host, may_write: true, is_service: false })
     }
 
     /// Identities of the participants who are in breakout rooms.
@@ -163,6 +180,31 @@ impl Meeting {
     pub(crate) fn returned(&mut self, identity: &str, now_ms: i64) {
         if let Some(place) = self.records.get::<Place>(&place_key(identity)).filter(|place| place.room > 0) {
             self.records.change(&place_key(identity), &Place { room: 0, ..place }, now_ms);
+        }
+    }
+
+    /// A participant's connection to the main room is established, so that it can move on.
+    pub fn connected(&mut self, identity: &str, now_ms: i64) {
+        let Some(place) = self.records.get::<Place>(&place_key(identity)) else { return };
+        let Some(to) = place.next.filter(|to| *to > 0 && self.open_plan().is_ok()) else { return };
+        self.records.change(&place_key(identity), &Place { room: to, next: None, ..place }, now_ms);
+        let identities = vec![identity.into()];
+        self.effects.push_back(MeetingEffect::Breakout(BreakoutEffect::Move { identities, from: 0, to }));
+    }
+
+    pub(crate) fn forget_place(&mut self, identity: &str) {
+        self.records.remove(&place_key(identity));
+    }
+
+    pub(crate) fn breakouts_opened_at_ms(&self) -> i64 {
+        self.records.get::<Plan>(PLAN).map_or(0, |plan| plan.opened_at_ms)
+    }
+
+    /// Sends the rules to the breakout rooms. Participants who move take them along.
+    pub(crate) fn share_rules(&mut self, now_ms: i64) {
+        if let Some(plan) = self.records.get::<Plan>(PLAN) {
+            self.next_sharing_ms = now_ms + SHARING_INTERVAL_MS;
+            self.effects.push_back(MeetingEffect::Breakout(BreakoutEffect::ShareRules { rooms: plan.all_rooms() }));
         }
     }
 
@@ -198,11 +240,12 @@ impl Meeting {
 
     fn open_breakouts(&mut self, body: OpenBody, now_ms: i64) -> Result<(), MeetingError> {
         let OpenBody { id, rooms, places, may_choose, minutes } = body;
-        match self.records.get::<Plan>(PLAN) {
+        let former_rooms = match self.records.get::<Plan>(PLAN) {
             Some(plan) if plan.id == id => return Ok(()),
+            Some(plan) if plan.recall_until_ms.is_some() => plan.all_rooms(),
             Some(_) => return Err(MeetingError::Conflict("the meeting's previous breakout rooms are still open")),
-            None => {}
-        }
+            None => 0,
+        };
         check("number of breakout rooms", rooms.len(), ROOMS_MAX)?;
         if rooms.is_empty() {
             return Err(MeetingError::NoSuch("breakout room: at least one is needed"));
@@ -211,12 +254,33 @@ impl Meeting {
             check("name of a breakout room in bytes", name.len(), ROOM_NAME_BYTES_MAX)?;
         }
         let (has_timer, ends_at_ms) = (minutes.is_some(), end_ms(minutes, now_ms)?);
-        let plan = Plan { id, rooms, may_choose, has_timer, ends_at_ms, recall_until_ms: None, message: None };
-        self.records.remove_prefix(PLACES);
+        let plan = Plan {
+            id,
+            rooms,
+            may_choose,
+            has_timer,
+            opened_at_ms: now_ms,
+            ends_at_ms,
+            former_rooms,
+            ..Plan::default()
+        };
+        self.remove_places(|place| former_rooms == 0 || place.room == 0);
         self.check_places(&plan, &places)?;
         self.records.put(PLAN, &plan, now_ms)?;
+        for (key, place) in self.places() {
+            self.records.change(&key, &Place { next: Some(0), ..place }, now_ms);
+        }
         self.announce_breakouts(now_ms);
         self.assign_breakouts(&places, now_ms)
+    }
+
+    /// All places with their keys.
+    fn places(&self) -> Vec<(String, Place)> {
+        self.records.with_prefix(PLACES).map(|(identity, place)| (place_key(identity), place)).collect()
+    }
+
+    fn remove_places(&mut self, is_obsolete: impl Fn(&Place) -> bool) {
+        self.places().iter().filter(|(_, place)| is_obsolete(place)).for_each(|(key, _)| self.records.remove(key));
     }
 
     fn check_places(&self, plan: &Plan, places: &BTreeMap<String, usize>) -> Result<(), MeetingError> {
@@ -232,16 +296,20 @@ impl Meeting {
 
     /// Moves participants to their rooms.
     fn assign_breakouts(&mut self, places: &BTreeMap<String, usize>, now_ms: i64) -> Result<(), MeetingError> {
-        self.check_places(&self.open_plan()?, places)?;
+        let plan = self.open_plan()?;
+        self.check_places(&plan, places)?;
         let mut moves: BTreeMap<(usize, usize), Vec<String>> = BTreeMap::new();
         for (identity, room) in places {
             let here = self.people.present.get(identity).map(|person| Place {
                 name: person.name.clone(),
                 is_host: person.is_host,
                 room: 0,
+                next: (plan.former_rooms > 0 && self.people.connecting.contains(identity)).then_some(0),
             });
             let before = here.or_else(|| self.records.get(&place_key(identity))).unwrap_or_default();
-            if before.room != *room {
+            if before.next.is_some() {
+                self.records.put(&place_key(identity), &Place { next: Some(*room), ..before }, now_ms)?;
+            } else if before.room != *room {
                 moves.entry((before.room, *room)).or_default().push(identity.clone());
                 self.records.put(&place_key(identity), &Place { room: *room, ..before }, now_ms)?;
             }
@@ -286,13 +354,18 @@ impl Meeting {
 
     /// The meeting has ended for everybody.
     pub fn end(&mut self) {
-        let rooms = self.records.get::<Plan>(PLAN).map_or(0, |plan| plan.rooms.len());
+        let rooms = self.records.get::<Plan>(PLAN).map_or(0, |plan| plan.all_rooms());
         self.effects.extend((1..=rooms).map(|room| MeetingEffect::Breakout(BreakoutEffect::Close { room })));
     }
 
     pub(crate) fn next_breakout_deadline(&self) -> Option<i64> {
         let plan = self.records.get::<Plan>(PLAN)?;
-        Some(if plan.recall_until_ms.is_some() { self.next_recall_ms } else { plan.ends_at_ms })
+        if plan.recall_until_ms.is_some() {
+            return Some(self.next_recall_ms);
+        }
+        let recall = (plan.former_rooms > 0).then_some(self.next_recall_ms);
+        let sharing = self.has_lock_rules().then_some(self.next_sharing_ms);
+        [Some(plan.ends_at_ms), recall, sharing].into_iter().flatten().min()
     }
 
     /// Closes breakout rooms whose time is over, and calls everybody back until all had the time to reconnect.
@@ -304,12 +377,25 @@ impl Meeting {
                 self.records.remove(PLAN);
                 self.records.remove_prefix(PLACES);
             }
-            Some(_) if self.next_recall_ms <= now_ms => {
-                self.next_recall_ms = now_ms + RECALL_INTERVAL_MS;
-                let recalls = (1..=plan.rooms.len()).map(|room| BreakoutEffect::Recall { room });
-                self.effects.extend(recalls.map(MeetingEffect::Breakout));
+            Some(_) => self.recall(plan.all_rooms(), now_ms),
+            None => {
+                if self.has_lock_rules() && self.next_sharing_ms <= now_ms {
+                    self.share_rules(now_ms);
+                }
+                if plan.former_rooms > 0 && plan.opened_at_ms + RECALL_MS <= now_ms {
+                    self.remove_places(|place| place.next.is_some());
+                    self.records.change(PLAN, &Plan { former_rooms: 0, ..plan }, now_ms);
+                } else if plan.former_rooms > 0 {
+                    self.recall(plan.former_rooms, now_ms);
+                }
             }
-            _ => {}
+        }
+    }
+
+    fn recall(&mut self, rooms: usize, now_ms: i64) {
+        if self.next_recall_ms <= now_ms {
+            self.next_recall_ms = now_ms + RECALL_INTERVAL_MS;
+            self.effects.extend((1..=rooms).map(|room| MeetingEffect::Breakout(BreakoutEffect::Recall { room })));
         }
     }
 
@@ -333,9 +419,10 @@ impl Meeting {
         if let Some(message) = plan.message {
             state["message"] = json!(message);
         }
+        let place_of = |identity: &str| self.records.get::<Place>(&place_key(identity)).unwrap_or_default();
         let room_of = |identity: &str| match self.people.present.contains_key(identity) {
             true => 0,
-            false => self.records.get::<Place>(&place_key(identity)).map_or(0, |place| place.room),
+            false => Some(place_of(identity)).filter(|place| place.next.is_none()).map_or(0, |place| place.room),
         };
         state["room"] = room_of(&caller.identity).into();
         if caller.is_host {
@@ -345,7 +432,7 @@ impl Meeting {
             let away = away.map(|(identity, place)| (identity.to_owned(), place.name));
             let here = self.people.present.values().map(|person| (person.identity.clone(), person.name.clone()));
             let people = here.chain(away).map(|(identity, name)| {
-                let room = room_of(&identity);
+                let room = place_of(&identity).next.unwrap_or_else(|| room_of(&identity));
                 json!({ "identity": identity, "name": name, "room": room })
             });
             state["people"] = people.collect();
@@ -355,6 +442,11 @@ impl Meeting {
 }
 
 impl Plan {
+    /// Number of the rooms in which participants may be.
+    fn all_rooms(&self) -> usize {
+        self.rooms.len().max(self.former_rooms)
+    }
+
     fn describe(&self, now_ms: i64) -> Value {
         let remaining_ms = self.has_timer.then(|| (self.ends_at_ms - now_ms).max(0));
         let is_open = !self.rooms.is_empty() && self.recall_until_ms.is_none();

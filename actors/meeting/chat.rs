@@ -1,6 +1,8 @@
 //! History of the chat, for participants who join late. It observes the messages that LiveKit's clients send: text streams with the
 //! topic `lk.chat`, `ChatMessage` packets, and the JSON packets of older clients and of the server API.
 
+mod deletion;
+
 use crate::records::Records;
 use crate::request::{Caller, MeetingError};
 use crate::text_stream::{FinishedStream, TEXT_BYTES_MAX, TextStreams};
@@ -12,9 +14,9 @@ use starling_protocol::livekit::data_stream::{OperationType, TextHeader};
 use std::collections::BTreeMap;
 
 /// Topic of text streams that are chat messages.
-const TOPIC: &str = "lk.chat";
+pub(crate) const TOPIC: &str = "lk.chat";
 /// Topics of older clients, for new and for changed messages.
-const JSON_TOPICS: [&str; 2] = ["lk-chat-topic", "lk-chat-update-topic"];
+pub(crate) const JSON_TOPICS: [&str; 2] = ["lk-chat-topic", "lk-chat-update-topic"];
 /// Messages in the history, as many as the page shows. The oldest are dropped first.
 const MESSAGES_MAX: usize = 500;
 /// Bytes of the history. The oldest messages are dropped first.
@@ -33,6 +35,8 @@ struct Message {
     identity: String,
     /// Name of the author, who may have left.
     name: String,
+    /// Whether the author was a host when the server received the message.
+    is_host: bool,
     text: String,
     /// Unix time at which the server received the message, milliseconds.
     at: i64,
@@ -166,6 +170,7 @@ impl Change {
         } else if !is_deleted {
             message.at = now_ms.max(latest(records) + 1);
             message.name = if author == sender.identity { sender.name.clone() } else { String::new() };
+            message.is_host = author == sender.identity && sender.is_host;
             let key = format!("{PREFIX}{:0TIME_DIGITS$}{}", message.at, key_end(&message));
             store(records, &key, &StoredMessage { sender: sender.identity.clone(), message }, now_ms);
         }

@@ -5,25 +5,27 @@
 //! sends again what the host may lack after a failure. Once the recent updates take as much space as the rest, one record replaces all.
 
 mod update_format;
+mod versions;
 
 #[cfg(test)]
 mod tests;
 
 use crate::records::Records;
 use crate::request::{Caller, MeetingError, read};
+use crate::{Lock, Locks, digest};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
 use starling_actor_types::blob::Blob;
 use std::collections::BTreeMap;
 use std::fmt;
 use std::mem::ManuallyDrop;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use update_format::{check_update, check_vector};
+use versions::{Edit, Versions};
 use yrs::updates::decoder::Decode as _;
 use yrs::updates::encoder::Encode as _;
-use yrs::{ClientID, Doc, OffsetKind, Options, ReadTxn as _, StateVector, Transact as _, Update};
+use yrs::{ClientID, Doc, IdSet, OffsetKind, Options, ReadTxn as _, StateVector, Transact as _, Update};
 
 /// Type of the events with updates. An event without content asks the pages for what this host may lack.
 pub(crate) const EVENT: &str = "documents";
@@ -50,6 +52,13 @@ impl Name {
         }
     }
 
+    fn lock(self) -> Lock {
+        match self {
+            Self::Notes => Lock::Notes,
+            Self::Whiteboard => Lock::Whiteboard,
+        }
+    }
+
     fn too_large(self) -> MeetingError {
         let what = match self {
             Self::Notes => "size of the notes in bytes",
@@ -66,7 +75,7 @@ impl Name {
     }
 }
 
-/// Body of the requests `documents/update`, with `update`, and `documents/sync`, with `vector`.
+/// Body of the requests `documents/update`, with `update`, `documents/sync`, with `vector`, and `documents/version`, with `id`.
 #[derive(Deserialize)]
 struct Request {
     document: Name,
@@ -74,6 +83,8 @@ struct Request {
     update: String,
     #[serde(default)]
     vector: String,
+    #[serde(default)]
+    id: String,
 }
 
 /// A change that the other pages apply.
@@ -91,6 +102,8 @@ pub(crate) struct Changed {
 pub(crate) struct Documents {
     /// Documents that were used since the start of this host.
     open: BTreeMap<Name, Document>,
+    /// The content that each participant has inserted through this host, by document and identity.
+    written: BTreeMap<(Name, String), IdSet>,
     ask_at_ms: Option<i64>,
 }
 
@@ -105,7 +118,7 @@ impl Documents {
     pub(crate) fn perform(
         &mut self,
         records: &mut Records,
-        caller: &Caller,
+        (caller, locks): (&Caller, Locks),
         method: &str,
         body: &[u8],
         now_ms: i64,
@@ -115,10 +128,19 @@ impl Documents {
             "update" => {
                 caller.require_write()?;
                 let Request { document, update, .. } = read(body)?;
-                let (change, complete) = self.apply(records, document, &from_base64(&update)?, now_ms)?;
+                if locks.has(document.lock()) {
+                    return Err(MeetingError::Locked(document.lock().name()));
+                }
+                let (change, complete) = self.apply(records, caller, document, &from_base64(&update)?, now_ms)?;
                 let from = caller.identity.clone();
                 let changed = change.map(|update| Changed { document, update: BASE64_STANDARD.encode(update), from });
                 Ok((serde_json::json!({ "complete": complete }), changed))
+            }
+            "versions" | "version" => {
+                caller.require_host()?;
+                let Request { document, id, .. } = read(body)?;
+                let versions = Versions { records, document };
+                Ok((if method == "versions" { versions.list() } else { versions.content(&id)? }, None))
             }
             _ => Err(MeetingError::UnknownMethod(format!("documents/{method}"))),
         }
@@ -141,12 +163,13 @@ impl Documents {
     fn apply(
         &mut self,
         records: &mut Records,
+        caller: &Caller,
         name: Name,
         update: &[u8],
         now_ms: i64,
     ) -> Result<(Option<Vec<u8>>, bool), MeetingError> {
         let inserts = check_update(update).map_err(|error| invalid("update", error))?;
-        let document = self.open(records, name);
+        let document = self.open.entry(name).or_insert_with(|| Document::load(records, name));
         // People can always delete.
         if inserts && document.bytes() + update.len() > name.bytes_max() {
             document.merge_records(records, name, now_ms);
@@ -154,11 +177,25 @@ impl Documents {
                 return Err(name.too_large());
             }
         }
-        let Some((change, complete)) = document.apply(update) else {
+        let Some(Applied { change, complete, inserted, deleted }) = document.apply(update) else {
             self.open.remove(&name);
             return Err(invalid("update", "it cannot be applied"));
         };
         if let Some(change) = &change {
+            let written = self.written.entry((name, caller.identity.clone())).or_default();
+            written.merge_with(inserted.clone());
+            let edit = Edit {
+                inserted: units(&inserted),
+                deleted: units(&deleted),
+                deleted_of_others: units(&deleted.diff(written)),
+                size_before: (document.size() + units(&deleted)).saturating_sub(units(&inserted)).max(units(&deleted)),
+            };
+            Versions { records, document: name }.note(
+                caller,
+                edit,
+                |records| Document::load(records, name).encode(),
+                now_ms,
+            );
             let stored = document.store(records, name, change, now_ms);
             if stored.is_err() {
                 self.open.remove(&name);
@@ -190,6 +227,18 @@ impl Documents {
     }
 }
 
+/// Result of an update.
+struct Applied {
+    /// The changes, if there are any.
+    change: Option<Vec<u8>>,
+    /// Whether nothing is missing before them.
+    complete: bool,
+    /// New content, without that which the update itself deletes.
+    inserted: IdSet,
+    /// Content that the document had before.
+    deleted: IdSet,
+}
+
 /// A document, with the size of its records.
 struct Document {
     doc: Doc,
@@ -215,9 +264,20 @@ impl Document {
         self.records.values().sum()
     }
 
-    /// Returns the changes, if there are any, and whether nothing is missing before them; `None` after a panic, which leaves the
-    /// document unusable.
-    fn apply(&self, update: &[u8]) -> Option<(Option<Vec<u8>>, bool)> {
+    /// Number of characters or map entries.
+    fn size(&self) -> u64 {
+        let snapshot = self.doc.transact().snapshot();
+        let inserted: u64 = snapshot.state_map.iter().map(|(_, clock)| u64::from(*clock)).sum();
+        inserted.saturating_sub(units(&snapshot.delete_set))
+    }
+
+    /// The whole document as one update.
+    fn encode(&self) -> Vec<u8> {
+        self.doc.transact().encode_diff_v1(&StateVector::default())
+    }
+
+    /// `None` after a panic, which leaves the document unusable.
+    fn apply(&self, update: &[u8]) -> Option<Applied> {
         let applied = catch_unwind(AssertUnwindSafe(|| {
             let update = Update::decode_v1(update).ok()?;
             // The destructor of a transaction continues its work, and would panic again.
@@ -228,14 +288,16 @@ impl Document {
             // The current vector ends where the first change of a client is missing, the other one after the last change.
             let has_gap = *transaction.after_state() != transaction.state_vector();
             let complete = !has_gap && !transaction.has_missing_updates();
+            let inserted = transaction.insert_set().diff(transaction.delete_set());
+            let deleted = transaction.delete_set().diff(transaction.insert_set());
             drop(ManuallyDrop::into_inner(transaction));
-            Some((change, complete))
+            Some(Applied { change, complete, inserted, deleted })
         }));
         applied.ok().flatten()
     }
 
     fn store(&mut self, records: &mut Records, name: Name, update: &[u8], now_ms: i64) -> Result<(), MeetingError> {
-        let hash = hash(update);
+        let hash = digest(update);
         records.put(&format!("{}{hash}", name.prefix()), &Blob::from(update.to_vec()), now_ms)?;
         self.records.insert(hash, update.len());
         let largest = self.records.values().max().copied().unwrap_or_default();
@@ -247,8 +309,8 @@ impl Document {
 
     /// Replaces all records of the document by one without deleted content.
     fn merge_records(&mut self, records: &mut Records, name: Name, now_ms: i64) {
-        let update = self.doc.transact().encode_diff_v1(&StateVector::default());
-        let hash = hash(&update);
+        let update = self.encode();
+        let hash = digest(&update);
         self.records = BTreeMap::from([(hash.clone(), update.len())]);
         records.combine(name.prefix(), &hash, update.into(), now_ms);
     }
@@ -267,8 +329,9 @@ fn new_doc() -> Doc {
     Doc::with_options(Options { offset_kind: OffsetKind::Utf16, ..Options::with_client_id(ClientID::new(0)) })
 }
 
-fn hash(update: &[u8]) -> String {
-    Sha256::digest(update).iter().take(16).map(|byte| format!("{byte:02x}")).collect()
+/// Number of characters or map entries.
+fn units(ids: &IdSet) -> u64 {
+    ids.iter().flat_map(|(_, ranges)| ranges.iter()).map(|range| u64::from(range.end.saturating_sub(range.start))).sum()
 }
 
 fn from_base64(text: &str) -> Result<Vec<u8>, MeetingError> {

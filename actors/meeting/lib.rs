@@ -1,5 +1,5 @@
-//! Chat, polls, notes, whiteboard, waiting room and breakout rooms of the meeting page: one state machine for each feature, with
-//! its data in [`Records`]. The room replicates the records to its standby, so that they outlive the host.
+//! Chat, polls, notes, whiteboard, locks, waiting room and breakout rooms of the meeting page: one state machine for each feature,
+//! with its data in [`Records`]. The room replicates the records to its standby, so that they outlive the host.
 //!
 //! A page sends a request to any node (`POST /meet/room/FEATURE/METHOD`, `src/http/meetings/room.rs`), which passes it to the room's
 //! host. Pages may repeat a request after the host has died: ids are chosen by the page, and a repetition changes nothing.
@@ -8,20 +8,30 @@ pub mod breakouts;
 mod chat;
 mod documents;
 mod entry;
+mod files;
+pub mod internal;
+mod locks;
+mod messages;
 mod microphones;
 mod polls;
 mod records;
 mod request;
+mod tags;
 mod text_stream;
 
 pub use breakouts::BreakoutEffect;
 pub use entry::{EntryMode, People, WAITING_MAX};
+pub use files::{FileRequest, Presence};
+pub use locks::{Lock, Locks};
+pub use messages::{MessageKind, OtherStreams};
 pub use records::{RECORDS_BYTES_MAX, Record, Records};
 pub use request::{Caller, MeetingError, Reply};
+pub use tags::TagSource;
 
 use documents::Documents;
 use polls::Polls;
 use serde::Serialize;
+use sha2::{Digest, Sha256};
 use starling_protocol::livekit as lk;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -29,6 +39,8 @@ use std::collections::{BTreeMap, VecDeque};
 pub const TOPIC: &str = "starling.meeting";
 /// Largest message to the pages, bytes: it fits one packet of LiveKit's clients. Pages request what is larger.
 pub const EVENT_BYTES_MAX: usize = 15_000;
+/// Key of the record that exists once a meeting page has used the room.
+const PAGE: &str = "page";
 
 /// Actions for the room.
 #[derive(Clone, Debug, PartialEq)]
@@ -64,10 +76,10 @@ pub enum MeetingEffect {
     },
     /// Act in another room of the meeting.
     Breakout(BreakoutEffect),
-    /// Show those who wait the new [`EntryMode`].
+    /// Show those who wait the new [`Meeting::waiting_reason`].
     EntryModeChanged,
-    /// Apply [`Meeting::may_unmute`] to all participants.
-    MicrophoneRulesChanged,
+    /// Apply [`Meeting::may_unmute`], [`Meeting::locks_of`] and [`Meeting::has_page`] to all participants.
+    RulesChanged,
 }
 
 /// Shared state of one meeting.
@@ -79,6 +91,8 @@ pub struct Meeting {
     people: People,
     /// Time of the next attempt to call everybody back from the breakout rooms.
     next_recall_ms: i64,
+    /// Time at which the breakout rooms receive the rules again.
+    next_sharing_ms: i64,
     effects: VecDeque<MeetingEffect>,
     chat: chat::Chat,
 }
@@ -100,7 +114,20 @@ impl Meeting {
 
     /// Whether requests of this path need [`Meeting::set_people`] before.
     pub fn needs_people(path: &str) -> bool {
-        ["entry/", "breakouts/", "microphones/"].iter().any(|feature| path.starts_with(feature))
+        ["entry/", "breakouts/", "microphones/", "locks/set"].iter().any(|feature| path.starts_with(feature))
+    }
+
+    /// Whether a meeting page has used the room. Other LiveKit applications receive no attributes or events that they did not ask for.
+    pub fn has_page(&self) -> bool {
+        self.records.contains(PAGE)
+    }
+
+    /// Notes that a meeting page uses the room.
+    pub fn mark_page(&mut self, now_ms: i64) {
+        if !self.has_page() {
+            self.records.put_apart(PAGE, &(), now_ms);
+            self.effects.push_back(MeetingEffect::RulesChanged);
+        }
     }
 
     /// Sets the current participants.
@@ -122,18 +149,30 @@ impl Meeting {
         body: &[u8],
         now_ms: i64,
     ) -> Result<serde_json::Value, MeetingError> {
-        if self.is_waiting(&caller.identity) {
+        if let Some(result) = self.perform_internal(caller, path, body, now_ms) {
+            return result;
+        }
+        if self.is_waiting(&caller.identity) && path != "locks/state" {
             return Err(MeetingError::Waits);
         }
         let (feature, method) = path.split_once('/').unwrap_or((path, ""));
         match feature {
+            "chat" if method == "delete" => self.delete_message(caller, body, now_ms),
+            "locks" => self.perform_locks(caller, method, body, now_ms),
             "chat" => chat::perform(&self.records, caller, method, now_ms),
             "breakouts" => self.perform_breakouts(caller, method, body, now_ms),
             "entry" => self.perform_entry(caller, method, body, now_ms),
             "microphones" if method == "rule" => self.set_microphone_rule(caller, body, now_ms),
-            "polls" => self.polls.handle(&mut self.records, caller, method, body, now_ms),
+            "polls" => {
+                if method == "create" {
+                    self.require_unlocked(caller, Lock::Chat)?;
+                }
+                self.polls.handle(&mut self.records, caller, method, body, now_ms)
+            }
             "documents" => {
-                let (reply, change) = self.documents.perform(&mut self.records, caller, method, body, now_ms)?;
+                let locks = self.locks_of(caller);
+                let (reply, change) =
+                    self.documents.perform(&mut self.records, (caller, locks), method, body, now_ms)?;
                 change.iter().for_each(|change| self.send(Vec::new(), documents::EVENT, change));
                 Ok(reply)
             }
@@ -200,6 +239,15 @@ impl Meeting {
     fn send(&mut self, to: Vec<String>, kind: &str, event: &impl Serialize) {
         self.effects.push_back(MeetingEffect::Send { to, payload: event_payload(kind, event) });
     }
+
+    fn send_to_hosts(&mut self, kind: &str, event: &impl Serialize) {
+        self.effects.push_back(MeetingEffect::SendToHosts { payload: event_payload(kind, event) });
+    }
+}
+
+/// A short key for content of any length.
+fn digest(content: &[u8]) -> String {
+    Sha256::digest(content).iter().take(16).map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn event_payload(kind: &str, event: &impl Serialize) -> Vec<u8> {

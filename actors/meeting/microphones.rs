@@ -1,7 +1,7 @@
 //! Rules of hosts about unmuting: one for everybody, and exceptions for single participants. Hosts may always unmute.
 
+use crate::Meeting;
 use crate::request::{Caller, MeetingError, read};
-use crate::{Meeting, MeetingEffect};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -22,6 +22,10 @@ impl Meeting {
         rule.unwrap_or(true) || self.is_cohost(identity)
     }
 
+    pub(crate) fn may_everybody_unmute(&self) -> bool {
+        self.records.get(EVERYBODY).unwrap_or(true)
+    }
+
     pub(crate) fn set_microphone_rule(
         &mut self,
         caller: &Caller,
@@ -40,7 +44,7 @@ impl Meeting {
             self.records.put(EVERYBODY, &may_unmute, now_ms)?;
             self.records.remove_prefix(EXCEPTIONS);
         }
-        self.effects.push_back(MeetingEffect::MicrophoneRulesChanged);
+        self.rules_changed(now_ms);
         Ok(json!({}))
     }
 }

@@ -8,12 +8,15 @@ use starling_actor_types::blob::Blob;
 use starling_actor_types::encoding::{decode, encode};
 use std::collections::{BTreeMap, BTreeSet};
 
-/// Bytes of all keys and values. The room's document has to fit one message between nodes, which has 8 MiB.
+/// Bytes of all keys and values but those of [`APART`]. The room's document has to fit one message between nodes, which has 8 MiB.
 pub const RECORDS_BYTES_MAX: usize = 3 * 1024 * 1024;
 /// Number of records.
 const RECORDS_MAX: usize = 20_000;
 /// Bytes of a record besides its key and value.
 const RECORD_BYTES: usize = 32;
+/// Prefixes of the records with limits of their own. They take no space from what participants write, and participants cannot use up
+/// their space.
+const APART: [&str; 6] = ["deleted/", "entry/host_entered", "entry/removed/", "locks/", "page", "versions/"];
 
 /// One value.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -29,7 +32,9 @@ pub struct Record {
 #[derive(Debug, Default)]
 pub struct Records {
     all: BTreeMap<String, Record>,
+    /// Bytes and number of the records to which the limits apply.
     bytes: usize,
+    count: usize,
     changed: BTreeSet<String>,
 }
 
@@ -37,10 +42,16 @@ fn size(key: &str, record: &Record) -> usize {
     key.len() + record.value.len() + RECORD_BYTES
 }
 
+fn is_limited(key: &str) -> bool {
+    !APART.iter().any(|prefix| key.starts_with(prefix))
+}
+
 impl Records {
     pub(crate) fn restore(all: BTreeMap<String, Record>) -> Self {
-        let bytes = all.iter().map(|(key, record)| size(key, record)).sum();
-        Self { all, bytes, changed: BTreeSet::new() }
+        let mut records = Self::default();
+        all.into_iter().for_each(|(key, record)| records.insert(key, record));
+        records.changed.clear();
+        records
     }
 
     /// Reads a value. An unreadable one, of a later version, counts as missing.
@@ -79,7 +90,7 @@ impl Records {
         let record = Record { at_ms: now_ms.max(before.map_or(0, |before| before.at_ms + 1)), value };
         let bytes = self.bytes - before.map_or(0, |before| size(key, before)) + size(key, &record);
         let grows = bytes > self.bytes;
-        if grows && (bytes > RECORDS_BYTES_MAX || (before.is_none() && self.all.len() >= RECORDS_MAX)) {
+        if grows && (bytes > RECORDS_BYTES_MAX || (before.is_none() && self.count >= RECORDS_MAX)) {
             return Err(too_large);
         }
         self.insert(key.into(), record);
@@ -94,18 +105,40 @@ impl Records {
         }
     }
 
-    fn insert(&mut self, key: String, record: Record) {
-        self.bytes += size(&key, &record);
-        self.changed.insert(key.clone());
-        if let Some(before) = self.all.insert(key.clone(), record) {
-            self.bytes -= size(&key, &before);
+    /// Stores a value under a key of [`APART`]. The caller limits their number and size.
+    pub(crate) fn put_apart<T: Serialize>(&mut self, key: &str, value: &T, now_ms: i64) {
+        debug_assert!(!is_limited(key), "{key} counts for the limits");
+        if let Ok(value) = encode(value) {
+            let at_ms = now_ms.max(self.all.get(key).map_or(0, |before| before.at_ms + 1));
+            self.insert(key.into(), Record { at_ms, value: value.into() });
         }
+    }
+
+    /// Adds a name to the set with this prefix of [`APART`], and drops the oldest name if there are more than `max`.
+    pub(crate) fn mark(&mut self, prefix: &str, name: &str, max: usize, now_ms: i64) {
+        if self.sizes(prefix).count() >= max {
+            let keys = self.sizes(prefix).map(|(key, _)| key);
+            let oldest = keys.min_by_key(|key| self.all.get(*key).map(|record| record.at_ms)).map(String::from);
+            oldest.inspect(|key| self.remove(key));
+        }
+        self.put_apart(&format!("{prefix}{name}"), &(), now_ms);
+    }
+
+    fn insert(&mut self, key: String, record: Record) {
+        self.remove(&key);
+        if is_limited(&key) {
+            (self.bytes, self.count) = (self.bytes + size(&key, &record), self.count + 1);
+        }
+        self.changed.insert(key.clone());
+        self.all.insert(key, record);
     }
 
     /// Removes a value.
     pub fn remove(&mut self, key: &str) {
         if let Some(record) = self.all.remove(key) {
-            self.bytes -= size(key, &record);
+            if is_limited(key) {
+                (self.bytes, self.count) = (self.bytes - size(key, &record), self.count - 1);
+            }
             self.changed.insert(key.into());
         }
     }

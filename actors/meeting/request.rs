@@ -16,6 +16,9 @@ pub struct Caller {
     pub is_host: bool,
     /// Whether the participant may publish data.
     pub may_write: bool,
+    /// Whether the participant is an agent, a recorder or an ingress. Only its room determines that.
+    #[serde(skip)]
+    pub is_service: bool,
 }
 
 impl Caller {
@@ -54,6 +57,18 @@ pub enum MeetingError {
     /// The request needs the permission to publish data.
     #[error("permissions denied: the participant may not publish data (grant canPublishData)")]
     ReadOnly,
+    /// A host has locked the named feature for the participant.
+    #[error("permissions denied: a host has locked this feature ({0})")]
+    Locked(&'static str),
+    /// The holder of the token has not entered the meeting.
+    #[error("permissions denied: the participant is not in the meeting")]
+    NotInMeeting,
+    /// A host has removed the participant, or denied it entry.
+    #[error("permissions denied: a host has removed the participant or denied it entry")]
+    Removed,
+    /// A host has deleted the named thing.
+    #[error("a host has deleted this {0}")]
+    Deleted(&'static str),
     /// The named thing does not exist.
     #[error("no such {0}")]
     NoSuch(&'static str),
@@ -75,7 +90,8 @@ impl MeetingError {
         match self {
             Self::UnknownMethod(_) | Self::NoSuch(_) => 404,
             Self::Body(_) => 400,
-            Self::NotHost | Self::Waits | Self::ReadOnly => 403,
+            Self::NotHost | Self::Waits | Self::ReadOnly | Self::Locked(_) | Self::NotInMeeting | Self::Removed => 403,
+            Self::Deleted(_) => 410,
             Self::Conflict(_) => 409,
             Self::TooLarge { .. } => 413,
         }
@@ -96,6 +112,11 @@ impl Reply {
     /// A successful response.
     pub fn json(body: &impl Serialize) -> Self {
         Self::of(Ok(serde_json::json!(body)))
+    }
+
+    /// The response to a refused request.
+    pub fn refusal(error: MeetingError) -> Self {
+        Self::of(Err(error))
     }
 
     pub(crate) fn of(result: Result<serde_json::Value, MeetingError>) -> Self {

@@ -1,13 +1,15 @@
 //! Moves the participants of meetings between the main room and its breakout rooms, which may be on other nodes.
 
 use crate::rooms::Rooms;
+use futures_util::future::join_all;
 use starling_core::{RoomAnswer, RoomCall};
-use starling_meeting::BreakoutEffect;
-use starling_meeting::breakouts::room_name;
+use starling_meeting::breakouts::{main_room, room_name};
+use starling_meeting::{BreakoutEffect, Caller, internal};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::Kind;
 use starling_rooms::BreakoutCommand;
 use starling_runtime::blob::Blob;
+use std::ops::RangeInclusive;
 use tokio::sync::broadcast::error::RecvError;
 
 /// Index of the reliable channel in [`CHANNELS`](starling_core::CHANNELS).
@@ -30,7 +32,17 @@ pub(crate) async fn run(rooms: Rooms) {
 async fn perform(rooms: Rooms, BreakoutCommand { main, effect }: BreakoutCommand) {
     match effect {
         BreakoutEffect::Move { identities, from, to } => {
-            rooms.move_participants(&room_name(&main, from), &room_name(&main, to), identities).await;
+            let destination = room_name(&main, to);
+            // The locks have to be there before the participants. If the room cannot be created, the move reports that.
+            if to > 0
+                && rooms
+                    .create_room(lk::CreateRoomRequest { name: destination.clone(), ..Default::default() })
+                    .await
+                    .is_ok()
+            {
+                rooms.share_rules(&main, to..=to).await;
+            }
+            rooms.move_participants(&room_name(&main, from), &destination, identities).await;
         }
         BreakoutEffect::Recall { room } => {
             let from = room_name(&main, room);
@@ -38,7 +50,19 @@ async fn perform(rooms: Rooms, BreakoutCommand { main, effect }: BreakoutCommand
                 rooms.call_or_warn(&from, RoomCall::Participants).await.message();
             let people = found.unwrap_or_default().participants.into_iter();
             let people = people.filter(|person| ![Kind::Agent as i32, Kind::Egress as i32].contains(&person.kind));
-            rooms.move_participants(&from, &main, people.map(|person| person.identity).collect()).await;
+            for person in people {
+                if !rooms.has_place(&main, &person.identity, room).await {
+                    rooms.move_participants(&from, &main, vec![person.identity]).await;
+                }
+            }
+        }
+        BreakoutEffect::ShareRules { rooms: count } => rooms.share_rules(&main, 1..=count).await,
+        // The sender of this effect is a breakout room.
+        BreakoutEffect::Removed { identity } => {
+            if let Some((main, _)) = main_room(&main) {
+                let from = Caller { identity, is_host: true, ..Caller::default() };
+                rooms.ask_meeting(main, from, internal::REMOVED, Blob::default()).await;
+            }
         }
         BreakoutEffect::Close { room } => drop(rooms.call_or_warn(&room_name(&main, room), RoomCall::Close).await),
         BreakoutEffect::Send { room, payload } => {
@@ -52,6 +76,30 @@ async fn perform(rooms: Rooms, BreakoutCommand { main, effect }: BreakoutCommand
 }
 
 impl Rooms {
+    /// Copies the current rules of a main room to those of its breakout rooms that exist.
+    async fn share_rules(&self, main: &str, numbers: RangeInclusive<usize>) {
+        let node = || Caller { is_host: true, ..Caller::default() };
+        let Some(rules) = self.ask_meeting(main, node(), internal::READ_RULES, Blob::default()).await else { return };
+        let names: Vec<String> = numbers.map(|number| room_name(main, number)).collect();
+        join_all(names.iter().map(|room| self.ask_meeting(room, node(), internal::INHERIT_RULES, rules.clone()))).await;
+    }
+
+    /// Whether a participant belongs in this breakout room now: new rooms may have opened since the call back.
+    async fn has_place(&self, main: &str, identity: &str, room: usize) -> bool {
+        let from = Caller { identity: identity.into(), ..Caller::default() };
+        let state = self.ask_meeting(main, from, "breakouts/state", Blob::default()).await.unwrap_or_default();
+        let state: serde_json::Value = serde_json::from_slice(&state.bytes()).unwrap_or_default();
+        state["open"] == true && state["room"] == room
+    }
+
+    /// The body of a meeting's reply, if the request has succeeded.
+    async fn ask_meeting(&self, room: &str, from: Caller, path: &str, body: Blob) -> Option<Blob> {
+        match self.call_or_warn(room, RoomCall::Meeting { from, path: path.into(), body }).await {
+            RoomAnswer::Meeting(reply) if reply.status == 200 => Some(reply.body),
+            _ => None,
+        }
+    }
+
     /// Performs a call that nobody waits for, and logs its failure.
     async fn call_or_warn(&self, room: &str, call: RoomCall) -> RoomAnswer {
         self.call(room, call).await.unwrap_or_else(|error| {

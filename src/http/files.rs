@@ -1,4 +1,4 @@
-//! Chat files: participants upload them, and anybody with a token for the room downloads them from any node.
+//! Chat files: participants upload them, and download them from any node. The room decides who may.
 
 use super::download::Download;
 use super::refusal::Refusal;
@@ -14,8 +14,14 @@ use axum::response::Response;
 use axum::routing::get;
 use futures_util::{StreamExt, TryStreamExt};
 use serde_json::json;
+use starling_core::permission;
+use starling_meeting::breakouts::main_room;
+use starling_meeting::internal::FILE_ACCESS;
+use starling_meeting::{Caller, FileRequest, MeetingError, Reply};
+use starling_node::{RoomAnswer, RoomCall};
+use starling_protocol::token::{Claims, VideoGrants};
 use starling_runtime::calls::Unavailable;
-use starling_storage::{FileBody, NewFile};
+use starling_storage::{ChatFile, FileBody, NewFile};
 use std::io;
 use std::sync::Arc;
 use std::time::Duration;
@@ -53,7 +59,9 @@ async fn upload(State(state): State<Arc<HttpState>>, uri: Uri, headers: HeaderMa
 }
 
 async fn take(state: &HttpState, uri: &Uri, headers: &HeaderMap, body: &mut FileBody) -> Result<Response, Refusal> {
-    let (room, identity) = participant(state, uri, headers)?;
+    let claims = participant(state, uri, headers)?;
+    check_access(state, &claims, &claims.video.room, None).await?;
+    let (room, identity) = (claims.video.room.clone(), claims.identity().to_owned());
     let name = access::query(uri).remove("name").unwrap_or_default();
     let length = headers.get(header::CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
     let file = state.services()?.rooms.store_file(NewFile { room, identity, name, length }, body).await?;
@@ -69,9 +77,8 @@ async fn download(
     headers: HeaderMap,
 ) -> Response {
     let found = async {
-        let (room, _) = participant(&state, &uri, &headers)?;
+        let file = find(&state, &participant(&state, &uri, &headers)?, &id).await?;
         let rooms = Arc::clone(&state.services()?.rooms);
-        let file = rooms.find_file(&room, &id).await?.ok_or(Refusal::Unknown("file"))?;
         // Once the response has begun, a failure can only break it off.
         let first = rooms.read_file(&file, 0).await.ok_or_else(|| Unavailable::new("the file cannot be read"))?;
         Ok::<_, Refusal>((rooms, Arc::new(file), first))
@@ -92,14 +99,48 @@ async fn download(
     response
 }
 
-/// Room and identity from a token that may join the room.
-fn participant(state: &HttpState, uri: &Uri, headers: &HeaderMap) -> Result<(String, String), Refusal> {
+/// A file of the token's room that its holder may download. Participants of a meeting's breakout room also have those of the main room.
+async fn find(state: &HttpState, claims: &Claims, id: &str) -> Result<ChatFile, Refusal> {
+    let (rooms, room) = (&state.services()?.rooms, &claims.video.room);
+    check_access(state, claims, room, Some(id)).await?;
+    if let Some(file) = rooms.find_file(room, id).await? {
+        return Ok(file);
+    }
+    let (main, _) = main_room(room).ok_or(Refusal::Unknown("file"))?;
+    // The token's grants are not for the main room, which has to know the participant.
+    let guest = VideoGrants { only_room: true, ..VideoGrants::default() };
+    let file = rooms.find_file(main, id).await?.ok_or(Refusal::Unknown("file"))?;
+    check_access(state, &Claims { video: guest, ..claims.clone() }, main, Some(id)).await?;
+    Ok(file)
+}
+
+/// Asks the room whether the token's holder may download the file with this id or, without one, upload a file.
+async fn check_access(state: &HttpState, claims: &Claims, room: &str, id: Option<&str>) -> Result<(), Refusal> {
+    let is_page_token = claims.video.only_room;
+    let from = Caller {
+        identity: claims.identity().to_owned(),
+        is_host: claims.video.room_admin,
+        may_write: permission::from_grants(&claims.video).can_publish_data,
+        ..Caller::default()
+    };
+    let body = json!(FileRequest { id: id.map(String::from), is_page_token }).to_string().into_bytes().into();
+    match state.services()?.rooms.call_room(room, RoomCall::Meeting { from, path: FILE_ACCESS.into(), body }).await? {
+        // A host of an earlier version answers its participants that it has no such method.
+        RoomAnswer::Meeting(reply) if [200, 404].contains(&reply.status) => Ok(()),
+        RoomAnswer::Meeting(reply) => Err(Refusal::Meeting(reply)),
+        // The room has ended. Applications can still fetch its files.
+        _ if is_page_token => Err(Refusal::Meeting(Reply::refusal(MeetingError::NotInMeeting))),
+        _ => Ok(()),
+    }
+}
+
+/// The claims of a token with an identity that may join a room.
+fn participant(state: &HttpState, uri: &Uri, headers: &HeaderMap) -> Result<Claims, Refusal> {
     let claims = access::claims(headers, &access::query(uri), &state.keys.get(), clock::now_s())?;
     let claims = claims.filter(|claims| claims.video.room_join).ok_or(Refusal::Permission)?;
-    let identity = claims.identity().to_owned();
-    match (claims.video.room.is_empty(), identity.is_empty()) {
+    match (claims.video.room.is_empty(), claims.identity().is_empty()) {
         (true, _) => Err(Refusal::NoRoom),
         (_, true) => Err(Refusal::NoIdentity),
-        _ => Ok((claims.video.room, identity)),
+        _ => Ok(claims),
     }
 }

@@ -5,6 +5,7 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::Response;
 use starling_core::JoinError;
 use starling_egress::EgressError;
+use starling_meeting::Reply;
 use starling_node::{OperatorError, Unavailable};
 use starling_placement::MoveRefusal;
 use starling_protocol::join::JoinParseError;
@@ -67,6 +68,9 @@ pub(crate) enum Refusal {
     /// A chat file was refused.
     #[error(transparent)]
     File(#[from] FileError),
+    /// The meeting in the room refused the request.
+    #[error("{}", String::from_utf8_lossy(.0.body.as_ref()))]
+    Meeting(Reply),
     /// Requests that change something must have the type JSON, which pages of other sites cannot send.
     #[error("content-type must be application/json")]
     ContentType,
@@ -128,6 +132,7 @@ impl Refusal {
             Self::Egress(EgressError::Encrypted(_) | EgressError::Over { .. } | EgressError::Running(_)) => {
                 StatusCode::CONFLICT
             }
+            Self::Meeting(reply) => StatusCode::from_u16(reply.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
             Self::File(error) => file_status(error),
             Self::Links(_) => StatusCode::CONFLICT,
             Self::Operator(error) => operator_status(error),

@@ -38,7 +38,7 @@ pub enum RoomCall {
     },
     /// Controls a running recording.
     OrderRecording { id: String, order: RecordingControl },
-    /// Checks whether a participant is in the room and may publish data.
+    /// Checks whether a participant may upload a chat file.
     MayWrite { identity: String },
     /// Closes the room and revokes its participants' tokens.
     Delete,

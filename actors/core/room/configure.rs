@@ -2,6 +2,7 @@
 
 use crate::room::RoomState;
 use crate::settings::RoomSettings;
+use starling_meeting::TagSource;
 use starling_protocol::livekit as lk;
 use starling_protocol::token::Claims;
 use std::time::{Duration, Instant};
@@ -17,7 +18,7 @@ impl RoomState {
         let settings =
             RoomSettings::of_token(claims, &rules.presets).except_chosen(&self.room.settings, &rules.defaults);
         let is_set = settings != RoomSettings::default();
-        let agents = self.apply_settings(settings);
+        let agents = self.apply_settings(settings, TagSource::Token);
         self.dispatch_configured(agents, now);
         if is_set {
             self.restart_empty_timeout(self.calendar.at);
@@ -27,7 +28,7 @@ impl RoomState {
     /// Changes the room's settings for the server API, where the request has any.
     pub(super) fn create(&mut self, request: &lk::CreateRoomRequest, now: Instant) -> lk::Room {
         let before = self.info();
-        let agents = self.apply_settings(RoomSettings::of_request(request));
+        let agents = self.apply_settings(RoomSettings::of_request(request), TagSource::Api(self.calendar.unix_ms(now)));
         self.report_start(now);
         if !self.room.is_configured || !agents.is_empty() {
             self.dispatch_configured(agents, now);
@@ -51,14 +52,14 @@ impl RoomState {
     }
 
     /// Replaces the settings for which there is a new value. Returns the agents to dispatch.
-    fn apply_settings(&mut self, mut settings: RoomSettings) -> Vec<lk::RoomAgentDispatch> {
+    fn apply_settings(&mut self, mut settings: RoomSettings, source: TagSource) -> Vec<lk::RoomAgentDispatch> {
         let (agents, tags) = (std::mem::take(&mut settings.agents), std::mem::take(&mut settings.tags));
         if let Some(delay) = &mut settings.media.playout_delay {
             delay.max_ms = delay.max_ms.max(delay.min_ms);
         }
         self.metadata_changed |= !settings.metadata.is_empty();
         self.room.settings = settings.or(self.room.settings.clone());
-        self.configure_entry(&tags);
+        self.configure_meeting(&tags, source);
         agents
     }
 

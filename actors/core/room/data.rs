@@ -38,6 +38,8 @@ struct Destinations {
 pub(crate) enum DropReason {
     Malformed,
     NotAllowed,
+    /// The rules of the meeting forbid the message.
+    Locked,
     Repeated,
     NotForParticipants,
     TooManyDestinations,
@@ -48,6 +50,7 @@ impl DropReason {
         match self {
             Self::Malformed => "malformed",
             Self::NotAllowed => "not_allowed",
+            Self::Locked => "locked",
             Self::Repeated => "repeated",
             Self::NotForParticipants => "not_for_participants",
             Self::TooManyDestinations => "too_many_destinations",
@@ -123,6 +126,7 @@ impl RoomState {
             _ => Blob::default(),
         };
         let is_new = refusal(&packet, is_agent).map_or_else(|| Ok(record_nonce(&mut member.nonces, &nonce)), Err);
+        let kind = member.other_streams.classify(&packet);
         // As in LiveKit, messages of a hidden participant do not reveal who it is.
         let identity = if member.visible() { member.info.identity.as_str() } else { "" };
         set_sender(&mut packet, sid, identity, is_agent);
@@ -135,6 +139,11 @@ impl RoomState {
         let destinations = is_new.and_then(|is_new| match is_new {
             true => destinations(&packet),
             false => Err(DropReason::Repeated),
+        });
+        let destinations = destinations.and_then(|to| {
+            let is_allowed =
+                self.allows_message(sid, (&kind, &packet.participant_identity), (&to.identities, &to.sids));
+            if is_allowed { Ok(to) } else { Err(DropReason::Locked) }
         });
         match destinations {
             Ok(destinations) => {

@@ -7,14 +7,15 @@ use crate::error::JoinError;
 use crate::permission;
 use crate::room::{RoomState, meeting};
 use crate::state::member::Member;
-use starling_meeting::{Caller, People};
+use starling_meeting::{Caller, People, TagSource};
 use starling_protocol::livekit as lk;
+use starling_protocol::livekit::participant_info::State;
 use starling_protocol::token::Claims;
 use std::collections::{BTreeMap, HashMap};
 use std::time::Instant;
 
-/// Attribute of a participant who waits: `waiting`, or `locked` while hosts are not asked. Clients show it to their users. Also the
-/// tag by which a new room has a waiting room.
+/// Attribute of a participant who waits: `waiting`, `locked` while hosts are not asked, or `host` until the first host enters. Clients
+/// show it to their users.
 pub(crate) const ENTRY_ATTRIBUTE: &str = "starling.entry";
 
 /// Whether the participant's refresh tokens keep the grants of its first one, because it has no permissions only for now.
@@ -33,19 +34,18 @@ fn may_wait(claims: &Claims) -> bool {
 
 fn caller(claims: &Claims) -> Caller {
     let (identity, name) = (claims.sub.clone(), claims.name.clone());
-    Caller { identity, name, is_host: claims.video.room_admin, may_write: false }
+    Caller { identity, name, is_host: claims.video.room_admin, ..Caller::default() }
 }
 
 impl RoomState {
-    /// Sets the rule for participants who join, if a tag of the room's settings has one.
-    pub(crate) fn configure_entry(&mut self, tags: &HashMap<String, String>) {
-        let Some(mode) = tags.get(ENTRY_ATTRIBUTE) else { return };
+    /// Applies the tags of the room's settings that configure its meeting.
+    pub(crate) fn configure_meeting(&mut self, tags: &HashMap<String, String>, source: TagSource) {
+        if tags.is_empty() {
+            return;
+        }
         self.meeting.set_people(self.people());
-        if !self.meeting.configure_entry(mode, self.calendar.unix_ms(self.calendar.at)) {
-            tracing::warn!(
-                mode,
-                "the tag starling.entry of the room is neither open, waiting nor locked, and has no effect"
-            );
+        for tag in self.meeting.configure(tags, source) {
+            tracing::warn!(tag, value = tags.get(tag), "a tag of the room has an invalid value, which has no effect");
         }
     }
 
@@ -57,6 +57,13 @@ impl RoomState {
 
     /// Permission of a participant who joins, and whether it waits. Its token's permission applies when it is admitted.
     pub(crate) fn enter(&mut self, join: &Join, now: Instant) -> Result<(lk::ParticipantPermission, bool), JoinError> {
+        // Only the meeting page issues such tokens.
+        if join.claims.video.only_room {
+            self.meeting.mark_page(self.calendar.unix_ms(now));
+        }
+        if join.claims.video.room_admin && self.meeting.awaits_host() {
+            self.meeting.set_people(self.people());
+        }
         let waits = may_wait(&join.claims) && self.meeting.enter(&caller(&join.claims), self.calendar.unix_ms(now))?;
         let permission = if waits { waiting_permission() } else { permission::from_grants(&join.claims.video) };
         Ok((permission, waits))
@@ -66,7 +73,7 @@ impl RoomState {
     pub(crate) fn mark_waiting(&self, info: &mut lk::ParticipantInfo, waits: bool) {
         info.attributes.remove(ENTRY_ATTRIBUTE);
         if waits {
-            info.attributes.insert(ENTRY_ATTRIBUTE.into(), self.meeting.entry_mode().name().into());
+            info.attributes.insert(ENTRY_ATTRIBUTE.into(), self.meeting.waiting_reason().into());
         }
     }
 
@@ -82,7 +89,8 @@ impl RoomState {
             entered.map(|member| (member.info.identity.clone(), meeting::caller(member))).collect();
         let max = self.room.settings.max_participants as usize;
         let free_places = (max > 0).then(|| (max.saturating_sub(present.len()), max));
-        People { present, free_places }
+        let connecting = self.members.participants().filter(|member| member.info.state() != State::Active);
+        People { present, connecting: connecting.map(|member| member.info.identity.clone()).collect(), free_places }
     }
 
     /// Gives a participant who waits the permissions of its token.
@@ -116,10 +124,10 @@ impl RoomState {
         self.create_jobs(Some(sid), now);
     }
 
-    /// Shows those who wait whether hosts are asked.
+    /// Shows those who wait the reason.
     pub(crate) fn announce_entry_mode(&mut self, now: Instant) {
         for sid in self.members.select(|member| member.waits) {
-            let mode = self.meeting.entry_mode().name().to_owned();
+            let mode = self.meeting.waiting_reason().to_owned();
             if let Some(member) = self.members.get_mut(&sid) {
                 member.info.attributes.insert(ENTRY_ATTRIBUTE.into(), mode);
             }
@@ -155,6 +163,8 @@ impl RoomState {
                 _ => {}
             }
         }
+        self.meeting.set_people(self.people());
+        self.meeting.end_wait_for_host(self.calendar.unix_ms(now));
         self.apply_meeting_effects(now);
     }
 }

@@ -5,8 +5,8 @@ use crate::client::Join;
 use crate::client_codecs::DisabledCodecs;
 use crate::config::{Limits, RoomsConfig, enabled_codecs};
 use crate::endpoint::message::ToEndpoint;
-use crate::room::RoomState;
 use crate::room::entry::ENTRY_ATTRIBUTE;
+use crate::room::{RoomState, rules};
 use crate::{legacy, permission, signal};
 use starling_actor_types::blob::Blob;
 use starling_protocol::join::{Dialect, JoinParameters};
@@ -124,10 +124,11 @@ pub fn initial_metadata(join: &Join) -> (String, HashMap<String, String>) {
     (metadata, attributes)
 }
 
-/// Whether only the server API may set this attribute: participants do not choose themselves for the spotlight of the
-/// meeting page.
+/// Whether participants may not set this attribute of their own: they choose neither their role, nor the rules for them, nor the
+/// spotlight of the meeting page.
 fn is_for_hosts(attribute: &str) -> bool {
-    ["starling.spotlight", permission::MUTED_ATTRIBUTE].contains(&attribute)
+    ["starling.spotlight", permission::MUTED_ATTRIBUTE, permission::LOCKS_ATTRIBUTE, permission::HOST_ATTRIBUTE]
+        .contains(&attribute)
 }
 
 /// Total size of attributes in bytes.
@@ -180,9 +181,12 @@ impl RoomState {
         attributes.extend(request.attributes.clone());
         attributes.remove(ENTRY_ATTRIBUTE);
         attributes.retain(|_, value| !value.is_empty());
+        // Some SDKs send all attributes with each change.
+        let is_forbidden =
+            |key: &&String| is_for_hosts(key) && attributes.get(*key) != member.info.attributes.get(*key);
         let (reason, text) = if !member.permission.can_update_metadata {
             (Reason::NotAllowed, "does not have permission to update own metadata".to_owned())
-        } else if let Some(attribute) = request.attributes.keys().find(|key| is_for_hosts(key)) {
+        } else if let Some(attribute) = request.attributes.keys().find(is_forbidden) {
             (Reason::NotAllowed, format!("only hosts change the attribute {attribute}"))
         } else if let Some(text) = exceeded(&self.config.limits.get(), &request.name, &request.metadata, &attributes) {
             (Reason::LimitExceeded, text)
@@ -226,6 +230,7 @@ impl RoomState {
         }
         member.info.attributes.extend(attributes);
         member.info.attributes.retain(|_, value| !value.is_empty());
+        rules::mark_role(&self.meeting, member);
         let was_visible = member.visible();
         if let Some(permission) = permission {
             self.set_permission(&sid, permission, now);

@@ -8,14 +8,14 @@ use crate::effect::RoomEffect;
 use crate::endpoint::message::{Resume, SessionOrigin, SessionStart, ToEndpoint};
 use crate::endpoint::{Endpoint, Session};
 use crate::error::JoinError;
-use crate::room::microphones::mark_muted;
-use crate::room::{RoomState, info};
-use crate::settings::MediaSettings;
+use crate::room::{RoomState, info, rules};
+use crate::settings::{MediaSettings, RoomSettings};
 use crate::signal::Message;
 use crate::state::member::Member;
 use crate::{permission, signal};
 use starling_actor_types::ids::is_sid;
 use starling_media_types::codec::FIRST_LOCAL_PREFERENCE;
+use starling_meeting::TagSource;
 use starling_protocol::join::Dialect;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
@@ -142,6 +142,7 @@ impl RoomState {
         if !is_young || !is_free || !is_sid(sid, "PA_") || self.validate(join).is_err() {
             return None;
         }
+        self.configure_rebuilt(join, now)?;
         let session = Session { awaits_resume: true, restored_at: Some(now), ..self.new_session(join) };
         let mut member = self.new_member(sid, join, session, now).ok()?;
         // Above every version that clients may have received.
@@ -151,7 +152,23 @@ impl RoomState {
         self.start_session(sid, SessionOrigin::Rebuilt);
         self.update_closing_time(now);
         self.reconcile_subscriber(sid);
+        self.apply_meeting_effects(now);
         self.check();
+        Some(())
+    }
+
+    /// Applies the tags of a resuming client's token to a room without settings: otherwise a client that only claims to resume would
+    /// pass the waiting room and the locks. `None` if the client has to join and wait.
+    fn configure_rebuilt(&mut self, join: &Join, now: Instant) -> Option<()> {
+        if self.room.is_configured {
+            return Some(());
+        }
+        let tags = RoomSettings::of_token(&join.claims, &self.config.room.presets).tags;
+        self.configure_meeting(&tags, TagSource::Token);
+        if self.must_wait(join).ok()? {
+            permission::is_refreshed(&join.claims.video).then_some(())?;
+            self.meeting.note_admission(&join.claims.sub, self.calendar.unix_ms(now));
+        }
         Some(())
     }
 
@@ -165,9 +182,9 @@ impl RoomState {
         let mut info = info::participant(sid, join, &permission, &self.config, self.calendar.unix_ms(now));
         self.restore_omitted_values(&join.claims, &mut info);
         self.mark_waiting(&mut info, waits);
-        mark_muted(&self.meeting, &join.claims, &mut info);
         let mut member = Member::new(info, Endpoint::Session(Box::new(session)));
         (member.waits, member.dependent) = (waits, permission::is_dependent(&join.claims));
+        rules::mark(&self.meeting, &mut member);
         member.auto_subscribe = join.parameters.auto_subscribe;
         member.data.auto_subscribe = join.parameters.auto_subscribe_data_track;
         Ok(member)
@@ -209,7 +226,11 @@ impl RoomState {
             return;
         }
         member.info.state = State::Active as i32;
+        if !member.waits {
+            self.meeting.connected(&member.info.identity, self.calendar.unix_ms(now));
+        }
         self.announce(sid, false, now);
+        self.apply_meeting_effects(now);
         self.report_connected(sid, now);
     }
 }

@@ -69,7 +69,8 @@ impl RoomState {
         }
         // The same participant has joined again.
         if reason != DisconnectReason::DuplicateIdentity {
-            self.meeting.leave(&info.identity, reason == DisconnectReason::ParticipantRemoved);
+            let is_removed = reason == DisconnectReason::ParticipantRemoved;
+            self.meeting.leave(&info.identity, is_removed, self.calendar.unix_ms(now));
             self.apply_meeting_effects(now);
         }
         self.auto_egress.started.remove(sid);

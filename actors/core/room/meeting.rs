@@ -6,16 +6,21 @@ use crate::room::RoomState;
 use crate::room::live::LIVE_STATE_PATH;
 use crate::state::member::Member;
 use starling_media_types::codec::Channel;
+use starling_meeting::internal::FILE_ACCESS;
 use starling_meeting::{Caller, Meeting, MeetingEffect, Reply, TOPIC};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::data_packet::Value;
 use starling_protocol::livekit::leave_request::Action;
+use starling_protocol::livekit::participant_info::Kind;
 use std::time::{Duration, Instant};
 
 impl RoomState {
     /// Performs a request of a meeting page. `None` if its sender is not in the room.
     pub(crate) fn meeting_request(&mut self, from: &Caller, path: &str, body: &[u8], now: Instant) -> Option<Reply> {
+        if path == FILE_ACCESS {
+            return Some(self.file_access(from, body));
+        }
         let member = self.members.by_identity(&from.identity);
         // People in breakout rooms, and applications with a host's token, are not in this room.
         let absent = || self.meeting.away(&from.identity).or_else(|| from.is_host.then(|| from.clone()));
@@ -90,9 +95,9 @@ impl RoomState {
                 }
                 MeetingEffect::MakeHost { identity, by } => {
                     self.make_host(&identity, &by);
-                    self.apply_microphone_rules(now);
+                    self.apply_rules(now);
                 }
-                MeetingEffect::MicrophoneRulesChanged => self.apply_microphone_rules(now),
+                MeetingEffect::RulesChanged => self.apply_rules(now),
                 MeetingEffect::Breakout(effect) => self.effects.push_back(RoomEffect::Breakout(effect)),
                 MeetingEffect::EntryModeChanged => self.announce_entry_mode(now),
             }
@@ -113,5 +118,6 @@ pub(crate) fn caller(member: &Member) -> Caller {
         name: member.info.name.clone(),
         is_host: member.claims().video.room_admin,
         may_write: member.permission.can_publish_data,
+        is_service: member.dependent || member.info.kind() == Kind::Ingress,
     }
 }

@@ -53,7 +53,7 @@ impl RoomState {
         let missing = self.deliver_missing(reliable_messages);
         self.log.merge(missing, calls, self.calendar.unix_ms(now));
         self.settle_entries(now);
-        self.apply_microphone_rules(now);
+        self.apply_rules(now);
         self.count_participants(now);
         self.update_closing_time(now);
         self.record_attendances(now, true);

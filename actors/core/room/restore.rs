@@ -5,6 +5,7 @@ use crate::continuity::document::{Document, SessionRecord};
 use crate::continuity::wire::CHANNELS;
 use crate::endpoint::message::SessionOrigin;
 use crate::input::ImportedSession;
+use crate::permission;
 use crate::room::RoomState;
 use crate::state::member::{Member, RoomTrack};
 use crate::state::message_log::MessageLog;
@@ -97,9 +98,12 @@ impl RoomState {
         self.members.get_mut(sid).map(Member::list_tracks).is_some()
     }
 
-    /// Adds tracks that were published at another host, except those whose sid is taken. Returns the sids of the added ones.
+    /// Adds tracks that were published at another host, unless they are locked or their sid is taken. Returns the sids of the added ones.
     fn adopt_tracks(&mut self, sid: &str, mut tracks: Vec<TrackFacts>, now: Instant) -> Vec<String> {
         tracks.retain(|facts| self.members.publisher_of(&facts.info.sid).is_none());
+        if let Some(publisher) = self.members.get(sid) {
+            tracks.retain(|facts| !permission::is_track_locked(&publisher.info, facts.info.r#type, facts.info.source));
+        }
         let track_sids = tracks.iter().map(|facts| facts.info.sid.clone()).collect();
         for facts in tracks {
             self.members.insert_track(sid, RoomTrack::new(facts, true, self.config.dynacast_pause_delay, now));

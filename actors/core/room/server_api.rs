@@ -100,9 +100,7 @@ impl RoomState {
             RoomCall::Dispatches { id } => {
                 RoomAnswer::of(&lk::ListAgentDispatchResponse { agent_dispatches: self.dispatches(id) })
             }
-            RoomCall::MayWrite { identity } => {
-                RoomAnswer::done(self.participant(identity)?.permission.can_publish_data)
-            }
+            RoomCall::MayWrite { identity } => RoomAnswer::done(self.may_upload(identity)?),
             // The media workers answer `Quality`.
             _ => return Err(CallRefusal::Unreadable),
         })

@@ -17,8 +17,10 @@ impl RoomState {
             return;
         }
         let Some(member) = self.members.get_mut(sid) else { return };
-        // The participant's actor sent this before it received the new permission.
-        if member.session().is_some() && !permission::may_publish(&member.permission, facts.info.source) {
+        // The participant's actor sent this before it received the new permission or lock.
+        let is_forbidden = !permission::may_publish(&member.permission, facts.info.source)
+            || permission::is_track_locked(&member.info, facts.info.r#type, facts.info.source);
+        if member.session().is_some() && is_forbidden {
             return;
         }
         let known = self.members.remove_track(sid, &track_sid);

@@ -1,4 +1,4 @@
-//! Attendance of the room's participants, for its report.
+//! Attendance of the room's participants, for its report. Time in the waiting room does not count.
 
 use crate::state::member::Member;
 use crate::state::members::Members;
@@ -87,7 +87,7 @@ impl Attendances {
             self.due = Some(now + INTERVAL);
             sids.extend(self.live.keys().cloned());
         }
-        for member in sids.iter().filter_map(|sid| members.get(sid)).filter(|member| !member.dependent) {
+        for member in sids.iter().filter_map(|sid| members.get(sid)).filter(|member| member.takes_place()) {
             let sid = &member.info.sid;
             let activity = Activity::of(member, speakers.is_speaking(sid));
             let is_new = !self.live.contains_key(sid);

@@ -10,6 +10,7 @@ use starling_actor_types::blob::Blob;
 use starling_media_types::codec::{Channel, Kind};
 use starling_media_types::id::PeerId;
 use starling_media_types::measurement::Quality;
+use starling_meeting::OtherStreams;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::Kind as ParticipantKind;
 use starling_protocol::token::Claims;
@@ -52,6 +53,7 @@ pub(crate) struct Member {
     pub reorder_buffer: ReorderBuffer,
     /// Nonces of the participant's last messages, by which repetitions are dropped.
     pub nonces: VecDeque<Blob>,
+    pub other_streams: OtherStreams,
     /// Data tracks and data blobs.
     pub data: DataRecord,
     /// Quality and score of the participant's own connection.
@@ -112,6 +114,7 @@ impl Member {
             reliable_sequence: 0,
             reorder_buffer: ReorderBuffer::default(),
             nonces: VecDeque::new(),
+            other_streams: OtherStreams::default(),
             data: DataRecord::default(),
             quality: (Quality::Excellent, 5.0),
             sent: Sent::default(),

@@ -59,6 +59,8 @@ impl ParticipantState {
             (Reason::UnsupportedType, "track type is neither audio nor video".to_owned())
         } else if !permission::may_publish(&self.permission, request.source) {
             (Reason::NotAllowed, "does not have permission to publish this source".to_owned())
+        } else if request.sid.is_empty() && self.is_locked(request) {
+            (Reason::NotAllowed, "a host has locked this source".to_owned())
         } else if let Some((what, bytes)) = oversized_name(request) {
             let limit = TRACK_NAME_BYTES_MAX;
             (Reason::LimitExceeded, format!("track {what} of {bytes} bytes exceeds the limit of {limit}"))

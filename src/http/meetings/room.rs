@@ -55,6 +55,16 @@ async fn forward(state: &HttpState, path: &str, headers: &HeaderMap, body: Bytes
     {
         return breakouts::forward(state, (main, room), identity, path.to_owned(), body.into()).await;
     }
+    // The main room has the locks of all rooms of its meeting.
+    if path.starts_with("locks/")
+        && let Some((main, _)) = main_room(room)
+    {
+        let from = Caller { identity: identity.to_owned(), ..Caller::default() };
+        let call = RoomCall::Meeting { from, path: path.to_owned(), body: body.clone().into() };
+        if let RoomAnswer::Meeting(reply) = state.services()?.rooms.call_room(main, call).await? {
+            return Ok(reply);
+        }
+    }
     let from = Caller { identity: identity.to_owned(), is_host: claims.video.room_admin, ..Caller::default() };
     let call = RoomCall::Meeting { from, path: path.to_owned(), body: body.into() };
     match state.services()?.rooms.call_room(&claims.video.room, call).await? {

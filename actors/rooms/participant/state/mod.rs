@@ -381,6 +381,7 @@ impl ParticipantState {
             self.send_token(now);
         }
         self.mute_forbidden_tracks(now);
+        self.unpublish_locked_tracks();
     }
 
     /// The client has resumed on a new WebSocket.
@@ -431,10 +432,7 @@ impl ParticipantState {
             .filter(|(_, track)| !permission::may_publish(&self.permission, track.info.source))
             .map(|(sid, _)| sid.clone())
             .collect();
-        for track_sid in is_unsupported {
-            self.unpublish(&track_sid);
-            self.send(Message::TrackUnpublished(lk::TrackUnpublishedResponse { track_sid }));
-        }
+        self.unpublish_by_server(is_unsupported);
         self.send_token(now);
     }
 

@@ -1,0 +1,68 @@
+//! Applies the rules of a meeting, which `starling_meeting` has: marks hosts and the participants that are locked or kept muted, and
+//! checks data messages. The actors of participants enforce the marks on tracks.
+
+use crate::permission;
+use crate::permission::{HOST_ATTRIBUTE, LOCKS_ATTRIBUTE, MUTED_ATTRIBUTE};
+use crate::room::{RoomState, meeting};
+use crate::state::member::Member;
+use starling_meeting::{Meeting, MessageKind};
+use starling_protocol::livekit as lk;
+use std::time::Instant;
+
+/// Sets or removes all attributes of the rules, which a token may have brought from another room. Returns whether one has changed.
+pub(crate) fn mark(meeting: &Meeting, member: &mut Member) -> bool {
+    let claims = member.claims();
+    let may_unmute =
+        claims.video.room_admin || permission::is_dependent(claims) || meeting.may_unmute(&member.info.identity);
+    let is_changed = set_attribute(&mut member.info, MUTED_ATTRIBUTE, if may_unmute { "" } else { "true" });
+    mark_role(meeting, member) || is_changed
+}
+
+/// Sets or removes the attributes that not even the server API may change. Returns whether one has changed.
+pub(crate) fn mark_role(meeting: &Meeting, member: &mut Member) -> bool {
+    let who = meeting::caller(member);
+    let is_host = who.is_host && meeting.has_page();
+    let is_changed = set_attribute(&mut member.info, HOST_ATTRIBUTE, if is_host { "true" } else { "" });
+    set_attribute(&mut member.info, LOCKS_ATTRIBUTE, &meeting.locks_of(&who).to_string()) || is_changed
+}
+
+/// An empty value removes the attribute. Returns whether it has changed.
+fn set_attribute(info: &mut lk::ParticipantInfo, name: &str, value: &str) -> bool {
+    if value.is_empty() {
+        info.attributes.remove(name).is_some()
+    } else {
+        info.attributes.insert(name.into(), value.into()).as_deref() != Some(value)
+    }
+}
+
+impl RoomState {
+    /// Updates the attributes of all participants after a change of rules or roles.
+    pub(crate) fn apply_rules(&mut self, now: Instant) {
+        for sid in self.members.select(|member| member.session().is_some()) {
+            if self.members.get_mut(&sid).is_some_and(|member| mark(&self.meeting, member)) {
+                self.announce(&sid, false, now);
+                self.send_own_info(&sid);
+            }
+        }
+    }
+
+    /// Whether the rules let a participant send a message to these destinations.
+    pub(crate) fn allows_message(
+        &self,
+        sid: &str,
+        (kind, author): (&MessageKind, &str),
+        (identities, sids): (&[String], &[String]),
+    ) -> bool {
+        if *kind == MessageKind::Other {
+            return true;
+        }
+        let locks = self.members.get(sid).map(|sender| permission::locks(&sender.info)).unwrap_or_default();
+        // A destination that is not in the room may join while the message is still replayed.
+        let is_private = || {
+            let named = identities.iter().map(|identity| self.members.by_identity(identity));
+            let mut receivers = named.chain(sids.iter().map(|sid| self.members.get(sid)));
+            receivers.any(|receiver| receiver.is_none_or(|receiver| !receiver.claims().video.room_admin))
+        };
+        self.meeting.allows_message(kind, author, locks, is_private)
+    }
+}

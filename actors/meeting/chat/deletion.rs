@@ -1,0 +1,71 @@
+//! Messages that hosts have deleted. A record of each keeps its author from sending it again as an edit, and its file from being
+//! downloaded.
+
+use super::{Message, PREFIX, StoredMessage, key_end, key_of};
+use crate::Meeting;
+use crate::request::{Caller, MeetingError, read};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+/// Records of deleted messages, and as many of files. The oldest are dropped first.
+const DELETED_MAX: usize = 1_000;
+const MESSAGES: &str = "deleted/messages/";
+const FILES: &str = "deleted/files/";
+/// Attribute of a message with a file.
+const FILE_ID: &str = "file.id";
+
+/// Body of the request and of the event.
+#[derive(Serialize, Deserialize)]
+struct Deletion {
+    id: String,
+    /// Identity of the author.
+    identity: String,
+}
+
+impl Meeting {
+    /// Deletes a message. Pages also show messages that the history lacks, such as lossy ones, so all receive the event for these.
+    pub(crate) fn delete_message(&mut self, caller: &Caller, body: &[u8], now_ms: i64) -> Result<Value, MeetingError> {
+        caller.require_host()?;
+        let deletion: Deletion = read(body)?;
+        if self.is_message_deleted(&deletion.id, &deletion.identity) {
+            return Ok(json!({}));
+        }
+        let named = message_named(&deletion.id, &deletion.identity);
+        let mut to = Vec::new();
+        if let Some(key) = key_of(&self.records, &named)
+            && let Some(StoredMessage { sender, message }) = self.records.get(&key)
+        {
+            if let Some(file) = self.own_file(&message) {
+                self.records.mark(FILES, &crate::digest(file.as_bytes()), DELETED_MAX, now_ms);
+            }
+            self.records.remove(&key);
+            if !message.to.is_empty() {
+                to = [message.to, vec![sender]].concat();
+            }
+        }
+        self.records.mark(MESSAGES, &crate::digest(key_end(&named).as_bytes()), DELETED_MAX, now_ms);
+        self.send(to, "chat-deleted", &deletion);
+        Ok(json!({}))
+    }
+
+    pub(crate) fn is_message_deleted(&self, id: &str, author: &str) -> bool {
+        let key = || format!("{MESSAGES}{}", crate::digest(key_end(&message_named(id, author)).as_bytes()));
+        self.records.sizes(MESSAGES).next().is_some() && self.records.contains(&key())
+    }
+
+    pub(crate) fn is_file_deleted(&self, id: &str) -> bool {
+        self.records.contains(&format!("{FILES}{}", crate::digest(id.as_bytes())))
+    }
+
+    /// The file of a message, unless another participant has sent it first: a client can name any file in its message.
+    fn own_file<'a>(&self, message: &'a Message) -> Option<&'a String> {
+        let file = message.attributes.get(FILE_ID)?;
+        let mut history = self.records.with_prefix::<StoredMessage>(PREFIX).map(|(_, stored)| stored.message);
+        let first = history.find(|other| other.attributes.get(FILE_ID) == Some(file))?;
+        (first.identity == message.identity).then_some(file)
+    }
+}
+
+fn message_named(id: &str, author: &str) -> Message {
+    Message { id: id.into(), identity: author.into(), ..Message::default() }
+}

@@ -1,0 +1,257 @@
+//! Locks: features that hosts withhold from everybody, with exceptions for single participants. The main room of a meeting has the
+//! rules, and its breakout rooms have copies of them.
+
+use crate::request::{Caller, MeetingError, read};
+use crate::{Meeting, MeetingEffect};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::collections::BTreeMap;
+use std::fmt;
+
+/// Exceptions of one meeting, each for one lock and one participant.
+const EXCEPTIONS_MAX: usize = 2_000;
+
+/// Prefix of the rules: `LOCK` for everybody, and `LOCK/IDENTITY` for one participant.
+const RULES: &str = "locks/rules/";
+/// Unix time of the latest change of the rules, milliseconds. It orders the copies that reach a breakout room.
+const REVISION: &str = "locks/revision";
+/// Exists in rooms with a copy of their main room's rules.
+const INHERITED: &str = "locks/inherited";
+
+/// A feature that hosts can lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Lock {
+    /// Messages, files and new polls.
+    Chat,
+    /// Messages to single participants other than hosts.
+    PrivateChat,
+    /// Screen sharing, with its sound.
+    Screen,
+    /// The camera.
+    Camera,
+    /// Changes of the notes.
+    Notes,
+    /// Changes of the whiteboard, and the pointer on it.
+    Whiteboard,
+}
+
+impl Lock {
+    const ALL: [Self; 6] = [Self::Chat, Self::PrivateChat, Self::Screen, Self::Camera, Self::Notes, Self::Whiteboard];
+
+    /// Name in requests, tags and attributes.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Chat => "chat",
+            Self::PrivateChat => "private_chat",
+            Self::Screen => "screen",
+            Self::Camera => "camera",
+            Self::Notes => "notes",
+            Self::Whiteboard => "whiteboard",
+        }
+    }
+
+    fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|lock| lock.name() == name.trim())
+    }
+}
+
+/// A set of locks. Its text has their names, separated by commas.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Locks(u8);
+
+impl Locks {
+    /// Reads the text of a set. Names of later versions are skipped.
+    pub fn parse(names: &str) -> Self {
+        names.split(',').filter_map(Lock::named).collect()
+    }
+
+    /// Whether the set has this lock.
+    pub fn has(self, lock: Lock) -> bool {
+        self.0 & (1 << lock as u8) != 0
+    }
+
+    /// Whether nothing is locked.
+    pub fn is_empty(self) -> bool {
+        self.0 == 0
+    }
+
+    fn names(self) -> Vec<&'static str> {
+        Lock::ALL.into_iter().filter(|lock| self.has(*lock)).map(Lock::name).collect()
+    }
+}
+
+impl FromIterator<Lock> for Locks {
+    fn from_iter<I: IntoIterator<Item = Lock>>(locks: I) -> Self {
+        Self(locks.into_iter().fold(0, |bits, lock| bits | (1 << lock as u8)))
+    }
+}
+
+impl fmt::Display for Locks {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.names().join(","))
+    }
+}
+
+#[derive(Deserialize)]
+struct SetBody {
+    locks: BTreeMap<Lock, bool>,
+    /// Without an identity, the locks are for everybody and their exceptions end.
+    identity: Option<String>,
+}
+
+/// The rules of a main room, as its breakout rooms receive them.
+#[derive(Serialize, Deserialize)]
+struct RulesCopy {
+    revision: i64,
+    rules: BTreeMap<String, bool>,
+    has_page: bool,
+    /// The event for the hosts in the breakout room.
+    state: Value,
+}
+
+impl Meeting {
+    /// The locks that apply to a participant.
+    pub fn locks_of(&self, who: &Caller) -> Locks {
+        if !self.has_lock_rules() || !self.can_be_locked(who) {
+            return Locks::default();
+        }
+        let is_locked = |lock: &Lock| {
+            let exception = self.records.get(&exception_key(*lock, &who.identity));
+            exception.unwrap_or_else(|| self.is_locked_for_everybody(*lock))
+        };
+        Lock::ALL.into_iter().filter(is_locked).collect()
+    }
+
+    /// Locks features for everybody, from the settings of a room. Returns `false` if a name is unknown; the other names apply.
+    pub(crate) fn configure_locks(&mut self, names: &str, at_ms: i64) -> bool {
+        let locks = Locks::parse(names);
+        for lock in Lock::ALL {
+            self.records.put_apart(&rule_key(lock), &locks.has(lock), at_ms);
+        }
+        self.rules_changed(at_ms);
+        names.split(',').all(|name| name.trim().is_empty() || Lock::named(name).is_some())
+    }
+
+    pub(crate) fn has_lock_rules(&self) -> bool {
+        self.records.sizes(RULES).next().is_some()
+    }
+
+    /// Refuses a participant to whom the lock applies.
+    pub(crate) fn require_unlocked(&self, who: &Caller, lock: Lock) -> Result<(), MeetingError> {
+        if self.locks_of(who).has(lock) { Err(MeetingError::Locked(lock.name())) } else { Ok(()) }
+    }
+
+    pub(crate) fn perform_locks(
+        &mut self,
+        caller: &Caller,
+        method: &str,
+        body: &[u8],
+        now_ms: i64,
+    ) -> Result<Value, MeetingError> {
+        match method {
+            "state" => {}
+            "set" => self.set_locks(caller, body, now_ms)?,
+            _ => return Err(MeetingError::UnknownMethod(format!("locks/{method}"))),
+        }
+        self.mark_page(now_ms);
+        Ok(self.lock_state())
+    }
+
+    fn set_locks(&mut self, caller: &Caller, body: &[u8], now_ms: i64) -> Result<(), MeetingError> {
+        caller.require_host()?;
+        let SetBody { locks, identity } = read(body)?;
+        if let Some(identity) = &identity {
+            self.check_exceptions(identity, &locks)?;
+        }
+        for (lock, is_locked) in locks {
+            if let Some(identity) = &identity {
+                self.records.put_apart(&exception_key(lock, identity), &is_locked, now_ms);
+            } else {
+                self.records.put_apart(&rule_key(lock), &is_locked, now_ms);
+                self.records.remove_prefix(&exception_key(lock, ""));
+            }
+        }
+        self.rules_changed(now_ms);
+        Ok(())
+    }
+
+    fn check_exceptions(&self, identity: &str, locks: &BTreeMap<Lock, bool>) -> Result<(), MeetingError> {
+        let person = self.people.present.get(identity).cloned().or_else(|| self.away(identity));
+        let person = person.ok_or(MeetingError::NoSuch("participant"))?;
+        if !self.can_be_locked(&person) && locks.values().any(|is_locked| *is_locked) {
+            return Err(MeetingError::Conflict("locks do not apply to hosts, agents and ingresses"));
+        }
+        let added = locks.keys().filter(|lock| !self.records.contains(&exception_key(**lock, identity))).count();
+        let exceptions = self.records.with_prefix::<bool>(RULES).filter(|(key, _)| key.contains('/')).count();
+        if added > 0 && exceptions + added > EXCEPTIONS_MAX {
+            return Err(MeetingError::TooLarge { what: "number of exceptions to locks", max: EXCEPTIONS_MAX });
+        }
+        Ok(())
+    }
+
+    /// Applies changed locks or microphone rules in all rooms of the meeting, and informs the hosts.
+    pub(crate) fn rules_changed(&mut self, now_ms: i64) {
+        self.records.put_apart(REVISION, &now_ms.max(self.rules_revision() + 1), now_ms);
+        self.effects.push_back(MeetingEffect::RulesChanged);
+        if self.has_page() {
+            self.send_to_hosts("locks", &self.lock_state());
+        }
+        self.share_rules(now_ms);
+    }
+
+    /// Answers [`crate::internal::READ_RULES`] in a main room.
+    pub(crate) fn copy_rules(&self) -> Value {
+        let rules = self.records.with_prefix(RULES).map(|(key, is_locked)| (key.to_owned(), is_locked)).collect();
+        json!(RulesCopy { revision: self.rules_revision(), rules, has_page: self.has_page(), state: self.lock_state() })
+    }
+
+    /// Performs [`crate::internal::INHERIT_RULES`] in a breakout room.
+    pub(crate) fn inherit_rules(&mut self, body: &[u8], now_ms: i64) -> Result<Value, MeetingError> {
+        let RulesCopy { revision, rules, has_page, state } = read(body)?;
+        if self.records.get::<i64>(INHERITED).is_none_or(|known| known < revision) {
+            self.records.put_apart(INHERITED, &revision, now_ms);
+            self.records.remove_prefix(RULES);
+            for (key, is_locked) in rules {
+                self.records.put_apart(&format!("{RULES}{key}"), &is_locked, now_ms);
+            }
+            self.effects.push_back(MeetingEffect::RulesChanged);
+            if has_page {
+                self.mark_page(now_ms);
+                self.send_to_hosts("locks", &state);
+            }
+        }
+        Ok(json!({}))
+    }
+
+    /// Whether this is a breakout room into which a main room has moved participants.
+    pub(crate) fn has_main_room(&self) -> bool {
+        self.records.contains(INHERITED)
+    }
+
+    /// A breakout room may still have the copy of an earlier meeting of the same name, which this revision has to exceed.
+    fn rules_revision(&self) -> i64 {
+        self.records.get(REVISION).unwrap_or(0).max(self.breakouts_opened_at_ms())
+    }
+
+    fn can_be_locked(&self, who: &Caller) -> bool {
+        !who.is_host && !who.is_service && !self.is_cohost(&who.identity)
+    }
+
+    fn is_locked_for_everybody(&self, lock: Lock) -> bool {
+        self.records.get(&rule_key(lock)).unwrap_or(false)
+    }
+
+    fn lock_state(&self) -> Value {
+        let everybody: Locks = Lock::ALL.into_iter().filter(|lock| self.is_locked_for_everybody(*lock)).collect();
+        json!({ "everybody": everybody.names(), "may_unmute": self.may_everybody_unmute() })
+    }
+}
+
+fn rule_key(lock: Lock) -> String {
+    format!("{RULES}{}", lock.name())
+}
+
+fn exception_key(lock: Lock, identity: &str) -> String {
+    format!("{RULES}{}/{identity}", lock.name())
+}

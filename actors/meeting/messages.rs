@@ -1,0 +1,105 @@
+//! Decides which data messages of participants the room forwards: none that a lock forbids, and no part or edit of a chat message that
+//! a host has deleted.
+
+use crate::chat::{JSON_TOPICS, TOPIC as CHAT_TOPIC};
+use crate::{Lock, Locks, Meeting};
+use starling_protocol::livekit as lk;
+use starling_protocol::livekit::data_packet::Value;
+use std::collections::VecDeque;
+use std::hash::{DefaultHasher, Hash, Hasher};
+
+/// Topic of the pointers on the whiteboard.
+const POINTER_TOPIC: &str = "starling.pointer";
+/// Open streams of one sender that are known not to be chat messages. Older ones count as chat messages.
+const OTHER_STREAMS_MAX: usize = 64;
+
+/// The open data streams of one participant that have another topic than the chat. Only a stream's header has the topic, so a chunk of
+/// an unknown stream counts as chat: otherwise a client could open streams before a lock and fill them afterwards.
+#[derive(Debug, Default)]
+pub struct OtherStreams(VecDeque<u64>);
+
+/// The kind of a data message, as far as the rules of a meeting depend on it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum MessageKind {
+    /// A chat message or a part of one, with its id if the server can read it.
+    Chat(Option<String>),
+    /// The sender's pointer on the whiteboard.
+    Pointer,
+    /// A message on the topic of the server's events.
+    Event,
+    /// Any other message.
+    Other,
+}
+
+impl OtherStreams {
+    /// The kind of the sender's next message.
+    pub fn classify(&mut self, packet: &lk::DataPacket) -> MessageKind {
+        let chat = |id: &str| MessageKind::Chat(Some(id.into()));
+        match &packet.value {
+            Some(Value::ChatMessage(message)) => chat(&message.id),
+            // The topic is encrypted too.
+            Some(Value::EncryptedPacket(_)) => MessageKind::Chat(None),
+            Some(Value::User(user)) => match user.topic() {
+                POINTER_TOPIC => MessageKind::Pointer,
+                crate::TOPIC => MessageKind::Event,
+                topic if topic == CHAT_TOPIC || JSON_TOPICS.contains(&topic) => {
+                    let json: serde_json::Value = serde_json::from_slice(&user.payload).unwrap_or_default();
+                    MessageKind::Chat(json["id"].as_str().map(String::from))
+                }
+                _ => MessageKind::Other,
+            },
+            Some(Value::StreamHeader(header)) => {
+                self.close(&header.stream_id);
+                if header.topic == CHAT_TOPIC {
+                    return chat(&header.stream_id);
+                }
+                if header.inline_content.is_none() {
+                    self.0.truncate(OTHER_STREAMS_MAX - 1);
+                    self.0.push_front(hash(&header.stream_id));
+                }
+                MessageKind::Other
+            }
+            Some(Value::StreamChunk(chunk)) if !self.0.contains(&hash(&chunk.stream_id)) => chat(&chunk.stream_id),
+            Some(Value::StreamTrailer(trailer)) => match self.close(&trailer.stream_id) {
+                true => MessageKind::Other,
+                false => chat(&trailer.stream_id),
+            },
+            _ => MessageKind::Other,
+        }
+    }
+
+    /// Returns whether the stream was open.
+    fn close(&mut self, id: &str) -> bool {
+        let id = hash(id);
+        self.0.iter().position(|open| *open == id).and_then(|index| self.0.remove(index)).is_some()
+    }
+}
+
+fn hash(id: &str) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    id.hash(&mut hasher);
+    hasher.finish()
+}
+
+impl Meeting {
+    /// Whether the room may forward a message of `author`, whose sender has these locks. `is_private`: whether the message has
+    /// destinations, and one of them is not a host.
+    pub fn allows_message(
+        &self,
+        kind: &MessageKind,
+        author: &str,
+        locks: Locks,
+        is_private: impl FnOnce() -> bool,
+    ) -> bool {
+        match kind {
+            MessageKind::Chat(id) => {
+                let is_locked = locks.has(Lock::Chat) || (locks.has(Lock::PrivateChat) && is_private());
+                !is_locked && !id.as_ref().is_some_and(|id| self.is_message_deleted(id, author))
+            }
+            MessageKind::Pointer => !locks.has(Lock::Whiteboard),
+            // Pages would take it for an event of the server once its sender has left.
+            MessageKind::Event => !self.has_page(),
+            MessageKind::Other => true,
+        }
+    }
+}

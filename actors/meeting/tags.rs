@@ -1,0 +1,37 @@
+//! Tags in a room's settings that configure its meeting.
+
+use crate::Meeting;
+use std::collections::HashMap;
+
+const ENTRY: &str = "starling.entry";
+const LOCKS: &str = "starling.locks";
+const WAIT_FOR_HOST: &str = "starling.wait_for_host";
+
+/// Origin of a room's tags.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum TagSource {
+    /// The server API, at this Unix time in milliseconds. Its tags replace the meeting's settings.
+    Api(i64),
+    /// A token. Its tags replace no setting that the server API or a host has made, also after a merge with another host's records.
+    Token,
+}
+
+impl Meeting {
+    /// Applies a room's tags. Returns those with an invalid value. It needs [`Meeting::set_people`] before.
+    pub fn configure(&mut self, tags: &HashMap<String, String>, source: TagSource) -> Vec<&'static str> {
+        let at_ms = if let TagSource::Api(at_ms) = source { at_ms } else { 0 };
+        let value = |tag: &str, is_set: bool| tags.get(tag).filter(|_| !is_set || source != TagSource::Token);
+        let (has_mode, has_wait) = self.has_entry_settings();
+        let mut invalid = Vec::new();
+        if value(ENTRY, has_mode).is_some_and(|name| !self.configure_entry(name, at_ms)) {
+            invalid.push(ENTRY);
+        }
+        if value(WAIT_FOR_HOST, has_wait).is_some_and(|flag| !self.configure_wait_for_host(flag, at_ms)) {
+            invalid.push(WAIT_FOR_HOST);
+        }
+        if value(LOCKS, self.has_lock_rules()).is_some_and(|names| !self.configure_locks(names, at_ms)) {
+            invalid.push(LOCKS);
+        }
+        invalid
+    }
+}
