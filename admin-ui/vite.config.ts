@@ -25,9 +25,9 @@ const proxy = {
 
 /** Files that are compressed already, and the pages, which the node changes before it sends them. */
 const SENT_AS_BUILT = /\.(avif|gif|html|jpe?g|mp3|ogg|opus|png|webp|woff2?)$/;
-/** Files that also get a copy in Brotli. Copies of WebAssembly, models, PDF.js and Excalidraw would add 4 MB to the binary. */
+/** Files that also get a copy in Brotli. Copies of WebAssembly, models, PDF.js and Excalidraw would add megabytes to the binary. */
 const WITH_BROTLI = /^assets\/(?!pdf|vision_wasm|whiteboard)[^/]*\.(css|js|svg)$/;
-/** The levels 10 and 11 save another 8 %, but take 10 to 20 times as long. */
+/** The levels 10 and 11 save little more, but would take longer than the rest of the build. */
 const BROTLI_QUALITY = 9;
 
 /** Loads a module of Node.js, whose types the pages' sources must not see. */
@@ -65,6 +65,8 @@ export default defineConfig({
     assetsInlineLimit: 0,
     // The LiveKit client and Excalidraw are most of the size, each in one file that browsers cache.
     chunkSizeWarningLimit: 1300,
+    // It would compress every file a second time.
+    reportCompressedSize: false,
     rollupOptions: {
       input: { meet: 'meet/index.html', admin: 'admin/index.html', watch: 'watch/index.html', live: 'live/index.html' },
       // React's packages have a directive for servers.

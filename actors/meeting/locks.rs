@@ -37,7 +37,9 @@ pub enum Lock {
 }
 
 impl Lock {
-    const ALL: [Self; 6] = [Self::Chat, Self::PrivateChat, Self::Screen, Self::Camera, Self::Notes, Self::Whiteboard];
+    /// All locks.
+    pub const ALL: [Self; 6] =
+        [Self::Chat, Self::PrivateChat, Self::Screen, Self::Camera, Self::Notes, Self::Whiteboard];
 
     /// Name in requests, tags and attributes.
     pub fn name(self) -> &'static str {

@@ -1,5 +1,6 @@
 //! Keeps a table the same on all nodes and in the object storage.
 
+use crate::digest::{Digest, Transfer, digest, entries_of};
 use crate::table::Table;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
@@ -27,11 +28,13 @@ const ALL_TABLES_WAIT: Duration = Duration::from_secs(2);
 /// Time for which a request waits until a node that has just started has the table.
 const START_WAIT: Duration = Duration::from_secs(5);
 
-/// A request to another node. The answer is a `bool`.
+/// A request to another node.
 #[derive(Debug, Serialize, Deserialize)]
 enum Call {
-    /// Merge these entries, given as JSON. `is_last`: the receiver now has all that the sender has.
+    /// Merge these entries, given as JSON. `is_last`: the receiver now has all that the sender has. The answer is `true`.
     Merge { entries: String, is_last: bool },
+    /// Compare the tables. The answer is that of [`Transfer::request`].
+    Compare { digest: Digest },
 }
 
 /// Progress of the exchange with the other nodes and the storage.
@@ -43,6 +46,7 @@ struct Exchange {
     received: BTreeSet<MemberId>,
     /// Nodes that have sent changes. If one of them dies, its last change may have reached only some nodes.
     writers: BTreeSet<MemberId>,
+    transfer: Transfer,
     /// Whether the storage has been read.
     was_read: bool,
     /// Whether another node has sent its whole table.
@@ -125,7 +129,7 @@ impl<T: Table> Registry<T> {
         is_changed
     }
 
-    /// Applies a change here and on the other nodes. Those that do not answer get the whole table later.
+    /// Applies a change here and on the other nodes. Those that do not answer get it with the next sync.
     pub async fn publish(&self, entry: T::Entry) {
         self.merge(vec![entry.clone()]);
         let entries = &[entry];
@@ -138,19 +142,34 @@ impl<T: Table> Registry<T> {
 
     /// Answers the call of another node.
     pub fn serve(&self, IncomingMessage { from, body, reply, .. }: IncomingMessage) {
-        let merged = encoding::decode(&body).ok().and_then(|Call::Merge { entries, is_last }| {
-            let is_changed = self.merge(serde_json::from_str(&entries).ok()?);
-            let mut exchange = self.exchange();
-            if is_changed {
-                exchange.writers.insert(from.clone());
+        let body = encoding::decode(&body).ok().and_then(|call| match call {
+            Call::Merge { entries, is_last } => {
+                self.receive(from, serde_json::from_str(&entries).ok()?, is_last);
+                encoding::encode(&true).ok()
             }
-            if is_last {
-                exchange.was_sent = true;
-                exchange.received.insert(from);
+            Call::Compare { digest } => {
+                let own = self.digest();
+                encoding::encode(&self.exchange().transfer.request(&from, &digest, &own, clock::now())).ok()
             }
-            encoding::encode(&true).ok()
         });
-        answer(reply, merged.ok_or_else(|| Unreadable { why: format!("unknown call about {}", T::NAME) }));
+        answer(reply, body.ok_or_else(|| Unreadable { why: format!("unknown call about {}", T::NAME) }));
+    }
+
+    fn receive(&self, from: MemberId, entries: Vec<T::Entry>, is_last: bool) {
+        let is_changed = self.merge(entries);
+        let mut exchange = self.exchange();
+        exchange.transfer.received(&from, is_last, clock::now());
+        if is_changed {
+            exchange.writers.insert(from.clone());
+        }
+        if is_last {
+            exchange.was_sent = true;
+            exchange.received.insert(from);
+        }
+    }
+
+    fn digest(&self) -> Digest {
+        digest(&*self.table(), clock::calendar().unix_ms)
     }
 
     async fn keep_synced(&self) {
@@ -165,7 +184,7 @@ impl<T: Table> Registry<T> {
         }
     }
 
-    /// Sends the table to the nodes that may lack a part of it.
+    /// Compares the table with the nodes that may lack a part of it, and sends the parts that differ.
     async fn sync(&self) {
         let mut others = other_nodes(&*self.cluster);
         {
@@ -180,12 +199,13 @@ impl<T: Table> Registry<T> {
             if others.is_empty() || !(exchange.was_read || exchange.was_sent) {
                 return;
             }
-            // Before the table is copied, so that a change which fails meanwhile causes another round.
+            // Before the table is compared, so that a change which fails meanwhile causes another round.
             exchange.synced.extend(others.iter().cloned());
         }
-        let entries: Vec<T::Entry> = self.table().entries().cloned().collect();
+        let compare = Call::Compare { digest: self.digest() };
         let send = async |to: MemberId| {
             let mut delivery = Delivery { exchange: &self.exchange, to: &to, is_acknowledged: false };
+            let Some(entries) = self.entries_for(&to, &compare).await else { return };
             for batch in entries.chunks(BATCH_MAX) {
                 if !self.send(&to, batch, false).await {
                     return;
@@ -194,6 +214,19 @@ impl<T: Table> Registry<T> {
             delivery.is_acknowledged = self.send(&to, &[], true).await;
         };
         join_all(others.into_iter().map(send)).await;
+    }
+
+    /// The entries that a node may lack; `None` if it does not answer, or is receiving those of another node.
+    async fn entries_for(&self, to: &MemberId, compare: &Call) -> Option<Vec<T::Entry>> {
+        match self.cluster.call(to, T::TOPIC, encoding::encode(compare).ok()?, CALL_TIMEOUT).await {
+            Ok(answer) => {
+                let parts = encoding::decode::<Option<Vec<u8>>>(&answer).ok()??;
+                Some(entries_of(&*self.table(), &parts))
+            }
+            // Older versions cannot compare.
+            Err(CallError::Unreadable { .. }) => Some(self.table().entries().cloned().collect()),
+            Err(_) => None,
+        }
     }
 
     /// Returns whether the node has answered.
@@ -253,7 +286,7 @@ impl<T: Table> Registry<T> {
     }
 }
 
-/// Entries on their way to a node. Without an acknowledgement, also if the request is cancelled, the node gets the whole table later.
+/// Entries on their way to a node. Without an acknowledgement, also if the request is cancelled, the next sync includes the node.
 struct Delivery<'a> {
     exchange: &'a Mutex<Exchange>,
     to: &'a MemberId,

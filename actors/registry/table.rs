@@ -4,6 +4,7 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use starling_cluster::messaging::Topic;
 use starling_runtime::clock;
+use std::hash::Hash;
 
 /// Time of a change in milliseconds since the epoch, and a random number that decides between changes of the same time.
 pub type Version = (i64, u32);
@@ -19,6 +20,15 @@ pub trait Table: Default + Send + 'static {
     const TOPIC: Topic;
     /// Object with all entries.
     const KEY: &str;
+
+    /// The key of an entry.
+    fn id(entry: &Self::Entry) -> &str;
+
+    /// A value that differs between any two different entries.
+    fn versions(entry: &Self::Entry) -> impl Hash;
+
+    /// Whether nodes no longer keep this entry.
+    fn has_expired(entry: &Self::Entry, now_ms: i64) -> bool;
 
     /// All entries, also the deleted ones, in the same order on every node.
     fn entries(&self) -> impl Iterator<Item = &Self::Entry>;

@@ -8,11 +8,13 @@ mod fake_rooms;
 mod fields;
 mod files;
 mod meetings;
+mod pages;
 mod proxies;
 mod ready;
 mod resume_prompt;
 mod room_service;
 mod sessions;
+mod stored_meetings;
 mod validate;
 mod websocket_handoff;
 
@@ -110,6 +112,12 @@ impl Server {
     }
 
     async fn ask_exactly(&self, method: &str, path: &str, headers: &str, body: &str) -> (u16, String, String) {
+        let (head, body) = self.ask_bytes(method, path, headers, body).await;
+        let status = head.split(' ').nth(1).and_then(|status| status.parse().ok()).expect("status");
+        (status, head, String::from_utf8(body).expect("text"))
+    }
+
+    async fn ask_bytes(&self, method: &str, path: &str, headers: &str, body: &str) -> (String, Vec<u8>) {
         let mut stream = TcpStream::connect(self.address).await.expect("connection");
         let length = body.len();
         let host = if headers.starts_with("Host: ") { "" } else { "Host: node:7880\r\n" };
@@ -119,10 +127,8 @@ impl Server {
         stream.write_all(request.as_bytes()).await.expect("request");
         let mut answer = Vec::new();
         stream.read_to_end(&mut answer).await.expect("answer");
-        let answer = String::from_utf8(answer).expect("text");
-        let (head, body) = answer.split_once("\r\n\r\n").expect("head and body");
-        let status = head.split(' ').nth(1).and_then(|status| status.parse().ok()).expect("status");
-        (status, head.to_owned(), body.to_owned())
+        let end = answer.windows(4).position(|bytes| bytes == b"\r\n\r\n").expect("head and body");
+        (String::from_utf8_lossy(&answer[..end]).into_owned(), answer.split_off(end + 4))
     }
 
     async fn get(&self, path: &str, headers: &str) -> (u16, String) {

@@ -1,7 +1,8 @@
 //! One stored meeting. Each setting has a version of its own, so that changes of different settings at different nodes all last.
 
-use super::settings::{Change, Lock, Settings};
+use super::settings::{Change, Settings};
 use serde::{Deserialize, Serialize};
+use starling_meeting::Lock;
 use starling_registry::{Version, version_after};
 use std::collections::BTreeMap;
 
@@ -12,7 +13,7 @@ pub(crate) const ROOMS_MAX: usize = 200;
 type Versioned<T> = (Version, T);
 
 /// The creation of a meeting. If two nodes create the same one, the earlier creation counts.
-#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct Origin {
     /// Milliseconds since the epoch.
@@ -24,7 +25,7 @@ pub(crate) struct Origin {
 }
 
 /// A meeting, as nodes exchange and store it.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub(crate) struct StoredMeeting {
     pub(crate) room: String,
@@ -62,7 +63,7 @@ impl StoredMeeting {
     }
 
     pub(crate) fn settings(&self) -> Settings {
-        let is_locked = |lock: &Lock| self.locks.get(&lock.name()).is_some_and(|(_, is_locked)| *is_locked);
+        let is_locked = |lock: &Lock| self.locks.get(lock.name()).is_some_and(|(_, is_locked)| *is_locked);
         Settings {
             title: self.title.1.clone(),
             has_waiting_room: self.has_waiting_room.1,
@@ -81,7 +82,7 @@ impl StoredMeeting {
         set(&mut self.has_waiting_room, change.has_waiting_room, now);
         set(&mut self.waits_for_host, change.waits_for_host, now);
         for (lock, is_locked) in &change.locks {
-            set(self.locks.entry(lock.name()).or_default(), Some(*is_locked), now);
+            set(self.locks.entry(lock.name().to_owned()).or_default(), Some(*is_locked), now);
         }
         self.used_ms = self.used_ms.max(now.0);
     }

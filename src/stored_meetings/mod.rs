@@ -5,7 +5,7 @@ mod settings;
 mod table;
 
 pub(crate) use meeting::{Origin, StoredMeeting};
-pub(crate) use settings::{Change, Lock, Settings, TITLE_CHARS_MAX};
+pub(crate) use settings::{Change, Settings, TITLE_CHARS_MAX};
 pub(crate) use table::TooManyMeetings;
 
 use starling_cluster::messaging::{ClusterHandle, MessageHandler};

@@ -1,31 +1,10 @@
 //! The settings of a meeting, changes to them, and the tags with which a room begins.
 
-use serde::{Deserialize, Serialize};
+use starling_meeting::Lock;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Longest title, characters: as long as a room name that is typed on the meeting page.
 pub(crate) const TITLE_CHARS_MAX: usize = 256;
-
-/// A feature that hosts can lock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub(crate) enum Lock {
-    Chat,
-    PrivateChat,
-    Screen,
-    Camera,
-    Notes,
-    Whiteboard,
-}
-
-impl Lock {
-    pub(crate) const ALL: [Self; 6] =
-        [Self::Chat, Self::PrivateChat, Self::Screen, Self::Camera, Self::Notes, Self::Whiteboard];
-
-    pub(super) fn name(self) -> String {
-        serde_json::to_value(self).ok().and_then(|name| name.as_str().map(str::to_owned)).unwrap_or_default()
-    }
-}
 
 /// The settings that a meeting keeps.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -45,7 +24,7 @@ impl Settings {
 
     /// Tags that give a new room these settings.
     pub(crate) fn tags(&self) -> BTreeMap<&'static str, String> {
-        let locks: Vec<String> = self.locks.iter().map(|lock| lock.name()).collect();
+        let locks: Vec<&str> = self.locks.iter().map(|lock| lock.name()).collect();
         let tags = [
             self.has_waiting_room.then(|| ("starling.entry", "waiting".to_owned())),
             self.waits_for_host.then(|| ("starling.wait_for_host", "true".to_owned())),

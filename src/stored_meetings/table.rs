@@ -5,6 +5,7 @@ use super::settings::Change;
 use starling_cluster::messaging::Topic;
 use starling_registry::{Table, Version};
 use std::collections::BTreeMap;
+use std::hash::Hash;
 
 const DAY_MS: i64 = 24 * 3_600_000;
 const MEETINGS_MAX: usize = 10_000;
@@ -79,13 +80,6 @@ impl MeetingTable {
     }
 }
 
-fn has_expired(meeting: &StoredMeeting, now_ms: i64) -> bool {
-    match &meeting.origin {
-        None => meeting.deleted_ms <= now_ms - DELETION_MS,
-        Some(origin) => origin.owner.is_none() && meeting.used_ms <= now_ms - UNUSED_MS,
-    }
-}
-
 impl Table for MeetingTable {
     type Entry = StoredMeeting;
 
@@ -93,13 +87,28 @@ impl Table for MeetingTable {
     const TOPIC: Topic = Topic(0x0a00);
     const KEY: &str = "meetings/meetings.json";
 
+    fn id(meeting: &StoredMeeting) -> &str {
+        &meeting.room
+    }
+
+    fn versions(meeting: &StoredMeeting) -> impl Hash {
+        meeting
+    }
+
+    fn has_expired(meeting: &StoredMeeting, now_ms: i64) -> bool {
+        match &meeting.origin {
+            None => meeting.deleted_ms <= now_ms - DELETION_MS,
+            Some(origin) => origin.owner.is_none() && meeting.used_ms <= now_ms - UNUSED_MS,
+        }
+    }
+
     fn entries(&self) -> impl Iterator<Item = &StoredMeeting> {
         self.0.values()
     }
 
     fn merge(&mut self, entries: Vec<StoredMeeting>, now_ms: i64) -> bool {
         let mut is_changed = false;
-        for entry in entries.into_iter().filter(|entry| !has_expired(entry, now_ms)) {
+        for entry in entries.into_iter().filter(|entry| !Self::has_expired(entry, now_ms)) {
             let before = self.0.get(&entry.room).cloned();
             let known = self.0.entry(entry.room.clone()).or_insert_with(|| entry.clone());
             known.merge(entry);
@@ -110,7 +119,8 @@ impl Table for MeetingTable {
             let mut deleted_ms: Vec<i64> = deletions.map(|entry| entry.deleted_ms).collect();
             deleted_ms.sort_unstable();
             let kept_after = deleted_ms.iter().rev().nth(DELETIONS_MAX).copied().unwrap_or(0);
-            self.0.retain(|_, it| !has_expired(it, now_ms) && (it.origin.is_some() || it.deleted_ms > kept_after));
+            self.0
+                .retain(|_, it| !Self::has_expired(it, now_ms) && (it.origin.is_some() || it.deleted_ms > kept_after));
         }
         is_changed
     }
@@ -119,8 +129,9 @@ impl Table for MeetingTable {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::stored_meetings::Settings;
     use crate::stored_meetings::meeting::ROOMS_MAX;
-    use crate::stored_meetings::{Lock, Settings};
+    use starling_meeting::Lock;
 
     fn origin(owner: Option<&str>, created_ms: i64) -> Origin {
         Origin { created_ms, owner: owner.map(str::to_owned), is_reserved: false }

@@ -138,6 +138,24 @@ def test_withdrawal_is_acknowledged_only_when_it_is_stored(store):
         assert b"board" in store.read("live/meetings/withdrawn.json")
 
 
+def test_settings_of_a_meeting_are_acknowledged_only_when_they_are_stored(store):
+    with node_with(*store.args, *LINKS) as node:
+        link, host = new_link(node, "board"), join(node, new_link(node, "board", "--role", "host"))[1]["token"]
+        with Session(node, host):
+            store.server.refuses = lambda request: request.method == "PUT"
+            for _ in ("the request", "its repetition"):
+                status, reason = post(node, "/meet/room/entry/mode", host, {"mode": "waiting"})
+                assert status == 503 and "not stored" in reason, reason
+            refused = command(node, "meeting", "link", "board", "--title", "The Board")
+            assert refused.returncode == 1 and "not stored" in refused.stderr, refused
+            store.server.refuses = lambda _: False
+            new_link(node, "board", "--title", "The Board")
+    with node_with(*store.args, *LINKS) as node:
+        answer = join(node, link)[1]
+        with Session(node, answer["token"]) as guest:
+            assert (answer["title"], guest.join.participant.attributes["starling.entry"]) == ("The Board", "waiting")
+
+
 @pytest.mark.gate
 def test_deletion_of_a_recording_is_acknowledged_only_when_it_is_gone(store):
     put_recording(store, "EG_aaaaaaaaaaaa")

@@ -8,9 +8,16 @@ use starling_protocol::token::Claims;
 use std::time::{Duration, Instant};
 
 impl RoomState {
-    /// Applies the room settings of the first token. Later tokens change nothing.
+    /// Applies the room settings of the first token. Later tokens change nothing, except that the first one of the meeting page
+    /// brings the stored settings of the meeting: an encoder or an application may have opened the room without them.
     pub(super) fn configure(&mut self, claims: &Claims, now: Instant) {
         if self.room.is_configured {
+            if claims.video.meeting_page && !self.meeting.has_page() {
+                self.configure_meeting(
+                    &RoomSettings::of_token(claims, &self.config.room.presets).tags,
+                    TagSource::Token,
+                );
+            }
             return;
         }
         self.room.is_configured = true;

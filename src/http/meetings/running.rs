@@ -1,16 +1,16 @@
-//! The bond between running rooms and stored meetings: a room begins with the stored settings, and its hosts change them.
+//! Running rooms of stored meetings: a room begins with the stored settings, and its hosts change them.
 
 use super::login::owner;
 use super::refusal::MeetingRefusal;
 use super::settings::{origin, room_config};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::stored_meetings::{Change, Lock, StoredMeeting};
+use crate::stored_meetings::{Change, StoredMeeting};
 use axum::http::HeaderMap;
 use serde::Deserialize;
 use starling_core::Join;
-use starling_meeting::EntryMode;
 use starling_meeting::breakouts::main_room;
+use starling_meeting::{EntryMode, Lock};
 use starling_node::RoomCall;
 use starling_protocol::livekit as lk;
 use starling_protocol::token::VideoGrants;

@@ -3,11 +3,11 @@
 use super::refusal::MeetingRefusal;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::stored_meetings::{Change, Lock, Origin, Settings, StoredMeeting, TITLE_CHARS_MAX};
+use crate::stored_meetings::{Change, Origin, Settings, StoredMeeting, TITLE_CHARS_MAX};
 use axum::http::StatusCode;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use starling_meeting::{Caller, Reply};
+use starling_meeting::{Caller, Lock, Reply};
 use starling_node::{RoomAnswer, RoomCall, Unavailable};
 use starling_runtime::clock;
 

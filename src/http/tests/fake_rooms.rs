@@ -270,6 +270,10 @@ impl RoomBackend for FakeRooms {
             Ok(match (room, call) {
                 ("r", RoomCall::MuteTrack(request)) if request.track_sid == "TR_x" => RoomAnswer::Nothing,
                 ("r", RoomCall::Participant { identity }) if identity != "ada" => RoomAnswer::Nothing,
+                ("class", RoomCall::Meeting { from, .. }) => RoomAnswer::Meeting(starling_meeting::Reply {
+                    status: if from.is_host { 200 } else { 403 },
+                    body: b"{}".to_vec().into(),
+                }),
                 ("r", _) => RoomAnswer::Is(Blob::from(Vec::new())),
                 _ => RoomAnswer::Nothing,
             })

@@ -4,16 +4,23 @@ use super::*;
 use crate::config::{MeetingAccess, MeetingUser};
 use starling_protocol::token::verify;
 
-async fn meetings(access: MeetingAccess) -> Server {
+pub(super) async fn meetings(access: MeetingAccess) -> Server {
+    let hash = Secret::new(admin::hash());
     server(|config| {
         config.meetings.access = access;
-        config.meetings.users = vec![MeetingUser { name: "ada".into(), password_hash: Secret::new(admin::hash()) }];
+        config.meetings.users =
+            ["ada", "bob"].map(|name| MeetingUser { name: name.into(), password_hash: hash.clone() }).into();
     })
     .await
 }
 
 /// Sends a `POST` with JSON; the answer is `null` without a body.
-async fn post(server: &Server, path: &str, headers: &str, body: serde_json::Value) -> (u16, serde_json::Value) {
+pub(super) async fn post(
+    server: &Server,
+    path: &str,
+    headers: &str,
+    body: serde_json::Value,
+) -> (u16, serde_json::Value) {
     let (status, _, answer) = server.ask_exactly("POST", path, &format!("{JSON}{headers}"), &body.to_string()).await;
     (status, serde_json::from_str(&answer).unwrap_or_default())
 }
@@ -34,7 +41,11 @@ async fn join(server: &Server, headers: &str, room: &str, link: Option<&str>) ->
 }
 
 async fn log_in(server: &Server) -> String {
-    let body = json!({ "user": "ada", "password": "correct horse" }).to_string();
+    log_in_as(server, "ada").await
+}
+
+pub(super) async fn log_in_as(server: &Server, user: &str) -> String {
+    let body = json!({ "user": user, "password": "correct horse" }).to_string();
     let (status, head, _) = server.ask_exactly("POST", "/meet/session", JSON, &body).await;
     let line = head.lines().find_map(|line| line.strip_prefix("set-cookie: ")).expect("a cookie");
     assert!(status == 204 && line.contains("; Path=/meet; HttpOnly; SameSite=Lax; Max-Age="), "{line}");
@@ -42,7 +53,7 @@ async fn log_in(server: &Server) -> String {
 }
 
 /// Creates a link as the host of the room; returns its last part.
-async fn link(server: &Server, room: &str, role: &str) -> String {
+pub(super) async fn link(server: &Server, room: &str, role: &str) -> String {
     let headers = host_of(room);
     let (status, made) = post(server, "/meet/links", &headers, json!({ "room": room, "role": role })).await;
     assert_eq!(status, 200, "{made}");
@@ -51,7 +62,7 @@ async fn link(server: &Server, room: &str, role: &str) -> String {
     path.rsplit('/').next().expect("a link").to_owned()
 }
 
-fn host_of(room: &str) -> String {
+pub(super) fn host_of(room: &str) -> String {
     let token = changed(|claims| (claims.video.room, claims.video.room_admin) = (room.into(), true));
     format!("Authorization: Bearer {token}\r\n")
 }
@@ -169,7 +180,10 @@ async fn login_of_the_meeting_page_is_valid_for_nothing_else() {
     let server = meetings(MeetingAccess::Login).await;
     let cookie = log_in(&server).await;
     let (_, session) = server.get("/meet/session", &cookie).await;
-    let expected = json!({ "access": "login", "passwords": true, "openid": false, "user": "ada", "problem": null });
+    let expected = json!({
+        "access": "login", "passwords": true, "openid": false, "user": "ada", "problem": null, "title": null,
+        "brand": { "name": "Starling", "logo": null, "color": null },
+    });
     assert_eq!(serde_json::from_str::<serde_json::Value>(&session).expect("JSON"), expected);
     let token = cookie.trim_end().split_once('=').expect("a value").1;
     for path in ["/admin/api/v1/session", "/rtc/validate"] {

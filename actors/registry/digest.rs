@@ -1,0 +1,163 @@
+//! Digests of a table, by which two nodes find the parts in which their copies differ.
+
+use crate::table::Table;
+use starling_cluster::member::MemberId;
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::time::{Duration, Instant};
+
+/// Parts of a table. A digest has at most 9 bytes for each.
+const PARTS: u8 = 64;
+/// Time without a batch after which a node accepts the entries of another sender.
+const TRANSFER_IDLE: Duration = Duration::from_secs(2);
+
+/// A hash of the versions in each part; 0 for an empty part. If two builds hash differently, they only exchange all entries.
+pub(crate) type Digest = Vec<u64>;
+
+fn hash(value: impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
+
+fn part_of<T: Table>(entry: &T::Entry) -> u8 {
+    (hash(T::id(entry)) % u64::from(PARTS)) as u8
+}
+
+/// Leaves out expired entries, which nodes drop at different times.
+pub(crate) fn digest<T: Table>(table: &T, now_ms: i64) -> Digest {
+    let mut digest = vec![0; PARTS.into()];
+    for entry in table.entries().filter(|entry| !T::has_expired(entry, now_ms)) {
+        digest[usize::from(part_of::<T>(entry))] ^= hash(T::versions(entry));
+    }
+    digest
+}
+
+pub(crate) fn entries_of<T: Table>(table: &T, parts: &[u8]) -> Vec<T::Entry> {
+    table.entries().filter(|entry| parts.contains(&part_of::<T>(entry))).cloned().collect()
+}
+
+/// The node whose entries this node is receiving. One at a time, because a new node would otherwise receive the same table from all.
+#[derive(Debug, Default)]
+pub(crate) struct Transfer(Option<(MemberId, Instant)>);
+
+impl Transfer {
+    /// The parts that `from` has to send; `None` if it has to compare again after the present transfer.
+    pub(crate) fn request(&mut self, from: &MemberId, theirs: &[u64], own: &[u64], now: Instant) -> Option<Vec<u8>> {
+        let differing =
+            (0..PARTS).zip(theirs.iter().zip(own)).filter(|(_, (theirs, own))| **theirs != 0 && theirs != own);
+        let parts: Vec<u8> = differing.map(|(part, _)| part).collect();
+        if !parts.is_empty() {
+            if self.0.as_ref().is_some_and(|(_, until)| now < *until) {
+                return None;
+            }
+            self.0 = Some((from.clone(), now + TRANSFER_IDLE));
+        }
+        Some(parts)
+    }
+
+    /// A batch of entries has arrived.
+    pub(crate) fn received(&mut self, from: &MemberId, is_last: bool, now: Instant) {
+        if self.0.as_ref().is_some_and(|(sender, _)| sender == from) {
+            self.0 = (!is_last).then(|| (from.clone(), now + TRANSFER_IDLE));
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use starling_cluster::member::BootId;
+    use starling_cluster::messaging::Topic;
+    use std::collections::BTreeMap;
+
+    const ENTRIES: usize = 640;
+
+    /// Ids with their versions.
+    #[derive(Default, PartialEq)]
+    struct Versions(BTreeMap<String, (String, i64)>);
+
+    impl Table for Versions {
+        type Entry = (String, i64);
+
+        const NAME: &str = "versions";
+        const TOPIC: Topic = Topic(0);
+        const KEY: &str = "versions.json";
+
+        fn id(entry: &Self::Entry) -> &str {
+            &entry.0
+        }
+
+        fn versions(entry: &Self::Entry) -> impl Hash {
+            entry
+        }
+
+        fn has_expired(_: &Self::Entry, _: i64) -> bool {
+            false
+        }
+
+        fn entries(&self) -> impl Iterator<Item = &Self::Entry> {
+            self.0.values()
+        }
+
+        fn merge(&mut self, mut entries: Vec<Self::Entry>, _: i64) -> bool {
+            entries.retain(|entry| self.0.get(&entry.0) < Some(entry));
+            self.0.extend(entries.iter().map(|entry| (entry.0.clone(), entry.clone())));
+            !entries.is_empty()
+        }
+    }
+
+    fn member(number: usize) -> MemberId {
+        MemberId {
+            node_id: serde_json::from_value(format!("ND_{number}").into()).unwrap(),
+            boot_id: BootId::after(None, 1),
+        }
+    }
+
+    /// A table in which the first entry has this version.
+    fn table(version: i64) -> Versions {
+        let mut table = Versions::default();
+        table
+            .merge((0..ENTRIES).map(|number| (number.to_string(), if number == 0 { version } else { 0 })).collect(), 0);
+        table
+    }
+
+    /// Syncs all nodes, which in each round compare at the same moment. Returns the number of entries that they send.
+    fn sync(mut tables: Vec<Versions>) -> usize {
+        let (nodes, now, mut sent) = (tables.len(), starling_runtime::clock::now(), 0);
+        let mut transfers: Vec<Transfer> = tables.iter().map(|_| Transfer::default()).collect();
+        let mut unsynced: Vec<_> = (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to))).collect();
+        while !unsynced.is_empty() {
+            let (digests, mut batches) = (Vec::from_iter(tables.iter().map(|table| digest(table, 0))), Vec::new());
+            unsynced.retain(|&(from, to)| {
+                let parts = transfers[to].request(&member(from), &digests[from], &digests[to], now);
+                batches.extend(parts.as_ref().map(|parts| (from, to, entries_of(&tables[from], parts))));
+                parts.is_none()
+            });
+            for (from, to, entries) in batches {
+                sent += entries.len();
+                tables[to].merge(entries, 0);
+                transfers[to].received(&member(from), true, now);
+            }
+        }
+        assert!(tables.iter().all(|table| *table == tables[0] && table.entries().count() == ENTRIES));
+        sent
+    }
+
+    #[test]
+    fn nodes_send_only_the_parts_that_differ_and_a_new_node_gets_them_once() {
+        assert_eq!(sync((0..10).map(|_| table(0)).collect()), 0);
+        assert_eq!(
+            sync((0..10).map(|node| if node < 7 { table(0) } else { Versions::default() }).collect()),
+            3 * ENTRIES
+        );
+        assert!(sync((0..10).map(table).collect()) < 2 * ENTRIES);
+    }
+
+    #[test]
+    fn sender_that_stops_delays_the_next_one_by_two_seconds() {
+        let (mut transfer, now) = (Transfer::default(), starling_runtime::clock::now());
+        let mut request = |from, now| transfer.request(&member(from), &[7], &[0], now);
+        let answers = [request(1, now), request(2, now), request(2, now + TRANSFER_IDLE)];
+        assert_eq!(answers, [Some(vec![0]), None, Some(vec![0])]);
+    }
+}
