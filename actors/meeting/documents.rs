@@ -182,12 +182,14 @@ impl Documents {
             return Err(invalid("update", "it cannot be applied"));
         };
         if let Some(change) = &change {
-            let written = self.written.entry((name, caller.identity.clone())).or_default();
-            written.merge_with(inserted.clone());
+            let author = (name, caller.identity.clone());
+            if !inserted.is_empty() {
+                self.written.entry(author.clone()).or_default().merge_with(inserted.clone());
+            }
             let edit = Edit {
                 inserted: units(&inserted),
                 deleted: units(&deleted),
-                deleted_of_others: units(&deleted.diff(written)),
+                deleted_of_others: self.written.get(&author).map_or(units(&deleted), |own| units(&deleted.diff(own))),
                 size_before: (document.size() + units(&deleted)).saturating_sub(units(&inserted)).max(units(&deleted)),
             };
             Versions { records, document: name }.note(

@@ -138,7 +138,18 @@ impl Meeting {
 
     /// Whether a host has removed or denied a participant, who has not entered since.
     pub(crate) fn was_removed(&self, identity: &str) -> bool {
-        self.records.contains(&key(REMOVED, identity))
+        self.records.contains(&key(REMOVED, identity)) || self.is_barred(identity)
+    }
+
+    pub(crate) fn all_removed(&self) -> Vec<String> {
+        self.records.with_prefix::<()>(REMOVED).map(|(identity, ())| identity.to_owned()).collect()
+    }
+
+    fn forget_removal(&mut self, identity: &str, now_ms: i64) {
+        if self.records.contains(&key(REMOVED, identity)) {
+            self.records.remove(&key(REMOVED, identity));
+            self.revise_rules(now_ms);
+        }
     }
 
     /// Whether a participant waits. After a network partition, the host that has admitted the participant is right.
@@ -183,7 +194,7 @@ impl Meeting {
             self.inform_hosts();
         }
         if !waits {
-            self.records.remove(&self::key(REMOVED, &who.identity));
+            self.forget_removal(&who.identity, now_ms);
             self.returned(&who.identity, now_ms);
         }
         if who.is_host && !self.records.contains(HOST_ENTERED) {
@@ -221,6 +232,7 @@ impl Meeting {
             self.forget_place(identity);
             if self.has_page() || !self.is_open() {
                 self.records.mark(REMOVED, identity, REMOVED_MAX, now_ms);
+                self.revise_rules(now_ms);
             }
             if self.has_main_room() {
                 self.effects.push_back(MeetingEffect::Breakout(BreakoutEffect::Removed { identity: identity.into() }));
@@ -242,7 +254,7 @@ impl Meeting {
         // The participant has its permissions, also if it is asked again after a reload because the meeting has too many records.
         let _ = self.remember_admission(identity, now_ms);
         self.records.remove(&key(WAITING, identity));
-        self.records.remove(&key(REMOVED, identity));
+        self.forget_removal(identity, now_ms);
     }
 
     pub(crate) fn perform_entry(
@@ -324,7 +336,7 @@ impl Meeting {
         for identity in admitted {
             self.remember_admission(&identity, now_ms)?;
             self.records.remove(&key(WAITING, &identity));
-            self.records.remove(&key(REMOVED, &identity));
+            self.forget_removal(&identity, now_ms);
             self.effects.push_back(MeetingEffect::Admit { identity });
         }
         self.inform_hosts();

@@ -17,6 +17,8 @@ const RULES: &str = "locks/rules/";
 const REVISION: &str = "locks/revision";
 /// Exists in rooms with a copy of their main room's rules.
 const INHERITED: &str = "locks/inherited";
+/// Prefix of the identities that the main room of this breakout room has removed.
+const BARRED: &str = "locks/barred/";
 
 /// A feature that hosts can lock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -105,6 +107,8 @@ struct SetBody {
 struct RulesCopy {
     revision: i64,
     rules: BTreeMap<String, bool>,
+    /// Identities of removed participants, whose tokens for breakout rooms are still valid.
+    removed: Vec<String>,
     has_page: bool,
     /// The event for the hosts in the breakout room.
     state: Value,
@@ -192,25 +196,43 @@ impl Meeting {
 
     /// Applies changed locks or microphone rules in all rooms of the meeting, and informs the hosts.
     pub(crate) fn rules_changed(&mut self, now_ms: i64) {
-        self.records.put_apart(REVISION, &now_ms.max(self.rules_revision() + 1), now_ms);
         self.effects.push_back(MeetingEffect::RulesChanged);
         if self.has_page() {
             self.send_to_hosts("locks", &self.lock_state());
         }
+        self.revise_rules(now_ms);
+    }
+
+    /// Has the breakout rooms replace their copies of the rules.
+    pub(crate) fn revise_rules(&mut self, now_ms: i64) {
+        self.records.put_apart(REVISION, &now_ms.max(self.rules_revision() + 1), now_ms);
         self.share_rules(now_ms);
+    }
+
+    /// Whether this is a breakout room of a meeting from which the participant was removed.
+    pub fn is_barred(&self, identity: &str) -> bool {
+        self.records.contains(&format!("{BARRED}{identity}"))
     }
 
     /// Answers [`crate::internal::READ_RULES`] in a main room.
     pub(crate) fn copy_rules(&self) -> Value {
         let rules = self.records.with_prefix(RULES).map(|(key, is_locked)| (key.to_owned(), is_locked)).collect();
-        json!(RulesCopy { revision: self.rules_revision(), rules, has_page: self.has_page(), state: self.lock_state() })
+        json!(RulesCopy {
+            revision: self.rules_revision(),
+            rules,
+            removed: self.all_removed(),
+            has_page: self.has_page(),
+            state: self.lock_state()
+        })
     }
 
     /// Performs [`crate::internal::INHERIT_RULES`] in a breakout room.
     pub(crate) fn inherit_rules(&mut self, body: &[u8], now_ms: i64) -> Result<Value, MeetingError> {
-        let RulesCopy { revision, rules, has_page, state } = read(body)?;
+        let RulesCopy { revision, rules, removed, has_page, state } = read(body)?;
         if self.records.get::<i64>(INHERITED).is_none_or(|known| known < revision) {
             self.records.put_apart(INHERITED, &revision, now_ms);
+            self.records.remove_prefix(BARRED);
+            removed.iter().for_each(|identity| self.records.put_apart(&format!("{BARRED}{identity}"), &(), now_ms));
             self.records.remove_prefix(RULES);
             for (key, is_locked) in rules {
                 self.records.put_apart(&format!("{RULES}{key}"), &is_locked, now_ms);

@@ -326,7 +326,7 @@ mod tests {
     use serde_json::{Value, json};
 
     fn caller(identity: &str, is_host: bool) -> Caller {
-        Caller { identity: identity.into(), name: identity.to_uppercase(), is_host, may_write: true }
+        Caller { identity: identity.into(), name: identity.to_uppercase(), is_host, may_write: true, is_service: false }
     }
 
     fn request(meeting: &mut Meeting, from: &Caller, method: &str, body: &Value) -> Reply {

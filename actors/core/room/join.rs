@@ -36,6 +36,9 @@ impl RoomState {
         if self.closed || self.retired {
             return Err(JoinError::Unavailable { reason: "room is closing".into() });
         }
+        if self.meeting.is_barred(&join.claims.sub) {
+            return Err(JoinError::TokenRevoked);
+        }
         if self.must_wait(join)? {
             return Ok(());
         }

@@ -274,3 +274,79 @@ proptest! {
         }
     }
 }
+
+fn as_host(meeting: &mut Meeting, method: &str, body: &Value) -> Value {
+    json_of(&post(meeting, &Caller { is_host: true, ..caller("teacher") }, method, body))
+}
+
+/// A page with each version of a document, the newest first.
+fn versions(meeting: &mut Meeting, document: &str) -> Vec<Page> {
+    let list = as_host(meeting, "versions", &json!({ "document": document }));
+    let open = |version: &Value| {
+        let reply = as_host(meeting, "version", &json!({ "document": document, "id": version["id"] }));
+        let (page, update) = (Page::new(99), BASE64_STANDARD.decode(reply["update"].as_str().unwrap()).unwrap());
+        page.doc.transact_mut().apply_update(Update::decode_v1(&update).unwrap()).unwrap();
+        page
+    };
+    list["versions"].as_array().unwrap().iter().map(open).collect()
+}
+
+/// Text that compresses badly.
+fn noise(seed: usize, bytes: usize) -> String {
+    (0..bytes / 32).map(|part| crate::digest(format!("{seed} {part}").as_bytes())).collect()
+}
+
+#[test]
+fn version_before_a_wipe_outlives_further_changes_and_the_host() {
+    let (mut meeting, teacher, pupil) = (Meeting::default(), Page::new(1), Page::new(2));
+    json_of(&teacher.send(&mut meeting, "notes", &teacher.write(0, 0, "Homework: page 12")));
+    pupil.sync(&mut meeting, "notes");
+    json_of(&pupil.send(&mut meeting, "notes", &pupil.write(0, u32::MAX, "lol")));
+    let list = as_host(&mut meeting, "versions", &json!({ "document": "notes" }));
+    assert_eq!(list["versions"], json!([{ "id": "00000000001000", "at": 1000, "names": ["page 1"] }]));
+    assert_eq!(post(&mut meeting, &pupil.me, "versions", &json!({ "document": "notes" })).status, 403);
+    for round in 0..100 {
+        let bytes = if round < 8 { 100_000 } else { 64 };
+        json_of(&pupil.send(&mut meeting, "notes", &pupil.write(0, u32::MAX, &noise(round, bytes))));
+        let stored: usize = meeting.records.sizes("versions/").map(|(_, bytes)| bytes).sum();
+        assert!(stored < 2 * 256 * 1024, "{stored} bytes");
+    }
+    let kept = versions(&mut Meeting::restore(meeting.records().clone()), "notes");
+    assert_eq!(kept.len(), super::versions::VERSIONS_MAX);
+    assert_eq!(kept.last().unwrap().text(), "Homework: page 12");
+}
+
+#[test]
+fn deleting_letter_by_letter_keeps_the_text_before_the_first_one() {
+    let (mut meeting, teacher, pupil) = (Meeting::default(), Page::new(1), Page::new(2));
+    let text = noise(0, 640);
+    json_of(&teacher.send(&mut meeting, "notes", &teacher.write(0, 0, &text)));
+    pupil.sync(&mut meeting, "notes");
+    for _ in 0..text.len() {
+        json_of(&pupil.send(&mut meeting, "notes", &pupil.write(0, 1, "")));
+    }
+    assert_eq!(versions(&mut meeting, "notes").last().unwrap().text(), text);
+}
+
+#[test]
+fn cleared_board_has_a_version_even_in_a_full_meeting() {
+    let (mut meeting, teacher, pupil) = (Meeting::default(), Page::new(1), Page::new(2));
+    for step in 0..20 {
+        json_of(&teacher.send(&mut meeting, "whiteboard", &teacher.draw("circle", &format!("at {step}"))));
+    }
+    assert!(versions(&mut meeting, "whiteboard").is_empty(), "dragging an own element makes no version");
+    pupil.sync(&mut meeting, "whiteboard");
+    let used: usize = meeting.records.sizes("documents/").map(|(_, bytes)| bytes).sum();
+    let filler = starling_actor_types::blob::Blob::from(vec![0; crate::RECORDS_BYTES_MAX - used - 200]);
+    meeting.records.put("filler", &filler, 0).unwrap();
+    let elements = pupil.doc.get_or_insert_map("elements");
+    let update = {
+        let mut transaction = pupil.doc.transact_mut();
+        elements.clear(&mut transaction);
+        transaction.encode_update_v1()
+    };
+    json_of(&pupil.send(&mut meeting, "whiteboard", &update));
+    let [page] = &versions(&mut meeting, "whiteboard")[..] else { panic!("one version") };
+    let circle = page.doc.get_or_insert_map("elements").get(&page.doc.transact(), "circle");
+    assert_eq!(circle, Some(Any::from("at 19").into()));
+}

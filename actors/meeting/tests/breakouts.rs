@@ -18,7 +18,13 @@ struct Rooms {
 }
 
 fn person(identity: &str) -> Caller {
-    Caller { identity: identity.into(), name: identity.to_uppercase(), is_host: identity == "host", may_write: true }
+    Caller {
+        identity: identity.into(),
+        name: identity.to_uppercase(),
+        is_host: identity == "host",
+        may_write: true,
+        is_service: false,
+    }
 }
 
 impl Rooms {
@@ -27,10 +33,14 @@ impl Rooms {
         Self { meeting: Meeting::default(), places, is_reachable: true, now_ms: 1_000 }
     }
 
-    fn ask(&mut self, identity: &str, method: &str, body: &Value) -> (u16, Value) {
+    fn count_people(&mut self) {
         let present = self.places.iter().filter(|(_, room)| **room == 0);
         let present = present.map(|(identity, _)| (identity.clone(), person(identity))).collect();
-        self.meeting.set_people(People { present, free_places: None });
+        self.meeting.set_people(People { present, free_places: None, ..People::default() });
+    }
+
+    fn ask(&mut self, identity: &str, method: &str, body: &Value) -> (u16, Value) {
+        self.count_people();
         let caller = match self.places.get(identity) {
             Some(0) => person(identity),
             _ => self.meeting.away(identity).expect("the main room knows everybody in breakout rooms"),
@@ -50,7 +60,9 @@ impl Rooms {
                 }
                 MeetingEffect::Breakout(BreakoutEffect::Recall { room }) => {
                     for identity in self.places.keys().cloned().collect::<Vec<_>>() {
-                        self.travel(&identity, room, 0);
+                        if !self.has_place(&identity, room) {
+                            self.travel(&identity, room, 0);
+                        }
                     }
                 }
                 _ => {}
@@ -63,8 +75,18 @@ impl Rooms {
             self.places.insert(identity.into(), to);
             if to == 0 {
                 self.meeting.enter(&person(identity), self.now_ms).expect("few people");
+                self.meeting.connected(identity, self.now_ms);
             }
         }
+    }
+
+    /// The question that a node asks before it calls a participant back.
+    fn has_place(&mut self, identity: &str, room: usize) -> bool {
+        let Some(caller) = self.meeting.away(identity) else { return false };
+        self.count_people();
+        let reply = self.meeting.handle_request(&caller, "breakouts/state", b"", self.now_ms);
+        let state: Value = serde_json::from_slice(&reply.body.bytes()).expect("JSON");
+        state["open"] == true && state["room"] == room
     }
 
     fn pass(&mut self, ms: i64) {
@@ -103,6 +125,29 @@ fn everybody_comes_back_when_the_time_is_over() {
     assert!(rooms.meeting.has_breakouts(), "others may still reconnect");
     rooms.pass(MINUTE_MS);
     assert!(!rooms.meeting.has_breakouts() && rooms.meeting.records().is_empty());
+}
+
+#[test]
+fn rooms_open_again_while_people_are_still_being_called_back() {
+    let mut rooms = Rooms::new(&["host", "ana", "ben", "cem"]);
+    rooms.ask(
+        "host",
+        "open",
+        &json!({ "id": "1", "rooms": ["A", "B", "C"], "places": { "ana": 1, "ben": 2, "cem": 3 } }),
+    );
+    rooms.ask("ana", "choose", &json!({ "room": 0 }));
+    // Ben and Cem are reconnecting, and miss the call back.
+    rooms.is_reachable = false;
+    rooms.ask("host", "close", &json!({}));
+    rooms.is_reachable = true;
+    let again = json!({ "id": "2", "rooms": ["Red"], "places": { "ana": 1, "ben": 1 } });
+    assert_eq!(rooms.ask("host", "open", &again).0, 200);
+    rooms.fail_over();
+    for wait_ms in [3_000, MINUTE_MS] {
+        rooms.pass(wait_ms);
+        assert_eq!(["ana", "ben", "cem"].map(|who| rooms.places[who]), [1, 1, 0]);
+    }
+    assert_eq!(rooms.ask("ben", "state", &json!({})).1["room"], 1);
 }
 
 #[test]
@@ -183,6 +228,7 @@ fn nobody_stays_behind_whatever_happens() {
                 _ => {
                     rooms.places.insert(who.into(), 0);
                     rooms.meeting.enter(&person(who), rooms.now_ms).unwrap();
+                    rooms.meeting.connected(who, rooms.now_ms);
                 }
             }
             let is_away = rooms.places.values().any(|room| *room > 0);

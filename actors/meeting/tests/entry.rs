@@ -15,7 +15,7 @@ struct Room {
 }
 
 fn person(identity: &str, is_host: bool) -> Caller {
-    Caller { identity: identity.into(), name: identity.to_uppercase(), is_host, may_write: true }
+    Caller { identity: identity.into(), name: identity.to_uppercase(), is_host, may_write: true, is_service: false }
 }
 
 impl Room {
@@ -31,14 +31,14 @@ impl Room {
     fn leave(&mut self, identity: &str, is_removed: bool) {
         self.present.remove(identity);
         self.waiting.remove(identity);
-        self.meeting.leave(identity, is_removed);
+        self.meeting.leave(identity, is_removed, self.now_ms);
         self.apply();
     }
 
     fn ask(&mut self, is_host: bool, method: &str, body: &Value) -> (u16, Value) {
         self.now_ms += 1;
         let present = self.present.iter().map(|identity| (identity.clone(), person(identity, false))).collect();
-        self.meeting.set_people(People { present, free_places: self.free_places });
+        self.meeting.set_people(People { present, free_places: self.free_places, ..People::default() });
         let (path, body) = (format!("entry/{method}"), body.to_string());
         let reply = self.meeting.handle_request(&person("host", is_host), &path, body.as_bytes(), self.now_ms);
         self.apply();

@@ -31,3 +31,16 @@ async fn chat_file_needs_a_token_of_the_room_and_is_only_saved() {
     assert_eq!(server.ask("GET", "/files/FI_a", &bearer("ada", "other"), "").await.0, 404, "a token of another room");
     assert_eq!(server.ask("GET", "/files/FI_a", "", "").await.0, 401);
 }
+
+#[tokio::test]
+async fn page_token_has_no_files_of_a_room_that_has_ended() {
+    let server = server(|_| {}).await;
+    let video = VideoGrants { room_join: true, only_room: true, room: "ended".into(), ..VideoGrants::default() };
+    let claims = Claims { sub: "eve".into(), video, exp: clock::now_s() + 60, ..Claims::default() };
+    let eve = format!("Authorization: Bearer {}\r\n", sign(&claims, "devkey", &Secret::new("secret")).expect("token"));
+    for (method, path) in [("GET", "/files/FI_a"), ("POST", "/files?name=plan.pdf")] {
+        let (status, _, why) = server.ask(method, path, &eve, "").await;
+        assert_eq!((status, why.as_str()), (403, "permissions denied: the participant is not in the meeting"));
+        assert_eq!(server.ask(method, path, &bearer("ada", "silent"), "").await.0, 503, "the room does not answer");
+    }
+}

@@ -67,3 +67,21 @@ fn merged_attendance_keeps_the_longer_durations() {
     let attendances = end(room);
     assert_eq!((attendances.len(), attendances[0].present_ms), (1, 30_000));
 }
+
+#[test]
+fn time_in_the_waiting_room_is_not_attendance() {
+    let mut room = Room::new();
+    room.try_join("host", |join| join.claims.video.room_admin = true).unwrap();
+    super::entry::ask(&mut room, "host", "entry/mode", r#"{"mode":"waiting"}"#);
+    for guest in ["admitted", "denied", "waits"] {
+        room.join(guest);
+    }
+    pass(&mut room, 0);
+    pass(&mut room, 30);
+    super::entry::ask(&mut room, "host", "entry/admit", r#"{"identities":["admitted"]}"#);
+    super::entry::ask(&mut room, "host", "entry/refuse", r#"{"identities":["denied"]}"#);
+    pass(&mut room, 0);
+    pass(&mut room, 10);
+    let present: Vec<_> = end(room).into_iter().map(|person| (person.identity, person.present_ms)).collect();
+    assert_eq!(present, [("admitted".into(), 10_000), ("host".into(), 40_000)]);
+}

@@ -1,5 +1,6 @@
 //! Participants who wait until a host admits them.
 
+use crate::room::tests::locks::attribute;
 use crate::room::tests::*;
 use starling_meeting::Caller;
 
@@ -121,4 +122,46 @@ fn the_main_room_stays_open_while_everybody_is_in_breakout_rooms() {
     assert_eq!(ask(&mut room, "host", "breakouts/close", "{}"), 200, "the host asks from the breakout room");
     room.pass(Duration::from_secs(60));
     assert!(room.state.closed, "nobody came back");
+}
+
+#[test]
+fn guests_wait_for_the_first_host_and_then_for_the_mode() {
+    for (mode, afterwards) in [("open", ""), ("waiting", "waiting"), ("locked", "locked")] {
+        let mut room = Room::new();
+        let tags =
+            serde_json::json!({ ENTRY: mode, "starling.wait_for_host": "true", "starling.locks": "chat, screen" });
+        room.configure(serde_json::json!({ "tags": tags }));
+        room.join("early");
+        let mut room = super::change_tracker::restored(&room, room.state.document());
+        assert_eq!(attribute(&room, "early", ENTRY), "host");
+        let host = room.try_join("host", |join| join.claims.video.room_admin = true).unwrap().sid;
+        room.handle(&host, FromEndpoint::Left { reason: DisconnectReason::ClientInitiated });
+        room.join("late");
+        assert_eq!(["early", "late"].map(|who| attribute(&room, who, ENTRY)), [afterwards; 2]);
+        assert_eq!(room.infos("early")[0].permission.as_ref().unwrap().can_subscribe, mode == "open");
+        assert_eq!(attribute(&room, "early", "starling.locks"), "chat,screen");
+    }
+}
+
+#[test]
+fn wait_for_host_has_no_effect_once_a_host_is_there() {
+    let mut room = Room::new();
+    room.try_join("host", |join| join.claims.video.room_admin = true).unwrap();
+    assert_eq!(ask(&mut room, "host", "entry/mode", "{}"), 400);
+    assert_eq!(ask(&mut room, "host", "entry/mode", r#"{"wait_for_host":true}"#), 200);
+    room.join("guest");
+    assert_eq!(attribute(&room, "guest", ENTRY), "");
+}
+
+#[test]
+fn claiming_to_resume_does_not_pass_the_waiting_room() {
+    let mut room = Room::new();
+    let mut join = crate::tests::join("room", "guest");
+    join.claims.room_config = Some(serde_json::json!({ "tags": { ENTRY: "waiting", "starling.locks": "chat" } }));
+    join.parameters.participant_sid = "PA_abcdefghijkl".into();
+    assert_eq!(room.state.rebuild(&join, room.now), None);
+    // The token of a participant who had entered before all nodes restarted.
+    crate::permission::into_grants(&crate::permission::from_grants(&join.claims.video), &mut join.claims.video);
+    assert_eq!(room.state.rebuild(&join, room.now), Some(()));
+    assert_eq!([ENTRY, "starling.locks"].map(|name| attribute(&room, "guest", name)), ["", "chat"]);
 }
