@@ -3,7 +3,7 @@
 
 use crate::cluster;
 use crate::cluster::resolve_advertise;
-use crate::config::{Config, Filter, Warning};
+use crate::config::{Config, Filter, Logo, Warning};
 use crate::http_servers::ListenError;
 use crate::local_address::machine_addresses;
 use crate::media::MediaConfig;
@@ -37,6 +37,7 @@ pub fn start_errors(config: &Config) -> Vec<StartError> {
     errors.extend(address_errors(config));
     errors.extend(port_errors(config));
     errors.extend(config.tls.files().and_then(|files| files.load().err()).map(StartError::Certificate));
+    errors.extend(Logo::read(&config.meetings.logo).err().map(StartError::from));
     errors.extend(interface_error(config));
     errors.extend(resolve_advertise(config).err().map(StartError::Advertise));
     errors

@@ -52,15 +52,14 @@ fn content_type(content: &[u8]) -> Option<&'static str> {
     }
 }
 
-/// An error for each invalid one of the three settings.
-pub(super) fn errors(name: &str, logo: &str, color: &str) -> impl Iterator<Item = ConfigError> {
+/// Errors of the name and the colour. The logo is checked with the other files of the machine.
+pub(super) fn errors(name: &str, color: &str) -> impl Iterator<Item = ConfigError> {
     let is_name = !name.trim().is_empty() && name.chars().count() <= NAME_CHARS_MAX && !name.contains(char::is_control);
     let is_hex = |digits: &str| digits.len() == 6 && digits.bytes().all(|digit| digit.is_ascii_hexdigit());
     let is_color = color.is_empty() || color.strip_prefix('#').is_some_and(is_hex);
     let error = |name, value: &str, bounds| ConfigError::Bounds { name, value: format!("{value:?}"), bounds };
     let errors = [
         (!is_name).then(|| error("meetings.name", name, "one line of 1 to 64 characters")),
-        Logo::read(logo).err(),
         (!is_color).then(|| error("meetings.color", color, "six hexadecimal digits after #, such as \"#1a73e8\"")),
     ];
     errors.into_iter().flatten()
@@ -87,18 +86,19 @@ mod tests {
 
     #[test]
     fn invalid_values_are_named() {
-        let texts = |name, logo, color| errors(name, logo, color).map(|error| error.to_string()).collect::<Vec<_>>();
-        assert!(texts("École <7>", "", "#1A73e8").is_empty() && texts("a", "", "").is_empty());
+        let texts = |name, color| errors(name, color).map(|error| error.to_string()).collect::<Vec<_>>();
+        assert!(texts("École <7>", "#1A73e8").is_empty() && texts("a", "").is_empty());
         for color in ["red", "1a73e8", "#123", "#12345g", "#123456;"] {
-            assert!(texts("a", "", color)[0].starts_with("meetings.color is"), "{color}");
+            assert!(texts("a", color)[0].starts_with("meetings.color is"), "{color}");
         }
         let long = "a".repeat(65);
         for name in ["", " ", "a\nb", &long] {
-            assert!(texts(name, "", "")[0].ends_with("1 to 64 characters"), "{name}");
+            assert!(texts(name, "")[0].ends_with("1 to 64 characters"), "{name}");
         }
-        assert!(texts("a", "no-such-logo.png", "")[0].contains("No such file"));
+        let logo_error = |path| Logo::read(path).unwrap_err().to_string();
+        assert!(logo_error("no-such-logo.png").contains("No such file"));
         let expected =
             "meetings.logo is \"Cargo.toml\" (another format), but must be a PNG, JPEG, WebP or SVG file of up to 1 MB";
-        assert_eq!(texts("a", "Cargo.toml", ""), [expected]);
+        assert_eq!(logo_error("Cargo.toml"), expected);
     }
 }

@@ -170,7 +170,7 @@ impl Meetings {
         let settings = ["meetings.users", "meetings.users: name", "meetings.users: password_hash"];
         let users = self.users.iter().map(|user| (user.name.as_str(), &user.password_hash));
         errors.extend(check_users(settings, users).err());
-        errors.extend(brand::errors(&self.name, &self.logo, &self.color));
+        errors.extend(brand::errors(&self.name, &self.color));
         let wrong_origins = self.embed_origins.iter().filter(|origin| !is_embed_origin(origin));
         errors.extend(wrong_origins.map(|origin| {
             let bounds = "a list of origins such as https://app.example.org or https://*.example.org, without a path, or [\"*\"]";

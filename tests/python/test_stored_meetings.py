@@ -105,6 +105,34 @@ def test_attendance_has_one_row_for_a_browser_and_outlives_a_node():
             assert sessions() == [(True, ["Cem"]), (False, ["Somebody else"])]
 
 
+def test_attendance_includes_the_time_in_a_breakout_room():
+    with cluster_of("one", args=with_login()) as cluster:
+        node = cluster.nodes["one"]
+        ada = User(node)
+        made = ada.ask(node, "POST", "meetings", title="Maths 7B")
+        teacher = join(node, made["path"], ada.browser)[1]["token"]
+
+        def row(identity: str) -> dict:
+            (session,) = ada.ask(node, "GET", f"meetings/{made['room']}/attendance")["sessions"]
+            assert len(session["people"]) == 2
+            return next(person for person in session["people"] if person["identity"] == identity)
+
+        with Session(node, teacher), Session(node, join(node, made["path"])[1]["token"]) as pupil:
+            identity = pupil.join.participant.identity
+            plan = {"id": "1", "rooms": ["Group"], "places": {identity: 1}}
+            status, answer = post(node, "/meet/room/breakouts/open", teacher, plan)
+            assert status == 200, answer
+            with Session(node, pupil.receive("room_moved").room_moved.token):
+                before = row(identity)["seconds"]
+                until("the time in the breakout room counts", lambda: row(identity)["seconds"] > before)
+                assert row(identity)["left_at"] is None
+
+
+def test_node_does_not_start_with_a_logo_of_another_format():
+    with Cluster() as cluster:
+        assert "must be a PNG, JPEG, WebP or SVG file" in cluster.refused("one", "--set", f"meetings.logo={__file__}")
+
+
 async def test_owner_finds_the_recordings_of_her_meeting(tmp_path):
     with Node((*with_login(), "--data-dir", str(tmp_path))) as node:
         ada = User(node)

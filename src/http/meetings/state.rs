@@ -33,7 +33,7 @@ impl MeetingState {
         let port = if config.tls.port == 443 { String::new() } else { format!(":{}", config.tls.port) };
         let domain = config.tls.domain.first().map(|domain| format!("https://{domain}{port}"));
         let public_url = domain.or_else(|| Some(config.admin.url.clone()).filter(|url| !url.is_empty()));
-        // The check of the configuration has read the file a moment ago.
+        // The check at the start has read the file a moment ago.
         let logo = Logo::read(&config.meetings.logo).inspect_err(|error| tracing::error!(%error, "logo not read"));
         Self {
             logo: logo.ok().flatten(),
