@@ -10,9 +10,9 @@ mod versions;
 #[cfg(test)]
 mod tests;
 
-use crate::records::Records;
+use crate::lock_set::{Lock, Locks};
+use crate::records::{Records, digest};
 use crate::request::{Caller, MeetingError, read};
-use crate::{Lock, Locks, digest};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use serde::{Deserialize, Serialize};

@@ -10,6 +10,7 @@ mod documents;
 mod entry;
 mod files;
 pub mod internal;
+mod lock_set;
 mod locks;
 mod messages;
 mod microphones;
@@ -22,7 +23,7 @@ mod text_stream;
 pub use breakouts::BreakoutEffect;
 pub use entry::{EntryMode, People, WAITING_MAX};
 pub use files::{FileRequest, Presence};
-pub use locks::{Lock, Locks};
+pub use lock_set::{Lock, Locks};
 pub use messages::{MessageKind, OtherStreams};
 pub use records::{RECORDS_BYTES_MAX, Record, Records};
 pub use request::{Caller, MeetingError, Reply};
@@ -31,7 +32,6 @@ pub use tags::TagSource;
 use documents::Documents;
 use polls::Polls;
 use serde::Serialize;
-use sha2::{Digest, Sha256};
 use starling_protocol::livekit as lk;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -243,11 +243,6 @@ impl Meeting {
     fn send_to_hosts(&mut self, kind: &str, event: &impl Serialize) {
         self.effects.push_back(MeetingEffect::SendToHosts { payload: event_payload(kind, event) });
     }
-}
-
-/// A short key for content of any length.
-fn digest(content: &[u8]) -> String {
-    Sha256::digest(content).iter().take(16).map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn event_payload(kind: &str, event: &impl Serialize) -> Vec<u8> {

@@ -1,12 +1,12 @@
 //! Locks: features that hosts withhold from everybody, with exceptions for single participants. The main room of a meeting has the
 //! rules, and its breakout rooms have copies of them.
 
+use crate::lock_set::{Lock, Locks};
 use crate::request::{Caller, MeetingError, read};
 use crate::{Meeting, MeetingEffect};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
-use std::fmt;
 
 /// Exceptions of one meeting, each for one lock and one participant.
 const EXCEPTIONS_MAX: usize = 2_000;
@@ -19,81 +19,6 @@ const REVISION: &str = "locks/revision";
 const INHERITED: &str = "locks/inherited";
 /// Prefix of the identities that the main room of this breakout room has removed.
 const BARRED: &str = "locks/barred/";
-
-/// A feature that hosts can lock.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Lock {
-    /// Messages, files and new polls.
-    Chat,
-    /// Messages to single participants other than hosts.
-    PrivateChat,
-    /// Screen sharing, with its sound.
-    Screen,
-    /// The camera.
-    Camera,
-    /// Changes of the notes.
-    Notes,
-    /// Changes of the whiteboard, and the pointer on it.
-    Whiteboard,
-}
-
-impl Lock {
-    const ALL: [Self; 6] = [Self::Chat, Self::PrivateChat, Self::Screen, Self::Camera, Self::Notes, Self::Whiteboard];
-
-    /// Name in requests, tags and attributes.
-    pub fn name(self) -> &'static str {
-        match self {
-            Self::Chat => "chat",
-            Self::PrivateChat => "private_chat",
-            Self::Screen => "screen",
-            Self::Camera => "camera",
-            Self::Notes => "notes",
-            Self::Whiteboard => "whiteboard",
-        }
-    }
-
-    fn named(name: &str) -> Option<Self> {
-        Self::ALL.into_iter().find(|lock| lock.name() == name.trim())
-    }
-}
-
-/// A set of locks. Its text has their names, separated by commas.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Locks(u8);
-
-impl Locks {
-    /// Reads the text of a set. Names of later versions are skipped.
-    pub fn parse(names: &str) -> Self {
-        names.split(',').filter_map(Lock::named).collect()
-    }
-
-    /// Whether the set has this lock.
-    pub fn has(self, lock: Lock) -> bool {
-        self.0 & (1 << lock as u8) != 0
-    }
-
-    /// Whether nothing is locked.
-    pub fn is_empty(self) -> bool {
-        self.0 == 0
-    }
-
-    fn names(self) -> Vec<&'static str> {
-        Lock::ALL.into_iter().filter(|lock| self.has(*lock)).map(Lock::name).collect()
-    }
-}
-
-impl FromIterator<Lock> for Locks {
-    fn from_iter<I: IntoIterator<Item = Lock>>(locks: I) -> Self {
-        Self(locks.into_iter().fold(0, |bits, lock| bits | (1 << lock as u8)))
-    }
-}
-
-impl fmt::Display for Locks {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&self.names().join(","))
-    }
-}
 
 #[derive(Deserialize)]
 struct SetBody {

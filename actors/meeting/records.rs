@@ -4,6 +4,7 @@
 use crate::request::MeetingError;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
 use starling_actor_types::blob::Blob;
 use starling_actor_types::encoding::{decode, encode};
 use std::collections::{BTreeMap, BTreeSet};
@@ -40,6 +41,11 @@ pub struct Records {
 
 fn size(key: &str, record: &Record) -> usize {
     key.len() + record.value.len() + RECORD_BYTES
+}
+
+/// A short key for content of any length.
+pub(crate) fn digest(content: &[u8]) -> String {
+    Sha256::digest(content).iter().take(16).map(|byte| format!("{byte:02x}")).collect()
 }
 
 fn is_limited(key: &str) -> bool {

@@ -113,6 +113,9 @@ async def test_each_lock_holds_against_the_sdk(room_name):
                 assert bob.sources("eve") == [MICROPHONE, SCREEN]
                 assert await teacher.request(node, "locks/set", locks={"screen": True}) == 200
                 await until("the shared screen ends", lambda: bob.sources("eve") == [MICROPHONE])
+                assert await teacher.request(node, "locks/set", locks={"camera": False}) == 200
+                eve.spawn(eve.show(CAMERA))
+                await until("the camera works again", lambda: bob.sources("eve") == [CAMERA, MICROPHONE])
 
 
 @pytest.mark.gate
@@ -122,7 +125,7 @@ async def test_locks_follow_into_breakout_rooms_that_open_again_at_once(room_nam
         async with present(first, room_name, "teacher", HOST) as teacher:
             host = rooms(first)[room_name]["host"]
             (node,) = (each for name, each in cluster.nodes.items() if name != host)
-            async with present(node, room_name, "eve") as eve:
+            async with present(node, room_name, "eve"):
 
                 async def arrives(room: str, locks: str) -> None:
                     body, headers = json.dumps({"room": room, "identity": "eve"}).encode(), {"Content-Type": "application/json"}

@@ -3,6 +3,7 @@
 
 use super::{Message, PREFIX, StoredMessage, key_end, key_of};
 use crate::Meeting;
+use crate::records::digest;
 use crate::request::{Caller, MeetingError, read};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
@@ -36,25 +37,25 @@ impl Meeting {
             && let Some(StoredMessage { sender, message }) = self.records.get(&key)
         {
             if let Some(file) = self.own_file(&message) {
-                self.records.mark(FILES, &crate::digest(file.as_bytes()), DELETED_MAX, now_ms);
+                self.records.mark(FILES, &digest(file.as_bytes()), DELETED_MAX, now_ms);
             }
             self.records.remove(&key);
             if !message.to.is_empty() {
                 to = [message.to, vec![sender]].concat();
             }
         }
-        self.records.mark(MESSAGES, &crate::digest(key_end(&named).as_bytes()), DELETED_MAX, now_ms);
+        self.records.mark(MESSAGES, &digest(key_end(&named).as_bytes()), DELETED_MAX, now_ms);
         self.send(to, "chat-deleted", &deletion);
         Ok(json!({}))
     }
 
     pub(crate) fn is_message_deleted(&self, id: &str, author: &str) -> bool {
-        let key = || format!("{MESSAGES}{}", crate::digest(key_end(&message_named(id, author)).as_bytes()));
+        let key = || format!("{MESSAGES}{}", digest(key_end(&message_named(id, author)).as_bytes()));
         self.records.sizes(MESSAGES).next().is_some() && self.records.contains(&key())
     }
 
     pub(crate) fn is_file_deleted(&self, id: &str) -> bool {
-        self.records.contains(&format!("{FILES}{}", crate::digest(id.as_bytes())))
+        self.records.contains(&format!("{FILES}{}", digest(id.as_bytes())))
     }
 
     /// The file of a message, unless another participant has sent it first: a client can name any file in its message.

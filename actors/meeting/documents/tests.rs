@@ -293,7 +293,7 @@ fn versions(meeting: &mut Meeting, document: &str) -> Vec<Page> {
 
 /// Text that compresses badly.
 fn noise(seed: usize, bytes: usize) -> String {
-    (0..bytes / 32).map(|part| crate::digest(format!("{seed} {part}").as_bytes())).collect()
+    (0..bytes / 32).map(|part| crate::records::digest(format!("{seed} {part}").as_bytes())).collect()
 }
 
 #[test]

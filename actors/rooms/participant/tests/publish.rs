@@ -90,6 +90,31 @@ fn a_revoked_publish_permission_unpublishes_the_track() {
 }
 
 #[test]
+fn camera_lock_leaves_one_video_that_is_a_shared_screen() {
+    use lk::TrackSource::{Camera, ScreenShare, Unknown};
+    let video = |cid: &str, source: lk::TrackSource| lk::AddTrackRequest {
+        cid: cid.into(),
+        r#type: lk::TrackType::Video as i32,
+        source: source as i32,
+        ..Default::default()
+    };
+    let sources = |client: &Client| client.state.tracks.values().map(|track| track.info.source()).collect::<Vec<_>>();
+    let mut client = Client::v1();
+    for (cid, source) in [("a", Camera), ("b", Unknown), ("c", ScreenShare), ("d", ScreenShare)] {
+        client.publish(video(cid, source));
+    }
+    let mut info = client.state.info.clone();
+    info.attributes.insert("starling.locks".into(), "camera".into());
+    client.state.handle_room(ToEndpoint::InfoChanged(Box::new(info)), client.now);
+    assert_eq!(sources(&client), [ScreenShare]);
+    for source in [Camera, Unknown, ScreenShare] {
+        let seen = client.ask(Request::AddTrack(video("e", source)));
+        assert!(format!("{seen:?}").contains("a host has locked this source"), "{seen:?}");
+    }
+    assert_eq!(sources(&client), [ScreenShare]);
+}
+
+#[test]
 fn audio_stays_muted_while_a_host_forbids_unmuting() {
     let mut client = Client::v1();
     client.state.info.attributes.insert("starling.muted".into(), "true".into());

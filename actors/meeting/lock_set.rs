@@ -1,0 +1,80 @@
+//! The features that hosts can lock, and sets of them.
+
+use serde::{Deserialize, Serialize};
+use std::fmt;
+
+/// A feature that hosts can lock.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Lock {
+    /// Messages, files and new polls.
+    Chat,
+    /// Messages to single participants other than hosts.
+    PrivateChat,
+    /// Screen sharing, with its sound.
+    Screen,
+    /// The camera.
+    Camera,
+    /// Changes of the notes.
+    Notes,
+    /// Changes of the whiteboard, and the pointer on it.
+    Whiteboard,
+}
+
+impl Lock {
+    pub(crate) const ALL: [Self; 6] =
+        [Self::Chat, Self::PrivateChat, Self::Screen, Self::Camera, Self::Notes, Self::Whiteboard];
+
+    /// Name in requests, tags and attributes.
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Chat => "chat",
+            Self::PrivateChat => "private_chat",
+            Self::Screen => "screen",
+            Self::Camera => "camera",
+            Self::Notes => "notes",
+            Self::Whiteboard => "whiteboard",
+        }
+    }
+
+    pub(crate) fn named(name: &str) -> Option<Self> {
+        Self::ALL.into_iter().find(|lock| lock.name() == name.trim())
+    }
+}
+
+/// A set of locks. Its text has their names, separated by commas.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Locks(u8);
+
+impl Locks {
+    /// Reads the text of a set. Names of later versions are skipped.
+    pub fn parse(names: &str) -> Self {
+        names.split(',').filter_map(Lock::named).collect()
+    }
+
+    /// Whether the set has this lock.
+    pub fn has(self, lock: Lock) -> bool {
+        self.0 & (1 << lock as u8) != 0
+    }
+
+    /// Whether nothing is locked.
+    pub fn is_empty(self) -> bool {
+        self.0 == 0
+    }
+
+    pub(crate) fn names(self) -> Vec<&'static str> {
+        Lock::ALL.into_iter().filter(|lock| self.has(*lock)).map(Lock::name).collect()
+    }
+}
+
+impl FromIterator<Lock> for Locks {
+    fn from_iter<I: IntoIterator<Item = Lock>>(locks: I) -> Self {
+        Self(locks.into_iter().fold(0, |bits, lock| bits | (1 << lock as u8)))
+    }
+}
+
+impl fmt::Display for Locks {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&self.names().join(","))
+    }
+}
