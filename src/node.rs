@@ -14,6 +14,7 @@ use crate::media::{self, Media, MediaConfig};
 use crate::reload::{ChangedSettings, adopt};
 use crate::room_backend::BoxFuture;
 use crate::rooms::{rooms_config, set_limits, webhook_urls};
+use crate::stored_meetings;
 use crate::telemetry::LevelError;
 use crate::turn::{BuiltInTurn, media_addresses, urls_by_name};
 use crate::turn_port::TurnPort;
@@ -111,6 +112,8 @@ pub struct Node {
     /// Tasks that serve `turn.udp_port`.
     turn_tasks: JoinSet<()>,
     ingress: RunningIngress,
+    /// Task that exchanges the stored meetings with the other nodes and the storage.
+    meeting_tasks: JoinSet<()>,
     drain: DrainPlan,
     webhook: Arc<webhook::WebhookSender>,
     /// Store for the sockets that the next process continues with.
@@ -168,7 +171,7 @@ impl Node {
         let tcp_media = turn_on_https.map(|turn| TcpMedia { ice: media.plane.clone(), turn });
         let http_servers = HttpServers::start(&state, ports, certificates, tcp_media, turn_server, store.is_some());
 
-        let (cluster, connection, ingress_calls) =
+        let (cluster, connection, ingress_calls, meeting_calls) =
             join_cluster(&config, cluster_keys, &http_servers, &mut metadata).await?;
         let turn_tasks = turn.map_or_else(JoinSet::new, |turn| {
             let https = http_servers.https_addresses.first().map(|https| (https.port(), media.plane.common_udp_port()));
@@ -177,6 +180,7 @@ impl Node {
         let rooms = Rooms::start(rooms_config, media.plane.clone(), media.events, connection).await?;
         let webhook = webhook::start(config.webhook.clone(), state.keys.clone(), Arc::clone(rooms.context()));
         let ingress = RunningIngress::start(&state, rooms.clone(), ingress_calls, rtmp);
+        let meeting_tasks = state.start_meetings(&rooms.context().cluster, &rooms.context().storage, meeting_calls);
         state.start_serving(Arc::new(rooms.clone()), cluster.view());
         inherited_websockets.continue_all(&state);
         state.has_handoff.store(false, Ordering::Release);
@@ -194,6 +198,7 @@ impl Node {
             tasks,
             turn_tasks,
             ingress,
+            meeting_tasks,
             drain: drain_plan(&config, store.is_some()),
             webhook,
             store,
@@ -304,6 +309,7 @@ impl Node {
         }
         self.state.stop();
         self.ingress.tasks.shutdown().await;
+        self.meeting_tasks.shutdown().await;
         self.cluster.set_draining(true);
         // Otherwise, other nodes send the remaining events.
         let sends_last_webhooks = !self.rooms.others_take_rooms();
@@ -368,13 +374,13 @@ async fn start_media(config: &Config, ports: &HttpPorts) -> Result<(Media, Optio
     Ok((media::start(&media_config).await?, turn))
 }
 
-/// Completes the metadata with the URL for browsers, and joins the cluster. Also returns the two inboxes for other nodes' messages.
+/// Completes the metadata with the URL for browsers, and joins the cluster. Also returns the inboxes for other nodes' messages.
 async fn join_cluster(
     config: &Config,
     keys: Option<ClusterKeys>,
     http_servers: &HttpServers,
     metadata: &mut NodeMetadata,
-) -> Result<(Cluster, ClusterConnection, IngressCalls), StartError> {
+) -> Result<(Cluster, ClusterConnection, IngressCalls, starling_registry::Calls), StartError> {
     let addresses = ClusterAddresses::choose(config).await?;
     metadata.http = url_for_browsers(config, http_servers, keys.is_some().then(|| addresses.advertise.ip()));
     if keys.is_none() {
@@ -382,9 +388,10 @@ async fn join_cluster(
     }
     let (deliver, inbox) = starling_node::inbox();
     let (deliver, ingress_calls) = starling_ingress::divert_calls(deliver);
+    let (deliver, meeting_calls) = stored_meetings::divert_calls(deliver);
     let cluster = Cluster::start(cluster::cluster_config(config, keys, addresses, metadata.clone()), deliver).await?;
     let connection = ClusterConnection { cluster: Arc::new(cluster.clone()), inbox };
-    Ok((cluster, connection, ingress_calls))
+    Ok((cluster, connection, ingress_calls, meeting_calls))
 }
 
 /// Starts the tasks that watch a serving node. Returns those that have to be aborted when it stops.

@@ -1,0 +1,44 @@
+//! The settings of a meeting, changes to them, and the tags with which a room begins.
+
+use starling_meeting::Lock;
+use std::collections::{BTreeMap, BTreeSet};
+
+/// Longest title, characters: as long as a room name that is typed on the meeting page.
+pub(crate) const TITLE_CHARS_MAX: usize = 256;
+
+/// The settings that a meeting keeps.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Settings {
+    pub(crate) title: Option<String>,
+    pub(crate) has_waiting_room: bool,
+    pub(crate) waits_for_host: bool,
+    /// Locks for everybody.
+    pub(crate) locks: BTreeSet<Lock>,
+}
+
+impl Settings {
+    /// Whether the settings restrict guests.
+    pub(crate) fn restrict_guests(&self) -> bool {
+        self.has_waiting_room || self.waits_for_host || !self.locks.is_empty()
+    }
+
+    /// Tags that give a new room these settings.
+    pub(crate) fn tags(&self) -> BTreeMap<&'static str, String> {
+        let locks: Vec<&str> = self.locks.iter().map(|lock| lock.name()).collect();
+        let tags = [
+            self.has_waiting_room.then(|| ("starling.entry", "waiting".to_owned())),
+            self.waits_for_host.then(|| ("starling.wait_for_host", "true".to_owned())),
+            (!locks.is_empty()).then(|| ("starling.locks", locks.join(","))),
+        ];
+        tags.into_iter().flatten().collect()
+    }
+}
+
+/// New values for some of the settings.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Change {
+    pub(crate) title: Option<String>,
+    pub(crate) has_waiting_room: Option<bool>,
+    pub(crate) waits_for_host: Option<bool>,
+    pub(crate) locks: BTreeMap<Lock, bool>,
+}
