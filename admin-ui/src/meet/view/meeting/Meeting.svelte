@@ -32,7 +32,7 @@
 </script>
 
 <Keyboard {meeting} />
-<div class="meeting" data-panel={meeting.panel ?? ''} data-link={meeting.connection.link}>
+<div class={['meeting', { 'has-panel': meeting.panel }]} data-link={meeting.connection.link}>
   <Header {meeting} />
   <main class="middle">
     <div class="stage-wrap">
