@@ -2,7 +2,7 @@
 
 use crate::effect::EgressEffect;
 use crate::progress::CompositionProgress;
-use crate::recording::{Recording, Stage};
+use crate::recording::{Recording, Stage, keep_stopped, mark_ending};
 use crate::tombstones::Tombstones;
 use starling_cluster::member::{MemberId, RecordingLoad};
 use starling_core::cuts::has_cuts;
@@ -108,6 +108,7 @@ impl EgressState {
         if existing.is_some_and(|existing| !matches!(existing.stage, Stage::Replica | Stage::MovedAway)) {
             return true;
         }
+        let egress = keep_stopped(existing, egress);
         let is_changed =
             existing.is_none_or(|existing| existing.egress != egress || existing.origin.as_ref() != Some(&origin));
         if is_changed {
@@ -116,6 +117,17 @@ impl EgressState {
             self.recordings.insert(id.clone(), recording);
             self.effects.push_back(EgressEffect::Save { id });
         }
+        true
+    }
+
+    /// The room has stopped a recording of which this node may have a copy. Returns whether it has one that was still running.
+    pub(crate) fn stop_copy(&mut self, id: &str, now_ns: i64) -> bool {
+        let is_running_copy =
+            |it: &&mut Recording| it.room.is_none() && it.egress.status() < EgressStatus::EgressEnding;
+        let Some(recording) = self.recordings.get_mut(id).filter(is_running_copy) else { return false };
+        // `updated_at` stays, so that lists prefer the host's status.
+        mark_ending(&mut recording.egress, now_ns);
+        self.effects.push_back(EgressEffect::Save { id: id.into() });
         true
     }
 
@@ -187,13 +199,16 @@ impl EgressState {
         // While another node has the recording, a replica remains a replica, as its own node may return.
         let is_orphaned = recording.stage == Stage::Capturing || recording.stage == Stage::Replica && !is_elsewhere;
         if recording.room.is_none() && is_orphaned {
+            if !is_elsewhere && recording.is_stream_only() && recording.egress.status() < EgressStatus::EgressEnding {
+                recording.egress.error = "the stream was lost with the host of its room".into();
+            }
             recording.end_capture(if is_elsewhere { Stage::MovedAway } else { Stage::Captured }, now_ns);
             recording.origin = None;
             // A stream has no composition whose end would be announced.
-            let has_ended = recording.stage == Stage::Done;
-            self.effects.push_back(EgressEffect::Save { id: id.into() });
-            if has_ended {
-                self.announce(id);
+            if recording.stage == Stage::Done {
+                self.publish_change(id, now_ns);
+            } else {
+                self.effects.push_back(EgressEffect::Save { id: id.into() });
             }
             self.start_compositions();
         }
@@ -294,9 +309,7 @@ impl EgressState {
         recording.room = None;
         recording.next_stage = Some(next);
         if next == Stage::Captured {
-            recording.egress.set_status(EgressStatus::EgressEnding);
-            recording.egress.ended_at = now_ns;
-            recording.egress.details.clear();
+            mark_ending(&mut recording.egress, now_ns);
             let urls = stream_urls(&recording.egress).filter(|_| !has_cuts(&recording.egress));
             self.effects.extend(urls.map(|_| EgressEffect::StopStream { id: id.into() }));
         }
@@ -342,7 +355,7 @@ impl EgressState {
         recording.egress.updated_at = now_ns;
         if let Some((room, _)) = recording.room {
             let info = Box::new(recording.egress.clone());
-            self.effects.push_back(EgressEffect::UpdateRoom { room, info });
+            self.effects.push_back(EgressEffect::UpdateRoom { room, info, updates: recording.updates });
         }
         self.effects.push_back(EgressEffect::Save { id: id.into() });
         self.announce(id);

@@ -17,7 +17,7 @@ from test_agent_protocol import call
 from test_uploads import ProductionNode
 from test_webhooks import move, receiver
 
-from cluster import Cluster, request, rooms
+from cluster import Cluster, metric, request, rooms
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -123,6 +123,15 @@ async def test_layers_on_request_one_track_alone_and_other_codecs(room_name):
                 assert "other than H.264" in (await state(node, alone, STATE.ENDPOINT_ERROR)).error
 
 
+async def test_the_cpu_that_transcoding_reserves_counts_as_load(room_name):
+    with Node(ROOMY) as node:
+        layers = [{"quality": api.VideoQuality.HIGH, "width": 1280, "height": 720, "bitrate": 500_000}]
+        info = await create(node, room_name, "obs", video={"options": {"frame_rate": 60, "layers": layers}})
+        with sender(PLAIN, f"{info.url}/{info.stream_key}", source="-v error -re -f lavfi -i color=s=1280x720:r=5"):
+            await until("the load has the reservation", lambda: metric(node, "starling_node_cpu_millicores") >= 700)
+        await until("the reservation has ended", lambda: metric(node, "starling_node_cpu_millicores") < 350)
+
+
 async def test_ten_bits_are_transcoded_the_audit_agrees_and_a_withdrawn_permission_ends_the_stream(room_name):
     with Cluster(ROOMY) as cluster:
         node = cluster.start("a")
@@ -224,3 +233,17 @@ async def test_wrong_senders_and_callers_are_refused_with_the_reason(room_name):
         status, _, headers = request(node, "POST", f"/whip/{own['stream_key']}", SDP, OFFER)
         resource = {name.lower(): value for name, value in headers.items()}["location"].removeprefix(f"http://{node.address}")
         assert [status, request(node, "DELETE", resource)[0], request(node, "DELETE", resource)[0]] == [201, 200, 404]
+
+
+async def test_every_node_knows_whether_a_whip_session_exists(room_name):
+    with Cluster() as cluster:
+        a, b = cluster.start("a"), cluster.start("b")
+        cluster.await_all()
+        info = await create(a, room_name, "obs", input_type=api.WHIP_INPUT)
+        headers = request(a, "POST", f"/whip/{info.stream_key}", SDP, OFFER)[2]
+        resource = {name.lower(): value for name, value in headers.items()}["location"].removeprefix(f"http://{a.address}")
+
+        def statuses() -> set[int]:
+            return {request(node, method, resource)[0] for node in (a, b) for method in ("PATCH", "GET")}
+
+        assert [statuses(), request(b, "DELETE", resource)[0], statuses()] == [{204}, 200, {404}]

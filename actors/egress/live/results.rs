@@ -31,11 +31,15 @@ pub enum StreamUpdate {
     CutsFinished(Option<Box<CutsStatus>>),
 }
 
+/// Whether an egress has live outputs and no file.
+pub(crate) fn is_stream_only(egress: &lk::EgressInfo) -> bool {
+    egress.file_results.is_empty()
+        && (!egress.stream_results.is_empty() || has_cuts(egress) || stream_urls(egress).is_some())
+}
+
 impl Recording {
-    /// Whether it has live outputs and no file.
     pub(crate) fn is_stream_only(&self) -> bool {
-        self.egress.file_results.is_empty()
-            && (!self.egress.stream_results.is_empty() || has_cuts(&self.egress) || stream_urls(&self.egress).is_some())
+        is_stream_only(&self.egress)
     }
 
     /// The CPU that its stream waits for.
@@ -136,14 +140,18 @@ impl EgressState {
         self.recorder_finished(id, now_ns);
     }
 
-    /// Applies `UpdateStream`, which the server API has checked.
+    /// Applies an `UpdateStream` that the room has applied. The room's destinations are those here, and those whose failure it has
+    /// not received yet. Only the removal of such a destination can fail, and it has ended already.
     pub(crate) fn update_stream(&mut self, id: &str, change: &StreamChange, now_ns: i64) {
-        let Some(recording) = self.recordings.get_mut(id).filter(|recording| recording.room.is_some()) else { return };
-        let before = recording.egress.clone();
-        match update_streams(&mut recording.egress, &change.add, &change.remove, now_ns) {
-            Ok(()) => self.streams_changed(id, &before, now_ns),
-            Err(error) => tracing::warn!(recording = id, %error, "UpdateStream not applied: another change came first"),
+        let Some(Recording { egress, .. }) = self.count_update(id) else { return };
+        let before = egress.clone();
+        for url in change.remove.chunks(1) {
+            let _ = update_streams(egress, &[], url, now_ns);
         }
+        if let Err(error) = update_streams(egress, &change.add, &[], now_ns) {
+            tracing::error!(recording = id, %error, "destinations that the room has accepted are not added");
+        }
+        self.streams_changed(id, &before, now_ns);
     }
 
     /// Publishes a change. An egress without a file ends with its last output, as in LiveKit.
@@ -166,7 +174,7 @@ impl EgressState {
             recording.egress.error =
                 failed.map(|result| format!("{}: {}", result.url, result.error)).unwrap_or_default();
             let info = lk::EgressInfo { status: EgressStatus::EgressEnding as i32, ..recording.egress.clone() };
-            self.effects.push_back(EgressEffect::UpdateRoom { room, info: Box::new(info) });
+            self.effects.push_back(EgressEffect::UpdateRoom { room, info: Box::new(info), updates: recording.updates });
             return self.stop(id, now_ns);
         }
         if states(before) != states(&recording.egress) {
@@ -194,5 +202,56 @@ fn output_updated(egress: &mut lk::EgressInfo, url: &StreamUrl, status: &OutputS
             }
             egress.set_status(EgressStatus::EgressActive);
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::tests::{ROOM, S, drive, info, member};
+    use std::collections::BTreeSet;
+
+    /// An egress that is live at these URLs.
+    fn live(urls: &[&str]) -> lk::EgressInfo {
+        let output = lk::StreamOutput { urls: urls.iter().map(ToString::to_string).collect(), ..Default::default() };
+        let request = lk::RoomCompositeEgressRequest { stream_outputs: vec![output], ..Default::default() };
+        lk::EgressInfo {
+            request: Some(lk::egress_info::Request::RoomComposite(request)),
+            stream_results: vec![lk::StreamInfo { started_at: S, ..Default::default() }; urls.len()],
+            status: EgressStatus::EgressActive as i32,
+            started_at: S,
+            ..info("a")
+        }
+    }
+
+    #[test]
+    fn stream_that_is_lost_with_its_host_ends_with_one_webhook() {
+        for (was_stopped, expected) in [(false, EgressStatus::EgressFailed), (true, EgressStatus::EgressComplete)] {
+            let mut state = EgressState::default();
+            state.store_replica(live(&["rtmp://a/live/HIDDEN"]), member("ND_host"));
+            assert!(!was_stopped || state.stop_copy("a", 2 * S));
+            [2, 32].into_iter().for_each(|second| state.update_members(&BTreeSet::new(), second * S));
+            assert_eq!(drive(&mut state, 32 * S), ["search a"]);
+            (0..2).for_each(|_| state.search_finished("a", false, 32 * S));
+            let webhooks = std::iter::from_fn(|| state.poll_effect()).filter_map(|effect| match effect {
+                EgressEffect::SendWebhook { event, egress, .. } => {
+                    Some((event, egress.status(), egress.error.contains("lost")))
+                }
+                _ => None,
+            });
+            assert_eq!(Vec::from_iter(webhooks), [("egress_ended", expected, !was_stopped)]);
+        }
+    }
+
+    #[test]
+    fn update_is_applied_although_a_url_to_remove_has_just_failed() {
+        let ([a, b, c], mut state) =
+            (["rtmp://a/live/k", "rtmp://b/live/k", "rtmp://c/live/k"], EgressState::default());
+        state.record(ROOM, 0, live(&[a, b]), false, S);
+        end_stream(&mut state.recordings.get_mut("a").unwrap().egress, &a.parse().unwrap(), Some("refused".into()), S);
+        drive(&mut state, S);
+        state.update_stream("a", &StreamChange { add: vec![c.into()], remove: vec![a.into(), b.into()] }, 2 * S);
+        let Some(EgressEffect::UpdateRoom { info, updates, .. }) = state.poll_effect() else { panic!("no status") };
+        assert_eq!((stream_urls(&info), updates), (Some(vec![c.parse().unwrap()]), 1));
     }
 }

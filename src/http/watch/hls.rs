@@ -25,7 +25,7 @@ pub(super) struct Address {
 }
 
 /// Whether every node serves this egress as HLS.
-pub(super) fn is_served(info: &lk::EgressInfo) -> bool {
+pub(in crate::http) fn is_served(info: &lk::EgressInfo) -> bool {
     Plan::of_request(info.request.as_ref()).is_ok_and(|plan| plan.cuts.is_served())
 }
 
@@ -56,6 +56,11 @@ async fn answer(state: &HttpState, Address { id, link, file }: Address, uri: &Ur
             return Ok(([(header::CONTENT_TYPE, content_type), (header::CACHE_CONTROL, cache)], bytes).into_response());
         }
         HlsFile::Missing if file != PLAYLIST => return Err(Refusal::Unknown("file")),
+        HlsFile::TooFarAhead => {
+            let limit =
+                "_HLS_msn or _HLS_part is too far ahead: at most 2 segments or 8 parts after the playlist's last";
+            return Ok(text(StatusCode::BAD_REQUEST, limit));
+        }
         HlsFile::Pending => {}
         HlsFile::Missing | HlsFile::NoStream => {
             let info = find(&*rooms, &id).await?.filter(is_served).ok_or(Refusal::Unknown("stream"))?;

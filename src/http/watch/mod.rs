@@ -2,6 +2,8 @@
 
 mod hls;
 
+pub(super) use hls::is_served;
+
 use super::access::{self, public_url, query};
 use super::admin::read_json;
 use super::assets;
@@ -101,7 +103,7 @@ async fn create(
         return Err(refused(Refusal::Body(error)));
     }
     let (link, expires_at) = new_link(&state, &id, validity_s).map_err(refused)?;
-    let is_live = hls::is_served(&recording);
+    let is_live = is_served(&recording);
     let path = format!("/{}/{id}/{link}", if is_live { "w" } else { "r" });
     tracing::info!(recording = id, room = recording.room_name, validity_s, "link to a recording created");
     let base = public_url(&state, &headers);
