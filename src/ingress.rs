@@ -1,8 +1,9 @@
 //! The ingress service of a node, and its RTMP port.
 
 use crate::http::HttpState;
-use starling_ingress::{Ingress, IngressCalls, Reservations};
+use starling_ingress::{Ingress, Reservations};
 use starling_node::Rooms;
+use starling_registry::Calls;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use tokio::net::TcpListener;
@@ -17,7 +18,7 @@ pub(crate) struct RunningIngress {
 }
 
 impl RunningIngress {
-    pub(crate) fn start(state: &HttpState, rooms: Rooms, calls: IngressCalls, rtmp: Vec<TcpListener>) -> Self {
+    pub(crate) fn start(state: &HttpState, rooms: Rooms, calls: Calls, rtmp: Vec<TcpListener>) -> Self {
         let mut tasks = JoinSet::new();
         let service = Ingress::start(rooms, calls, &mut tasks);
         let rtmp_addresses: Vec<SocketAddr> = rtmp.iter().filter_map(|listener| listener.local_addr().ok()).collect();

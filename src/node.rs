@@ -24,7 +24,6 @@ use starling_cluster::key::{ClusterKeys, KeyError};
 use starling_cluster::member::{Capacity, NodeMetadata};
 use starling_cluster::messaging::ClusterHandle;
 use starling_cluster::{Cluster, JoinError};
-use starling_ingress::IngressCalls;
 use starling_media::worker::{MediaPlane, MediaStartError, TurnRequest};
 use starling_node::{ClusterConnection, DrainPlan, NodeConfig, Rooms};
 use starling_registry::Calls;
@@ -380,7 +379,7 @@ async fn join_cluster(
     keys: Option<ClusterKeys>,
     http_servers: &HttpServers,
     metadata: &mut NodeMetadata,
-) -> Result<(Cluster, ClusterConnection, IngressCalls, Calls), StartError> {
+) -> Result<(Cluster, ClusterConnection, Calls, Calls), StartError> {
     let addresses = ClusterAddresses::choose(config).await?;
     metadata.http = url_for_browsers(config, http_servers, keys.is_some().then(|| addresses.advertise.ip()));
     if keys.is_none() {

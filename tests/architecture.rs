@@ -74,7 +74,7 @@ const CRATES: [(&str, &str); 29] = [
     ),
     ("chaos/client", "media protocol"),
     ("chaos/load", "certificates client protocol"),
-    ("actors/ingress", "client cluster core live media node protocol rooms rtmp runtime"),
+    ("actors/ingress", "client cluster core live media node protocol registry rooms rtmp runtime"),
     (".", ANY),
 ];
 const ANY: &str = "*";

@@ -3,15 +3,14 @@
 //! Each sender is a participant, whose signalling the node that accepted it does on its behalf.
 //!
 //! - `request`, `encoding`: LiveKit's requests, and the tracks that follow from them
-//! - `table`, `digest`, `registry`: the ingresses, which every node knows and stores
-//! - `service`, `running`: the API, and the senders at this node
+//! - `table`: the ingresses, which every node has and stores
+//! - `service`, `running`, `calls`: the API, the senders at this node, and those at other nodes
 //! - `signalling`, `whip`, `whep`: sessions with one offer and one answer
 //! - `rtmp`, `reservations`: the RTMP port, ffmpeg and its CPU, and a WebRTC connection to the room's host
 
-mod digest;
+mod calls;
 mod encoding;
 mod error;
-mod registry;
 mod request;
 mod reservations;
 mod rtmp;
@@ -22,8 +21,8 @@ mod table;
 mod whep;
 mod whip;
 
+pub use calls::divert_calls;
 pub use error::IngressError;
-pub use registry::{IngressCalls, divert_calls};
 pub use reservations::Reservations;
 pub use service::Ingress;
 pub use whip::Answer;

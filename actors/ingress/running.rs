@@ -1,12 +1,12 @@
 //! The state of an ingress while a sender is connected to this node.
 
 use crate::error::IngressError;
-use crate::registry::next_version;
 use crate::service::Ingress;
 use crate::table::Entry;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::ingress_state::Status;
 use starling_protocol::token::{Claims, VideoGrants};
+use starling_registry::{Table as _, next_version};
 use starling_runtime::clock;
 use starling_runtime::ids::Ids;
 use std::sync::Arc;
@@ -56,7 +56,7 @@ impl Ingress {
         let (status, resource_id) = (Status::EndpointBuffering as i32, Ids::random().sid("RS_"));
         let state = lk::IngressState { status, resource_id, started_at: now_ns(), ..Default::default() };
         self.set_state(&info.ingress_id, state.clone()).await;
-        Ok(Running { service: Arc::clone(self), info, state, changes: self.registry.changes.subscribe() })
+        Ok(Running { service: Arc::clone(self), info, state, changes: self.registry.changes() })
     }
 
     async fn set_state(&self, id: &str, state: lk::IngressState) {

@@ -1,23 +1,24 @@
 //! The ingress service of a node: LiveKit's API, and the tasks that keep the table.
 
+use crate::calls::Call;
 use crate::error::IngressError;
-use crate::registry::{Call, IngressCalls, Registry, lock, next_version};
 use crate::request;
 use crate::reservations::Reservations;
-use crate::table::Entry;
+use crate::table::{Entry, Table};
 use futures_util::future::join_all;
-use starling_cluster::messaging::{IncomingMessage, Unreadable};
+use starling_cluster::messaging::Unreadable;
 use starling_core::PendingWebhook;
 use starling_node::{ParticipantKey, Rooms};
 use starling_protocol::limits::Limits;
 use starling_protocol::livekit as lk;
+use starling_registry::{Calls, Registry, Table as _, next_version};
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::ids::Ids;
 use starling_runtime::node_calls::{answer, other_nodes};
 use starling_runtime::{clock, encoding};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -26,16 +27,18 @@ use tokio::time::{sleep, timeout};
 const INGRESSES_MAX: usize = 10_000;
 /// So that the host of one meeting cannot use up those of the cluster.
 const OF_ONE_ROOM_MAX: usize = 100;
-const SYNC_INTERVAL: Duration = Duration::from_secs(1);
-const STORAGE_RETRY: Duration = Duration::from_secs(5);
-/// Time for which a request waits until a node that has just started knows the ingresses.
-const START_WAIT: Duration = Duration::from_secs(5);
+/// Longest pause between two searches for the senders of dead nodes.
+const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
+
+pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
 
 /// The ingresses of the cluster, and the senders and viewers at this node.
 #[derive(Debug)]
 pub struct Ingress {
     pub(crate) rooms: Rooms,
-    pub(crate) registry: Registry,
+    pub(crate) registry: Registry<Table>,
     /// WHIP and WHEP sessions, each of which ends when its sender is dropped.
     pub(crate) resources: Mutex<BTreeMap<String, oneshot::Sender<()>>>,
     /// The participants whose signalling this service does.
@@ -46,8 +49,8 @@ pub struct Ingress {
 
 impl Ingress {
     /// Starts the service, whose tasks run as long as `tasks`.
-    pub fn start(rooms: Rooms, calls: IngressCalls, tasks: &mut JoinSet<()>) -> Arc<Self> {
-        let registry = Registry::new(Arc::clone(rooms.context()));
+    pub fn start(rooms: Rooms, calls: Calls, tasks: &mut JoinSet<()>) -> Arc<Self> {
+        let registry = Registry::new(Arc::clone(&rooms.context().cluster), Arc::clone(&rooms.context().storage));
         let this = Arc::new(Self {
             rooms,
             registry,
@@ -56,8 +59,8 @@ impl Ingress {
             reservations: Arc::default(),
         });
         tasks.spawn(Arc::clone(&this).answer_calls(calls));
-        tasks.spawn(Arc::clone(&this).keep_stored());
-        tasks.spawn(Arc::clone(&this).keep_synced());
+        tasks.spawn(Arc::clone(&this).keep_table());
+        tasks.spawn(Arc::clone(&this).watch_senders());
         this
     }
 
@@ -66,51 +69,37 @@ impl Ingress {
         lock(&self.sessions).clone()
     }
 
-    async fn answer_calls(self: Arc<Self>, mut calls: IngressCalls) {
-        while let Some(IncomingMessage { from, body, reply, .. }) = calls.0.recv().await {
-            let body = encoding::decode(&body).ok().and_then(|call| match call {
-                Call::Stop { resource } => encoding::encode(&lock(&self.resources).remove(&resource).is_some()).ok(),
-                Call::Has { resource } => encoding::encode(&lock(&self.resources).contains_key(&resource)).ok(),
-                Call::Compare { digest } => encoding::encode(&self.registry.compare(&from, &digest)).ok(),
-                Call::Merge { entries, is_last } => {
-                    self.registry.receive(&from, serde_json::from_str(&entries).ok()?, is_last);
-                    encoding::encode(&true).ok()
+    async fn answer_calls(self: Arc<Self>, mut calls: Calls) {
+        while let Some(message) = calls.recv().await {
+            let has_session = match encoding::decode(&message.body) {
+                Ok(Call::Stop { resource }) => lock(&self.resources).remove(&resource).is_some(),
+                Ok(Call::Has { resource }) => lock(&self.resources).contains_key(&resource),
+                Err(_) => {
+                    self.registry.serve(message);
+                    continue;
                 }
-            });
-            answer(reply, body.ok_or_else(|| Unreadable { why: "unknown call about ingresses".into() }));
+            };
+            answer(message.reply, encoding::encode(&has_session).map_err(|it| Unreadable { why: it.to_string() }));
         }
     }
 
-    async fn keep_stored(self: Arc<Self>) {
-        let mut changes = self.registry.changes.subscribe();
-        loop {
-            if !self.registry.store().await {
-                sleep(STORAGE_RETRY).await;
-            } else if changes.changed().await.is_err() {
-                return;
-            }
-        }
+    async fn keep_table(self: Arc<Self>) {
+        self.registry.run().await;
     }
 
-    async fn keep_synced(self: Arc<Self>) {
+    async fn watch_senders(self: Arc<Self>) {
         let mut view = self.rooms.view();
         loop {
-            self.registry.sync().await;
             self.end_lost_senders().await;
             // Views of a large cluster change all the time.
-            sleep(SYNC_INTERVAL / 10).await;
-            let _ = timeout(SYNC_INTERVAL, view.changed()).await;
+            sleep(SEARCH_INTERVAL / 10).await;
+            let _ = timeout(SEARCH_INTERVAL, view.changed()).await;
         }
     }
 
     /// Waits until a missing ingress is one that does not exist.
     pub(crate) async fn complete(&self) -> Result<(), Unavailable> {
-        let waiting = async {
-            while !self.registry.is_complete() {
-                sleep(Duration::from_millis(50)).await;
-            }
-        };
-        timeout(START_WAIT, waiting).await.map_err(|_| Unavailable::new("this node has not read the ingresses yet"))
+        self.registry.complete().await
     }
 
     /// The ingresses of a room, or all; with an id, that one.
@@ -220,7 +209,7 @@ impl Ingress {
     /// Whether another node answers the call with yes.
     async fn any_other_node(&self, call: &Call) -> Result<bool, Unavailable> {
         let others = other_nodes(&*self.rooms.context().cluster);
-        let answers = join_all(others.iter().map(|other| self.registry.call(other, call))).await;
+        let answers = join_all(others.iter().map(|other| call.send(&*self.rooms.context().cluster, other))).await;
         let is_yes = answers.contains(&Some(true));
         if is_yes || !answers.contains(&None) { Ok(is_yes) } else { Err(Unavailable::new("a node does not answer")) }
     }

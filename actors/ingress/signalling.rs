@@ -1,9 +1,8 @@
 //! A participant's session in a room, for a sender or viewer that has no signalling of its own.
 
 use crate::error::IngressError;
-use crate::registry::lock;
 use crate::running::End;
-use crate::service::Ingress;
+use crate::service::{Ingress, lock};
 use starling_core::{Join, WHIP_CLIENT};
 use starling_node::ParticipantKey;
 use starling_protocol::join::{Dialect, JoinParameters};

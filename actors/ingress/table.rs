@@ -2,17 +2,17 @@
 
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
+use starling_cluster::messaging::Topic;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::ingress_state::Status;
+use starling_registry::{Table as _, Version};
 use std::collections::BTreeMap;
+use std::hash::Hash;
 
 /// Time for which a deletion is kept. A node that was down for longer brings the ingress back.
 const TOMBSTONE_MS: i64 = 90 * 24 * 3_600_000;
 /// Deletions that are kept; beyond them the oldest goes.
 const TOMBSTONES_MAX: usize = 20_000;
-
-/// Time of a change in milliseconds since the epoch, and a random number that decides between changes of the same time.
-pub(crate) type Version = (i64, u32);
 
 /// One ingress, as nodes exchange and store it.
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
@@ -40,19 +40,9 @@ impl Entry {
         Some(lk::IngressInfo { state: Some(self.state.clone()), ..self.info.clone()? })
     }
 
-    /// Whether it is a deletion that is no longer kept.
-    pub(crate) const fn is_expired(&self, now_ms: i64) -> bool {
-        self.info.is_none() && self.version.0 <= now_ms - TOMBSTONE_MS
-    }
-
     pub(crate) fn has_sender(&self) -> bool {
         matches!(self.state.status(), Status::EndpointBuffering | Status::EndpointPublishing)
     }
-}
-
-/// A version after `before`, also if this node's clock is slow.
-pub(crate) fn version_after(before: Version, now_ms: i64, random: u32) -> Version {
-    (now_ms.max(before.0 + 1), random)
 }
 
 #[derive(Debug, Default, PartialEq)]
@@ -61,11 +51,6 @@ pub(crate) struct Table(BTreeMap<String, Entry>);
 impl Table {
     pub(crate) fn get(&self, id: &str) -> Option<&Entry> {
         self.0.get(id)
-    }
-
-    /// Also the deleted ones, ordered by id.
-    pub(crate) fn entries(&self) -> impl Iterator<Item = &Entry> {
-        self.0.values()
     }
 
     pub(crate) fn settings(&self) -> impl Iterator<Item = &lk::IngressInfo> {
@@ -79,11 +64,35 @@ impl Table {
         };
         self.settings().find(|info| std::hint::black_box(difference(&info.stream_key)) == 0)
     }
+}
+
+impl starling_registry::Table for Table {
+    type Entry = Entry;
+
+    const NAME: &str = "ingresses";
+    const TOPIC: Topic = Topic(0x0800);
+    const KEY: &str = "ingress/ingresses.json";
+
+    fn id(entry: &Entry) -> &str {
+        &entry.id
+    }
+
+    fn versions(entry: &Entry) -> impl Hash {
+        (&entry.id, entry.version, entry.state_version, entry.info.is_none())
+    }
+
+    fn has_expired(entry: &Entry, now_ms: i64) -> bool {
+        entry.info.is_none() && entry.version.0 <= now_ms - TOMBSTONE_MS
+    }
+
+    fn entries(&self) -> impl Iterator<Item = &Entry> {
+        self.0.values()
+    }
 
     /// Returns whether any settings have changed.
-    pub(crate) fn merge(&mut self, entries: impl IntoIterator<Item = Entry>, now_ms: i64) -> bool {
+    fn merge(&mut self, entries: Vec<Entry>, now_ms: i64) -> bool {
         let mut is_changed = false;
-        for entry in entries.into_iter().filter(|entry| !entry.is_expired(now_ms)) {
+        for entry in entries.into_iter().filter(|entry| !Self::has_expired(entry, now_ms)) {
             let rank = |entry: &Entry| (entry.info.is_none(), entry.version);
             is_changed |= self.0.get(&entry.id).is_none_or(|known| rank(known) < rank(&entry));
             let known = self.0.entry(entry.id.clone()).or_insert_with(|| entry.clone());
@@ -134,7 +143,7 @@ mod tests {
         for turn in 0..8 {
             changes.swap(turn % 4, (turn + 1 + turn / 4) % 4);
             let mut table = Table::default();
-            assert!(table.merge(changes.clone(), 10) && !table.merge(changes.clone(), 10));
+            assert!(table.merge(changes.to_vec(), 10) && !table.merge(changes.to_vec(), 10));
             let all: Vec<_> =
                 table.entries().filter_map(Entry::whole).map(|it| (it.name, it.state.unwrap().started_at)).collect();
             assert_eq!(all, [("new".to_owned(), 5)]);

@@ -2,9 +2,8 @@
 
 use crate::encoding::track_request;
 use crate::error::{IngressError, invalid};
-use crate::registry::lock;
 use crate::running::{End, Running};
-use crate::service::Ingress;
+use crate::service::{Ingress, lock};
 use crate::signalling::Signalling;
 use starling_media::codec::Kind;
 use starling_media::sdp::{OfferedMedia, media_of_offer};

@@ -312,3 +312,14 @@ impl Drop for StorageAttempt<'_> {
         self.is_stored.fetch_and(self.has_succeeded, Ordering::Relaxed);
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn calls_of_nodes_without_digests_stay_readable() {
+        let call = encoding::encode(&serde_json::json!({ "Merge": { "entries": "[]", "is_last": true } })).unwrap();
+        assert!(matches!(encoding::decode(&call), Ok(Call::Merge { is_last: true, .. })));
+    }
+}
