@@ -25,7 +25,7 @@ pub(super) struct Address {
 }
 
 /// Whether every node serves this egress as HLS.
-pub(in crate::http) fn is_served(info: &lk::EgressInfo) -> bool {
+pub(crate) fn is_served(info: &lk::EgressInfo) -> bool {
     Plan::of_request(info.request.as_ref()).is_ok_and(|plan| plan.cuts.is_served())
 }
 
