@@ -14,20 +14,19 @@ use crate::media::{self, Media, MediaConfig};
 use crate::reload::{ChangedSettings, adopt};
 use crate::room_backend::BoxFuture;
 use crate::rooms::{rooms_config, set_limits, webhook_urls};
-use crate::stored_meetings;
 use crate::telemetry::LevelError;
 use crate::turn::{BuiltInTurn, media_addresses, urls_by_name};
 use crate::turn_port::TurnPort;
-use crate::{VERSION, audit, load, machine, member_events, restart, telemetry, watchdog, webhook};
+use crate::{VERSION, audit, load, machine, member_events, restart, stored_meetings, telemetry, watchdog, webhook};
 use starling_certificates::FileError;
 use starling_cluster::identity::{Identity, IdentityError};
 use starling_cluster::key::{ClusterKeys, KeyError};
 use starling_cluster::member::{Capacity, NodeMetadata};
 use starling_cluster::messaging::ClusterHandle;
 use starling_cluster::{Cluster, JoinError};
-use starling_ingress::IngressCalls;
 use starling_media::worker::{MediaPlane, MediaStartError, TurnRequest};
 use starling_node::{ClusterConnection, DrainPlan, NodeConfig, Rooms};
+use starling_registry::Calls;
 use starling_storage::StorageError;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -380,7 +379,7 @@ async fn join_cluster(
     keys: Option<ClusterKeys>,
     http_servers: &HttpServers,
     metadata: &mut NodeMetadata,
-) -> Result<(Cluster, ClusterConnection, IngressCalls, starling_registry::Calls), StartError> {
+) -> Result<(Cluster, ClusterConnection, Calls, Calls), StartError> {
     let addresses = ClusterAddresses::choose(config).await?;
     metadata.http = url_for_browsers(config, http_servers, keys.is_some().then(|| addresses.advertise.ip()));
     if keys.is_none() {
