@@ -140,9 +140,9 @@ export class LiveSession implements Session {
   listen(listener: SessionListener): void {
     if (!this.listener) {
       applyEffects(this.room, (text) => this.listener?.problem(text));
-      this.shared.onConnected(() => void this.chat.requestHistory());
+      this.shared.onConnected(() => void (this.admission() ?? this.chat.requestHistory()));
     } else {
-      // While the user waited to be admitted, the server refused the request.
+      // While the user waited to be admitted, the server would have refused the request.
       void this.chat.requestHistory();
       this.liveState.refresh();
     }

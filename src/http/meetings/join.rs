@@ -22,6 +22,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::Deserialize;
 use serde_json::json;
+use starling_meeting::breakouts::main_room;
 use starling_node::RoomCall;
 use starling_protocol::token;
 use std::sync::Arc;
@@ -138,7 +139,7 @@ async fn role(
     Entitlement { by_link, user }: &Entitlement,
     meeting: Option<&StoredMeeting>,
     as_host: Option<String>,
-) -> Result<Role, Refusal> {
+) -> Result<Role, MeetingRefusal> {
     let is_owner = user.is_some() && meeting.and_then(StoredMeeting::owner) == user.as_deref();
     // Otherwise a guest who comes early would be the host, and pass the waiting room.
     let has_own_host = meeting.is_some_and(|meeting| {
@@ -148,6 +149,10 @@ async fn role(
     Ok(match state.meetings.config.access {
         _ if is_owner || *by_link == Some(Role::Host) => Role::Host,
         MeetingAccess::Open | MeetingAccess::Link if user.is_some() => Role::Host,
+        // The main room has the waiting room, and its hosts decide who goes where.
+        MeetingAccess::Open | MeetingAccess::Login if by_link.is_none() && main_room(room).is_some() => {
+            return Err(MeetingRefusal::BreakoutRoom);
+        }
         MeetingAccess::Open | MeetingAccess::Login => {
             let is_host = !has_own_host && !has_begun(state, room).await? || is_present(state, room, as_host).await?;
             if is_host { Role::Host } else { Role::Guest }

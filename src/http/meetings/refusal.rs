@@ -22,6 +22,8 @@ pub(super) enum MeetingRefusal {
     LinkRequired,
     #[error("joining needs a login")]
     LoginRequired,
+    #[error("this is a breakout room: join its main room instead")]
+    BreakoutRoom,
     #[error(transparent)]
     TooMany(#[from] TooManyMeetings),
     #[error(transparent)]
@@ -39,7 +41,7 @@ impl MeetingRefusal {
             Self::LinkRequired => Some("link_required"),
             Self::LoginRequired => Some("login_required"),
             Self::TooMany(_) => Some("too_many_meetings"),
-            Self::Other(_) => None,
+            Self::BreakoutRoom | Self::Other(_) => None,
         }
     }
 }
@@ -48,7 +50,7 @@ impl IntoResponse for MeetingRefusal {
     fn into_response(self) -> Response {
         let status = match &self {
             Self::Off => StatusCode::NOT_FOUND,
-            Self::LinkInvalid => StatusCode::FORBIDDEN,
+            Self::LinkInvalid | Self::BreakoutRoom => StatusCode::FORBIDDEN,
             Self::LinkExpired | Self::LinkWithdrawn => StatusCode::GONE,
             Self::LinkRequired | Self::LoginRequired => StatusCode::UNAUTHORIZED,
             Self::TooMany(_) => StatusCode::CONFLICT,

@@ -96,6 +96,13 @@ async fn access_mode_decides_who_joins_and_who_is_host() {
 }
 
 #[tokio::test]
+async fn typing_the_name_of_a_breakout_room_does_not_open_it() {
+    let server = meetings(MeetingAccess::Open).await;
+    assert_eq!(join(&server, "", "maths/breakout-1", None).await, "403");
+    assert_eq!(join(&server, &log_in(&server).await, "maths/breakout-1", None).await, "host");
+}
+
+#[tokio::test]
 async fn google_login_without_the_check_of_hd_must_be_repeated() {
     let keys = crate::derived_keys::derive_all(&KeyRing::single("devkey", "secret"), "starling meeting login");
     let cookie = |metadata: &str| {

@@ -58,7 +58,7 @@ const hears = page =>
 async function chat(from, to, text) {
   await from.evaluate(words => {
     const form = document.querySelector('.chat-form');
-    form.querySelector('textarea').value = words;
+    Object.assign(form.querySelector('textarea'), { value: words }).dispatchEvent(new Event('input'));
     form.requestSubmit();
   }, text);
   await to.until(`the message ${text}`, words => document.querySelector('.chat-log').textContent.includes(words), text);
