@@ -133,6 +133,10 @@ impl Ingress {
 }
 
 fn announced(section: &ReceiveSection, ssrc: u32) -> Option<Role> {
+    // libwebrtc probes the bandwidth with SSRC 0, which here stands for a layer whose SSRC is not known yet.
+    if ssrc == 0 && !section.rids.is_empty() {
+        return None;
+    }
     (0u8..).zip(&section.ssrcs).find_map(|(layer, (media, repair))| {
         if *media == ssrc { Some(Role::Media(layer)) } else { (*repair == Some(ssrc)).then_some(Role::Repair(layer)) }
     })

@@ -150,7 +150,8 @@ pub struct ReceiveSection {
     pub payloads: Vec<Payload>,
     /// Simulcast rids, lowest layer first; empty if the client uses no rids.
     pub rids: Vec<String>,
-    /// SSRCs from `a=ssrc`, lowest layer first (`a=ssrc-group:SIM`), each with its RTX SSRC (`FID`).
+    /// SSRCs from `a=ssrc`, lowest layer first (`a=ssrc-group:SIM`), each with its RTX SSRC (`FID`). With rids, those that the layers had
+    /// on an earlier connection, and 0 for a layer that has not sent yet.
     pub ssrcs: Vec<(u32, Option<u32>)>,
     /// The client's stream of FlexFEC packets, if negotiated.
     pub flexfec: Option<FlexFec>,

@@ -62,6 +62,15 @@ fn set_rids(layers: &mut [lk::VideoLayer], rids: &[String]) {
     }
 }
 
+/// The layers that the client sends in a media section: a backup codec has a section and layers of its own.
+pub(crate) fn layers_of_section<'a>(info: &'a lk::TrackInfo, mid: &str) -> &'a [lk::VideoLayer] {
+    match info.codecs.iter().find(|codec| codec.mid == mid && !codec.layers.is_empty()) {
+        Some(codec) => &codec.layers,
+        None if info.mid == mid => legacy::layers(info),
+        None => &[],
+    }
+}
+
 /// Sets the SSRC of a layer. Layers are sorted by quality; a track with a single stream has one layer, whatever its quality is.
 pub(crate) fn set_ssrc(layers: &mut [lk::VideoLayer], layer: u8, ssrc: u32) {
     let index = usize::from(layer).min(layers.len().saturating_sub(1));

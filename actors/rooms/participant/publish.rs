@@ -1,13 +1,14 @@
 //! Published tracks: announced by AddTrack, bound to media sections by SDP, and then announced to the room.
 
 use crate::participant::description::{
-    codecs_of, layer_mode, mime_of, published_track, record_codec, record_section, set_ssrc, track_info,
+    codecs_of, layer_mode, layers_of_section, mime_of, published_track, record_codec, record_section, set_ssrc,
+    track_info,
 };
 use crate::participant::state::client_return::ClientReturn;
 use crate::participant::state::{OwnTrack, ParticipantState};
 use starling_core::signal::Message;
 use starling_core::{FromEndpoint, TrackFacts, legacy, permission, replace_disabled_codecs};
-use starling_media::codec::{Codec, Kind};
+use starling_media::codec::{Codec, Kind, ReceiveSection};
 use starling_media::command::MediaCommand;
 use starling_media::id::TrackKey;
 use starling_media::sdp::Negotiated;
@@ -162,7 +163,7 @@ impl ParticipantState {
         self.media(MediaCommand::SetReceivers {
             peer: self.publisher.peer,
             extensions: negotiated.extensions,
-            sections: negotiated.receivers.clone(),
+            sections: self.with_known_ssrcs(negotiated.receivers.clone()),
         });
         // A track that was announced at the former host, but is not in the client's first offer here, has ended.
         let is_first_offer = self.client_return.as_mut().is_some_and(ClientReturn::take_first_offer);
@@ -208,6 +209,20 @@ impl ParticipantState {
         }
     }
 
+    /// Adds the SSRCs that simulcast layers had on an earlier connection. They are in no SDP, and libwebrtc stops sending MID and RID once
+    /// an SSRC has been reported, so that a new peer could not bind its packets.
+    fn with_known_ssrcs(&self, mut sections: Vec<ReceiveSection>) -> Vec<ReceiveSection> {
+        for section in sections.iter_mut().filter(|section| !section.rids.is_empty() && section.ssrcs.is_empty()) {
+            let Some(track) = self.tracks.values().find(|track| track.key == section.track) else { continue };
+            let layers = layers_of_section(&track.info, &section.mid);
+            let ssrc_of = |rid: &String| layers.iter().find(|layer| layer.rid == *rid).map_or(0, |layer| layer.ssrc);
+            if section.rids.iter().any(|rid| ssrc_of(rid) != 0) {
+                section.ssrcs = section.rids.iter().map(|rid| (ssrc_of(rid), None)).collect();
+            }
+        }
+        sections
+    }
+
     /// Ends a track: its section has ended, or the participant may not publish it any more.
     pub(crate) fn unpublish(&mut self, track_sid: &str) {
         let Some(track) = self.tracks.remove(track_sid) else { return };
@@ -216,7 +231,7 @@ impl ParticipantState {
             self.media(MediaCommand::SetReceivers {
                 peer: self.publisher.peer,
                 extensions: current.extensions,
-                sections: current.receivers,
+                sections: self.with_known_ssrcs(current.receivers),
             });
         }
         if track.announced {

@@ -58,7 +58,7 @@ async function tell(stage, nodes, server, receive) {
   await until('the server receives pictures', received);
   problems.push(...(await lookAt(stage, ada, 'live')));
   const kept = await ada.evaluate(() =>
-    JSON.stringify([localStorage, sessionStorage, document.body.textContent, document.querySelector('[name=key]').value]),
+    JSON.stringify([localStorage, sessionStorage, document.body.textContent, document.querySelector('[name=key]')?.value]),
   );
   assert.ok(!kept.includes('HIDDEN'));
   await ada.keyboard.press('Escape');

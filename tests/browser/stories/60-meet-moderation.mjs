@@ -55,7 +55,7 @@ async function versions(ada, bob) {
   await notes(ada).fill('Homework: page 12');
   await ada.locator('.whiteboard label:has([data-testid=toolbar-freedraw])').click();
   await drawAcross(ada, '.whiteboard canvas.interactive');
-  await until('Bob sees both', async () => (await ink(bob)) && (await notes(bob).inputValue()));
+  await until('Bob sees both', async () => (await ink(bob)) > 0.97 * (await ink(ada)) && (await notes(bob).inputValue()));
   await notes(bob).fill('x');
   await bob.locator('.whiteboard canvas.interactive').click({ position: { x: 400, y: 120 } });
   await bob.keyboard.press('Control+a');

@@ -61,7 +61,7 @@ async function chat(from, to, text) {
     Object.assign(form.querySelector('textarea'), { value: words }).dispatchEvent(new Event('input'));
     form.requestSubmit();
   }, text);
-  await to.until(`the message ${text}`, words => document.querySelector('.chat-log').textContent.includes(words), text);
+  await to.until(`the message ${text}`, words => document.querySelector('.chat-log')?.textContent.includes(words), text);
 }
 
 const sids = async (node, room) => {

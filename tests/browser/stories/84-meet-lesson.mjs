@@ -115,9 +115,7 @@ async function vote({ stage, nodes, teacher, phone, fox, bots, room }) {
   assert.deepEqual(await teacher.locator('.poll-votes').allTextContents(), ['9', '20']);
   await awaitConnected([teacher, phone, fox]);
   await clickButton(teacher, 'Previous slide');
-  for (const [n,page] of Object.entries({phone, fox})) await until(n, async () => await page.evaluate(shareOfColour, ['.tile[data-kind=screen] video', BLUE, 45]) > 0.02, 15000).catch(async e => {
-    for (const p of [teacher, phone, fox]) console.log(n, JSON.stringify(await p.evaluate(async () => [(await window.stats()).filter(s => /bound-rtp/.test(s.type) && s.kind=='video').map(s => [s.type,s.rid,s.active,s.packetsSent,s.framesEncoded,s.packetsReceived,s.framesDecoded,s.pliCount]), [...document.querySelectorAll('.tile[data-kind=screen] video')].map(v => [v.videoWidth, v.paused, !!v.srcObject]), document.querySelector('.presenter .pager-where')?.textContent])));
-    throw e; });
+  for (const page of [phone, fox]) await awaitSlide(page, BLUE);
   await stage.screenshot(phone, 'lesson-poll-phone');
   await clickButton(teacher, 'Stop presenting');
 }
