@@ -2,11 +2,13 @@
 import { describe, expect, it } from 'vitest';
 import { accentColours, contrast } from '../src/meet/core/accent';
 import { attendanceRows } from '../src/meet/core/attendance';
+import { linkify } from '../src/meet/core/chat';
 import { bannerOf, connection, initialConnection, moved } from '../src/meet/core/connection';
 import { initials, size } from '../src/meet/core/format';
 import { locksOf } from '../src/meet/core/locks';
 import { inviteLink } from '../src/meet/core/params';
 import { keepUnchanged } from '../src/meet/core/people';
+import { initialStage, largeTile, stage } from '../src/meet/core/stage';
 import { roomChannel } from '../src/meet/room-channel';
 import type { SharedState } from '../src/meet/shared-state';
 import { placeMenu } from '../src/shared/controls/menu';
@@ -116,4 +118,20 @@ it('a menu opens above a button at the bottom, and stays in the window', () => {
   ];
   expect(placeMenu({ x: 340, y: 100, width: 36, height: 36 }, menu, phone)).toEqual({ x: 144, y: 142 });
   expect(placeMenu({ x: 0, y: 780, width: 36, height: 36 }, menu, phone)).toEqual({ x: 6, y: 474 });
+});
+
+it("a guest's screen does not replace that of a host, unless the user pins it", () => {
+  const [teacher, pupil] = [person('teacher', { isHost: true, screenOn: true }), person('pupil', { screenOn: true })];
+  const both = [[teacher], [teacher, pupil]].reduce((state, people) => stage(state, { type: 'people', people, now: 0 }), initialStage);
+  expect(largeTile(both)).toBe('screen:teacher');
+  const pinned = stage(stage(both, { type: 'pin', tile: 'screen:pupil' }), { type: 'people', people: [teacher, pupil], now: 1 });
+  expect(largeTile(pinned)).toBe('screen:pupil');
+});
+
+it('a link keeps its own closing bracket', () => {
+  const links = (text: string) => linkify(text).flatMap(({ href }) => href ?? []);
+  expect(links('(see https://a.test/Fraction_(mathematics)). Or (https://a.test/x)')).toEqual([
+    'https://a.test/Fraction_(mathematics)',
+    'https://a.test/x',
+  ]);
 });

@@ -32,6 +32,10 @@ describe('texts', () => {
   it('do not replace placeholders in the names of users', () => {
     expect(fill('{first} and {second}', { first: '{second}', second: 'Bob' }, 'en')).toBe('{second} and Bob');
   });
+  it('keep their word order around a name that is written from the right', () => {
+    expect(fill('{name} joined', { name: 'ليلى' }, 'en')).toBe('\u2068ليلى\u2069 joined');
+    expect(fill('انضم {name}', { name: 'Ada' }, 'ar-EG')).toBe('انضم \u2068Ada\u2069');
+  });
   it('are in the first language of the browser that the page has', () => {
     expect(preferred(['it-IT', 'de-AT', 'en'])).toEqual({ language: 'de', locale: 'de-AT' });
     expect(preferred(['zh-Hant-TW']).language).toBe('zh');

@@ -75,6 +75,10 @@ describe('speaker', () => {
     expect(speaker(30, DESKTOP).strip).toHaveLength(stripPageSize(DESKTOP));
     expect(speaker(30, PHONE).strip.every(r => inside(r, PHONE))).toBe(true);
   });
+  it('gives an upright page most of an upright phone', () => {
+    const { main, strip } = sharedScreen(screenPageSize(PHONE, 0.7), PHONE, 0.7);
+    expect([main.height > PHONE.height * 0.7, strip.length]).toEqual([true, 2]);
+  });
   it('leaves an upright phone no empty space above and below a shared screen', () => {
     const { main, strip } = sharedScreen(screenPageSize(PHONE), PHONE);
     expect(main.width / main.height).toBeCloseTo(16 / 9);

@@ -19,7 +19,7 @@ const poll = (change: Partial<Poll>): Poll => ({
 });
 
 test('counts the open polls without a vote of the user', () => {
-  expect(openVotes([poll({}), poll({ choices: [0] }), poll({ closed: true })])).toBe(1);
+  expect(openVotes([poll({}), poll({ choices: [0] }), poll({ closed: true }), poll({ manages: true })])).toBe(1);
 });
 
 test('an option without voters has no share', () => {

@@ -8,6 +8,8 @@ describe('streams', () => {
   it('have the key in their URL', () => {
     expect(streamUrl('twitch', 'rtmp://ignored', ' key\n')).toBe('twitch://key');
     expect(streamUrl('custom', 'rtmp://host/live/', 'key')).toBe('rtmp://host/live/key');
+    expect(streamUrl('custom', 'rtmp://host/live/key', 'key')).toBe('rtmp://host/live/key');
+    expect(streamUrl('custom', 'rtmp://host/live', 'live')).toBe('rtmp://host/live/live');
     expect(streamUrl('custom', 'rtmp://host/live/key', '')).toBe('rtmp://host/live/key');
     expect(streamUrl('custom', 'srt://host:9?latency=200', 'a&b')).toBe('srt://host:9?latency=200&streamid=a%26b');
   });

@@ -147,7 +147,7 @@ describe('problems', () => {
     expect(deviceProblem('microphone', 'NotFoundError')).toContain('Microphone not found');
     expect(deviceProblem('camera', 'NotReadableError')).toContain('another app');
     expect(deviceProblem('camera', 'InsecureContext')).toContain('HTTPS');
-    expect(deviceProblem('camera', 'Odd')).toBe('Camera: it could not be started.');
+    expect(deviceProblem('camera', 'Odd')).toBe("Camera couldn't be started.");
   });
   it.each([
     [{ reason: 'NotAllowed', status: 401, message: 'token is expired (exp)' }, 'has expired'],

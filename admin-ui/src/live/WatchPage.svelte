@@ -2,6 +2,7 @@
 <script lang="ts">
   import { onMount } from 'svelte';
   import { brand } from '../meet/brand.svelte';
+  import type { RecordingStatus } from '../meet/core/recordings';
   import { language } from '../meet/text';
   import { basePath } from '../shared/base-path';
   import { canPlay, play } from './player';
@@ -31,7 +32,8 @@
   /** Only viewers with a link get the name of the room. */
   async function readTitle(): Promise<void> {
     const response = link ? await fetch(`${basePath}/recordings/${id}/status?link=${link}`) : undefined;
-    if (response?.ok) title = ((await response.json()) as { room: string }).room || title;
+    const status = response?.ok ? ((await response.json()) as RecordingStatus) : undefined;
+    title = status?.title || status?.room || title;
   }
 
   /** Plays the stream, and returns the state with which it is over. */

@@ -24,6 +24,7 @@ interface Content {
   readonly is_edited?: boolean;
   /** Only in stored messages. */
   readonly is_host?: boolean;
+  readonly name?: string;
 }
 
 interface StoredMessage extends Content {
@@ -125,7 +126,8 @@ export class ChatChannel {
     return {
       id,
       identity,
-      name: nameOf(identity),
+      // A stored message keeps the name under which it was written.
+      name: content.name || nameOf(identity),
       isHost: content.is_host ?? isHost(this.room.getParticipantByIdentity(identity)),
       own: identity === this.room.localParticipant.identity,
       text: file ? fileText(file) : content.text.slice(0, TEXT_MAX),

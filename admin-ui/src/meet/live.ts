@@ -246,7 +246,7 @@ export class LiveSession implements Session {
     if (isRecorded === this.wasRecorded) return;
     this.wasRecorded = isRecorded;
     this.recordingLinks.collect();
-    void this.updatePaused().then(() => (this.recording() === 'off' ? this.recordingLinks.withdraw() : undefined));
+    void this.updatePaused().then(() => (this.recording() === 'off' ? this.recordingLinks.withdraw().catch((error: unknown) => console.warn('withdrawing a link', error)) : undefined));
   }
 
   async startRecording(layout: RecordingLayout, isShared: boolean): Promise<void> {

@@ -209,17 +209,24 @@ function enterMeeting(session: LiveSession, tracks: readonly LocalTrack[]): void
   });
 }
 
+/** Users have their start page, also if a link has led them to the meeting. */
+function goHome(): void {
+  if (entry?.user && path && !params.embed) location.assign(`${basePath}/meet`);
+  else showFirstScreen();
+}
+
 function showFarewell(session: LiveSession, reason: string | undefined): void {
   // A reload ends the connection too, and continues the meeting afterwards.
   if (unloading) return;
   live = undefined;
   meeting = passed(session);
   storeMeeting(undefined);
+  if (reason === 'ROOM_DELETED') session.recordingLinks.forget();
   const leave = (next: () => void) => () => {
     session.recordingLinks.close();
     next();
   };
-  showScreen({ kind: 'farewell', reason, recordings: session.recordingLinks, rejoin: leave(() => void rejoin()), back: leave(showFirstScreen) });
+  showScreen({ kind: 'farewell', reason, recordings: session.recordingLinks, rejoin: leave(() => void rejoin()), back: leave(goHome) });
 }
 
 function showMeeting(session: LiveSession, tracks: readonly LocalTrack[]): void {

@@ -1,5 +1,5 @@
 // Translates participants of the LiveKit client into the model of the page.
-import { ConnectionQuality, type Participant, Track, type TrackPublication } from 'livekit-client';
+import { ConnectionQuality, type Participant, ParticipantKind, Track, type TrackPublication } from 'livekit-client';
 import { newId } from '../shared/new-id';
 import { type Lock, locksOf } from './core/locks';
 import type { Person, Picture, Quality } from './core/model';
@@ -33,6 +33,7 @@ export function personOf(p: Participant, handAt: number): Person {
     name: p.name || p.identity,
     isLocal: p.isLocal,
     isHost: isHost(p),
+    isEncoder: p.kind === ParticipantKind.INGRESS,
     locks: locksOf(p.attributes[LOCKS]),
     joinedAt: p.joinedAt?.getTime() ?? 0,
     micOn: p.isMicrophoneEnabled,
@@ -54,5 +55,6 @@ function pictureOf(publication: TrackPublication | undefined): Picture | undefin
   if (!track || publication.isMuted) return undefined;
   const key = trackKeys.get(track) ?? newId();
   trackKeys.set(track, key);
-  return { key, attach: (element) => void track.attach(element), detach: (element) => void track.detach(element) };
+  const { width, height } = publication.dimensions ?? {};
+  return { key, aspect: width && height ? width / height : undefined, attach: (element) => void track.attach(element), detach: (element) => void track.detach(element) };
 }

@@ -19,6 +19,8 @@ interface Followed {
   recording: WatchableRecording;
   waited: number;
   nextAt: number;
+  /** The link is from before a reload, and has had no response since. */
+  isRestored: boolean;
 }
 
 export interface RecordingListener {
@@ -56,7 +58,7 @@ export class RecordingLinks {
         this.roomName = room.name;
         this.restore();
         // After joining at another node, the participant is a new one.
-        if (this.own) void this.publish(this.own);
+        if (this.own) this.publish(this.own).catch((error: unknown) => console.warn('the link of the recording was not published', error));
         collect();
       })
       .on(RoomEvent.ParticipantConnected, collect)
@@ -89,6 +91,15 @@ export class RecordingLinks {
     await this.publish('');
   }
 
+  /** The meeting has ended: the next one in this room begins without its links. */
+  forget(): void {
+    try {
+      sessionStorage.removeItem(KEY);
+    } catch {
+      // Without storage, there is nothing to remove.
+    }
+  }
+
   close(): void {
     clearInterval(this.timer);
     this.timer = undefined;
@@ -108,10 +119,10 @@ export class RecordingLinks {
     }
   }
 
-  private follow(path: string): void {
+  private follow(path: string, isRestored = false): void {
     if (this.followed.has(path) || this.followed.size >= RECORDINGS_MAX) return;
     const recording = { path, url: this.urlOf(this.servers()[0] ?? location.origin, path), state: 'recording', done: undefined } as const;
-    this.followed.set(path, { recording, waited: 0, nextAt: 0 });
+    this.followed.set(path, { recording, waited: 0, nextAt: 0, isRestored });
     this.store();
     this.timer ??= setInterval(() => void this.check(), CHECK_MS);
     this.listener?.changed();
@@ -146,7 +157,8 @@ export class RecordingLinks {
       } else if (!status) continue;
       else followed.recording = { path, url: this.urlOf(server, path), ...progressOf(status) };
       this.listener?.changed();
-      if (followed.recording.state === 'ready') this.listener?.ready(followed.recording);
+      if (followed.recording.state === 'ready' && !followed.isRestored) this.listener?.ready(followed.recording);
+      followed.isRestored = false;
       return;
     }
   }
@@ -170,7 +182,7 @@ export class RecordingLinks {
       const stored = JSON.parse(sessionStorage.getItem(KEY) ?? 'null') as Stored | null;
       if (stored?.room !== this.roomName) return;
       this.own = isRecordingPath(stored.own) ? stored.own : '';
-      for (const path of stored.paths) if (isRecordingPath(path)) this.follow(path);
+      for (const path of stored.paths) if (isRecordingPath(path)) this.follow(path, true);
     } catch {
       // Another version of the page stored something else.
     }

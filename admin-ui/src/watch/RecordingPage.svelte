@@ -4,6 +4,7 @@
   import { filePath, nextWait, progressOf, type RecordingStatus } from '../meet/core/recordings';
   import { progressText } from '../meet/recording-progress';
   import { t } from '../meet/text';
+  import Brand from '../meet/view/common/Brand.svelte';
   import { basePath } from '../shared/base-path';
   import Player from './Player.svelte';
 
@@ -11,7 +12,7 @@
   let status = $state.raw<RecordingStatus>();
   let isGone = $state(false);
   const progress = $derived(status && progressOf(status));
-  const title = $derived(isGone ? t('recordingGone') : status && t('recordingOf', { room: status.room }));
+  const title = $derived(isGone ? t('recordingGone') : status && t('recordingOf', { room: status.title || status.room }));
 
   async function follow(): Promise<void> {
     for (let waited = 0; ; waited += nextWait(waited)) {
@@ -30,7 +31,8 @@
 
 {#if title}
   <main class="watch">
-    <h1 dir="auto">{title}</h1>
+    <header><Brand /></header>
+    <h1>{title}</h1>
     {#if status && progress && !isGone}
       {#if progress.state === 'ready'}
         <Player {status} {title} file={basePath + filePath(path)} />

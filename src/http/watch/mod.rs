@@ -136,8 +136,11 @@ async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri
         RecordingWork::Records => None,
     });
     let file = info.file_results.first().filter(|file| !file.location.is_empty());
+    // The player works without the title.
+    let meeting = state.stored_meetings().await.ok().and_then(|stored| stored.get(&info.room_name));
     let answer = json!({
         "room": info.room_name,
+        "title": meeting.and_then(|meeting| meeting.settings().title),
         "status": info.status().as_str_name(),
         "percent": percent,
         "details": info.details,

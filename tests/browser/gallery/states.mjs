@@ -117,6 +117,7 @@ export const STATES = [
   { name: 'presenting a PDF', open: '/meet?demo=4', act: page => presentPdf(page, [BLUE, RED]) },
   { name: 'mute everyone', open: '/meet?demo=4&host=1', act: steps(press('p'), button('Mute everyone')) },
   { name: 'end for everyone', open: '/meet?demo=4&host=1', act: steps(press('p'), button('End for everyone')) },
+  { name: 'a host leaves', open: '/meet?demo=4&host=1&recording=on', act: click('leave') },
   { name: 'guests wait', open: '/meet?demo=4&host=1&waiting=2' },
   { name: 'waiting room', open: '/meet?demo=4&host=1&waiting=2', act: activity('entry') },
   { name: 'breakout rooms', open: '/meet?demo=4&host=1', act: activity('breakouts') },

@@ -157,3 +157,9 @@ export async function followLink(page, link, name) {
   await page.getByLabel('Your name').fill(name);
   await page.click('[data-control=join]');
 }
+
+/** Presses a control, and confirms the question that follows. */
+export async function confirmed(page, control) {
+  await page.click(`[data-control=${control}]`);
+  await page.locator('dialog .primary.danger:not([data-control])').click();
+}

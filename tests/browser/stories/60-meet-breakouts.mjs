@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { until } from '../lib/check.mjs';
 import { awaitMembers, withCluster } from '../lib/cluster.mjs';
-import { awaitConnected, awaitOthers, awaitRoom, inMeeting, joinMeeting, killHost, lookAt, openActivity } from '../lib/meeting.mjs';
+import { awaitConnected, awaitOthers, awaitRoom, confirmed, inMeeting, joinMeeting, killHost, lookAt, openActivity } from '../lib/meeting.mjs';
 
 const NAMES = ['one', 'two', 'three'];
 const MOVED_MS = 30_000;
@@ -46,12 +46,12 @@ export default {
       await awaitOthers(ada, 'bob', MOVED_MS);
       await killHost(nodes, NAMES, stage.room);
       await awaitConnected([ada, bob, cem]);
-      await ada.getByLabel('Broadcast a message to all rooms').fill('Five more minutes');
+      await ada.getByLabel('Message all rooms').fill('Five more minutes');
       await ada.keyboard.press('Enter');
       for (const page of [bob, cem]) await page.getByText('Ada to all rooms: Five more minutes').waitFor();
       problems.push(...(await lookAt(stage, bob, 'breakouts-guest')));
 
-      await ada.click('[data-control=breakouts-close]');
+      await confirmed(ada, 'breakouts-close');
       for (const page of [ada, bob, cem]) await awaitRoom(page, stage.room);
       await awaitConnected([ada, bob, cem]);
       await awaitOthers(ada, 'bob,cem', MOVED_MS);

@@ -72,7 +72,7 @@ export default {
       const [saved] = await Promise.all([eve.waitForEvent('download'), eve.click('a.chat-file')]);
       assert.equal(await readFile(await saved.path(), 'utf8'), 'Plan B');
       const [exported] = await Promise.all([bob.waitForEvent('download'), bob.click('[data-control=save-chat]')]);
-      assert.match(await readFile(await exported.path(), 'utf8'), /You\r\n {4}> Ada: The agenda\r\n {4}Thank you\r\n/);
+      assert.match(await readFile(await exported.path(), 'utf8'), /\[Guest\] Bob\r\n {4}> \[Guest\] Ada: The agenda\r\n {4}Thank you\r\n/);
       await stage.screenshot(bob, 'meet-chat');
       await stage.screenshot(eve, 'meet-chat-phone');
       assert.deepEqual([...(await accessibilityProblems(bob)), ...(await accessibilityProblems(eve))], []);

@@ -5,7 +5,7 @@ import { spawn } from 'node:child_process';
 import { createServer } from 'node:net';
 import { until } from '../lib/check.mjs';
 import { awaitMembers, getAdmin, moveRoom, withCluster } from '../lib/cluster.mjs';
-import { awaitConnected, inMeeting, joinMeeting, killHost, lookAt, openActivity } from '../lib/meeting.mjs';
+import { awaitConnected, confirmed, inMeeting, joinMeeting, killHost, lookAt, openActivity } from '../lib/meeting.mjs';
 
 const NAMES = ['one', 'two', 'three'];
 const KEY = 'key-HIDDEN-0123456789';
@@ -45,7 +45,7 @@ async function tell(stage, nodes, server, receive) {
     await ada.locator('[name=key]').fill(KEY);
     await ada.click('[data-control=start-stream]');
   };
-  await start('nonsense');
+  await start('http://nonsense');
   await ada.getByText("That didn't work").waitFor();
   await start(server);
   await ada.locator('[data-stream=failed] p').waitFor();
@@ -83,7 +83,7 @@ async function tell(stage, nodes, server, receive) {
   const cem = await join('Cem');
   await awaitSigns([ada, bob, cem], 'Live');
   await openActivity(ada, 'live');
-  await ada.click('[data-control=stop-stream]');
+  await confirmed(ada, 'stop-stream');
   await awaitSigns([ada, bob, cem], '');
 
   receive();

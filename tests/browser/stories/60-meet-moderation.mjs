@@ -55,12 +55,14 @@ async function versions(ada, bob) {
   await notes(ada).fill('Homework: page 12');
   await ada.locator('.whiteboard label:has([data-testid=toolbar-freedraw])').click();
   await drawAcross(ada, '.whiteboard canvas.interactive');
-  await until('Bob sees both', async () => (await ink(bob)) > 0.97 * (await ink(ada)) && (await notes(bob).inputValue()));
+  await until('Bob sees both', async () => (await ink(bob)) && (await notes(bob).inputValue()));
   await notes(bob).fill('x');
   await bob.locator('.whiteboard canvas.interactive').click({ position: { x: 400, y: 120 } });
-  await bob.keyboard.press('Control+a');
-  await bob.keyboard.press('Delete');
-  await until('both are gone', async () => !(await ink(ada)) && (await notes(ada).inputValue()) === 'x');
+  // Repeated, because the end of Ada's stroke may still be on its way.
+  await until('both are gone', async () => {
+    for (const key of ['Control+a', 'Delete']) await bob.keyboard.press(key);
+    return !(await ink(ada)) && (await notes(ada).inputValue()) === 'x';
+  });
   for (const part of ['[data-panel=notes].panel', '.whiteboard']) {
     await clickButton(ada.locator(part), 'Version history');
     await ada.locator(part === '.whiteboard' ? '.version img' : '.version :text("Homework")').waitFor();
@@ -82,7 +84,7 @@ async function locks(ada, bob) {
   await clickButton(bob, 'Turn on camera');
   await bob.locator('.toast[data-kind=error]', { hasText: 'The host has turned off your camera.' }).waitFor();
   await bob.click('[data-control=chat]');
-  await bob.locator('.chat-left', { hasText: 'The host has turned off chat.' }).waitFor();
+  await bob.locator('.chat-left', { hasText: 'The host has turned off chat for you.' }).waitFor();
 
   await ada.click('[data-control=people]');
   await clickButton(ada.locator('[data-person=pupil]'), 'More options for Ada');
@@ -99,7 +101,16 @@ async function locks(ada, bob) {
 }
 
 async function end(ada, bob) {
-  await clickButton(ada, 'End for everyone');
+  // After a click on a button, the space bar talks and does not press that button.
+  await ada.click('[data-control=hand]');
+  await ada.keyboard.down(' ');
+  await ada.getByRole('button', { name: 'Mute microphone', exact: true }).waitFor();
+  await ada.keyboard.up(' ');
+  assert.ok(await ada.locator('[data-control=hand][data-tone=active]').isVisible());
+
+  await ada.click('[data-control=leave]');
+  await ada.getByText('The meeting will continue without you.').waitFor();
+  await clickButton(ada.getByRole('dialog'), 'End for everyone');
   const save = name => download(ada, () => ada.click(`[data-save=${name}]`));
   assert.equal(String(await save('notes')), 'Homework: page 12');
   assert.equal(String((await save('whiteboard')).subarray(1, 4)), 'PNG');

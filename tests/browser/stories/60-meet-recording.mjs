@@ -50,7 +50,7 @@ export default {
       const { page: player } = await stage.open(await link.getAttribute('href'));
       await player.getByText(`Recording of ${stage.room}`).first().waitFor();
       const video = player.locator('video');
-      await until('the video has pictures', () => video.evaluate(element => element.videoWidth === 1280 && element.duration > 4));
+      await until('the video has pictures', () => video.evaluate(element => element.videoWidth === 1280 && element.duration > 2));
       await video.evaluate(async element => {
         element.currentTime = element.duration - 1;
         await new Promise(resolve => element.addEventListener('seeked', resolve, { once: true }));

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { until } from '../lib/check.mjs';
-import { inMeeting, joinMeeting, lookAt, openActivity } from '../lib/meeting.mjs';
+import { confirmed, inMeeting, joinMeeting, lookAt, openActivity } from '../lib/meeting.mjs';
 
 const SENDER =
   '-v error -re -f lavfi -i testsrc2=s=320x180:r=15 -t 60 -c:v libx264 -preset ultrafast -tune zerolatency -pix_fmt yuv420p -g 15 -f flv';
@@ -51,7 +51,7 @@ async function watchPage(stage, page) {
   await until('the watch page plays', () => viewer.evaluate(() => document.querySelector('video')?.videoHeight === 720), 60_000);
   await page.emulateMedia({ colorScheme: 'dark' });
   const problems = await lookAt(stage, page, 'watch-link');
-  await page.click('[data-control=stop-stream]');
+  await confirmed(page, 'stop-stream');
   return problems;
 }
 

@@ -1,7 +1,7 @@
 // Updates from others leave alone what the user is selecting, typing or scrolling, and each room keeps its own notes, drawing and chat.
 import assert from 'node:assert/strict';
 import { until } from '../lib/check.mjs';
-import { awaitRoom, clickButton, download, inMeeting, joinMeeting, launchPoll, openActivity, say } from '../lib/meeting.mjs';
+import { awaitRoom, clickButton, confirmed, download, inMeeting, joinMeeting, launchPoll, openActivity, say } from '../lib/meeting.mjs';
 import { drawAcross, shareOfColour } from '../lib/pdf.mjs';
 
 const notes = page => page.getByLabel('Shared notes');
@@ -82,9 +82,10 @@ async function breakouts(stage, ada, bob) {
   await notes(bob).fill('A sentence of the group');
   await draw(bob, 0.7);
   await until('Bob has drawn', () => ink(bob));
-  await ada.click('[data-control=breakouts-close]');
+  await confirmed(ada, 'breakouts-close');
   await awaitRoom(bob, stage.room);
   await awaitNotes(bob, '1. The notes of the class');
+  assert.equal(String(await download(bob, () => bob.click('[data-control=save-group-notes]'))), 'A sentence of the group');
   await notes(bob).press('End');
   await notes(bob).pressSequentially('!');
   assert.equal(await ink(ada), drawn, "the group's stroke has not reached the class");

@@ -8,6 +8,7 @@ import {
   awaitConnected,
   awaitRoom,
   clickButton,
+  confirmed,
   download,
   followLink,
   hostOf,
@@ -136,7 +137,7 @@ async function groups({ stage, teacher, phone, fox, bots, room }) {
   );
   await phone.getByLabel('Shared notes').fill('Our group');
   await stage.screenshot(teacher, 'lesson-breakouts');
-  await teacher.click('[data-control=breakouts-close]');
+  await confirmed(teacher, 'breakouts-close');
   for (const page of [phone, fox]) await awaitRoom(page, room);
   await teacher.locator('.count', { hasText: `${PUPILS + 1} people` }).waitFor();
   await until('the notes of the class are whole', async () => (await phone.getByLabel('Shared notes').inputValue()) === '7 × 8 = 56');
@@ -147,7 +148,7 @@ async function lock({ stage, teacher, phone, bots }) {
   await openActivity(teacher, 'locks');
   await teacher.getByRole('switch', { name: 'Send chat messages' }).uncheck();
   await phone.click('[data-control=chat]');
-  await phone.locator('.chat-left', { hasText: 'The host has turned off chat.' }).waitFor();
+  await phone.locator('.chat-left', { hasText: 'The host has turned off chat for you.' }).waitFor();
   await until('all bots are connected', async () => (await bots.each(({ room }) => room.state === 'connected')).every(Boolean));
   await bots.each(async ({ room: { localParticipant: me } }) => {
     await me.sendText('In spite of the lock', { topic: 'lk.chat' });

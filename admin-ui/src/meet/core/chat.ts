@@ -156,7 +156,9 @@ export function linkify(text: string): Segment[] {
   const segments: Segment[] = [];
   let from = 0;
   for (const match of text.matchAll(LINK)) {
-    const link = match[0].replace(/[.,;:!?)\]}]+$/, '');
+    let link = match[0].replace(/[.,;:!?)\]}]+$/, '');
+    // As in Wikipedia's addresses.
+    if (link.split('(').length > link.split(')').length && match[0][link.length] === ')') link += ')';
     if (!URL.canParse(link)) continue;
     if (match.index > from) segments.push({ text: text.slice(from, match.index), href: undefined });
     segments.push({ text: link, href: link });

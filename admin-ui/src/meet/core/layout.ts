@@ -127,15 +127,19 @@ export function speaker(count: number, stage: Size): Speaker {
 
 const isUprightPhone = (stage: Size): boolean => isPhone(stage) && stage.height > stage.width;
 
-/** Number of small tiles next to a shared screen. */
-export function screenPageSize(stage: Size): number {
-  return isUprightPhone(stage) ? PHONE_PAGE : stripPageSize(stage);
+/** Largest part of an upright phone's stage that a shared screen takes. */
+const SCREEN_SHARE_MAX = 0.75;
+
+/** Number of small tiles next to a shared screen; `aspect` is its width divided by its height. */
+export function screenPageSize(stage: Size, aspect = WIDEST): number {
+  if (!isUprightPhone(stage)) return stripPageSize(stage);
+  return aspect < 1.2 ? 2 : PHONE_PAGE;
 }
 
 /** Like `speaker`, but an upright phone shows a screen as high as it needs, and the people in a grid below it. */
-export function sharedScreen(count: number, stage: Size): Speaker {
+export function sharedScreen(count: number, stage: Size, aspect = WIDEST): Speaker {
   if (count <= 0 || !isUprightPhone(stage)) return speaker(count, stage);
-  const main = { x: 0, y: 0, width: stage.width, height: stage.width / WIDEST };
+  const main = { x: 0, y: 0, width: stage.width, height: Math.min(stage.width / Math.min(aspect, WIDEST), stage.height * SCREEN_SHARE_MAX) };
   const top = main.height + GAP;
   const people = grid(count, { width: stage.width, height: stage.height - top });
   return { main, strip: people.map((rect) => ({ ...rect, y: rect.y + top })) };

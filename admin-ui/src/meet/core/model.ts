@@ -6,6 +6,8 @@ export type Quality = 'excellent' | 'good' | 'poor' | 'lost' | 'unknown';
 /** A video that can be attached to a <video> element; `key` changes with its track. */
 export interface Picture {
   readonly key: string;
+  /** Width divided by height, as the publisher has announced it. */
+  readonly aspect?: number | undefined;
   attach(element: HTMLVideoElement): void;
   detach(element: HTMLVideoElement): void;
 }
@@ -15,6 +17,8 @@ export interface Person {
   readonly name: string;
   readonly isLocal: boolean;
   readonly isHost: boolean;
+  /** An encoder such as OBS, whose picture may have text at its edges. */
+  readonly isEncoder?: boolean;
   /** The locks that apply to the participant. */
   readonly locks: readonly Lock[];
   /** Milliseconds since the epoch. */

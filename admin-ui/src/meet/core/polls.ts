@@ -37,8 +37,8 @@ export const OPTIONS_MAX = 20;
 export const QUESTION_MAX = 500;
 export const OPTION_MAX = 200;
 
-/** Polls in which the user can still vote. */
-export const openVotes = (polls: readonly Poll[]): number => polls.filter((poll) => !poll.closed && poll.choices === null).length;
+/** Polls that wait for the user's vote. Those who run a poll are not expected to vote. */
+export const openVotes = (polls: readonly Poll[]): number => polls.filter((poll) => !poll.closed && !poll.manages && poll.choices === null).length;
 
 /** Share of the voters who chose the option, 0 to 1. */
 export const share = (poll: Poll, index: number): number => (poll.results?.[index]?.votes ?? 0) / Math.max(1, poll.voters);

@@ -19,6 +19,8 @@ export interface SharedRecording {
 /** The answer of `/recordings/ID/status`. */
 export interface RecordingStatus {
   readonly room: string;
+  /** The title of a stored meeting. */
+  readonly title?: string | null;
   readonly status: string;
   readonly percent: number | null;
   readonly details: string;

@@ -1,7 +1,7 @@
 // Selects grid or speaker view and the large tile: the user's choice takes precedence over the host's, speakers and
 // screen shares.
 import type { Person } from './model';
-import { tileId } from './model';
+import { tileId, tilesOf } from './model';
 import { inSpotlight } from './spotlight';
 
 export type View = 'grid' | 'speaker';
@@ -60,14 +60,16 @@ export function stage(state: StageState, event: StageEvent): StageState {
 
 function follow(state: StageState, people: readonly Person[], now: number): StageState {
   const chosen = inSpotlight(people);
+  // Nobody else's screen replaces that of a host.
+  const isHostSharing = people.some((p) => p.screenOn && p.isHost);
   const current = [
     ...(chosen && !chosen.isLocal ? [tileId('camera', chosen.identity)] : []),
-    ...people.filter((p) => p.screenOn).map((p) => tileId('screen', p.identity)),
+    ...people.filter((p) => p.screenOn && (p.isHost || !isHostSharing)).map((p) => tileId('screen', p.identity)),
   ];
   // In the order in which they started, not the order of `people`.
   const highlights = [...state.highlights.filter((id) => current.includes(id)), ...current.filter((id) => !state.highlights.includes(id))];
   const started = highlights.some((id) => !state.highlights.includes(id));
-  const tiles = new Set([...highlights, ...people.map((p) => tileId('camera', p.identity))]);
+  const tiles = new Set(tilesOf(people).map(({ id }) => id));
   const pinned = state.pinned && tiles.has(state.pinned) ? state.pinned : undefined;
   const forced = highlights.length > 0 && (state.forced || started);
   const next = pickSpeaker(state, people, now);

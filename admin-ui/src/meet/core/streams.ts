@@ -36,7 +36,10 @@ export function streamUrl(destination: Exclude<Destination, 'watch'>, server: st
   if (destination !== 'custom') return PLATFORMS[destination] + secret;
   if (!secret) return address;
   if (/^srt:/i.test(address)) return `${address}${address.includes('?') ? '&' : '?'}streamid=${encodeURIComponent(secret)}`;
-  return `${address.replace(/\/+$/, '')}/${secret}`;
+  const base = address.replace(/\/+$/, '');
+  // The key has been pasted into both fields.
+  const hasKey = base.endsWith(`/${secret}`) && base.split('/').length > 4;
+  return hasKey ? base : `${base}/${secret}`;
 }
 
 export const isRunning = ({ status = 'EGRESS_STARTING' }: Egress): boolean => status === 'EGRESS_STARTING' || status === 'EGRESS_ACTIVE';

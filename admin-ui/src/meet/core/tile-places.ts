@@ -1,6 +1,6 @@
 // The tiles on the current page of the stage, and their places.
 import { grid, gridPageSize, type Rect, type Size, screenPageSize, sharedScreen, speaker, stripPageSize } from './layout';
-import { type Person, type Tile, tilesOf } from './model';
+import { type Person, type Tile, tileId, tilesOf } from './model';
 import { arrange, paginate } from './order';
 import { largeTile, type StageState, viewOf } from './stage';
 
@@ -30,7 +30,8 @@ export function placeTiles(state: StageState, people: readonly Person[], previou
   const isAlone = people.length === 1 && screens === 0;
   const hasLarge = viewOf(state) === 'speaker' && !isAlone;
   const isScreen = largeTile(state)?.startsWith('screen:') ?? false;
-  const pageSize = hasLarge ? (isScreen ? screenPageSize : stripPageSize) : (area: Size) => gridPageSize(area, most);
+  const aspect = people.find(({ identity }) => largeTile(state) === tileId('screen', identity))?.screen?.aspect;
+  const pageSize = (area: Size): number => (hasLarge ? (isScreen ? screenPageSize(area, aspect) : stripPageSize(area)) : gridPageSize(area, most));
   const order = arrange(previous, people, hasLarge ? pageSize(size) + 1 : Math.max(1, pageSize(size) - screens));
   const byIdentity = new Map(people.map(person => [person.identity, person]));
   const all = tilesOf(order.flatMap(identity => byIdentity.get(identity) ?? []));
@@ -38,7 +39,7 @@ export function placeTiles(state: StageState, people: readonly Person[], previou
   const rest = all.filter(tile => tile !== large);
   const area = rest.length > pageSize(size) ? { width: size.width, height: Math.max(0, size.height - PAGER_HEIGHT) } : size;
   const { items, index, pages } = paginate(rest, pageSize(area), state.page);
-  const beside = large && (isScreen ? sharedScreen : speaker)(items.length, area);
+  const beside = large && (isScreen ? sharedScreen(items.length, area, aspect) : speaker(items.length, area));
   const rects = beside ? [beside.main, ...beside.strip] : grid(items.length + Number(isAlone), area);
   const tiles = (large ? [large, ...items] : items).flatMap((tile, at) => {
     const rect = rects[at];

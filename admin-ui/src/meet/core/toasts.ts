@@ -23,8 +23,8 @@ export function addToast(toasts: readonly Toast[], kind: ToastKind, part: string
   const last = toasts.at(-1);
   const id = (last?.id ?? 0) + 1;
   // The LiveKit client reports some errors twice.
-  if (kind === 'error' && toasts.some((t) => t.kind === kind && t.parts[0] === part)) {
-    return toasts.map((t) => (t.kind === kind && t.parts[0] === part ? { ...t, at: now } : t));
+  if (kind === 'error' && toasts.some((t) => t.parts[0] === part)) {
+    return toasts.map((t) => (t.parts[0] === part ? { ...t, kind, at: now } : t));
   }
   if (last && (kind === 'join' || kind === 'leave') && last.kind === kind && now - last.at < MERGE_WINDOW) {
     return [...toasts.slice(0, -1), { ...last, parts: [...last.parts, part], at: now }];

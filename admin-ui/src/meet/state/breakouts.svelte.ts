@@ -31,12 +31,18 @@ export class Breakouts {
   constructor(
     private readonly shared: SharedState,
     private readonly notices: Notices,
+    /** Whether a panel may cover the card with the host's message. */
+    isCovered: () => boolean,
   ) {
     shared.on('breakouts', event => {
       if (event) this.update(event as Plan);
       this.refresh();
     });
-    shared.on('breakouts-message', event => event && (this.plan = { ...this.plan, message: event as Announcement }));
+    shared.on('breakouts-message', event => {
+      if (!event) return;
+      this.plan = { ...this.plan, message: event as Announcement };
+      if (isCovered()) notices.inform(this.announcement);
+    });
     shared.onConnected(() => this.refresh());
   }
 

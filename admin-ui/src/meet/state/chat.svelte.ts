@@ -4,7 +4,7 @@ import { saveText } from '../../shared/save-file';
 import { type ChatEvent, type ChatMessage, chat, fileText, initialChat, type Recipient, type SentFile } from '../core/chat';
 import { exportChat, quotation } from '../core/chat-export';
 import { type FileLimits, fileProblem } from '../core/problems';
-import { currentLocale, t } from '../text';
+import { currentLocale, isolate, t } from '../text';
 import type { RoomContext } from './context';
 
 export const authorOf = ({ own, name }: ChatMessage): string => (own ? t('you') : name);
@@ -13,7 +13,7 @@ export const replyingTo = ({ own, name }: ChatMessage): string => (own ? t('repl
 
 /** The text of a message's toast. */
 export function announcement({ name, text, to }: ChatMessage): string {
-  return to ? t('privateMessageFrom', { name, text: quotation(text) }) : `${name}: ${quotation(text)}`;
+  return to ? t('privateMessageFrom', { name, text: quotation(text) }) : `${isolate(name)}: ${isolate(quotation(text))}`;
 }
 
 export class Chat {
@@ -91,7 +91,9 @@ export class Chat {
   save(): void {
     const time = new Intl.DateTimeFormat(currentLocale(), { dateStyle: 'medium', timeStyle: 'short' });
     const title = t('chatOf', { room: this.context.title });
-    const text = exportChat(this.state, { title, nameOf: authorOf, timeOf: at => time.format(at), privateTo: names => t('privateTo', { names }) });
+    // In front of the name, where a guest cannot put it: the role is always there.
+    const nameOf = ({ name, isHost, identity }: ChatMessage): string => (identity ? `[${t(isHost ? 'host' : 'guest')}] ${name}` : name);
+    const text = exportChat(this.state, { title, nameOf, timeOf: at => time.format(at), privateTo: names => t('privateTo', { names }) });
     saveText(this.context.fileName(t('chat'), 'txt'), text);
   }
 

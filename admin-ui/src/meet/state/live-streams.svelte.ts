@@ -1,5 +1,5 @@
 // The live streams of a room, for a user who may start them.
-import { type Egress, hasWatchPage, isRunning } from '../core/streams';
+import { type Egress, hasWatchPage, isRunning, outputsOf } from '../core/streams';
 import type { RecordingLayout } from '../recording';
 import type { Streams } from '../streams';
 import { t } from '../text';
@@ -69,8 +69,10 @@ export class LiveStreams {
   }
 
   private update(listed: readonly Egress[]): void {
+    const wasLive = new Set(this.all.flatMap(outputsOf).flatMap(({ url, state }) => (state === 'live' ? [url] : [])));
     const before = new Map(this.all.map(({ egress_id, status }) => [egress_id, status]));
     this.all = listed.filter(stream => isRunning(stream) || before.has(stream.egress_id));
+    if (this.all.flatMap(outputsOf).some(({ url, state }) => state === 'connecting' && wasLive.has(url))) this.problem(t('streamInterrupted'));
     for (const { egress_id, status, error } of this.all) {
       if (!this.isShown() && status === 'EGRESS_FAILED' && before.get(egress_id) !== status)
         this.problem(t('streamEnded', { reason: error || t('noReason') }));

@@ -24,7 +24,7 @@ import { Room } from './room.svelte';
 import { Stage } from './stage.svelte';
 
 export type PanelName = 'chat' | 'people' | 'polls' | 'notes' | 'entry' | 'locks' | 'breakouts';
-export type DialogName = 'settings' | 'shortcuts' | 'invite' | 'record' | 'live' | 'obs' | 'end';
+export type DialogName = 'settings' | 'shortcuts' | 'invite' | 'record' | 'live' | 'obs' | 'leave' | 'end';
 
 export interface MeetingOptions {
   readonly title: string;
@@ -63,6 +63,8 @@ export class Meeting {
   showsCaptions = $state(recall('captions') === 'on');
   showsWhiteboard = $state(false);
   showsStatistics = $state(false);
+  /** Saves the notes of the breakout room that the user has left; they end with that room. */
+  saveGroupNotes = $state<() => void>();
   panel = $state<PanelName>();
   dialog = $state<DialogName>();
   private isScheduled = false;
@@ -75,7 +77,7 @@ export class Meeting {
   ) {
     this.host = session.host();
     this.room = $state.raw(this.enterRoom());
-    this.breakouts = new Breakouts(session.shared, this.notices);
+    this.breakouts = new Breakouts(session.shared, this.notices, () => this.panel !== undefined && this.panel !== 'breakouts');
     this.streams = new LiveStreams(session.streams, () => this.dialog === 'live', this.notices.problem);
     session.captions.listen(segment => (this.captions = addCaption(this.captions, segment, Date.now())));
     session.captions.read(this.showsCaptions);
@@ -101,7 +103,13 @@ export class Meeting {
 
   toggleWhiteboard(): void {
     this.showsWhiteboard = !this.showsWhiteboard;
+    if (this.showsWhiteboard) this.uncoverStage();
     this.room.documents.unseen.delete('whiteboard');
+  }
+
+  /** On narrow screens, an open panel covers the stage. */
+  uncoverStage(): void {
+    if (matchMedia('(max-width: 820px)').matches) this.show(undefined);
   }
 
   toggleCaptions(): void {
@@ -208,7 +216,7 @@ export class Meeting {
       changed: this.changed,
       link: link => (this.connection = connection(this.connection, link, Date.now())),
       joined: name => notices.add('join', name),
-      left: name => this.connection.link === 'up' && notices.add('leave', name),
+      left: name => this.connection.link === 'up' && !this.breakouts.plan.open && notices.add('leave', name),
       message: message => {
         const { chat } = this.followMove();
         const { unread } = chat.state;

@@ -14,7 +14,7 @@ export class Polls {
   /** Ids of the polls that the user has seen or dismissed. */
   private readonly seen = new SvelteSet<string>();
   /** The latest poll that the user can answer and has not seen. */
-  readonly fresh = $derived(this.all.findLast(({ id, closed, choices }) => !closed && choices === null && !this.seen.has(id)));
+  readonly fresh = $derived(this.all.findLast(poll => !poll.closed && poll.choices === null && !this.seen.has(poll.id) && !this.isOwn(poll)));
   private isReading = false;
   private isOutdated = false;
 
@@ -55,6 +55,10 @@ export class Polls {
   save(): void {
     const rows = [[t('question'), t('option'), t('votes'), t('names')], ...pollRows(this.all)];
     saveText(this.context.fileName(t('polls'), 'csv'), spreadsheet(rows, separatorOf(navigator.language)), 'text/csv');
+  }
+
+  private isOwn({ manages, author }: Poll): boolean {
+    return manages && author === this.context.me()?.name;
   }
 
   private async send(method: string, body: object): Promise<void> {

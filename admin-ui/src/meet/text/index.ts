@@ -51,12 +51,19 @@ export function t<K extends Key>(key: K, ...[values]: Values<K>): string {
 /** A number in the digits of the language. */
 export const digits = (value: number): string => value.toLocaleString(current.locale ?? current.language);
 
+const RIGHT_TO_LEFT_LETTER = /[\p{Script=Arabic}\p{Script=Hebrew}]/u;
+
+/** Keeps a user's text from reordering the sentence around it, if the two may be written in different directions. */
+export function isolate(text: string, inLocale = current.language as string): string {
+  return RIGHT_TO_LEFT_LETTER.test(text) || (RIGHT_TO_LEFT.includes(inLocale.slice(0, 2)) && !text.includes('://')) ? `\u2068${text}\u2069` : text;
+}
+
 export function fill(text: string | Plural, values: Readonly<Record<string, string | number>>, inLocale: string): string {
   const form = typeof text === 'string' ? text : (text[new Intl.PluralRules(inLocale).select(Number(values['count']))] ?? text.other);
   // One pass: a placeholder within a user's text is not replaced.
   return form.replace(/\{(\w+)\}/g, (whole, name: string) => {
     const value = values[name];
-    return typeof value === 'number' ? value.toLocaleString(inLocale) : (value ?? whole);
+    return typeof value === 'number' ? value.toLocaleString(inLocale) : isolate(value ?? whole, inLocale);
   });
 }
 

@@ -31,7 +31,7 @@
 <dialog class={['dialog', { wide }]} aria-labelledby={id} onclose={close} {@attach open}>
   <div class="dialog-content">
     <header>
-      <h2 {id} dir="auto">{title}</h2>
+      <h2 {id}>{title}</h2>
       {#if closeLabel}
         <IconButton icon="close" label={closeLabel} onclick={close} />
       {/if}

@@ -14,7 +14,7 @@
     {#if endsAt !== undefined}
       <span class="breakout-clock" role="timer" aria-label={t('timeLeft')}>{duration(endsAt - meeting.now)}</span>
     {/if}
-    <p class="breakout-message" role="status" dir="auto">{announcement}</p>
+    <p class="breakout-message" role="status">{announcement}</p>
     {#if meeting.isInBreakout}
       <button type="button" class="secondary slim" data-control="breakout-back" onclick={() => meeting.breakouts.ask('choose', { room: 0 })}>
         {t('backToMainRoom')}

@@ -15,7 +15,7 @@
   import Panel from '../common/Panel.svelte';
 
   const ROOMS_MAX = 50;
-  const MINUTES = [5, 10, 15, 20, 30, 45, 60, 90];
+  const MINUTES = [5, 10, 15, 20, 30, 45, 60, 90, 120, 180];
   /** Interval at which the open panel requests who is where, milliseconds. */
   const REFRESH_MS = 3000;
   const ROWS_AT_ONCE = 10;
@@ -59,6 +59,15 @@
   function open(): Promise<boolean> {
     const places = Object.fromEntries(everyone.map(({ identity }) => [identity, plannedRoom(identity)] as const).filter(([, room]) => room > 0));
     return breakouts.ask('open', { id: newId(), rooms: names, places, may_choose: mayChoose, minutes: Number(minutes) || null });
+  }
+
+  function askToClose(): void {
+    meeting.notices.question = {
+      title: t('closeRoomsQuestion'),
+      text: t('closeRoomsText'),
+      verb: t('callBack'),
+      act: () => breakouts.ask('close', {}),
+    };
   }
 
   async function announce(event: SubmitEvent): Promise<void> {
@@ -152,7 +161,7 @@
       <IconButton type="submit" class="send" icon="send" label={t('sendMessage')} />
     </form>
     <footer class="panel-foot">
-      <button type="button" class="primary" data-control="breakouts-close" onclick={() => breakouts.ask('close', {})}>{t('callBack')}</button>
+      <button type="button" class="primary" data-control="breakouts-close" onclick={askToClose}>{t('callBack')}</button>
     </footer>
   {:else if host}
     <footer class="panel-foot host-bar">

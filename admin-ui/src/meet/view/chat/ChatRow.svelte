@@ -78,7 +78,9 @@
       <!-- biome-ignore format: white space in this paragraph would be shown. -->
       <p class="chat-text" dir="auto">{#each linkify(text) as part}{#if part.href}<a href={part.href} target="_blank" rel="noopener noreferrer">{part.text}</a>{:else}{part.text}{/if}{/each}</p>
     {/if}
-    <IconButton class="round chat-action chat-reply" icon="reply" label={replyingTo(message)} onclick={() => reply(message)} />
+    {#if message.identity}
+      <IconButton class="round chat-action chat-reply" icon="reply" label={replyingTo(message)} onclick={() => reply(message)} />
+    {/if}
     {#if remove && delivery === 'sent' && message.identity}
       <IconButton class="round chat-action" icon="trash" label={t('deleteMessage')} onclick={() => remove(message)} />
     {/if}

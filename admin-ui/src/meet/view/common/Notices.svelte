@@ -15,7 +15,7 @@
 
 <div class="toasts" role="status" aria-live="polite">
   {#each notices.toasts as toast (toast.id)}
-    <div class="toast" data-kind={toast.kind} dir="auto">{toastText(toast)}</div>
+    <div class="toast" data-kind={toast.kind}>{toastText(toast)}</div>
   {/each}
 </div>
 {#if notices.question}

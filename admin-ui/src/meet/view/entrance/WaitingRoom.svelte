@@ -3,6 +3,7 @@
   import { type LocalTrack, Track } from 'livekit-client';
   import type { WaitingScreen } from '../../state/screen.svelte';
   import { t } from '../../text';
+  import Brand from '../common/Brand.svelte';
   import CameraPreview from './CameraPreview.svelte';
 
   const TEXTS = { waiting: ['waitingTitle', 'waitingText'], locked: ['lockedTitle', 'lockedText'], host: ['noHostTitle', 'noHostText'] } as const;
@@ -24,6 +25,7 @@
 
 <main class="farewell waiting" data-admission={admission}>
   <div class="card">
+    <Brand />
     <p class="fixed-room"><bdi>{title}</bdi></p>
     <div role="status">
       <h1>{t(heading)}</h1>

@@ -42,7 +42,7 @@
       {#each waiting as guest (guest.identity)}
         {@const name = guest.name || guest.identity}
         <li class="person">
-          <span class="person-name" title={name}><bdi>{name}</bdi></span>
+          <span class="person-name whole" title={name}><bdi>{name}</bdi></span>
           <button
             type="button"
             class="secondary slim"

@@ -164,5 +164,12 @@
     aria-pressed={panel === 'people'}
     act={() => meeting.togglePanel('people')}
   />
-  <Control name="leave" icon="leave" text={t('leave')} label={t('leaveMeeting')} tone="danger" act={() => session.leave()} />
+  <Control
+    name="leave"
+    icon="leave"
+    text={t('leave')}
+    label={t('leaveMeeting')}
+    tone="danger"
+    act={() => (meeting.host ? (meeting.dialog = 'leave') : session.leave())}
+  />
 </nav>

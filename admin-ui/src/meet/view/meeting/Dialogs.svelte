@@ -3,6 +3,7 @@
   import type { Meeting } from '../../state/meeting.svelte';
   import EndDialog from '../host/EndDialog.svelte';
   import InviteDialog from '../host/InviteDialog.svelte';
+  import LeaveDialog from '../host/LeaveDialog.svelte';
   import GoLiveDialog from '../streams/GoLiveDialog.svelte';
   import ObsDialog from '../streams/ObsDialog.svelte';
   import RecordDialog from '../streams/RecordDialog.svelte';
@@ -27,6 +28,8 @@
   <GoLiveDialog streams={meeting.streams} notices={meeting.notices} {close} />
 {:else if meeting.dialog === 'obs'}
   <ObsDialog ingresses={meeting.session.ingresses} notices={meeting.notices} {close} />
+{:else if meeting.dialog === 'leave'}
+  <LeaveDialog {meeting} {close} />
 {:else if meeting.dialog === 'end'}
   <EndDialog {meeting} {close} />
 {/if}

@@ -11,6 +11,12 @@
     on => meeting.session.setMic(on),
   );
 
+  /**
+   * The user moves the focus with the keyboard, so the space bar operates the focused control. `:focus-visible` cannot tell: the key itself
+   * turns it on.
+   */
+  let isNavigating = false;
+
   function perform(action: Exclude<Action, 'talk'>): void {
     if (action === 'help') meeting.dialog = 'shortcuts';
     else if (action === 'statistics') meeting.showsStatistics = !meeting.showsStatistics;
@@ -20,6 +26,7 @@
   }
 
   function onkeydown(event: KeyboardEvent): void {
+    isNavigating ||= event.key === 'Tab';
     if (event.defaultPrevented || document.querySelector('dialog[open]')) return;
     const focused = document.activeElement as HTMLInputElement | null;
     // The letters that select Excalidraw's tools are shortcuts of the page, too.
@@ -28,8 +35,7 @@
     const action = actionOf({ key, ctrlKey, metaKey, altKey, repeat, typing: isTyping(focused) });
     if (action && isHidden(action === 'talk' ? 'mic' : action)) return;
     if (action === 'talk') {
-      // The space bar operates a control that was reached by the keyboard.
-      if (focused?.matches(':is(button, a, input):focus-visible')) return;
+      if ((isNavigating && focused?.matches('button, a, input')) || focused?.closest('.menu, .reaction-menu')) return;
       focused?.blur();
       talk.press();
     } else if (action) perform(action);
@@ -37,4 +43,9 @@
   }
 </script>
 
-<svelte:window {onkeydown} onkeyup={event => event.key === ' ' && talk.release()} onblur={() => talk.release()} />
+<svelte:window
+  {onkeydown}
+  onpointerdown={() => (isNavigating = false)}
+  onkeyup={event => event.key === ' ' && talk.release()}
+  onblur={() => talk.release()}
+/>

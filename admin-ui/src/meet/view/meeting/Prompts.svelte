@@ -1,4 +1,4 @@
-<!-- Cards over the stage that wait for the user: people who want to join, and a new poll. -->
+<!-- Cards over the stage that wait for the user: people who want to join, a group's notes, and a new poll. -->
 <script lang="ts">
   import Icon from '../../../shared/controls/Icon.svelte';
   import IconButton from '../../../shared/controls/IconButton.svelte';
@@ -17,17 +17,25 @@
   {#if first && mode === 'waiting' && meeting.host && meeting.panel !== 'entry'}
     <div class="stage-card" data-card="entry">
       <Icon name="people" />
-      <p dir="auto">{waiting.length === 1 ? t('wantsToJoin', { name: first.name || first.identity }) : t('peopleWait', { count: waiting.length })}</p>
+      <p>{waiting.length === 1 ? t('wantsToJoin', { name: first.name || first.identity }) : t('peopleWait', { count: waiting.length })}</p>
       <button type="button" class="secondary slim" onclick={() => meeting.show('entry')}>{t('showList')}</button>
       <button type="button" class="primary slim" data-control="admit" onclick={() => rules.decide('admit', waiting)}>
         {t(waiting.length > 1 ? 'admitAll' : 'admit')}
       </button>
     </div>
   {/if}
+  {#if meeting.saveGroupNotes}
+    <div class="stage-card" data-card="notes">
+      <Icon name="notes" />
+      <p>{t('groupNotes')}</p>
+      <button type="button" class="primary slim" data-control="save-group-notes" onclick={meeting.saveGroupNotes}>{t('save')}</button>
+      <IconButton icon="close" label={t('dismiss')} onclick={() => (meeting.saveGroupNotes = undefined)} />
+    </div>
+  {/if}
   {#if polls.fresh && meeting.panel !== 'polls'}
     <div class="stage-card" data-card="poll">
       <Icon name="chart" />
-      <p dir="auto">{t('pollStarted', { name: polls.fresh.author, question: quotation(polls.fresh.question) })}</p>
+      <p>{t('pollStarted', { name: polls.fresh.author, question: quotation(polls.fresh.question) })}</p>
       <button type="button" class="primary slim" data-control="answer-poll" onclick={() => meeting.show('polls')}>{t('answerPoll')}</button>
       <IconButton icon="close" label={t('dismiss')} onclick={() => polls.markSeen()} />
     </div>

@@ -16,6 +16,7 @@ function present(meeting: Meeting): void {
   else {
     chooseFiles(PDF, file => {
       meeting.showsWhiteboard = false;
+      meeting.uncoverStage();
       void meeting.room.presentation.start(file);
     });
   }

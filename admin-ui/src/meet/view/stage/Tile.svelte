@@ -34,7 +34,10 @@
 </script>
 
 <article
-  class={['tile', { own: person.isLocal && !isScreen, speaking: person.speaking && !isScreen, playing: isPlaying, small: isSmall }]}
+  class={[
+    'tile',
+    { own: person.isLocal && !isScreen, speaking: person.speaking && !isScreen, playing: isPlaying, small: isSmall, whole: person.isEncoder },
+  ]}
   data-tile={tile.id}
   data-kind={kind}
   aria-label={description}

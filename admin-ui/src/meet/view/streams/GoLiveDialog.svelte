@@ -18,10 +18,16 @@
   const task = new Task();
   const isStreaming = $derived(streams.running.length > 0);
   let isOpen = true;
+  let server = $state('');
 
   async function run(act: () => Promise<void>): Promise<void> {
     await task.run(act);
     if (task.problem && !isOpen) notices.problem(task.problem);
+  }
+
+  function askToStop(): void {
+    const act = (): Promise<void> => run(() => streams.stop().then(() => void (isOpen && close())));
+    notices.question = { title: t('stopStreamingQuestion'), text: streams.watchLink ? t('stopStreamingText') : '', verb: t('stopStreaming'), act };
   }
 
   /** The button that had the focus is gone. Not "Stop streaming": a second Enter after "Go live" would press it. */
@@ -51,19 +57,12 @@
     <CopyField name="watch-link" label={t('watchLink')} value={streams.watchLink} />
   {/if}
   {#if !isStreaming}
-    <GoLiveForm id={form} start={(url, layout) => run(() => streams.start(url, layout))} />
+    <GoLiveForm id={form} bind:server start={(url, layout) => run(() => streams.start(url, layout))} />
   {/if}
   <p class="note error" role="alert" dir="auto">{task.problem}</p>
   <footer>
     {#if isStreaming}
-      <button
-        type="button"
-        class="primary danger"
-        data-control="stop-stream"
-        aria-busy={task.busy}
-        onclick={() => run(() => streams.stop().then(() => void (isOpen && close())))}
-        {@attach keepFocus}
-      >
+      <button type="button" class="primary danger" data-control="stop-stream" aria-busy={task.busy} onclick={askToStop} {@attach keepFocus}>
         {t('stopStreaming')}
       </button>
     {:else}

@@ -9,12 +9,15 @@
 
   const VIDEO_LAYOUTS = LAYOUTS.filter(name => name !== 'audio-only');
 
-  /** `start` gets no URL for the watch page. */
-  let { id, start }: { id: string; start: (url: string | undefined, layout: RecordingLayout) => void } = $props();
+  /** `start` gets no URL for the watch page. `server` outlives the form, for a second attempt. */
+  let {
+    id,
+    server = $bindable(),
+    start,
+  }: { id: string; server: string; start: (url: string | undefined, layout: RecordingLayout) => void } = $props();
   const names = $derived({ youtube: 'YouTube', twitch: 'Twitch', facebook: 'Facebook', custom: t('otherServer'), watch: t('watchPage') });
   let destination = $state(DESTINATIONS.find(name => name === recall('stream.destination')) ?? DESTINATIONS[0]);
-  let layout = $state<RecordingLayout>(VIDEO_LAYOUTS.find(name => name === recall('stream.layout')) ?? LAYOUTS[0]);
-  let server = $state('');
+  let layout = $state<RecordingLayout>(VIDEO_LAYOUTS.find(name => name === recall('stream.layout')) ?? 'speaker');
   let key = $state('');
 
   function onsubmit(event: SubmitEvent): void {
@@ -44,6 +47,8 @@
         autocapitalize="off"
         spellcheck="false"
         placeholder="rtmps://example.org/live"
+        pattern="\s*[A-Za-z]+://.+"
+        title="rtmp://…, rtmps://…, srt://…"
         required
         bind:value={server}
       >

@@ -13,7 +13,7 @@
   let { meeting, close }: { meeting: Meeting; close: () => void } = $props();
   const task = new Task();
   const encrypted = $derived(meeting.session.encryptedPeople());
-  let layout = $state(LAYOUTS.find(name => name === recall('recording.layout')) ?? LAYOUTS[0]);
+  let layout = $state(LAYOUTS.find(name => name === recall('recording.layout')) ?? 'speaker');
   let isShared = $state(true);
 
   async function start(): Promise<void> {
