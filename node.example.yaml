@@ -203,6 +203,10 @@ room:
   departure_timeout: 20
   # Most participants at a time; 0 = no limit.
   max_participants: 0
+  # Viewers that are listed to other clients; further ones are only counted. 0 = none, for lectures. See docs/large-rooms.md.
+  listed_max: 1000
+  # Microphones that automatic subscription covers: those that spoke or were unmuted last. 0 = all.
+  microphones_max: 50
   # Codecs that clients may publish, preferred ones first. fmtp_line is accepted and ignored.
   enabled_codecs:
     - mime: audio/opus

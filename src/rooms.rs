@@ -94,6 +94,8 @@ pub fn rooms_config(
         enable_remote_unmute: config.room.enable_remote_unmute,
         enable_data_tracks: config.enable_data_tracks,
         full_room_in_webhooks: config.room.enable_full_room_in_webhooks,
+        listed_max: limit(config.room.listed_max),
+        microphones_max: limit(config.room.microphones_max),
         defaults: RoomSettings {
             empty_timeout_s: config.room.empty_timeout,
             departure_timeout_s: config.room.departure_timeout,

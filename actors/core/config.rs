@@ -108,6 +108,10 @@ pub struct RoomRules {
     pub enable_data_tracks: bool,
     /// Whether webhooks about tracks have the whole room.
     pub full_room_in_webhooks: bool,
+    /// Viewers that are listed to other clients. Further ones are the audience.
+    pub listed_max: usize,
+    /// Microphones that automatic subscription covers; 0 = all.
+    pub microphones_max: usize,
     /// Settings of new rooms.
     pub defaults: RoomSettings,
     /// Settings that tokens and `CreateRoom` select by name.
@@ -121,6 +125,8 @@ impl Default for RoomRules {
             enable_remote_unmute: false,
             enable_data_tracks: true,
             full_room_in_webhooks: false,
+            listed_max: 1_000,
+            microphones_max: 50,
             defaults: RoomSettings { empty_timeout_s: 300, departure_timeout_s: 20, ..RoomSettings::default() },
             presets: BTreeMap::new(),
         }

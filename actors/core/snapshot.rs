@@ -25,6 +25,9 @@ pub struct RoomSnapshot {
     pub epoch: u64,
     /// Standby of the room, if it has one.
     pub standby: Option<NodeId>,
+    /// Whether the room has no standby because it is too large.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub exceeds_standby: bool,
     /// Media worker of the room.
     pub worker: usize,
     /// Participants, ordered by sid.

@@ -117,6 +117,11 @@ impl Meeting {
         ["entry/", "breakouts/", "microphones/", "locks/set"].iter().any(|feature| path.starts_with(feature))
     }
 
+    /// Whether [`Meeting::set_people`] needs nobody but the caller for this request, which each page sends when it connects.
+    pub fn needs_only_caller(caller: &Caller, path: &str) -> bool {
+        path == "breakouts/state" && !caller.is_host
+    }
+
     /// Whether a meeting page has used the room. Other LiveKit applications receive no attributes or events that they did not ask for.
     pub fn has_page(&self) -> bool {
         self.records.contains(PAGE)

@@ -284,6 +284,10 @@ pub struct Room {
     pub departure_timeout: u32,
     /// Most participants at a time; 0 = no limit.
     pub max_participants: u32,
+    /// Viewers that are listed to other clients; further ones are only counted. 0 = none.
+    pub listed_max: u32,
+    /// Microphones that automatic subscription covers: those that spoke or were unmuted last. 0 = all.
+    pub microphones_max: u32,
     /// Codecs that clients may publish, preferred ones first.
     pub enabled_codecs: Vec<CodecSpec>,
     /// Whether the server API may unmute tracks.
@@ -319,6 +323,8 @@ impl Default for Room {
             empty_timeout: 300,
             departure_timeout: 20,
             max_participants: 0,
+            listed_max: 1_000,
+            microphones_max: 50,
             enabled_codecs: [
                 "audio/opus",
                 "audio/red",

@@ -378,6 +378,12 @@ pub const METRICS: &[Metric] = &[
         &[],
         "Data messages that arrived after a migration and could not be forwarded to the new host",
     ),
+    (
+        "starling_rooms_listings_refused_total",
+        Counter,
+        &[],
+        "Messages and changes from an audience whose participant stayed unlisted, because too many others were active",
+    ),
     ("starling_rooms_reported_total", Counter, &[], "Reports of rooms that ended on this node"),
     ("starling_rooms_restored_total", Counter, &[], "Rooms started from a replica"),
     ("starling_rooms_revocations_dropped_total", Counter, &[], "Token revocations dropped because there were too many"),

@@ -84,6 +84,9 @@ pub struct RoomRecord {
     /// Values of participants who have left with a token that lacks them, oldest first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub omitted_values: Vec<OmittedValues>,
+    /// Track sids of the microphones that automatic subscription leaves out.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub idle_microphones: BTreeSet<String>,
 }
 
 /// Metadata and attributes of a participant who may join again with a token that lacks some of them.
@@ -128,8 +131,34 @@ pub struct SessionRecord {
     pub signal_node: Option<NodeId>,
     /// Data tracks and data blobs.
     pub data: DataRecord,
+    /// Nodes of earlier versions drop the field, and list everybody.
+    #[serde(skip_serializing_if = "Listing::is_viewer")]
+    pub listing: Listing,
     /// The part that its participant actor maintains.
     pub own: ParticipantRecord,
+}
+
+/// The reason for which other clients receive updates about a participant.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum Listing {
+    /// The participant is hidden, or in the audience.
+    Unlisted,
+    /// It is one of the first `room.listed_max` viewers.
+    #[default]
+    Viewer,
+    /// It is a publisher, a host or a service.
+    Role,
+    /// It has sent a data message from the audience.
+    Message,
+    /// It has changed its name, metadata or attributes in the audience.
+    Attributes,
+}
+
+impl Listing {
+    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
+    fn is_viewer(&self) -> bool {
+        *self == Self::Viewer
+    }
 }
 
 /// Data tracks and data blobs of a session. `info` describes the published tracks.

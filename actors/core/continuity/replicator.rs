@@ -132,6 +132,11 @@ impl Replicator {
         }
     }
 
+    /// Whether the standby cannot store the document.
+    pub(crate) fn exceeds_standby(&self) -> bool {
+        self.followers.values().any(|follower| follower.is_standby && follower.is_over_limit)
+    }
+
     pub(crate) fn standby(&self) -> Option<&MemberId> {
         self.standby.as_ref()
     }

@@ -34,6 +34,8 @@ pub struct HostedRoom {
     /// Calls that wait for a client's response, by their id.
     rpcs: BTreeMap<String, RequestId>,
     reported_load: (usize, bool),
+    /// Whether the log says that the room is too large for its standby.
+    reported_too_large: bool,
     effects: VecDeque<RoomEffect>,
 }
 
@@ -50,6 +52,7 @@ impl HostedRoom {
             held_for_calls: replication::Held::default(),
             rpcs: BTreeMap::new(),
             reported_load: (0, false),
+            reported_too_large: false,
             effects: VecDeque::new(),
         }
     }
@@ -90,7 +93,10 @@ impl HostedRoom {
                 self.room.data_from(&sid, channel, &payload, now);
                 self.room.attach_credit(credit);
             }
-            RoomInput::Speakers(levels) => self.room.speakers(&levels),
+            RoomInput::Speakers(levels) => {
+                self.room.microphones_spoke(&levels, now);
+                self.room.speakers(&levels);
+            }
             RoomInput::Call { request, attempt, call, is_node_full } => {
                 self.call(request, attempt, call, is_node_full, now)
             }
@@ -163,6 +169,7 @@ impl HostedRoom {
             self.replicator.end();
         }
         self.replicate(now);
+        self.report_standby_limit();
     }
 
     /// Adds an effect after those of the room so far.
@@ -189,7 +196,9 @@ impl HostedRoom {
     /// A summary for operators.
     #[must_use]
     pub fn snapshot(&self, worker: usize) -> RoomSnapshot {
-        self.room.snapshot(&self.me.node_id, self.standby().map(|standby| standby.node_id.clone()), worker)
+        let exceeds_standby = self.replicator.exceeds_standby();
+        let standby = self.standby().filter(|_| !exceeds_standby).map(|standby| standby.node_id.clone());
+        RoomSnapshot { exceeds_standby, ..self.room.snapshot(&self.me.node_id, standby, worker) }
     }
 
     /// The complete state for operators.
@@ -199,6 +208,7 @@ impl HostedRoom {
         state["stage"] = json!(self.stage.name());
         state["epoch"] = json!(self.epoch().to_string());
         state["standby"] = json!(self.standby());
+        state["exceeds_standby"] = json!(self.replicator.exceeds_standby());
         state["copy_version"] = json!(self.replicator.version());
         state["copy_received"] = json!(self.replicator.released());
         state["worker"] = json!(worker);

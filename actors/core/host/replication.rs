@@ -114,6 +114,24 @@ impl HostedRoom {
         self.release_call_outputs();
     }
 
+    /// Logs when the room becomes too large for its standby, and when that ends.
+    pub(super) fn report_standby_limit(&mut self) {
+        let is_too_large = self.replicator.exceeds_standby();
+        if std::mem::replace(&mut self.reported_too_large, is_too_large) == is_too_large || self.room.is_closed() {
+            return;
+        }
+        let participants = self.room.connected_count();
+        if is_too_large {
+            tracing::warn!(
+                participants,
+                message_bytes_max = starling_cluster_types::BODY_BYTES_MAX,
+                "room has no standby: its document exceeds the size of a message or the standby's limit for replicas"
+            );
+        } else {
+            tracing::info!(participants, "room no longer exceeds the limits of its standby");
+        }
+    }
+
     /// Sends an output that has waited for this version.
     pub(super) fn release(&mut self, version: u64, mut output: RoomEffect) {
         if let RoomEffect::Reply { is_replicated, .. } | RoomEffect::Recorded { is_replicated, .. } = &mut output {

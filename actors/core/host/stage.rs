@@ -148,6 +148,7 @@ impl HostedRoom {
     pub(super) fn freeze(&mut self, to: &MemberId, epoch: Epoch, now: Instant) {
         // Data messages that wait for an earlier one belong into that version.
         self.room.flush_reorder_buffers(now);
+        self.room.flush_audience(now);
         self.finish_input(now);
         if !self.is_serving() || !self.replicator.begin_migration(to) {
             return self.emit(RoomEffect::FreezeFailed { epoch });

@@ -32,7 +32,7 @@ impl RoomState {
         })
     }
 
-    /// Counts the time of the participants that may have changed; with `all`, of everybody.
+    /// Counts the time of the participants that may have changed or are due; with `all`, of everybody.
     pub(super) fn record_attendances(&mut self, now: Instant, all: bool) {
         let mut sids = self.members.take_touched();
         sids.append(&mut self.speakers.changed);

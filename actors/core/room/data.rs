@@ -1,7 +1,9 @@
 //! Data messages between participants. The server sets the sender, the sender chooses the destinations. Participants
 //! that join or resume meanwhile receive every reliable message exactly once.
 
-use crate::continuity::document::{RELIABLE_CACHE_MESSAGES, ReliableMessage, ReliableMessageBody, record_nonce};
+use crate::continuity::document::{
+    Listing, RELIABLE_CACHE_MESSAGES, ReliableMessage, ReliableMessageBody, record_nonce,
+};
 use crate::continuity::wire::{CHANNELS, LateMessage};
 use crate::effect::RoomEffect;
 use crate::legacy;
@@ -147,6 +149,7 @@ impl RoomState {
         });
         match destinations {
             Ok(destinations) => {
+                self.list_active(sid, Listing::Message, now);
                 if channel == Channel::Reliable {
                     self.observe_message(sid, &packet, now);
                 }
@@ -198,7 +201,23 @@ impl RoomState {
         let (sender, payload) = (sender.to_owned(), Blob::from(payload));
         let message =
             ReliableMessage::from(ReliableMessageBody { at_ms, sender, sequence, nonce, identities, sids, payload });
-        self.deliver(&message, channel, |_| true);
+        let known_at = self.members.get(&message.sender).and_then(|sender| sender.known_at).filter(|at| *at > now);
+        if let Some(known_at) = known_at {
+            let peers = self.receivers(&message, channel, |_| true);
+            let bytes = size_of_val(peers.as_slice()) + message.payload.len();
+            if !peers.is_empty() {
+                self.delayed_data.push(
+                    known_at,
+                    RoomEffect::SendData { peers, channel, payload: message.payload.bytes() },
+                    bytes,
+                );
+            }
+            self.send_due_data(now);
+        } else {
+            // The sender's earlier messages may be due.
+            self.send_due_data(now);
+            self.deliver(&message, channel, |_| true);
+        }
         if channel == Channel::Reliable {
             self.log.keep(message);
         } else {
@@ -208,6 +227,13 @@ impl RoomState {
 
     /// Sends a message to its destinations, if their channel is open and `wants` selects them.
     pub(crate) fn deliver(&mut self, message: &ReliableMessage, channel: Channel, wants: impl Fn(&Member) -> bool) {
+        let peers = self.receivers(message, channel, wants);
+        if !peers.is_empty() {
+            self.effects.push_back(RoomEffect::SendData { peers, channel, payload: message.payload.bytes() });
+        }
+    }
+
+    fn receivers(&self, message: &ReliableMessage, channel: Channel, wants: impl Fn(&Member) -> bool) -> Vec<PeerId> {
         let receivers: Vec<&Member> = if message.identities.is_empty() && message.sids.is_empty() {
             self.members.participants().collect()
         } else {
@@ -216,10 +242,21 @@ impl RoomState {
             sids.into_iter().filter_map(|sid| self.members.get(sid)).collect()
         };
         let receivers = receivers.into_iter().filter(|it| it.info.sid != message.sender && !it.waits && wants(it));
-        let peers: Vec<PeerId> = receivers.filter_map(|member| member.data_peer(channel)).collect();
-        if !peers.is_empty() {
-            self.effects.push_back(RoomEffect::SendData { peers, channel, payload: message.payload.bytes() });
+        receivers.filter_map(|member| member.data_peer(channel)).collect()
+    }
+
+    /// Sends the messages that have waited long enough for the listing of their senders.
+    pub(super) fn send_due_data(&mut self, now: Instant) {
+        if self.delayed_data.poll_timeout().is_some_and(|at| at <= now) {
+            // The timeout of the batch with that listing may be late.
+            self.send_due_batch(now);
         }
+        self.effects.extend(std::iter::from_fn(|| self.delayed_data.pop_due(now)));
+    }
+
+    /// Sends all messages that wait for the listing of their senders.
+    pub(super) fn send_delayed_data(&mut self) {
+        self.effects.extend(std::iter::from_fn(|| self.delayed_data.pop()));
     }
 
     /// Marks a participant's data channel as open. Reliable messages that it missed while it joined or resumed follow.

@@ -2,6 +2,7 @@
 //! `starling_meeting` decides who waits.
 
 use crate::client::Join;
+use crate::continuity::document::Listing;
 use crate::endpoint::message::ToEndpoint;
 use crate::error::JoinError;
 use crate::permission;
@@ -84,12 +85,17 @@ impl RoomState {
 
     /// The participants as the meeting needs them.
     pub(crate) fn people(&self) -> People {
-        let entered = self.members.participants().filter(|member| member.takes_place());
+        self.people_among(&self.members.participants().collect::<Vec<_>>())
+    }
+
+    /// Some participants as the meeting needs them.
+    pub(super) fn people_among(&self, members: &[&Member]) -> People {
+        let entered = members.iter().filter(|member| member.takes_place());
         let present: BTreeMap<String, Caller> =
             entered.map(|member| (member.info.identity.clone(), meeting::caller(member))).collect();
         let max = self.room.settings.max_participants as usize;
-        let free_places = (max > 0).then(|| (max.saturating_sub(present.len()), max));
-        let connecting = self.members.participants().filter(|member| member.info.state() != State::Active);
+        let free_places = (max > 0).then(|| (max.saturating_sub(self.members.counts().places), max));
+        let connecting = members.iter().filter(|member| member.info.state() != State::Active);
         People { present, connecting: connecting.map(|member| member.info.identity.clone()).collect(), free_places }
     }
 
@@ -136,7 +142,7 @@ impl RoomState {
     }
 
     /// Gives a participant the host's grants of another one.
-    pub(crate) fn make_host(&mut self, identity: &str, by: &str) {
+    pub(crate) fn make_host(&mut self, identity: &str, by: &str, now: Instant) {
         let grants = |member: &Member| member.claims().video.room_record;
         let may_record = self.members.by_identity(by).is_some_and(grants);
         let Some(sid) = self.members.sid_of(identity).cloned() else { return };
@@ -144,6 +150,9 @@ impl RoomState {
             session.record.claims.video.room_admin = true;
         }
         self.to(&sid, ToEndpoint::HostGranted { may_record });
+        if self.members.get(&sid).is_some_and(|member| member.listing == Listing::Unlisted) {
+            self.announce(&sid, false, now);
+        }
     }
 
     /// Makes participants and records agree after the records of another host were added.

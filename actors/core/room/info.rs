@@ -4,6 +4,7 @@ use crate::calls::wire::CallRefusal;
 use crate::client::Join;
 use crate::client_codecs::DisabledCodecs;
 use crate::config::{Limits, RoomsConfig, enabled_codecs};
+use crate::continuity::document::Listing;
 use crate::endpoint::message::ToEndpoint;
 use crate::room::entry::ENTRY_ATTRIBUTE;
 use crate::room::{RoomState, rules};
@@ -164,7 +165,7 @@ impl RoomState {
     /// Updates the numbers in the room's info. Clients receive changed numbers after a delay, and a changed recording status at once.
     pub(super) fn count_participants(&mut self, now: Instant) {
         let counts = self.members.counts();
-        let counted = (counts.listed, counts.publishers, counts.recorders > 0 || self.is_recorded());
+        let counted = (counts.visible, counts.publishers, counts.recorders > 0 || self.is_recorded());
         let before = std::mem::replace(&mut self.counted, counted);
         if (counted.0, counted.1) != (before.0, before.1) {
             self.room_update_at.get_or_insert(now + ROOM_UPDATE_THROTTLE);
@@ -208,6 +209,7 @@ impl RoomState {
         self.to(sid, ToEndpoint::Signal(answer));
         if accepted {
             self.announce(sid, false, now);
+            self.list_active(sid, Listing::Attributes, now);
             self.send_own_info(sid);
         }
     }
@@ -231,7 +233,7 @@ impl RoomState {
         member.info.attributes.extend(attributes);
         member.info.attributes.retain(|_, value| !value.is_empty());
         rules::mark_role(&self.meeting, member);
-        let was_visible = member.visible();
+        let (was_visible, was_listed) = (member.visible(), member.is_listed());
         if let Some(permission) = permission {
             self.set_permission(&sid, permission, now);
         }
@@ -245,7 +247,7 @@ impl RoomState {
         }
         let member = self.members.get(&sid).ok_or(CallRefusal::NoParticipant)?;
         let info = member.info.clone();
-        if was_visible && !member.visible() {
+        if was_listed && !member.visible() {
             let gone = lk::ParticipantInfo { state: State::Disconnected as i32, ..member.info.clone() };
             self.updates.forget(&sid);
             self.broadcast(&EncodedResponse::update(&[Blob::of(&gone).as_ref()]), Some(&sid));

@@ -3,7 +3,7 @@
 use crate::client::{Join, WebSocket, ends_with_move, is_safari, keeps_dtls_session, supports_migration};
 use crate::client_codecs::DisabledCodecs;
 use crate::config::RoomsConfig;
-use crate::continuity::document::ParticipantRecord;
+use crate::continuity::document::{Listing, ParticipantRecord};
 use crate::effect::RoomEffect;
 use crate::endpoint::message::{Resume, SessionOrigin, SessionStart, ToEndpoint};
 use crate::endpoint::{Endpoint, Session};
@@ -107,8 +107,8 @@ impl RoomState {
             ice_servers: self.config.ice_servers_for_client(&sid, self.calendar.unix_ms(now) / 1_000),
             ..info::join_response(&self.config, &join.parameters)
         };
-        let others = self.members.all().filter(|other| !waits && other.visible() && other.info.sid != sid);
-        let others: Vec<&[u8]> = others.map(|other| other.encoded_info().as_ref()).collect();
+        let others = self.members.listed_infos().filter(|(other, _)| !waits && **other != sid);
+        let others: Vec<&[u8]> = others.map(|(_, info)| info.as_ref()).collect();
         self.check();
         Ok(EncodedResponse::join(&response, &others))
     }
@@ -187,6 +187,11 @@ impl RoomState {
         self.mark_waiting(&mut info, waits);
         let mut member = Member::new(info, Endpoint::Session(Box::new(session)));
         (member.waits, member.dependent) = (waits, permission::is_dependent(&join.claims));
+        // A viewer gets its place when it is announced. Clients may still list a rebuilt session from its former host.
+        if !member.has_role() {
+            let keeps_place = member.awaits_resume() && self.has_viewer_place();
+            member.listing = if keeps_place { Listing::Viewer } else { Listing::Unlisted };
+        }
         rules::mark(&self.meeting, &mut member);
         member.auto_subscribe = join.parameters.auto_subscribe;
         member.data.auto_subscribe = join.parameters.auto_subscribe_data_track;

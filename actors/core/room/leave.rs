@@ -35,6 +35,9 @@ impl RoomState {
         let sids: Vec<String> = self.members.sids();
         for sid in &sids {
             self.flush_reorder_buffer(sid, now);
+        }
+        self.send_delayed_data();
+        for sid in &sids {
             self.to(sid, ToEndpoint::Leave { reason, action });
         }
         // From here on participants receive nothing, so that each departure is not sent to all the others.
@@ -88,7 +91,7 @@ impl RoomState {
             ..info.clone()
         };
         // Clients that saw a concealed participant on the former host must receive its end.
-        if member.visible() || member.concealed {
+        if member.is_listed() || member.concealed {
             self.broadcast_participant(Update::of(&departed), departed.is_publisher, now);
         }
         self.count_participants(now);

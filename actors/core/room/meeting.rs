@@ -33,7 +33,9 @@ impl RoomState {
         if path == LIVE_STATE_PATH {
             return Some(Reply::json(&self.live_state()));
         }
-        if Meeting::needs_people(path) {
+        if Meeting::needs_only_caller(&caller, path) {
+            self.meeting.set_people(self.people_among(member.as_slice()));
+        } else if Meeting::needs_people(path) {
             self.meeting.set_people(self.people());
         }
         let reply = self.meeting.handle_request(&caller, path, body, self.calendar.unix_ms(now));
@@ -98,7 +100,7 @@ impl RoomState {
                     }
                 }
                 MeetingEffect::MakeHost { identity, by } => {
-                    self.make_host(&identity, &by);
+                    self.make_host(&identity, &by, now);
                     self.apply_rules(now);
                 }
                 MeetingEffect::RulesChanged => self.apply_rules(now),

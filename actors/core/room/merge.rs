@@ -129,6 +129,8 @@ impl RoomState {
         }
         let Some(member) = self.members.get_mut(sid) else { return };
         member.info.permission = Some(permission);
+        // The clients of this host have received this listing.
+        member.listing = old.listing;
         member.info.version = member.info.version.max(old.info.version);
         member.reliable_sequence = member.reliable_sequence.max(old.reliable_sequence);
         if let Some((session, old)) = member.session_mut().zip(old.session()) {
@@ -175,6 +177,7 @@ impl RoomState {
     /// changes nothing.
     pub(crate) fn retire(&mut self) {
         self.retire_forwards();
+        self.send_delayed_data();
         self.retired = true;
     }
 

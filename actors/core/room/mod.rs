@@ -4,6 +4,7 @@
 mod agent_jobs;
 mod agents;
 mod attendance;
+mod audience;
 pub(crate) mod auto_egress;
 mod changes;
 mod configure;
@@ -20,6 +21,7 @@ mod leave;
 mod live;
 mod meeting;
 mod merge;
+mod microphones;
 mod omitted_values;
 mod quality;
 mod recording;
@@ -43,6 +45,7 @@ use crate::endpoint::Delivery;
 use crate::endpoint::message::{FromEndpoint, ToEndpoint};
 use crate::signal::Message;
 use crate::state::attendances::Attendances;
+use crate::state::delayed_data::DelayedData;
 use crate::state::members::Members;
 use crate::state::message_log::MessageLog;
 use crate::state::room_data::{RoomData, Tracked};
@@ -98,7 +101,10 @@ pub struct RoomState {
     /// Handle of the data track that was published last.
     last_data_handle: u16,
     speakers: Speakers,
+    /// By track sid.
+    microphone_uses: BTreeMap<String, microphones::MicrophoneUse>,
     updates: Updates,
+    delayed_data: DelayedData,
     auto_egress: auto_egress::AutoEgress,
     quality_at: Instant,
     room_update_at: Option<Instant>,
@@ -156,7 +162,9 @@ impl RoomState {
             finished_rpcs: Vec::new(),
             last_data_handle: 0,
             speakers: Speakers::default(),
+            microphone_uses: BTreeMap::new(),
             updates: Updates::default(),
+            delayed_data: DelayedData::default(),
             auto_egress: auto_egress::AutoEgress::default(),
             quality_at: now + QUALITY_INTERVAL,
             room_update_at: None,
@@ -182,6 +190,7 @@ impl RoomState {
             self.members.next_deadline(),
             self.speakers.poll_timeout(),
             self.updates.poll_timeout(),
+            self.delayed_data.poll_timeout(),
             self.room.agents.next_deadline(),
             self.room.reservations.next_deadline(),
             self.next_meeting_deadline(),
@@ -202,6 +211,7 @@ impl RoomState {
             self.broadcast_room();
         }
         self.send_due_batch(now);
+        self.send_due_data(now);
         self.send_due_rosters(now);
         for sid in self.members.due(now) {
             self.forward_reordered(&sid, now);
@@ -274,8 +284,9 @@ impl RoomState {
         while let Some((sid, message)) = self.answers.pop_front() {
             self.handle_endpoint(&sid, message, now);
         }
+        self.fill_viewer_places(now);
         self.update_recorders();
-        self.record_attendances(now, self.attendances.is_due(now));
+        self.record_attendances(now, false);
     }
 
     /// Sends a message to the endpoint of a member.

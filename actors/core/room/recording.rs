@@ -252,10 +252,10 @@ impl RoomState {
         self.effects.extend(is_news.then(|| RoomEffect::Speaking(Arc::new(speakers))));
     }
 
-    /// The visible participants in the order in which they joined.
+    /// The listed participants in the order in which they joined.
     fn roster(&self) -> Vec<RosterParticipant> {
-        let mut visible: Vec<_> = self.members.participants().filter(|member| member.visible()).collect();
-        visible.sort_by_key(|member| member.info.joined_at_ms);
+        let mut listed: Vec<_> = self.members.listed().collect();
+        listed.sort_by_key(|member| member.info.joined_at_ms);
         let describe = |member: &Member| RosterParticipant {
             sid: member.info.sid.clone(),
             identity: member.info.identity.clone(),
@@ -263,6 +263,6 @@ impl RoomState {
             kind: member.info.kind,
             tracks: member.tracks().values().map(|track| track.facts.clone()).collect(),
         };
-        visible.into_iter().map(describe).collect()
+        listed.into_iter().map(describe).collect()
     }
 }

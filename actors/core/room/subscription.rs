@@ -49,8 +49,11 @@ impl RoomState {
             return;
         }
         member.audience = audience;
+        let has_data_tracks = !member.info.data_tracks.is_empty();
         self.reconcile_publisher(sid);
-        self.reconcile_data_tracks();
+        if has_data_tracks {
+            self.reconcile_data_tracks();
+        }
     }
 
     /// Updates all subscriptions of one participant.
@@ -100,7 +103,7 @@ impl RoomState {
         let limits = self.config.limits.get();
         let Some(member) = self.members.get_mut(sid) else { return };
         member.awaited.remove(track_sid);
-        let wanted = wants(member, track_sid);
+        let wanted = wants(member, track_sid, self.room.idle_microphones.contains(track_sid));
         let has = member.subscribed.contains_key(track_sid);
         let fits = has || !member.endpoint.is_participant() || fits_limits(member, kind, &limits);
         let was_refused = member.refused.contains(track_sid);
@@ -198,8 +201,10 @@ fn fits_limits(member: &Member, kind: Kind, limits: &Limits) -> bool {
     (kind_limit == 0 || of_kind() < kind_limit) && (total_limit == 0 || member.subscribed.len() < total_limit)
 }
 
-fn wants(member: &Member, track_sid: &str) -> bool {
-    member.permission.can_subscribe && member.choices.get(track_sid).copied().unwrap_or(member.auto_subscribe)
+/// Of the members that subscribe automatically, only agents and recorders want an idle microphone.
+fn wants(member: &Member, track_sid: &str, is_idle: bool) -> bool {
+    let by_default = member.auto_subscribe && (!is_idle || member.dependent);
+    member.permission.can_subscribe && member.choices.get(track_sid).copied().unwrap_or(by_default)
 }
 
 /// Whether a publisher lets a participant subscribe to one of its tracks or data tracks. As in LiveKit, recorders always may.

@@ -25,10 +25,14 @@ impl RoomState {
         }
         let known = self.members.remove_track(sid, &track_sid);
         let is_new = known.is_none();
+        let is_unmuted = known.as_ref().is_some_and(|known| known.facts.info.muted && !facts.info.muted);
         let track =
             known.unwrap_or_else(|| RoomTrack::new(facts.clone(), false, self.config.dynacast_pause_delay, now));
         self.members.insert_track(sid, RoomTrack { facts: facts.clone(), ..track });
         self.announce(sid, false, now);
+        if is_new || is_unmuted {
+            self.microphone_opened(&facts, is_new, now);
+        }
         if is_new {
             self.count_participants(now);
             if let Some(publisher) = self.members.get(sid).map(|member| member.info.clone()) {
@@ -84,5 +88,6 @@ impl RoomState {
                 self.retry_crowded_out(&sid);
             }
         }
+        self.microphone_ended(track_sid);
     }
 }

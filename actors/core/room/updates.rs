@@ -1,6 +1,7 @@
 //! Updates about participants. Changes of publishers are sent at once. In a large room, changes of other participants
 //! are batched, because each would be a message to every client.
 
+use crate::continuity::document::Listing;
 use crate::endpoint::message::ToEndpoint;
 use crate::room::RoomState;
 use crate::signal;
@@ -22,8 +23,7 @@ const ROSTER_DELAY: Duration = Duration::from_secs(1);
 const ROSTER_PACE: (usize, Duration) = (25, Duration::from_millis(100));
 
 impl RoomState {
-    /// Sends the current info of a participant, with a higher version, to itself and, unless it is hidden, to the
-    /// others.
+    /// Sends the current info of a participant, with a higher version, to itself and, if it is listed, to the others.
     pub(crate) fn announce(&mut self, sid: &str, is_join: bool, now: Instant) {
         let Some(member) = self.members.get_mut(sid) else { return };
         let had_tracks = !member.info.tracks.is_empty();
@@ -32,12 +32,19 @@ impl RoomState {
         }
         member.list_tracks();
         let (identity, info) = (member.info.identity.clone(), member.encoded_info().clone());
-        let (is_visible, is_urgent) = (member.visible(), had_tracks || member.info.is_publisher);
+        let (was_listed, is_urgent) = (member.is_listed(), had_tracks || member.info.is_publisher);
+        let takes_role = !is_join && member.listing == Listing::Unlisted && member.has_role();
+        self.revise_listing(sid);
         if !is_join {
             self.to(sid, ToEndpoint::Encoded(EncodedResponse::update(&[info.as_ref()])));
         }
-        if is_visible {
-            self.broadcast_participant(Update { sid: sid.into(), identity, info }, is_urgent, now);
+        if self.members.get(sid).is_some_and(Member::is_listed) {
+            self.broadcast_participant(Update { sid: sid.into(), identity, info }, is_urgent || takes_role, now);
+            if takes_role {
+                self.delay_messages(sid, now);
+            }
+        } else if was_listed {
+            self.announce_unlisted(sid, is_urgent, now);
         }
         self.update_forwards(sid);
     }
@@ -47,7 +54,7 @@ impl RoomState {
         if !is_urgent && self.members.counts().participants > LARGE_ROOM_PARTICIPANTS {
             self.updates.add(update, now);
             if self.updates.waiting.len() >= UPDATE_BATCH_MAX {
-                self.send_batch();
+                self.send_batch(now);
             }
             return;
         }
@@ -56,16 +63,16 @@ impl RoomState {
         self.broadcast(&EncodedResponse::update(&infos), Some(&update.sid));
     }
 
-    /// Updates with all visible participants.
+    /// Updates with all listed participants.
     pub(super) fn roster_updates(&self) -> Vec<EncodedResponse> {
-        signal::updates(self.members.all().filter(|member| member.visible()).map(Member::encoded_info))
+        signal::updates(self.members.listed_infos().map(|(_, info)| info))
     }
 
     /// Updates that a returning client may have missed: the `roster`, itself, the room, and the requested video qualities.
     pub(super) fn resume_updates(&self, sid: &str, roster: &[EncodedResponse]) -> Vec<EncodedResponse> {
         let Some(member) = self.members.get(sid) else { return Vec::new() };
         let mut updates = if member.waits { Vec::new() } else { roster.to_vec() };
-        updates.extend(signal::updates((!member.visible()).then(|| member.encoded_info())));
+        updates.extend(signal::updates((!member.is_listed()).then(|| member.encoded_info())));
         updates.push(self.room_update());
         let qualities = member.tracks().iter().filter_map(|(track_sid, track)| track.wanted_update(track_sid));
         updates.into_iter().chain(qualities.map(EncodedResponse::from)).collect()
@@ -79,7 +86,7 @@ impl RoomState {
     /// are sent at once.
     pub(super) fn repeat_updates(&mut self, sids: Vec<String>, now: Instant) {
         let is_large = self.members.counts().participants > LARGE_ROOM_PARTICIPANTS;
-        let urgent = self.members.all().filter(|member| member.visible() && (!is_large || member.info.is_publisher));
+        let urgent = self.members.listed().filter(|member| !is_large || member.info.is_publisher);
         let roster = signal::updates(urgent.map(Member::encoded_info));
         sids.iter().for_each(|sid| self.send_resume_updates(sid, &roster));
         if is_large && !sids.is_empty() {
@@ -107,14 +114,14 @@ impl RoomState {
     /// Sends the batch if its time has come.
     pub(crate) fn send_due_batch(&mut self, now: Instant) {
         if self.updates.due.is_some_and(|at| at <= now) {
-            self.send_batch();
+            self.send_batch(now);
         }
     }
 
     /// Sends the batch. Participants receive no updates about their own identity: their own changes were sent at once,
     /// and clients would mistake the end of an earlier session for their own.
-    fn send_batch(&mut self) {
-        self.updates.due = None;
+    pub(super) fn send_batch(&mut self, now: Instant) {
+        (self.updates.due, self.updates.sent_at) = (None, Some(now));
         let batch = std::mem::take(&mut self.updates.waiting);
         let except =
             |identity: &str| signal::updates(batch.iter().filter(|it| it.identity != identity).map(|it| &it.info));

@@ -1,5 +1,6 @@
 //! Attendance of the room's participants, for its report. Time in the waiting room does not count.
 
+use crate::continuity::document::DOCUMENT_SESSIONS_MAX;
 use crate::state::member::Member;
 use crate::state::members::Members;
 use crate::state::speakers::Speakers;
@@ -7,12 +8,16 @@ use starling_actor_types::report::{Attendance, merge_attendances};
 use starling_media_types::measurement::Quality;
 use starling_protocol::livekit::TrackSource;
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Bound;
 use std::time::{Duration, Instant};
 
 /// Participants in one report. Further ones are left out.
-pub(crate) const ATTENDANCES_MAX: usize = 2_000;
+pub(crate) const ATTENDANCES_MAX: usize = DOCUMENT_SESSIONS_MAX;
 /// Interval at which durations are recorded.
 const INTERVAL: Duration = Duration::from_secs(10);
+/// Sessions whose durations are recorded in one interval; those of a larger room take turns. More would exceed the replication's
+/// window, and cause a snapshot each time.
+const SESSIONS_PER_INTERVAL: usize = 2_000;
 
 /// Attendance of all participants of the room.
 #[derive(Debug, Default)]
@@ -23,8 +28,10 @@ pub(crate) struct Attendances {
     unreplicated: BTreeSet<String>,
     /// Current sessions by sid.
     live: BTreeMap<String, LiveSession>,
-    /// Time at which the durations of all sessions are recorded next.
+    /// Time at which durations are recorded next.
     due: Option<Instant>,
+    /// Sid of the last session that had its turn.
+    last_turn: String,
 }
 
 /// Durations of a session that are not recorded yet.
@@ -57,9 +64,17 @@ impl Attendances {
         &self.participants
     }
 
-    /// Whether the durations of all sessions have to be recorded.
-    pub(crate) fn is_due(&self, now: Instant) -> bool {
-        self.due.is_none_or(|due| due <= now)
+    /// Sids of the sessions whose durations have to be recorded now.
+    fn take_due(&mut self, now: Instant, all: bool) -> BTreeSet<String> {
+        if !all && self.due.is_some_and(|due| now < due) {
+            return BTreeSet::new();
+        }
+        self.due = Some(now + INTERVAL);
+        let count = if all { self.live.len() } else { self.live.len().min(SESSIONS_PER_INTERVAL) };
+        let later = self.live.range::<String, _>((Bound::Excluded(&self.last_turn), Bound::Unbounded));
+        let sids: Vec<String> = later.chain(&self.live).take(count).map(|(sid, _)| sid.clone()).collect();
+        self.last_turn = sids.last().cloned().unwrap_or_default();
+        sids.into_iter().collect()
     }
 
     /// Adds the attendance that another host of this room has recorded.
@@ -74,8 +89,8 @@ impl Attendances {
         identities.iter().filter_map(|identity| self.participants.get(identity)).cloned().collect()
     }
 
-    /// Counts the time of the sessions whose activity may have changed, and records it for new and ended ones and those with new
-    /// tracks; with `all`, for every session. `now_ms` is the same moment in Unix time.
+    /// Counts the time of the sessions whose activity may have changed, and records it for new, ended and due ones and those with
+    /// new tracks; with `all`, for every session. `now_ms` is the same moment in Unix time.
     pub(crate) fn record(
         &mut self,
         mut sids: BTreeSet<String>,
@@ -83,10 +98,8 @@ impl Attendances {
         (now, now_ms): (Instant, i64),
         all: bool,
     ) {
-        if all {
-            self.due = Some(now + INTERVAL);
-            sids.extend(self.live.keys().cloned());
-        }
+        let due = self.take_due(now, all);
+        sids.extend(due.iter().cloned());
         for member in sids.iter().filter_map(|sid| members.get(sid)).filter(|member| member.takes_place()) {
             let sid = &member.info.sid;
             let activity = Activity::of(member, speakers.is_speaking(sid));
@@ -97,7 +110,7 @@ impl Attendances {
             let Some(live) = self.live.get_mut(sid) else { continue };
             live.advance(now_ms, activity);
             let has_news = member.tracks.keys().any(|track| !live.tracks.contains(track));
-            if (is_new || all || has_news)
+            if (is_new || due.contains(sid) || has_news)
                 && let Some(attendance) = self.participants.get_mut(&live.identity)
             {
                 live.write_to(attendance, Some(member));

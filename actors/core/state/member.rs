@@ -1,6 +1,6 @@
 //! One member of a room.
 
-use crate::continuity::document::{DataRecord, SessionRecord};
+use crate::continuity::document::{DataRecord, Listing, SessionRecord};
 use crate::endpoint::{Endpoint, Session};
 use crate::legacy;
 use crate::state::dynacast::Dynacast;
@@ -32,6 +32,11 @@ pub(crate) struct Member {
     pub dependent: bool,
     /// Hidden from the others until the tracks of the rebuilt session are known.
     pub concealed: bool,
+    pub listing: Listing,
+    /// Time of the last message or change for which the member is listed; `None` if there was none at this host.
+    pub active_at: Option<Instant>,
+    /// Time from which clients have the update that listed a member of the audience. Its data messages wait until then.
+    pub known_at: Option<Instant>,
     pub auto_subscribe: bool,
     /// Tracks that the client explicitly subscribed to or unsubscribed from.
     pub choices: BTreeMap<String, bool>,
@@ -103,6 +108,9 @@ impl Member {
             waits: false,
             dependent: false,
             concealed: false,
+            listing: Listing::Role,
+            active_at: None,
+            known_at: None,
             auto_subscribe: true,
             choices: BTreeMap::new(),
             awaited: BTreeMap::new(),
@@ -136,6 +144,7 @@ impl Member {
             nonces,
             signal_node,
             data,
+            listing,
             own,
         } = record;
         let session = Session {
@@ -149,6 +158,7 @@ impl Member {
         Some(Self {
             permission: permission.read().ok()?,
             dependent: is_dependent,
+            listing,
             auto_subscribe,
             choices,
             audience: audience.read().ok()?,
@@ -174,6 +184,7 @@ impl Member {
             nonces: self.nonces.clone(),
             signal_node: session.signal_node.clone(),
             data: self.data.clone(),
+            listing: self.listing,
             own: session.record.clone(),
         })
     }
@@ -216,6 +227,17 @@ impl Member {
 
     pub(crate) fn visible(&self) -> bool {
         !self.permission.hidden && !self.concealed
+    }
+
+    /// Whether other clients receive updates about the member.
+    pub(crate) fn is_listed(&self) -> bool {
+        self.visible() && self.listing != Listing::Unlisted
+    }
+
+    /// Whether the member is listed in a room of any size: publishers, hosts, and services such as agents.
+    pub(crate) fn has_role(&self) -> bool {
+        let publishes = self.info.is_publisher || !self.tracks.is_empty() || !self.info.data_tracks.is_empty();
+        publishes || self.claims().video.room_admin || self.dependent || self.info.kind() != ParticipantKind::Standard
     }
 
     /// Whether the member takes one of the places of `max_participants`.

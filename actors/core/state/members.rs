@@ -3,10 +3,12 @@
 //! All changes pass through this table, so that none can be forgotten. A member that [`Members::get_mut`] has lent leaves the index
 //! until the next change of another one, and queries add it on the fly.
 
-use crate::continuity::document::{Change, SessionRecord};
+use crate::continuity::document::{Change, Listing, SessionRecord};
 use crate::endpoint::message::ToEndpoint;
 use crate::endpoint::{Delivery, Session};
+use crate::state::listings::Listings;
 use crate::state::member::{Member, RoomTrack, Sent};
+use starling_actor_types::blob::Blob;
 use starling_media_types::id::TrackKey;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Instant;
@@ -28,7 +30,7 @@ pub(crate) struct Counts {
     /// Restored sessions that cannot continue without their connections, and do not have them yet.
     pub awaiting_connections: usize,
     /// Visible participants that are not dependent: LiveKit's `num_participants`.
-    pub listed: usize,
+    pub visible: usize,
     /// Visible publishers: LiveKit's `num_publishers`.
     pub publishers: usize,
     /// Participants that record the room.
@@ -51,7 +53,7 @@ impl Counts {
             (&mut self.noticing, member.session().is_some_and(|session| !session.record.supports_migration).into()),
             (&mut self.ending_with_move, member.session().is_some_and(|session| session.record.ends_with_move).into()),
             (&mut self.awaiting_connections, member.awaits_connections().into()),
-            (&mut self.listed, (member.visible() && !member.dependent).into()),
+            (&mut self.visible, (member.visible() && !member.dependent).into()),
             (&mut self.publishers, (member.visible() && member.info.is_publisher).into()),
             (&mut self.recorders, member.records().into()),
             (&mut self.tracks, member.tracks.len() + member.subscribed.len()),
@@ -70,6 +72,7 @@ struct Index {
     publishers: BTreeSet<String>,
     /// Sids of the meeting's hosts.
     hosts: BTreeSet<String>,
+    listings: Listings,
     /// The earliest timeout of each member that has one, with its sid.
     deadlines: BTreeSet<(Instant, String)>,
 }
@@ -88,6 +91,7 @@ impl Index {
         self.counts.apply(member, usize::wrapping_add);
         self.publishers.extend(publishes(member).then(sid));
         self.hosts.extend(is_host(member).then(sid));
+        self.listings.add(member);
         self.deadlines.extend(member.deadline().map(|at| (at, sid())));
     }
 
@@ -95,6 +99,7 @@ impl Index {
         self.counts.apply(member, usize::wrapping_sub);
         self.publishers.remove(&member.info.sid);
         self.hosts.remove(&member.info.sid);
+        self.listings.remove(member);
         if let Some(at) = member.deadline() {
             self.deadlines.remove(&(at, member.info.sid.clone()));
         }
@@ -260,6 +265,24 @@ impl Members {
     /// The hosts of the meeting.
     pub(crate) fn hosts(&self) -> impl Iterator<Item = &Member> {
         self.indexed(&self.index.hosts, is_host)
+    }
+
+    /// The members about which other clients receive updates, ordered by sid.
+    pub(crate) fn listed(&self) -> impl Iterator<Item = &Member> {
+        self.listed_infos().filter_map(|(sid, _)| self.get(sid))
+    }
+
+    /// Sids and encoded infos of [`Members::listed`].
+    pub(crate) fn listed_infos(&self) -> impl Iterator<Item = (&String, &Blob)> {
+        let lent = self.lent().filter(|member| member.is_listed()).map(|it| (&it.info.sid, it.encoded_info()));
+        let (infos, split) = (self.index.listings.listed(), lent.map(|(sid, _)| sid.clone()).unwrap_or_default());
+        infos.range(..split.clone()).chain(lent).chain(infos.range(split..))
+    }
+
+    /// Number of the visible members without a role that have this listing, and the sid of the first in [`Listings`]' order.
+    pub(crate) fn with_listing(&mut self, listing: Listing) -> (usize, Option<&String>) {
+        self.take_back();
+        self.index.listings.group(listing)
     }
 
     /// The earliest timeout of any member.

@@ -3,7 +3,9 @@
 
 pub(crate) mod agents;
 pub(crate) mod attendances;
+pub(crate) mod delayed_data;
 pub(crate) mod dynacast;
+mod listings;
 pub(crate) mod member;
 pub(crate) mod members;
 pub(crate) mod message_log;

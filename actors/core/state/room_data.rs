@@ -72,6 +72,8 @@ pub(crate) struct RoomData {
     pub omitted_values: Vec<OmittedValues>,
     /// Rooms to which participants are forwarded, by identity.
     pub forwards: BTreeMap<String, BTreeSet<String>>,
+    /// Track sids of the microphones that automatic subscription leaves out.
+    pub idle_microphones: BTreeSet<String>,
     pub reservations: Reservations,
     pub agents: Agents,
 }
@@ -101,6 +103,7 @@ impl RoomData {
             webhooks: self.webhooks.clone(),
             media: self.settings.media,
             omitted_values: self.omitted_values.clone(),
+            idle_microphones: self.idle_microphones.clone(),
             forwards: self.forwards.clone(),
             reservations: self.reservations.record(),
             logs_calls: true,
@@ -127,6 +130,7 @@ impl RoomData {
             paused: record.paused,
             webhooks: record.webhooks,
             omitted_values: record.omitted_values,
+            idle_microphones: record.idle_microphones,
             forwards: record.forwards,
             reservations: Reservations::restore(record.reservations, now),
             agents: Agents { dispatches, dismissed, ..Agents::default() },

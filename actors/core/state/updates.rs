@@ -8,11 +8,16 @@ use std::time::{Duration, Instant};
 /// Interval of batches (LiveKit's 3 s).
 pub(crate) const UPDATE_BATCH_INTERVAL: Duration = Duration::from_secs(3);
 
+/// Shortest interval of batches that list a member of the audience.
+pub(crate) const LISTING_INTERVAL: Duration = Duration::from_millis(500);
+
 /// Batched changes, in the order of each session's first one. Only the latest change of a session is kept.
 #[derive(Debug, Default)]
 pub(crate) struct Updates {
     pub waiting: Vec<Update>,
     pub due: Option<Instant>,
+    /// Time of the last batch.
+    pub sent_at: Option<Instant>,
     /// Clients that may have missed updates of participants without tracks, because the previous host has failed.
     pub lacking_roster: VecDeque<String>,
     /// When the next of these clients receive the roster.
@@ -37,6 +42,13 @@ impl Update {
 impl Updates {
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         self.due.into_iter().chain(self.roster_due).min()
+    }
+
+    /// Brings a waiting batch forward as far as [`LISTING_INTERVAL`] allows, and returns its time.
+    pub(crate) fn hasten(&mut self, now: Instant) -> Option<Instant> {
+        let earliest = self.sent_at.map_or(now, |at| now.max(at + LISTING_INTERVAL));
+        self.due = self.due.map(|due| due.min(earliest));
+        self.due
     }
 
     /// Drops the batched change of a session.

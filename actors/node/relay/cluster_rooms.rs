@@ -110,6 +110,7 @@ mod tests {
             host,
             epoch: 1,
             standby: None,
+            exceeds_standby: false,
             worker: 0,
             participants: Vec::new(),
             recordings: Vec::new(),

@@ -21,7 +21,7 @@ async fn cluster_and_rooms_have_the_documented_fields() {
     }]});
     assert_eq!(ask("cluster").await, (200, cluster));
     let rooms = json!({"missing": ["three"], "rooms": [{
-        "name": "r", "sid": "RM_1", "host": "one", "epoch": 3, "standby": null,
+        "name": "r", "sid": "RM_1", "host": "one", "epoch": 3, "standby": null, "exceeds_standby": false,
         "participants": [{"identity": "ada", "sid": "PA_1", "name": "Ada", "state": "ACTIVE", "entry": "two", "connected": true,
             "tracks": 0, "subscriptions": 0, "joined_at_ms": 7}],
         "recordings": ["EG_1"],

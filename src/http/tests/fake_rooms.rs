@@ -152,6 +152,7 @@ impl RoomBackend for FakeRooms {
                 host: id("one"),
                 epoch: 3,
                 standby: None,
+                exceeds_standby: false,
                 worker: 0,
                 participants: vec![ada],
                 recordings: vec!["EG_1".into()],

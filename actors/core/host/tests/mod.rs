@@ -1,5 +1,6 @@
 //! Tests of a hosted room, with a real replica store as its standby.
 
+mod large_rooms;
 mod replica;
 mod stages;
 
@@ -44,10 +45,15 @@ impl Host {
     }
 
     fn from(document: Option<Document>, now: Instant, seed: u64) -> Self {
+        Self::with(document, now, seed, |_| {})
+    }
+
+    fn with(document: Option<Document>, now: Instant, seed: u64, change: impl FnOnce(&mut RoomsConfig)) -> Self {
         let mut config = RoomsConfig::new(Arc::new(NoSigner));
         config.room.defaults.departure_timeout_s = 100_000;
         config.room.defaults.empty_timeout_s = 100_000;
         config.webhook_urls.set(vec!["hook".into()]);
+        change(&mut config);
         let calendar = Calendar { at: now, unix_ms: 1_000_000 };
         let mut state = RoomState::new(Arc::new(config), RoomKey(1), "room", Numbers::default(), calendar, seed);
         if let Some(document) = document {

@@ -231,13 +231,19 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 120, rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
 
     #[test]
-    fn replica_equals_the_host_after_any_inputs(before in steps(30), elsewhere in steps(15), after in steps(40)) {
-        let mut first = Host::new();
+    fn replica_equals_the_host_after_any_inputs(
+        before in steps(30),
+        elsewhere in steps(15),
+        after in steps(40),
+        listed_max in 0..4_usize,
+    ) {
+        let host = |document, now, seed| Host::with(document, now, seed, |config| config.room.listed_max = listed_max);
+        let mut first = host(None, now(), 7);
         run(&mut first, &before, &Document::default())?;
         let document = first.room.room().document();
-        let mut rival = Host::from(Some(document.clone()), first.now, 8);
+        let mut rival = host(Some(document.clone()), first.now, 8);
         run(&mut rival, &elsewhere, &Document::default())?;
-        let mut next = Host::from(Some(document), first.now, 9);
+        let mut next = host(Some(document), first.now, 9);
         run(&mut next, &after, &rival.room.room().document())?;
     }
 }

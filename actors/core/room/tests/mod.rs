@@ -2,12 +2,14 @@
 
 mod agents;
 mod attendance;
+mod audience;
 mod change_tracker;
 mod data;
 mod data_tracks;
 mod entry;
 mod files;
 mod forward;
+mod idle_microphones;
 mod limits;
 mod live;
 mod locks;

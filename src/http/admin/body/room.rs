@@ -25,6 +25,8 @@ pub(crate) struct RoomBody {
     epoch: u64,
     /// Node with the replica.
     standby: Option<String>,
+    /// Whether the room has no standby because it is too large.
+    exceeds_standby: bool,
     participants: Vec<ParticipantBody>,
     /// Ids of the room's recordings.
     recordings: Vec<String>,
@@ -57,6 +59,7 @@ impl RoomBody {
             host: room.host.to_string(),
             epoch: room.epoch,
             standby: room.standby.as_ref().map(ToString::to_string),
+            exceeds_standby: room.exceeds_standby,
             participants: room.participants.iter().map(ParticipantBody::of).collect(),
             recordings: room.recordings.clone(),
         }
