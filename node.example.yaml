@@ -206,7 +206,7 @@ room:
   # Viewers that are listed to other clients; further ones are only counted. 0 = none, for lectures. See docs/large-rooms.md.
   listed_max: 1000
   # Microphones that automatic subscription covers: those that spoke or were unmuted last. 0 = all.
-  microphones_max: 50
+  microphones_max: 100
   # Codecs that clients may publish, preferred ones first. fmtp_line is accepted and ignored.
   enabled_codecs:
     - mime: audio/opus

@@ -126,7 +126,7 @@ impl Default for RoomRules {
             enable_data_tracks: true,
             full_room_in_webhooks: false,
             listed_max: 1_000,
-            microphones_max: 50,
+            microphones_max: 100,
             defaults: RoomSettings { empty_timeout_s: 300, departure_timeout_s: 20, ..RoomSettings::default() },
             presets: BTreeMap::new(),
         }

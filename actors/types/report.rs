@@ -27,6 +27,9 @@ pub struct Attendance {
     pub identity: String,
     /// Display name.
     pub name: String,
+    /// The first few names that the participant had before, in their order.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub earlier_names: Vec<String>,
     /// `PA_…` of the last session.
     pub sid: String,
     /// Number of joins. A resumed connection remains the same session.
@@ -85,11 +88,29 @@ pub fn merge_attendances(attendances: &mut BTreeMap<String, Attendance>, others:
     }
 }
 
+/// Earlier names of one participant that a report keeps.
+const EARLIER_NAMES_MAX: usize = 3;
+
 impl Attendance {
+    /// Sets the name, and keeps the previous one: otherwise a pupil could disappear from the attendance by taking another name.
+    pub fn rename(&mut self, name: &str) {
+        if self.name == name {
+            return;
+        }
+        let previous = std::mem::replace(&mut self.name, name.to_owned());
+        if !previous.is_empty()
+            && self.earlier_names.len() < EARLIER_NAMES_MAX
+            && !self.earlier_names.contains(&previous)
+        {
+            self.earlier_names.push(previous);
+        }
+    }
+
     fn join(self, other: Self) -> Self {
         // Name and sid are those of the session that was seen last.
         let (mut last, other) =
             if (self.left_ms, &self.sid) >= (other.left_ms, &other.sid) { (self, other) } else { (other, self) };
+        last.earlier_names = last.earlier_names.max(other.earlier_names);
         last.sessions = last.sessions.max(other.sessions);
         last.joined_ms = last.joined_ms.min(other.joined_ms);
         last.present_ms = last.present_ms.max(other.present_ms);

@@ -324,7 +324,7 @@ impl Default for Room {
             departure_timeout: 20,
             max_participants: 0,
             listed_max: 1_000,
-            microphones_max: 50,
+            microphones_max: 100,
             enabled_codecs: [
                 "audio/opus",
                 "audio/red",

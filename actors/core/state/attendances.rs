@@ -187,7 +187,7 @@ impl LiveSession {
         }
         let Some(member) = member else { return };
         self.tracks.retain(|sid| member.tracks.contains_key(sid));
-        attendance.name.clone_from(&member.info.name);
+        attendance.rename(&member.info.name);
         for (sid, track) in &member.tracks {
             if self.tracks.insert(sid.clone()) {
                 attendance.tracks.entry(source_name(track.facts.info.source).to_owned()).or_default().count += 1;

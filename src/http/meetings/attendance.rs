@@ -42,6 +42,8 @@ struct Session {
 struct Person {
     identity: String,
     name: String,
+    /// Other names that the person had in this session.
+    earlier_names: BTreeSet<String>,
     joined_at: i64,
     left_at: Option<i64>,
     seconds: i64,
@@ -97,9 +99,11 @@ fn session(rooms: &[(Report, BTreeSet<String>)]) -> Session {
     let people = stays.into_iter().filter_map(|(identity, stays)| {
         let last = stays.iter().max_by_key(|stay| stay.left_ms)?;
         let is_present = rooms.iter().any(|(_, present)| present.contains(identity));
+        let names = stays.iter().flat_map(|stay| stay.earlier_names.iter().chain([&stay.name]));
         Some(Person {
             identity: identity.to_owned(),
             name: last.name.clone(),
+            earlier_names: names.filter(|name| **name != last.name).cloned().collect(),
             joined_at: stays.iter().map(|stay| stay.joined_ms).min()? / 1_000,
             left_at: (!is_present).then_some(last.left_ms / 1_000),
             seconds: (stays.iter().map(|stay| stay.present_ms).sum::<i64>() + 500) / 1_000,
@@ -148,6 +152,7 @@ mod tests {
         let person = |identity: &str, joined_at, left_at, seconds| Person {
             identity: identity.into(),
             name: identity.to_uppercase(),
+            earlier_names: BTreeSet::new(),
             joined_at,
             left_at,
             seconds,

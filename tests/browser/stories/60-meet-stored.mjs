@@ -88,7 +88,8 @@ async function attendance(ada, node) {
   await clickButton(ada, 'More options for Maths 7B');
   const table = String(await download(ada, () => ada.getByRole('menuitem', { name: 'Download attendance' }).click()));
   const rows = table.trimEnd().split('\r\n');
-  assert.equal(rows[0], '\uFEFF"Meeting started","Name","Joined","Left","Minutes"');
+  assert.equal(rows[0], '\uFEFF"Meeting started","Name","Joined","Left","Minutes","Earlier names"');
+  assert.match(rows[2], /,"Bob"$/);
   assert.deepEqual(
     rows.slice(1).map(row => row.split(',')[1]),
     ['"Ms Ada"', '"Robert"'],

@@ -10,24 +10,26 @@ export interface AttendedSession {
 interface Attendee {
   readonly identity: string;
   readonly name: string;
+  readonly earlier_names?: readonly string[];
   readonly joined_at: number;
   readonly left_at: number | null;
   readonly seconds: number;
 }
 
-/** Session, name, joined, left and minutes. Spreadsheets of every locale read the times, `2026-12-27 14:05`, as dates. */
+/** Session, name, joined, left, minutes and earlier names. Spreadsheets of every locale read the times, `2026-12-27 14:05`, as dates. */
 export function attendanceRows(sessions: readonly AttendedSession[], timeZone?: string): (string | number)[][] {
   const format = new Intl.DateTimeFormat('sv', { dateStyle: 'short', timeStyle: 'short', timeZone });
   const time = (seconds: number | null): string => (seconds === null ? '' : format.format(seconds * 1000));
   return sessions.flatMap(({ started_at, people }) =>
     people
       .toSorted((a, b) => a.name.localeCompare(b.name))
-      .map(({ identity, name, joined_at, left_at, seconds }) => [
+      .map(({ identity, name, earlier_names = [], joined_at, left_at, seconds }) => [
         time(started_at),
         name || identity,
         time(joined_at),
         time(left_at),
         Math.ceil(seconds / 60),
+        earlier_names.join(', '),
       ]),
   );
 }

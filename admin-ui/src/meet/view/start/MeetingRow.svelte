@@ -21,7 +21,7 @@
 
   async function saveAttendance(): Promise<void> {
     const rows = attendanceRows(await readAttendance(meeting.room));
-    const headings = [t('meetingStarted'), t('name'), t('joinTime'), t('leaveTime'), t('minutes')];
+    const headings = [t('meetingStarted'), t('name'), t('joinTime'), t('leaveTime'), t('minutes'), t('earlierNames')];
     if (rows.length === 0) notices.inform(t('noAttendance'));
     else saveText(`${title} ${t('attendance')}.csv`, spreadsheet([headings, ...rows], separatorOf(navigator.language)), 'text/csv');
   }
