@@ -76,7 +76,9 @@ async function tell(stage, nodes, server, receive) {
 
   // If its node died before that, the stopped recording would still be listed as paused.
   await until('the file is ready', async () => (await getAdmin(nodes[0], 'recordings')).recordings.some(({ status }) => status === 'complete'));
-  for (const node of ['three', 'two']) await moveRoom(nodes[0], stage.room, node);
+  await moveRoom(nodes[0], stage.room, 'three');
+  // A node refuses a room that it is still handing over.
+  await until('the room returns', () => moveRoom(nodes[0], stage.room, 'two').then(() => true));
   await awaitSigns([ada, bob], 'Live');
   await killHost(nodes, NAMES, stage.room);
   await awaitConnected([ada, bob]);
