@@ -1,6 +1,8 @@
 #!/usr/bin/env node
 // Measures the longest tasks of the meeting page's main thread with 49 tiles and 300 people, all of them real clients of one node.
 // usage: responsiveness.mjs [people]
+import { readdirSync } from 'node:fs';
+import { setPriority } from 'node:os';
 import { Bots } from './lib/bots.mjs';
 import { Browser } from './lib/browser.mjs';
 import { sleep, until } from './lib/check.mjs';
@@ -43,11 +45,21 @@ async function fill(stage) {
     joined += count;
   }
   await crowds[0].each(publishCamera);
+  // Otherwise the bots would take seconds for the updates of one another.
+  for (const bots of crowds) await bots.each(({ room }) => void (room.engine.client.onParticipantUpdate = () => undefined));
   return crowds[0];
 }
 
-async function measure(stage) {
-  const cameras = await fill(stage);
+/** A participant does not share a machine with the server and the class, so these get only the time that the page leaves. */
+async function yieldToPage(backstage) {
+  const { page } = await backstage.open('about:blank');
+  const { processInfo } = await (await page.context().browser().newBrowserCDPSession()).send('SystemInfo.getProcessInfo');
+  for (const pid of [backstage.node.pid, ...processInfo.map(({ id }) => id)])
+    for (const thread of readdirSync(`/proc/${pid}/task`)) setPriority(Number(thread), 19);
+}
+
+async function measure(stage, backstage) {
+  const cameras = await fill(backstage);
   const page = await joinMeeting(stage, stage.node, 'Ada', {
     mic: '0',
     video: { roomAdmin: true },
@@ -64,7 +76,7 @@ async function measure(stage) {
     'scrolling People': () => page.mouse.move(1700, 500).then(() => page.mouse.wheel(0, 6000)),
     '48 raised hands': () =>
       cameras
-        .each(({ room }) => room.localParticipant.setAttributes({ 'starling.hand': String(Date.now()) }))
+        .each(({ room }) => room.engine.client.sendUpdateLocalMetadata('', '', { 'starling.hand': String(Date.now()) }))
         .then(() => count('.person-hand', CAMERAS)),
     'opening the chat': () => press('[data-control=chat]').then(() => count('[data-control=chat-to] option', PEOPLE)),
     '48 messages': () =>
@@ -77,6 +89,7 @@ async function measure(stage) {
   const rows = [];
   for (const [step, run] of Object.entries(steps)) {
     await run();
+    if (step === 'joining') await yieldToPage(backstage);
     await sleep(2000);
     const tasks = await page.evaluate(() => window.tasks.splice(0));
     rows.push({
@@ -89,11 +102,13 @@ async function measure(stage) {
   return rows.slice(1).every(row => row['tasks over 100 ms'] === 0);
 }
 
-const [browser, node] = [await Browser.open(), await Node.open()];
+const [browser, botBrowser, node] = [await Browser.open(), await Browser.open(), await Node.open()];
 const stage = new Stage({ browser, node, own: true, story: {} });
+const backstage = Object.assign(new Stage({ browser: botBrowser, node, story: {} }), { room: stage.room });
 try {
-  process.exitCode = (await measure(stage)) ? 0 : 1;
+  process.exitCode = (await measure(stage, backstage)) ? 0 : 1;
 } finally {
+  await botBrowser.close();
   await stage.close();
   await browser.close();
 }
