@@ -47,6 +47,10 @@ impl TrackClock {
         self.reported_us = Some(sender_us as i64 - timestamp_us);
     }
 
+    pub(crate) fn has_report(&self) -> bool {
+        self.reported_us.is_some()
+    }
+
     fn offset_us(&self) -> Option<i64> {
         self.fastest_us.map(|[previous, present]| previous.min(present))
     }

@@ -217,7 +217,9 @@ impl Composer {
         let mut due = Vec::new();
         for (sid, Track { receiver, .. }) in &mut self.tracks {
             let transit = self.room.tracks.get(sid).and_then(|it| transits.get(&it.participant)).copied();
-            for frame in receiver.take_frames(now_us).into_iter().filter(|_| self.wanted.contains_key(sid)) {
+            for frame in
+                receiver.take_frames(now_us, transit.is_some()).into_iter().filter(|_| self.wanted.contains_key(sid))
+            {
                 let (timestamp_us, clock) = (receiver.to_us(frame.timestamp), &mut receiver.clock);
                 let is_video = receiver.codec.is_video();
                 let at_us =

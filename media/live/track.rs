@@ -6,8 +6,10 @@ use starling_recording::depacketize::{Depacketizer, Frame};
 use starling_recording::reorder_buffer::{BufferOutput, ReorderBuffer};
 use starling_recording::rtp::{RtpPacket, Unwrapper};
 
-/// Longest wait for a retransmission, and for a video's first sender report. The rest of the composer's delay is left for decoding.
+/// Longest wait for a retransmission, and for the sender reports that relate a new video to its sound. The rest of the composer's delay is left for decoding.
 const REORDER_US: i64 = 250_000;
+/// Wait for the first packets of a sound. The very first one may be slow, and the pictures would keep its delay after the sound has left it.
+const SETTLE_US: i64 = 100_000;
 
 #[derive(Debug)]
 pub(crate) struct Receiver {
@@ -18,8 +20,7 @@ pub(crate) struct Receiver {
     unwrapper: Unwrapper,
     reorder_buffer: ReorderBuffer,
     depacketizer: Depacketizer,
-    /// Until then, pictures wait for the first sender report, which relates them to the sound. `None` before the first packet.
-    report_due_us: Option<i64>,
+    first_packet_at_us: Option<i64>,
     frames: Vec<Frame>,
 }
 
@@ -32,7 +33,7 @@ impl Receiver {
             unwrapper: Unwrapper::new(codec.clock_rate()),
             reorder_buffer: ReorderBuffer::new(REORDER_US).starting_at_once(),
             depacketizer: Depacketizer::new(codec),
-            report_due_us: None,
+            first_packet_at_us: None,
             frames: Vec::new(),
         }
     }
@@ -40,8 +41,8 @@ impl Receiver {
     /// Continues with the packets of another recorder. They have new sequence numbers but the publisher's timestamps, so the
     /// clock stays valid. A new host needs seconds for its first sender reports, without which picture and sound come apart.
     pub(crate) fn continued(self) -> Self {
-        let Self { codec, clock, unwrapper, report_due_us, .. } = self;
-        Self { clock, unwrapper, report_due_us, ..Self::new(codec) }
+        let Self { codec, clock, unwrapper, first_packet_at_us, .. } = self;
+        Self { clock, unwrapper, first_packet_at_us, ..Self::new(codec) }
     }
 
     pub(crate) fn packet(&mut self, packet: &[u8], now_us: i64) {
@@ -49,7 +50,7 @@ impl Receiver {
         let (sequence, timestamp) = self.unwrapper.packet(&packet, now_us);
         if !packet.payload.is_empty() {
             self.clock.packet(self.to_us(timestamp), now_us);
-            self.report_due_us.get_or_insert(now_us + REORDER_US);
+            self.first_packet_at_us.get_or_insert(now_us);
         }
         self.reorder_buffer.packet(sequence, timestamp, &packet, now_us);
     }
@@ -57,17 +58,16 @@ impl Receiver {
     pub(crate) fn report(&mut self, ntp: u64, timestamp: u32, now_us: i64) {
         if let Some(timestamp) = self.unwrapper.report(timestamp, now_us) {
             self.clock.report(ntp, self.to_us(timestamp));
-            self.report_due_us = Some(now_us);
         }
     }
 
-    /// Whether decodable pictures wait for the first sender report.
+    /// Whether decodable pictures wait for the first sender reports.
     pub(crate) fn holds_frames(&self) -> bool {
         !self.frames.is_empty()
     }
 
-    /// The frames that are complete and decodable.
-    pub(crate) fn take_frames(&mut self, now_us: i64) -> Vec<Frame> {
+    /// The frames that are complete and decodable. `has_sound`: the publisher's sound is placed, and has a sender report.
+    pub(crate) fn take_frames(&mut self, now_us: i64, has_sound: bool) -> Vec<Frame> {
         let mut frames = Vec::new();
         self.reorder_buffer.advance(now_us);
         while let Some(next) = self.reorder_buffer.pop() {
@@ -87,8 +87,13 @@ impl Receiver {
             }
             self.awaits_key |= is_damaged && self.codec.is_video();
         }
-        let awaits_report = self.codec.is_video() && self.report_due_us.is_some_and(|due| now_us < due);
-        if awaits_report { Vec::new() } else { std::mem::take(&mut self.frames) }
+        let wait_us = match self.codec.is_video() {
+            true if has_sound && self.clock.has_report() => 0,
+            true => REORDER_US,
+            false => SETTLE_US,
+        };
+        let waits = self.first_packet_at_us.is_some_and(|first| now_us < first + wait_us);
+        if waits { Vec::new() } else { std::mem::take(&mut self.frames) }
     }
 
     pub(crate) fn to_us(&self, timestamp: i64) -> i64 {

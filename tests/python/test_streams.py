@@ -155,7 +155,7 @@ async def test_a_stream_outlasts_a_move_its_host_and_its_composer(say, room_name
         offsets = np.array([(beeps - flash)[np.abs(beeps - flash).argmin()] for flash in flashes]) * 1000
         low, median, high = np.percentile(offsets, [5, 50, 95])
         say(f"{len(flashes)} flashes; sound {median:.0f} ms after the picture (p5 {low:.0f}, p95 {high:.0f}); back after {back_s:.1f} s")
-        say(f"from {offsets.min():.0f} to {offsets.max():.0f} ms; {np.sum(np.abs(offsets) > 40)} beyond 40 ms")
+        say(f"from {offsets.min():.0f} to {offsets.max():.0f} ms; {np.sum(np.abs(offsets) > 40)} beyond 40 ms, at {flashes[np.abs(offsets) > 40]} s")
         # While the host changes, a flash or its beep may be missing.
         assert len(flashes) > 0.85 * 4 * LENGTH_S and max(-low, high) < 40 and min(map(len, flashes_and_beeps(after, 2))) > 8
         if "STARLING_STREAM_S" in os.environ:

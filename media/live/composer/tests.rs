@@ -228,3 +228,17 @@ fn only_the_speaker_and_the_latest_eight_voices_are_decoded() {
     studio.run(1_000, &tracks);
     assert_eq!((studio.changes()[1], studio.decoders.len()), ((5, (11, 11, 9)), 9));
 }
+
+#[test]
+fn first_pictures_of_a_track_wait_for_the_report_of_its_sound() {
+    let mut studio = Studio { sound_lag_us: 100 * MS, ..Studio::new(Layout::Grid) };
+    studio.publish("ada", 0, Codec::Vp8);
+    studio.publish("ada", 100, Codec::Opus);
+    studio.run(960, &[(100, 50)]);
+    studio.run(40, &[(0, 50), (100, 50)]);
+    studio.report([0, 0]);
+    studio.clap([0, 100], 51);
+    studio.report([100, 100]);
+    studio.run(1_000, &[]);
+    assert_eq!(studio.lag_of_clap(51), 0);
+}

@@ -163,3 +163,13 @@ export async function confirmed(page, control) {
   await page.click(`[data-control=${control}]`);
   await page.locator('dialog .primary.danger:not([data-control])').click();
 }
+
+/** Runs in a page: counts the notes of its sounds in `notesPlayed`. */
+export function countNotes() {
+  const { start } = OscillatorNode.prototype;
+  window.notesPlayed = 0;
+  OscillatorNode.prototype.start = function (...values) {
+    window.notesPlayed += 1;
+    start.apply(this, values);
+  };
+}

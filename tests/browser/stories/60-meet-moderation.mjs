@@ -1,21 +1,12 @@
 // A host keeps order: the host's mark, deleted messages, locks, earlier versions, sounds, and the files before the end.
 import assert from 'node:assert/strict';
 import { until } from '../lib/check.mjs';
-import { clickButton, download, inMeeting, joinMeeting, openActivity, say } from '../lib/meeting.mjs';
+import { clickButton, countNotes, download, inMeeting, joinMeeting, openActivity, say } from '../lib/meeting.mjs';
 import { drawAcross, shareOfColour } from '../lib/pdf.mjs';
 
 const notes = page => page.getByLabel('Shared notes');
 const ink = page => page.evaluate(shareOfColour, ['.whiteboard canvas.static', [30, 30, 30], 30]);
 const allow = (page, name, on) => page.getByRole('switch', { name }).setChecked(on);
-
-function countNotes() {
-  const { start } = OscillatorNode.prototype;
-  window.notesPlayed = 0;
-  OscillatorNode.prototype.start = function (...values) {
-    window.notesPlayed += 1;
-    start.apply(this, values);
-  };
-}
 
 async function sounds(ada, bob) {
   const played = () => ada.evaluate(() => window.notesPlayed);

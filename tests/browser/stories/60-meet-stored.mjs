@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { until } from '../lib/check.mjs';
 import { awaitMembers, withCluster } from '../lib/cluster.mjs';
-import { actOn, attachFile, awaitConnected, clickButton, download, followLink, inMeeting, logIn, openActivity, WITH_LOGIN } from '../lib/meeting.mjs';
+import { actOn, attachFile, awaitConnected, clickButton, countNotes, download, followLink, inMeeting, launchPoll, logIn, openActivity, WITH_LOGIN } from '../lib/meeting.mjs';
 
 const NAMES = ['one', 'two', 'three'];
 const BRAND = ['--set', 'meetings.name=Northfield <School>', '--set', 'meetings.color="#0a7d5a"'];
@@ -57,17 +57,34 @@ async function firstLesson({ ada, bob, cem }, own, link) {
   for (const name of ['Unmute themselves', 'Share their screen']) await ada.getByRole('switch', { name }).uncheck();
   await bob.getByText('The host has turned off screen sharing.').waitFor();
 
+  await openActivity(ada, 'polls');
+  await launchPoll(ada, 'Homework?', ['Yes', 'No']);
+  await bob.click('[data-control=answer-poll]');
+  await bob.getByLabel('No', { exact: true }).check();
+  await clickButton(bob, 'Vote');
+  await ada.getByText('1 person voted').waitFor();
+
   // The link again, under another name.
   const before = await identity(bob);
   await followLink(bob, link, 'Robert');
   await bob.getByText('The host has muted you.').waitFor();
   assert.equal(await identity(bob), before);
+  await openActivity(bob, 'polls');
+  await bob.getByRole('button', { name: 'Voted' }).waitFor();
 
   await ada.click('[data-control=chat]');
   await attachFile(ada, 'answers.txt', 'text/plain', '42');
   const file = await ada.locator('a.chat-file').getAttribute('href');
   assert.equal(await fetchFile(bob, file), 200);
+  await cem.goto(link);
+  await cem.evaluate(() => {
+    const [room, secret] = location.pathname.split('/').slice(2);
+    return fetch('/meet/join', { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ room, link: secret, name: 'Cem' }) }).then(({ ok }) => ok);
+  });
+  assert.equal(await fetchFile(cem, file), 403, 'a token alone, without joining');
+  await ada.evaluate(countNotes);
   await followLink(cem, link, 'Cem');
+  await until('the knock has a sound', () => ada.evaluate(() => window.notesPlayed === 3));
   await heading(cem, 'The host will let you in soon');
   assert.equal(await fetchFile(cem, file), 403);
   await openActivity(ada, 'entry');
