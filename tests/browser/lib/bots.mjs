@@ -17,10 +17,11 @@ export class Bots {
   async join(node, tokens) {
     const connect = ([ws, url, some]) =>
       Promise.all(
-        some.map(async token => {
-          const room = new window.LivekitClient.Room();
-          window.bots.push({ room, url, token, number: window.bots.length + 1 });
-          await room.connect(ws, token, { autoSubscribe: false, peerConnectionTimeout: 60_000, websocketTimeout: 60_000 });
+        some.map(token => {
+          const connect = { autoSubscribe: false, peerConnectionTimeout: 60_000, websocketTimeout: 60_000 };
+          return window.client
+            .join({ url: ws, token, connect }, room => window.bots.push({ room, url, token, number: window.bots.length + 1 }))
+            .then(() => undefined);
         }),
       );
     for (let at = 0; at < tokens.length; at += 5) await this.#page.evaluate(connect, [node.ws, node.url, tokens.slice(at, at + 5)]);

@@ -2,7 +2,20 @@
 import assert from 'node:assert/strict';
 import { until } from '../lib/check.mjs';
 import { awaitMembers, withCluster } from '../lib/cluster.mjs';
-import { actOn, attachFile, awaitConnected, clickButton, countNotes, download, followLink, inMeeting, launchPoll, logIn, openActivity, WITH_LOGIN } from '../lib/meeting.mjs';
+import {
+  actOn,
+  attachFile,
+  awaitConnected,
+  clickButton,
+  countNotes,
+  download,
+  followLink,
+  inMeeting,
+  launchPoll,
+  logIn,
+  openActivity,
+  WITH_LOGIN,
+} from '../lib/meeting.mjs';
 
 const NAMES = ['one', 'two', 'three'];
 const BRAND = ['--set', 'meetings.name=Northfield <School>', '--set', 'meetings.color="#0a7d5a"'];
@@ -79,7 +92,11 @@ async function firstLesson({ ada, bob, cem }, own, link) {
   await cem.goto(link);
   await cem.evaluate(() => {
     const [room, secret] = location.pathname.split('/').slice(2);
-    return fetch('/meet/join', { method: 'POST', headers: { 'content-type': 'application/json' }, body: JSON.stringify({ room, link: secret, name: 'Cem' }) }).then(({ ok }) => ok);
+    return fetch('/meet/join', {
+      method: 'POST',
+      headers: { 'content-type': 'application/json' },
+      body: JSON.stringify({ room, link: secret, name: 'Cem' }),
+    }).then(({ ok }) => ok);
   });
   assert.equal(await fetchFile(cem, file), 403, 'a token alone, without joining');
   await ada.evaluate(countNotes);
