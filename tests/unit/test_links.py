@@ -54,7 +54,7 @@ def test_readme_shows_a_small_picture(picture):
 
 
 def test_formats_lists_every_topic_between_nodes():
-    sources = "".join(path.read_text() for path in (ROOT / "actors").rglob("*.rs"))
+    sources = "".join(path.read_text() for folder in ("actors", "src") for path in (ROOT / folder).rglob("*.rs"))
     topics = re.findall(r"const \w+: Topic = Topic\(0x(\w{4})\)", sources)
     tables = Page.read("docs/design/formats.md").tables["between-nodes"]
     assert sorted(topics) == [row[0][:4] for row in tables[1][1:]]
