@@ -65,6 +65,7 @@ export default {
       await ada.keyboard.press('p');
       await Promise.all([bob.getByText('Ada is drawing on the whiteboard').waitFor(), draw(ada, [0.3, 0.4], [0.6, 0.4], 500)]);
       await open(bob, 'notes');
+      await until('the notes have loaded', () => bob.getByLabel('Shared notes').isEditable());
       await Promise.all([ada.getByText('Bob is editing the notes').waitFor(), bob.getByLabel('Shared notes').pressSequentially('Agenda: ')]);
 
       const { host } = (await getAdmin(nodes[1], 'rooms')).rooms.find(({ name }) => name === stage.room);
