@@ -65,7 +65,7 @@ export default defineConfig({
     assetsInlineLimit: 0,
     // The LiveKit client and Excalidraw are most of the size, each in one file that browsers cache.
     chunkSizeWarningLimit: 1300,
-    // It would compress every file a second time.
+    // The report would compress every file a second time.
     reportCompressedSize: false,
     rollupOptions: {
       input: { meet: 'meet/index.html', admin: 'admin/index.html', watch: 'watch/index.html', live: 'live/index.html' },

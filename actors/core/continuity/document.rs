@@ -143,14 +143,14 @@ pub struct SessionRecord {
 pub enum Listing {
     /// The participant is hidden, or in the audience.
     Unlisted,
-    /// It is one of the first `room.listed_max` viewers.
+    /// The participant is one of the first `room.listed_max` viewers.
     #[default]
     Viewer,
-    /// It is a publisher, a host or a service.
+    /// The participant is a publisher, a host or a service.
     Role,
-    /// It has sent a data message from the audience.
+    /// The participant has sent a data message from the audience.
     Message,
-    /// It has changed its name, metadata or attributes in the audience.
+    /// The participant has changed its name, metadata or attributes in the audience.
     Attributes,
 }
 

@@ -60,7 +60,7 @@ export function stage(state: StageState, event: StageEvent): StageState {
 
 function follow(state: StageState, people: readonly Person[], now: number): StageState {
   const chosen = inSpotlight(people);
-  // Nobody else's screen replaces that of a host.
+  // A guest's screen does not replace that of a host.
   const isHostSharing = people.some((p) => p.screenOn && p.isHost);
   const current = [
     ...(chosen && !chosen.isLocal ? [tileId('camera', chosen.identity)] : []),

@@ -1,4 +1,4 @@
-// What the parts of a room's state need from the meeting around it.
+// The parts of the meeting that a room's state uses.
 import type { Person } from '../core/model';
 import type { RoomChannel } from '../room-channel';
 import type { Session } from '../session';
