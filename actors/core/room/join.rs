@@ -1,5 +1,6 @@
 //! Clients that join and resume.
 
+use crate::DOCUMENT_SESSIONS_MAX;
 use crate::client::{Join, WebSocket, ends_with_move, is_safari, keeps_dtls_session, supports_migration};
 use crate::client_codecs::DisabledCodecs;
 use crate::config::RoomsConfig;
@@ -38,6 +39,9 @@ impl RoomState {
         }
         if self.meeting.is_barred(&join.claims.sub) {
             return Err(JoinError::TokenRevoked);
+        }
+        if self.is_at_maximum_for(&join.claims.sub) {
+            return Err(JoinError::RoomFull { limit: u32::try_from(DOCUMENT_SESSIONS_MAX).unwrap_or(u32::MAX) });
         }
         if self.must_wait(join)? {
             return Ok(());

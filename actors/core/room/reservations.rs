@@ -1,6 +1,7 @@
 //! Reservations for participants that are moved or forwarded here. The check and the reservation are one step, so that two calls
 //! cannot get the same place or identity.
 
+use crate::DOCUMENT_SESSIONS_MAX;
 use crate::calls::wire::CallRefusal;
 use crate::room::RoomState;
 use crate::state::member::Member;
@@ -9,7 +10,7 @@ use std::time::Instant;
 impl RoomState {
     /// Reserves an identity and, with `takes_place`, a place.
     pub(crate) fn reserve(&mut self, identity: String, takes_place: bool, now: Instant) -> Result<(), CallRefusal> {
-        if self.is_full_for(&identity) {
+        if self.is_full_for(&identity) || self.is_at_maximum_for(&identity) {
             return Err(CallRefusal::Full);
         }
         if self.members.has_identity(&identity) || self.room.reservations.contains(&identity) {
@@ -26,6 +27,13 @@ impl RoomState {
         if self.room.reservations.contains(identity) {
             self.room.reservations.remove(identity);
         }
+    }
+
+    /// Whether others fill the room's document, whatever `max_participants` allows. Agents and people who wait count too: a replica
+    /// would drop any further session.
+    pub(crate) fn is_at_maximum_for(&self, identity: &str) -> bool {
+        let others = self.members.counts().participants - usize::from(self.members.has_identity(identity));
+        others + self.room.reservations.places_except(identity) >= DOCUMENT_SESSIONS_MAX
     }
 
     /// Whether other identities have taken or reserved all places.

@@ -84,6 +84,19 @@ fn room_that_exceeds_a_message_reports_no_standby_and_takes_joins() {
     assert_eq!(standby(&host), (true, false), "the next snapshot fits");
 }
 
+#[test]
+fn a_room_without_a_limit_refuses_a_join_beyond_the_maximum() {
+    let mut host = lecture(0, 0);
+    host.input(RoomInput::View(Arc::new(view(&["ND_me"]))));
+    for number in 0..crate::DOCUMENT_SESSIONS_MAX {
+        host.join(&identity(number));
+        host.effects.clear();
+    }
+    let room = host.room.room();
+    assert_eq!(room.validate(&join("room", "late")), Err(crate::JoinError::RoomFull { limit: 20_000 }));
+    assert_eq!(room.validate(&join("room", &identity(7))), Ok(()), "a participant may replace its own session");
+}
+
 fn resident_bytes() -> usize {
     let status = std::fs::read_to_string("/proc/self/status").unwrap();
     let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:")).unwrap();
