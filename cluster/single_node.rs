@@ -24,7 +24,14 @@ impl SingleNode {
         let me = metadata.member.clone();
         let state = if metadata.draining { MemberState::Draining } else { MemberState::Serving };
         let address = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 0);
-        let member = Member { id: me.clone(), address, state, link: LinkState::Own, metadata: Some(metadata) };
+        let member = Member {
+            id: me.clone(),
+            address,
+            state,
+            link: LinkState::Own,
+            round_trip: Duration::ZERO,
+            metadata: Some(metadata),
+        };
         let members = BTreeMap::from([(me.node_id.clone(), member)]);
         Self { view: watch::Sender::new(Arc::new(View { me, generation: 1, members })) }
     }

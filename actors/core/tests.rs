@@ -43,7 +43,14 @@ pub(crate) fn view(nodes: &[&str]) -> View {
         let facts = node_metadata(node);
         let (state, link) = (MemberState::Serving, LinkState::Up);
         let address = ([127, 0, 0, 1], 1).into();
-        let member = Member { id: facts.member.clone(), address, state, link, metadata: Some(facts) };
+        let member = Member {
+            id: facts.member.clone(),
+            address,
+            state,
+            link,
+            round_trip: std::time::Duration::ZERO,
+            metadata: Some(facts),
+        };
         (member.id.node_id.clone(), member)
     });
     View { me: node_metadata("ND_me").member, generation: 1, members: members.collect() }

@@ -169,7 +169,17 @@ mod tests {
                 metadata.load.rooms = u32::from(number % 2 == 1);
                 let (id, address) = (metadata.member.clone(), ([127, 0, 0, 1], 1).into());
                 let (state, link) = (MemberState::Serving, LinkState::Up);
-                (id.node_id.clone(), Member { id, address, state, link, metadata: Some(metadata) })
+                (
+                    id.node_id.clone(),
+                    Member {
+                        id,
+                        address,
+                        state,
+                        link,
+                        round_trip: std::time::Duration::ZERO,
+                        metadata: Some(metadata),
+                    },
+                )
             });
             View { me: crate::tests::node_metadata("ND_04").member, generation: 1, members: members.collect() }
         };

@@ -1,5 +1,7 @@
 //! The limits and timeouts of placement, each with its unit, its reason and its consequence.
+//! The deadlines of assignments, probes and freezes are those of a local network, and grow with the round trips of the links.
 
+use starling_cluster_types::ROUND_TRIP_MAX;
 use std::time::Duration;
 
 /// Retry interval for a locate request without an answer.
@@ -145,7 +147,10 @@ const _: () = assert!(ENTRY_STALE.as_millis() > 5 * REGISTER_INTERVAL.as_millis(
 const _: () = assert!(DECISION_REPEAT.as_millis() > REGISTER_INTERVAL.as_millis());
 const _: () = assert!(FREEZE_TIMEOUT.as_millis() < COMMIT_TIMEOUT.as_millis());
 const _: () = assert!(COMMIT_TIMEOUT.as_millis() < FROZEN_MAX.as_millis());
-const _: () = assert!(PREPARE_TIMEOUT.as_millis() + COMMIT_TIMEOUT.as_millis() < MOVE_TIMEOUT.as_millis());
+const _: () = assert!(
+    PREPARE_TIMEOUT.as_millis() + COMMIT_TIMEOUT.as_millis() + 4 * ROUND_TRIP_MAX.as_millis()
+        < MOVE_TIMEOUT.as_millis()
+);
 const _: () = assert!(MOVE_TIMEOUT.as_millis() < PREPARED_MAX.as_millis());
 const _: () = assert!(ORPHAN_EXPIRY.as_millis() > 2 * ORPHAN_RETRY.as_millis());
 const _: () = assert!(TICK.as_millis() < LOCATE_RETRY_REFUSED.as_millis());

@@ -6,6 +6,7 @@ use starling_cluster_types::View;
 use starling_cluster_types::member::{LinkState, Member, MemberId, NodeMetadata};
 use std::collections::BTreeSet;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Members with a share of the directory.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -115,6 +116,16 @@ impl Membership {
         self.draining.iter()
     }
 
+    /// Time that an exchange with this member needs on the network.
+    pub(super) fn round_trip(&self, id: &MemberId) -> Duration {
+        self.view.as_ref().map_or(Duration::ZERO, |view| view.round_trip(id))
+    }
+
+    /// The same for the most distant member.
+    pub(super) fn longest_round_trip(&self) -> Duration {
+        self.view.as_ref().map_or(Duration::ZERO, |view| view.longest_round_trip())
+    }
+
     /// The directory node of a room name; `None` before the first view.
     pub(super) fn directory_node(&self, room: &str) -> Option<&MemberId> {
         self.directory_nodes.of(room)
@@ -122,7 +133,7 @@ impl Membership {
 
     /// The standby of a room at `host`.
     pub(super) fn standby(&self, room: &str, host: &MemberId) -> Option<MemberId> {
-        standby_among(keys(&self.able), keys(&self.directory_nodes.0), room, host)
+        standby_among(self.view.as_ref()?, keys(&self.able), keys(&self.directory_nodes.0), room, host)
     }
 
     /// The directory node of a room name, and the member that follows it when it leaves.

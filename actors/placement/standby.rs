@@ -4,25 +4,39 @@ use crate::rendezvous::{NodeKey, RoomKey, weight};
 use starling_cluster_types::View;
 use starling_cluster_types::member::{LinkState, Member, MemberId, MemberState, NodeId};
 
-/// The standby of a room at `host`: the first member by rendezvous rank that accepts rooms, without the host, and
-/// without the directory node if a third member is available: the room's directory entry and its replica should not be
-/// lost together. `None` when there is no such member.
+/// The standby of a room at `host`: the first member by rendezvous rank that accepts rooms, without the host. If the host's region has
+/// such members, only those count: responses wait for the standby, and clients send their media to it after a failure. The directory
+/// node is left out if another member counts: the room's directory entry and its replica should not be lost together. `None` when
+/// there is no such member.
 #[must_use]
 pub fn standby(view: &View, room: &str, host: &MemberId) -> Option<MemberId> {
     let able = view.members.values().filter(|member| member.takes_rooms());
-    standby_among(able.map(keyed), view.living().filter(|member| !is_draining(member)).map(keyed), room, host)
+    let directory_nodes = view.living().filter(|member| !is_draining(member)).map(keyed);
+    standby_among(view, able.map(keyed), directory_nodes, room, host)
 }
 
 /// The standby among the members that accept rooms.
 pub(super) fn standby_among<'a>(
+    view: &View,
     able: impl Iterator<Item = (NodeKey, &'a MemberId)> + Clone,
     directory_nodes: impl Iterator<Item = (NodeKey, &'a MemberId)>,
     room: &str,
     host: &MemberId,
 ) -> Option<MemberId> {
-    let (room, able) = (RoomKey::of(room), able.filter(|(_, id)| *id != host));
+    let (room, able) = (RoomKey::of(room), nearest(view, able.filter(|(_, id)| *id != host), host));
     let directory_node = first_by_rank(directory_nodes, room).filter(|_| able.clone().nth(1).is_some());
     first_by_rank(able.filter(|(_, id)| Some(*id) != directory_node), room).cloned()
+}
+
+/// Those of the members that are in the region of `host`; all if there is none, or if the host has no region.
+fn nearest<'a, Members: Iterator<Item = (NodeKey, &'a MemberId)> + Clone>(
+    view: &View,
+    members: Members,
+    host: &MemberId,
+) -> impl Iterator<Item = (NodeKey, &'a MemberId)> + Clone {
+    let region = view.region_of(host);
+    let has_near = !region.is_empty() && members.clone().any(|(_, id)| view.region_of(id) == region);
+    members.filter(move |(_, id)| !has_near || view.region_of(id) == region)
 }
 
 /// The member with the highest rendezvous rank.
@@ -57,11 +71,12 @@ pub(super) fn is_draining(member: &Member) -> bool {
 }
 
 /// The witness, which arbitrates between a room's host and standby: the first member by rendezvous rank that is
-/// neither. `None` when there is no such member.
+/// neither, in the host's region if possible. `None` when there is no such member.
 #[must_use]
-pub fn witness(view: &View, room: &str, others: [&MemberId; 2]) -> Option<MemberId> {
+pub fn witness(view: &View, room: &str, others @ [host, _]: [&MemberId; 2]) -> Option<MemberId> {
     let room = RoomKey::of(room);
-    let able = view.living().filter(|member| member.link == LinkState::Up && !is_draining(member));
+    let living = view.members.values().filter(|member| member.is_alive());
+    let able = living.filter(|member| member.link == LinkState::Up && !is_draining(member));
     let able = able.filter(|member| !others.contains(&&member.id));
-    first_by_rank(able.map(keyed), room).cloned()
+    first_by_rank(nearest(view, able.map(keyed), host), room).cloned()
 }

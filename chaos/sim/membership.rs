@@ -194,7 +194,14 @@ impl World {
             (_, _, true) => LinkState::Silent,
             _ => LinkState::Down,
         };
-        Some(Member { id, address: SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 7946), state, link, metadata })
+        Some(Member {
+            round_trip: std::time::Duration::ZERO,
+            id,
+            address: SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 7946),
+            state,
+            link,
+            metadata,
+        })
     }
 
     fn member_metadata(

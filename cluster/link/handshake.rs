@@ -3,15 +3,16 @@
 
 use crate::gateway::LinkStream;
 use crate::key::ClusterKeys;
-use crate::limits;
 use crate::link::greeting::{self, Answer, Greeting, Refusal};
 use crate::link::proof;
 use crate::link::tls::{NAME, Tls};
+use crate::{clock, limits};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use socket2::{SockRef, TcpKeepalive};
 use std::io;
 use std::net::SocketAddr;
+use std::time::{Duration, Instant};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
@@ -24,6 +25,9 @@ pub(crate) struct AuthenticatedStream {
     pub(crate) stream: TlsStream<TcpStream>,
     /// Number of the link that the connection may become. Only the two ends of the TLS session can derive it.
     pub(crate) link: u64,
+    /// The shorter of two exchanges of the handshake, so that one lost packet does not count. TCP's own handshake is not among
+    /// them, because a proxy answers it.
+    pub(crate) round_trip: Duration,
 }
 
 /// Reasons why a connection failed.
@@ -57,16 +61,20 @@ pub(crate) async fn accept(
 ) -> Result<(AuthenticatedStream, Greeting), HandshakeError> {
     set_options(&stream).map_err(HandshakeError::Unreachable)?;
     let prove = async {
+        let began = clock::now();
         let accepted = tls.acceptor.accept(stream).await.map_err(HandshakeError::Unreachable)?;
+        let round_trip = since(began);
         let (mut stream, secret, link) = export_secrets(TlsStream::Server(accepted))?;
         let mut proofs = [0; proof::DIALLER_BYTES];
         stream.read_exact(&mut proofs).await.map_err(HandshakeError::Unreachable)?;
         let answer = proof::acceptor_proof(keys, &secret, &proofs).ok_or(HandshakeError::WrongKey)?;
         write(&mut stream, &answer).await?;
-        Ok(AuthenticatedStream { stream, link })
+        Ok(AuthenticatedStream { stream, link, round_trip })
     };
     let mut connection = with_timeout(prove).await?;
+    let answered = clock::now();
     let greeting = receive(&mut connection, limits::GREETING_BYTES_MAX).await?;
+    connection.round_trip = connection.round_trip.min(since(answered));
     Ok((connection, greeting))
 }
 
@@ -81,7 +89,9 @@ pub(crate) async fn dial(
     set_options(&stream).map_err(HandshakeError::Unreachable)?;
     let prove = async {
         let name = ServerName::try_from(NAME).expect("the constant is a valid server name");
+        let began = clock::now();
         let connected = tls.connector.connect(name, stream).await.map_err(HandshakeError::Unreachable)?;
+        let (first_exchange, proved) = (since(began), clock::now());
         let (mut stream, secret, link) = export_secrets(TlsStream::Client(connected))?;
         // A node that closes the connection here has rejected the proof.
         let proof_rejected = |_| HandshakeError::WrongKey;
@@ -92,7 +102,7 @@ pub(crate) async fn dial(
         if !proof::is_valid_acceptor_proof(keys, &secret, &answer) {
             return Err(HandshakeError::WrongKey);
         }
-        Ok(AuthenticatedStream { stream, link })
+        Ok(AuthenticatedStream { stream, link, round_trip: first_exchange.min(since(proved)) })
     };
     let mut connection = with_timeout(prove).await?;
     send(&mut connection, greeting).await?;
@@ -146,6 +156,10 @@ async fn write(stream: &mut TlsStream<TcpStream>, bytes: &[u8]) -> Result<(), Ha
 
 async fn with_timeout<T>(step: impl Future<Output = Result<T, HandshakeError>>) -> Result<T, HandshakeError> {
     timeout(limits::HANDSHAKE_TIMEOUT, step).await.unwrap_or(Err(HandshakeError::Silent))
+}
+
+fn since(earlier: Instant) -> Duration {
+    clock::now().saturating_duration_since(earlier)
 }
 
 fn set_options(stream: &TcpStream) -> io::Result<()> {

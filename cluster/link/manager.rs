@@ -211,20 +211,27 @@ impl LinkManager {
             match effect {
                 Effect::Dial { member, address } => self.dial(member, address),
                 Effect::Probe { member, address } => self.probe(member, address),
-                Effect::Open { link } => self.open(link),
+                Effect::Open { link } => {
+                    if let Some(Waiting { member, connection, .. }) = self.waiting.get(&link) {
+                        self.report(LinkEvent::RoundTrip(member.clone(), connection.round_trip)).await;
+                    }
+                    self.open(link);
+                }
                 Effect::Close { link } => {
                     self.waiting.remove(&link);
                     self.open.remove(&link);
                     self.sessions.ended(link);
                 }
-                Effect::Event(event) => {
-                    tracing::info!(?event, "link");
-                    // Sending fails when the receiver of events has ended.
-                    let _ = self.events.send(event).await;
-                }
+                Effect::Event(event) => self.report(event).await,
             }
         }
         metrics::links_up(self.table.links_up());
+    }
+
+    async fn report(&self, event: LinkEvent) {
+        tracing::info!(?event, "link");
+        // Sending fails when the receiver of events has ended.
+        let _ = self.events.send(event).await;
     }
 
     fn dial(&self, member: MemberId, address: SocketAddr) {

@@ -6,6 +6,7 @@ use crate::member::{MemberId, NodeId};
 use crate::messaging::MessageHandler;
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
 
@@ -47,6 +48,8 @@ impl std::fmt::Debug for LinkConfig {
 pub enum LinkEvent {
     /// Messages can be sent.
     Up(MemberId),
+    /// The round trip of a link that is about to open.
+    RoundTrip(MemberId, Duration),
     /// Nothing was received for [`crate::limits::LINK_SILENCE`].
     Silent(MemberId),
     /// Data was received again after a silence.

@@ -33,7 +33,10 @@ mod tests {
             let load = Load { participants: u32::from(number == 0), ..Load::default() };
             let metadata = (number != 1).then(|| NodeMetadata { load, ..NodeMetadata::new(id.clone()) });
             let (address, state) = (([10, 0, 0, 1], 7_946).into(), MemberState::Serving);
-            (id.node_id.clone(), Member { id, address, state, link: LinkState::Up, metadata })
+            (
+                id.node_id.clone(),
+                Member { id, address, state, link: LinkState::Up, round_trip: std::time::Duration::ZERO, metadata },
+            )
         });
         View { me: member("n2", 1), generation: 1, members: members.collect() }
     }

@@ -35,6 +35,8 @@ pub struct Roster {
     /// States of the links, including links to processes that foca has not announced yet. As many as the link manager
     /// holds.
     links: BTreeMap<MemberId, LinkState>,
+    /// Round trips of the latest links. Each new one removes those of processes that have ended.
+    round_trips: BTreeMap<MemberId, Duration>,
     /// The members to which links were last requested.
     wanted: Vec<(MemberId, SocketAddr)>,
     metadata: Arc<MetadataTable>,
@@ -63,6 +65,7 @@ impl Roster {
             own_metadata,
             processes: Processes::default(),
             links: BTreeMap::new(),
+            round_trips: BTreeMap::new(),
             wanted: Vec::new(),
             metadata: Arc::default(),
             unknown_to_foca: RetrySchedule::default(),
@@ -151,6 +154,10 @@ impl Roster {
         match event {
             LinkEvent::Up(id) | LinkEvent::Recovered(id) => {
                 self.links.insert(id, LinkState::Up);
+            }
+            LinkEvent::RoundTrip(id, round_trip) => {
+                self.round_trips.retain(|id, _| self.processes.get(id).is_some_and(Process::is_alive));
+                self.round_trips.insert(id, round_trip);
             }
             LinkEvent::Silent(id) => {
                 self.links.insert(id, LinkState::Silent);
@@ -256,6 +263,7 @@ impl Roster {
             address: self.address,
             state: own_state,
             link: LinkState::Own,
+            round_trip: Duration::ZERO,
             metadata: Some(self.own_metadata.clone()),
         };
         let others =
@@ -279,7 +287,8 @@ impl Roster {
             ProcessState::Alive { suspected, .. } if suspected || link == LinkState::Silent => MemberState::Suspect,
             ProcessState::Alive { .. } => MemberState::Serving,
         };
-        Member { id: id.clone(), address: process.address, state, link, metadata }
+        let round_trip = self.round_trips.get(id).copied().unwrap_or_default();
+        Member { id: id.clone(), address: process.address, state, link, round_trip, metadata }
     }
 }
 

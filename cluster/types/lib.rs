@@ -3,7 +3,7 @@
 pub mod member;
 pub mod view;
 
-pub use view::View;
+pub use view::{ROUND_TRIP_MAX, View};
 
 /// Largest body of a message to another node, bytes; the sender of a larger one gets an error.
 pub const BODY_BYTES_MAX: usize = 8 * 1024 * 1024;

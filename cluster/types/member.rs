@@ -4,6 +4,7 @@ use serde::{Deserialize, Serialize};
 pub use starling_protocol::id::NodeId;
 use std::collections::BTreeSet;
 use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
 
 /// Identifies one process of a node: its start in milliseconds since the epoch. Each later process of the node has a
 /// higher id.
@@ -253,6 +254,9 @@ pub struct Member {
     pub state: MemberState,
     /// State of the link to the member.
     pub link: LinkState,
+    /// Round trip to the member, measured when the link was opened; zero for this node and before the first link.
+    #[serde(skip)]
+    pub round_trip: Duration,
     /// The member's metadata; `None` until the metadata of exactly this process has arrived.
     #[serde(rename = "facts")]
     pub metadata: Option<NodeMetadata>,
@@ -264,6 +268,12 @@ impl Member {
     #[must_use]
     pub fn is_alive(&self) -> bool {
         !matches!(self.state, MemberState::Dead | MemberState::Left | MemberState::Forgotten)
+    }
+
+    /// The member's region; empty if it has none, or until its metadata has arrived.
+    #[must_use]
+    pub fn region(&self) -> &str {
+        self.metadata.as_ref().map_or("", |metadata| &metadata.region)
     }
 
     /// True while the member is listed for operators.

@@ -3,6 +3,11 @@
 use crate::member::{Member, MemberId, NodeId};
 use serde::Serialize;
 use std::collections::BTreeMap;
+use std::time::Duration;
+
+/// Longest round trip that deadlines allow for: that between opposite sides of the earth. A longer measurement shows a busy node, and
+/// would only delay failovers.
+pub const ROUND_TRIP_MAX: Duration = Duration::from_millis(300);
 
 /// All members, including dead ones for a while. A new value is published on every change.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -21,6 +26,24 @@ impl View {
     #[must_use]
     pub fn alive(&self, id: &MemberId) -> Option<&Member> {
         self.members.get(&id.node_id).filter(|member| member.id == *id && member.is_alive())
+    }
+
+    /// Time by which a deadline grows for each exchange with this member, up to [`ROUND_TRIP_MAX`].
+    #[must_use]
+    pub fn round_trip(&self, id: &MemberId) -> Duration {
+        self.alive(id).map_or(Duration::ZERO, |member| member.round_trip.min(ROUND_TRIP_MAX))
+    }
+
+    /// Like [`View::round_trip`], for the most distant living member.
+    #[must_use]
+    pub fn longest_round_trip(&self) -> Duration {
+        self.living().map(|member| member.round_trip.min(ROUND_TRIP_MAX)).max().unwrap_or_default()
+    }
+
+    /// The region of a member's node; empty if it has none, or is unknown.
+    #[must_use]
+    pub fn region_of(&self, id: &MemberId) -> &str {
+        self.members.get(&id.node_id).map_or("", Member::region)
     }
 
     /// Members that are alive.

@@ -15,9 +15,11 @@ use crate::input::RoomInput;
 use crate::room::RoomState;
 use crate::snapshot::RoomSnapshot;
 use serde_json::{Value, json};
+use starling_cluster_types::View;
 use starling_cluster_types::member::MemberId;
 use starling_placement::Epoch;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::Arc;
 use std::time::Instant;
 
 /// A room at its host. Pass it inputs with [`HostedRoom::handle`], then perform everything that [`HostedRoom::poll_effect`] returns.
@@ -25,6 +27,8 @@ use std::time::Instant;
 pub struct HostedRoom {
     room: RoomState,
     me: MemberId,
+    /// The latest view, for the round trips to other nodes.
+    view: Option<Arc<View>>,
     replicator: Replicator,
     stage: stage::Stage,
     /// Outputs that wait for the standby, for `REPLICA_LAG_MAX` at most.
@@ -46,6 +50,7 @@ impl HostedRoom {
         Self {
             room,
             me,
+            view: None,
             replicator: Replicator::new(epoch),
             stage: stage::Stage::Serving,
             held: replication::Held::default(),
@@ -117,7 +122,10 @@ impl HostedRoom {
             RoomInput::Close { reason, action } => self.room.close(reason, action, now),
             RoomInput::ResumeElsewhere { reason } => self.room.resume_elsewhere(reason, &BTreeSet::new()),
             RoomInput::Timeout => self.handle_timeout(now),
-            RoomInput::View(view) => self.update_standby(&view, now),
+            RoomInput::View(view) => {
+                self.update_standby(&view, now);
+                self.view = Some(view);
+            }
             RoomInput::Replication { from, message } => self.handle_replication(&from, *message, now),
             RoomInput::SendFailed { to, failure } => self.replicator.send_failed(&to, failure, now),
             RoomInput::Adopt(epoch) => self.replicator.set_epoch(epoch, now),

@@ -154,9 +154,10 @@ impl HostedRoom {
             return self.emit(RoomEffect::FreezeFailed { epoch });
         }
         self.room.stop_webhooks();
+        let round_trip = self.view.as_ref().map_or(Duration::ZERO, |view| view.round_trip(to));
         self.stage = Stage::Frozen {
             epoch,
-            until: Some(now + FREEZE_TIMEOUT),
+            until: Some(now + FREEZE_TIMEOUT + round_trip),
             target_caught_up: false,
             queued: VecDeque::new(),
         };

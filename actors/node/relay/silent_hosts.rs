@@ -53,7 +53,14 @@ mod tests {
     fn view(link: LinkState, state: MemberState) -> View {
         let (me, facts) = (crate::tests::node_metadata("ND_a").member, crate::tests::node_metadata("ND_b"));
         let address = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 0);
-        let member = Member { id: facts.member.clone(), address, state, link, metadata: Some(facts) };
+        let member = Member {
+            id: facts.member.clone(),
+            address,
+            state,
+            link,
+            round_trip: Duration::ZERO,
+            metadata: Some(facts),
+        };
         View { me, generation: 1, members: BTreeMap::from([(member.id.node_id.clone(), member)]) }
     }
 

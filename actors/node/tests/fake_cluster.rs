@@ -276,6 +276,7 @@ fn view_of(me: &str, names: &[&str]) -> View {
             address: ([127, 0, 0, 1], 1).into(),
             state: MemberState::Serving,
             link,
+            round_trip: Duration::ZERO,
             metadata: Some(facts),
         };
         (member.id.node_id.clone(), member)

@@ -184,7 +184,9 @@ pub(super) fn next_epoch(context: &mut Context<'_>, room: &str) -> Epoch {
 }
 
 fn send_assign(context: &mut Context<'_>, room: &str, assignment: &mut Assignment) {
-    assignment.ends_at = context.now + ASSIGN_TIMEOUT;
+    // A host that continues a room asks other nodes for their replicas, in up to two rounds.
+    let search = assignment.replica_at.as_ref().map_or(Duration::ZERO, |_| 2 * context.cluster.longest_round_trip());
+    assignment.ends_at = context.now + ASSIGN_TIMEOUT + context.cluster.round_trip(&assignment.host) + search;
     let Assignment { epoch, participants, replica_at, .. } = &*assignment;
     let (room, epoch) = (room.to_owned(), epoch.clone());
     let message = Message::Assign { room, epoch, participants: *participants, replica_at: replica_at.clone() };

@@ -128,8 +128,10 @@ impl Directory {
                 && context.now < migration.ends_at
         };
         if let Some(migration) = self.migrations.get_mut(&room).filter(is_due) {
+            // This node asks the source, which asks the target. That takes no longer than by way of this node.
+            let network = 2 * context.cluster.round_trip(&migration.from) + context.cluster.round_trip(&migration.to);
             (migration.stage, migration.ends_at, migration.frozen_at) =
-                (Stage::Freezing, context.now + COMMIT_TIMEOUT, context.now);
+                (Stage::Freezing, context.now + COMMIT_TIMEOUT + network, context.now);
             context.send(&migration.from, Message::Freeze { room, epoch, to: migration.to.clone() });
             return;
         }

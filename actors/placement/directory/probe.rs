@@ -21,7 +21,9 @@ impl Directory {
         }
         if !self.probes.contains_key(&host) {
             let nonce = self.send_probes(context, &host);
-            let probe = PendingProbe { nonce, ends_at: context.now + PROBE_TIMEOUT, waiters: Waiters::new() };
+            // A probe through a third node crosses two links.
+            let ends_at = context.now + PROBE_TIMEOUT + 2 * context.cluster.longest_round_trip();
+            let probe = PendingProbe { nonce, ends_at, waiters: Waiters::new() };
             self.probes.insert(host.clone(), probe);
         }
         if let Some(probe) = self.probes.get_mut(&host) {

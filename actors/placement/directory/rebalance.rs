@@ -12,6 +12,7 @@ use crate::epoch::RoomHints;
 use crate::host_selector::HostSelector;
 use crate::limits::{REBALANCE_AFTER, REBALANCE_COOLDOWN, REBALANCE_INTERVAL};
 use starling_cluster_types::member::MemberId;
+use std::collections::BTreeMap;
 use std::time::Instant;
 
 /// The state of load balancing.
@@ -98,12 +99,18 @@ impl Directory {
     }
 }
 
-/// The most and the least loaded member, recent placements included.
+/// The most and the least loaded member of the region in which they differ most, recent placements included. A move to another region
+/// would take a room away from its people.
 fn extremes(selector: &HostSelector, context: &Context<'_>) -> Option<Extremes> {
-    let able = context.cluster.members().filter(|member| member.takes_rooms());
-    let shares = able.filter_map(|member| Some((selector.utilisation(member, context.now)?, &member.id)));
-    let mut shares: Vec<(f64, &MemberId)> = shares.collect();
-    shares.sort_by(|(one, _), (other, _)| one.total_cmp(other));
-    let ((low, target), (high, source)) = (*shares.first()?, *shares.last()?);
-    Some(Extremes { source: source.clone(), target: target.clone(), spread: high - low })
+    let mut regions: BTreeMap<&str, Vec<(f64, &MemberId)>> = BTreeMap::new();
+    for member in context.cluster.members().filter(|member| member.takes_rooms()) {
+        let share = selector.utilisation(member, context.now).map(|share| (share, &member.id));
+        regions.entry(member.region()).or_default().extend(share);
+    }
+    let of_regions = regions.into_values().filter_map(|mut shares| {
+        shares.sort_by(|(one, _), (other, _)| one.total_cmp(other));
+        let ((low, target), (high, source)) = (*shares.first()?, *shares.last()?);
+        Some(Extremes { source: source.clone(), target: target.clone(), spread: high - low })
+    });
+    of_regions.max_by(|one, other| one.spread.total_cmp(&other.spread))
 }

@@ -63,7 +63,9 @@ impl Host {
             return;
         }
         let frozen = Some(Frozen::default());
-        let hand = Outgoing { to: to.clone(), epoch: epoch.clone(), until: context.now + FROZEN_MAX, frozen };
+        // At least what the directory node adds to its own deadline, whose way to the target is no longer than by way of this node.
+        let network = 3 * context.cluster.round_trip(from) + context.cluster.round_trip(&to);
+        let hand = Outgoing { to: to.clone(), epoch: epoch.clone(), until: context.now + FROZEN_MAX + network, frozen };
         self.outgoing.insert(room.clone(), hand);
         context.effects.push(Effect::FreezeRoom { room, to, epoch });
     }

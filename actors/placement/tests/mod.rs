@@ -6,6 +6,7 @@ mod migration_directory;
 mod migration_hosts;
 mod orphans;
 mod rebalance;
+mod regions;
 mod regressions;
 mod rules;
 mod settle;
@@ -38,7 +39,14 @@ pub(super) fn serving(me: &MemberId, id: &MemberId, capacity: u32, load: Load) -
     };
     let link = if me == id { LinkState::Own } else { LinkState::Up };
     let address = SocketAddr::new(Ipv4Addr::LOCALHOST.into(), 7946);
-    Member { id: id.clone(), address, state: MemberState::Serving, link, metadata: Some(metadata) }
+    Member {
+        id: id.clone(),
+        address,
+        state: MemberState::Serving,
+        link,
+        round_trip: Duration::ZERO,
+        metadata: Some(metadata),
+    }
 }
 
 pub(super) fn view_of(me: &MemberId, members: Vec<Member>) -> Arc<View> {

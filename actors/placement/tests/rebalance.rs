@@ -17,6 +17,7 @@ const STEP_MS: u64 = 10_000;
 struct Floor {
     directory: TestNode,
     ids: [MemberId; 3],
+    regions: [&'static str; 3],
     /// Host, epoch and participants of each room.
     rooms: BTreeMap<String, (usize, Epoch, u32)>,
     /// Times of each room's moves, milliseconds.
@@ -29,7 +30,7 @@ impl Floor {
         let ids = [member("ND_a", 1), member("ND_b", 1), member("ND_c", 1)];
         let settings = PlacementSettings { rebalance_percent: percent, ..PlacementSettings::default() };
         let directory = TestNode::with_settings(&ids[0], &[&ids[1], &ids[2]], settings);
-        Self { directory, ids, rooms: BTreeMap::new(), moved: BTreeMap::new(), now_ms: 0 }
+        Self { directory, ids, regions: [""; 3], rooms: BTreeMap::new(), moved: BTreeMap::new(), now_ms: 0 }
     }
 
     fn add(&mut self, count: usize, at: usize, participants: u32) {
@@ -70,7 +71,11 @@ impl Floor {
 
     /// Ten seconds: loads are gossiped, rooms register, migrations complete at once.
     fn step(&mut self) {
-        let members = (0..3).map(|node| serving(&self.ids[0], &self.ids[node], CAPACITY, self.load(node)));
+        let members = (0..3).map(|node| {
+            let mut member = serving(&self.ids[0], &self.ids[node], CAPACITY, self.load(node));
+            member.metadata.as_mut().unwrap().region = self.regions[node].into();
+            member
+        });
         let view = view_of(&self.ids[0], members.collect());
         let mut effects = self.directory.input(Input::View(view.clone()));
         for node in 0..3 {
@@ -208,4 +213,13 @@ fn random_loads_never_move_a_room_twice_within_its_rest() {
     }
     assert!(!floor.moved.is_empty(), "some moved");
     assert_eq!(back, 0, "moves never left the loads farther apart");
+}
+
+#[test]
+fn rooms_move_only_within_their_region() {
+    let mut floor = Floor { regions: ["us", "eu", "eu"], ..Floor::new(30) };
+    floor.add(20, 1, 8);
+    (0..360).for_each(|_| floor.step());
+    let at = |node| floor.rooms.values().filter(|(at, ..)| *at == node).count();
+    assert!(at(0) == 0 && at(2) > 0, "{} rooms in the other region, {} at the neighbour", at(0), at(2));
 }

@@ -63,7 +63,14 @@ impl Cluster {
         metadata.capacity = Capacity { cpu_millicores: 1_000, egress_mbps: 100 };
         metadata.load.recordings.slots = roles.contains(&Role::Transcode).into();
         let (address, metadata) = ("10.0.0.1:7946".parse().unwrap(), Some(metadata));
-        let member = Member { id: member, address, state: MemberState::Serving, link: LinkState::Up, metadata };
+        let member = Member {
+            round_trip: std::time::Duration::ZERO,
+            id: member,
+            address,
+            state: MemberState::Serving,
+            link: LinkState::Up,
+            metadata,
+        };
         self.view.members.insert(id(name), member);
     }
 

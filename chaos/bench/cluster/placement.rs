@@ -98,7 +98,14 @@ fn view(me: &MemberId, members: &[&MemberId]) -> Arc<View> {
         let capacity = Capacity { cpu_millicores: 8_000, egress_mbps: 10_000 };
         let metadata = Some(NodeMetadata { capacity, ..NodeMetadata::new(id.clone()) });
         let link = if id == me { LinkState::Own } else { LinkState::Up };
-        Member { id: id.clone(), address: ([127, 0, 0, 1], 7_946).into(), state: MemberState::Serving, link, metadata }
+        Member {
+            id: id.clone(),
+            address: ([127, 0, 0, 1], 7_946).into(),
+            state: MemberState::Serving,
+            link,
+            round_trip: Duration::ZERO,
+            metadata,
+        }
     };
     let members = members.iter().map(|id| (id.node_id.clone(), member(id))).collect();
     Arc::new(View { me: me.clone(), generation: 1, members })

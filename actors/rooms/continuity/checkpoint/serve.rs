@@ -150,5 +150,6 @@ pub(crate) async fn claim(context: &Arc<NodeContext>, room: &str, claim: Claim) 
 
 async fn ask<T: DeserializeOwned>(context: &NodeContext, of: &MemberId, call: &Call) -> Option<T> {
     let body = encode(call).ok()?;
-    decode(&context.cluster.call(of, CHECKPOINT, body, REVOKE_TIMEOUT).await.ok()?).ok()
+    let within = REVOKE_TIMEOUT + context.cluster.view().borrow().round_trip(of);
+    decode(&context.cluster.call(of, CHECKPOINT, body, within).await.ok()?).ok()
 }

@@ -130,6 +130,7 @@ async fn fetch(
     within: Duration,
 ) -> Option<Option<Replica>> {
     let call = encode(&Call::Fetch { room: room.to_owned(), started: started.cloned() }).ok()?;
+    let within = within + context.cluster.view().borrow().round_trip(from);
     let answer = context.cluster.call(from, REPLICATION, call, within).await;
     let answer =
         answer.inspect_err(|error| tracing::info!(%room, keeper = %from, %error, "replica of a room not fetched"));
