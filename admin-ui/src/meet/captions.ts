@@ -59,6 +59,8 @@ export class Captions implements CaptionSource {
   }
 
   read(on: boolean): void {
+    // A message from each page that joins would take every viewer out of a large room's audience.
+    if (on === this.reads) return;
     this.reads = on;
     this.transcribe();
     void this.announce();
