@@ -5,6 +5,7 @@ use crate::effect::RoomEffect;
 use crate::room::RoomState;
 use crate::room::attendance::ATTENDANCE_STATE_PATH;
 use crate::room::live::LIVE_STATE_PATH;
+use crate::room::people::PEOPLE_SEARCH_PATH;
 use crate::state::member::Member;
 use starling_media_types::codec::Channel;
 use starling_meeting::internal::FILE_ACCESS;
@@ -32,6 +33,9 @@ impl RoomState {
         }
         if path == LIVE_STATE_PATH {
             return Some(Reply::json(&self.live_state()));
+        }
+        if path == PEOPLE_SEARCH_PATH {
+            return Some(self.search_people(&caller, body));
         }
         if Meeting::needs_only_caller(&caller, path) {
             self.meeting.set_people(self.people_among(member.as_slice()));

@@ -23,6 +23,7 @@ mod meeting;
 mod merge;
 mod microphones;
 mod omitted_values;
+mod people;
 mod quality;
 mod recording;
 mod reorder_buffer;

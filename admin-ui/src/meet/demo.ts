@@ -171,6 +171,7 @@ function demoSession(search: string): Session {
       next.changed();
     },
     people: () => Array.from({ length: count }, (_, i) => person(i)),
+    countedPeople: () => count,
     canShareScreen: () => true,
     canChat: () => true,
     canRecord: () => true,

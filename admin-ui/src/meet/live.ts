@@ -219,6 +219,10 @@ export class LiveSession implements Session {
     return [this.room.localParticipant, ...this.room.remoteParticipants.values()].map((p) => personOf(p, this.gestures.handAt(p)));
   }
 
+  countedPeople(): number {
+    return this.room.numParticipants;
+  }
+
   canShareScreen(): boolean {
     return typeof navigator.mediaDevices?.getDisplayMedia === 'function';
   }

@@ -78,6 +78,8 @@ export interface Session {
   /** Adds a listener. */
   listen(listener: SessionListener): void;
   people(): Person[];
+  /** The server's count of the participants, which includes those that `people` lacks in a large room. */
+  countedPeople(): number;
   canShareScreen(): boolean;
   canChat(): boolean;
   /** Whether the user's token allows recordings. */

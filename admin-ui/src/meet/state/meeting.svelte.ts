@@ -140,6 +140,7 @@ export class Meeting {
     this.people = keepUnchanged(before, session.people());
     if (this.people !== before) announceChanges(before, this.people, this.notices.inform);
     this.stage.apply({ type: 'people', people: this.people, now: Date.now() });
+    this.room.audience.update(this.people.length, session.countedPeople());
     this.refreshHost();
     const streamIn = this.host !== undefined && session.ingresses.isAllowed();
     Object.assign(this.may, {

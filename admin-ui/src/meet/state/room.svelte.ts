@@ -1,5 +1,6 @@
 // Everything that belongs to one room of the meeting. It is discarded when the user moves to another room.
 import type { DocumentName } from '../shared-document';
+import { Audience } from './audience.svelte';
 import { Chat } from './chat.svelte';
 import type { RoomContext } from './context';
 import { Documents } from './documents.svelte';
@@ -8,6 +9,7 @@ import { Presentation } from './presentation.svelte';
 import { Rules } from './rules.svelte';
 
 export class Room {
+  readonly audience: Audience;
   readonly chat: Chat;
   readonly polls: Polls;
   readonly documents: Documents;
@@ -18,6 +20,7 @@ export class Room {
     readonly context: RoomContext,
     isOpen: (document: DocumentName) => boolean,
   ) {
+    this.audience = new Audience(context);
     this.chat = new Chat(context);
     this.polls = new Polls(context);
     this.documents = new Documents(context, isOpen);

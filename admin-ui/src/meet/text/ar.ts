@@ -185,6 +185,8 @@ export const ar: Texts = {
 
   peopleNumber: 'المشاركون ({count})',
   searchPeople: 'البحث عن مشاركين',
+  audienceNumber: 'الجمهور ({count})',
+  searchForMore: 'ابحث بالاسم للعثور على الآخرين.',
   moreOptionsFor: 'مزيد من الخيارات لـ {name}',
   sendPrivateMessage: 'إرسال رسالة خاصة',
   cannotUnmute: 'إلغاء الكتم غير متاح',

@@ -171,6 +171,8 @@ export const de: Texts = {
 
   peopleNumber: 'Personen ({count})',
   searchPeople: 'Personen suchen',
+  audienceNumber: 'Publikum ({count})',
+  searchForMore: 'Suche nach dem Namen, um die anderen zu finden.',
   moreOptionsFor: 'Weitere Optionen für {name}',
   sendPrivateMessage: 'Private Nachricht senden',
   cannotUnmute: 'Mikrofon gesperrt',

@@ -171,6 +171,8 @@ export const en = {
 
   peopleNumber: 'People ({count})',
   searchPeople: 'Search for people',
+  audienceNumber: 'Audience ({count})',
+  searchForMore: 'Search by name to find the others.',
   moreOptionsFor: 'More options for {name}',
   sendPrivateMessage: 'Send private message',
   cannotUnmute: "Can't unmute",

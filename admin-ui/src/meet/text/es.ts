@@ -171,6 +171,8 @@ export const es: Texts = {
 
   peopleNumber: 'Personas ({count})',
   searchPeople: 'Buscar personas',
+  audienceNumber: 'Público ({count})',
+  searchForMore: 'Busca por nombre para encontrar a los demás.',
   moreOptionsFor: 'Más opciones para {name}',
   sendPrivateMessage: 'Enviar mensaje privado',
   cannotUnmute: 'Micrófono bloqueado',

@@ -171,6 +171,8 @@ export const fr: Texts = {
 
   peopleNumber: 'Participants ({count})',
   searchPeople: 'Rechercher des participants',
+  audienceNumber: 'Public ({count})',
+  searchForMore: 'Recherchez par nom pour trouver les autres.',
   moreOptionsFor: 'Plus d’options pour {name}',
   sendPrivateMessage: 'Envoyer un message privé',
   cannotUnmute: 'Micro verrouillé',

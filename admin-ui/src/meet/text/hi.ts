@@ -171,6 +171,8 @@ export const hi: Texts = {
 
   peopleNumber: 'लोग ({count})',
   searchPeople: 'लोगों को खोजें',
+  audienceNumber: 'दर्शक ({count})',
+  searchForMore: 'बाकी लोगों को नाम से खोजें।',
   moreOptionsFor: '{name} के लिए ज़्यादा विकल्प',
   sendPrivateMessage: 'निजी मैसेज भेजें',
   cannotUnmute: 'अनम्यूट नहीं कर सकते',

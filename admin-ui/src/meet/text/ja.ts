@@ -171,6 +171,8 @@ export const ja: Texts = {
 
   peopleNumber: '参加者（{count}）',
   searchPeople: '参加者を検索',
+  audienceNumber: '視聴者（{count}）',
+  searchForMore: '他の人は名前で検索してください。',
   moreOptionsFor: '{name} さんのその他のオプション',
   sendPrivateMessage: '個別メッセージを送信',
   cannotUnmute: 'ミュート解除不可',

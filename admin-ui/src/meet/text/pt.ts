@@ -171,6 +171,8 @@ export const pt: Texts = {
 
   peopleNumber: 'Pessoas ({count})',
   searchPeople: 'Pesquisar pessoas',
+  audienceNumber: 'Público ({count})',
+  searchForMore: 'Pesquise pelo nome para encontrar os outros.',
   moreOptionsFor: 'Mais opções para {name}',
   sendPrivateMessage: 'Enviar mensagem privada',
   cannotUnmute: 'Microfone bloqueado',

@@ -171,6 +171,8 @@ export const zh: Texts = {
 
   peopleNumber: '参会者（{count}）',
   searchPeople: '搜索参会者',
+  audienceNumber: '观众（{count}）',
+  searchForMore: '按姓名搜索以查找其他人。',
   moreOptionsFor: '{name} 的更多选项',
   sendPrivateMessage: '发送私信',
   cannotUnmute: '无法解除静音',

@@ -30,7 +30,7 @@
   <h1 class="room-name" title={meeting.options.title} dir="auto">{meeting.options.title}</h1>
   <span class="top-facts">
     <span class="clock" role="timer" aria-label={t('timeInMeeting')}>{duration(meeting.now - meeting.startedAt)}</span>
-    <span class="count">{t('people', { count: meeting.people.length })}</span>
+    <span class="count">{t('people', { count: meeting.room.audience.headcount })}</span>
   </span>
   <span class="live-sign" role="status" title={t('meetingIsLive')} hidden={!meeting.isLive}>{t('live')}</span>
   <span class="recorded" role="status" data-recording={meeting.recording} hidden={meeting.recording === 'off'}>

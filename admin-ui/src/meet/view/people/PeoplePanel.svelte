@@ -3,6 +3,7 @@
   import Icon from '../../../shared/controls/Icon.svelte';
   import Menu from '../../../shared/controls/Menu.svelte';
   import type { MenuItem } from '../../../shared/controls/menu';
+  import { SEARCH_MAX } from '../../core/audience';
   import { raisedHands } from '../../core/hands';
   import type { Person } from '../../core/model';
   import { forList } from '../../core/order';
@@ -12,6 +13,7 @@
   import Panel from '../common/Panel.svelte';
   import MuteDialog from '../host/MuteDialog.svelte';
   import PermissionsDialog from '../host/PermissionsDialog.svelte';
+  import AudienceList from './AudienceList.svelte';
   import PersonRow from './PersonRow.svelte';
   import { personActions } from './person-actions';
 
@@ -21,6 +23,7 @@
 
   let { meeting }: { meeting: Meeting } = $props();
   const { host, notices, people } = $derived(meeting);
+  const { audience } = $derived(meeting.room);
   let search = $state('');
   /** The open menu. Its entries and the order of the list are those of the click, so that nothing moves under the pointer. */
   let menu = $state.raw<{ person: Person; anchor: HTMLElement; items: MenuItem[]; order: ReadonlyMap<string, number> }>();
@@ -47,9 +50,11 @@
   const lowerAllHands = (): unknown => notices.run(Promise.all(raisedHands(people).map(({ identity }) => host?.lowerHand(identity))));
 </script>
 
-<Panel {meeting} name="people" label={t('peopleTitle')} heading={t('peopleNumber', { count: people.length })}>
-  {#if people.length >= SEARCH_FROM || search}
-    <div class="field panel-fields"><input type="search" aria-label={t('searchPeople')} placeholder={t('searchPeople')} bind:value={search}></div>
+<Panel {meeting} name="people" label={t('peopleTitle')} heading={t('peopleNumber', { count: audience.headcount })}>
+  {#if people.length >= SEARCH_FROM || audience.exists || search}
+    <div class="field panel-fields">
+      <input type="search" maxlength={SEARCH_MAX} aria-label={t('searchPeople')} placeholder={t('searchPeople')} bind:value={search}>
+    </div>
   {/if}
   <div class="panel-body">
     <ul class="people">
@@ -63,6 +68,11 @@
         />
       {/each}
     </ul>
+    {#if audience.exists && host}
+      <AudienceList {meeting} {search} />
+    {:else if audience.headcount > people.length}
+      <p class="panel-fields hint">{t('audienceNumber', { count: audience.headcount - people.length })}</p>
+    {/if}
   </div>
   <footer class="panel-foot">
     {#if host}

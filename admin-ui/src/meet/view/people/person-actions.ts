@@ -1,6 +1,7 @@
 // The entries of a participant's menu.
 import type { MenuItem } from '../../../shared/controls/menu';
 import type { IconName } from '../../../shared/icons';
+import type { FoundPerson } from '../../core/audience';
 import type { Person } from '../../core/model';
 import type { Host } from '../../host';
 import type { Meeting } from '../../state/meeting.svelte';
@@ -24,6 +25,18 @@ export function personActions(meeting: Meeting, person: Person, showPermissions:
   return entries.filter(entry => typeof entry === 'object');
 }
 
+/** The entries for a member of the audience, whose tracks and attributes the page does not have. */
+export function audienceActions({ host, notices }: Meeting, person: FoundPerson): MenuItem[] {
+  return host ? [removal(host, person, notices)] : [];
+}
+
+function removal(host: Host, { identity, name }: FoundPerson, notices: Notices): MenuItem {
+  const act = (): void => {
+    notices.question = { title: t('removeQuestion', { name }), verb: t('remove'), act: () => host.remove(identity) };
+  };
+  return { name: 'remove', icon: 'remove', label: t('removeName', { name }), isDangerous: true, act };
+}
+
 function mediaActions(host: Host, person: Person, notices: Notices): Entry[] {
   const { identity, name, isLocal, mayUnmute } = person;
   const item = (key: string, icon: IconName, label: string, request: () => Promise<void>): MenuItem => {
@@ -45,14 +58,12 @@ function mediaActions(host: Host, person: Person, notices: Notices): Entry[] {
 }
 
 function roleActions(host: Host, { identity, name, isHost }: Person, notices: Notices, showPermissions: () => void): Entry[] {
-  const ask = (title: string, verb: string, act: () => Promise<void>) => (): void => {
-    notices.question = { title, verb, act };
+  const makeHost = (): void => {
+    notices.question = { title: t('makeHostQuestion', { name }), verb: t('makeHostVerb'), act: () => host.makeHost(identity) };
   };
-  const makeHost = ask(t('makeHostQuestion', { name }), t('makeHostVerb'), () => host.makeHost(identity));
-  const remove = ask(t('removeQuestion', { name }), t('remove'), () => host.remove(identity));
   return [
     !isHost && { name: 'permissions', icon: 'shield', label: t('changePermissions'), act: showPermissions },
     !isHost && { name: 'cohost', icon: 'crown', label: t('makeHost', { name }), act: makeHost },
-    { name: 'remove', icon: 'remove', label: t('removeName', { name }), isDangerous: true, act: remove },
+    removal(host, { identity, name }, notices),
   ];
 }

@@ -1,0 +1,73 @@
+//! The meeting page's search for participants. Clients receive no updates about the audience, so hosts find its members here.
+
+use crate::continuity::document::Listing;
+use crate::room::RoomState;
+use crate::state::member::Member;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use starling_meeting::{Caller, MeetingError, Reply};
+
+/// Path of the request.
+pub(super) const PEOPLE_SEARCH_PATH: &str = "people/search";
+/// Participants in one response, and the default of `limit`.
+const PAGE_MAX: usize = 50;
+/// Length of the search text, characters.
+const TEXT_MAX: usize = 256;
+
+#[derive(Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct Search {
+    /// Part of a name, in any case.
+    text: String,
+    /// Whether to leave out the participants that the client already lists.
+    only_audience: bool,
+    offset: usize,
+    limit: Option<usize>,
+}
+
+impl RoomState {
+    /// One page of the matching participants, sorted by name, with the numbers of matches and of people in the room.
+    pub(super) fn search_people(&mut self, caller: &Caller, body: &[u8]) -> Reply {
+        self.find_people(caller, body).map_or_else(Reply::refusal, |found| Reply::json(&found))
+    }
+
+    fn find_people(&mut self, caller: &Caller, body: &[u8]) -> Result<Value, MeetingError> {
+        if self.meeting.is_waiting(&caller.identity) {
+            return Err(MeetingError::Waits);
+        }
+        let Search { text, only_audience, offset, limit } =
+            serde_json::from_slice(body).map_err(|error| MeetingError::Body(error.to_string()))?;
+        let limit = limit.unwrap_or(PAGE_MAX);
+        if only_audience {
+            caller.require_host()?;
+        }
+        if limit > PAGE_MAX {
+            return Err(MeetingError::TooLarge { what: "number of people in one response", max: PAGE_MAX });
+        }
+        if text.chars().count() > TEXT_MAX {
+            return Err(MeetingError::TooLarge { what: "search text in characters", max: TEXT_MAX });
+        }
+        let audience = self.members.with_listing(Listing::Unlisted).0;
+        let members: Vec<&Member> =
+            if caller.is_host { self.members.participants().collect() } else { self.members.listed().collect() };
+        let text = text.trim().to_lowercase();
+        let mut matches: Vec<(String, &Member)> = members
+            .into_iter()
+            .filter(|member| member.visible() && !member.waits && !(only_audience && member.is_listed()))
+            .map(|member| (name_of(member).to_lowercase(), member))
+            .filter(|(name, _)| name.contains(&text))
+            .collect();
+        matches.sort_unstable_by(|a, b| (&a.0, &a.1.info.identity).cmp(&(&b.0, &b.1.info.identity)));
+        let people: Vec<Value> = matches.iter().skip(offset).take(limit).map(|(_, member)| entry(member)).collect();
+        let total = self.members.counts().visible;
+        Ok(json!({ "people": people, "matches": matches.len(), "total": total, "audience": audience }))
+    }
+}
+
+fn name_of(member: &Member) -> &str {
+    if member.info.name.is_empty() { &member.info.identity } else { &member.info.name }
+}
+
+fn entry(member: &Member) -> Value {
+    json!({ "identity": member.info.identity, "name": name_of(member), "listed": member.is_listed() })
+}

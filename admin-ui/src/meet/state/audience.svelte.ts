@@ -1,0 +1,29 @@
+// The number of people in one room, and the search in its audience.
+import { type Found, headcount } from '../core/audience';
+import type { RoomContext } from './context';
+
+export class Audience {
+  /** Whether the room has had participants that the client does not list. */
+  exists = $state(false);
+  private listed = $state(0);
+  private counted = $state(0);
+  readonly headcount = $derived(headcount(this.listed, this.counted, this.exists));
+
+  constructor(private readonly context: RoomContext) {}
+
+  /** A count above the list may only be outdated, so the page asks the server whether there is an audience. */
+  update(listed: number, counted: number): void {
+    if (listed === this.listed && counted === this.counted) return;
+    [this.listed, this.counted] = [listed, counted];
+    if (this.exists || counted <= listed) return;
+    this.context.channel.request<Found>('people/search', { limit: 0 }).then(
+      ({ audience }) => (this.exists ||= audience > 0),
+      error => console.warn('the size of the audience was not received', error),
+    );
+  }
+
+  /** For hosts only. */
+  search(text: string): Promise<Found> {
+    return this.context.channel.request('people/search', { text, only_audience: true });
+  }
+}
