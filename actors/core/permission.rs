@@ -10,6 +10,8 @@ use starling_protocol::token::{Claims, VideoGrants};
 pub const MUTED_ATTRIBUTE: &str = "starling.muted";
 /// Attribute with the locks that apply to a participant. The room sets it, and the participant's actor enforces it for tracks.
 pub(crate) const LOCKS_ATTRIBUTE: &str = "starling.locks";
+/// Attribute of the viewers in a webinar, from which the meeting page leaves out their tiles and controls.
+pub(crate) const VIEWER_ATTRIBUTE: &str = "starling.viewer";
 /// Attribute of the hosts in a room that a meeting page uses.
 pub(crate) const HOST_ATTRIBUTE: &str = "starling.host";
 

@@ -230,6 +230,7 @@ impl Meeting {
             self.records.remove(&key(ADMITTED, identity));
             self.records.remove(&key(COHOSTS, identity));
             self.forget_place(identity);
+            self.leave_stage(identity);
             if self.has_page() || !self.is_open() {
                 self.records.mark(REMOVED, identity, REMOVED_MAX, now_ms);
                 self.revise_rules(now_ms);

@@ -1,5 +1,5 @@
-//! Chat, polls, notes, whiteboard, locks, waiting room and breakout rooms of the meeting page: one state machine for each feature,
-//! with its data in [`Records`]. The room replicates the records to its standby, so that they outlive the host.
+//! Chat, polls, notes, whiteboard, locks, webinars, waiting room and breakout rooms of the meeting page: one state machine for each
+//! feature, with its data in [`Records`]. The room replicates the records to its standby, so that they outlive the host.
 //!
 //! A page sends a request to any node (`POST /meet/room/FEATURE/METHOD`, `src/http/meetings/room.rs`), which passes it to the room's
 //! host. Pages may repeat a request after the host has died: ids are chosen by the page, and a repetition changes nothing.
@@ -15,10 +15,13 @@ mod locks;
 mod messages;
 mod microphones;
 mod polls;
+mod questions;
 mod records;
 mod request;
 mod tags;
 mod text_stream;
+mod throttle;
+mod webinar;
 
 pub use breakouts::BreakoutEffect;
 pub use entry::{EntryMode, People, WAITING_MAX};
@@ -28,9 +31,11 @@ pub use messages::{MessageKind, OtherStreams};
 pub use records::{RECORDS_BYTES_MAX, Record, Records};
 pub use request::{Caller, MeetingError, Reply};
 pub use tags::TagSource;
+pub use webinar::WEBINAR_PREVIEW;
 
 use documents::Documents;
 use polls::Polls;
+use questions::Questions;
 use serde::Serialize;
 use starling_protocol::livekit as lk;
 use std::collections::{BTreeMap, VecDeque};
@@ -78,7 +83,7 @@ pub enum MeetingEffect {
     Breakout(BreakoutEffect),
     /// Show those who wait the new [`Meeting::waiting_reason`].
     EntryModeChanged,
-    /// Apply [`Meeting::may_unmute`], [`Meeting::locks_of`] and [`Meeting::has_page`] to all participants.
+    /// Apply [`Meeting::may_unmute`], [`Meeting::locks_of`], [`Meeting::is_viewer`] and [`Meeting::has_page`] to all participants.
     RulesChanged,
 }
 
@@ -87,6 +92,7 @@ pub enum MeetingEffect {
 pub struct Meeting {
     records: Records,
     polls: Polls,
+    questions: Questions,
     documents: Documents,
     people: People,
     /// Time of the next attempt to call everybody back from the breakout rooms.
@@ -109,12 +115,15 @@ impl Meeting {
     pub fn merge(&mut self, records: BTreeMap<String, Record>) {
         self.records.merge(records);
         self.polls.tallies.clear();
+        self.questions.tallies = None;
         self.documents.restored(&self.records);
     }
 
     /// Whether requests of this path need [`Meeting::set_people`] before.
     pub fn needs_people(path: &str) -> bool {
-        ["entry/", "breakouts/", "microphones/", "locks/set"].iter().any(|feature| path.starts_with(feature))
+        ["entry/", "breakouts/", "microphones/", "locks/set", "webinar/stage"]
+            .iter()
+            .any(|feature| path.starts_with(feature))
     }
 
     /// Whether [`Meeting::set_people`] needs nobody but the caller for this request, which each page sends when it connects.
@@ -174,6 +183,11 @@ impl Meeting {
                 }
                 self.polls.handle(&mut self.records, caller, method, body, now_ms)
             }
+            "webinar" => self.perform_webinar(caller, method, body, now_ms),
+            "questions" if method == "ask" && !self.is_webinar() => {
+                Err(MeetingError::Conflict("the meeting is not a webinar"))
+            }
+            "questions" => self.questions.handle(&mut self.records, caller, method, body, now_ms),
             "documents" => {
                 let locks = self.locks_of(caller);
                 let (reply, change) =
@@ -197,15 +211,23 @@ impl Meeting {
 
     /// Unix time in milliseconds of the next call of [`Meeting::handle_timeout`].
     pub fn poll_timeout(&self) -> Option<i64> {
-        [self.polls.poll_timeout(), self.documents.poll_timeout(), self.next_breakout_deadline()]
-            .into_iter()
-            .flatten()
-            .min()
+        [
+            self.polls.events.poll_timeout(),
+            self.questions.events.poll_timeout(),
+            self.documents.poll_timeout(),
+            self.next_breakout_deadline(),
+        ]
+        .into_iter()
+        .flatten()
+        .min()
     }
 
     /// Performs what is due.
     pub fn handle_timeout(&mut self, now_ms: i64) {
-        if self.polls.take_event(now_ms) {
+        if self.questions.events.take_event(now_ms) {
+            self.send(Vec::new(), "questions", &());
+        }
+        if self.polls.events.take_event(now_ms) {
             self.send(Vec::new(), "polls", &());
         }
         if self.documents.handle_timeout(now_ms) {

@@ -42,10 +42,14 @@ struct RulesCopy {
 impl Meeting {
     /// The locks that apply to a participant.
     pub fn locks_of(&self, who: &Caller) -> Locks {
-        if !self.has_lock_rules() || !self.can_be_locked(who) {
+        let is_viewer = self.is_viewer(who);
+        if !is_viewer && (!self.has_lock_rules() || !self.can_be_locked(who)) {
             return Locks::default();
         }
         let is_locked = |lock: &Lock| {
+            if is_viewer && matches!(lock, Lock::Camera | Lock::Screen) {
+                return true;
+            }
             let exception = self.records.get(&exception_key(*lock, &who.identity));
             exception.unwrap_or_else(|| self.is_locked_for_everybody(*lock))
         };
@@ -181,7 +185,7 @@ impl Meeting {
         self.records.get(REVISION).unwrap_or(0).max(self.breakouts_opened_at_ms())
     }
 
-    fn can_be_locked(&self, who: &Caller) -> bool {
+    pub(crate) fn can_be_locked(&self, who: &Caller) -> bool {
         !who.is_host && !who.is_service && !self.is_cohost(&who.identity)
     }
 

@@ -17,9 +17,10 @@ struct RuleBody {
 
 impl Meeting {
     /// Whether a participant may send audio, unless its token has the host's grant.
-    pub fn may_unmute(&self, identity: &str) -> bool {
+    pub fn may_unmute(&self, who: &Caller) -> bool {
+        let identity = &who.identity;
         let rule = self.records.get(&format!("{EXCEPTIONS}{identity}")).or_else(|| self.records.get(EVERYBODY));
-        rule.unwrap_or(true) || self.is_cohost(identity)
+        (rule.unwrap_or(true) && !self.is_viewer(who)) || self.is_cohost(identity)
     }
 
     pub(crate) fn may_everybody_unmute(&self) -> bool {

@@ -1,7 +1,8 @@
 //! Polls. Everybody who may write can ask, everybody in the room can vote. Of an anonymous poll, nobody receives the voters' names.
 
 use crate::records::Records;
-use crate::request::{Caller, MeetingError, read};
+use crate::request::{Caller, MeetingError, check_id, read};
+use crate::throttle::Throttle;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use std::collections::BTreeMap;
@@ -14,10 +15,6 @@ const QUESTION_MAX: usize = 500;
 const OPTIONS_MAX: usize = 20;
 /// Length of an option, characters.
 const OPTION_MAX: usize = 200;
-/// Length of an id, bytes.
-const ID_MAX: usize = 64;
-/// Shortest time between two events, milliseconds: in a large room, hundreds of people vote within seconds.
-const EVENT_INTERVAL_MS: i64 = 1_000;
 
 /// One poll, without its votes.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -124,8 +121,7 @@ type Tallies = BTreeMap<String, Tally>;
 #[derive(Debug, Default)]
 pub(crate) struct Polls {
     pub(crate) tallies: Tallies,
-    is_changed: bool,
-    notified_at_ms: i64,
+    pub(crate) events: Throttle,
 }
 
 impl Polls {
@@ -158,22 +154,8 @@ impl Polls {
             }
             _ => return Err(MeetingError::UnknownMethod(format!("polls/{method}"))),
         }
-        self.is_changed = true;
+        self.events.note_change();
         Ok(json!({}))
-    }
-
-    /// Time of the next event.
-    pub(crate) fn poll_timeout(&self) -> Option<i64> {
-        self.is_changed.then_some(self.notified_at_ms + EVENT_INTERVAL_MS)
-    }
-
-    /// Whether an event is due. Pages then request the polls.
-    pub(crate) fn take_event(&mut self, now_ms: i64) -> bool {
-        let is_due = self.poll_timeout().is_some_and(|at_ms| at_ms <= now_ms);
-        if is_due {
-            (self.is_changed, self.notified_at_ms) = (false, now_ms);
-        }
-        is_due
     }
 }
 
@@ -202,9 +184,7 @@ fn managed(records: &Records, caller: &Caller, id: &str) -> Result<Poll, Meeting
 fn create(records: &mut Records, caller: &Caller, request: CreateRequest, now_ms: i64) -> Result<(), MeetingError> {
     caller.require_write()?;
     let CreateRequest { id, question, options, anonymous, multiple, secret } = request;
-    if id.is_empty() || id.len() > ID_MAX || !id.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
-        return Err(MeetingError::Body("id must have 1 to 64 letters, digits and hyphens".into()));
-    }
+    check_id(&id)?;
     if records.get::<Poll>(&poll_key(&id)).is_some() {
         return Ok(());
     }

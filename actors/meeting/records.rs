@@ -17,7 +17,16 @@ const RECORDS_MAX: usize = 20_000;
 const RECORD_BYTES: usize = 32;
 /// Prefixes of the records with limits of their own. They take no space from what participants write, and participants cannot use up
 /// their space.
-const APART: [&str; 6] = ["deleted/", "entry/host_entered", "entry/removed/", "locks/", "page", "versions/"];
+const APART: [&str; 8] = [
+    "deleted/",
+    "entry/host_entered",
+    "entry/removed/",
+    "locks/",
+    "page",
+    "questions/deleted/",
+    "versions/",
+    "webinar/",
+];
 
 /// One value.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

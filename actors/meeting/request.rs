@@ -4,6 +4,9 @@ use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use starling_actor_types::blob::Blob;
 
+/// Length of an id that a page chooses, bytes.
+const ID_MAX: usize = 64;
+
 /// Participant who sends a request or a message.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
@@ -125,6 +128,14 @@ impl Reply {
             Err(error) => Self { status: error.status(), body: error.to_string().into_bytes().into() },
         }
     }
+}
+
+/// Refuses an id that cannot be part of a record's key.
+pub(crate) fn check_id(id: &str) -> Result<(), MeetingError> {
+    if id.is_empty() || id.len() > ID_MAX || !id.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'-') {
+        return Err(MeetingError::Body(format!("id must have 1 to {ID_MAX} letters, digits and hyphens")));
+    }
+    Ok(())
 }
 
 /// Reads the body of a request.

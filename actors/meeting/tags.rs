@@ -6,6 +6,7 @@ use std::collections::HashMap;
 const ENTRY: &str = "starling.entry";
 const LOCKS: &str = "starling.locks";
 const WAIT_FOR_HOST: &str = "starling.wait_for_host";
+const WEBINAR: &str = "starling.webinar";
 
 /// Origin of a room's tags.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +32,9 @@ impl Meeting {
         }
         if value(LOCKS, self.has_lock_rules()).is_some_and(|names| !self.configure_locks(names, at_ms)) {
             invalid.push(LOCKS);
+        }
+        if value(WEBINAR, self.has_webinar_setting()).is_some_and(|flag| !self.configure_webinar(flag, at_ms)) {
+            invalid.push(WEBINAR);
         }
         invalid
     }

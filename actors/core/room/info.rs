@@ -128,8 +128,14 @@ pub fn initial_metadata(join: &Join) -> (String, HashMap<String, String>) {
 /// Whether participants may not set this attribute of their own: they choose neither their role, nor the rules for them, nor the
 /// spotlight of the meeting page.
 fn is_for_hosts(attribute: &str) -> bool {
-    ["starling.spotlight", permission::MUTED_ATTRIBUTE, permission::LOCKS_ATTRIBUTE, permission::HOST_ATTRIBUTE]
-        .contains(&attribute)
+    [
+        "starling.spotlight",
+        permission::MUTED_ATTRIBUTE,
+        permission::LOCKS_ATTRIBUTE,
+        permission::HOST_ATTRIBUTE,
+        permission::VIEWER_ATTRIBUTE,
+    ]
+    .contains(&attribute)
 }
 
 /// Total size of attributes in bytes.

@@ -9,7 +9,7 @@ use crate::room::people::PEOPLE_SEARCH_PATH;
 use crate::state::member::Member;
 use starling_media_types::codec::Channel;
 use starling_meeting::internal::FILE_ACCESS;
-use starling_meeting::{Caller, Meeting, MeetingEffect, Reply, TOPIC};
+use starling_meeting::{Caller, Meeting, MeetingEffect, Reply, TOPIC, WEBINAR_PREVIEW};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::data_packet::Value;
@@ -22,6 +22,9 @@ impl RoomState {
     pub(crate) fn meeting_request(&mut self, from: &Caller, path: &str, body: &[u8], now: Instant) -> Option<Reply> {
         if path == FILE_ACCESS {
             return Some(self.file_access(from, body));
+        }
+        if path == WEBINAR_PREVIEW {
+            return Some(Reply::json(&serde_json::json!({ "viewer": self.meeting.is_viewer(from) })));
         }
         let member = self.members.by_identity(&from.identity);
         // People in breakout rooms, and applications with a host's token, are not in this room.

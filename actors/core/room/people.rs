@@ -1,6 +1,7 @@
 //! The meeting page's search for participants. Clients receive no updates about the audience, so hosts find its members here.
 
 use crate::continuity::document::Listing;
+use crate::permission::VIEWER_ATTRIBUTE;
 use crate::room::RoomState;
 use crate::state::member::Member;
 use serde::Deserialize;
@@ -69,5 +70,5 @@ fn name_of(member: &Member) -> &str {
 }
 
 fn entry(member: &Member) -> Value {
-    json!({ "identity": member.info.identity, "name": name_of(member), "listed": member.is_listed() })
+    json!({ "identity": member.info.identity, "name": name_of(member), "listed": member.is_listed(), "viewer": member.info.attributes.contains_key(VIEWER_ATTRIBUTE) })
 }

@@ -2,7 +2,7 @@
 //! checks data messages. The actors of participants enforce the marks on tracks.
 
 use crate::permission;
-use crate::permission::{HOST_ATTRIBUTE, LOCKS_ATTRIBUTE, MUTED_ATTRIBUTE};
+use crate::permission::{HOST_ATTRIBUTE, LOCKS_ATTRIBUTE, MUTED_ATTRIBUTE, VIEWER_ATTRIBUTE};
 use crate::room::{RoomState, meeting};
 use crate::state::member::Member;
 use starling_meeting::{Meeting, MessageKind};
@@ -13,7 +13,7 @@ use std::time::Instant;
 pub(crate) fn mark(meeting: &Meeting, member: &mut Member) -> bool {
     let claims = member.claims();
     let may_unmute =
-        claims.video.room_admin || permission::is_dependent(claims) || meeting.may_unmute(&member.info.identity);
+        claims.video.room_admin || permission::is_dependent(claims) || meeting.may_unmute(&meeting::caller(member));
     let is_changed = set_attribute(&mut member.info, MUTED_ATTRIBUTE, if may_unmute { "" } else { "true" });
     mark_role(meeting, member) || is_changed
 }
@@ -23,6 +23,9 @@ pub(crate) fn mark_role(meeting: &Meeting, member: &mut Member) -> bool {
     let who = meeting::caller(member);
     let is_host = who.is_host && meeting.has_page();
     let is_changed = set_attribute(&mut member.info, HOST_ATTRIBUTE, if is_host { "true" } else { "" });
+    let is_viewer = meeting.is_viewer(&who);
+    let is_changed =
+        set_attribute(&mut member.info, VIEWER_ATTRIBUTE, if is_viewer { "true" } else { "" }) || is_changed;
     set_attribute(&mut member.info, LOCKS_ATTRIBUTE, &meeting.locks_of(&who).to_string()) || is_changed
 }
 

@@ -39,6 +39,8 @@ export interface Entry {
   readonly problem: EntryProblem | null;
   /** The stored title of the meeting in the page's path. */
   readonly title?: string | null;
+  /** Whether that meeting is a running webinar, of which the user would be a viewer. */
+  readonly viewer?: boolean;
   readonly brand?: Brand;
 }
 

@@ -31,7 +31,7 @@ import { type Host, hostOf } from './host';
 import { type Ingresses, ingressesOf } from './ingresses';
 import { LiveState } from './live-state';
 import { OtherNodes } from './other-nodes';
-import { isLocked, mayUnmute, personOf } from './person';
+import { isLocked, isViewer, mayUnmute, personOf } from './person';
 import { newId } from '../shared/new-id';
 import { apiBase, isRecordingPaused, pauseRecording, RecordingIsStreamed, type RecordingLayout, startRecording, stopRecording } from './recording';
 import { RecordingLinks, type WatchableRecording } from './recording-links';
@@ -201,7 +201,7 @@ export class LiveSession implements Session {
   publish(tracks: readonly LocalTrack[]): void {
     for (const track of tracks) {
       const source = track.kind === Track.Kind.Video ? Track.Source.Camera : Track.Source.Microphone;
-      if (source === Track.Source.Camera && isLocked(this.room.localParticipant, 'camera')) {
+      if (isViewer(this.room.localParticipant) || (source === Track.Source.Camera && isLocked(this.room.localParticipant, 'camera'))) {
         track.stop();
         continue;
       }
@@ -458,6 +458,12 @@ export class LiveSession implements Session {
       .on(RoomEvent.TrackMuted, ({ source }, { isLocal }) => {
         // A host has stopped the sharing. The browser would go on capturing the screen, and sending its sound.
         if (isLocal && source === Track.Source.ScreenShare) void this.setScreen(false);
+      })
+      .on(RoomEvent.ParticipantAttributesChanged, (_, participant) => {
+        // The server only mutes the microphone of a new viewer, who has no control to release it.
+        const microphone = room.localParticipant.getTrackPublication(Track.Source.Microphone)?.track;
+        if (!participant.isLocal || !isViewer(participant) || !microphone) return;
+        room.localParticipant.unpublishTrack(microphone, true).catch((error: unknown) => console.warn('releasing the microphone', error));
       })
       .on(RoomEvent.SignalReconnecting, () => {
         this.listener?.link('signal');

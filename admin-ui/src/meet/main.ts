@@ -24,6 +24,7 @@ import { Meeting } from './state/meeting.svelte';
 import { type Account, showScreen } from './state/screen.svelte';
 import { startLanguage, t } from './text';
 import App from './view/App.svelte';
+import { willBeViewer } from './viewer-preview';
 import { waitForHost } from './waiting';
 
 declare global {
@@ -54,6 +55,8 @@ let meeting: CurrentMeeting = {
 };
 /** The session of the current meeting. */
 let live: LiveSession | undefined;
+/** Whether the user joins a webinar as a viewer. */
+let isViewer = false;
 let unloading = false;
 /** The application that controls this page. */
 let embedding: Embedding | undefined;
@@ -93,7 +96,9 @@ function showLogin(problem: EntryProblem | undefined): void {
 
 /** Whether the user may join. If not, the page shows the reason. */
 async function mayJoin(): Promise<boolean> {
+  const preview = meeting.token ? willBeViewer(meeting.token) : undefined;
   entry = await readEntry(path);
+  isViewer = (await preview) ?? entry?.viewer ?? false;
   if (meeting.token || !entry) return true;
   if (entry.title) meeting = { ...meeting, title: entry.title };
   if (entry.user && !meeting.name) meeting = { ...meeting, name: entry.user };
@@ -188,7 +193,7 @@ function showLobby(): Lobby {
     embedding?.failed(t('joinCancelled'));
   };
   const isRoomFixed = path !== undefined && (path.link !== undefined || Boolean(entry?.title));
-  const lobby = new Lobby({ ...meeting, isRoomFixed, join, cancel });
+  const lobby = new Lobby({ ...meeting, isRoomFixed, isViewer, join, cancel });
   showScreen({ kind: 'lobby', lobby, account: accountOf(() => lobby.leave()) });
   return lobby;
 }

@@ -11,6 +11,7 @@ const KEPT_MUTED = 'starling.muted';
 /** Attributes that only the server sets. */
 const HOST = 'starling.host';
 const LOCKS = 'starling.locks';
+const VIEWER = 'starling.viewer';
 
 const QUALITIES: Record<ConnectionQuality, Quality> = {
   [ConnectionQuality.Excellent]: 'excellent',
@@ -25,6 +26,7 @@ const trackKeys = new WeakMap<object, string>();
 export const mayUnmute = (p: Participant): boolean => !p.attributes[KEPT_MUTED];
 
 export const isHost = (p: Participant | undefined): boolean => p?.attributes[HOST] === 'true';
+export const isViewer = (p: Participant): boolean => p.attributes[VIEWER] === 'true';
 export const isLocked = (p: Participant, lock: Lock): boolean => locksOf(p.attributes[LOCKS]).includes(lock);
 
 export function personOf(p: Participant, handAt: number): Person {
@@ -34,6 +36,7 @@ export function personOf(p: Participant, handAt: number): Person {
     isLocal: p.isLocal,
     isHost: isHost(p),
     isEncoder: p.kind === ParticipantKind.INGRESS,
+    isViewer: isViewer(p),
     locks: locksOf(p.attributes[LOCKS]),
     joinedAt: p.joinedAt?.getTime() ?? 0,
     micOn: p.isMicrophoneEnabled,

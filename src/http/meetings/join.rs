@@ -8,6 +8,7 @@ use super::refusal::MeetingRefusal;
 use super::role::Role;
 use super::settings::{checked_title, origin, room_config};
 use super::state::LINKS;
+use super::webinar;
 use crate::config::MeetingAccess;
 use crate::derived_keys::derive_all;
 use crate::http::admin::read_json;
@@ -22,6 +23,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::Deserialize;
 use serde_json::json;
+use starling_meeting::Caller;
 use starling_meeting::breakouts::main_room;
 use starling_node::RoomCall;
 use starling_protocol::token;
@@ -159,6 +161,17 @@ async fn role(
         }
         MeetingAccess::Link | MeetingAccess::Off => Role::Guest,
     })
+}
+
+/// Whether a join would make the user a viewer of a running webinar.
+pub(super) async fn joins_as_viewer(
+    state: &HttpState,
+    room: &str,
+    entitlement: &Entitlement,
+    meeting: Option<&StoredMeeting>,
+) -> bool {
+    webinar::will_be_viewer(state, room, Caller::default()).await
+        && matches!(role(state, room, entitlement, meeting, None).await, Ok(Role::Guest))
 }
 
 /// The first participant of a meeting is its host. A meeting whose participants are in breakout rooms has begun before.

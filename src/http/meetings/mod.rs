@@ -21,6 +21,7 @@ pub(super) mod running;
 mod session;
 mod settings;
 pub(super) mod state;
+mod webinar;
 
 use super::assets;
 use super::response::{open_to_pages, preflight};

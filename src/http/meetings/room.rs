@@ -3,7 +3,7 @@
 
 use super::refusal::MeetingRefusal;
 use super::settings::is_success;
-use super::{breakouts, running};
+use super::{breakouts, running, webinar};
 use crate::http::refusal::Refusal;
 use crate::http::response::{open_to_pages, preflight, text};
 use crate::http::state::HttpState;
@@ -16,7 +16,7 @@ use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use starling_meeting::breakouts::main_room;
-use starling_meeting::{Caller, Reply};
+use starling_meeting::{Caller, Reply, WEBINAR_PREVIEW};
 use starling_node::{RoomAnswer, RoomCall};
 use starling_protocol::token::Claims;
 use std::collections::BTreeMap;
@@ -83,6 +83,9 @@ async fn forward(state: &HttpState, path: &str, claims: &Claims, body: Bytes) ->
         }
     }
     let from = Caller { identity: identity.to_owned(), is_host: claims.video.room_admin, ..Caller::default() };
+    if path == WEBINAR_PREVIEW {
+        return Ok(Reply::json(&serde_json::json!({ "viewer": webinar::will_be_viewer(state, room, from).await })));
+    }
     let call = RoomCall::Meeting { from, path: path.to_owned(), body: body.into() };
     match state.services()?.rooms.call_room(&claims.video.room, call).await? {
         RoomAnswer::Meeting(reply) => Ok(reply),

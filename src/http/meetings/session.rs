@@ -1,6 +1,6 @@
 //! `GET /meet/session`: access mode, logins and brand, for the start page.
 
-use super::join::entitlement;
+use super::join::{entitlement, joins_as_viewer};
 use super::login::user;
 use crate::config::MeetingAccess;
 use crate::http::response::json;
@@ -13,17 +13,22 @@ use serde_json::json;
 use std::sync::Arc;
 
 /// Access mode, ways to log in, name of the user who has logged in, and the reason why the user cannot join with the link
-/// `?room=R&link=L`, or without one; otherwise the title of the meeting.
+/// `?room=R&link=L`, or without one; otherwise the title of the meeting, and whether the user would be a viewer of a webinar.
 pub(super) async fn session(State(state): State<Arc<HttpState>>, uri: Uri, headers: HeaderMap) -> Response {
     let (config, now) = (&state.meetings.config, clock::now_s());
     let query = access::query(&uri);
     let (room, link) = (query.get("room").map_or("", String::as_str), query.get("link").map(String::as_str));
     let is_on = config.access != MeetingAccess::Off;
-    let refusal = entitlement(&state, &headers, room, link, now).err();
-    let problem = refusal.as_ref().and_then(|refusal| refusal.code());
+    let entitlement = entitlement(&state, &headers, room, link, now);
+    let problem = entitlement.as_ref().err().and_then(|refusal| refusal.code());
     // The page shows the room's name while the title is unknown, and the join reports why.
-    let stored = if refusal.is_none() && !room.is_empty() { state.stored_meetings().await.ok() } else { None };
-    let title = stored.and_then(|stored| stored.get(room)?.settings().title);
+    let stored = if entitlement.is_ok() && !room.is_empty() { state.stored_meetings().await.ok() } else { None };
+    let meeting = stored.and_then(|stored| stored.get(room));
+    let title = meeting.as_ref().and_then(|meeting| meeting.settings().title);
+    let is_viewer = match &entitlement {
+        Ok(entitlement) if !room.is_empty() => joins_as_viewer(&state, room, entitlement, meeting.as_ref()).await,
+        _ => false,
+    };
     let brand = json!({
         "name": config.name,
         "logo": state.meetings.logo.as_ref().map(|_| "/meet/logo"),
@@ -36,6 +41,7 @@ pub(super) async fn session(State(state): State<Arc<HttpState>>, uri: Uri, heade
         "user": user(&state, &headers, now).map(|user| user.name),
         "problem": problem,
         "title": title,
+        "viewer": is_viewer,
         "brand": brand,
     });
     json(StatusCode::OK, &answer)

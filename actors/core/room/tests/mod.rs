@@ -26,6 +26,7 @@ mod server_api;
 mod subscription;
 mod updates;
 mod webhooks;
+mod webinar;
 
 use super::RoomState;
 use crate::client::Join;

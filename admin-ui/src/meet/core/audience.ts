@@ -3,6 +3,8 @@
 export interface FoundPerson {
   readonly identity: string;
   readonly name: string;
+  /** Whether the participant is a viewer of a webinar. */
+  readonly viewer?: boolean;
 }
 
 /** The response to `people/search`. */

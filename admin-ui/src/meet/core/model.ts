@@ -19,6 +19,8 @@ export interface Person {
   readonly isHost: boolean;
   /** An encoder such as OBS, whose picture may have text at its edges. */
   readonly isEncoder?: boolean;
+  /** A viewer of a webinar, who has no tile and no devices. */
+  readonly isViewer?: boolean;
   /** The locks that apply to the participant. */
   readonly locks: readonly Lock[];
   /** Milliseconds since the epoch. */

@@ -11,6 +11,7 @@ export const CONTROLS = [
   'react',
   'captions',
   'chat',
+  'questions',
   'people',
   'settings',
   'activities',

@@ -24,10 +24,18 @@ export interface Places {
   readonly vacancy: Rect | undefined;
 }
 
-/** `previous` is the order of the last result; `most` is the largest number of tiles on a page of the grid. */
-export function placeTiles(state: StageState, people: readonly Person[], previous: readonly string[], size: Size, most: number): Places {
+/** `previous` is the order of the last result; `most` is the largest number of tiles on a page of the grid. Viewers have no tiles. */
+export function placeTiles(
+  state: StageState,
+  everybody: readonly Person[],
+  previous: readonly string[],
+  size: Size,
+  most: number,
+  hasAudience = false,
+): Places {
+  const people = everybody.filter(person => !person.isViewer);
   const screens = people.filter(person => person.screenOn).length;
-  const isAlone = people.length === 1 && screens === 0;
+  const isAlone = !hasAudience && everybody.length === 1 && people.length === 1 && screens === 0;
   const hasLarge = viewOf(state) === 'speaker' && !isAlone;
   const isScreen = largeTile(state)?.startsWith('screen:') ?? false;
   const aspect = people.find(({ identity }) => largeTile(state) === tileId('screen', identity))?.screen?.aspect;

@@ -11,6 +11,8 @@ export type LobbyField = 'name' | 'room' | 'token';
 export interface LobbyOptions extends CurrentMeeting {
   /** The room comes from a link or the start page, and cannot be changed. */
   readonly isRoomFixed: boolean;
+  /** The user joins a webinar as a viewer, so no device is opened. */
+  readonly isViewer: boolean;
   readonly join: (choice: LobbyChoice) => Promise<void>;
   readonly cancel: () => void;
 }
@@ -25,8 +27,8 @@ export class Lobby {
   isJoining = $state(false);
 
   constructor(readonly options: LobbyOptions) {
-    const { name, room, title, token, mic, camera, isRoomFixed } = options;
-    this.preview = new Preview(mic, camera);
+    const { name, room, title, token, mic, camera, isRoomFixed, isViewer } = options;
+    this.preview = new Preview(mic && !isViewer, camera && !isViewer);
     this.name = name;
     this.room = !isRoomFixed && title?.toLowerCase() === room ? title : room;
     this.token = token ?? '';

@@ -23,7 +23,7 @@ import { Notices } from './notices.svelte';
 import { Room } from './room.svelte';
 import { Stage } from './stage.svelte';
 
-export type PanelName = 'chat' | 'people' | 'polls' | 'notes' | 'entry' | 'locks' | 'breakouts';
+export type PanelName = 'chat' | 'people' | 'polls' | 'questions' | 'notes' | 'entry' | 'locks' | 'breakouts';
 export type DialogName = 'settings' | 'shortcuts' | 'invite' | 'record' | 'live' | 'obs' | 'leave' | 'end';
 
 export interface MeetingOptions {
@@ -139,7 +139,7 @@ export class Meeting {
     const before = this.people;
     this.people = keepUnchanged(before, session.people());
     if (this.people !== before) announceChanges(before, this.people, this.notices.inform);
-    this.stage.apply({ type: 'people', people: this.people, now: Date.now() });
+    this.stage.apply({ type: 'people', people: this.people.filter(({ isViewer }) => !isViewer), now: Date.now() });
     this.room.audience.update(this.people.length, session.countedPeople());
     this.refreshHost();
     const streamIn = this.host !== undefined && session.ingresses.isAllowed();
@@ -216,8 +216,8 @@ export class Meeting {
     return {
       changed: this.changed,
       link: link => (this.connection = connection(this.connection, link, Date.now())),
-      joined: name => notices.add('join', name),
-      left: name => this.connection.link === 'up' && !this.breakouts.plan.open && notices.add('leave', name),
+      joined: name => !this.room.webinar.isOn && notices.add('join', name),
+      left: name => this.connection.link === 'up' && !this.breakouts.plan.open && !this.room.webinar.isOn && notices.add('leave', name),
       message: message => {
         const { chat } = this.followMove();
         const { unread } = chat.state;

@@ -7,6 +7,7 @@ import { Documents } from './documents.svelte';
 import { Polls } from './polls.svelte';
 import { Presentation } from './presentation.svelte';
 import { Rules } from './rules.svelte';
+import { Webinar } from './webinar.svelte';
 
 export class Room {
   readonly audience: Audience;
@@ -14,6 +15,7 @@ export class Room {
   readonly polls: Polls;
   readonly documents: Documents;
   readonly rules: Rules;
+  readonly webinar: Webinar;
   readonly presentation: Presentation;
 
   constructor(
@@ -25,6 +27,7 @@ export class Room {
     this.polls = new Polls(context);
     this.documents = new Documents(context, isOpen);
     this.rules = new Rules(context);
+    this.webinar = new Webinar(context);
     this.presentation = new Presentation(context);
   }
 

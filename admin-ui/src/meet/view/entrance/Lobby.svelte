@@ -35,12 +35,17 @@
 
 <main class="lobby">
   <BrandHeader {account} />
-  <div class="lobby-body">
-    <DeviceCheck preview={lobby.preview} name={lobby.name} />
+  <div class={['lobby-body', { viewer: lobby.options.isViewer }]}>
+    {#if !lobby.options.isViewer}
+      <DeviceCheck preview={lobby.preview} name={lobby.name} />
+    {/if}
     <form class="card" novalidate {onsubmit} bind:this={form}>
       <h1>{t('readyToJoin')}</h1>
       {#if lobby.options.isRoomFixed}
         <p class="fixed-room"><bdi>{lobby.options.title ?? lobby.options.room}</bdi></p>
+      {/if}
+      {#if lobby.options.isViewer}
+        <p class="hint">{t('youAreViewer')}</p>
       {/if}
       {#if lobby.needsToken}
         <div>

@@ -1,5 +1,6 @@
 <!-- Host controls: the permissions of everybody. -->
 <script lang="ts">
+  import Switch from '../../../shared/controls/Switch.svelte';
   import type { Meeting } from '../../state/meeting.svelte';
   import { t } from '../../text';
   import Panel from '../common/Panel.svelte';
@@ -13,6 +14,10 @@
     <div class="panel-fields">
       <Permissions {meeting} />
       <p class="hint">{t('permissionsHint')}</p>
+      {#if !meeting.isInBreakout}
+        <Switch name="webinar" label={t('webinarMode')} on={meeting.room.webinar.isOn} set={on => meeting.room.webinar.turn(on)} />
+        <p class="hint">{t('webinarHint')}</p>
+      {/if}
     </div>
   </div>
 </Panel>

@@ -9,6 +9,8 @@
   let { meeting, person }: { meeting: Meeting; person?: Person } = $props();
   const { rules } = $derived(meeting.room);
   const locks = $derived(person?.locks ?? rules.locks.everybody);
+  /** No exception gives a viewer a device. */
+  const offered = $derived(LOCKS.filter(lock => !person?.isViewer || (lock !== 'camera' && lock !== 'screen')));
 
   async function allowUnmute(isAllowed: boolean): Promise<void> {
     if (meeting.host) await meeting.notices.run(meeting.host.allowUnmute(isAllowed, person?.identity));
@@ -17,8 +19,10 @@
 
 <fieldset class="choices">
   <legend>{person ? t('allowPerson', { name: person.name }) : t('allowEveryone')}</legend>
-  <Switch name="microphone" label={t('allowMicrophone')} on={person?.mayUnmute ?? rules.locks.may_unmute} set={allowUnmute} />
-  {#each LOCKS as lock (lock)}
+  {#if !person?.isViewer}
+    <Switch name="microphone" label={t('allowMicrophone')} on={person?.mayUnmute ?? rules.locks.may_unmute} set={allowUnmute} />
+  {/if}
+  {#each offered as lock (lock)}
     <Switch
       name={lock}
       label={t(LOCK_TEXTS[lock].allow)}

@@ -42,7 +42,7 @@
     if (open === 'more') bar?.querySelector<HTMLElement>('.more-controls button')?.focus();
   });
   $effect(() => {
-    const opener = lastPanel === 'chat' || lastPanel === 'people' ? lastPanel : 'activities';
+    const opener = lastPanel === 'chat' || lastPanel === 'people' || lastPanel === 'questions' ? lastPanel : 'activities';
     if (lastPanel && !panel) bar?.querySelector<HTMLElement>(`[data-control="${opener}"]`)?.focus();
     lastPanel = panel;
   });
@@ -51,22 +51,24 @@
 <svelte:document {onkeydown} {onclick} />
 
 <nav class="bar" aria-label={t('meetingControls')} bind:this={bar}>
-  <Control
-    name="mic"
-    icon={me?.micOn ? 'mic' : 'micOff'}
-    text={t(me?.micOn ? 'mute' : 'unmute')}
-    label={t(me?.micOn ? 'muteMic' : 'unmuteMic')}
-    tone={me?.micOn ? 'plain' : 'off'}
-    act={change(() => session.setMic(!own()?.micOn))}
-  />
-  <Control
-    name="camera"
-    icon={me?.cameraOn ? 'camera' : 'cameraOff'}
-    text={t('camera')}
-    label={t(me?.cameraOn ? 'turnCameraOff' : 'turnCameraOn')}
-    tone={me?.cameraOn ? 'plain' : 'off'}
-    act={change(() => session.setCamera(!own()?.cameraOn))}
-  />
+  {#if !me?.isViewer}
+    <Control
+      name="mic"
+      icon={me?.micOn ? 'mic' : 'micOff'}
+      text={t(me?.micOn ? 'mute' : 'unmute')}
+      label={t(me?.micOn ? 'muteMic' : 'unmuteMic')}
+      tone={me?.micOn ? 'plain' : 'off'}
+      act={change(() => session.setMic(!own()?.micOn))}
+    />
+    <Control
+      name="camera"
+      icon={me?.cameraOn ? 'camera' : 'cameraOff'}
+      text={t('camera')}
+      label={t(me?.cameraOn ? 'turnCameraOff' : 'turnCameraOn')}
+      tone={me?.cameraOn ? 'plain' : 'off'}
+      act={change(() => session.setCamera(!own()?.cameraOn))}
+    />
+  {/if}
   {#if may.raiseHand}
     <Control
       name="hand"
@@ -87,7 +89,7 @@
     act={toggle('more')}
   />
   <div class={['more-controls', { open: open === 'more' }]} id="more-controls">
-    {#if session.canShareScreen() || me?.screenOn}
+    {#if (session.canShareScreen() && !me?.isViewer) || me?.screenOn}
       <Control
         name="screen"
         icon="screen"
@@ -99,6 +101,17 @@
     {/if}
     {#if may.react}
       <Control name="react" icon="smile" text={t('react')} aria-expanded={open === 'react'} act={toggle('react')} />
+    {/if}
+    {#if meeting.room.webinar.isOn}
+      <Control
+        name="questions"
+        icon="question"
+        text={t('questions')}
+        tone={panel === 'questions' ? 'active' : 'plain'}
+        badge={meeting.host ? meeting.room.webinar.unanswered : 0}
+        aria-pressed={panel === 'questions'}
+        act={() => meeting.togglePanel('questions')}
+      />
     {/if}
     <Control
       name="captions"

@@ -35,6 +35,7 @@
     const action = actionOf({ key, ctrlKey, metaKey, altKey, repeat, typing: isTyping(focused) });
     if (action && isHidden(action === 'talk' ? 'mic' : action)) return;
     if (action === 'talk') {
+      if (meeting.me?.isViewer) return;
       if ((isNavigating && focused?.matches('button, a, input')) || focused?.closest('.menu, .reaction-menu')) return;
       focused?.blur();
       talk.press();

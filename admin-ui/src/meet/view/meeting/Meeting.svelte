@@ -15,6 +15,7 @@
   import LocksPanel from '../host/LocksPanel.svelte';
   import PeoplePanel from '../people/PeoplePanel.svelte';
   import PollsPanel from '../polls/PollsPanel.svelte';
+  import QuestionsPanel from '../questions/QuestionsPanel.svelte';
   import Captions from '../stage/Captions.svelte';
   import Reactions from '../stage/Reactions.svelte';
   import Stage from '../stage/Stage.svelte';
@@ -66,6 +67,9 @@
       {/if}
       {#if meeting.panel === 'polls'}
         <PollsPanel {meeting} polls={room.polls} />
+      {/if}
+      {#if meeting.panel === 'questions'}
+        <QuestionsPanel {meeting} webinar={room.webinar} />
       {/if}
       {#if meeting.panel === 'entry'}
         <EntryPanel {meeting} rules={room.rules} />

@@ -49,12 +49,14 @@
 {/snippet}
 
 <Dialog title={t('settings')} {close}>
-  {@render device('microphone', 'audioinput')}
-  {#if noiseSuppression.isAvailable}
-    <Switch label={t('noiseSuppression')} on={noiseSuppression.isOn} set={on => noiseSuppression.set(on)} />
+  {#if !meeting.me?.isViewer}
+    {@render device('microphone', 'audioinput')}
+    {#if noiseSuppression.isAvailable}
+      <Switch label={t('noiseSuppression')} on={noiseSuppression.isOn} set={on => noiseSuppression.set(on)} />
+    {/if}
+    {@render device('camera', 'videoinput')}
+    <BackgroundChoice />
   {/if}
-  {@render device('camera', 'videoinput')}
-  <BackgroundChoice />
   {#if canChooseSpeaker()}
     {@render device('speaker', 'audiooutput')}
   {/if}

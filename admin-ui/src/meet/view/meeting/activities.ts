@@ -32,7 +32,7 @@ export function activitiesOf(meeting: Meeting): Activity[] {
   const isStreaming = meeting.isLive || meeting.streams.running.length > 0;
   return [
     item('polls', 'chart', t('polls'), () => meeting.show('polls'), openVotes(room.polls.all)),
-    item('present', 'slides', t('presentPdf'), () => present(meeting)),
+    !meeting.me?.isViewer && item('present', 'slides', t('presentPdf'), () => present(meeting)),
     item('notes', 'notes', t('notes'), () => meeting.show('notes'), unseen('notes')),
     item(
       'whiteboard',

@@ -19,7 +19,11 @@
 
   let { person, handPlace, hasMenu, isMenuOpen, toggleMenu }: Props = $props();
   const notes = $derived(
-    [person.screenOn && t('sharesScreen'), person.spotlightAt > 0 && t('inSpotlight'), !person.mayUnmute && t('cannotUnmute')].filter(Boolean),
+    [
+      person.screenOn && t('sharesScreen'),
+      person.spotlightAt > 0 && t('inSpotlight'),
+      !person.mayUnmute && t(person.isViewer ? 'viewer' : 'cannotUnmute'),
+    ].filter(Boolean),
   );
 </script>
 

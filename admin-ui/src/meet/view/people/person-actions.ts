@@ -18,6 +18,7 @@ export function personActions(meeting: Meeting, person: Person, showPermissions:
     meeting.show('chat');
   };
   const entries: Entry[] = [
+    host && stageAction(meeting, person),
     ...(host ? mediaActions(host, person, notices) : []),
     !isLocal && { name: 'write', icon: 'chat', label: t('sendPrivateMessage'), act: write },
     ...(host && !isLocal ? roleActions(host, person, notices, showPermissions) : []),
@@ -26,8 +27,23 @@ export function personActions(meeting: Meeting, person: Person, showPermissions:
 }
 
 /** The entries for a member of the audience, whose tracks and attributes the page does not have. */
-export function audienceActions({ host, notices }: Meeting, person: FoundPerson): MenuItem[] {
-  return host ? [removal(host, person, notices)] : [];
+export function audienceActions(meeting: Meeting, person: FoundPerson): MenuItem[] {
+  const { host, notices } = meeting;
+  const entries: Entry[] = host ? [stageAction(meeting, { ...person, isViewer: person.viewer ?? false }), removal(host, person, notices)] : [];
+  return entries.filter(entry => typeof entry === 'object');
+}
+
+/** A member of the audience gets a tile only with its first track, so the host needs a confirmation. */
+export async function inviteOnStage({ room, notices }: Meeting, { identity, name }: FoundPerson): Promise<void> {
+  if (await room.webinar.setOnStage(identity, true)) notices.inform(t('invitedOnStage', { name }));
+}
+
+function stageAction(meeting: Meeting, person: FoundPerson & Partial<Person>): Entry {
+  const { webinar } = meeting.room;
+  if (!webinar.isOn || person.isHost || person.isEncoder) return undefined;
+  return person.isViewer
+    ? { name: 'stage', icon: 'mic', label: t('inviteOnStage'), act: () => void inviteOnStage(meeting, person) }
+    : { name: 'stage', icon: 'micOff', label: t('moveToAudience'), act: () => void webinar.setOnStage(person.identity, false) };
 }
 
 function removal(host: Host, { identity, name }: FoundPerson, notices: Notices): MenuItem {
@@ -49,11 +65,11 @@ function mediaActions(host: Host, person: Person, notices: Notices): Entry[] {
   if (isLocal) return [spotlight];
   return [
     person.micOn && item('mute', 'micOff', t('muteName', { name }), () => host.mute(identity, 'microphone')),
-    !mayUnmute && item('unmute', 'mic', t('letUnmute', { name }), () => host.allowUnmute(true, identity)),
+    !mayUnmute && !person.isViewer && item('unmute', 'mic', t('letUnmute', { name }), () => host.allowUnmute(true, identity)),
     person.cameraOn && item('camera', 'cameraOff', t('stopCameraOf', { name }), () => host.mute(identity, 'camera')),
     person.screenOn && item('screen', 'screen', t('stopScreenOf', { name }), () => host.mute(identity, 'screen')),
     person.handAt > 0 && item('hand', 'hand', t('lowerHandOf', { name }), () => host.lowerHand(identity)),
-    spotlight,
+    (isChosen || !person.isViewer) && spotlight,
   ];
 }
 

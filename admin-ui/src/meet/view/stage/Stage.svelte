@@ -25,7 +25,7 @@
     if (width === 0 || height === 0) return undefined;
     const state = isStrip ? { ...stage.state, chosen: 'grid' as const, forced: false, pinned: undefined } : stage.state;
     const people = isStrip ? meeting.people.map(person => (person.isLocal ? { ...person, screenOn: false } : person)) : meeting.people;
-    const placed = placeTiles(state, people, order, { width, height }, stage.pageSize);
+    const placed = placeTiles(state, people, order, { width, height }, stage.pageSize, meeting.room.audience.headcount > people.length);
     order = placed.order;
     return placed;
   });
@@ -57,6 +57,9 @@
           {/if}
         </div>
       </div>
+    {/if}
+    {#if meeting.me?.isViewer && places?.order.length === 0}
+      <p class="empty">{t('stageEmpty')}</p>
     {/if}
     {#each tiles.items as tile (tile.id)}
       <Tile

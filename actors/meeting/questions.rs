@@ -1,0 +1,226 @@
+//! Questions in a webinar. Everybody who may write can ask, everybody in the room can upvote, and hosts mark questions as answered or
+//! delete them.
+
+use crate::records::Records;
+use crate::request::{Caller, MeetingError, check_id, read};
+use crate::throttle::Throttle;
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+/// Questions of one meeting.
+const QUESTIONS_MAX: usize = 200;
+/// Unanswered questions of one participant, who could otherwise take all places.
+const OPEN_PER_AUTHOR_MAX: usize = 5;
+/// Length of a question, characters.
+const TEXT_MAX: usize = 500;
+/// Votes for all questions. Each one is a record, and the chat and the polls need the other half of the records.
+const VOTES_MAX: usize = 10_000;
+/// Ids of deleted questions that a repeated request cannot bring back.
+const DELETED_MAX: usize = 1_000;
+
+/// Prefix of the questions, by id.
+const ASKED: &str = "questions/asked/";
+/// Prefix of the votes: `ID/IDENTITY`.
+const VOTES: &str = "questions/votes/";
+const DELETED: &str = "questions/deleted/";
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+#[serde(default)]
+struct Question {
+    created_at_ms: i64,
+    author: String,
+    author_name: String,
+    text: String,
+    is_answered: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct AskBody {
+    id: String,
+    text: String,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct VoteBody {
+    id: String,
+    voted: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct AnswerBody {
+    id: String,
+    answered: bool,
+}
+
+#[derive(Deserialize)]
+#[serde(deny_unknown_fields)]
+struct DeleteBody {
+    id: String,
+}
+
+/// Totals of the votes, and notifications about changes.
+#[derive(Debug, Default)]
+pub(crate) struct Questions {
+    /// Votes by the id of their question; `None` until they are counted from the records.
+    pub(crate) tallies: Option<BTreeMap<String, usize>>,
+    pub(crate) events: Throttle,
+}
+
+impl Questions {
+    pub(crate) fn handle(
+        &mut self,
+        records: &mut Records,
+        caller: &Caller,
+        method: &str,
+        body: &[u8],
+        now_ms: i64,
+    ) -> Result<Value, MeetingError> {
+        let is_changed = match method {
+            "list" => return Ok(json!({ "questions": self.list(records, caller) })),
+            "ask" => ask(records, caller, read(body)?, now_ms)?,
+            "vote" => self.vote(records, caller, &read(body)?, now_ms)?,
+            "answer" => answer(records, caller, &read(body)?, now_ms)?,
+            "delete" => self.delete(records, caller, &read(body)?, now_ms)?,
+            _ => return Err(MeetingError::UnknownMethod(format!("questions/{method}"))),
+        };
+        if is_changed {
+            self.events.note_change();
+        }
+        Ok(json!({}))
+    }
+
+    fn tallies(&mut self, records: &Records) -> &mut BTreeMap<String, usize> {
+        self.tallies.get_or_insert_with(|| {
+            let mut tallies = BTreeMap::new();
+            for (id, _) in records.with_prefix::<()>(VOTES).filter_map(|(key, ())| key.split_once('/')) {
+                *tallies.entry(id.to_owned()).or_default() += 1;
+            }
+            tallies
+        })
+    }
+
+    /// Open questions come first, then those with more votes, then older ones.
+    fn list(&mut self, records: &Records, caller: &Caller) -> Vec<Value> {
+        let tallies = self.tallies(records);
+        let votes = |id: &str| tallies.get(id).copied().unwrap_or(0);
+        let mut questions: Vec<(&str, Question)> = records.with_prefix(ASKED).collect();
+        questions.sort_by_key(|(id, question)| (question.is_answered, Reverse(votes(id)), question.created_at_ms));
+        let view = |(id, question): (&str, Question)| {
+            json!({
+                "id": id,
+                "text": question.text,
+                "author": if question.author_name.is_empty() { &question.author } else { &question.author_name },
+                "identity": caller.is_host.then_some(&question.author),
+                "answered": question.is_answered,
+                "votes": votes(id),
+                "voted": records.contains(&vote_key(id, &caller.identity)),
+            })
+        };
+        questions.into_iter().map(view).collect()
+    }
+
+    fn vote(
+        &mut self,
+        records: &mut Records,
+        caller: &Caller,
+        VoteBody { id, voted }: &VoteBody,
+        now_ms: i64,
+    ) -> Result<bool, MeetingError> {
+        let (question, key) = (find(records, id)?, vote_key(id, &caller.identity));
+        if records.contains(&key) == *voted {
+            return Ok(false);
+        }
+        if question.is_answered {
+            return Err(MeetingError::Conflict("the question has been answered"));
+        }
+        let tallies = self.tallies(records);
+        if !voted {
+            records.remove(&key);
+        } else if tallies.values().sum::<usize>() < VOTES_MAX {
+            records.put(&key, &(), now_ms)?;
+        } else {
+            return Err(MeetingError::TooLarge { what: "number of votes for questions", max: VOTES_MAX });
+        }
+        let votes = tallies.entry(id.clone()).or_default();
+        *votes = votes.saturating_add_signed(if *voted { 1 } else { -1 });
+        Ok(true)
+    }
+
+    fn delete(
+        &mut self,
+        records: &mut Records,
+        caller: &Caller,
+        DeleteBody { id }: &DeleteBody,
+        now_ms: i64,
+    ) -> Result<bool, MeetingError> {
+        caller.require_host()?;
+        if !records.contains(&question_key(id)) {
+            return Ok(false);
+        }
+        records.remove(&question_key(id));
+        records.remove_prefix(&vote_key(id, ""));
+        records.mark(DELETED, id, DELETED_MAX, now_ms);
+        self.tallies(records).remove(id);
+        Ok(true)
+    }
+}
+
+fn question_key(id: &str) -> String {
+    format!("{ASKED}{id}")
+}
+
+fn vote_key(id: &str, identity: &str) -> String {
+    format!("{VOTES}{id}/{identity}")
+}
+
+fn find(records: &Records, id: &str) -> Result<Question, MeetingError> {
+    records.get(&question_key(id)).ok_or(MeetingError::NoSuch("question"))
+}
+
+fn ask(records: &mut Records, caller: &Caller, body: AskBody, now_ms: i64) -> Result<bool, MeetingError> {
+    caller.require_write()?;
+    let AskBody { id, text } = body;
+    check_id(&id)?;
+    match find(records, &id) {
+        Ok(known) if known.author == caller.identity => return Ok(false),
+        Ok(_) => return Err(MeetingError::Conflict("the question of another participant has this id")),
+        Err(_) if records.contains(&format!("{DELETED}{id}")) => return Err(MeetingError::Deleted("question")),
+        Err(_) => {}
+    }
+    let text = text.trim().to_owned();
+    if text.is_empty() {
+        return Err(MeetingError::Body("a question needs a text".into()));
+    }
+    if text.chars().count() > TEXT_MAX {
+        return Err(MeetingError::TooLarge { what: "question in characters", max: TEXT_MAX });
+    }
+    if records.sizes(ASKED).count() >= QUESTIONS_MAX {
+        return Err(MeetingError::TooLarge { what: "number of questions", max: QUESTIONS_MAX });
+    }
+    let is_own_open = |(_, question): &(&str, Question)| question.author == caller.identity && !question.is_answered;
+    if records.with_prefix(ASKED).filter(is_own_open).count() >= OPEN_PER_AUTHOR_MAX {
+        return Err(MeetingError::TooLarge { what: "number of your unanswered questions", max: OPEN_PER_AUTHOR_MAX });
+    }
+    let (author, author_name) = (caller.identity.clone(), caller.name.clone());
+    let question = Question { created_at_ms: now_ms, author, author_name, text, is_answered: false };
+    records.put(&question_key(&id), &question, now_ms)?;
+    Ok(true)
+}
+
+fn answer(records: &mut Records, caller: &Caller, body: &AnswerBody, now_ms: i64) -> Result<bool, MeetingError> {
+    caller.require_host()?;
+    let question = find(records, &body.id)?;
+    let is_changed = question.is_answered != body.answered;
+    if is_changed {
+        records.change(&question_key(&body.id), &Question { is_answered: body.answered, ..question }, now_ms);
+    }
+    Ok(is_changed)
+}
+
+#[cfg(test)]
+mod tests;

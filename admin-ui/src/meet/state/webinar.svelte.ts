@@ -1,0 +1,85 @@
+// Webinar mode of one room, and its questions.
+import { newId } from '../../shared/new-id';
+import type { Question } from '../core/questions';
+import type { RoomContext } from './context';
+
+interface Mode {
+  readonly on?: boolean;
+}
+
+export class Webinar {
+  isOn = $state(false);
+  /** Open questions first, by votes. */
+  questions = $state.raw<readonly Question[]>([]);
+  readonly unanswered = $derived(this.questions.filter(({ answered }) => !answered).length);
+  private isWatched = false;
+  private isReading = false;
+  private isOutdated = false;
+
+  constructor(private readonly context: RoomContext) {
+    const { channel } = context;
+    const warn = (error: unknown): void => console.warn('the webinar mode was not received', error);
+    channel.on('webinar', event => this.setMode(event as Mode));
+    channel.on('questions', () => void this.refresh());
+    channel.onConnected(() => void channel.request<Mode>('webinar/state', {}).then(mode => this.setMode(mode), warn));
+  }
+
+  /** Keeps the questions current until the returned function is called. Thousands of viewers should not request each change. */
+  watch(): () => void {
+    this.isWatched = true;
+    void this.refresh();
+    return () => void (this.isWatched = false);
+  }
+
+  turn(on: boolean): Promise<boolean> {
+    return this.context.notices.run(this.context.channel.request<Mode>('webinar/mode', { on }).then(mode => this.setMode(mode)));
+  }
+
+  setOnStage(identity: string, isOnStage: boolean): Promise<boolean> {
+    return this.context.notices.run(this.context.channel.request('webinar/stage', { identity, on_stage: isOnStage }));
+  }
+
+  ask(text: string): Promise<void> {
+    return this.send('ask', { id: newId(), text });
+  }
+
+  toggleVote({ id, voted }: Question): Promise<void> {
+    return this.send('vote', { id, voted: !voted });
+  }
+
+  toggleAnswered({ id, answered }: Question): Promise<void> {
+    return this.send('answer', { id, answered: !answered });
+  }
+
+  delete({ id }: Question): Promise<void> {
+    return this.send('delete', { id });
+  }
+
+  private setMode({ on = false }: Mode): void {
+    this.isOn = on;
+    if (on) void this.refresh();
+  }
+
+  private async send(method: string, body: object): Promise<void> {
+    await this.context.channel.request(`questions/${method}`, body);
+    await this.refresh();
+  }
+
+  /** Hosts always have the questions, for the number on their button. Events during a request cause one further request. */
+  private async refresh(): Promise<void> {
+    if (!this.isWatched && !this.context.session.host()) return;
+    this.isOutdated = true;
+    if (this.isReading) return;
+    this.isReading = true;
+    try {
+      while (this.isOutdated) {
+        this.isOutdated = false;
+        this.questions = (await this.context.channel.request<{ questions?: Question[] }>('questions/list', {})).questions ?? [];
+      }
+    } catch (error) {
+      console.warn('the questions were not received', error);
+    } finally {
+      this.isReading = false;
+    }
+  }
+}
