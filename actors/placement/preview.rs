@@ -22,10 +22,11 @@ pub fn preview<'a>(
     let mut cluster = Membership::default();
     cluster.update(Arc::clone(view));
     let mut selector = HostSelector::new(SEED);
+    let hints = RoomHints { region: view.region_of(node).to_owned(), ..RoomHints::default() };
     let mut planned = Vec::new();
     for (room, participants) in rooms {
         selector.record_participants(room, participants);
-        planned.push(selector.choose(room, &RoomHints::default(), |member| member == node, &cluster, now));
+        planned.push(selector.choose(room, &hints, |member| member == node, &cluster, now));
     }
     planned
 }

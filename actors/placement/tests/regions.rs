@@ -3,12 +3,12 @@
 use crate::membership::Membership;
 use crate::tests::migration_directory::{epoch, three_nodes};
 use crate::tests::{TestNode, member, room_of, sent, serving, view_of};
-use crate::{Effect, Input, Message, PlacementEvent, Registration, standby, witness};
+use crate::{Effect, Input, Message, PlacementEvent, Registration, preview, standby, witness};
 use starling_cluster_types::View;
 use starling_cluster_types::member::{Load, Member, MemberId};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 /// The view of the first node. Each node is named after its region and a digit.
 fn regions(nodes: &[&str]) -> Arc<View> {
@@ -75,6 +75,13 @@ fn the_witness_is_in_the_region_of_the_host_if_that_has_a_third_node() {
             assert_eq!(chosen, Some(member(expected, 1)));
         }
     }
+}
+
+#[test]
+fn the_preview_of_a_drain_keeps_rooms_in_their_region() {
+    let view = regions(&["eu1", "eu2", "us1", "us2"]);
+    let planned = preview(&view, &view.me, ["a", "b", "c", "d", "e"].into_iter().map(|room| (room, 2)), Instant::now());
+    assert_eq!(planned, vec![Ok(member("eu2", 1)); 5]);
 }
 
 #[test]
