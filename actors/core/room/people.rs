@@ -58,7 +58,10 @@ impl RoomState {
             .map(|member| (name_of(member).to_lowercase(), member))
             .filter(|(name, _)| name.contains(&text))
             .collect();
-        matches.sort_unstable_by(|a, b| (&a.0, &a.1.info.identity).cmp(&(&b.0, &b.1.info.identity)));
+        // Each page of a large room asks for the numbers alone.
+        if limit > 0 {
+            matches.sort_unstable_by(|a, b| (&a.0, &a.1.info.identity).cmp(&(&b.0, &b.1.info.identity)));
+        }
         let people: Vec<Value> = matches.iter().skip(offset).take(limit).map(|(_, member)| entry(member)).collect();
         let total = self.members.counts().visible;
         Ok(json!({ "people": people, "matches": matches.len(), "total": total, "audience": audience }))
@@ -70,5 +73,6 @@ fn name_of(member: &Member) -> &str {
 }
 
 fn entry(member: &Member) -> Value {
-    json!({ "identity": member.info.identity, "name": name_of(member), "listed": member.is_listed(), "viewer": member.info.attributes.contains_key(VIEWER_ATTRIBUTE) })
+    let is_viewer = member.info.attributes.contains_key(VIEWER_ATTRIBUTE);
+    json!({ "identity": member.info.identity, "name": name_of(member), "listed": member.is_listed(), "viewer": is_viewer })
 }

@@ -111,3 +111,12 @@ fn changes_of_a_forwarded_participant_are_refused() {
         assert_eq!(to.call("1", None, call), CallProgress::Read(refusal));
     }
 }
+
+#[test]
+fn a_viewer_of_a_webinar_is_none_in_the_room_to_which_it_is_forwarded() {
+    let (mut from, _, ada, _) = rooms();
+    let member = from.state.members.get_mut(&ada).unwrap();
+    member.info.attributes.extend([("starling.viewer".into(), "true".into()), ("team".into(), "blue".into())]);
+    from.state.update_forwards(&ada);
+    assert_eq!(Vec::from_iter(from.forwarded().unwrap().info.attributes.keys()), ["team"]);
+}
