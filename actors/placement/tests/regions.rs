@@ -78,6 +78,7 @@ fn the_witness_is_in_the_region_of_the_host_if_that_has_a_third_node() {
 }
 
 #[test]
+#[expect(clippy::disallowed_methods, reason = "an instant cannot be made from nothing")]
 fn the_preview_of_a_drain_keeps_rooms_in_their_region() {
     let view = regions(&["eu1", "eu2", "us1", "us2"]);
     let planned = preview(&view, &view.me, ["a", "b", "c", "d", "e"].into_iter().map(|room| (room, 2)), Instant::now());
