@@ -18,7 +18,7 @@ const TEXT_MAX: usize = 256;
 #[derive(Default, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 struct Search {
-    /// Part of a name, in any case.
+    /// Part of a name, in any case, with or without accents.
     text: String,
     /// Whether to leave out the participants that the client already lists.
     only_audience: bool,
@@ -51,11 +51,11 @@ impl RoomState {
         let audience = self.members.with_listing(Listing::Unlisted).0;
         let members: Vec<&Member> =
             if caller.is_host { self.members.participants().collect() } else { self.members.listed().collect() };
-        let text = text.trim().to_lowercase();
+        let text = folded(text.trim());
         let mut matches: Vec<(String, &Member)> = members
             .into_iter()
             .filter(|member| member.visible() && !member.waits && !(only_audience && member.is_listed()))
-            .map(|member| (name_of(member).to_lowercase(), member))
+            .map(|member| (folded(name_of(member)), member))
             .filter(|(name, _)| name.contains(&text))
             .collect();
         // Each page of a large room asks for the numbers alone.
@@ -66,6 +66,23 @@ impl RoomState {
         let total = self.members.counts().visible;
         Ok(json!({ "people": people, "matches": matches.len(), "total": total, "audience": audience }))
     }
+}
+
+/// A text as searches compare and sort it: in lower case, and with plain Latin letters. Other scripts stay, because their
+/// transliterations would match unrelated names.
+fn folded(text: &str) -> String {
+    let mut folded = String::with_capacity(text.len());
+    for letter in text.chars().flat_map(char::to_lowercase) {
+        match letter {
+            // Combining accents.
+            '\u{300}'..='\u{36f}' => {}
+            '\u{c0}'..='\u{2af}' | '\u{1e00}'..='\u{1eff}' => {
+                folded.extend(deunicode::deunicode_char(letter).map(str::to_ascii_lowercase));
+            }
+            _ => folded.push(letter),
+        }
+    }
+    folded
 }
 
 fn name_of(member: &Member) -> &str {

@@ -34,7 +34,7 @@ fn lecture() -> Room {
 fn host_finds_the_audience_but_no_hidden_or_waiting_people() {
     let mut room = lecture();
     let all = search(&mut room, "host", &json!({}));
-    assert_eq!(identities(&all), ["host", "listed", "a", "b"]);
+    assert_eq!(identities(&all), ["a", "b", "host", "listed"]);
     assert_eq!((&all["total"], &all["audience"]), (&json!(4), &json!(2)));
     assert_eq!(identities(&search(&mut room, "host", &json!({ "only_audience": true }))), ["a", "b"]);
     let second = search(&mut room, "host", &json!({ "text": " ÉMI ", "offset": 1, "limit": 1 }));
@@ -55,4 +55,19 @@ fn search_beyond_a_limit_or_a_role_is_refused() {
     assert_eq!(ask(&mut room, "host", SEARCH, r#"{"limit":51}"#), 413);
     assert_eq!(ask(&mut room, "host", SEARCH, &json!({ "text": "x".repeat(257) }).to_string()), 413);
     assert_eq!(ask(&mut room, "host", SEARCH, r#"{"text":3}"#), 400);
+}
+
+#[test]
+fn names_are_found_with_and_without_their_accents() {
+    let names = ["İpek Işık", "Jose\u{301}", "José", "Jürgen Straße", "Łukasz", "Nguyễn", "Zoë", "Ольга", "李"];
+    let mut room = Room::new();
+    for name in names {
+        room.try_join(name, |_| {}).unwrap();
+    }
+    assert_eq!(identities(&search(&mut room, "Zoë", &json!({}))), names);
+    let expected =
+        [("ipek isik", 0..1), ("JOSÉ", 1..3), ("STRASSE", 3..4), ("luk", 4..5), ("nguyen", 5..6), ("zoe", 6..7)];
+    for (text, found) in expected.into_iter().chain([("оль", 7..8), ("李", 8..9), ("li", 0..0)]) {
+        assert_eq!(identities(&search(&mut room, "Zoë", &json!({ "text": text }))), names[found], "{text}");
+    }
 }
