@@ -28,7 +28,7 @@ pub(super) fn standby_among<'a>(
     first_by_rank(able.filter(|(_, id)| Some(*id) != directory_node), room).cloned()
 }
 
-/// Those of the members that are in the region of `host`; all if there is none, or if the host has no region.
+/// The members in the region of `host`; all if there is none, or if the host has no region.
 fn nearest<'a, Members: Iterator<Item = (NodeKey, &'a MemberId)> + Clone>(
     view: &View,
     members: Members,
