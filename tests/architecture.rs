@@ -43,7 +43,7 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it.
-const CRATES: [(&str, &str); 29] = [
+const CRATES: [(&str, &str); 30] = [
     ("protocol", ""),
     ("cluster/types", "protocol"),
     ("cluster", "cluster-types protocol"),
@@ -64,7 +64,8 @@ const CRATES: [(&str, &str); 29] = [
     ("actors/registry", "cluster runtime storage"),
     ("actors/revocation", "cluster protocol runtime storage"),
     ("actors/webhooks", "cluster core media-types runtime"),
-    ("actors/rooms", "cluster core media meeting placement protocol runtime storage webhooks"),
+    ("actors/trunks", "cluster media runtime"),
+    ("actors/rooms", "cluster core media meeting placement protocol runtime storage trunks webhooks"),
     ("actors/streams", "certificates live recording runtime"),
     ("actors/egress", "cluster core live media placement protocol recording rooms runtime storage streams"),
     ("actors/agents", "cluster core media protocol rooms runtime"),

@@ -32,6 +32,7 @@ use starling_runtime::ids::Numbers;
 use starling_runtime::inspection::InspectedActor;
 use starling_runtime::journal::Journal;
 use starling_storage::Storage;
+use starling_trunks::Trunks;
 use starling_webhooks::Webhooks;
 use std::collections::BTreeMap;
 use std::sync::atomic::AtomicBool;
@@ -96,6 +97,7 @@ impl RoomActors {
         let me = cluster.view().borrow().me.clone();
         let numbers = Numbers::default();
         let webhooks = Webhooks::new(Arc::clone(&cluster), numbers.clone(), config.webhook_urls.clone());
+        let trunks = Trunks::new(Arc::clone(&cluster), media.clone());
         let context = Arc::new(NodeContext {
             config: Arc::new(config),
             media,
@@ -119,6 +121,7 @@ impl RoomActors {
             datagram_relays: DatagramRelays::default(),
             checkpoints: Checkpoints::default(),
             webhooks,
+            trunks,
         });
         let arguments = PlacementArguments { peers: cluster, settings, journal: Arc::clone(&context.journal) };
         let (placement, _) = Actor::spawn(None, PlacementActor, arguments).await?;

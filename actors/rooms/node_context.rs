@@ -21,6 +21,7 @@ use starling_runtime::blob::Blob;
 use starling_runtime::ids::Numbers;
 use starling_runtime::journal::Journal;
 use starling_storage::Storage;
+use starling_trunks::Trunks;
 use starling_webhooks::Webhooks;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize, Ordering};
@@ -90,6 +91,8 @@ pub struct NodeContext {
     pub checkpoints: Checkpoints,
     /// Webhook events on their way to the sender, and those that outlast their room.
     pub webhooks: Webhooks,
+    /// Media from and to other nodes.
+    pub trunks: Trunks,
 }
 
 /// Action of a meeting in one of its breakout rooms, or in the main room.

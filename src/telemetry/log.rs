@@ -33,7 +33,7 @@ const CRATES: [&str; 19] = [
     "starling_turn",
 ];
 /// Crates that a filter for `starling_rooms` covers too, unless it names them.
-const PARTS_OF_ROOMS: [&str; 3] = ["starling_core", "starling_revocation", "starling_webhooks"];
+const PARTS_OF_ROOMS: [&str; 4] = ["starling_core", "starling_revocation", "starling_trunks", "starling_webhooks"];
 
 /// Replaces the filter of the running log; returns whether it did.
 type ReplaceFilter = Box<dyn Fn(EnvFilter) -> bool + Send + Sync>;
