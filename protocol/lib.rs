@@ -10,6 +10,7 @@ pub mod keys;
 pub mod limits;
 pub mod partial_message;
 pub mod response;
+pub mod subroom;
 pub mod text_file;
 pub mod token;
 

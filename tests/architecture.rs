@@ -54,7 +54,7 @@ const CRATES: [(&str, &str); 29] = [
     ("media/rtmp", ""),
     ("media/turn", ""),
     ("actors/types", "cluster-types media-types protocol"),
-    ("actors/placement", "cluster-types"),
+    ("actors/placement", "cluster-types protocol"),
     ("actors/scaling", "cluster-types"),
     ("actors/meeting", "actor-types protocol"),
     ("actors/core", "actor-types cluster-types media-types meeting placement protocol recording"),

@@ -6,6 +6,7 @@ use crate::epoch::{Epoch, Located, RoomHints};
 use crate::limits::{MESSAGE_BYTES_MAX, REGISTRATIONS_MAX, ROOM_NAME_BYTES_MAX};
 use serde::{Deserialize, Serialize};
 use starling_cluster_types::member::MemberId;
+use starling_protocol::subroom::public_name;
 
 /// Version of the encoding. New variants keep it; a change that an older node would misread raises it.
 pub const BODY_VERSION: u16 = 2;
@@ -432,7 +433,7 @@ impl Message {
 }
 
 fn check_name(room: &str) -> Result<(), MessageError> {
-    if room.len() > ROOM_NAME_BYTES_MAX {
+    if public_name(room).len() > ROOM_NAME_BYTES_MAX {
         return Err(MessageError::RoomName { bytes: room.len(), limit: ROOM_NAME_BYTES_MAX });
     }
     Ok(())

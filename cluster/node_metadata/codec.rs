@@ -16,6 +16,7 @@ const VERSION: &str = "ver";
 const CAPACITY: &str = "cap";
 pub(super) const LOAD: &str = "load";
 const DRAINING: &str = "drain";
+const SUBROOMS: &str = "sub";
 /// Written last and therefore received last: metadata counts as complete once this key is there.
 const READY: &str = "ready";
 
@@ -45,6 +46,7 @@ pub fn encode(metadata: &NodeMetadata) -> Result<Vec<(&'static str, String)>, Me
         (CAPACITY, format!("{cpu_millicores},{egress_mbps}")),
         (LOAD, format_load(quantised(metadata.load))),
         (DRAINING, format_flag(metadata.draining).to_owned()),
+        (SUBROOMS, format_flag(metadata.runs_subrooms).to_owned()),
         (READY, format_flag(metadata.ready).to_owned()),
     ];
     match pairs.iter().find(|(_, value)| value.len() > METADATA_VALUE_BYTES_MAX) {
@@ -60,7 +62,12 @@ pub fn decode<'a>(
     pairs: impl Iterator<Item = (&'a str, &'a str)>,
     unreadable: &mut u64,
 ) -> Option<NodeMetadata> {
-    let mut metadata = NodeMetadata { roles: BTreeSet::new(), ready: false, ..NodeMetadata::new(member.clone()) };
+    let mut metadata = NodeMetadata {
+        roles: BTreeSet::new(),
+        runs_subrooms: false,
+        ready: false,
+        ..NodeMetadata::new(member.clone())
+    };
     let mut complete = false;
     for (key, value) in pairs {
         let readable = match key {
@@ -72,6 +79,7 @@ pub fn decode<'a>(
             CAPACITY => assign(&mut metadata.capacity, capacity(value)),
             LOAD => assign(&mut metadata.load, load(value)),
             DRAINING => assign(&mut metadata.draining, parse_flag(value)),
+            SUBROOMS => assign(&mut metadata.runs_subrooms, parse_flag(value)),
             READY => {
                 complete = true;
                 assign(&mut metadata.ready, parse_flag(value))

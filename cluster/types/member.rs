@@ -183,6 +183,9 @@ pub struct NodeMetadata {
     /// Addresses at which clients send media to the node. Relays of other nodes send to no other ones.
     #[serde(default)]
     pub media: Vec<MediaAddresses>,
+    /// The node can run subrooms, and rooms that have some. False from nodes of earlier versions.
+    #[serde(default)]
+    pub runs_subrooms: bool,
     /// The node accepts rooms. False until it has joined the cluster.
     pub ready: bool,
     /// The node accepts no new rooms and migrates those that it hosts.
@@ -202,6 +205,7 @@ impl NodeMetadata {
             load: Load::default(),
             http: String::new(),
             media: Vec::new(),
+            runs_subrooms: true,
             ready: true,
             draining: false,
         }
@@ -274,6 +278,12 @@ impl Member {
     #[must_use]
     pub fn region(&self) -> &str {
         self.metadata.as_ref().map_or("", |metadata| &metadata.region)
+    }
+
+    /// True if the member can run subrooms; false for earlier versions, and until its metadata has arrived.
+    #[must_use]
+    pub fn runs_subrooms(&self) -> bool {
+        self.metadata.as_ref().is_some_and(|metadata| metadata.runs_subrooms)
     }
 
     /// True while the member is listed for operators.
