@@ -96,6 +96,7 @@ pub fn rooms_config(
         full_room_in_webhooks: config.room.enable_full_room_in_webhooks,
         listed_max: limit(config.room.listed_max),
         microphones_max: limit(config.room.microphones_max),
+        subroom_size: limit(config.room.subroom_size),
         defaults: RoomSettings {
             empty_timeout_s: config.room.empty_timeout,
             departure_timeout_s: config.room.departure_timeout,

@@ -1,5 +1,6 @@
 //! A client's request to join, and the abilities of its SDK.
 
+use crate::subrooms::routing::Routing;
 use starling_protocol::id::NodeId;
 use starling_protocol::join::JoinParameters;
 use starling_protocol::livekit::ClientInfo;
@@ -18,6 +19,16 @@ pub struct Join {
     pub remote: SocketAddr,
     /// Whether the client joins again because a server sent it `Leave{RECONNECT}`.
     pub rejoins: bool,
+    /// The way through a large room.
+    pub routing: Routing,
+}
+
+impl Join {
+    /// Name of the room or subroom that the join is on its way to.
+    #[must_use]
+    pub fn destination(&self) -> &str {
+        self.routing.ticket.as_ref().map_or(&self.claims.video.room, |ticket| &ticket.subroom)
+    }
 }
 
 /// A client's WebSocket.

@@ -112,6 +112,8 @@ pub struct RoomRules {
     pub listed_max: usize,
     /// Microphones that automatic subscription covers; 0 = all.
     pub microphones_max: usize,
+    /// Sessions from which a room grows by subrooms, and that each of them takes; 0 = a room stays on one node.
+    pub subroom_size: usize,
     /// Settings of new rooms.
     pub defaults: RoomSettings,
     /// Settings that tokens and `CreateRoom` select by name.
@@ -127,6 +129,7 @@ impl Default for RoomRules {
             full_room_in_webhooks: false,
             listed_max: 1_000,
             microphones_max: 100,
+            subroom_size: 250,
             defaults: RoomSettings { empty_timeout_s: 300, departure_timeout_s: 20, ..RoomSettings::default() },
             presets: BTreeMap::new(),
         }

@@ -9,17 +9,19 @@ use crate::continuity::wire::Message;
 use crate::endpoint::message::{ForwardMessage, ForwardedParticipant, Resume, SessionStart, ToEndpoint};
 use crate::error::JoinError;
 use crate::recording::{RecordingControl, Roster};
+use crate::subrooms::routing::Ticket;
+use crate::subrooms::wire::SubroomMessage;
 use crate::webhook::PendingWebhook;
 use bytes::Bytes;
 use starling_actor_types::report::Report;
 use starling_cluster_types::member::MemberId;
 use starling_media_types::codec::Channel;
-use starling_media_types::id::{PeerId, RoomKey};
+use starling_media_types::id::{PeerId, RoomKey, TrackKey};
 use starling_meeting::BreakoutEffect;
 use starling_placement::Epoch;
 use starling_protocol::livekit as lk;
 use starling_protocol::response::EncodedResponse;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Number by which the shell finds the caller of an input. Each request gets exactly one [`RoomEffect::Reply`], unless the room ends.
@@ -59,6 +61,12 @@ pub enum RoomEffect {
     Forward { room: String, participant: Box<ForwardedParticipant> },
     /// Send a message to the room that forwards a participant here.
     ToForwardingRoom { source: RoomKey, message: ForwardMessage },
+    /// Send a message to the root or to a subroom. If that fails, pass its refusal back as a message from `to`.
+    ToPart { to: MemberId, message: Box<SubroomMessage> },
+    /// Find the host of this subroom's root, and report `SubroomEvent::RootLocated`. With `create`, a missing root is placed.
+    LocateRoot { failed_host: Option<MemberId>, create: bool },
+    /// Tell the media plane which node receives each track of a large room.
+    TrackSources(BTreeMap<TrackKey, MemberId>),
     /// Act in another room of the meeting.
     Breakout(BreakoutEffect),
     /// Send a command to the agent service.
@@ -100,6 +108,8 @@ pub enum RoomEffect {
 pub enum RoomReply {
     /// The first message for a client that joins or resumes: `join`, `reconnect`, or the `leave` that refuses a resume.
     Session(Result<EncodedResponse, JoinError>),
+    /// The client belongs in a subroom.
+    Subroom(Ticket),
     /// The reply to a call of the server API.
     Call(HostReply),
     /// Whether the worker gets the job, or the document was merged.

@@ -29,6 +29,9 @@ pub enum JoinError {
         /// The limit.
         limit: usize,
     },
+    /// The room name has the form of a subroom's. The signal node refuses such a join itself.
+    #[error("room names that end in ~SR_ and 12 letters or digits are reserved")]
+    RoomNameReserved,
     /// A field that the participant supplies is too long.
     #[error("participant {what} of {bytes} bytes exceeds the limit of {limit}")]
     ParticipantFieldTooLong {
@@ -90,6 +93,7 @@ impl JoinError {
             Self::PermissionDenied | Self::TokenRevoked => 401,
             Self::IdentityEmpty
             | Self::RoomNameEmpty
+            | Self::RoomNameReserved
             | Self::RoomNameTooLong { .. }
             | Self::UnknownPreset { .. }
             | Self::ParticipantFieldTooLong { .. } => 400,

@@ -9,6 +9,7 @@ use crate::continuity::replicator::Failure;
 use crate::continuity::wire::{LateMessage, Message};
 use crate::effect::RequestId;
 use crate::endpoint::message::{ForwardMessage, FromEndpoint};
+use crate::subrooms::wire::SubroomEvent;
 use crate::webhook::PendingWebhook;
 use bytes::Bytes;
 use starling_cluster_types::View;
@@ -40,6 +41,8 @@ pub enum RoomInput {
     Applied { request: RequestId, id: String, answer: RoomAnswer },
     /// A message about a participant that is forwarded between rooms of this node.
     Forward(ForwardMessage),
+    /// An event between the parts of a large room.
+    Subroom(SubroomEvent),
     /// A message of the agent service.
     Agent(AgentEvent),
     /// A worker accepts a job. The reply is whether the job still waits for one.

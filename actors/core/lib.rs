@@ -23,6 +23,7 @@ mod settings;
 pub mod signal;
 mod snapshot;
 mod state;
+mod subrooms;
 #[cfg(test)]
 mod tests;
 mod token_values;
@@ -69,6 +70,8 @@ pub use room::info::{attributes_bytes, initial_metadata, server_info};
 pub use room::join::{first_record, refused_resume};
 pub use settings::{MediaSettings, RoomSettings, sync_streams};
 pub use snapshot::{ParticipantQuality, ParticipantSnapshot, RoomSnapshot, RoomsSnapshot};
+pub use subrooms::routing::{Routing, Surroundings, Ticket};
+pub use subrooms::wire::{SubroomEvent, SubroomMessage};
 pub use token_values::TokenValues;
 pub use track::{TrackFacts, stream_of, temporal_layer};
 pub use webhook::{PendingWebhook, mark_delivered, webhook_room_name};

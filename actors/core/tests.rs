@@ -21,6 +21,7 @@ pub(crate) fn join(room: &str, identity: &str) -> Join {
         },
         remote: ([127, 0, 0, 1], 1).into(),
         rejoins: false,
+        routing: crate::Routing::default(),
     }
 }
 

@@ -87,7 +87,10 @@ impl Signalling {
         };
         let parameters = JoinParameters { dialect: Dialect::SinglePeer, client, ..JoinParameters::default() };
         let participant = (claims.video.room.clone(), claims.sub.clone());
-        let session = service.rooms.join(Join { claims, parameters, remote, rejoins: false }).await?;
+        let session = service
+            .rooms
+            .join(Join { claims, parameters, remote, rejoins: false, routing: Default::default() })
+            .await?;
         let Some(Response::Join(joined)) = session.first.message() else {
             return Err(Unavailable::new("the room is moving").into());
         };

@@ -18,6 +18,7 @@ mod polls;
 mod questions;
 mod records;
 mod request;
+mod rules;
 mod tags;
 mod text_stream;
 mod throttle;

@@ -2,6 +2,7 @@
 //! time on both sides of a network partition need records of their own, because of two hosts' records the later one counts.
 
 use crate::request::MeetingError;
+use crate::rules::is_rule;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -46,6 +47,8 @@ pub struct Records {
     bytes: usize,
     count: usize,
     changed: BTreeSet<String>,
+    /// Number of changes to the records with rules.
+    rules_version: u64,
 }
 
 fn size(key: &str, record: &Record) -> usize {
@@ -139,8 +142,13 @@ impl Records {
         self.put_apart(&format!("{prefix}{name}"), &(), now_ms);
     }
 
-    fn insert(&mut self, key: String, record: Record) {
+    pub(crate) fn rules_version(&self) -> u64 {
+        self.rules_version
+    }
+
+    pub(crate) fn insert(&mut self, key: String, record: Record) {
         self.remove(&key);
+        self.rules_version += u64::from(is_rule(&key));
         if is_limited(&key) {
             (self.bytes, self.count) = (self.bytes + size(&key, &record), self.count + 1);
         }
@@ -154,6 +162,7 @@ impl Records {
             if is_limited(key) {
                 (self.bytes, self.count) = (self.bytes - size(key, &record), self.count - 1);
             }
+            self.rules_version += u64::from(is_rule(key));
             self.changed.insert(key.into());
         }
     }

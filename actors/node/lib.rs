@@ -25,6 +25,7 @@ mod rooms;
 mod server_api;
 mod session_reattach;
 mod stalls;
+mod subrooms;
 #[cfg(test)]
 mod tests;
 

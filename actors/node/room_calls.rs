@@ -8,6 +8,7 @@ use starling_cluster::member::MemberId;
 use starling_core::{Attempt, CallEvent, CallRefusal, CallRoute, CallStep, HostReply, JoinError, RoomAnswer, RoomCall};
 use starling_placement::{Located, RoomHints};
 use starling_protocol::livekit as lk;
+use starling_protocol::subroom::{public_name, root_of};
 use starling_revocation::Revocation;
 use starling_rooms::RoomMessage;
 use starling_runtime::calls::{REQUEST_WAIT_MAX, Unavailable, ask, ask_within};
@@ -55,7 +56,20 @@ impl Rooms {
         call: RoomCall,
         hints: &RoomHints,
     ) -> Result<RoomAnswer, CallFailure> {
-        let mut route = CallRoute::new(Ids::random().sid(""), &call, clock::now());
+        // Only its root reaches a subroom.
+        if root_of(room).is_some() {
+            return Ok(RoomAnswer::Nothing);
+        }
+        self.follow_route(CallRoute::new(Ids::random().sid(""), &call, clock::now()), room, call, hints).await
+    }
+
+    pub(crate) async fn follow_route(
+        &self,
+        mut route: CallRoute,
+        room: &str,
+        call: RoomCall,
+        hints: &RoomHints,
+    ) -> Result<RoomAnswer, CallFailure> {
         let deadline = route.deadline().into();
         let is_here = self.context().served.contains_key(room);
         let mut step = route.start(is_here.then(|| self.context().me.clone()), clock::now());
@@ -129,21 +143,35 @@ impl Rooms {
             Err(RetryReason::Moved(Located { host, epoch })) => return HostReply::Moved { host, epoch },
             Err(_) => return HostReply::NotHere,
         };
+        // Subrooms close first, so that they revoke their participants' tokens and report their departure before the room's end.
+        let of_subrooms = match call {
+            RoomCall::Quality | RoomCall::Delete | RoomCall::Close => self.call_subrooms(&actor, &call, &attempt).await,
+            _ => Some(Vec::new()),
+        };
+        let Some(of_subrooms) = of_subrooms else { return HostReply::NotHere };
         match &call {
             RoomCall::Quality => {
-                let quality = self.local_room_quality(room).await;
-                return quality.map_or(HostReply::NotHere, |quality| HostReply::Answered(RoomAnswer::Quality(quality)));
+                let Some(mut quality) = self.local_room_quality(room).await else { return HostReply::NotHere };
+                for answer in of_subrooms {
+                    if let RoomAnswer::Quality(more) = answer {
+                        quality.extend(more);
+                    }
+                }
+                return HostReply::Answered(RoomAnswer::Quality(quality));
             }
             RoomCall::RemoveParticipant { .. } | RoomCall::Delete | RoomCall::MoveParticipant { .. } => {
-                if let Some(reply) = self.apply_revocations(&actor, room, &call).await {
+                if let Some(reply) = self.apply_revocations(&actor, public_name(room), &call).await {
                     return reply;
                 }
             }
             _ => {}
         }
         let limit = REQUEST_WAIT_MAX + call.duration();
-        let perform = |reply| RoomMessage::Call { attempt, call, reply };
-        ask_within(&actor, limit, perform).await.unwrap_or(HostReply::Interrupted)
+        let perform = |reply| RoomMessage::Call { attempt: attempt.clone(), call: call.clone(), reply };
+        match ask_within(&actor, limit, perform).await {
+            Some(HostReply::Answered(RoomAnswer::Delegated(subroom))) => self.delegate(&subroom, call, &attempt).await,
+            reply => reply.unwrap_or(HostReply::Interrupted),
+        }
     }
 
     /// Revokes the tokens of participants before a call removes them, so that they cannot return with them. Refuses a move to a room in

@@ -15,16 +15,17 @@ use starling_agents::Agents;
 use starling_certificates::Issuer;
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
-use starling_core::{Join, JoinError, RoomSettings, RoomsSnapshot, attributes_bytes, initial_metadata};
+use starling_core::{Join, JoinError, RoomSettings, RoomsSnapshot, Surroundings, attributes_bytes, initial_metadata};
 use starling_egress::Egress;
 use starling_media::command::MediaEvent;
 use starling_media::worker::{MediaPlane, Relocation};
 use starling_placement::{AttachRefusal, Epoch, LocateError, Located, RoomHints, obstacle};
 use starling_protocol::id::NodeId;
+use starling_protocol::subroom::root_of;
 use starling_revocation::Revocations;
 use starling_rooms::{
-    NodeContext, PLACEMENT_TIMEOUT, PlacementMessage, RelocateError, RoomActors, RoomMessage, Session, StartError,
-    SupervisorMessage,
+    NodeContext, Opened, PLACEMENT_TIMEOUT, PlacementMessage, RelocateError, RoomActors, RoomMessage, Session,
+    StartError, SupervisorMessage,
 };
 use starling_runtime::calls::{ask, ask_within};
 use starling_runtime::clock;
@@ -167,17 +168,22 @@ impl Rooms {
     pub async fn join(&self, join: Join) -> Result<Session, JoinError> {
         self.check(&join)?;
         let late = Err(JoinError::Unavailable { reason: "the join took too long".into() });
-        tokio::time::timeout(JOIN_TIMEOUT, self.join_with_redirects(&join)).await.unwrap_or(late)
+        let session = async {
+            // A resume may create a room as well: the room may have been lost with its host and its standby.
+            let opened = self.open_at_host(&join, &self.hints(&join), self.may_create(&join)).await?;
+            self.follow_ticket(&join, opened).await
+        };
+        tokio::time::timeout(JOIN_TIMEOUT, session).await.unwrap_or(late)
     }
 
     /// Tries the nodes that the directory node and other hosts name.
-    async fn join_with_redirects(&self, join: &Join) -> Result<Session, JoinError> {
-        // A resume may create a room as well: the room may have been lost with its host and its standby.
-        let (name, create) = (&join.claims.video.room, self.may_create(join));
-        let (hints, mut search) = (self.hints(join), HostSearch::default());
+    pub(crate) async fn open_at_host(&self, join: &Join, hints: &RoomHints, create: bool) -> Result<Opened, JoinError> {
+        let mut search = HostSearch::default();
         loop {
-            let located = match search.next(self, name, &hints, create).await {
-                Err(JoinError::RoomNotFound) if join.parameters.reconnect => return Ok(Session::refused_resume()),
+            let located = match search.next(self, join.destination(), hints, create).await {
+                Err(JoinError::RoomNotFound) if join.parameters.reconnect => {
+                    return Ok(Opened::Session(Session::refused_resume()));
+                }
                 located => located?,
             };
             let result = if located.host == self.actors.context.me {
@@ -186,7 +192,7 @@ impl Rooms {
                 relay::join_remote(&self.relay, &located, join).await
             };
             match result {
-                Ok(session) => return Ok(session),
+                Ok(opened) => return Ok(opened),
                 Err(OpenError::Join(error)) => return Err(error),
                 Err(OpenError::Retry(why)) => search.retry(&located, why),
             }
@@ -199,21 +205,32 @@ impl Rooms {
         join: &Join,
         epoch: Option<Epoch>,
         signal_node: NodeId,
-    ) -> Result<Session, OpenError> {
+    ) -> Result<Opened, OpenError> {
         if self.actors.context.closing.load(Ordering::Acquire) {
             return Err(OpenError::Join(closing()));
         }
         // Signal nodes of older versions do not check revocations.
         self.check_revocations(join).map_err(OpenError::Join)?;
-        if !join.parameters.reconnect
-            && let Some(full) = self.actors.context.full()
-        {
-            return Err(OpenError::Join(full));
-        }
-        let room = self.hosted_room(&join.claims.video.room, epoch).await.map_err(OpenError::Retry)?;
-        let join = Box::new(join.clone());
+        let surroundings = self.surroundings(join, &signal_node).map_err(OpenError::Join)?;
+        let room =
+            self.hosted_room(join.destination(), epoch).await.map_err(|why| match (why, &surroundings.full) {
+                // A full node starts no room.
+                (RetryReason::NotHere, Some(full)) => OpenError::Join(full.clone()),
+                (why, _) => OpenError::Retry(why),
+            })?;
+        let mut join = Box::new(join.clone());
+        join.routing.surroundings = surroundings;
         let answer = ask(&room, |reply| RoomMessage::Join { join, signal_node, reply }).await;
         answer.ok_or(OpenError::Retry(RetryReason::NotHere))?.map_err(OpenError::Join)
+    }
+
+    /// The state of the cluster for a join at this node. A full node refuses it, unless the room can grow onto another one.
+    fn surroundings(&self, join: &Join, signal_node: &NodeId) -> Result<Surroundings, JoinError> {
+        let context = self.context();
+        let full = if join.parameters.reconnect { None } else { context.full() };
+        let surroundings = Surroundings::of(&context.cluster.view().borrow(), signal_node, full);
+        let may_grow = surroundings.has_other_nodes && context.config.room.subroom_size > 0;
+        surroundings.full.clone().filter(|_| !may_grow).map_or(Ok(surroundings), Err)
     }
 
     /// Actor of a room that placement has assigned to this node. Waits until the room has started.
@@ -240,10 +257,8 @@ impl Rooms {
         if join.parameters.reconnect {
             return Ok(());
         }
-        if let Some(full) = self.actors.context.full() {
-            return Err(full);
-        }
-        let not_here = || JoinError::Unavailable { reason: "the room is moving".into() };
+        let full = self.surroundings(join, &self.me())?.full;
+        let not_here = || full.clone().unwrap_or(JoinError::Unavailable { reason: "the room is moving".into() });
         let room = self.hosted_room(&join.claims.video.room, None).await.map_err(|_| not_here())?;
         let join = Box::new(join.clone());
         ask(&room, |reply| RoomMessage::Validate { join, reply }).await.unwrap_or_else(|| Err(not_here()))
@@ -382,7 +397,7 @@ impl Rooms {
         self.actors.context.config.room.auto_create || join.claims.video.room_create
     }
 
-    fn hints(&self, join: &Join) -> RoomHints {
+    pub(crate) fn hints(&self, join: &Join) -> RoomHints {
         let settings = join.claims.room_config.as_ref().map(RoomSettings::from_json);
         let max_participants = settings.map_or(0, |settings| settings.max_participants);
         RoomHints { max_participants, region: self.region() }
@@ -443,6 +458,7 @@ impl Rooms {
         if let Some((what, bytes, limit)) = fields.into_iter().find(|(_, bytes, limit)| over(*bytes, *limit)) {
             return Err(JoinError::ParticipantFieldTooLong { what: what.into(), bytes, limit });
         }
+        check_room_name(&claims.video.room)?;
         self.preset(&claims.room_preset)?;
         self.check_revocations(join)
     }
@@ -478,6 +494,11 @@ async fn maintain_storage(rooms: Rooms) {
         })
     });
     storage.maintain(running_rooms).await;
+}
+
+/// Refuses the name of a subroom.
+pub(crate) fn check_room_name(name: &str) -> Result<(), JoinError> {
+    if root_of(name).is_some() { Err(JoinError::RoomNameReserved) } else { Ok(()) }
 }
 
 fn closing() -> JoinError {

@@ -1,7 +1,7 @@
 //! Methods of the server API that are more than one call for a room.
 
 use crate::room_calls::CallFailure;
-use crate::rooms::Rooms;
+use crate::rooms::{Rooms, check_room_name};
 use starling_core::{JoinError, RoomCall, RoomSettings};
 use starling_placement::{Epoch, RoomHints};
 use starling_protocol::livekit as lk;
@@ -14,6 +14,7 @@ impl Rooms {
     /// # Errors
     /// [`JoinError`] if no node can host the room, or its host does not answer.
     pub async fn create_room(&self, mut request: lk::CreateRoomRequest) -> Result<lk::Room, JoinError> {
+        check_room_name(&request.name)?;
         if let Some(preset) = self.preset(&request.room_preset)? {
             request = RoomSettings::of_request(&request).with_preset(preset.clone()).into_request(request);
         }

@@ -28,7 +28,7 @@ use starling_media::worker::MediaPlane;
 use starling_placement::Input;
 use starling_placement::PlacementSettings;
 use starling_runtime::calls::ask;
-use starling_runtime::ids::Numbers;
+use starling_runtime::ids::{Ids, Numbers};
 use starling_runtime::inspection::InspectedActor;
 use starling_runtime::journal::Journal;
 use starling_storage::Storage;
@@ -95,7 +95,7 @@ impl RoomActors {
         let settings =
             PlacementSettings { rooms_max: config.limits.get().rooms, rebalance_percent: config.rebalance_percent };
         let me = cluster.view().borrow().me.clone();
-        let numbers = Numbers::default();
+        let numbers = Numbers::with_track_base(Ids::random().seed());
         let webhooks = Webhooks::new(Arc::clone(&cluster), numbers.clone(), config.webhook_urls.clone());
         let trunks = Trunks::new(Arc::clone(&cluster), media.clone());
         let context = Arc::new(NodeContext {
@@ -117,6 +117,7 @@ impl RoomActors {
             peers: Peers::default(),
             rooms: DashMap::new(),
             served: DashMap::new(),
+            subroom_messages: Arc::default(),
             participants: DashMap::new(),
             datagram_relays: DatagramRelays::default(),
             checkpoints: Checkpoints::default(),

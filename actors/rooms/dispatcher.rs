@@ -8,6 +8,7 @@ use crate::continuity::replication::send::REPLICATION;
 use crate::continuity::{checkpoint, migration};
 use crate::placement::PLACEMENT;
 use crate::placement::message::PlacementMessage;
+use crate::room::subrooms::{self, SUBROOMS};
 use crate::session::Admission;
 use bytes::Bytes;
 use starling_cluster::member::MemberId;
@@ -53,6 +54,7 @@ impl Dispatcher {
         let IncomingMessage { from, topic, body, reply } = inbound;
         match (topic, reply) {
             (PLACEMENT, None) => self.placement(from, &body),
+            (SUBROOMS, None) => subrooms::receive(context, from, &body),
             (REPLICATION, reply) => self.replication(from, body, reply),
             (CHECKPOINT, None) => checkpoint::receive(context, &from, &body),
             (CHECKPOINT, reply) => answer(reply, checkpoint::serve(context, &from, &body)),

@@ -28,7 +28,7 @@ pub use placement::actor::PLACEMENT_TIMEOUT;
 pub use placement::message::PlacementMessage;
 pub use room::message::{CheckpointStep, RoomMessage};
 pub use session::{
-    Admission, SESSION_REQUESTS_MAX, SESSION_RESPONSES_MAX, Session, SessionError, SessionInput, SessionOutput,
+    Admission, Opened, SESSION_REQUESTS_MAX, SESSION_RESPONSES_MAX, Session, SessionError, SessionInput, SessionOutput,
     Successor, SuccessorAnswer,
 };
 pub use supervisor::message::SupervisorMessage;

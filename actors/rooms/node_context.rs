@@ -83,6 +83,8 @@ pub struct NodeContext {
     pub rooms: DashMap<RoomKey, RoomEntry>,
     /// Rooms that this node serves, by name. Rooms that moved to another node remain only in `rooms`.
     pub served: DashMap<String, ActorRef<RoomMessage>>,
+    /// Messages between roots and subrooms that wait in mailboxes.
+    pub subroom_messages: Arc<AtomicUsize>,
     /// Participants of all rooms.
     pub participants: DashMap<ActorId, ParticipantEntry>,
     /// Datagrams of clients that still use the address of the former host.

@@ -4,7 +4,7 @@ use crate::participant::message::ParticipantMessage;
 use ractor::ActorRef;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
-use starling_core::refused_resume;
+use starling_core::{Ticket, refused_resume};
 use starling_protocol::livekit as lk;
 use starling_protocol::response::EncodedResponse;
 use std::sync::Arc;
@@ -37,6 +37,15 @@ pub struct Session {
     pub requests: SessionInput,
     /// Messages to the client. The channel closes when the session ends or is resumed with another WebSocket.
     pub responses: mpsc::Receiver<SessionOutput>,
+}
+
+/// A room's answer to a join or resume that it does not refuse.
+#[derive(Debug)]
+pub enum Opened {
+    /// The session runs in the room.
+    Session(Session),
+    /// The client belongs in one of the room's subrooms.
+    Subroom(Ticket),
 }
 
 impl Session {

@@ -73,12 +73,21 @@ pub fn is_sid(text: &str, prefix: &str) -> bool {
 
 /// Counter for numbers that are unique in this process. Clones share it.
 #[derive(Clone, Debug, Default)]
-pub struct Numbers(Arc<AtomicU64>);
+pub struct Numbers {
+    last: Arc<AtomicU64>,
+    /// Added to the numbers of tracks.
+    track_base: u64,
+}
 
 impl Numbers {
+    /// A counter whose tracks start at `track_base`. With a random one, they are unique in the cluster, as trunks need them.
+    pub fn with_track_base(track_base: u64) -> Self {
+        Self { last: Arc::default(), track_base }
+    }
+
     /// The next number.
     pub fn next(&self) -> u64 {
-        self.0.fetch_add(1, Ordering::Relaxed) + 1
+        self.last.fetch_add(1, Ordering::Relaxed) + 1
     }
 
     /// Number of a new peer.
@@ -93,7 +102,7 @@ impl Numbers {
 
     /// Number of a new track.
     pub fn track(&self) -> TrackKey {
-        TrackKey(self.next())
+        TrackKey(self.track_base.wrapping_add(self.next()))
     }
 }
 

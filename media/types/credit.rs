@@ -26,6 +26,11 @@ impl SenderWindow {
         Credit { _share: Arc::new(Share { used: Arc::clone(&self.used), cost }) }
     }
 
+    /// Whether every credit has been dropped.
+    pub fn is_unused(&self) -> bool {
+        self.used.load(Ordering::Relaxed) == 0
+    }
+
     /// Free bytes. `None` if the client has sent twice its window: probes of a closed window add up, and a client may ignore it.
     pub fn free(&self) -> Option<usize> {
         let used = self.used.load(Ordering::Relaxed);

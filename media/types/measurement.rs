@@ -12,7 +12,7 @@ pub struct SpeakerLevel {
 }
 
 /// Connection quality of a peer, on LiveKit's scale.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, serde::Serialize, serde::Deserialize)]
 pub enum Quality {
     /// Nothing arrives although packets are expected.
     Lost,

@@ -288,6 +288,8 @@ pub struct Room {
     pub listed_max: u32,
     /// Microphones that automatic subscription covers: those that spoke or were unmuted last. 0 = all.
     pub microphones_max: u32,
+    /// Participants from which a room grows onto further nodes, and that each of its subrooms takes. 0 = a room stays on one node.
+    pub subroom_size: u32,
     /// Codecs that clients may publish, preferred ones first.
     pub enabled_codecs: Vec<CodecSpec>,
     /// Whether the server API may unmute tracks.
@@ -325,6 +327,7 @@ impl Default for Room {
             max_participants: 0,
             listed_max: 1_000,
             microphones_max: 100,
+            subroom_size: 250,
             enabled_codecs: [
                 "audio/opus",
                 "audio/red",

@@ -101,6 +101,14 @@ impl CallRoute {
         }
     }
 
+    /// Starts the way of a call from a root to its subroom. Every attempt at the root has the same id there.
+    #[must_use]
+    pub fn delegated(attempt: &Attempt, call: &RoomCall, now: Instant) -> Self {
+        let uncertain_since =
+            attempt.repeats_after_ms.map(|ms| now.checked_sub(Duration::from_millis(ms.into())).unwrap_or(now));
+        Self { uncertain_since, ..Self::new(attempt.id.clone(), call, now) }
+    }
+
     /// Time at which the caller stops waiting for a step, and returns [`CallRoute::timed_out`].
     #[must_use]
     pub fn deadline(&self) -> Instant {

@@ -99,6 +99,8 @@ pub enum RoomAnswer {
     Meeting(Reply),
     /// The room refused the call.
     Refused(CallRefusal),
+    /// The subroom with this name performs the call. The root's host passes it on, so no other node receives this answer.
+    Delegated(String),
 }
 
 /// Reason why a room refuses a call.
@@ -249,7 +251,12 @@ impl RoomAnswer {
     pub fn message<M: Message + Default>(self) -> Option<M> {
         match self {
             Self::Is(blob) => blob.read().ok(),
-            Self::Nothing | Self::Done | Self::Quality(_) | Self::Meeting(_) | Self::Refused(_) => None,
+            Self::Nothing
+            | Self::Done
+            | Self::Quality(_)
+            | Self::Meeting(_)
+            | Self::Refused(_)
+            | Self::Delegated(_) => None,
         }
     }
 

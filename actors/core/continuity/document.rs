@@ -3,12 +3,14 @@
 use crate::calls::call_log::{CallLog, LoggedCall};
 use crate::client_codecs::DisabledCodecs;
 use crate::settings::MediaSettings;
+use crate::subrooms::record::{PartsRecord, RemoteRecord};
 use crate::webhook::PendingWebhook;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use starling_actor_types::blob::Blob;
 use starling_actor_types::calendar::millis;
 use starling_actor_types::report::Attendance;
 use starling_media_types::codec::{Codec, Kind};
+use starling_media_types::id::TrackKey;
 use starling_meeting::Record;
 use starling_protocol::id::NodeId;
 use starling_protocol::token::Claims;
@@ -87,6 +89,9 @@ pub struct RoomRecord {
     /// Track sids of the microphones that automatic subscription leaves out.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub idle_microphones: BTreeSet<String>,
+    /// The other parts of a large room.
+    #[serde(skip_serializing_if = "PartsRecord::is_empty")]
+    pub parts: PartsRecord,
 }
 
 /// Metadata and attributes of a participant who may join again with a token that lacks some of them.
@@ -134,6 +139,12 @@ pub struct SessionRecord {
     /// Nodes of earlier versions drop the field, and list everybody.
     #[serde(skip_serializing_if = "Listing::is_viewer")]
     pub listing: Listing,
+    /// In a large room: the keys of its tracks by sid, which stay the same at every host.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub track_keys: BTreeMap<String, TrackKey>,
+    /// A participant of another part of a large room. Of the other fields, it has only the handles in `data`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub remote: Option<Box<RemoteRecord>>,
     /// The part that its participant actor maintains.
     pub own: ParticipantRecord,
 }
@@ -354,6 +365,9 @@ impl Change {
 impl SessionRecord {
     /// Records sequence and nonce of an accepted message of this participant.
     pub fn record_message(&mut self, sequence: u32, nonce: &Blob) {
+        if self.remote.is_some() {
+            return;
+        }
         self.reliable_sequence = self.reliable_sequence.max(sequence);
         record_nonce(&mut self.nonces, nonce);
     }
@@ -430,6 +444,15 @@ impl ReliableMessage {
 }
 
 impl ReliableMessageBody {
+    /// Whether a sequence number or a nonce tells the message from its sender's others.
+    pub(crate) fn has_name(&self) -> bool {
+        self.sequence > 0 || !self.nonce.is_empty()
+    }
+
+    pub(crate) fn has_same_name(&self, other: &Self) -> bool {
+        self.sequence == other.sequence && self.sender == other.sender && self.nonce == other.nonce
+    }
+
     /// Whether the message is for this participant.
     pub fn is_for(&self, sid: &str, identity: &str) -> bool {
         (self.identities.is_empty() && self.sids.is_empty())

@@ -59,6 +59,11 @@ fn estimated_record_bytes(key: &str, record: Option<&Record>) -> usize {
 
 fn estimated_session_bytes(session: &SessionRecord) -> usize {
     let blobs = session.info.len() + session.permission.len() + session.audience.len();
+    let blobs = blobs
+        + session
+            .remote
+            .as_ref()
+            .map_or(0, |remote| remote.info.len() + remote.blobs.iter().map(|blob| blob.len()).sum::<usize>());
     let entries = session.choices.len() + session.nonces.len();
     let data: usize = session.data.blobs.iter().map(|blob| blob.len() + ENTRY_BYTES).sum();
     SESSION_BYTES + blobs + data + entries * ENTRY_BYTES + estimated_participant_bytes(&session.own)

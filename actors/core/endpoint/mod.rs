@@ -11,6 +11,7 @@ use crate::continuity::document::ParticipantRecord;
 use crate::effect::RoomEffect;
 use crate::endpoint::message::{ForwardMessage, FromEndpoint, ToEndpoint};
 use crate::signal::Message;
+use starling_cluster_types::member::MemberId;
 use starling_media_types::codec::{Channel, Kind};
 use starling_media_types::id::{PeerId, RoomKey};
 use starling_protocol::id::NodeId;
@@ -27,6 +28,19 @@ pub(crate) enum Endpoint {
     Forwarded { source: RoomKey },
     /// The recorders of the room, which share one member.
     Recorder(Recorder),
+    /// A participant whose session is in another part of a large room.
+    Remote(Remote),
+}
+
+/// The place and the grants of a participant in another part of the room.
+#[derive(Debug, Default)]
+pub(crate) struct Remote {
+    /// Id of its subroom; empty for the root.
+    pub home: String,
+    /// The node that receives its tracks, if it has any.
+    pub node: Option<MemberId>,
+    pub is_host: bool,
+    pub may_record: bool,
 }
 
 /// The connection of a client, as far as the room has to know it.
@@ -68,6 +82,8 @@ pub(crate) enum Delivery {
     Effect(RoomEffect),
     /// The endpoint answers at once.
     Answer(FromEndpoint),
+    /// The message is for another part of the room.
+    Remote(ToEndpoint),
 }
 
 impl Endpoint {
@@ -92,6 +108,7 @@ impl Endpoint {
                 recorder.needs_roster |= response.is_update();
                 None
             }
+            (Self::Remote(_), message) => Some(Delivery::Remote(message)),
             (Self::Forwarded { .. } | Self::Recorder(_), _) => None,
         }
     }

@@ -2,13 +2,15 @@
 //! stages of a migration. The room's actor and the simulation of clusters both run this state machine.
 
 mod calls;
+mod joins;
 mod replication;
 mod stage;
 #[cfg(test)]
 mod tests;
 
 use crate::agents::{AgentEvent, JobAcceptance};
-use crate::continuity::replicator::Replicator;
+use crate::client::{Join, WebSocket};
+use crate::continuity::replicator::{Failure, Replicator};
 use crate::effect::{RequestId, RoomEffect, RoomReply};
 use crate::endpoint::message::FromEndpoint;
 use crate::input::RoomInput;
@@ -37,6 +39,8 @@ pub struct HostedRoom {
     held_for_calls: replication::Held,
     /// Calls that wait for a client's response, by their id.
     rpcs: BTreeMap<String, RequestId>,
+    /// Joins that wait for an attachment between root and subroom.
+    held_joins: Vec<(Box<Join>, WebSocket)>,
     reported_load: (usize, bool),
     /// Whether the log says that the room is too large for its standby.
     reported_too_large: bool,
@@ -46,7 +50,8 @@ pub struct HostedRoom {
 impl HostedRoom {
     /// Hosts a new or restored room on the node `me`. The first input should be the view of the cluster.
     #[must_use]
-    pub fn new(room: RoomState, me: MemberId, epoch: Epoch) -> Self {
+    pub fn new(mut room: RoomState, me: MemberId, epoch: Epoch) -> Self {
+        room.set_host(me.clone(), epoch.clone());
         Self {
             room,
             me,
@@ -56,6 +61,7 @@ impl HostedRoom {
             held: replication::Held::default(),
             held_for_calls: replication::Held::default(),
             rpcs: BTreeMap::new(),
+            held_joins: Vec::new(),
             reported_load: (0, false),
             reported_too_large: false,
             effects: VecDeque::new(),
@@ -71,6 +77,7 @@ impl HostedRoom {
             }
             self.finish_input(now);
             due.extend(self.enforce_stage_limits(now));
+            due.extend(self.release_joins());
         }
     }
 
@@ -89,19 +96,14 @@ impl HostedRoom {
     /// Applies an input. Returns the queued inputs that can be handled now.
     fn apply(&mut self, input: RoomInput, now: Instant) -> VecDeque<RoomInput> {
         match input {
-            RoomInput::Join { join, websocket } => {
-                let first = self.room.open_session(*join, &websocket, now);
-                self.reply_after_commit(websocket.number, RoomReply::Session(first));
-            }
+            RoomInput::Join { join, websocket } => self.join(join, websocket, now),
             RoomInput::From { sid, message } => self.handle_endpoint(sid, *message, now),
             RoomInput::Data { sid, channel, payload, credit } => {
                 self.room.data_from(&sid, channel, &payload, now);
                 self.room.attach_credit(credit);
             }
-            RoomInput::Speakers(levels) => {
-                self.room.microphones_spoke(&levels, now);
-                self.room.speakers(&levels);
-            }
+            RoomInput::Speakers(levels) => self.room.levels_measured(&levels, now),
+            RoomInput::Subroom(event) => self.room.handle_subroom_event(event, now),
             RoomInput::Call { request, attempt, call, is_node_full } => {
                 self.call(request, attempt, call, is_node_full, now)
             }
@@ -127,8 +129,16 @@ impl HostedRoom {
                 self.view = Some(view);
             }
             RoomInput::Replication { from, message } => self.handle_replication(&from, *message, now),
-            RoomInput::SendFailed { to, failure } => self.replicator.send_failed(&to, failure, now),
-            RoomInput::Adopt(epoch) => self.replicator.set_epoch(epoch, now),
+            RoomInput::SendFailed { to, failure } => {
+                if failure == Failure::NoLink {
+                    self.room.node_lost(&to, now);
+                }
+                self.replicator.send_failed(&to, failure, now);
+            }
+            RoomInput::Adopt(epoch) => {
+                self.room.set_host(self.me.clone(), epoch.clone());
+                self.replicator.set_epoch(epoch, now);
+            }
             RoomInput::Merge { request, document, source } => {
                 self.room.merge_from(source, *document, now);
                 // The losing host drops its sessions after this reply. If this node failed before the standby has them, they

@@ -8,6 +8,7 @@ use crate::continuity::wire::{LateMessage, Message, channel_number};
 use crate::effect::{RoomEffect, RoomReply};
 use crate::host::HostedRoom;
 use crate::input::RoomInput;
+use crate::subrooms::wire::SubroomEvent;
 use starling_cluster_types::member::MemberId;
 use starling_placement::Epoch;
 use starling_placement::limits::FREEZE_TIMEOUT;
@@ -115,6 +116,7 @@ impl HostedRoom {
                 | I::Call { .. }
                 | I::Applied { .. }
                 | I::Forward(_)
+                | I::Subroom(_)
                 | I::Agent(_)
                 | I::AcceptJob { .. }
                 | I::Merge { .. }
@@ -136,6 +138,7 @@ impl HostedRoom {
         match input {
             RoomInput::Data { .. } => self.send_late(late_message(&input).as_slice()),
             RoomInput::Call { request, .. } => self.reply(request, RoomReply::Call(HostReply::NotHere)),
+            RoomInput::Subroom(SubroomEvent::Message { from, message }) => self.room.refuse(from, &message),
             RoomInput::Join { websocket: WebSocket { number: request, .. }, .. }
             | RoomInput::Applied { request, .. }
             | RoomInput::AcceptJob { request, .. }

@@ -130,7 +130,7 @@ impl RoomState {
                     member.map(|member| job(Some(slim(&member.info)))).into_iter().collect()
                 }
                 (Ok(job_type), None) => {
-                    let members = self.members.participants().filter(|member| needs_agent(member, job_type));
+                    let members = self.members.everybody().filter(|member| needs_agent(member, job_type));
                     members.map(|member| job(Some(slim(&member.info)))).collect()
                 }
                 (Err(_), _) => Vec::new(),

@@ -14,7 +14,7 @@ impl RoomState {
     /// The report up to now, and the identities of the participants who are in the room.
     pub(super) fn attendance_state(&mut self, now: Instant) -> Reply {
         let report = self.report(now);
-        let present = self.members.participants().filter(|member| !member.waits).map(|member| &member.info.identity);
+        let present = self.members.everybody().filter(|member| !member.waits).map(|member| &member.info.identity);
         Reply::json(&json!({ "report": report, "present": present.collect::<Vec<_>>() }))
     }
 
@@ -35,7 +35,14 @@ impl RoomState {
     /// Counts the time of the participants that may have changed or are due; with `all`, of everybody.
     pub(super) fn record_attendances(&mut self, now: Instant, all: bool) {
         let mut sids = self.members.take_touched();
+        if self.is_large() {
+            self.sharing.touched.extend(sids.iter().cloned());
+        }
         sids.append(&mut self.speakers.changed);
+        // The root has the attendance of everybody.
+        if self.subroom.is_some() {
+            return;
+        }
         self.attendances.record(sids, (&self.members, &self.speakers), (now, self.calendar.unix_ms(now)), all);
     }
 }

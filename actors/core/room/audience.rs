@@ -36,10 +36,14 @@ impl RoomState {
 
     /// Gives the places of viewers who have left or got a role to the members of the audience who joined first.
     pub(super) fn fill_viewer_places(&mut self, now: Instant) {
-        while !self.closed && self.has_viewer_place() {
+        while !self.closed && self.subroom.is_none() && self.has_viewer_place() {
             let Some(sid) = self.members.with_listing(Listing::Unlisted).1.cloned() else { return };
             self.set_listing(&sid, Listing::Viewer, None);
-            self.introduce(&sid, now);
+            if self.members.get(&sid).is_some_and(|member| member.remote().is_some()) {
+                self.list_remote(&sid, now);
+            } else {
+                self.introduce(&sid, now);
+            }
         }
     }
 
@@ -79,13 +83,17 @@ impl RoomState {
     }
 
     pub(super) fn has_viewer_place(&mut self) -> bool {
+        if let Some(subroom) = &self.subroom {
+            return subroom.terms.has_viewer_place;
+        }
         self.members.with_listing(Listing::Viewer).0 < self.config.room.listed_max
     }
 
     /// Whether one more member can be listed for this reason, if necessary in place of the one that was active longest ago.
     fn free_active_place(&mut self, reason: Listing, now: Instant) -> bool {
+        let limit = self.active_listed_max();
         let (count, first) = self.members.with_listing(reason);
-        let Some(sid) = first.filter(|_| count >= ACTIVE_LISTED_MAX).cloned() else { return true };
+        let Some(sid) = first.filter(|_| count >= limit).cloned() else { return true };
         let active_at = self.members.get(&sid).and_then(|member| member.active_at);
         if active_at.is_some_and(|at| now < at + ACTIVE_LISTED_KEPT) {
             return false;
@@ -95,14 +103,14 @@ impl RoomState {
         true
     }
 
-    fn set_listing(&mut self, sid: &str, listing: Listing, active_at: Option<Instant>) {
+    pub(super) fn set_listing(&mut self, sid: &str, listing: Listing, active_at: Option<Instant>) {
         if let Some(member) = self.members.get_mut(sid) {
             (member.listing, member.active_at) = (listing, active_at);
         }
     }
 
     /// Announces a member that has left the audience with an early batch.
-    fn introduce(&mut self, sid: &str, now: Instant) {
+    pub(super) fn introduce(&mut self, sid: &str, now: Instant) {
         let Some(member) = self.members.get_mut(sid) else { return };
         member.info.version += 1;
         let update = Update::of(&member.info);

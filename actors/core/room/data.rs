@@ -76,6 +76,7 @@ impl RoomState {
     /// Has the deliveries that a message has caused hold its credit, so that slow receivers slow its sender.
     pub(crate) fn attach_credit(&mut self, credit: Option<Credit>) {
         let Some(credit) = credit else { return };
+        self.share_credit(&credit);
         for effect in &mut self.effects {
             if let RoomEffect::SendData { payload, .. } = effect {
                 *payload = credit.attach(std::mem::take(payload));
@@ -172,6 +173,7 @@ impl RoomState {
         let (sender, payload) = (sid.to_owned(), Blob::from(packet.encode_to_vec()));
         let message = ReliableMessage::from(ReliableMessageBody { sender, payload, ..ReliableMessageBody::default() });
         self.deliver(&message, channel, |member| member.permission.can_subscribe_metrics);
+        self.share_message(&message, channel, true);
     }
 
     /// Delivers a message of the server.
@@ -199,11 +201,31 @@ impl RoomState {
         let Destinations { identities, sids } = destinations;
         let at_ms = self.calendar.unix_ms(now);
         let (sender, payload) = (sender.to_owned(), Blob::from(payload));
+        // The parts of a large room recognize a repeated message by its sequence number or its nonce.
+        let needs_nonce = self.is_large() && channel == Channel::Reliable && sequence == 0 && nonce.is_empty();
+        let nonce = if needs_nonce { self.ids.bytes(16).into() } else { nonce };
         let message =
             ReliableMessage::from(ReliableMessageBody { at_ms, sender, sequence, nonce, identities, sids, payload });
+        self.deliver_in_turn(&message, channel, |_| true, now);
+        self.share_message(&message, channel, false);
+        if channel == Channel::Reliable {
+            self.log.keep(message);
+        } else {
+            self.log.sequence_used(&message.sender, 0, message.nonce.clone());
+        }
+    }
+
+    /// Like [`RoomState::deliver`], once the receivers have the update that lists the sender.
+    pub(super) fn deliver_in_turn(
+        &mut self,
+        message: &ReliableMessage,
+        channel: Channel,
+        wants: impl Fn(&Member) -> bool,
+        now: Instant,
+    ) {
         let known_at = self.members.get(&message.sender).and_then(|sender| sender.known_at).filter(|at| *at > now);
         if let Some(known_at) = known_at {
-            let peers = self.receivers(&message, channel, |_| true);
+            let peers = self.receivers(message, channel, wants);
             let bytes = size_of_val(peers.as_slice()) + message.payload.len();
             if !peers.is_empty() {
                 self.delayed_data.push(
@@ -216,12 +238,7 @@ impl RoomState {
         } else {
             // The sender's earlier messages may be due.
             self.send_due_data(now);
-            self.deliver(&message, channel, |_| true);
-        }
-        if channel == Channel::Reliable {
-            self.log.keep(message);
-        } else {
-            self.log.sequence_used(&message.sender, 0, message.nonce.clone());
+            self.deliver(message, channel, wants);
         }
     }
 

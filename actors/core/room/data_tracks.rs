@@ -59,13 +59,18 @@ impl RoomState {
         self.reconcile_data_tracks();
     }
 
-    fn add_data_track(&mut self, sid: &str, info: lk::DataTrackInfo) {
+    /// Takes a handle for subscribers; `None` if all are in use.
+    pub(super) fn next_data_handle(&mut self) -> Option<u16> {
         let is_free =
             |handle: &u16| self.members.publishers().all(|member| !member.data.handles.values().any(|it| it == handle));
         let last = self.last_data_handle;
         // A handle is reused as late as possible, because packets of its former track may still arrive.
-        let Some(handle) = (last..u16::MAX).chain(0..last).map(|handle| handle + 1).find(is_free) else { return };
-        self.last_data_handle = handle;
+        self.last_data_handle = (last..u16::MAX).chain(0..last).map(|handle| handle + 1).find(is_free)?;
+        Some(self.last_data_handle)
+    }
+
+    fn add_data_track(&mut self, sid: &str, info: lk::DataTrackInfo) {
+        let Some(handle) = self.next_data_handle() else { return };
         if let (Some(member), Ok(published)) = (self.members.get_mut(sid), u16::try_from(info.pub_handle)) {
             member.data.handles.insert(published, handle);
             member.info.data_tracks.push(info);
@@ -230,6 +235,7 @@ impl RoomState {
                 payload: payload.freeze(),
             });
         }
+        self.share_frame(sid, packet);
         Ok(())
     }
 

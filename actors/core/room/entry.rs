@@ -8,6 +8,7 @@ use crate::error::JoinError;
 use crate::permission;
 use crate::room::{RoomState, meeting};
 use crate::state::member::Member;
+use crate::subrooms::wire::Command;
 use starling_meeting::{Caller, People, TagSource};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::State;
@@ -58,6 +59,10 @@ impl RoomState {
 
     /// Permission of a participant who joins, and whether it waits. Its token's permission applies when it is admitted.
     pub(crate) fn enter(&mut self, join: &Join, now: Instant) -> Result<(lk::ParticipantPermission, bool), JoinError> {
+        if self.subroom.is_some() {
+            let waits = join.routing.ticket.as_ref().is_some_and(|ticket| ticket.waits);
+            return Ok((if waits { waiting_permission() } else { permission::from_grants(&join.claims.video) }, waits));
+        }
         // Only the meeting page issues such tokens.
         if join.claims.video.only_room {
             self.meeting.mark_page(self.calendar.unix_ms(now));
@@ -85,7 +90,7 @@ impl RoomState {
 
     /// The participants as the meeting needs them.
     pub(crate) fn people(&self) -> People {
-        self.people_among(&self.members.participants().collect::<Vec<_>>())
+        self.people_among(&self.members.everybody().collect::<Vec<_>>())
     }
 
     /// Some participants as the meeting needs them.
@@ -102,6 +107,9 @@ impl RoomState {
     /// Gives a participant who waits the permissions of its token.
     pub(crate) fn admit(&mut self, identity: &str, now: Instant) {
         let Some(member) = self.members.by_identity(identity) else { return };
+        if member.remote().is_some() {
+            return self.command(&member.info.sid.clone(), Command::Admit);
+        }
         let permission = permission::from_grants(&member.claims().video);
         self.grant(identity, permission, now);
     }
@@ -143,20 +151,27 @@ impl RoomState {
 
     /// Gives a participant the host's grants of another one.
     pub(crate) fn make_host(&mut self, identity: &str, by: &str, now: Instant) {
-        let grants = |member: &Member| member.claims().video.room_record;
-        let may_record = self.members.by_identity(by).is_some_and(grants);
-        let Some(sid) = self.members.sid_of(identity).cloned() else { return };
-        if let Some(session) = self.members.session_mut(&sid) {
+        let may_record = self.members.by_identity(by).is_some_and(Member::may_record);
+        if let Some(sid) = self.members.sid_of(identity).cloned() {
+            self.grant_host(&sid, may_record, now);
+        }
+    }
+
+    pub(super) fn grant_host(&mut self, sid: &str, may_record: bool, now: Instant) {
+        if let Some(session) = self.members.session_mut(sid) {
             session.record.claims.video.room_admin = true;
         }
-        self.to(&sid, ToEndpoint::HostGranted { may_record });
-        if self.members.get(&sid).is_some_and(|member| member.listing == Listing::Unlisted) {
-            self.announce(&sid, false, now);
+        self.to(sid, ToEndpoint::HostGranted { may_record });
+        if self.members.get(sid).is_some_and(|member| member.listing == Listing::Unlisted) {
+            self.announce(sid, false, now);
         }
     }
 
     /// Makes participants and records agree after the records of another host were added.
     pub(crate) fn settle_entries(&mut self, now: Instant) {
+        if self.subroom.is_some() {
+            return;
+        }
         for sid in self.members.sids() {
             let Some(member) = self.members.get(&sid) else { continue };
             let identity = member.info.identity.clone();

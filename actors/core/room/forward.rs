@@ -65,7 +65,7 @@ impl RoomState {
                 self.effects.push_back(RoomEffect::ToForwardingRoom { source, message });
             }
             // The same participant has joined again.
-            Endpoint::Session(_)
+            Endpoint::Session(_) | Endpoint::Remote(_)
                 if reason != DisconnectReason::DuplicateIdentity && self.room.forwards.contains_key(&identity) =>
             {
                 self.end_forwards(&member.info, reason);
@@ -77,8 +77,7 @@ impl RoomState {
 
     /// Ends the forwarding on this node, because the room continues on another one.
     pub(crate) fn retire_forwards(&mut self) {
-        let forwarded: Vec<lk::ParticipantInfo> =
-            self.members.participants().map(|member| member.info.clone()).collect();
+        let forwarded: Vec<lk::ParticipantInfo> = self.members.everybody().map(|member| member.info.clone()).collect();
         forwarded.iter().for_each(|info| self.end_forwards(info, DisconnectReason::Migration));
         let sources: BTreeSet<RoomKey> = self
             .members
@@ -122,7 +121,7 @@ impl RoomState {
         let is_ended = info.state == lk::participant_info::State::Disconnected as i32;
         match known {
             // The participant has joined this room itself.
-            Some(member) if member.session().is_some() => return,
+            Some(member) if member.session().is_some() || member.remote().is_some() => return,
             Some(_) if is_ended => return self.remove(&sid, info.disconnect_reason(), now),
             Some(member) if member.info.sid != sid => {
                 let former = member.info.sid.clone();
@@ -158,7 +157,7 @@ impl RoomState {
     }
 
     /// Changes the qualities that subscribers of another room need.
-    fn request_forwarded_quality(&mut self, room: &str, update: &lk::SubscribedQualityUpdate, now: Instant) {
+    pub(super) fn request_forwarded_quality(&mut self, room: &str, update: &lk::SubscribedQualityUpdate, now: Instant) {
         for codec in &update.subscribed_codecs {
             let enabled = codec.qualities.iter().filter(|quality| quality.enabled);
             let highest = enabled.filter_map(|quality| u8::try_from(quality.quality).ok()).max();

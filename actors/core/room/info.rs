@@ -170,6 +170,10 @@ impl RoomState {
 
     /// Updates the numbers in the room's info. Clients receive changed numbers after a delay, and a changed recording status at once.
     pub(super) fn count_participants(&mut self, now: Instant) {
+        // A subroom has the numbers from its root.
+        if self.subroom.is_some() {
+            return;
+        }
         let counts = self.members.counts();
         let counted = (counts.visible, counts.publishers, counts.recorders > 0 || self.is_recorded());
         let before = std::mem::replace(&mut self.counted, counted);

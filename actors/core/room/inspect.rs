@@ -47,7 +47,7 @@ impl RoomState {
     #[must_use]
     pub fn noticing_count(&self) -> usize {
         let counts = self.members.counts();
-        if self.config.handover { counts.noticing } else { counts.participants }
+        if self.config.handover { counts.noticing } else { counts.participants - counts.remote }
     }
 
     /// Whether a move of the room would end a session.
@@ -100,7 +100,13 @@ impl RoomState {
     pub fn tokens(&self, identity: Option<&str>) -> Vec<(String, Claims)> {
         let token = |member: &Member| (member.info.identity.clone(), member.claims().clone());
         match identity {
-            Some(identity) => self.members.by_identity(identity).map(token).into_iter().collect(),
+            Some(identity) => self
+                .members
+                .by_identity(identity)
+                .filter(|member| member.remote().is_none())
+                .map(token)
+                .into_iter()
+                .collect(),
             None => self.members.participants().map(token).collect(),
         }
     }
@@ -139,7 +145,7 @@ impl RoomState {
             "metadata": self.room.settings.metadata,
             "max_participants": self.room.settings.max_participants,
             "closes_in_s": self.closes_at.map(|at| at.saturating_duration_since(now).as_secs()),
-            "participants": people.collect::<serde_json::Map<_, _>>(),
+            "subrooms": self.room.parts.subrooms, "remote_participants": self.members.counts().remote, "participants": people.collect::<serde_json::Map<_, _>>(),
         })
     }
 }

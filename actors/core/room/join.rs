@@ -37,6 +37,10 @@ impl RoomState {
         if self.closed || self.retired {
             return Err(JoinError::Unavailable { reason: "room is closing".into() });
         }
+        // The root has checked the join of a subroom.
+        if self.subroom.is_some() {
+            return Ok(());
+        }
         if self.meeting.is_barred(&join.claims.sub) {
             return Err(JoinError::TokenRevoked);
         }
@@ -64,8 +68,10 @@ impl RoomState {
             self.rebuild(&join, now);
             return Ok(self.resume(&join, websocket, now).unwrap_or_else(refused_resume));
         }
-        self.configure(&join.claims, now);
-        self.report_start(now);
+        if self.subroom.is_none() {
+            self.configure(&join.claims, now);
+            self.report_start(now);
+        }
         self.restore_role(&mut join.claims);
         self.join(&join, websocket, now)
     }
@@ -144,7 +150,7 @@ impl RoomState {
     /// participants see it once its tracks are known.
     pub(super) fn rebuild(&mut self, join: &Join, now: Instant) -> Option<()> {
         let sid = &join.parameters.participant_sid;
-        let is_young = now.saturating_duration_since(self.calendar.at) < REBUILD_AGE;
+        let is_young = self.subroom.is_none() && now.saturating_duration_since(self.calendar.at) < REBUILD_AGE;
         let is_free = !self.members.contains(sid) && !self.members.has_identity(&join.claims.sub);
         if !is_young || !is_free || !is_sid(sid, "PA_") || self.validate(join).is_err() {
             return None;

@@ -52,7 +52,7 @@ impl RoomState {
 
     /// Shows the meeting a reliable message that other participants receive.
     pub(crate) fn observe_message(&mut self, sid: &str, packet: &lk::DataPacket, now: Instant) {
-        let Some(member) = self.members.get(sid) else { return };
+        let Some(member) = self.members.get(sid).filter(|_| self.subroom.is_none()) else { return };
         self.meeting.observe(&caller(member), packet, self.calendar.unix_ms(now));
         self.apply_meeting_effects(now);
     }
@@ -129,7 +129,7 @@ pub(crate) fn caller(member: &Member) -> Caller {
     Caller {
         identity: member.info.identity.clone(),
         name: member.info.name.clone(),
-        is_host: member.claims().video.room_admin,
+        is_host: member.is_host(),
         may_write: member.permission.can_publish_data,
         is_service: member.dependent || member.info.kind() == Kind::Ingress,
     }

@@ -40,7 +40,8 @@ impl RoomState {
         self.attendances.merge(attendances);
         self.meeting.merge(meeting);
         let mut theirs = BTreeMap::new();
-        for (sid, record) in sessions {
+        // The other parts of a large room report their members themselves.
+        for (sid, record) in sessions.into_iter().filter(|(_, record)| record.remote.is_none()) {
             if self.members.contains(&sid) {
                 self.merge_session(&sid, record, now);
             } else if self.yields_identity(&record, now) {
@@ -51,6 +52,7 @@ impl RoomState {
         restored.iter().for_each(|sid| self.announce(sid, true, now));
         restored.iter().for_each(|sid| self.subscribe_restored(sid));
         let missing = self.deliver_missing(reliable_messages);
+        self.share_merged(&missing, now);
         self.log.merge(missing, calls, self.calendar.unix_ms(now));
         self.settle_entries(now);
         self.apply_rules(now);
@@ -75,7 +77,7 @@ impl RoomState {
 
     /// Merges a session that both hosts have.
     fn merge_session(&mut self, sid: &str, theirs: SessionRecord, now: Instant) {
-        let Some(ours) = self.members.get(sid) else { return };
+        let Some(ours) = self.members.get(sid).filter(|ours| ours.remote().is_none()) else { return };
         let permission = theirs.permission.read().unwrap_or_default();
         let permission = stricter(&ours.permission, &permission);
         // A disconnected session does not change here, but the other host may have served its client.
@@ -150,13 +152,7 @@ impl RoomState {
     /// Delivers the messages that only the other host has, each once, and returns them.
     fn deliver_missing(&mut self, theirs: VecDeque<ReliableMessage>) -> Vec<ReliableMessage> {
         let is_same = |ours: &ReliableMessage, theirs: &ReliableMessage| {
-            let has_name = theirs.sequence > 0 || !theirs.nonce.is_empty();
-            ours.sender == theirs.sender
-                && if has_name {
-                    (ours.sequence, &ours.nonce) == (theirs.sequence, &theirs.nonce)
-                } else {
-                    ours == theirs
-                }
+            if theirs.has_name() { ours.has_same_name(theirs) } else { ours == theirs }
         };
         let missing = |message: &ReliableMessage| {
             !self.log.may_have_expired(message) && !self.log.messages().iter().any(|ours| is_same(ours, message))
@@ -177,6 +173,7 @@ impl RoomState {
     /// changes nothing.
     pub(crate) fn retire(&mut self) {
         self.retire_forwards();
+        self.retire_links();
         self.send_delayed_data();
         self.retired = true;
     }
@@ -188,7 +185,8 @@ impl RoomState {
         }
         self.members.remove(sid);
         self.effects.push_back(RoomEffect::SessionEnded { sid: sid.into() });
-        if self.members.counts().participants == 0 && !std::mem::replace(&mut self.closed, true) {
+        let counts = self.members.counts();
+        if counts.participants == counts.remote && !std::mem::replace(&mut self.closed, true) {
             self.report_closed(now);
         }
     }

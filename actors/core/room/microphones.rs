@@ -29,6 +29,13 @@ impl RoomState {
             return;
         }
         let track_sid = &track.info.sid;
+        if self.subroom.is_some() {
+            // Until the root decides, the microphone displaces no other one.
+            if is_new && !self.has_microphone_place(track_sid) {
+                self.room.idle_microphones.insert(track_sid.clone());
+            }
+            return;
+        }
         self.microphone_uses.entry(track_sid.clone()).or_default().used_at = Some(now);
         if is_new && !self.free_microphone_place(track_sid, !track.info.muted, now) {
             self.room.idle_microphones.insert(track_sid.clone());
@@ -54,7 +61,11 @@ impl RoomState {
     /// Gives the place of a removed track to the microphone that was used last.
     pub(super) fn microphone_ended(&mut self, track_sid: &str) {
         self.microphone_uses.remove(track_sid);
-        if self.closed || self.room.idle_microphones.is_empty() || self.room.idle_microphones.remove(track_sid) {
+        if self.closed
+            || self.room.idle_microphones.is_empty()
+            || self.room.idle_microphones.remove(track_sid)
+            || self.subroom.is_some()
+        {
             return;
         }
         let next =
@@ -102,7 +113,7 @@ impl RoomState {
         (!track.muted, self.microphone_uses.get(&track.sid).and_then(|it| it.used_at))
     }
 
-    fn set_microphone_idle(&mut self, track_sid: &str, is_idle: bool) {
+    pub(super) fn set_microphone_idle(&mut self, track_sid: &str, is_idle: bool) {
         if is_idle {
             self.room.idle_microphones.insert(track_sid.into());
         } else {
@@ -110,6 +121,9 @@ impl RoomState {
         }
         if let Some(owner) = self.members.publisher_of(track_sid).cloned() {
             self.reconcile_track(&owner, track_sid);
+            if self.root.is_some() {
+                self.sharing.touched.insert(owner);
+            }
         }
     }
 }

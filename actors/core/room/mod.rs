@@ -32,6 +32,7 @@ mod restore;
 mod rules;
 pub(crate) mod server_api;
 mod server_rpc;
+mod subrooms;
 mod subscription;
 #[cfg(test)]
 mod tests;
@@ -53,10 +54,13 @@ use crate::state::room_data::{RoomData, Tracked};
 use crate::state::server_calls::{ServerCall, ServerCalls};
 use crate::state::speakers::Speakers;
 use crate::state::updates::Updates;
+use crate::subrooms::state::{Root, Sharing, Subroom};
 use starling_actor_types::calendar::Calendar;
 use starling_actor_types::ids::{Ids, Numbers};
+use starling_cluster_types::member::MemberId;
 use starling_media_types::id::RoomKey;
 use starling_meeting::Meeting;
+use starling_placement::Epoch;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -85,6 +89,12 @@ pub struct RoomState {
     replicated_room: RoomRecord,
 
     // State that ends with this host.
+    /// This node, and the room's epoch here.
+    host: Option<(MemberId, Epoch)>,
+    /// A large room has one of these two.
+    root: Option<Box<Root>>,
+    subroom: Option<Box<Subroom>>,
+    sharing: Sharing,
     config: Arc<RoomsConfig>,
     key: RoomKey,
     ids: Ids,
@@ -143,7 +153,11 @@ impl RoomState {
             sif_trailer: ids.bytes(16),
             ..RoomData::default()
         };
-        Self {
+        let mut state = Self {
+            host: None,
+            root: None,
+            subroom: None,
+            sharing: Sharing::default(),
             closes_at: Some(now + Duration::from_secs(room.settings.empty_timeout_s.into())),
             room: Tracked::new(room),
             members: Members::default(),
@@ -174,7 +188,9 @@ impl RoomState {
             retired: false,
             answers: VecDeque::new(),
             effects: VecDeque::new(),
-        }
+        };
+        state.start_subroom();
+        state
     }
 
     /// Returns the next effect.
@@ -196,6 +212,7 @@ impl RoomState {
             self.room.reservations.next_deadline(),
             self.next_meeting_deadline(),
             self.omitted_values_deadline(),
+            self.next_parts_deadline(),
             self.server_calls.values().map(ServerCall::deadline).min(),
         ];
         deadlines.into_iter().flatten().min().filter(|_| !self.retired)
@@ -224,6 +241,7 @@ impl RoomState {
         self.room.reservations.expire(now);
         self.handle_agent_timeouts(now);
         self.update_meeting(now);
+        self.handle_parts_timeout(now);
         self.end_simulated_speakers(now);
         self.resync_speakers(now);
         if self.quality_at <= now {
@@ -288,6 +306,7 @@ impl RoomState {
         self.fill_viewer_places(now);
         self.update_recorders();
         self.record_attendances(now, false);
+        self.sync_parts(now);
     }
 
     /// Sends a message to the endpoint of a member.
@@ -298,6 +317,7 @@ impl RoomState {
         match self.members.deliver(&self.room.name, sid, message) {
             Some(Delivery::Effect(effect)) => self.effects.push_back(effect),
             Some(Delivery::Answer(answer)) => self.answers.push_back((sid.into(), answer)),
+            Some(Delivery::Remote(message)) => self.to_remote(sid, message),
             None => {}
         }
     }
@@ -313,6 +333,7 @@ impl RoomState {
 
     fn broadcast_room(&mut self) {
         self.broadcast(&self.room_update(), None);
+        self.share_room();
     }
 
     fn room_update(&self) -> EncodedResponse {
@@ -321,7 +342,7 @@ impl RoomState {
 
     fn check(&self) {
         debug_assert!(
-            self.closed || self.is_deserted() == self.closes_at.is_some(),
+            self.closed || self.root.is_some() || self.is_deserted() == self.closes_at.is_some(),
             "a deserted room has a closing time"
         );
     }

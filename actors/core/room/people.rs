@@ -50,7 +50,7 @@ impl RoomState {
         }
         let audience = self.members.with_listing(Listing::Unlisted).0;
         let members: Vec<&Member> =
-            if caller.is_host { self.members.participants().collect() } else { self.members.listed().collect() };
+            if caller.is_host { self.members.everybody().collect() } else { self.members.listed().collect() };
         let text = folded(text.trim());
         let mut matches: Vec<(String, &Member)> = members
             .into_iter()

@@ -33,7 +33,8 @@ impl RoomState {
     /// would drop any further session.
     pub(crate) fn is_at_maximum_for(&self, identity: &str) -> bool {
         let others = self.members.counts().participants - usize::from(self.members.has_identity(identity));
-        others + self.room.reservations.places_except(identity) >= DOCUMENT_SESSIONS_MAX
+        others + self.admitted_except(identity) + self.room.reservations.places_except(identity)
+            >= DOCUMENT_SESSIONS_MAX
     }
 
     /// Whether other identities have taken or reserved all places.
@@ -41,6 +42,6 @@ impl RoomState {
         let limit = self.room.settings.max_participants as usize;
         let has_place = self.members.by_identity(identity).is_some_and(Member::takes_place);
         let others = self.members.counts().places - usize::from(has_place);
-        limit > 0 && others + self.room.reservations.places_except(identity) >= limit
+        limit > 0 && others + self.admitted_except(identity) + self.room.reservations.places_except(identity) >= limit
     }
 }

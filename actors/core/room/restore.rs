@@ -7,6 +7,7 @@ use crate::endpoint::message::SessionOrigin;
 use crate::input::ImportedSession;
 use crate::permission;
 use crate::room::RoomState;
+use crate::room::entry::is_waiting;
 use crate::state::member::{Member, RoomTrack};
 use crate::state::message_log::MessageLog;
 use crate::state::room_data::RoomData;
@@ -31,13 +32,15 @@ impl RoomState {
     #[must_use]
     pub fn restore(mut self, document: Document) -> Self {
         let (now, now_ms) = (self.calendar.at, self.calendar.unix_ms);
-        let Document { room, sessions, reliable_messages, attendances, meeting, calls, version: _ } = document;
+        let Document { room, mut sessions, reliable_messages, attendances, meeting, calls, version: _ } = document;
         self.log = MessageLog::restore(reliable_messages, calls.restored(room.logs_calls, now_ms), now_ms);
         if let Some(room) = RoomData::restore(&self.room.name, room, now) {
             *self.room = room;
         }
         self.attendances.merge(attendances);
         self.meeting = Meeting::restore(meeting);
+        self.restore_parts(now);
+        self.restore_remote_members(&mut sessions, now);
         self.restore_server_calls(now);
         self.resend_webhooks();
         let restored = self.restore_sessions(sessions, now);
@@ -45,9 +48,10 @@ impl RoomState {
         self.continue_jobs(now);
         self.repeat_recent_messages();
         restored.iter().for_each(|sid| self.reconcile_subscriber(sid));
-        let settings = &self.room.settings;
-        let wait_s = if self.room.is_configured { settings.departure_timeout_s } else { settings.empty_timeout_s };
-        self.closes_at = self.is_deserted().then(|| now + Duration::from_secs(wait_s.into()));
+        let empty_timeout = Duration::from_secs(self.room.settings.empty_timeout_s.into());
+        let wait =
+            if self.room.is_configured || self.subroom.is_some() { self.departure_timeout() } else { empty_timeout };
+        self.closes_at = self.is_deserted().then(|| now + wait);
         restored.iter().for_each(|sid| self.update_forwards(sid));
         self.check();
         self
@@ -68,7 +72,7 @@ impl RoomState {
         restored
     }
 
-    /// Adds the member of a record. Its tracks get the given `keys`, or new ones. Returns `false` if the record is unusable.
+    /// Adds the member of a record. Its tracks get the given `keys`, those of the record, or new ones. Returns `false` if the record is unusable.
     pub(super) fn restore_session(
         &mut self,
         sid: &str,
@@ -78,7 +82,8 @@ impl RoomState {
     ) -> bool {
         let tracks = record.own.tracks.iter().filter(|track| track.is_announced).filter_map(|track| {
             let info = track.info.read::<lk::TrackInfo>().ok().filter(|info| !info.sid.is_empty())?;
-            let key = keys.get(&info.sid).copied().unwrap_or_else(|| self.numbers.track());
+            let known = keys.get(&info.sid).or_else(|| record.track_keys.get(&info.sid));
+            let key = known.copied().unwrap_or_else(|| self.numbers.track());
             Some(TrackFacts { key, kind: track.kind, publisher_sid: sid.into(), info, codecs: track.codecs.clone() })
         });
         let tracks = tracks.collect();
@@ -91,7 +96,10 @@ impl RoomState {
         {
             return false;
         }
-        member.waits = self.meeting.is_waiting(identity);
+        member.waits = match self.subroom {
+            Some(_) => is_waiting(&member.info, &member.permission),
+            None => self.meeting.is_waiting(identity),
+        };
         member.info.version = member.info.version.saturating_add(RESTORED_VERSION_STEP);
         self.members.insert(member);
         self.adopt_tracks(sid, tracks, now);

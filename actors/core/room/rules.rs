@@ -64,7 +64,7 @@ impl RoomState {
         let is_private = || {
             let named = identities.iter().map(|identity| self.members.by_identity(identity));
             let mut receivers = named.chain(sids.iter().map(|sid| self.members.get(sid)));
-            receivers.any(|receiver| receiver.is_none_or(|receiver| !receiver.claims().video.room_admin))
+            receivers.any(|receiver| receiver.is_none_or(|receiver| !receiver.is_host()))
         };
         self.meeting.allows_message(kind, author, locks, is_private)
     }

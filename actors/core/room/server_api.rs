@@ -33,11 +33,25 @@ pub(crate) enum CallProgress {
 impl RoomState {
     /// Performs a call, unless an earlier attempt has.
     pub(crate) fn handle_call(&mut self, attempt: &Attempt, call: RoomCall, now: Instant) -> CallProgress {
+        if self.lacks_members_for(&call) && !self.has_logged(&attempt.id) {
+            return CallProgress::Read(HostReply::NotHere);
+        }
+        let delegation = self.delegation(&call);
         if call.only_reads() {
-            return CallProgress::Read(HostReply::Answered(self.read(&call).unwrap_or_else(RoomAnswer::Refused)));
+            let answer = delegation.unwrap_or_else(|| self.read(&call).unwrap_or_else(RoomAnswer::Refused));
+            return CallProgress::Read(HostReply::Answered(answer));
         }
         if let Some(progress) = self.recognize(attempt, &call, now) {
             return progress;
+        }
+        match delegation {
+            // A repetition has to reach the same subroom, although the participant may have left by then.
+            Some(answer @ RoomAnswer::Delegated(_)) if !call.is_idempotent() => {
+                self.log_call(attempt.id.clone(), &answer, now);
+                return CallProgress::Changed(answer);
+            }
+            Some(answer) => return CallProgress::Read(HostReply::Answered(answer)),
+            None => {}
         }
         let awaited = match &call {
             RoomCall::MuteTrack(lk::MuteRoomTrackRequest { identity, .. })
@@ -93,7 +107,7 @@ impl RoomState {
         Ok(match call {
             RoomCall::Room => RoomAnswer::of(&self.info()),
             RoomCall::Participants => {
-                let participants = self.members.participants().map(|member| member.info.clone()).collect();
+                let participants = self.members.everybody().map(|member| member.info.clone()).collect();
                 RoomAnswer::of(&lk::ListParticipantsResponse { participants })
             }
             RoomCall::Participant { identity } => RoomAnswer::of(&self.participant(identity)?.info),

@@ -177,10 +177,13 @@ impl RoomState {
 
     /// Informs the publisher when the first subscription to its track is negotiated.
     pub(crate) fn first_subscribed(&mut self, sid: &str, track_sid: &str) {
-        let Some(subscribed) = self.members.get(sid).and_then(|member| member.subscribed.get(track_sid)) else {
-            return;
-        };
-        let owner = subscribed.publisher.clone();
+        if self.members.get(sid).is_some_and(|member| member.subscribed.contains_key(track_sid)) {
+            self.report_first_subscriber(track_sid);
+        }
+    }
+
+    pub(super) fn report_first_subscriber(&mut self, track_sid: &str) {
+        let Some(owner) = self.members.publisher_of(track_sid).cloned() else { return };
         let track = self.members.get_mut(&owner).and_then(|member| member.track_mut(track_sid));
         if let Some(track) = track.filter(|track| !track.subscribed_once) {
             track.subscribed_once = true;

@@ -25,7 +25,7 @@ const ROSTER_PACE: (usize, Duration) = (25, Duration::from_millis(100));
 impl RoomState {
     /// Sends the current info of a participant, with a higher version, to itself and, if it is listed, to the others.
     pub(crate) fn announce(&mut self, sid: &str, is_join: bool, now: Instant) {
-        let Some(member) = self.members.get_mut(sid) else { return };
+        let Some(member) = self.members.get_mut(sid).filter(|member| member.remote().is_none()) else { return };
         let had_tracks = !member.info.tracks.is_empty();
         if !is_join {
             member.info.version += 1;

@@ -6,6 +6,7 @@ use crate::webhook::{PendingWebhook, mark_delivered};
 use starling_actor_types::blob::Blob;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::State;
+use starling_protocol::subroom::public_name;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -72,7 +73,7 @@ impl RoomState {
         if self.config.webhook_urls.get().is_empty() || self.retired {
             return;
         }
-        let (sid, name) = (self.room.sid.clone(), self.room.name.clone());
+        let (sid, name) = (self.room.sid.clone(), public_name(&self.room.name).to_owned());
         // As in LiveKit, events of tracks only name their room.
         let is_short = track.is_some() && !self.config.room.full_room_in_webhooks;
         let room = if is_short { lk::Room { sid, name, ..Default::default() } } else { self.info() };

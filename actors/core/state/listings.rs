@@ -18,7 +18,9 @@ pub(super) struct Listings {
 }
 
 fn position(member: &Member) -> Option<Position> {
-    let is_viewer = member.visible() && !member.has_role();
+    // Each part of a large room gives the places for activity to its own members.
+    let is_elsewhere = member.remote().is_some() && matches!(member.listing, Listing::Message | Listing::Attributes);
+    let is_viewer = member.visible() && !member.has_role() && !is_elsewhere;
     is_viewer.then(|| (member.active_at, member.info.joined_at_ms, member.info.sid.clone()))
 }
 

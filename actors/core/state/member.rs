@@ -1,10 +1,11 @@
 //! One member of a room.
 
 use crate::continuity::document::{DataRecord, Listing, SessionRecord};
-use crate::endpoint::{Endpoint, Session};
+use crate::endpoint::{Endpoint, Remote, Session};
 use crate::legacy;
 use crate::state::dynacast::Dynacast;
 use crate::state::reorder_buffer::ReorderBuffer;
+use crate::subrooms::record::{RemoteRecord, RemoteTrack};
 use crate::track::TrackFacts;
 use starling_actor_types::blob::Blob;
 use starling_media_types::codec::{Channel, Kind};
@@ -146,6 +147,8 @@ impl Member {
             data,
             listing,
             own,
+            track_keys: _,
+            remote: _,
         } = record;
         let session = Session {
             record: own,
@@ -169,8 +172,15 @@ impl Member {
         })
     }
 
-    /// The record in the room document. Only sessions have one: other members return by themselves after a change of the host.
-    pub(crate) fn record(&self) -> Option<SessionRecord> {
+    /// The record in the room document. Sessions have one, and the shared members of other parts, so that subscriptions to them
+    /// continue at the next host. Other members return by themselves.
+    pub(crate) fn record(&self, with_track_keys: bool) -> Option<SessionRecord> {
+        if self.remote().is_some() {
+            let data = DataRecord { handles: self.data.handles.clone(), ..DataRecord::default() };
+            let remote = || Some(Box::new(RemoteRecord { quality: None, ..self.remote_record() }));
+            return self.is_shared().then(|| SessionRecord { remote: remote(), data, ..SessionRecord::default() });
+        }
+        let tracks = self.tracks.iter().filter(|_| with_track_keys);
         let session = self.session()?;
         Some(SessionRecord {
             info: self.encoded_info().clone(),
@@ -185,8 +195,53 @@ impl Member {
             signal_node: session.signal_node.clone(),
             data: self.data.clone(),
             listing: self.listing,
+            track_keys: tracks.map(|(sid, track)| (sid.clone(), track.facts.key)).collect(),
+            remote: None,
             own: session.record.clone(),
         })
+    }
+
+    /// The member for the other parts of a large room.
+    pub(crate) fn remote_record(&self) -> RemoteRecord {
+        let tracks = self.tracks.iter().map(|(sid, RoomTrack { facts, .. })| RemoteTrack {
+            sid: sid.clone(),
+            key: facts.key,
+            kind: facts.kind,
+            codecs: facts.codecs.clone(),
+            is_idle: false,
+        });
+        RemoteRecord {
+            home: self.remote().map(|remote| remote.home.clone()).unwrap_or_default(),
+            node: self.remote().and_then(|remote| remote.node.clone()),
+            info: self.encoded_info().clone(),
+            listing: self.listing,
+            is_dependent: self.dependent,
+            is_concealed: self.concealed,
+            waits: self.waits,
+            is_host: self.is_host(),
+            may_record: self.may_record(),
+            audience: Blob::of(&self.audience),
+            quality: Some(self.quality),
+            tracks: tracks.collect(),
+            blobs: self.data.blobs.clone(),
+        }
+    }
+
+    pub(crate) fn remote(&self) -> Option<&Remote> {
+        if let Endpoint::Remote(remote) = &self.endpoint { Some(remote) } else { None }
+    }
+
+    /// Whether all parts of a large room need the member.
+    pub(crate) fn is_shared(&self) -> bool {
+        self.is_listed() || !self.tracks.is_empty()
+    }
+
+    pub(crate) fn is_host(&self) -> bool {
+        self.remote().map_or(self.claims().video.room_admin, |remote| remote.is_host)
+    }
+
+    pub(crate) fn may_record(&self) -> bool {
+        self.remote().map_or(self.claims().video.room_record, |remote| remote.may_record)
     }
 
     pub(crate) fn encoded_info(&self) -> &Blob {
@@ -237,7 +292,7 @@ impl Member {
     /// Whether the member is listed in a room of any size: publishers, hosts, and services such as agents.
     pub(crate) fn has_role(&self) -> bool {
         let publishes = self.info.is_publisher || !self.tracks.is_empty() || !self.info.data_tracks.is_empty();
-        publishes || self.claims().video.room_admin || self.dependent || self.info.kind() != ParticipantKind::Standard
+        publishes || self.is_host() || self.dependent || self.info.kind() != ParticipantKind::Standard
     }
 
     /// Whether the member takes one of the places of `max_participants`.

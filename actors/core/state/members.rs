@@ -17,6 +17,10 @@ use std::time::Instant;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Counts {
     pub participants: usize,
+    /// Participants with a session in this part of the room.
+    pub sessions: usize,
+    /// Participants of its other parts.
+    pub remote: usize,
     /// Participants that keep the room open.
     pub independent: usize,
     /// Participants that take one of the room's places.
@@ -45,18 +49,21 @@ impl Counts {
         if !member.endpoint.is_participant() {
             return;
         }
+        let is_here = member.remote().is_none();
         let shares = [
             (&mut self.participants, 1),
+            (&mut self.sessions, member.session().is_some().into()),
+            (&mut self.remote, (!is_here).into()),
             (&mut self.independent, usize::from(!member.dependent)),
             (&mut self.places, member.takes_place().into()),
-            (&mut self.connected, usize::from(!member.awaits_resume())),
+            (&mut self.connected, usize::from(is_here && !member.awaits_resume())),
             (&mut self.noticing, member.session().is_some_and(|session| !session.record.supports_migration).into()),
             (&mut self.ending_with_move, member.session().is_some_and(|session| session.record.ends_with_move).into()),
             (&mut self.awaiting_connections, member.awaits_connections().into()),
             (&mut self.visible, (member.visible() && !member.dependent).into()),
             (&mut self.publishers, (member.visible() && member.info.is_publisher).into()),
             (&mut self.recorders, member.records().into()),
-            (&mut self.tracks, member.tracks.len() + member.subscribed.len()),
+            (&mut self.tracks, if is_here { member.tracks.len() + member.subscribed.len() } else { 0 }),
         ];
         for (count, share) in shares {
             *count = change(*count, share);
@@ -73,6 +80,8 @@ struct Index {
     /// Sids of the meeting's hosts.
     hosts: BTreeSet<String>,
     listings: Listings,
+    /// Number of the members of each other part, by the id of its subroom.
+    homes: BTreeMap<String, usize>,
     /// The earliest timeout of each member that has one, with its sid.
     deadlines: BTreeSet<(Instant, String)>,
 }
@@ -81,17 +90,16 @@ fn publishes(member: &Member) -> bool {
     !member.tracks.is_empty() || !member.info.data_tracks.is_empty()
 }
 
-fn is_host(member: &Member) -> bool {
-    member.claims().video.room_admin
-}
-
 impl Index {
     fn add(&mut self, member: &Member) {
         let sid = || member.info.sid.clone();
         self.counts.apply(member, usize::wrapping_add);
         self.publishers.extend(publishes(member).then(sid));
-        self.hosts.extend(is_host(member).then(sid));
+        self.hosts.extend(member.is_host().then(sid));
         self.listings.add(member);
+        if let Some(remote) = member.remote() {
+            *self.homes.entry(remote.home.clone()).or_default() += 1;
+        }
         self.deadlines.extend(member.deadline().map(|at| (at, sid())));
     }
 
@@ -100,6 +108,14 @@ impl Index {
         self.publishers.remove(&member.info.sid);
         self.hosts.remove(&member.info.sid);
         self.listings.remove(member);
+        if let Some(remote) = member.remote()
+            && self.homes.get_mut(&remote.home).is_some_and(|count| {
+                *count -= 1;
+                *count == 0
+            })
+        {
+            self.homes.remove(&remote.home);
+        }
         if let Some(at) = member.deadline() {
             self.deadlines.remove(&(at, member.info.sid.clone()));
         }
@@ -110,6 +126,12 @@ impl Index {
 #[derive(Debug, Default)]
 pub(crate) struct Members {
     members: BTreeMap<String, Box<Member>>,
+    /// The members of a large room's other parts. They receive nothing here, so no broadcast has to pass them.
+    remote: BTreeMap<String, Box<Member>>,
+    /// Number of times that a track was added or removed.
+    track_changes: u64,
+    /// Whether records have the keys of their tracks.
+    keeps_track_keys: bool,
     /// Sids of the participants by identity.
     identities: BTreeMap<String, String>,
     /// Sid of the publisher by that of the track.
@@ -129,18 +151,18 @@ pub(crate) struct Members {
 
 impl Members {
     pub(crate) fn get(&self, sid: &str) -> Option<&Member> {
-        self.members.get(sid).map(|member| &**member)
+        self.members.get(sid).or_else(|| self.remote.get(sid)).map(|member| &**member)
     }
 
     /// Lends a member for any change but that of its sid or identity.
     pub(crate) fn get_mut(&mut self, sid: &str) -> Option<&mut Member> {
         if self.lent.as_deref() != Some(sid) {
             self.take_back();
-            self.index.remove(self.members.get(sid)?);
+            self.index.remove(self.members.get(sid).or_else(|| self.remote.get(sid))?);
             self.lent = Some(sid.into());
         }
         self.mark(sid);
-        let member = self.members.get_mut(sid)?;
+        let member = self.members.get_mut(sid).or_else(|| self.remote.get_mut(sid))?;
         member.encoded_info.take();
         Some(member)
     }
@@ -150,7 +172,7 @@ impl Members {
     }
 
     pub(crate) fn contains(&self, sid: &str) -> bool {
-        self.members.contains_key(sid)
+        self.get(sid).is_some()
     }
 
     pub(crate) fn sid_of(&self, identity: &str) -> Option<&String> {
@@ -165,7 +187,28 @@ impl Members {
         self.get(self.identities.get(identity)?)
     }
 
-    /// All members, ordered by sid.
+    /// The participants of all parts of the room.
+    pub(crate) fn everybody(&self) -> impl Iterator<Item = &Member> {
+        self.participants().chain(self.remote.values().map(|member| &**member))
+    }
+
+    /// Number of the members of the subroom with this id.
+    pub(crate) fn count_at(&self, id: &str) -> usize {
+        let is_lent = self.lent().and_then(Member::remote).is_some_and(|remote| remote.home == id);
+        self.index.homes.get(id).copied().unwrap_or(0) + usize::from(is_lent)
+    }
+
+    pub(crate) fn track_changes(&self) -> u64 {
+        self.track_changes
+    }
+
+    /// Adds the keys of their tracks to the records from now on.
+    pub(crate) fn keep_track_keys(&mut self) {
+        self.keeps_track_keys = true;
+        self.select(|member| !member.tracks.is_empty()).iter().for_each(|sid| self.mark(sid));
+    }
+
+    /// All members but those of other parts, ordered by sid. The same holds for the following selections.
     pub(crate) fn all(&self) -> impl Iterator<Item = &Member> {
         self.members.values().map(|member| &**member)
     }
@@ -198,13 +241,16 @@ impl Members {
         }
         self.index.add(&member);
         self.mark(&sid);
-        self.members.insert(sid, Box::new(member));
+        self.track_changes += member.tracks.len() as u64;
+        let table = if member.remote().is_some() { &mut self.remote } else { &mut self.members };
+        table.insert(sid, Box::new(member));
     }
 
     /// Removes a member with its tracks.
     pub(crate) fn remove(&mut self, sid: &str) -> Option<Member> {
         self.take_back();
-        let member = self.members.remove(sid)?;
+        let member = self.members.remove(sid).or_else(|| self.remote.remove(sid))?;
+        self.track_changes += member.tracks.len() as u64;
         self.index.remove(&member);
         self.identities.remove(&member.info.identity);
         for (track_sid, track) in &member.tracks {
@@ -225,12 +271,14 @@ impl Members {
             member.tracks.insert(track_sid.clone(), track);
             self.track_publishers.insert(track_sid.clone(), sid.into());
             self.track_sids.insert(key, track_sid);
+            self.track_changes += 1;
         }
     }
 
     pub(crate) fn remove_track(&mut self, sid: &str, track_sid: &str) -> Option<RoomTrack> {
         let track = self.get_mut(sid)?.tracks.remove(track_sid)?;
         self.track_publishers.remove(track_sid);
+        self.track_changes += 1;
         self.track_sids.remove(&track.facts.key);
         Some(track)
     }
@@ -264,7 +312,7 @@ impl Members {
 
     /// The hosts of the meeting.
     pub(crate) fn hosts(&self) -> impl Iterator<Item = &Member> {
-        self.indexed(&self.index.hosts, is_host)
+        self.indexed(&self.index.hosts, Member::is_host)
     }
 
     /// The members about which other clients receive updates, ordered by sid.
@@ -299,7 +347,7 @@ impl Members {
 
     /// Delivers a message to the endpoint of a member, which changes nothing that is replicated or indexed.
     pub(crate) fn deliver(&mut self, room: &str, sid: &str, message: ToEndpoint) -> Option<Delivery> {
-        self.members.get_mut(sid)?.endpoint.deliver(room, sid, message)
+        self.members.get_mut(sid).or_else(|| self.remote.get_mut(sid))?.endpoint.deliver(room, sid, message)
     }
 
     /// Changes the record of the updates that a member was sent, which is neither replicated nor indexed.
@@ -316,7 +364,8 @@ impl Members {
 
     /// The sessions of the room document.
     pub(crate) fn records(&self) -> BTreeMap<String, SessionRecord> {
-        self.members.iter().filter_map(|(sid, member)| Some((sid.clone(), member.record()?))).collect()
+        let all = self.members.iter().chain(&self.remote);
+        all.filter_map(|(sid, member)| Some((sid.clone(), member.record(self.keeps_track_keys)?))).collect()
     }
 
     pub(crate) fn has_changes(&self) -> bool {
@@ -331,7 +380,7 @@ impl Members {
             }
         }
         let changes = std::mem::take(&mut self.unreplicated).into_iter().filter_map(|sid| {
-            match self.members.get(&sid).and_then(|member| member.record()) {
+            match self.get(&sid).and_then(|member| member.record(self.keeps_track_keys)) {
                 Some(record) if self.replicated.get(&sid) == Some(&record) => None,
                 Some(record) => {
                     self.replicated.insert(sid.clone(), record.clone());
@@ -349,8 +398,9 @@ impl Members {
         let (counts, deadline) = (self.counts(), self.next_deadline());
         self.take_back();
         let mut scanned = Index::default();
-        self.all().for_each(|member| scanned.add(member));
-        let tracks = || self.all().flat_map(|member| member.tracks.values().map(move |track| (member, &track.facts)));
+        let all = || self.members.values().chain(self.remote.values());
+        all().for_each(|member| scanned.add(member));
+        let tracks = || all().flat_map(|member| member.tracks.values().map(move |track| (member, &track.facts)));
         (counts, deadline) == (scanned.counts, scanned.deadlines.first().map(|(at, _)| *at))
             && scanned == self.index
             && (self.identities.len(), self.track_publishers.len()) == (counts.participants, tracks().count())
@@ -372,7 +422,8 @@ impl Members {
 
     /// Puts the lent member back into the index.
     fn take_back(&mut self) {
-        if let Some(member) = self.lent.take().and_then(|sid| self.members.get(&sid)) {
+        if let Some(member) = self.lent.take().and_then(|sid| self.members.get(&sid).or_else(|| self.remote.get(&sid)))
+        {
             self.index.add(member);
         }
     }

@@ -4,9 +4,11 @@ use crate::continuity::document::{OmittedValues, RoomRecord};
 use crate::settings::RoomSettings;
 use crate::state::agents::{AGENT_LEAVE_TIME, Agents};
 use crate::state::reservations::Reservations;
+use crate::subrooms::record::PartsRecord;
 use crate::webhook::PendingWebhook;
 use starling_actor_types::blob::Blob;
 use starling_protocol::livekit as lk;
+use starling_protocol::subroom::public_name;
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::{Deref, DerefMut};
 use std::time::Instant;
@@ -76,6 +78,7 @@ pub(crate) struct RoomData {
     pub idle_microphones: BTreeSet<String>,
     pub reservations: Reservations,
     pub agents: Agents,
+    pub parts: PartsRecord,
 }
 
 impl RoomData {
@@ -83,7 +86,7 @@ impl RoomData {
     pub(crate) fn info(&self) -> lk::Room {
         lk::Room {
             sid: self.sid.clone(),
-            name: self.name.clone(),
+            name: public_name(&self.name).into(),
             creation_time: self.creation_time_ms / 1_000,
             creation_time_ms: self.creation_time_ms,
             enabled_codecs: self.codecs.clone(),
@@ -107,6 +110,7 @@ impl RoomData {
             forwards: self.forwards.clone(),
             reservations: self.reservations.record(),
             logs_calls: true,
+            parts: self.parts.clone(),
             dispatches: self.agents.dispatches.iter().map(|(id, it)| (id.clone(), Blob::of(it))).collect(),
             dismissed_agents: self.agents.dismissed.keys().cloned().collect(),
         }
@@ -132,6 +136,7 @@ impl RoomData {
             omitted_values: record.omitted_values,
             idle_microphones: record.idle_microphones,
             forwards: record.forwards,
+            parts: record.parts,
             reservations: Reservations::restore(record.reservations, now),
             agents: Agents { dispatches, dismissed, ..Agents::default() },
         })

@@ -110,8 +110,8 @@ fn dispatch_call(rooms: &Rooms, dispatcher: &Dispatcher, from: MemberId, body: &
 
 async fn serve(rooms: &Rooms, from: MemberId, call: Call, reply: Reply) {
     match call {
-        Call::Open { session, epoch, join } => {
-            let opened = host::open(rooms, from, session, epoch, &join).await;
+        Call::Open { session, epoch, join, routing } => {
+            let opened = host::open(rooms, (from, session), epoch, &join, routing).await;
             respond(reply, &opened);
         }
         Call::Attach { session, room, sid, ticket } => {

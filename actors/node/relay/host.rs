@@ -8,16 +8,22 @@ use crate::relay::wire_join::WireJoin;
 use crate::relay::{HostKey, Relay, Served};
 use crate::rooms::{OpenError, Rooms};
 use starling_cluster::member::MemberId;
-use starling_core::JoinError;
+use starling_core::{JoinError, Routing};
 use starling_placement::{Epoch, Located};
 use starling_protocol::livekit as lk;
-use starling_rooms::{Session, SessionOutput};
+use starling_rooms::{Opened, Session, SessionOutput};
 use starling_runtime::blob::Blob;
 use std::sync::Arc;
 
 /// Serves [`Call::Open`](crate::relay::wire::Call::Open).
-pub(crate) async fn open(rooms: &Rooms, entry: MemberId, session: u64, epoch: Epoch, join: &WireJoin) -> OpenAnswer {
-    let join = match join.decode() {
+pub(crate) async fn open(
+    rooms: &Rooms,
+    (entry, session): HostKey,
+    epoch: Epoch,
+    join: &WireJoin,
+    routing: Option<Routing>,
+) -> OpenAnswer {
+    let mut join = match join.decode() {
         Ok(join) => join,
         Err(error) => {
             tracing::warn!(%entry, %error, "cannot decode a join from another node");
@@ -32,9 +38,21 @@ pub(crate) async fn open(rooms: &Rooms, entry: MemberId, session: u64, epoch: Ep
             reason: "too many sessions cross links between nodes".into(),
         });
     }
-    let result = rooms.open_session(&join, Some(epoch), key.0.node_id.clone()).await;
+    let follows_tickets = routing.is_some();
+    join.routing = routing.unwrap_or_default();
+    let result = match rooms.open_session(&join, Some(epoch), key.0.node_id.clone()).await {
+        // This node relays the session once more.
+        Ok(opened) if !follows_tickets => {
+            rooms.follow_ticket(&join, opened).await.map(Opened::Session).map_err(OpenError::Join)
+        }
+        result => result,
+    };
     match result {
-        Ok(session) => admit(relay, key, session),
+        Ok(Opened::Session(session)) => admit(relay, key, session),
+        Ok(Opened::Subroom(ticket)) => {
+            relay.close_at_host(&key);
+            OpenAnswer::Subroom(ticket)
+        }
         Err(refusal) => {
             relay.close_at_host(&key);
             match refusal {

@@ -14,7 +14,9 @@ use starling_core::{Join, JoinError, supports_migration};
 use starling_placement::Located;
 use starling_protocol::livekit as lk;
 use starling_protocol::response::EncodedResponse;
-use starling_rooms::{SESSION_REQUESTS_MAX, SESSION_RESPONSES_MAX, Session, SessionInput, SessionOutput, Successor};
+use starling_rooms::{
+    Opened, SESSION_REQUESTS_MAX, SESSION_RESPONSES_MAX, Session, SessionInput, SessionOutput, Successor,
+};
 use starling_runtime::blob::Blob;
 use starling_runtime::encoding;
 use std::sync::Arc;
@@ -28,9 +30,9 @@ pub(crate) const RELAY_OPEN_TIMEOUT: Duration = Duration::from_secs(6);
 ///
 /// # Errors
 /// [`OpenError`] if the host refuses the join, does not have the room, or does not answer.
-pub(crate) async fn join_remote(relay: &Arc<Relay>, located: &Located, join: &Join) -> Result<Session, OpenError> {
+pub(crate) async fn join_remote(relay: &Arc<Relay>, located: &Located, join: &Join) -> Result<Opened, OpenError> {
     let client = |output| Client {
-        room: join.claims.video.room.clone(),
+        room: join.destination().into(),
         sid: join.parameters.participant_sid.clone(),
         supports_migration: supports_migration(&join.parameters.client),
         is_redirected: false,
@@ -41,15 +43,16 @@ pub(crate) async fn join_remote(relay: &Arc<Relay>, located: &Located, join: &Jo
     let (output, responses) = mpsc::channel(SESSION_RESPONSES_MAX);
     let session = relay.next_session();
     let opened = OpenedSession::new(relay, session, &located.host, client(output))?;
-    let call = Call::Open { session, epoch: located.epoch.clone(), join: wire };
+    let call = Call::Open { session, epoch: located.epoch.clone(), join: wire, routing: Some(join.routing.clone()) };
     let answer: OpenAnswer = ask(relay, &located.host, &call).await?;
     match answer {
         OpenAnswer::Opened { first, serves } => {
             let first = EncodedResponse(first.bytes());
             opened.store_sid(&first);
             let requests = if serves { opened.forward_requests(located.host.clone()) } else { SessionInput::ended() };
-            Ok(Session { first, requests, responses })
+            Ok(Opened::Session(Session { first, requests, responses }))
         }
+        OpenAnswer::Subroom(ticket) => Ok(Opened::Subroom(ticket)),
         OpenAnswer::Refused(error) => Err(OpenError::Join(error)),
         OpenAnswer::Moved { winner, epoch } => {
             Err(OpenError::Retry(RetryReason::Moved(Located { host: winner, epoch })))

@@ -9,7 +9,7 @@ use serde::{Deserialize, Serialize};
 use starling_agents::AgentCall;
 use starling_certificates::CertificateCall;
 use starling_cluster::member::MemberId;
-use starling_core::{Attempt, HeldRoom, JoinError, RoomCall, RoomSnapshot};
+use starling_core::{Attempt, HeldRoom, JoinError, RoomCall, RoomSnapshot, Routing, Ticket};
 use starling_egress::EgressCall;
 use starling_placement::Epoch;
 use starling_rooms::Successor;
@@ -52,7 +52,14 @@ pub(crate) enum HostCloseReason {
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Call {
     /// Joins or resumes; answered by [`OpenAnswer`].
-    Open { session: u64, epoch: Epoch, join: WireJoin },
+    Open {
+        session: u64,
+        epoch: Epoch,
+        join: WireJoin,
+        /// Missing from a signal node of an earlier version, which cannot follow [`OpenAnswer::Subroom`].
+        #[serde(default, skip_serializing_if = "Option::is_none")]
+        routing: Option<Routing>,
+    },
     /// Checks a join without opening a session; answered by `Result<(), JoinError>`.
     Validate { join: WireJoin },
     /// Lists the host's rooms whose names follow `after`; answered by [`RoomsPage`]. With `held`, the answer has only names,
@@ -97,6 +104,8 @@ pub(crate) enum OpenAnswer {
     Opened { first: Blob, serves: bool },
     /// The join was refused.
     Refused(JoinError),
+    /// The client belongs in a subroom.
+    Subroom(Ticket),
     /// The room has moved to `winner`.
     Moved { winner: MemberId, epoch: Epoch },
     /// The node does not have the room, or the session.

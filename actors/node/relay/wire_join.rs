@@ -2,7 +2,7 @@
 //! `JoinRequest`.
 
 use serde::{Deserialize, Serialize};
-use starling_core::Join;
+use starling_core::{Join, Routing};
 use starling_protocol::join::{Dialect, JoinParameters};
 use starling_protocol::limits::{JOIN_ADD_TRACKS_MAX, JOIN_REQUEST_BYTES_MAX, TOKEN_BYTES_MAX};
 use starling_protocol::livekit as lk;
@@ -68,7 +68,7 @@ impl WireJoin {
         let dialect = if self.dual_peer { Dialect::DualPeer } else { Dialect::SinglePeer };
         let parameters = JoinParameters::from_request(dialect, request);
         let claims = serde_json::from_str(&self.claims)?;
-        Ok(Join { claims, parameters, remote: self.remote, rejoins: self.rejoins })
+        Ok(Join { claims, parameters, remote: self.remote, rejoins: self.rejoins, routing: Routing::default() })
     }
 
     fn check(&self) -> Result<(), WireJoinError> {

@@ -37,6 +37,7 @@ pub(crate) fn join(room: &str, identity: &str) -> Join {
         },
         remote: ([127, 0, 0, 1], 1).into(),
         rejoins: false,
+        routing: Default::default(),
     }
 }
 

@@ -210,6 +210,7 @@ impl RunningRoom {
             }
             RoomMessage::Validate { join, reply } => respond(reply, self.core.room().validate(&join)),
             RoomMessage::Tokens { identity, reply } => respond(reply, self.core.room().tokens(identity.as_deref())),
+            RoomMessage::Subrooms { reply } => respond(reply, self.core.room().subrooms()),
             RoomMessage::Relocate { worker, reply } => respond(reply, self.relocate(worker).await),
             RoomMessage::View(view) => {
                 self.input(RoomInput::View(Arc::clone(&view)));

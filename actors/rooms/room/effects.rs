@@ -9,7 +9,7 @@ use crate::placement::message::PlacementMessage;
 use crate::room::message::RoomMessage;
 use crate::room::state::{Caller, RunningRoom};
 use crate::room::worker_assignment;
-use crate::session::Session;
+use crate::session::{Opened, Session};
 use starling_cluster::member::MemberId;
 use starling_core::{
     AgentCommand, Document, EgressCommand, ForwardMessage, ForwardedParticipant, HostReply, PendingWebhook, RequestId,
@@ -17,6 +17,7 @@ use starling_core::{
 };
 use starling_placement::Epoch;
 use starling_placement::Input;
+use starling_protocol::subroom::public_name;
 use starling_runtime::calls::{ask, respond};
 use starling_storage::Report;
 use starling_webhooks::WebhookMessage;
@@ -78,14 +79,18 @@ impl RunningRoom {
             RoomEffect::ToForwardingRoom { source, message } => {
                 context.send_to_room(source, RoomInput::Forward(message))
             }
+            RoomEffect::ToPart { to, message } => self.send_to_part(to, message),
+            RoomEffect::LocateRoot { failed_host, create } => self.locate_root(failed_host, create),
+            RoomEffect::TrackSources(sources) => context.trunks.set_sources(room, sources),
             RoomEffect::Breakout(effect) => {
                 drop(context.breakout_commands.send(BreakoutCommand { main: self.name(), effect }))
             }
             RoomEffect::Agent(command) => context.send_to_agents(command),
             RoomEffect::Webhook(event) => context.webhooks.queue.push(WebhookMessage::Send { room, event }),
-            RoomEffect::StopWebhooks { ids } => {
-                context.webhooks.queue.push(WebhookMessage::Stop { room_name: self.name(), ids })
-            }
+            RoomEffect::StopWebhooks { ids } => context
+                .webhooks
+                .queue
+                .push(WebhookMessage::Stop { room_name: public_name(&self.entry.name).into(), ids }),
             RoomEffect::KeepRecordingWebhook { recording, event } => {
                 context.webhooks.keep_recording_event(&recording, None, *event)
             }
@@ -117,7 +122,10 @@ impl RunningRoom {
     fn reply(&mut self, request: RequestId, reply: RoomReply) {
         match (self.callers.remove(&request), reply) {
             (Some(Caller::Client { reply, responses, requests, .. }), RoomReply::Session(first)) => {
-                respond(reply, first.map(|first| Session { first, requests, responses }));
+                respond(reply, first.map(|first| Opened::Session(Session { first, requests, responses })));
+            }
+            (Some(Caller::Client { reply, .. }), RoomReply::Subroom(ticket)) => {
+                respond(reply, Ok(Opened::Subroom(ticket)))
             }
             (Some(Caller::Call(port)), RoomReply::Call(reply)) => respond(port, reply),
             (Some(Caller::Done(port)), RoomReply::Done(is_done)) => respond(port, is_done),

@@ -3,7 +3,7 @@
 use crate::continuity::checkpoint::wire::SessionCheckpoint;
 use crate::continuity::migration::wire::TransferBatch;
 use crate::error::RelocateError;
-use crate::session::{Admission, Session, SuccessorAnswer};
+use crate::session::{Admission, Opened, Session, SuccessorAnswer};
 use ractor::RpcReplyPort;
 use starling_cluster::View;
 use starling_cluster::member::MemberId;
@@ -28,7 +28,7 @@ pub enum RoomMessage {
     /// The same, from a bounded queue in front of the mailbox.
     Admitted(RoomInput, Admission),
     /// A client joins or resumes; `signal_node` is its signal node.
-    Join { join: Box<Join>, signal_node: NodeId, reply: RpcReplyPort<Result<Session, JoinError>> },
+    Join { join: Box<Join>, signal_node: NodeId, reply: RpcReplyPort<Result<Opened, JoinError>> },
     /// A call of the server API.
     Call { attempt: Attempt, call: RoomCall, reply: RpcReplyPort<HostReply> },
     /// A participant's actor has applied the change of a call, and sent the room its new record.
@@ -41,6 +41,8 @@ pub enum RoomMessage {
     Validate { join: Box<Join>, reply: RpcReplyPort<Result<(), JoinError>> },
     /// Lists identity and token of one participant, or of all.
     Tokens { identity: Option<String>, reply: RpcReplyPort<Vec<(String, Claims)>> },
+    /// Lists the names of the room's subrooms.
+    Subrooms { reply: RpcReplyPort<Vec<String>> },
     /// Moves the room's media to another worker.
     Relocate { worker: usize, reply: RpcReplyPort<Result<Relocation, RelocateError>> },
     /// The living nodes, or their ability to take rooms, changed.

@@ -6,4 +6,5 @@ pub(crate) mod message;
 mod relocate;
 mod sessions;
 pub(crate) mod state;
+pub(crate) mod subrooms;
 pub(crate) mod worker_assignment;

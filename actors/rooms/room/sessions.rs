@@ -4,7 +4,7 @@ use crate::participant::actor::{ParticipantActor, ParticipantArguments};
 use crate::participant::message::ParticipantMessage;
 use crate::room::state::{Caller, RunningRoom};
 use crate::room::worker_assignment;
-use crate::session::{Session, SessionInput, SessionOutput};
+use crate::session::{Opened, Session, SessionInput, SessionOutput};
 use ractor::{Actor, ActorRef};
 use starling_core::{FromEndpoint, JoinError, Resume, RoomInput, SessionOrigin, SessionStart};
 use starling_media::command::MediaCommand;
@@ -55,7 +55,7 @@ impl RunningRoom {
         {
             self.connect_requests(websocket, &actor);
         } else if let Some(Caller::Client { reply, .. }) = self.callers.remove(&websocket) {
-            respond(reply, Ok(Session::refused_resume()));
+            respond(reply, Ok(Opened::Session(Session::refused_resume())));
         }
     }
 

@@ -8,7 +8,7 @@ use crate::node_context::{NodeContext, RoomEntry};
 use crate::participant::message::ParticipantMessage;
 use crate::placement::message::PlacementMessage;
 use crate::room::message::RoomMessage;
-use crate::session::{Session, SessionInput, SessionOutput};
+use crate::session::{Opened, SessionInput, SessionOutput};
 use ractor::{ActorCell, ActorRef, RpcReplyPort};
 use starling_core::{HostReply, HostedRoom, JoinError, RequestId, RoomInput};
 use starling_media::id::RoomKey;
@@ -50,7 +50,7 @@ pub(crate) struct RunningRoom {
 pub(crate) enum Caller {
     /// A client that joins or resumes. Its session takes `output`, and provides `requests`.
     Client {
-        reply: RpcReplyPort<Result<Session, JoinError>>,
+        reply: RpcReplyPort<Result<Opened, JoinError>>,
         output: Option<mpsc::Sender<SessionOutput>>,
         responses: mpsc::Receiver<SessionOutput>,
         requests: SessionInput,

@@ -268,5 +268,6 @@ fn join(room: &str, identity: &str, resumes: Option<&str>) -> Join {
         },
         remote: ([127, 0, 0, 1], 1).into(),
         rejoins: false,
+        routing: Default::default(),
     }
 }

@@ -67,7 +67,7 @@ pub(crate) fn join(
     if parameters.client.os.is_empty() {
         parameters.client.os = operating_system(headers).into();
     }
-    Ok(Join { claims, parameters, remote, rejoins: false })
+    Ok(Join { claims, parameters, remote, rejoins: false, routing: Default::default() })
 }
 
 /// The response to a refused join or its `validate`. livekit-client shows the application the reason only for the statuses 401

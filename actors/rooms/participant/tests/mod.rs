@@ -76,7 +76,7 @@ fn join(room: &str, identity: &str) -> Join {
     let claims = Claims { sub: identity.into(), name: identity.into(), video, ..Default::default() };
     let client = lk::ClientInfo { protocol: 17, client_protocol: 2, ..Default::default() };
     let parameters = JoinParameters { client, auto_subscribe: true, ..Default::default() };
-    Join { claims, parameters, remote: ([127, 0, 0, 1], 1).into(), rejoins: false }
+    Join { claims, parameters, remote: ([127, 0, 0, 1], 1).into(), rejoins: false, routing: Default::default() }
 }
 
 impl Client {

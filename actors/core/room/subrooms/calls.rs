@@ -1,0 +1,48 @@
+//! Calls of the server API in a large room. The root answers them, except those about a session, which it delegates to that session's
+//! subroom.
+
+use crate::calls::wire::{CallRefusal, RoomAnswer, RoomCall};
+use crate::room::RoomState;
+use starling_protocol::livekit as lk;
+use starling_protocol::subroom::name;
+
+/// The participant whose session performs or answers a call.
+fn session_of(call: &RoomCall) -> Option<String> {
+    match call {
+        RoomCall::MuteTrack(lk::MuteRoomTrackRequest { identity, .. })
+        | RoomCall::UpdateParticipant(lk::UpdateParticipantRequest { identity, .. })
+        | RoomCall::UpdateSubscriptions(lk::UpdateSubscriptionsRequest { identity, .. })
+        | RoomCall::RemoveParticipant { identity }
+        | RoomCall::Disconnect { identity }
+        | RoomCall::MoveParticipant { identity, .. }
+        | RoomCall::Participant { identity } => Some(identity.clone()),
+        RoomCall::PerformRpc { request, .. } => {
+            Some(request.read::<lk::PerformRpcRequest>().ok()?.destination_identity)
+        }
+        _ => None,
+    }
+}
+
+impl RoomState {
+    /// Whether the answer could be wrong, because a subroom has not attached since the root came to this host.
+    pub(crate) fn lacks_members_for(&self, call: &RoomCall) -> bool {
+        let Some(root) = self.root.as_ref().filter(|root| root.lacks_members()) else { return false };
+        let identity = match call {
+            RoomCall::Participants => return true,
+            RoomCall::MayWrite { identity } | RoomCall::ForwardParticipant { identity, .. } => Some(identity.clone()),
+            RoomCall::Meeting { from, .. } if !from.is_host => Some(from.identity.clone()),
+            call => session_of(call),
+        };
+        root.awaits_until.is_some() || identity.is_some_and(|identity| !self.members.has_identity(&identity))
+    }
+
+    /// The answer to a call about a session in another part.
+    pub(crate) fn delegation(&self, call: &RoomCall) -> Option<RoomAnswer> {
+        let identity = self.is_large().then(|| session_of(call))??;
+        let home = &self.members.by_identity(&identity)?.remote()?.home;
+        Some(match self.root {
+            Some(_) => RoomAnswer::Delegated(name(&self.room.name, home)),
+            None => RoomAnswer::Refused(CallRefusal::NoParticipant),
+        })
+    }
+}
