@@ -24,6 +24,12 @@ pub fn root_of(name: &str) -> Option<&str> {
     (!root.is_empty() && characters.bytes().all(|byte| byte.is_ascii_alphanumeric())).then_some(root)
 }
 
+/// Whether this is the name of a subroom.
+#[must_use]
+pub fn is_subroom(name: &str) -> bool {
+    root_of(name).is_some()
+}
+
 /// The name that clients and applications use: that of the root for a subroom, otherwise `name` itself.
 #[must_use]
 pub fn public_name(name: &str) -> &str {

@@ -10,6 +10,7 @@ use starling_cluster::limits::SMALL_CLUSTER_MAX;
 use starling_cluster::member::{Member, RecordingLoad};
 use starling_media::id::RoomKey;
 use starling_protocol::id::NodeId;
+use starling_protocol::subroom::{is_subroom, public_name, root_of};
 use starling_runtime::clock;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -35,17 +36,25 @@ pub struct ClusterCensus {
 impl ClusterCensus {
     fn of(answers: impl Iterator<Item = (NodeId, Option<Census>)>, is_partial: bool) -> Self {
         let (mut expected, mut served) = (Self::default(), BTreeMap::<String, usize>::new());
+        let mut roots = BTreeSet::new();
         for (node, census) in answers {
             let Some(census) = census else {
                 expected.missing_nodes.push(node);
                 continue;
             };
             expected.participants.extend(census.participants);
+            roots.extend(census.roots);
             for room in census.rooms {
+                roots.extend(root_of(&room).map(str::to_owned));
                 *served.entry(room).or_default() += 1;
             }
         }
-        expected.only_rooms = is_partial.then(|| served.keys().cloned().collect());
+        if is_partial {
+            // A room with subrooms may have participants on nodes that were not asked.
+            expected.participants.retain(|(room, _)| !roots.contains(room));
+            expected.only_rooms =
+                Some(served.keys().filter(|room| !roots.contains(public_name(room))).cloned().collect());
+        }
         expected.duplicate_rooms = served.into_iter().filter(|(_, times)| *times > 1).map(|(room, _)| room).collect();
         expected
     }
@@ -131,7 +140,7 @@ impl Rooms {
 
     /// Lists this node's rooms, and the participants in them whose WebSocket is at node `entry`.
     pub async fn census(&self, signal_node: &NodeId) -> Census {
-        let mut census = Census::default();
+        let (mut census, mut names) = (Census::default(), Vec::new());
         let (rooms, context) = (self.snapshot().await.rooms, self.context());
         // A forwarded participant has its actor and its WebSocket in another room.
         let homes = context.participants.iter().map(|entry| (entry.sid.clone(), entry.room));
@@ -143,10 +152,23 @@ impl Rooms {
             let there = room.participants.into_iter().filter(|participant| {
                 participant.connected && participant.signal_node == *signal_node && !is_forwarded(&participant.sid)
             });
-            census.participants.extend(there.map(|participant| (room.name.clone(), participant.identity)));
-            census.rooms.insert(room.name);
+            census
+                .participants
+                .extend(there.map(|participant| (public_name(&room.name).to_owned(), participant.identity)));
+            names.push(room.name);
         }
+        census.rooms.extend(self.listed_for(signal_node, names, |name| name));
+        let hosted = self.placement_snapshot().await.rooms.into_iter();
+        census.roots = hosted.filter(|hosted| hosted.has_subrooms).map(|hosted| hosted.room).collect();
         census
+    }
+
+    /// Removes the subrooms from a list for a node that does not run them, and would take them for rooms.
+    pub(crate) fn listed_for<T>(&self, asker: &NodeId, mut rooms: Vec<T>, name: impl Fn(&T) -> &String) -> Vec<T> {
+        if !self.view().borrow().members.get(asker).is_some_and(Member::runs_subrooms) {
+            rooms.retain(|room| !is_subroom(name(room)));
+        }
+        rooms
     }
 
     fn served(&self) -> BTreeSet<RoomKey> {
@@ -192,6 +214,22 @@ mod tests {
     }
 
     #[test]
+    fn partial_census_skips_rooms_with_subrooms_but_finds_their_duplicates() {
+        let subroom = "talk~SR_000000000001";
+        let names = |names: &[&str]| names.iter().map(|name| (*name).to_owned()).collect::<BTreeSet<_>>();
+        let census = |node: &str, rooms: &[&str], roots: &[&str]| {
+            let participants = rooms.iter().map(|room| (public_name(room).to_owned(), "ada".to_owned())).collect();
+            let census = Census { rooms: names(rooms), roots: names(roots), participants };
+            (NodeId::try_from(node.to_owned()).expect("node id"), Some(census))
+        };
+        let answers = [census("a", &["hall", "standup", subroom], &["hall"]), census("b", &[subroom], &[])];
+        let partial = ClusterCensus::of(answers.clone().into_iter(), true);
+        assert_eq!((partial.only_rooms, partial.duplicate_rooms), (Some(names(&["standup"])), names(&[subroom])));
+        assert_eq!(Vec::from_iter(partial.participants), [("standup".into(), "ada".into())]);
+        assert_eq!(ClusterCensus::of(answers.into_iter(), false).participants.len(), 3);
+    }
+
+    #[test]
     fn cluster_census_merges_answers_and_names_silent_nodes() {
         let node = |name: &str| NodeId::try_from(name.to_owned()).expect("node id");
         let census = |rooms: &[&str], participants: &[(&str, &str)]| {
@@ -199,6 +237,7 @@ mod tests {
             Some(Census {
                 rooms: rooms.iter().map(|room| (*room).to_owned()).collect(),
                 participants: participants.collect(),
+                ..Census::default()
             })
         };
         let answers = [

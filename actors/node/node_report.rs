@@ -16,6 +16,9 @@ pub struct Census {
     /// Connected participants whose WebSocket is at the auditing node.
     #[serde(rename = "people")]
     pub participants: BTreeSet<ParticipantKey>,
+    /// Names of the rooms that have subrooms.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub roots: BTreeSet<String>,
 }
 
 /// Summary of the actors of one kind on a node.

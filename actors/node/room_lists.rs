@@ -78,8 +78,13 @@ impl Rooms {
 
     /// Asks all living nodes for one room or for all; `None` if too few answer.
     pub(crate) async fn survey(&self, name: Option<&str>) -> Option<Survey> {
-        let view = Arc::clone(&self.view().borrow());
-        let asked = view.living().map(|member| async move {
+        let mut view = Arc::clone(&self.view().borrow());
+        let is_subroom = name.is_some_and(starling_protocol::subroom::is_subroom);
+        if is_subroom {
+            // A member without metadata stays, and counts as silent.
+            Arc::make_mut(&mut view).members.retain(|_, member| !member.predates_subrooms());
+        }
+        let asked = view.living().filter(|member| !is_subroom || member.runs_subrooms()).map(|member| async move {
             let name = name.map(str::to_owned);
             let held = match member.link {
                 LinkState::Own => self.actors.held_rooms(name).await,

@@ -2,6 +2,7 @@
 
 use crate::epoch::RoomHints;
 use starling_cluster_types::member::{Capacity, Load};
+use starling_protocol::subroom::is_subroom;
 
 /// Participants that a room is charged for when neither a hint nor a history exists.
 const PARTICIPANTS_DEFAULT: u32 = 3;
@@ -16,13 +17,25 @@ const STREAM_CPU_MILLICORES: f64 = 0.25;
 /// Thousandths of a core per participant: signalling, ICE, SCTP, one uplink.
 const PARTICIPANT_CPU_MILLICORES: f64 = 1.0;
 
+/// Participants for whom a new subroom needs capacity. A node with less would refuse joins almost at once.
+const SUBROOM_PARTICIPANTS_NEW: u32 = 25;
+/// Participants that a subroom is expected to reach.
+const SUBROOM_PARTICIPANTS_FULL: u32 = 250;
+/// Megabits per second of a participant of a subroom, who watches one video in 720p (`docs/production.md`).
+const VIEWER_EGRESS_MBPS: f64 = 1.9;
+/// Thousandths of a core for that video: 260 packets/s of 4.5 µs.
+const VIEWER_CPU_MILLICORES: f64 = 1.2;
+
 /// Share of a node's CPU load that the comparison of nodes ignores: housekeeping, joins, the overhead of a debug build.
 /// One empty room costs 0.5 thousandths of a core, while the load of an idle process varies by more than a hundred.
 const IDLE_SHARE: f64 = 0.4;
 
 /// Participants expected in a room: the hint, else the peak of earlier rooms of this name, else the default.
-pub(super) fn expected_participants(hints: &RoomHints, peak: Option<u32>) -> u32 {
+pub(super) fn expected_participants(room: &str, hints: &RoomHints, peak: Option<u32>) -> u32 {
     let given = Some(hints.max_participants).filter(|given| *given > 0);
+    if is_subroom(room) {
+        return given.or(peak).unwrap_or(SUBROOM_PARTICIPANTS_NEW);
+    }
     given.or(peak).unwrap_or(PARTICIPANTS_DEFAULT).clamp(1, PARTICIPANTS_MAX)
 }
 
@@ -37,12 +50,26 @@ impl Cost {
     /// Charge for a room without traffic, so that many empty rooms spread by capacity too.
     pub(super) const IDLE_ROOM: Self = Self { cpu_millicores: 0.5, egress_mbps: 0.25 };
 
-    /// The cost of a room with these hints, where earlier rooms of its name had at most `peak` participants.
-    pub(super) fn of_room(hints: &RoomHints, peak: Option<u32>) -> Self {
-        Self::of_participants(expected_participants(hints, peak))
+    /// The cost of a room or subroom with this many participants; 0 = unknown.
+    pub(super) fn of_room(room: &str, participants: u32) -> Self {
+        if is_subroom(room) {
+            Self::of_viewers(if participants == 0 { SUBROOM_PARTICIPANTS_NEW } else { participants })
+        } else {
+            Self::of_participants(participants)
+        }
     }
 
-    /// The cost of a room with this many participants; 0 = unknown.
+    /// The cost that a new subroom adds to its first charge while it fills.
+    pub(super) fn of_subroom_growth() -> Self {
+        Self::of_viewers(SUBROOM_PARTICIPANTS_FULL - SUBROOM_PARTICIPANTS_NEW)
+    }
+
+    fn of_viewers(viewers: u32) -> Self {
+        let cpu_millicores = VIEWER_CPU_MILLICORES + PARTICIPANT_CPU_MILLICORES;
+        Self { cpu_millicores, egress_mbps: VIEWER_EGRESS_MBPS }.times(f64::from(viewers))
+    }
+
+    /// The cost of a meeting with this many participants; 0 = unknown.
     pub(super) fn of_participants(participants: u32) -> Self {
         let given = Some(participants).filter(|given| *given > 0);
         let participants = given.unwrap_or(PARTICIPANTS_DEFAULT).min(PARTICIPANTS_MAX);
@@ -109,17 +136,18 @@ impl Cost {
 mod tests {
     use crate::cost::*;
 
-    fn hints(max_participants: u32) -> RoomHints {
-        RoomHints { max_participants, region: String::new() }
+    fn cost(max_participants: u32, peak: Option<u32>) -> Cost {
+        let hints = RoomHints { max_participants, region: String::new() };
+        Cost::of_room("standup", expected_participants("standup", &hints, peak))
     }
 
     #[test]
     fn a_hint_overrides_the_history_and_that_the_default() {
-        let default = Cost::of_room(&hints(0), None);
-        assert_eq!(Cost::of_room(&hints(0), Some(PARTICIPANTS_DEFAULT)), default);
-        assert!(Cost::of_room(&hints(0), Some(20)).egress_mbps > default.egress_mbps);
-        assert_eq!(Cost::of_room(&hints(2), Some(20)), Cost::of_room(&hints(2), None));
-        assert_eq!(Cost::of_room(&hints(1_000), None), Cost::of_room(&hints(PARTICIPANTS_MAX), None));
+        let default = cost(0, None);
+        assert_eq!(cost(0, Some(PARTICIPANTS_DEFAULT)), default);
+        assert!(cost(0, Some(20)).egress_mbps > default.egress_mbps);
+        assert_eq!(cost(2, Some(20)), cost(2, None));
+        assert_eq!(cost(1_000, None), cost(PARTICIPANTS_MAX, None));
     }
 
     #[test]

@@ -3,6 +3,9 @@
 //!
 //! Measured load is late by up to a second of gossip, and by the time that participants need to join. Each placement is
 //! therefore charged to its host at once, and the charge decays while the real load arrives.
+//!
+//! A subroom goes to the member with the most headroom, without a draw: one directory node places all subrooms of a room, so
+//! its charges are complete.
 
 use crate::cost::{Cost, expected_participants};
 use crate::epoch::RoomHints;
@@ -10,9 +13,12 @@ use crate::ledger::{Ledger, weight};
 use crate::limits::PEAKS_MAX;
 use crate::lru_map::LruMap;
 use crate::membership::Membership;
+use crate::standby::may_know;
 use rand::rngs::SmallRng;
+use rand::seq::SliceRandom;
 use rand::{Rng, SeedableRng};
 use starling_cluster_types::member::{Member, MemberId, MemberState};
+use starling_protocol::subroom::is_subroom;
 use std::time::Instant;
 
 /// Selects hosts; keeps the charges of recent placements and the peak of participants per room name.
@@ -20,6 +26,9 @@ use std::time::Instant;
 pub(super) struct HostSelector {
     random: SmallRng,
     ledger: Ledger,
+    /// Charges for the participants that new subrooms have yet to receive. These count in the comparison of members, but not against
+    /// a capacity: idle nodes would refuse a burst of subrooms.
+    growth: Ledger,
     peaks: LruMap<u32>,
 }
 
@@ -34,7 +43,12 @@ struct Candidate<'a> {
 
 impl HostSelector {
     pub(super) fn new(seed: u64) -> Self {
-        Self { random: SmallRng::seed_from_u64(seed), ledger: Ledger::default(), peaks: LruMap::new(PEAKS_MAX) }
+        Self {
+            random: SmallRng::seed_from_u64(seed),
+            ledger: Ledger::default(),
+            growth: Ledger::default(),
+            peaks: LruMap::new(PEAKS_MAX),
+        }
     }
 
     /// Records the number of participants in a room of this name.
@@ -46,16 +60,17 @@ impl HostSelector {
 
     pub(super) fn cluster_changed(&mut self, cluster: &Membership) {
         self.ledger.retain(|member| cluster.is_alive(member));
+        self.growth.retain(|member| cluster.is_alive(member));
     }
 
     /// Participants that a host of this room is charged for.
     pub(super) fn participants(&self, room: &str, hints: &RoomHints) -> u32 {
-        expected_participants(hints, self.peaks.get(room).copied())
+        expected_participants(room, hints, self.peaks.get(room).copied())
     }
 
     /// Returns the charge for a room that the host did not take.
-    pub(super) fn refund(&mut self, host: &MemberId, participants: u32, now: Instant) {
-        self.ledger.refund(host, Cost::of_participants(participants), now);
+    pub(super) fn refund(&mut self, host: &MemberId, room: &str, participants: u32, now: Instant) {
+        self.ledger.refund(host, Cost::of_room(room, participants), now);
     }
 
     /// Selects a host and charges the room to it.
@@ -70,12 +85,20 @@ impl HostSelector {
         cluster: &Membership,
         now: Instant,
     ) -> Result<MemberId, String> {
-        let cost = Cost::of_room(hints, self.peaks.get(room).copied());
+        let cost = Cost::of_room(room, self.participants(room, hints));
         let mut able = 0;
         let mut candidates = Vec::new();
+        let mut too_old = 0;
         for member in cluster.members().filter(|member| member.takes_rooms() && !excluded(&member.id)) {
+            if !may_know(member, room) {
+                too_old += 1;
+                continue;
+            }
             able += 1;
             candidates.extend(self.candidate(member, cost, hints, now));
+        }
+        if able == 0 && too_old > 0 {
+            return Err(format!("{too_old} nodes accept rooms, but their version does not support subrooms"));
         }
         if candidates.is_empty() {
             return Err(refusal_reason(cluster, able, cost));
@@ -83,26 +106,59 @@ impl HostSelector {
         if candidates.iter().any(|candidate| candidate.same_region) {
             candidates.retain(|candidate| candidate.same_region);
         }
-        let first = self.draw(&mut candidates);
-        let best = match self.draw(&mut candidates) {
-            Some(second) if first.as_ref().is_none_or(|first| second.utilisation < first.utilisation) => Some(second),
-            _ => first,
+        let best = if is_subroom(room) {
+            let is_new = hints.max_participants == 0 && self.peaks.get(room).is_none();
+            self.least_loaded(candidates, cost, if is_new { Cost::of_subroom_growth() } else { Cost::default() }, now)
+        } else {
+            self.better_of_two(candidates)
         };
         let chosen = best.map(|candidate| candidate.member.id.clone()).ok_or_else(|| "no candidate".to_owned())?;
         self.ledger.charge(&chosen, cost, now);
         Ok(chosen)
     }
 
+    fn better_of_two<'a>(&mut self, mut candidates: Vec<Candidate<'a>>) -> Option<Candidate<'a>> {
+        let first = self.draw(&mut candidates);
+        match self.draw(&mut candidates) {
+            Some(second) if first.as_ref().is_none_or(|first| second.utilisation < first.utilisation) => Some(second),
+            _ => first,
+        }
+    }
+
+    /// Selects the host of a subroom and charges the subroom's growth to it.
+    fn least_loaded<'a>(
+        &mut self,
+        mut candidates: Vec<Candidate<'a>>,
+        cost: Cost,
+        growth: Cost,
+        now: Instant,
+    ) -> Option<Candidate<'a>> {
+        // The shares are added. Within one utilisation, the egress of a full subroom would hide a difference in CPU load.
+        let share = |candidate: &Candidate<'_>| {
+            candidate.member.metadata.as_ref().map_or(f64::INFINITY, |metadata| {
+                let present = self.ledger.utilisation(metadata, self.growth.remaining(&metadata.member, now), now);
+                present + cost.plus(growth).utilisation(&metadata.capacity)
+            })
+        };
+        // Otherwise the directory nodes of different rooms would all select the same one of several equal members.
+        candidates.shuffle(&mut self.random);
+        let best = candidates.into_iter().min_by(|one, other| share(one).total_cmp(&share(other)))?;
+        self.growth.charge(&best.member.id, growth, now);
+        Some(best)
+    }
+
     /// Charges the room to this member if it has the capacity; otherwise returns `false`.
     pub(super) fn try_charge(
         &mut self,
         member: &MemberId,
+        room: &str,
         participants: u32,
         cluster: &Membership,
         now: Instant,
     ) -> bool {
-        let cost = Cost::of_participants(participants);
-        let mut able = cluster.members().filter(|other| other.id == *member && other.takes_rooms());
+        let cost = Cost::of_room(room, participants);
+        let mut able =
+            cluster.members().filter(|other| other.id == *member && other.takes_rooms() && may_know(other, room));
         let takes =
             able.any(|member| member.metadata.as_ref().is_some_and(|metadata| self.ledger.fits(metadata, cost, now)));
         if takes {

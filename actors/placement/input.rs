@@ -60,6 +60,14 @@ pub enum Input {
         /// Whether a move would end a session. Such a room moves for a drain or an operator, but not for balance.
         is_pinned: bool,
     },
+    /// A room of this node has subrooms, or has none any more. With subrooms it needs nodes that run them, as its standby and as
+    /// the target of a move. The room repeats this after each start, also at the target of a move.
+    RoomSubrooms {
+        /// The room's name.
+        room: String,
+        /// Whether the room has subrooms.
+        has_subrooms: bool,
+    },
     /// A room of this node ended by itself.
     RoomEnded {
         /// The room's name.

@@ -69,7 +69,8 @@ impl Ledger {
         }
     }
 
-    fn remaining(&self, member: &MemberId, now: Instant) -> Cost {
+    /// The part of the member's charges that has not decayed.
+    pub(super) fn remaining(&self, member: &MemberId, now: Instant) -> Cost {
         let Some(charge) = self.charges.get(member) else { return Cost::default() };
         let age = now.saturating_duration_since(charge.at).as_secs_f64();
         charge.cost.times((-age / CHARGE_DECAY.as_secs_f64()).exp())

@@ -100,6 +100,9 @@ pub const REBALANCE_AFTER: Duration = Duration::from_secs(30);
 pub const REBALANCE_INTERVAL: Duration = Duration::from_secs(15);
 /// A room stays at its host for at least this long before it moves for balance, also after a failed migration.
 pub const REBALANCE_COOLDOWN: Duration = Duration::from_secs(600);
+/// A subroom with fewer participants moves to another part of its room, and never for balance: its node receives the room's
+/// tracks for only a few people.
+pub const SMALL_SUBROOM: u32 = 10;
 /// Interval at which a host repeats that a room is pinned; well within [`REBALANCE_COOLDOWN`], so that a message may be lost.
 pub const PIN_INTERVAL: Duration = Duration::from_secs(60);
 /// An operator's move without an answer fails after this time, which is longer than a directory node needs to cancel a
@@ -136,7 +139,7 @@ pub const PEAKS_MAX: usize = 20_000;
 
 /// Interval at which pending deadlines are checked.
 pub const TICK: Duration = Duration::from_millis(50);
-/// Longest room name, bytes. A message with a longer one is refused. LiveKit's default limit is 256 characters.
+/// Longest room name, bytes, without the suffix of a subroom. A message with a longer one is refused. LiveKit's default limit is 256 characters.
 pub const ROOM_NAME_BYTES_MAX: usize = 4 * 1_024;
 /// Largest encoded placement message, bytes. A larger one is refused.
 pub const MESSAGE_BYTES_MAX: usize = 256 * 1_024;

@@ -272,6 +272,9 @@ pub enum FreezeRefusal {
     /// The source tried to send the remaining changes without success.
     #[error("it could not send the last changes")]
     Failed,
+    /// The room has subrooms, and the target cannot run them. Only sent to directory nodes that run subrooms.
+    #[error("the room has subrooms, which the target's version does not support")]
+    NeedsSubrooms,
 }
 
 /// A request to the directory node to find or place a room.
@@ -400,7 +403,8 @@ impl Message {
         Ok(message)
     }
 
-    fn check(&self) -> Result<(), MessageError> {
+    /// The room that the message is about; `None` for registrations and probes.
+    pub(crate) fn room(&self) -> Option<&str> {
         match self {
             Self::Locate(Locate { room, .. })
             | Self::LocateAnswer { room, .. }
@@ -422,12 +426,18 @@ impl Message {
             | Self::Migrated { room, .. }
             | Self::Orphaned { room, .. }
             | Self::Pinned { room }
-            | Self::Placed { room, .. } => check_name(room),
+            | Self::Placed { room, .. } => Some(room),
+            Self::Register { .. } | Self::Probe { .. } | Self::ProbeVia { .. } | Self::ProbeAnswer { .. } => None,
+        }
+    }
+
+    fn check(&self) -> Result<(), MessageError> {
+        match self {
             Self::Register { rooms } if rooms.len() > REGISTRATIONS_MAX => {
                 Err(MessageError::Registrations { rooms: rooms.len(), limit: REGISTRATIONS_MAX })
             }
             Self::Register { rooms } => rooms.iter().try_for_each(|registration| check_name(&registration.room)),
-            Self::Probe { .. } | Self::ProbeVia { .. } | Self::ProbeAnswer { .. } => Ok(()),
+            _ => self.room().map_or(Ok(()), check_name),
         }
     }
 }

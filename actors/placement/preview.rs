@@ -11,12 +11,12 @@ use std::time::Instant;
 /// A fixed seed, so that equal rooms in an equal cluster have an equal preview. The drain itself draws again.
 const SEED: u64 = 1;
 
-/// The host for each room of `node`, or the obstacle in words. `rooms` has names and numbers of participants. Each room
-/// is charged to its host before the next one is placed.
+/// The host for each room of `node`, or the obstacle in words. `rooms` has names, numbers of participants, and whether
+/// the room has subrooms. Each room is charged to its host before the next one is placed.
 pub fn preview<'a>(
     view: &Arc<View>,
     node: &MemberId,
-    rooms: impl Iterator<Item = (&'a str, u32)>,
+    rooms: impl Iterator<Item = (&'a str, u32, bool)>,
     now: Instant,
 ) -> Vec<Result<MemberId, String>> {
     let mut cluster = Membership::default();
@@ -24,9 +24,12 @@ pub fn preview<'a>(
     let mut selector = HostSelector::new(SEED);
     let hints = RoomHints { region: view.region_of(node).to_owned(), ..RoomHints::default() };
     let mut planned = Vec::new();
-    for (room, participants) in rooms {
+    let is_restricted = cluster.has_other_subroom_node(node);
+    for (room, participants, has_subrooms) in rooms {
+        let excluded =
+            |member: &MemberId| member == node || (has_subrooms && is_restricted && !cluster.runs_subrooms(member));
         selector.record_participants(room, participants);
-        planned.push(selector.choose(room, &hints, |member| member == node, &cluster, now));
+        planned.push(selector.choose(room, &hints, excluded, &cluster, now));
     }
     planned
 }

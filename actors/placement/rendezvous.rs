@@ -6,6 +6,7 @@
 //! keeps its share of names. The vectors in the tests are part of the protocol.
 
 use starling_cluster_types::member::NodeId;
+use starling_protocol::subroom::public_name;
 
 /// The node's part of the weight.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -24,6 +25,12 @@ impl NodeKey {
 impl RoomKey {
     pub(super) fn of(room: &str) -> Self {
         Self(fnv1a64(room.as_bytes()))
+    }
+
+    /// The key that selects the directory node. Subrooms have that of their root, so that one node places all subrooms of a
+    /// room and can spread them before any load is measured.
+    pub(super) fn in_directory(room: &str) -> Self {
+        Self::of(public_name(room))
     }
 }
 

@@ -53,6 +53,9 @@ pub struct HostedRoom {
     pub participants: u32,
     /// The room's standby.
     pub standby: Option<MemberId>,
+    /// Whether the room has reported subrooms.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_subrooms: bool,
 }
 
 /// An entry of the directory.

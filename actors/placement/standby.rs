@@ -3,16 +3,41 @@
 use crate::rendezvous::{NodeKey, RoomKey, weight};
 use starling_cluster_types::View;
 use starling_cluster_types::member::{LinkState, Member, MemberId, MemberState, NodeId};
+use starling_protocol::subroom::is_subroom;
 
 /// The standby of a room at `host`: the first member by rendezvous rank that accepts rooms, without the host. If the host's region has
 /// such members, only those count: responses wait for the standby, and clients send their media to it after a failure. The directory
 /// node is left out if another member counts: the room's directory entry and its replica should not be lost together. `None` when
-/// there is no such member.
+/// there is no such member. For a subroom, only members that run subrooms count.
 #[must_use]
 pub fn standby(view: &View, room: &str, host: &MemberId) -> Option<MemberId> {
+    standby_for(view, room, host, false)
+}
+
+/// Like [`standby`]. A room that has subrooms gets a standby that runs them, unless no such member accepts rooms.
+#[must_use]
+pub fn standby_for(view: &View, room: &str, host: &MemberId, has_subrooms: bool) -> Option<MemberId> {
     let able = view.members.values().filter(|member| member.takes_rooms());
-    let directory_nodes = view.living().filter(|member| !is_draining(member)).map(keyed);
+    let able_for_subrooms = able.clone().filter(|member| member.runs_subrooms());
+    let is_restricted = needs_subroom_node(room, has_subrooms, able_for_subrooms.map(keyed), host);
+    let able = able.filter(|member| !is_restricted || member.runs_subrooms());
+    let directory_nodes = view.living().filter(|member| !is_draining(member) && may_know(member, room)).map(keyed);
     standby_among(view, able.map(keyed), directory_nodes, room, host)
+}
+
+/// Whether the standby has to run subrooms. For a root, an earlier version is better than no standby.
+pub(super) fn needs_subroom_node<'a>(
+    room: &str,
+    has_subrooms: bool,
+    mut able_for_subrooms: impl Iterator<Item = (NodeKey, &'a MemberId)>,
+    host: &MemberId,
+) -> bool {
+    is_subroom(room) || (has_subrooms && able_for_subrooms.any(|(_, id)| id != host))
+}
+
+/// Whether the member may receive messages about this room.
+pub(super) fn may_know(member: &Member, room: &str) -> bool {
+    member.runs_subrooms() || !is_subroom(room)
 }
 
 /// The standby among the members that accept rooms.
@@ -23,9 +48,10 @@ pub(super) fn standby_among<'a>(
     room: &str,
     host: &MemberId,
 ) -> Option<MemberId> {
-    let (room, able) = (RoomKey::of(room), nearest(view, able.filter(|(_, id)| *id != host), host));
-    let directory_node = first_by_rank(directory_nodes, room).filter(|_| able.clone().nth(1).is_some());
-    first_by_rank(able.filter(|(_, id)| Some(*id) != directory_node), room).cloned()
+    let able = nearest(view, able.filter(|(_, id)| *id != host), host);
+    let directory_node =
+        first_by_rank(directory_nodes, RoomKey::in_directory(room)).filter(|_| able.clone().nth(1).is_some());
+    first_by_rank(able.filter(|(_, id)| Some(*id) != directory_node), RoomKey::of(room)).cloned()
 }
 
 /// The members in the region of `host`; all if there is none, or if the host has no region.
@@ -52,11 +78,11 @@ fn keyed(member: &Member) -> (NodeKey, &MemberId) {
 }
 
 /// The members that satisfy `fits`, by rendezvous rank. All nodes compute the same order, and rooms spread over the
-/// members.
+/// members. For a subroom, only members that run subrooms count.
 #[must_use]
 pub fn ranked(view: &View, room: &str, fits: impl Fn(&Member) -> bool) -> Vec<MemberId> {
+    let mut able: Vec<&Member> = view.living().filter(|member| may_know(member, room) && fits(member)).collect();
     let room = RoomKey::of(room);
-    let mut able: Vec<&Member> = view.living().filter(|member| fits(member)).collect();
     able.sort_by_cached_key(|&member| std::cmp::Reverse(rank(member, room)));
     able.into_iter().map(|member| member.id.clone()).collect()
 }
@@ -74,9 +100,8 @@ pub(super) fn is_draining(member: &Member) -> bool {
 /// neither, in the host's region if possible. `None` when there is no such member.
 #[must_use]
 pub fn witness(view: &View, room: &str, others @ [host, _]: [&MemberId; 2]) -> Option<MemberId> {
-    let room = RoomKey::of(room);
-    let living = view.members.values().filter(|member| member.is_alive());
+    let living = view.members.values().filter(|member| member.is_alive() && may_know(member, room));
     let able = living.filter(|member| member.link == LinkState::Up && !is_draining(member));
     let able = able.filter(|member| !others.contains(&&member.id));
-    first_by_rank(nearest(view, able.map(keyed), host), room).cloned()
+    first_by_rank(nearest(view, able.map(keyed), host), RoomKey::of(room)).cloned()
 }

@@ -286,6 +286,12 @@ impl Member {
         self.metadata.as_ref().is_some_and(|metadata| metadata.runs_subrooms)
     }
 
+    /// True if the member's metadata has arrived and shows a version without subrooms.
+    #[must_use]
+    pub fn predates_subrooms(&self) -> bool {
+        self.metadata.as_ref().is_some_and(|metadata| !metadata.runs_subrooms)
+    }
+
     /// True while the member is listed for operators.
     #[must_use]
     pub fn is_listed(&self) -> bool {

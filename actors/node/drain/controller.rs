@@ -251,11 +251,11 @@ impl Rooms {
 
     fn planned_hosts(&self, rooms: &[HostedRoom]) -> Vec<Result<MemberId, String>> {
         let view = Arc::clone(&self.view().borrow());
-        let rooms = rooms.iter().map(|hosted| (hosted.room.as_str(), hosted.participants));
+        let rooms = rooms.iter().map(|hosted| (hosted.room.as_str(), hosted.participants, hosted.has_subrooms));
         preview(&view, &self.context().me, rooms, clock::now())
     }
 
-    async fn placement_snapshot(&self) -> PlacementSnapshot {
+    pub(crate) async fn placement_snapshot(&self) -> PlacementSnapshot {
         ask(self.placement(), |reply| PlacementMessage::Inspect { reply }).await.unwrap_or_default()
     }
 }

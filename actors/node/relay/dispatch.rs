@@ -127,10 +127,14 @@ async fn serve(rooms: &Rooms, from: MemberId, call: Call, reply: Reply) {
             respond(reply, &valid);
         }
         Call::Rooms { after, held: None } => {
-            respond(reply, &cluster_rooms::page(rooms.snapshot().await.rooms, after.as_deref()));
+            let listed = rooms.listed_for(&from.node_id, rooms.snapshot().await.rooms, |room| &room.name);
+            respond(reply, &cluster_rooms::page(listed, after.as_deref()));
         }
         Call::Rooms { after, held: Some(query) } => match rooms.actors.held_rooms(query.name).await {
-            Some(held) => respond(reply, &cluster_rooms::page_of_names(held, after.as_deref())),
+            Some(held) => {
+                let listed = rooms.listed_for(&from.node_id, held, |room| &room.name);
+                respond(reply, &cluster_rooms::page_of_names(listed, after.as_deref()));
+            }
             None => answer(Some(reply), Err(Unreadable { why: "the node's rooms do not answer".into() })),
         },
         Call::Room { room, call, attempt: Some(attempt) } | Call::RepeatRoom { room, call, attempt } => {

@@ -8,12 +8,17 @@ use crate::epoch::{Epoch, Located, RoomHints};
 use crate::limits::{ASSIGN_TIMEOUT, ASSIGN_TRIES_MAX, ENTRIES_MAX, TOO_LOW_MAX};
 use crate::message::{DirectoryRefusal, Message, Registration};
 use starling_cluster_types::member::MemberId;
+use starling_protocol::subroom::is_subroom;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 impl Directory {
     /// Rule 1: starts the assignment.
-    pub(super) fn assign(&mut self, context: &mut Context<'_>, room: &str, hints: RoomHints, waiters: Waiters) {
+    pub(super) fn assign(&mut self, context: &mut Context<'_>, room: &str, mut hints: RoomHints, waiters: Waiters) {
+        if is_subroom(room) {
+            // A request has the limit of the whole room.
+            hints.max_participants = self.entries.get(room).map_or(0, |entry| entry.participants);
+        }
         // The next request for this name may come from a node with a replica, without hints. Without this record a full
         // node would then accept a large room.
         self.selector.record_participants(room, hints.max_participants);
@@ -35,23 +40,10 @@ impl Directory {
 
     /// Sends the assignment to the next host, or fails it when no host is left.
     fn try_next_host(&mut self, context: &mut Context<'_>, room: String, mut assignment: Assignment) {
-        let failed = &self.failed;
-        let excluded = |member: &MemberId| {
-            assignment.tried.contains(member) || failed.get(member).is_some_and(|until| context.now < *until)
-        };
-        let replica_node = assignment.replica_at.clone().filter(|replica_node| !excluded(replica_node));
         assignment.participants = self.selector.participants(&room, &assignment.hints);
-        let participants = assignment.participants;
-        let takes = |replica_node: &MemberId| {
-            self.selector.try_charge(replica_node, participants, context.cluster, context.now)
-        };
-        let chosen = if let Some(replica_node) = replica_node.filter(takes) {
-            Ok(replica_node)
-        } else if assignment.tried.len() < ASSIGN_TRIES_MAX {
-            self.selector.choose(&room, &assignment.hints, excluded, context.cluster, context.now)
-        } else {
-            Err(format!("{} nodes did not take the room", assignment.tried.len()))
-        };
+        // For a room with subrooms, a host that cannot run them is better than none.
+        let preferred = self.has_subrooms(&room).then(|| self.select_host(context, &room, &assignment, true).ok());
+        let chosen = preferred.flatten().map_or_else(|| self.select_host(context, &room, &assignment, false), Ok);
         match chosen {
             Ok(host) => {
                 assignment.host = host;
@@ -59,6 +51,33 @@ impl Directory {
                 self.assignments.insert(room, assignment);
             }
             Err(why) => fail_assignment(context, room, assignment, why),
+        }
+    }
+
+    /// Selects and charges a host that has not been tried, preferably the node with the replica.
+    fn select_host(
+        &mut self,
+        context: &Context<'_>,
+        room: &str,
+        assignment: &Assignment,
+        needs_subrooms: bool,
+    ) -> Result<MemberId, String> {
+        let failed = &self.failed;
+        let excluded = |member: &MemberId| {
+            assignment.tried.contains(member)
+                || failed.get(member).is_some_and(|until| context.now < *until)
+                || (needs_subrooms && !context.cluster.runs_subrooms(member))
+        };
+        let replica_node = assignment.replica_at.clone().filter(|replica_node| !excluded(replica_node));
+        let takes = |replica_node: &MemberId| {
+            self.selector.try_charge(replica_node, room, assignment.participants, context.cluster, context.now)
+        };
+        if let Some(replica_node) = replica_node.filter(takes) {
+            Ok(replica_node)
+        } else if assignment.tried.len() < ASSIGN_TRIES_MAX {
+            self.selector.choose(room, &assignment.hints, excluded, context.cluster, context.now)
+        } else {
+            Err(format!("{} nodes did not take the room", assignment.tried.len()))
         }
     }
 
@@ -90,7 +109,7 @@ impl Directory {
             if let Some(replica_at) = asked.and_then(|asked| asked.replica_at.clone()) {
                 context.event(PlacementEvent::Rescued { room: room.clone(), host: from.clone(), replica_at, waited });
             }
-            let standby = context.cluster.standby(&room, from);
+            let standby = context.cluster.standby(&room, from, self.has_subrooms(&room));
             self.insert_entry(context, from, Registration { room: room.clone(), epoch, participants: 0, standby });
             if let Some(entry) = self.entries.get_mut(&room) {
                 // If the lost host returns, it still counts participants that have moved on, so its registration must
@@ -102,7 +121,7 @@ impl Directory {
         }
         let same_host = self.entries.get(&room).filter(|entry| entry.host == *from);
         let participants = same_host.map_or(0, |entry| entry.participants);
-        let standby = context.cluster.standby(&room, from);
+        let standby = context.cluster.standby(&room, from, self.has_subrooms(&room));
         self.register_rooms(context, from, vec![Registration { room, epoch, participants, standby }]);
     }
 
@@ -113,10 +132,10 @@ impl Directory {
             context.refuse(from, MessageRefusal::Unsolicited);
             return;
         };
-        self.selector.refund(from, assignment.participants, context.now);
+        self.selector.refund(from, room, assignment.participants, context.now);
         assignment.epoch_retries += 1;
         let may_retry = assignment.epoch_retries <= TOO_LOW_MAX;
-        if may_retry && self.selector.try_charge(from, assignment.participants, context.cluster, context.now) {
+        if may_retry && self.selector.try_charge(from, room, assignment.participants, context.cluster, context.now) {
             assignment.epoch = next_epoch(context, room);
             send_assign(context, room, assignment);
         } else {
@@ -134,7 +153,7 @@ impl Directory {
             return;
         };
         assignment.was_refused = true;
-        self.selector.refund(from, assignment.participants, context.now);
+        self.selector.refund(from, room, assignment.participants, context.now);
         // Match the room too: assignments sent at the same time often have equal epochs.
         self.reassign_where(context, |of, _| of == room);
     }

@@ -11,12 +11,20 @@ use crate::epoch::{Epoch, Located, RoomHints};
 use crate::limits::{COMMIT_TIMEOUT, HOPS_MAX, MOVES_MAX, MOVES_PER_SOURCE, PREPARE_TIMEOUT, TOO_LOW_MAX};
 use crate::message::{FreezeRefusal, Message, MoveRequest, PrepareRefusal};
 use starling_cluster_types::member::MemberId;
+use starling_protocol::subroom::is_subroom;
 use std::collections::BTreeMap;
 
 impl Directory {
     /// An operator moves a room. The request is handled here or forwarded to the directory node of this node's view.
     pub(crate) fn request_move(&mut self, context: &mut Context<'_>, asked: MoveRequest) {
         let cluster = context.cluster;
+        if let Some(target) = asked.to.clone().filter(|to| cluster.predates_subrooms(to))
+            && (is_subroom(&asked.room) || self.has_subrooms(&asked.room))
+        {
+            let why = "the room has subrooms, which that node's version does not support".to_owned();
+            let refusal = MoveRefusal::TargetNotAble { target, why };
+            return answer(context, &asked.room, (asked.asker, asked.request), Err(refusal));
+        }
         let result = match cluster.directory_node(&asked.room) {
             Some(directory_node) if directory_node == context.me => self.request_move_here(context, &asked),
             Some(directory_node) if asked.hops < HOPS_MAX => {
@@ -42,7 +50,7 @@ impl Directory {
             return Err(MoveRefusal::AlreadyMoving);
         }
         let Some(entry) = self.entries.get(room).filter(|entry| self.is_active(context, &entry.host)) else {
-            let is_placing = self.settling.is_open(context.now) || self.assignments.contains_key(room);
+            let is_placing = self.settling.is_open_for(room, context.now) || self.assignments.contains_key(room);
             return Err(if is_placing { aborted("the room is being placed") } else { MoveRefusal::NoSuchRoom });
         };
         if to.as_ref() == Some(&entry.host) {
@@ -69,11 +77,13 @@ impl Directory {
         if let Some(wanted) = wanted {
             self.check_target(context, wanted)?;
         }
+        let has_subrooms = self.has_subrooms(room);
         let (failed, without_migration) = (&self.failed, &self.without_migration);
         let excluded = |member: &MemberId| {
             let is_meant = *member != from && wanted.is_none_or(|wanted| wanted == member);
             !is_meant
                 || without_migration.contains(member)
+                || (has_subrooms && !context.cluster.may_move_root(&from, member))
                 || failed.get(member).is_some_and(|until| context.now < *until)
         };
         // The target needs capacity for the current participants. Nodes in the region of the current host are
@@ -81,7 +91,8 @@ impl Directory {
         let region =
             context.cluster.members().find(|member| member.id == from).and_then(|member| member.metadata.as_ref());
         let region = region.map(|metadata| metadata.region.clone()).unwrap_or_default();
-        let hints = RoomHints { max_participants: entry.participants, region };
+        // Without participants a room is charged for its peak, which a subroom does not reach again.
+        let hints = RoomHints { max_participants: entry.participants.max(is_subroom(room).into()), region };
         let to = match self.selector.choose(room, &hints, excluded, context.cluster, context.now) {
             Ok(to) => to,
             Err(why) => return Err(MoveRefusal::NoCapacity { why }),
@@ -158,13 +169,13 @@ impl Directory {
             context.refuse(from, MessageRefusal::Unsolicited);
             return;
         };
-        self.selector.refund(from, migration.participants, context.now);
+        self.selector.refund(from, room, migration.participants, context.now);
         let mut reason = why.to_string();
         match why {
             PrepareRefusal::EpochTooLow { known } if migration.epoch_retries < TOO_LOW_MAX => {
                 context.floors.raise(room, &known);
                 // Rule 2: try again with a higher epoch, if the target still accepts the room.
-                if self.selector.try_charge(from, migration.participants, context.cluster, context.now) {
+                if self.selector.try_charge(from, room, migration.participants, context.cluster, context.now) {
                     migration.epoch_retries += 1;
                     migration.epoch = next_epoch(context, room);
                     send_prepare(context, room, migration);
@@ -200,6 +211,7 @@ impl Directory {
             self.abort_migrations(context, &MoveRefusal::TargetNotAble { target, why }, |of, _| of == room);
             return;
         }
+        let standby = context.cluster.standby(room, &migration.to, self.has_subrooms(room));
         let is_unchanged = |entry: &&mut Entry| entry.host == *from && entry.epoch < *epoch;
         let Some(entry) = self.entries.get_mut(room).filter(is_unchanged) else {
             self.abort_migrations(context, &aborted("the room has another host now"), |of, _| of == room);
@@ -208,7 +220,7 @@ impl Directory {
         let Some(migration) = self.migrations.remove(room) else { return };
         let Migration { from, to, epoch, asker, cause, began, frozen_at, .. } = migration;
         (entry.host, entry.epoch, entry.registered_at) = (to.clone(), epoch.clone(), context.now);
-        (entry.standby, entry.since) = (context.cluster.standby(room, &to), context.now);
+        (entry.standby, entry.since) = (standby, context.now);
         (entry.decided_at, entry.previous_host) = (Some(context.now), Some(from.clone()));
         (entry.failed_moves, entry.next_move_at) = (0, None);
         // Inform the target first, so that clients sent there find the room.
@@ -305,7 +317,9 @@ impl Directory {
             }
         }
         let mut due = Vec::new();
-        for (room, entry) in &self.entries {
+        // Subrooms come last. If no other node runs them, their retries would take every turn of the other rooms.
+        let of_kind = |subrooms: bool| self.entries.iter().filter(move |(room, _)| is_subroom(room) == subrooms);
+        for (room, entry) in of_kind(false).chain(of_kind(true)) {
             if remaining.values().all(|remaining| *remaining == 0) {
                 break;
             }

@@ -10,6 +10,7 @@ mod probe;
 mod rebalance;
 mod records;
 mod settle;
+mod subrooms;
 
 use crate::context::Context;
 use crate::directory::rebalance::Rebalance;

@@ -8,10 +8,10 @@ use crate::context::Context;
 use crate::cost::Cost;
 use crate::directory::Directory;
 use crate::effect::MoveCause;
-use crate::epoch::RoomHints;
 use crate::host_selector::HostSelector;
-use crate::limits::{REBALANCE_AFTER, REBALANCE_COOLDOWN, REBALANCE_INTERVAL};
-use starling_cluster_types::member::MemberId;
+use crate::limits::{REBALANCE_AFTER, REBALANCE_COOLDOWN, REBALANCE_INTERVAL, SMALL_SUBROOM};
+use starling_cluster_types::member::{Member, MemberId};
+use starling_protocol::subroom::is_subroom;
 use std::collections::BTreeMap;
 use std::time::Instant;
 
@@ -24,11 +24,13 @@ pub(super) struct Rebalance {
     since: Option<Instant>,
     /// No move before this time: loads are measured and gossiped late.
     retry_at: Option<Instant>,
+    /// The next search for a small subroom to move, which reads all entries.
+    gather_at: Option<Instant>,
 }
 
 impl Rebalance {
     pub(super) fn new(spread: f64) -> Self {
-        Self { spread, since: None, retry_at: None }
+        Self { spread, since: None, retry_at: None, gather_at: None }
     }
 }
 
@@ -45,24 +47,37 @@ impl Directory {
         if self.rebalance.spread <= 0.0 {
             return;
         }
-        let extremes = extremes(&self.selector, context).filter(|extremes| extremes.spread > self.rebalance.spread);
-        let Some(extremes) = extremes else {
+        let is_calm = context.cluster.draining().next().is_none();
+        if is_calm && self.rebalance.gather_at.is_none_or(|at| at <= context.now) {
+            self.rebalance.gather_at = Some(context.now + REBALANCE_INTERVAL);
+            self.gather_subroom(context);
+        }
+        let limit = self.rebalance.spread;
+        let uneven = |fits| extremes(&self.selector, context, fits).filter(|extremes| extremes.spread > limit);
+        let Some(extremes) = uneven(|_| true) else {
             self.rebalance.since = None;
             return;
         };
         let since = *self.rebalance.since.get_or_insert(context.now);
         let rests = self.rebalance.retry_at.is_some_and(|until| context.now < until);
-        let moves = self
-            .migrations
-            .values()
-            .any(|migration| migration.from == extremes.source || migration.to == extremes.target);
-        if context.now < since + REBALANCE_AFTER || rests || moves || context.cluster.draining().next().is_some() {
+        if context.now < since + REBALANCE_AFTER || rests || !is_calm {
             return;
         }
-        let Some(room) = self.select_room(context, &extremes) else { return };
+        // An idle node of an earlier version must not keep subrooms from the other nodes.
+        let is_mixed = [&extremes.source, &extremes.target].iter().any(|id| !context.cluster.runs_subrooms(id));
+        let of_subrooms = is_mixed.then(|| uneven(Member::runs_subrooms)).flatten();
+        let mut pairs = [extremes].into_iter().chain(of_subrooms);
+        let Some((room, target)) = pairs.find_map(|pair| Some((self.select_room(context, &pair)?, pair.target))) else {
+            return;
+        };
+        self.move_for_balance(context, &room, &target);
+    }
+
+    /// Starts a migration. If that fails, the room rests again.
+    pub(super) fn move_for_balance(&mut self, context: &mut Context<'_>, room: &str, target: &MemberId) {
         self.rebalance.retry_at = Some(context.now + REBALANCE_INTERVAL);
-        if self.start_migration(context, &room, Some(&extremes.target), MoveCause::Balance, None).is_err()
-            && let Some(entry) = self.entries.get_mut(&room)
+        if self.start_migration(context, room, Some(target), MoveCause::Balance, None).is_err()
+            && let Some(entry) = self.entries.get_mut(room)
         {
             entry.since = context.now;
         }
@@ -76,8 +91,16 @@ impl Directory {
     }
 
     /// Selects the largest rested room of the source that closes at most half of the difference: several directory
-    /// nodes may start a move at the same time.
+    /// nodes may start a move at the same time. A subroom may close all of it: subrooms are large, and those of a room have
+    /// one directory node.
     fn select_room(&self, context: &Context<'_>, extremes: &Extremes) -> Option<String> {
+        if self
+            .migrations
+            .values()
+            .any(|migration| migration.from == extremes.source || migration.to == extremes.target)
+        {
+            return None;
+        }
         let capacity = |id: &MemberId| {
             let member = context.cluster.members().find(|member| member.id == *id)?;
             member.metadata.as_ref().map(|metadata| metadata.capacity)
@@ -89,21 +112,28 @@ impl Directory {
                 && !self.migrations.contains_key(*room)
         });
         // The amount by which the move of such a room reduces the difference.
-        let step = |participants: u32| {
-            let hints = RoomHints { max_participants: participants.max(1), ..RoomHints::default() };
-            let cost = Cost::of_room(&hints, None).plus(Cost::IDLE_ROOM);
+        let step = |room: &str, participants: u32| {
+            let cost = Cost::of_room(room, participants.max(1)).plus(Cost::IDLE_ROOM);
             cost.utilisation(&from) + cost.utilisation(&to)
         };
-        let helps = rested.filter(|(_, entry)| step(entry.participants) <= extremes.spread / 2.0);
+        let runs_subrooms = context.cluster.runs_subrooms(&extremes.target);
+        let helps = rested.filter(|(room, entry)| {
+            let step = step(room, entry.participants);
+            if is_subroom(room) {
+                runs_subrooms && entry.participants >= SMALL_SUBROOM && step <= extremes.spread
+            } else {
+                step <= extremes.spread / 2.0 && (runs_subrooms || !self.has_subrooms(room))
+            }
+        });
         helps.max_by_key(|(_, entry)| entry.participants).map(|(room, _)| room.clone())
     }
 }
 
 /// The most and the least loaded member of the region in which they differ most, recent placements included. A move to another region
 /// would take a room away from its people.
-fn extremes(selector: &HostSelector, context: &Context<'_>) -> Option<Extremes> {
+fn extremes(selector: &HostSelector, context: &Context<'_>, fits: fn(&Member) -> bool) -> Option<Extremes> {
     let mut regions: BTreeMap<&str, Vec<(f64, &MemberId)>> = BTreeMap::new();
-    for member in context.cluster.members().filter(|member| member.takes_rooms()) {
+    for member in context.cluster.members().filter(|member| member.takes_rooms() && fits(member)) {
         let share = selector.utilisation(member, context.now).map(|share| (share, &member.id));
         regions.entry(member.region()).or_default().extend(share);
     }

@@ -55,6 +55,7 @@ struct Hosted {
     standby: Option<MemberId>,
     /// The time of the next [`Message::Pinned`]; `None` unless the room is pinned.
     pin_at: Option<Instant>,
+    has_subrooms: bool,
     phase: Phase,
 }
 
@@ -107,6 +108,7 @@ impl Host {
             epoch: hosted.epoch.clone(),
             participants: hosted.participants,
             standby: hosted.standby.clone(),
+            has_subrooms: hosted.has_subrooms,
         };
         self.rooms.iter().map(hosted).collect()
     }
@@ -156,7 +158,7 @@ impl Host {
             self.cancel_if_overtaken(context, &room);
             return;
         }
-        let cost = Cost::of_participants(participants);
+        let cost = Cost::of_room(&room, participants);
         if context.cluster.is_draining() || self.is_full(context) || self.would_exceed_capacity(context, cost) {
             context.send(from, Message::AssignRefused { room, epoch });
             return;
@@ -279,6 +281,13 @@ impl Host {
         }
     }
 
+    pub(super) fn set_has_subrooms(&mut self, context: &Context<'_>, room: &str, has_subrooms: bool) {
+        if let Some(hosted) = self.rooms.get_mut(room) {
+            hosted.has_subrooms = has_subrooms;
+            hosted.standby = context.cluster.standby(room, context.me, has_subrooms);
+        }
+    }
+
     /// Unregisters a room that has ended. A room that is starting stays: the end is that of its former actor.
     pub(super) fn room_ended(&mut self, context: &mut Context<'_>, room: &str) {
         if !self.rooms.get(room).is_some_and(|hosted| matches!(hosted.phase, Phase::Running)) {
@@ -313,7 +322,7 @@ impl Host {
         self.register_at = Some(context.now + if is_fast { REGISTER_FAST_INTERVAL } else { REGISTER_INTERVAL });
         let mut batches = register::Batches::default();
         for (room, hosted) in &mut self.rooms {
-            hosted.standby = context.cluster.standby(room, context.me);
+            hosted.standby = context.cluster.standby(room, context.me, hosted.has_subrooms);
             self.served.raise(room, &hosted.epoch);
             context.floors.raise(room, &hosted.epoch.counter);
             for directory_node in context.cluster.directory_and_successor(room).into_iter().flatten() {
@@ -337,8 +346,11 @@ impl Host {
         if self.rooms.is_empty() {
             self.register_at = Some(context.now + REGISTER_INTERVAL);
         }
-        let standby = context.cluster.standby(&room, context.me);
-        self.rooms.insert(room.clone(), Hosted { epoch: epoch.clone(), participants: 0, standby, pin_at: None, phase });
+        let standby = context.cluster.standby(&room, context.me, false);
+        self.rooms.insert(
+            room.clone(),
+            Hosted { epoch: epoch.clone(), participants: 0, standby, pin_at: None, has_subrooms: false, phase },
+        );
         self.start_or_serve(context, room, epoch, replica_at);
     }
 

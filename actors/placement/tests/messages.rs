@@ -36,6 +36,12 @@ fn long_names_large_messages_and_corrupt_bytes_are_refused() {
     assert!(matches!(Message::decode(&[]), Err(MessageError::Malformed(_))));
 }
 
+#[test]
+fn the_longest_room_name_may_have_subrooms() {
+    let message = assign(&starling_protocol::subroom::name(&"x".repeat(ROOM_NAME_BYTES_MAX), "SR_000000000001"));
+    assert_eq!(Message::decode(&message.encode().unwrap()).unwrap(), message);
+}
+
 proptest! {
     #[test]
     fn arbitrary_bytes_never_panic(bytes in proptest::collection::vec(any::<u8>(), 0..200)) {

@@ -1,5 +1,6 @@
 //! Tests of single placement cores, driven by inputs and a manual clock.
 
+mod cluster;
 mod host_selector;
 mod messages;
 mod migration_directory;
@@ -11,6 +12,8 @@ mod regressions;
 mod rules;
 mod settle;
 pub(crate) mod stall_guard;
+mod subroom_load;
+mod subroom_versions;
 
 use crate::{
     Effect, Epoch, Input, Message, MovingRoom, PlacementCore, PlacementSettings, PlacementSnapshot, RoomHints,

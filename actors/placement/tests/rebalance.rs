@@ -2,7 +2,7 @@
 
 use crate::cost::Cost;
 use crate::tests::{TestNode, member, room_of, serving, view_of};
-use crate::{Effect, Epoch, Input, Message, PlacementEvent, PlacementSettings, Registration, RoomHints, standby};
+use crate::{Effect, Epoch, Input, Message, PlacementEvent, PlacementSettings, Registration, standby};
 use rand::rngs::SmallRng;
 use rand::{Rng, SeedableRng};
 use starling_cluster_types::member::{Load, MemberId};
@@ -47,8 +47,7 @@ impl Floor {
     fn load(&self, node: usize) -> Load {
         let mut load = Cost::default();
         for (_, _, participants) in self.rooms.values().filter(|(at, ..)| *at == node) {
-            let hints = RoomHints { max_participants: *participants, ..RoomHints::default() };
-            load = load.plus(Cost::of_room(&hints, None));
+            load = load.plus(Cost::of_participants(*participants));
         }
         #[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "small and positive")]
         let whole = |amount: f64| (amount as u32).min(CAPACITY - 1);

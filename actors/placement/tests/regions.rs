@@ -28,7 +28,7 @@ fn standbys(nodes: &[&str]) -> Vec<String> {
     let chosen = (0..200).map(|number| {
         let room = format!("room-{number}");
         let chosen = standby(&view, &room, &view.me);
-        assert_eq!(chosen, membership.standby(&room, &view.me));
+        assert_eq!(chosen, membership.standby(&room, &view.me, false));
         chosen.unwrap().node_id.to_string()
     });
     chosen.collect::<BTreeSet<_>>().into_iter().collect()
@@ -81,7 +81,8 @@ fn the_witness_is_in_the_region_of_the_host_if_that_has_a_third_node() {
 #[expect(clippy::disallowed_methods, reason = "an instant cannot be made from nothing")]
 fn the_preview_of_a_drain_keeps_rooms_in_their_region() {
     let view = regions(&["eu1", "eu2", "us1", "us2"]);
-    let planned = preview(&view, &view.me, ["a", "b", "c", "d", "e"].into_iter().map(|room| (room, 2)), Instant::now());
+    let planned =
+        preview(&view, &view.me, ["a", "b", "c", "d", "e"].into_iter().map(|room| (room, 2, false)), Instant::now());
     assert_eq!(planned, vec![Ok(member("eu2", 1)); 5]);
 }
 

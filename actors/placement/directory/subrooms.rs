@@ -1,0 +1,51 @@
+//! Rooms with subrooms, as their directory node sees them. All subrooms of a room have one directory node, which is also that of
+//! the root unless the root's predates subrooms.
+
+use crate::context::Context;
+use crate::directory::Directory;
+use crate::directory::records::Entry;
+use crate::limits::{REBALANCE_COOLDOWN, SMALL_SUBROOM};
+use starling_cluster_types::member::{Member, MemberId};
+use starling_protocol::subroom::{self, ID_PREFIX, root_of};
+
+impl Directory {
+    /// Whether this node has an entry of a subroom of the room.
+    pub(super) fn has_subrooms(&self, root: &str) -> bool {
+        self.subrooms(root).next().is_some()
+    }
+
+    fn subrooms<'a>(&'a self, root: &'a str) -> impl Iterator<Item = (&'a String, &'a Entry)> {
+        let prefix = subroom::name(root, ID_PREFIX);
+        let similar = self.entries.range(prefix.clone()..).take_while(move |(name, _)| name.starts_with(&prefix));
+        similar.filter(move |(name, _)| root_of(name) == Some(root))
+    }
+
+    /// Moves at most one small subroom that is the only part of its room on its node to a node with another part. Each such move
+    /// takes a node from the room, and small subrooms never move for balance, so no move is reversed.
+    pub(super) fn gather_subroom(&mut self, context: &mut Context<'_>) {
+        let is_due =
+            |entry: &Entry| entry.participants < SMALL_SUBROOM && context.now >= entry.since + REBALANCE_COOLDOWN;
+        let mut due = self.entries.iter().filter(|(_, entry)| is_due(entry));
+        let found = due.find_map(|(room, entry)| Some((room.clone(), self.gathering_node(context, room, entry)?)));
+        if let Some((room, target)) = found {
+            self.move_for_balance(context, &room, &target);
+        }
+    }
+
+    /// The least loaded member in the subroom's region that hosts another part of the room; `None` if the subroom's host does.
+    fn gathering_node(&self, context: &Context<'_>, room: &str, entry: &Entry) -> Option<MemberId> {
+        let root = root_of(room)?;
+        let parts = || self.subrooms(root).chain(self.entries.get_key_value(root));
+        // Without the root's entry, the subroom could move away from the root.
+        if !self.entries.contains_key(root) || parts().any(|(name, _)| self.migrations.contains_key(name)) {
+            return None;
+        }
+        let has_other_part = |host: &MemberId| parts().any(|(name, part)| name != room && part.host == *host);
+        let source = context.cluster.members().find(|member| member.id == entry.host && !has_other_part(&member.id))?;
+        let is_able =
+            |member: &Member| member.takes_rooms() && member.runs_subrooms() && member.region() == source.region();
+        let targets = context.cluster.members().filter(|member| is_able(member) && has_other_part(&member.id));
+        let shares = targets.filter_map(|member| Some((self.selector.utilisation(member, context.now)?, &member.id)));
+        shares.min_by(|(one, _), (other, _)| one.total_cmp(other)).map(|(_, id)| id.clone())
+    }
+}
