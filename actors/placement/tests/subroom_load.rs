@@ -93,7 +93,8 @@ fn subrooms_move_to_a_new_node_past_an_idle_released_one() {
         measure(&mut cluster);
         cluster.run(10_000);
     }
-    assert_eq!((cluster.subrooms(), moves_for_balance(&cluster)), (vec![0, 3, 3], 3));
+    // A third move would close slightly more than the difference, because an idle room has a cost too.
+    assert_eq!((cluster.subrooms(), moves_for_balance(&cluster)), (vec![0, 4, 2], 2));
 }
 
 #[test]
