@@ -65,6 +65,8 @@ pub enum RoomEffect {
     ToPart { to: MemberId, message: Box<SubroomMessage> },
     /// Find the host of this subroom's root, and report `SubroomEvent::RootLocated`. With `create`, a missing root is placed.
     LocateRoot { failed_host: Option<MemberId>, create: bool },
+    /// Tell placement whether the room has subrooms.
+    HasSubrooms(bool),
     /// Tell the media plane which node receives each track of a large room.
     TrackSources(BTreeMap<TrackKey, MemberId>),
     /// Act in another room of the meeting.

@@ -42,6 +42,7 @@ pub struct HostedRoom {
     /// Joins that wait for an attachment between root and subroom.
     held_joins: Vec<(Box<Join>, WebSocket)>,
     reported_load: (usize, bool),
+    has_subrooms: bool,
     /// Whether the log says that the room is too large for its standby.
     reported_too_large: bool,
     effects: VecDeque<RoomEffect>,
@@ -63,6 +64,7 @@ impl HostedRoom {
             rpcs: BTreeMap::new(),
             held_joins: Vec::new(),
             reported_load: (0, false),
+            has_subrooms: false,
             reported_too_large: false,
             effects: VecDeque::new(),
         }
@@ -182,6 +184,7 @@ impl HostedRoom {
         if !self.room.is_retired() && std::mem::replace(&mut self.reported_load, load) != load {
             self.emit(RoomEffect::Load { participants: u32::try_from(connected).unwrap_or(u32::MAX), is_pinned });
         }
+        self.report_subrooms(now);
         self.answer_finished_rpcs();
         if self.room.is_closed() {
             self.replicator.end();

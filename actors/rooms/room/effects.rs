@@ -81,6 +81,9 @@ impl RunningRoom {
             }
             RoomEffect::ToPart { to, message } => self.send_to_part(to, message),
             RoomEffect::LocateRoot { failed_host, create } => self.locate_root(failed_host, create),
+            RoomEffect::HasSubrooms(has_subrooms) => drop(
+                self.placement.cast(PlacementMessage::Input(Input::RoomSubrooms { room: self.name(), has_subrooms })),
+            ),
             RoomEffect::TrackSources(sources) => context.trunks.set_sources(room, sources),
             RoomEffect::Breakout(effect) => {
                 drop(context.breakout_commands.send(BreakoutCommand { main: self.name(), effect }))

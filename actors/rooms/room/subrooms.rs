@@ -76,8 +76,8 @@ impl RunningRoom {
             let located = ask_within(&placement, PLACEMENT_TIMEOUT, locate).await.and_then(Result::ok);
             let mut host = located.map(|located| located.host);
             let view = Arc::clone(&context.cluster.view().borrow());
-            let is_released = |member: &Member| member.metadata.is_some() && !member.runs_subrooms();
-            if host.take_if(|host| view.alive(host).is_some_and(is_released)).is_some() {
+
+            if host.take_if(|host| view.alive(host).is_some_and(Member::predates_subrooms)).is_some() {
                 // Only a failure can have put the root there.
                 drop(context.wanted_rooms.send(WantedRoom { room: root, by }));
             }

@@ -46,6 +46,10 @@ impl RoomState {
         self.root.is_some() || self.subroom.is_some()
     }
 
+    pub(crate) fn has_subrooms(&self) -> bool {
+        self.root.is_some()
+    }
+
     /// Names of the room's subrooms.
     #[must_use]
     pub fn subrooms(&self) -> Vec<String> {
