@@ -14,6 +14,7 @@ pub use starling_media_types::measurement::{Quality, SpeakerLevel};
 use crate::codec::{Channel, Channels, ExtensionIds, IceCredentials, ReceiveSection, RemoteTransport, SendSection};
 use crate::id::{ConnectionId, PeerId, RoomKey, TrackKey};
 use crate::transport::Certificate;
+use crate::trunk::TrunkCommand;
 use crate::worker::CaptureWriter;
 use bytes::Bytes;
 use std::collections::BTreeMap;
@@ -216,6 +217,8 @@ pub enum MediaCommand {
         /// Index of the home worker.
         worker: usize,
     },
+    /// Opens, routes or inspects trunks to other nodes.
+    Trunk(TrunkCommand),
     /// Executes several commands without processing a datagram in between.
     Batch(Vec<MediaCommand>),
     /// Replies at once, which shows that the worker runs.

@@ -1,5 +1,5 @@
-//! The media plane: receives RTP from publishers and forwards it to subscribers. Room rules and other nodes are not its
-//! concern.
+//! The media plane: receives RTP from publishers and forwards it to subscribers. Room rules and the membership of the
+//! cluster are not its concern.
 //!
 //! The way of a packet: `worker` receives a batch of datagrams and finds the peer of each. `transport` handles STUN,
 //! DTLS and SCTP, and decrypts SRTP in place. `ingress` finds the stream, restores retransmitted packets, drops
@@ -23,6 +23,7 @@ mod prefetch;
 
 pub mod sdp;
 pub mod transport;
+pub mod trunk;
 pub mod worker;
 
 pub use starling_media_types::{codec, id, reservation};

@@ -104,7 +104,7 @@ const STATE_MACHINES: [&str; 7] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 53] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 55] = [
     ("protocol", &["starling_"]),
     ("cluster/types", EFFECTS),
     ("media/types", EFFECTS),
@@ -114,6 +114,8 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 53] = [
     ("actors/registry", &["axum", "starling_rooms::"]),
     ("actors/revocation", &["axum", "starling_rooms::"]),
     ("actors/webhooks", &["axum", "starling_rooms::"]),
+    ("actors/trunks", &["starling_media::packet", "starling_rooms::"]),
+    ("media/trunk", EFFECTS),
     ("cluster/membership", EFFECTS),
     ("cluster/encryption", EFFECTS),
     ("cluster/node_metadata", &["crate::membership", "foca"]),

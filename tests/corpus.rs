@@ -6,13 +6,14 @@ use std::path::{Path, PathBuf};
 type Target = fn(&[u8]);
 
 /// Fuzz targets by their folder in `media/fuzz/corpus`.
-const TARGETS: [(&str, Target); 15] = [
+const TARGETS: [(&str, Target); 16] = [
     ("offer", starling_media::sdp::fuzz::fuzz_offer),
     ("answer", starling_media::sdp::fuzz::fuzz_answer),
     ("resume", starling_media::sdp::fuzz::fuzz_resume),
     ("rtp", starling_media::packet::fuzz::fuzz_rtp),
     ("rtcp", starling_media::packet::fuzz::fuzz_rtcp),
     ("payload", starling_media::packet::fuzz::fuzz_payload),
+    ("trunk", starling_media::trunk::fuzz::fuzz_trunk),
     ("log", starling_recording::fuzz::fuzz_log),
     ("depacketize", starling_recording::fuzz::fuzz_depacketize),
     ("remux", starling_recording::fuzz::fuzz_remux),

@@ -1,4 +1,4 @@
-//! Dispatcher of other nodes' messages about placement, replicas, migrations, checkpoints and webhook events.
+//! Dispatcher of other nodes' messages about placement, replicas, migrations, checkpoints, trunks and webhook events.
 
 use crate::actors::RoomActors;
 use crate::continuity::checkpoint::wire::CHECKPOINT;
@@ -14,6 +14,7 @@ use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{IncomingMessage, Unreadable};
 use starling_placement::Message;
 use starling_runtime::node_calls::{Reply, answer, count_dropped};
+use starling_trunks::TRUNK;
 use starling_webhooks::WEBHOOK;
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
@@ -59,6 +60,8 @@ impl Dispatcher {
 
             (WEBHOOK, None) => context.webhooks.receive(&from, &body),
             (WEBHOOK, Some(reply)) => drop(tokio::spawn(context.webhooks.serve(&body, reply))),
+            (TRUNK, None) => context.trunks.receive(&from, &body),
+            (TRUNK, reply) => answer(reply, context.trunks.serve(&from, &body)),
             (MIGRATION, None) => migration::receive(context, &from, &body),
             (MIGRATION, Some(reply)) => self.migration_call(from, body, reply),
             (topic, reply) => {

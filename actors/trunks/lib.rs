@@ -1,36 +1,189 @@
-//! Trunks: media between the workers of different nodes.
+//! Trunks: media between the workers of different nodes. Rooms name the node of each track's publisher. This crate opens a trunk
+//! from each such node, gives the media workers the routes, and reports on the trunks. A node without trunks runs no task.
 
+mod message;
 mod report;
+mod sources;
+mod state;
+#[cfg(test)]
+mod tests;
 
-pub use report::{TrunkReport, TrunkTraffic};
+pub use message::TRUNK;
+pub use report::TrunkReport;
+pub use starling_media::trunk::TrunkTraffic;
 
+use bytes::Bytes;
+use message::{Close, Open, Opened};
 use starling_cluster::member::MemberId;
-use starling_cluster::messaging::ClusterHandle;
+use starling_cluster::messaging::{ClusterHandle, Unreadable, Urgency};
+use starling_media::command::MediaCommand;
 use starling_media::id::{RoomKey, TrackKey};
+use starling_media::trunk::{TrunkCommand, TrunkId, TrunkKeys, TrunkTable};
 use starling_media::worker::MediaPlane;
+use starling_runtime::clock::now;
+use starling_runtime::encoding::{decode, encode};
+use starling_runtime::node_calls::count_dropped;
+use state::{Effect, TrunksState};
 use std::collections::BTreeMap;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
+use tokio::sync::oneshot;
 
-/// The trunks of one node.
+/// Interval of measurements and of new attempts, and time limit for a worker's answer.
+const TICK: Duration = Duration::from_millis(500);
+const OPEN_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// The trunks of one node. Its functions need a tokio runtime.
 #[derive(Debug)]
-pub struct Trunks {}
+pub struct Trunks(Arc<Shared>);
+
+#[derive(Debug)]
+struct Shared {
+    cluster: Arc<dyn ClusterHandle>,
+    media: MediaPlane,
+    /// Commands are sent under the lock, so that workers get them in the order of the decisions.
+    guarded: Mutex<Guarded>,
+}
+
+#[derive(Debug)]
+struct Guarded {
+    state: TrunksState,
+    /// The table that all workers have; `None` if one of them has refused it.
+    sent: Option<Arc<TrunkTable>>,
+    is_ticking: bool,
+}
 
 impl Trunks {
     /// No trunks yet.
     #[must_use]
-    pub fn new(_cluster: Arc<dyn ClusterHandle>, _media: MediaPlane) -> Self {
-        Self {}
+    pub fn new(cluster: Arc<dyn ClusterHandle>, media: MediaPlane) -> Self {
+        let state = TrunksState::new(cluster.view().borrow().me.clone(), media.worker_count());
+        let guarded = Mutex::new(Guarded { state, sent: Some(Arc::default()), is_ticking: false });
+        Self(Arc::new(Shared { cluster, media, guarded }))
     }
 
-    /// Replaces a room's list of tracks with the node of each publisher. Tracks of this node need no trunk.
-    pub fn set_sources(&self, _room: RoomKey, _sources: BTreeMap<TrackKey, MemberId>) {}
+    /// Replaces a room's list of tracks with the node of each publisher. Tracks of this node need no trunk. If rooms disagree
+    /// about a track, the latest change counts.
+    pub fn set_sources(&self, room: RoomKey, sources: BTreeMap<TrackKey, MemberId>) {
+        let mut guarded = self.0.lock();
+        if guarded.state.sources.set(room, sources) {
+            self.0.update(&mut guarded);
+        }
+    }
 
     /// Removes the list of a room that has ended or left.
-    pub fn remove_room(&self, _room: RoomKey) {}
+    pub fn remove_room(&self, room: RoomKey) {
+        self.set_sources(room, BTreeMap::new());
+    }
 
-    /// State of the trunks with each other node, at most a second old.
+    /// State of the trunks with each other node, as measured twice per second.
     #[must_use]
     pub fn reports(&self) -> Vec<TrunkReport> {
-        Vec::new()
+        self.0.lock().state.reports()
+    }
+
+    /// Answers another node's call, which opens a trunk.
+    ///
+    /// # Errors
+    /// [`Unreadable`] if the call cannot be read or the trunk cannot be opened.
+    pub fn serve(&self, from: &MemberId, body: &[u8]) -> Result<Bytes, Unreadable> {
+        let refuse = |why: &dyn std::fmt::Display| Unreadable { why: why.to_string() };
+        let Open { trunk, keys, worker: remote_worker } = decode(body).map_err(|error| refuse(&error))?;
+        let mut guarded = self.0.lock();
+        let worker = guarded.state.accept(now(), from, trunk).ok_or_else(|| refuse(&"the trunk's id is in use"))?;
+        let is_open = self.0.send(worker, TrunkCommand::OpenOutgoing { trunk, keys, remote_worker });
+        self.0.update(&mut guarded);
+        is_open.then_some(()).ok_or_else(|| refuse(&"the media worker is busy"))?;
+        let addresses = self.0.media.candidates(worker).iter().filter(|it| !it.tcp).map(|it| it.address).collect();
+        encode(&Opened { worker: worker as u8, addresses }).map_err(|error| refuse(&error))
+    }
+
+    /// Handles another node's cast, which closes a trunk.
+    pub fn receive(&self, from: &MemberId, body: &[u8]) {
+        let Ok(Close { trunk }) = decode(body) else { return count_dropped("unreadable") };
+        self.0.lock().state.lose(from, trunk);
+    }
+}
+
+impl Shared {
+    fn lock(&self) -> MutexGuard<'_, Guarded> {
+        self.guarded.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns whether the worker has accepted the command. The next tick notices and repairs a refusal.
+    fn send(&self, worker: usize, command: TrunkCommand) -> bool {
+        let sent = self.media.send(worker, MediaCommand::Trunk(command));
+        sent.inspect_err(|_| metrics::counter!("starling_actors_media_commands_refused_total").increment(1)).is_ok()
+    }
+
+    fn update(self: &Arc<Self>, guarded: &mut Guarded) {
+        let view = Arc::clone(&self.cluster.view().borrow());
+        let generate = || (TrunkId(rand::random()), TrunkKeys::random());
+        for effect in guarded.state.update(now(), |node| view.alive(node).is_some(), generate) {
+            match effect {
+                Effect::Open(node, open) => {
+                    let (trunk, keys) = (open.trunk, open.keys.clone());
+                    self.send(open.worker.into(), TrunkCommand::OpenIncoming { trunk, keys });
+                    let shared = Arc::clone(self);
+                    tokio::spawn(async move {
+                        if shared.connect(&node, &open).await.is_none() {
+                            shared.lock().state.lose(&node, trunk);
+                        }
+                    });
+                }
+                // Without the message, the other node closes its end when that falls silent.
+                Effect::Close(node, trunk) => {
+                    let _ = encode(&Close { trunk }).map(|body| self.cluster.cast(&node, TRUNK, Urgency::Needed, body));
+                }
+                Effect::Down(node) => {
+                    tracing::warn!(%node, "no media arrive from a node; nodes must reach each other's rtc.udp_port");
+                }
+            }
+        }
+        let table = Arc::new(guarded.state.table());
+        if guarded.sent.as_ref() != Some(&table) {
+            let workers = 0..self.media.worker_count();
+            let refusals = workers.filter(|worker| !self.send(*worker, TrunkCommand::SetTable(Arc::clone(&table))));
+            guarded.sent = (refusals.count() == 0).then_some(table);
+        }
+        if !guarded.state.is_empty() && !std::mem::replace(&mut guarded.is_ticking, true) {
+            tokio::spawn(tick(Arc::downgrade(self)));
+        }
+    }
+
+    async fn connect(&self, node: &MemberId, open: &Open) -> Option<()> {
+        let answer = self.cluster.call(node, TRUNK, encode(open).ok()?, OPEN_TIMEOUT).await;
+        let answer = answer.inspect_err(|error| tracing::debug!(%node, %error, "cannot open a trunk")).ok()?;
+        let opened: Opened = decode(&answer).ok()?;
+        let addresses = opened.addresses_from(self.cluster.view().borrow().alive(node)?.address.ip());
+        let connect = TrunkCommand::Connect { trunk: open.trunk, remote_worker: opened.worker, addresses };
+        self.send(open.worker.into(), connect).then_some(())
+    }
+}
+
+/// Measures and repairs the trunks as long as there are any.
+async fn tick(shared: Weak<Shared>) {
+    loop {
+        tokio::time::sleep(TICK).await;
+        let Some(shared) = shared.upgrade() else { return };
+        let (workers, asked_at) = {
+            let guarded = shared.lock();
+            (guarded.state.workers(), now())
+        };
+        for worker in workers {
+            let (reply, answer) = oneshot::channel();
+            if shared.send(worker, TrunkCommand::Report(reply))
+                && let Ok(Ok(snapshots)) = tokio::time::timeout(TICK, answer).await
+            {
+                shared.lock().state.measure(asked_at, worker, &snapshots, report::count);
+            }
+        }
+        let mut guarded = shared.lock();
+        shared.update(&mut guarded);
+        report::publish(&guarded.state.reports());
+        if guarded.state.is_empty() && guarded.sent.is_some() {
+            guarded.is_ticking = false;
+            return;
+        }
     }
 }

@@ -1,7 +1,8 @@
-//! State of the trunks with one other node, for operators.
+//! State of the trunks with one other node, for operators, and the metrics of all trunks.
 
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
+use starling_media::trunk::TrunkTraffic;
 
 /// The trunks between this node and another one.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -18,29 +19,28 @@ pub struct TrunkReport {
     pub outgoing: TrunkTraffic,
 }
 
-/// One direction of the trunks with a node. Counts start when a trunk opens.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
-pub struct TrunkTraffic {
-    /// Tracks that the receiver requests and the sender has.
-    pub tracks: u32,
-    /// Their layers that cross now.
-    pub layers: u32,
-    /// Media packets, without repetitions.
-    pub packets: u64,
-    /// Bytes of all datagrams.
-    pub bytes: u64,
-    /// Current bits per second.
-    pub bps: u64,
-    /// Media datagrams that the path has lost.
-    pub lost: u64,
-    /// Recent share of lost datagrams, 0.0 to 1.0.
-    pub loss: f32,
-    /// Lost datagrams that a repetition has replaced.
-    pub repaired: u64,
-    /// Lost datagrams that were given up.
-    pub unrepaired: u64,
-    /// Whether the sender limits its bit rate.
-    pub is_congested: bool,
-    /// Requested layers that the sender withholds for that reason.
-    pub withheld_layers: u32,
+/// Adds the growth of one trunk's counts to the counters.
+pub(crate) fn count(direction: &'static str, before: &TrunkTraffic, now: &TrunkTraffic) {
+    let growth = |of: fn(&TrunkTraffic) -> u64| of(now).saturating_sub(of(before));
+    metrics::counter!("starling_trunk_packets_total", "direction" => direction).increment(growth(|it| it.packets));
+    metrics::counter!("starling_trunk_bytes_total", "direction" => direction).increment(growth(|it| it.bytes));
+    for (outcome, packets) in [("repaired", growth(|it| it.repaired)), ("unrepaired", growth(|it| it.unrepaired))] {
+        metrics::counter!("starling_trunk_lost_packets_total", "direction" => direction, "outcome" => outcome)
+            .increment(packets);
+    }
+}
+
+/// Sets the gauges.
+pub(crate) fn publish(reports: &[TrunkReport]) {
+    for (state, is_up) in [("up", true), ("down", false)] {
+        let nodes = reports.iter().filter(|report| report.is_up == is_up).count();
+        metrics::gauge!("starling_trunk_nodes", "state" => state).set(nodes as f64);
+    }
+    for (direction, is_incoming) in [("incoming", true), ("outgoing", false)] {
+        let traffic = reports.iter().map(|report| if is_incoming { &report.incoming } else { &report.outgoing });
+        let sum = |of: fn(&TrunkTraffic) -> u32| traffic.clone().map(of).sum::<u32>();
+        metrics::gauge!("starling_trunk_tracks", "direction" => direction).set(sum(|it| it.tracks));
+        metrics::gauge!("starling_trunk_layers", "direction" => direction).set(sum(|it| it.layers));
+        metrics::gauge!("starling_trunk_withheld_layers", "direction" => direction).set(sum(|it| it.withheld_layers));
+    }
 }

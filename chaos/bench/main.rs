@@ -24,6 +24,7 @@ mod signalling;
 mod standby;
 mod stream;
 mod table;
+mod trunk;
 mod udp_batch;
 mod webrtc_client;
 
@@ -67,6 +68,10 @@ enum Command {
     Room(room::RoomArguments),
     /// Measures the CPU per packet of media workers that share one UDP port, beside workers with a port each.
     OnePort(one_port::OnePortArguments),
+    /// Measures the delay and the CPU per packet that a trunk between two nodes adds.
+    Trunk(trunk::TrunkArguments),
+    /// Runs two media planes with a trunk as a forwarder (started by `trunk`).
+    SfuStarlingTrunk(CoreArguments),
     /// Runs Starling's media plane as a forwarder (started by `run`).
     SfuStarling(CoreArguments),
     /// Runs a forwarder built on str0m (started by `run`).
@@ -99,7 +104,12 @@ fn main() -> Result<(), Box<dyn Error>> {
         Command::OnePort(arguments) => one_port::run(&arguments)?,
         Command::SfuStarling(arguments) => {
             pin(arguments.core)?;
-            sfu_starling::run(announce)?;
+            sfu_starling::run(false, announce)?;
+        }
+        Command::Trunk(arguments) => trunk::run(&arguments)?,
+        Command::SfuStarlingTrunk(arguments) => {
+            pin(arguments.core)?;
+            sfu_starling::run(true, announce)?;
         }
         Command::SfuStr0m(arguments) => {
             pin(arguments.core)?;

@@ -50,6 +50,9 @@ impl RunArguments {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
 pub(crate) enum Forwarder {
     Starling,
+    /// The publisher and the subscribers are at different nodes.
+    #[value(skip)]
+    StarlingTrunk,
     Str0m,
 }
 
@@ -57,6 +60,7 @@ impl Forwarder {
     fn subcommand(self) -> &'static str {
         match self {
             Self::Starling => "sfu-starling",
+            Self::StarlingTrunk => "sfu-starling-trunk",
             Self::Str0m => "sfu-str0m",
         }
     }
@@ -179,7 +183,7 @@ pub(crate) fn measure(forwarder: Forwarder, subscribers: usize, setting: Setting
 impl Report {
     fn figures(&mut self, forwarder: Forwarder) -> &mut Figures {
         match forwarder {
-            Forwarder::Starling => &mut self.starling,
+            Forwarder::Starling | Forwarder::StarlingTrunk => &mut self.starling,
             Forwarder::Str0m => &mut self.str0m,
         }
     }

@@ -8,6 +8,7 @@ use starling_media::id::{PeerId, RoomKey, TrackKey};
 use starling_media::sdp::{
     Answerer, CodecPolicy, FIRST_LOCAL_PREFERENCE, LocalTransport, PublishedTrack, SubscribedTrack,
 };
+use starling_media::trunk::{TrunkCommand, TrunkId, TrunkKeys, TrunkRoute, TrunkTable};
 use starling_media::worker::{MediaConfig, MediaPlane, start};
 use std::io;
 use std::net::SocketAddr;
@@ -19,19 +20,42 @@ const TRACK: TrackKey = TrackKey(1);
 /// SSRC of the first subscription. Each subscription uses two: for media, and for retransmissions.
 const FIRST_SSRC: u32 = 0x1000;
 
-/// Runs until the process is killed. Calls `announce` once with the signalling address.
-pub(crate) fn run(announce: impl FnOnce(SocketAddr)) -> io::Result<()> {
+/// Runs until the process is killed. Calls `announce` once with the signalling address. With `has_trunk`, the subscribers
+/// are at a second media plane.
+pub(crate) fn run(has_trunk: bool, announce: impl FnOnce(SocketAddr)) -> io::Result<()> {
     let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(1).enable_all().build()?;
-    let (plane, _, mut events) = runtime.block_on(start(MediaConfig::default())).map_err(io::Error::other)?;
-    runtime.spawn(async move { while events.recv().await.is_some() {} });
+    let start_plane = || {
+        let (plane, _, mut events) = runtime.block_on(start(MediaConfig::default())).map_err(io::Error::other)?;
+        runtime.spawn(async move { while events.recv().await.is_some() {} });
+        io::Result::Ok(plane)
+    };
+    let publishers = start_plane()?;
+    let subscribers = if has_trunk { connect(&publishers, start_plane()?)? } else { publishers.clone() };
     let (address, joins) = listen()?;
     announce(address);
     // Keep the SDP state of all peers as a node does, because the benchmark measures memory.
     let mut descriptions = Vec::new();
     for join in joins {
-        descriptions.push(serve(&plane, u32::try_from(descriptions.len()).unwrap_or(u32::MAX), &join)?);
+        let plane = if join.role == Role::Publisher { &publishers } else { &subscribers };
+        descriptions.push(serve(plane, u32::try_from(descriptions.len()).unwrap_or(u32::MAX), &join)?);
     }
     Ok(())
+}
+
+/// Routes the track over a trunk, and returns the receiving plane.
+fn connect(sender: &MediaPlane, receiver: MediaPlane) -> io::Result<MediaPlane> {
+    let (trunk, keys, remote_worker) = (TrunkId(1), TrunkKeys::random(), WORKER as u8);
+    let addresses = sender.candidates(WORKER).iter().filter(|it| !it.tcp).map(|it| it.address).collect();
+    let table = TrunkTable { open: [trunk].into(), routes: [(TRACK, TrunkRoute { worker: WORKER, trunk })].into() };
+    for (plane, command) in [
+        (sender, TrunkCommand::OpenOutgoing { trunk, keys: keys.clone(), remote_worker }),
+        (&receiver, TrunkCommand::OpenIncoming { trunk, keys }),
+        (&receiver, TrunkCommand::Connect { trunk, remote_worker, addresses }),
+        (&receiver, TrunkCommand::SetTable(table.into())),
+    ] {
+        plane.send(WORKER, MediaCommand::Trunk(command)).map_err(io::Error::other)?;
+    }
+    Ok(receiver)
 }
 
 fn serve(plane: &MediaPlane, index: u32, join: &Join) -> io::Result<Answerer> {

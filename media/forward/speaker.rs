@@ -120,6 +120,18 @@ impl Speech {
         Self { since, last: now }
     }
 
+    /// Creates the speech that another node has reported.
+    #[must_use]
+    pub fn from_span(since: Instant, last: Instant) -> Self {
+        Self { since, last }
+    }
+
+    /// Returns the start and the end.
+    #[must_use]
+    pub fn span(self) -> (Instant, Instant) {
+        (self.since, self.last)
+    }
+
     fn is_current(&self, now: Instant) -> bool {
         now.saturating_duration_since(self.last) < SPEECH_PAUSE_MAX
     }

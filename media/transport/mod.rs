@@ -15,7 +15,7 @@ mod error;
 mod event;
 mod ice;
 pub mod limits;
-mod replay_window;
+pub(crate) mod replay_window;
 mod sctp;
 mod sctp_filter;
 mod sctp_previous_association;

@@ -425,6 +425,33 @@ pub const METRICS: &[Metric] = &[
         "Certificates that this node has ordered by ACME: issued, failed",
     ),
     (
+        "starling_trunk_bytes_total",
+        Counter,
+        &["direction"],
+        "Bytes of datagrams that carry media from (incoming) and to (outgoing) other nodes",
+    ),
+    (
+        "starling_trunk_layers",
+        Gauge,
+        &["direction"],
+        "Layers that cross trunks now, counted once for each other node. An audio track has one",
+    ),
+    (
+        "starling_trunk_lost_packets_total",
+        Counter,
+        &["direction", "outcome"],
+        "Media packets lost between nodes, which were repaired or stayed unrepaired",
+    ),
+    ("starling_trunk_nodes", Gauge, &["state"], "Other nodes with which trunks are up or down"),
+    (
+        "starling_trunk_packets_total",
+        Counter,
+        &["direction"],
+        "Media packets from and to other nodes, without repetitions",
+    ),
+    ("starling_trunk_tracks", Gauge, &["direction"], "Tracks that cross trunks now, counted once for each other node"),
+    ("starling_trunk_withheld_layers", Gauge, &["direction"], "Video layers that congested trunks do not carry"),
+    (
         "starling_turn_refused_total",
         Counter,
         &["code"],

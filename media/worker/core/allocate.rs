@@ -2,7 +2,7 @@
 
 use super::peer::PeerSender;
 use super::state::WorkerCore;
-use super::track::{LAYER_TIMEOUT, Subscriber, Track};
+use super::track::{LAYER_TIMEOUT, SourceRate, Subscriber, Track};
 use crate::bwe::BandwidthEstimator;
 use crate::codec::Kind;
 use crate::command::MediaEvent;
@@ -10,6 +10,7 @@ use crate::forward::allocation::{Budget, Demand, allocate};
 use crate::forward::bit_rate::BitRate;
 use crate::forward::layer::{SourceLayers, options};
 use crate::forward::priority::{pinned_layer, priority};
+use crate::trunk::message::Supply;
 use std::time::{Duration, Instant};
 
 /// Longest time for which the first key frame request waits for the settings of a client with adaptive stream. They usually
@@ -22,13 +23,16 @@ impl Track {
         let sources =
             || self.sources.iter().filter(|source| subscriber.codec.is_none_or(|codec| codec == source.codec));
         let newest = sources().filter_map(|source| Some((source.rate.last_packet?, source.rate.pause))).max();
-        let flows = |at: Option<Instant>| match (at, newest) {
-            (Some(at), Some((newest, pause))) => newest.saturating_duration_since(at) < LAYER_TIMEOUT + pause,
+        let flows = |rate: &SourceRate| match (rate.supply, rate.last_packet, newest) {
+            (Supply::Available, ..) => true,
+            (Supply::Measured, Some(at), Some((newest, pause))) => {
+                newest.saturating_duration_since(at) < LAYER_TIMEOUT + pause
+            }
             _ => false,
         };
         let mut layers = SourceLayers { temporal_layers: 1, ..SourceLayers::default() };
         let single = sources().count() == 1;
-        for source in sources().filter(|source| flows(source.rate.last_packet)) {
+        for source in sources().filter(|source| flows(&source.rate)) {
             layers.temporal_layers = layers.temporal_layers.max(source.rate.temporal_seen + 1);
             if single && source.rate.spatial_seen > 0 {
                 layers.scalable = true;

@@ -124,7 +124,7 @@ impl WorkerCore {
     fn handle_sender_report(&mut self, now: Instant, index: usize, ssrc: u32, ntp: u64, rtp: u32) {
         self.peers[index].ingress.handle_sender_report(now, ssrc, ntp, rtp);
         let Some((track, layer)) = self.peers[index].ingress.layer_of(ssrc) else { return };
-        let Some(&track) = self.track_by_key.get(&track) else { return };
+        let Some(track) = self.published_index(track) else { return };
         let entry = &mut self.tracks[track];
         for source in entry.sources.iter_mut().filter(|source| source.layer == layer) {
             source.report = Some(SourceReport { at: now, ntp, rtp });

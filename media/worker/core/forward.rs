@@ -84,7 +84,7 @@ impl WorkerCore {
                 accepted.recovered,
             );
         }
-        if entry.subscribers.is_empty() {
+        if !entry.is_forwarded() {
             return;
         }
         // If all layers resume, the highest may come first, and would be the only choice of every subscriber.
@@ -117,7 +117,7 @@ impl WorkerCore {
 
     /// Adds a new stream of a published track as a source layer.
     fn add_source(&mut self, now: Instant, index: usize, accepted: &Accepted) -> Option<(usize, usize)> {
-        let track = *self.track_by_key.get(&accepted.track)?;
+        let track = self.published_index(accepted.track)?;
         let entry = self.tracks.get_mut(track).filter(|entry| entry.publisher == Some(index))?;
         let known =
             entry.sources.iter().position(|source| source.layer == accepted.layer && source.codec == accepted.codec);
@@ -203,6 +203,9 @@ impl WorkerCore {
 
     fn forward_track(&mut self, now: Instant, index: usize, arena: &mut SendArena) {
         let mut pending = std::mem::take(&mut self.tracks[index].pending);
+        if !self.tracks[index].subscriber_trunks.is_empty() {
+            self.forward_to_trunks(now, index, &pending, arena);
+        }
         let mut wanted_layers = 0;
         for chunk in pending.chunks(BATCH) {
             wanted_layers |= match chunk.len() {

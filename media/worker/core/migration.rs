@@ -60,7 +60,7 @@ impl WorkerCore {
     /// subscribers here.
     fn detach_tracks(&mut self, index: usize) {
         for track in std::mem::take(&mut self.peers[index].published) {
-            if self.tracks[track].subscribers.is_empty() {
+            if !self.tracks[track].is_forwarded() {
                 self.end_published(track);
                 continue;
             }
@@ -294,7 +294,7 @@ impl WorkerCore {
         /// Streams of one peer.
         const STREAMS_MAX: usize = crate::ingress::STREAMS_MAX;
         for state in layers.into_iter().take(STREAMS_MAX).filter(|state| state.stream < STREAMS_MAX) {
-            let Some(&track) = self.track_by_key.get(&state.track) else { continue };
+            let Some(track) = self.published_index(state.track) else { continue };
             let Some(entry) = self.tracks.get_mut(track).filter(|entry| entry.publisher == Some(index)) else {
                 continue;
             };

@@ -44,6 +44,7 @@ pub(crate) use worker_routes::WorkerRoutes;
 use crate::command::{MediaEvent, PeerEnd};
 use crate::id::{ConnectionId, Path};
 use crate::transport::{DatagramClass, TransportEvent, binding_response, classify, is_for_turn_server, local_ufrag};
+use crate::trunk::cipher::Address;
 use crate::worker::arena::SendArena;
 use crate::worker::impairer::Direction;
 use std::net::SocketAddr;
@@ -92,7 +93,10 @@ impl WorkerCore {
             None => self.by_path.get(&path),
         };
         let Some(&index) = peer else {
-            self.handle_unmatched(now, (origin, ufrag), path, datagram, arena);
+            match Address::parse(datagram) {
+                Some(to) => self.handle_trunk_datagram(now, (to, path), origin == Origin::Network, datagram, arena),
+                None => self.handle_unmatched(now, (origin, ufrag), path, datagram, arena),
+            }
             return;
         };
         if class != DatagramClass::Stun && self.peers[index].transport.media_received_on(now, path) {

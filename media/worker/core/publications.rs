@@ -26,7 +26,7 @@ impl WorkerCore {
         let ended: Vec<usize> = published.filter(|track| !named.contains(&self.tracks[*track].key)).collect();
         for section in &sections {
             // Sources of an earlier publisher of this track have a different numbering.
-            if let Some(&track) = self.track_by_key.get(&section.track)
+            if let Some(track) = self.published_index(section.track)
                 && let Some(entry) = self.tracks.get_mut(track).filter(|entry| entry.publisher.is_none())
             {
                 entry.clear_sources();
@@ -60,7 +60,7 @@ impl WorkerCore {
         if muted && known.len() < MUTED_MAX {
             known.push(key);
         }
-        if let Some(&track) = self.track_by_key.get(&key)
+        if let Some(track) = self.published_index(key)
             && let Some(entry) = self.tracks.get_mut(track).filter(|entry| entry.publisher == Some(index))
         {
             entry.set_muted(muted);
@@ -73,26 +73,25 @@ impl WorkerCore {
         if let Some(index) = self.track_by_key.get(&key) {
             return *index;
         }
-        let index = self.tracks.insert(Track {
-            key,
-            kind,
-            publisher: None,
-            publisher_worker: None,
-            subscriber_workers: Vec::new(),
-            info_sent_at: None,
-            speech: None,
-            muted: false,
-            sources: Vec::new(),
-            subscribers: Vec::new(),
-            pending: Vec::new(),
-        });
+        let index = self.tracks.insert(Track { from_trunk: self.cascade.trunk_of(key), ..Track::new(key, kind) });
         self.track_by_key.insert(key, index);
         index
     }
 
+    /// Returns the index of the track that a publisher here feeds: a hidden one while the track has a route to another node.
+    pub(super) fn published_index(&self, key: TrackKey) -> Option<usize> {
+        let trunks = &self.cascade.trunks;
+        if trunks.is_routed(key) { trunks.hidden.get(&key).copied() } else { self.track_by_key.get(&key).copied() }
+    }
+
     /// Makes a peer the publisher of a track.
     pub(super) fn publish(&mut self, index: usize, key: TrackKey, kind: Kind) {
-        let track = self.track_index(key, kind);
+        let is_hidden = self.cascade.trunks.is_routed(key);
+        let track = if is_hidden {
+            *self.cascade.trunks.hidden.entry(key).or_insert_with(|| self.tracks.insert(Track::new(key, kind)))
+        } else {
+            self.track_index(key, kind)
+        };
         let muted = self.peers[index].muted.contains(&key);
         let entry = &mut self.tracks[track];
         let before = entry.publisher.replace(index);
@@ -102,7 +101,9 @@ impl WorkerCore {
         }
         self.remove_from_published(before, track);
         self.peers[index].published.push(track);
-        self.attach_publisher(track);
+        if !is_hidden {
+            self.attach_publisher(track);
+        }
     }
 
     /// Removes a track from the list of its former publisher, if that peer still exists.
@@ -126,11 +127,15 @@ impl WorkerCore {
     }
 
     pub(super) fn remove_track_if_unused(&mut self, track: usize) {
-        let unused =
-            self.tracks.get(track).is_some_and(|entry| entry.publisher.is_none() && entry.subscribers.is_empty());
+        let unused = self.tracks.get(track).is_some_and(|entry| entry.publisher.is_none() && !entry.is_wanted());
         if unused {
-            let entry = self.tracks.remove(track);
-            self.track_by_key.remove(&entry.key);
+            let (key, trunks) = (self.tracks.remove(track).key, &mut self.cascade.trunks);
+            if trunks.hidden.get(&key) == Some(&track) {
+                trunks.hidden.remove(&key);
+            } else {
+                trunks.take_resume_points(key);
+                self.track_by_key.remove(&key);
+            }
         }
     }
 }

@@ -193,7 +193,8 @@ impl WorkerCore {
     pub(crate) fn poll_timeout(&self, is_busy: bool) -> Option<Instant> {
         let late = |tick: Option<Instant>, slack| tick.map(|tick| if is_busy { tick + slack } else { tick });
         let ticks = [late(self.next_tick, ROUTINE_SLACK), late(self.next_urgent_tick, URGENT_SLACK)];
-        ticks.into_iter().chain([self.forwarding.due(self.config.hold), self.pacing.due()]).flatten().min()
+        let exact = [self.forwarding.due(self.config.hold), self.pacing.due(), self.cascade.trunks.poll_timeout()];
+        ticks.into_iter().chain(exact).flatten().min()
     }
 
     /// Schedules the worker's next wake-up for `due` at the latest.

@@ -29,9 +29,14 @@ impl WorkerCore {
     pub(crate) fn handle_timeout(&mut self, now: Instant, ntp: u64, arena: &mut SendArena) {
         self.forward_due(now, arena);
         self.send_paced(now, arena);
-        if self.next_tick.is_none_or(|tick| tick > now) {
-            return;
+        if self.next_tick.is_some_and(|tick| tick <= now) {
+            self.tick_peers(now, ntp, arena);
         }
+        // Last, because the timers of peers cause requests on trunks.
+        self.tick_trunks(now, arena);
+    }
+
+    fn tick_peers(&mut self, now: Instant, ntp: u64, arena: &mut SendArena) {
         for index in self.due_peers(now) {
             if self.peers.contains(index) {
                 self.tick_peer(now, ntp, index, arena);

@@ -7,6 +7,9 @@ use crate::forward::bit_rate::BitRate;
 use crate::forward::speaker::Speech;
 use crate::id::TrackKey;
 use crate::packet::SourcePacket;
+use crate::trunk::TrunkId;
+use crate::trunk::media_header::LAYERS_MAX;
+use crate::trunk::message::Supply;
 use std::time::{Duration, Instant};
 
 /// Bytes of headers and authentication tag that a packet has besides its payload.
@@ -95,7 +98,21 @@ pub(super) struct SubscriberWorker {
 
 impl SubscriberWorker {
     pub(super) const fn needs(&self, layer: u8) -> bool {
-        layer < 8 && self.layers & (1 << layer) != 0
+        layer < LAYERS_MAX && self.layers & (1 << layer) != 0
+    }
+}
+
+/// A trunk to another node with subscribers of a track.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct SubscriberTrunk {
+    pub(super) trunk: TrunkId,
+    /// Layers that it carries, as bits.
+    pub(super) layers: u8,
+}
+
+impl SubscriberTrunk {
+    pub(super) const fn needs(&self, layer: u8) -> bool {
+        layer < LAYERS_MAX && self.layers & (1 << layer) != 0
     }
 }
 
@@ -106,8 +123,12 @@ pub(super) struct Track {
     pub(super) publisher: Option<usize>,
     /// The publisher's worker, if it is another one and known.
     pub(super) publisher_worker: Option<usize>,
-    /// Other workers with subscribers, if the publisher is here.
+    /// The trunk on which this worker receives the track, if its publisher is at another node.
+    pub(super) from_trunk: Option<TrunkId>,
+    /// Other workers with subscribers, if this worker is the track's origin.
     pub(super) subscriber_workers: Vec<SubscriberWorker>,
+    /// Trunks of this worker on which other nodes request the track.
+    pub(super) subscriber_trunks: Vec<SubscriberTrunk>,
     /// Time at which the other workers were last sent the bit rates.
     pub(super) info_sent_at: Option<Instant>,
     pub(super) muted: bool,
@@ -121,10 +142,45 @@ pub(super) struct Track {
 }
 
 impl Track {
-    /// Whether a subscriber, here or at another worker, receives this layer.
+    /// Creates a track without publisher and subscribers.
+    pub(super) fn new(key: TrackKey, kind: Kind) -> Self {
+        Self {
+            key,
+            kind,
+            publisher: None,
+            publisher_worker: None,
+            from_trunk: None,
+            subscriber_workers: Vec::new(),
+            subscriber_trunks: Vec::new(),
+            info_sent_at: None,
+            speech: None,
+            muted: false,
+            sources: Vec::new(),
+            subscribers: Vec::new(),
+            pending: Vec::new(),
+        }
+    }
+
+    /// Whether the track enters the node at this worker, from its publisher or from a trunk.
+    pub(super) fn is_origin(&self) -> bool {
+        self.publisher.is_some() || self.from_trunk.is_some()
+    }
+
+    /// Whether this worker sends the track to peers or on trunks.
+    pub(super) fn is_forwarded(&self) -> bool {
+        !self.subscribers.is_empty() || !self.subscriber_trunks.is_empty()
+    }
+
+    /// Whether anybody gets the track from this worker.
+    pub(super) fn is_wanted(&self) -> bool {
+        self.is_forwarded() || !self.subscriber_workers.is_empty()
+    }
+
+    /// Whether a subscriber, here or elsewhere, receives this layer.
     pub(super) fn is_received(&self, layer: u8) -> bool {
         self.subscribers.iter().any(|subscriber| subscriber.subscription.accepts(layer))
             || self.subscriber_workers.iter().any(|other| other.needs(layer))
+            || self.subscriber_trunks.iter().any(|trunk| trunk.needs(layer))
     }
 
     /// Returns the position of a subscription among the subscribers, or the position at which to insert it.
@@ -194,13 +250,18 @@ impl Track {
 
     /// Removes the sources. Subscribers remember the numbering that they were sent.
     pub(super) fn clear_sources(&mut self) {
+        self.take_sources();
+    }
+
+    /// Like [`Self::clear_sources`], and returns them.
+    pub(super) fn take_sources(&mut self) -> Vec<Source> {
         let numbering_ids: Vec<_> =
             self.subscribers.iter().map(|subscriber| self.numbering_id_of(subscriber)).collect();
         for (subscriber, numbering_id) in self.subscribers.iter_mut().zip(numbering_ids) {
             subscriber.last_numbering_id = numbering_id.or(subscriber.last_numbering_id);
         }
-        self.sources.clear();
         self.pending.clear();
+        std::mem::take(&mut self.sources)
     }
 
     /// Continues subscriptions with the source's numbering, and restarts the others. The source comes from another
@@ -286,6 +347,8 @@ pub(super) struct SourceRate {
     frame: u32,
     #[serde(skip)]
     pub(super) pause: Duration,
+    #[serde(skip)]
+    pub(super) supply: Supply,
     pub(super) spatial_seen: u8,
     pub(super) temporal_seen: u8,
 }

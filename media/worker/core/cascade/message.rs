@@ -7,6 +7,10 @@ use crate::command::SpeakerLevel;
 use crate::forward::speaker::Speech;
 use crate::id::{RoomKey, TrackKey};
 
+/// Missed packets of one source that are sent to migrated subscriptions: 0.3 s of a 4 Mbit/s video. After a longer gap
+/// none are sent; the clients request the packets that they still need.
+pub(super) const RESUMED_MAX: u64 = 128;
+
 /// A message from one worker to another.
 #[derive(Clone, Debug)]
 pub(crate) enum WorkerMessage {
@@ -16,7 +20,7 @@ pub(crate) enum WorkerMessage {
     /// the publisher itself.
     Interest {
         track: TrackKey,
-        layers: Option<u8>,
+        demand: Option<(u8, Kind)>,
         /// Last packets of subscriptions that migrated to the sender.
         resume: Vec<ResumePoint>,
     },
@@ -26,6 +30,8 @@ pub(crate) enum WorkerMessage {
     ResendRequest { track: TrackKey, packets: Vec<(u64, u64)> },
     /// The sources of a track whose publisher the sender has.
     TrackInfo(TrackInfo),
+    /// A route to another node has changed, and the track now comes from the sender. The answer is an interest with resume points.
+    NewOrigin { track: TrackKey },
     /// The sender no longer has the track's publisher.
     TrackEnded { track: TrackKey },
     /// Active speakers among the sender's peers of a room; empty = no one speaks any more.

@@ -19,6 +19,7 @@
 //! - **Speakers.** A room's home worker reports the active speakers. The other workers send it the levels of their own
 //!   speakers, at the same interval. The publisher's worker sends when a track's publisher last spoke, because the active
 //!   speaker's video gets bandwidth first.
+//! - **Other nodes.** [`trunks`] connect the cascades of different nodes.
 //!
 //! The control plane decides which worker serves a peer, and which one is a room's home worker. The queues and wake-ups
 //! between the worker threads are outside the core.
@@ -28,6 +29,7 @@ mod other_workers;
 mod packet_ring;
 mod publisher_side;
 mod subscriber_side;
+mod trunks;
 
 pub(crate) use message::WorkerMessage;
 pub(super) use other_workers::Cascade;
@@ -78,16 +80,23 @@ impl WorkerCore {
     /// Returns the next message for another worker.
     pub(crate) fn poll_worker_message(&mut self, to: usize) -> Option<WorkerMessage> {
         let Self { cascade, tracks, track_by_key, .. } = self;
-        let other = cascade.other_worker(to).filter(|other| other.has_worker_messages())?;
+        let other = cascade.other_workers.get_mut(to)?.as_mut().filter(|other| other.has_worker_messages())?;
         let track_of = |key: &TrackKey| track_by_key.get(key).and_then(|track| tracks.get(*track));
         if std::mem::take(&mut other.reset) {
             return Some(WorkerMessage::Reset);
         }
         while let Some(key) = other.interests.pop_first() {
             let track = track_of(&key);
-            if let Some(interest) = interest(&mut other.our_interests, to, key, track) {
+            let is_resumed = other.resumed.remove(&key);
+            if let Some(mut interest) = interest(&mut other.our_interests, (to, is_resumed), key, track) {
+                if let WorkerMessage::Interest { resume, .. } = &mut interest {
+                    resume.extend(cascade.trunks.resume_points(key).iter().filter(|_| is_resumed));
+                }
                 return Some(interest);
             }
+        }
+        if let Some(track) = other.new_origins.pop_first() {
+            return Some(WorkerMessage::NewOrigin { track });
         }
         if let Some((track, layers)) = other.key_frames.pop_first() {
             return Some(WorkerMessage::KeyFrameRequest { track, layers });
@@ -115,7 +124,8 @@ impl WorkerCore {
     pub(crate) fn handle_worker_message(&mut self, now: Instant, from: usize, message: WorkerMessage) {
         match message {
             WorkerMessage::Reset => self.reset_other_worker(from),
-            WorkerMessage::Interest { track, layers, resume } => self.handle_interest(from, track, layers, &resume),
+            WorkerMessage::Interest { track, demand, resume } => self.handle_interest(from, track, demand, &resume),
+            WorkerMessage::NewOrigin { track } => self.handle_new_origin(from, track),
             WorkerMessage::KeyFrameRequest { track, layers } => {
                 self.handle_remote_key_frame_request(now, track, layers)
             }
@@ -146,28 +156,28 @@ impl WorkerCore {
 /// Returns the message about the layers that we need of a track, if they have changed since the last one.
 fn interest(
     our_interests: &mut BTreeMap<TrackKey, u8>,
-    to: usize,
+    (to, is_resumed): (usize, bool),
     key: TrackKey,
     track: Option<&Track>,
 ) -> Option<WorkerMessage> {
     let layers = track.and_then(Track::layers_needed);
     let before = our_interests.get(&key).copied();
-    if layers == before {
+    let is_resumed = is_resumed && layers.is_some();
+    if layers == before && !is_resumed {
         return None;
     }
-    let Some(wanted) = layers else {
+    let Some((wanted, track)) = layers.zip(track) else {
         our_interests.remove(&key);
-        return Some(WorkerMessage::Interest { track: key, layers, resume: Vec::new() });
+        return Some(WorkerMessage::Interest { track: key, demand: None, resume: Vec::new() });
     };
     // Only the publisher's worker needs the exact layers. Others receive them if they become the publisher's worker.
-    let other_owner =
-        track.is_some_and(|track| track.publisher_worker.is_some_and(|publisher_worker| publisher_worker != to));
+    let other_owner = track.publisher_worker.is_some_and(|publisher_worker| publisher_worker != to);
     if before.is_some() && other_owner {
         return None;
     }
     our_interests.insert(key, wanted);
-    let resume: Vec<ResumePoint> = track.filter(|_| before.is_none()).map(Track::resume_points).unwrap_or_default();
-    Some(WorkerMessage::Interest { track: key, layers, resume })
+    let resume: Vec<ResumePoint> = if before.is_none() || is_resumed { track.resume_points() } else { Vec::new() };
+    Some(WorkerMessage::Interest { track: key, demand: Some((wanted, track.kind)), resume })
 }
 
 #[cfg(test)]

@@ -1,8 +1,11 @@
 //! State that this worker keeps about the other workers: what they need, and what waits to be sent to them.
 
 use super::packet_ring::{RingReader, RingWriter};
+use super::trunks::table::Trunks;
+use crate::codec::Kind;
 use crate::command::SpeakerLevel;
 use crate::id::{RoomKey, TrackKey};
+use crate::trunk::TrunkId;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// State that this worker keeps for one other worker.
@@ -13,12 +16,15 @@ pub(super) struct OtherWorker {
     /// Whether the ring has packets for which the other worker was not woken yet.
     pub(super) has_new_packets: bool,
     /// Layers (bits) of each track that the other worker needs, wherever the publisher is.
-    pub(super) their_interests: BTreeMap<TrackKey, u8>,
+    pub(super) their_interests: BTreeMap<TrackKey, (u8, Kind)>,
     /// Layers (bits) of each track that we last requested from the other worker.
     pub(super) our_interests: BTreeMap<TrackKey, u8>,
     /// Messages to send. The content is taken from the current state when they are sent.
     pub(super) reset: bool,
     pub(super) interests: BTreeSet<TrackKey>,
+    /// Those of the interests that are sent with resume points, even if their layers are unchanged.
+    pub(super) resumed: BTreeSet<TrackKey>,
+    pub(super) new_origins: BTreeSet<TrackKey>,
     pub(super) key_frames: BTreeMap<TrackKey, u8>,
     pub(super) track_updates: BTreeSet<TrackKey>,
     pub(super) resend_requests: BTreeSet<(TrackKey, u64, u64)>,
@@ -35,6 +41,8 @@ impl OtherWorker {
             our_interests: BTreeMap::new(),
             reset: false,
             interests: BTreeSet::new(),
+            resumed: BTreeSet::new(),
+            new_origins: BTreeSet::new(),
             key_frames: BTreeMap::new(),
             track_updates: BTreeSet::new(),
             resend_requests: BTreeSet::new(),
@@ -42,9 +50,15 @@ impl OtherWorker {
         }
     }
 
+    pub(super) fn repeat_interest(&mut self, key: TrackKey) {
+        self.interests.insert(key);
+        self.resumed.insert(key);
+    }
+
     pub(super) fn has_worker_messages(&self) -> bool {
         self.reset
             || !self.interests.is_empty()
+            || !self.new_origins.is_empty()
             || !self.key_frames.is_empty()
             || !self.track_updates.is_empty()
             || !self.resend_requests.is_empty()
@@ -77,6 +91,7 @@ pub(in super::super) struct Cascade {
     /// Buffer for the packet just read.
     pub(super) bytes: Vec<u8>,
     pub(in super::super) counters: CascadeCounters,
+    pub(in super::super) trunks: Trunks,
 }
 
 impl Cascade {
@@ -85,6 +100,11 @@ impl Cascade {
         // 0 stands for an imported state without ids.
         self.last_numbering_id = self.last_numbering_id.checked_add(1).unwrap_or(1);
         self.last_numbering_id
+    }
+
+    /// Returns the trunk on which this worker receives a track.
+    pub(in super::super) fn trunk_of(&self, key: TrackKey) -> Option<TrunkId> {
+        self.trunks.trunk_of(key, self.worker)
     }
 
     pub(super) fn other_worker(&mut self, worker: usize) -> Option<&mut OtherWorker> {
@@ -133,6 +153,7 @@ impl Cascade {
             other_workers: self.other_workers.into_iter().map(renew).collect(),
             home_workers: BTreeMap::new(),
             bytes: Vec::new(),
+            trunks: self.trunks.reset_after_panic(),
             ..self
         }
     }

@@ -2,15 +2,14 @@
 
 use super::super::state::WorkerCore;
 use super::super::track::{SubscriberWorker, Track};
-use super::message::{ResumePoint, SourceInfo, TrackInfo};
+use super::message::{RESUMED_MAX, ResumePoint, SourceInfo, TrackInfo};
 use super::other_workers::Cascade;
+use crate::codec::Kind;
 use crate::id::TrackKey;
 use crate::packet::SourcePacket;
+use std::ops::RangeInclusive;
 use std::time::{Duration, Instant};
 
-/// Missed packets of one source that are sent to migrated subscriptions: 0.3 s of a 4 Mbit/s video. After a longer gap
-/// none are sent; the clients request the packets that they still need.
-const RESUMED_MAX: u64 = 128;
 /// Interval of bit-rate updates to other workers.
 const INFO_INTERVAL: Duration = Duration::from_millis(500);
 
@@ -38,20 +37,30 @@ impl Cascade {
         }
     }
 
-    /// Schedules a track update for the workers with subscribers.
+    /// Schedules a track update for the workers and trunks with subscribers.
     pub(in super::super) fn queue_track_info(&mut self, track: &Track) {
         for subscriber_worker in &track.subscriber_workers {
             if let Some(other) = self.other_worker(subscriber_worker.worker) {
                 other.track_updates.insert(track.key);
             }
         }
+        for subscriber in &track.subscriber_trunks {
+            self.trunks.queue_track_state(subscriber.trunk, track.key);
+        }
     }
 }
 
 impl Track {
-    /// Returns the state that other workers need, if the publisher is here.
+    /// Returns the index of a numbering's source and its sequence numbers after `after`, unless they are too many.
+    pub(super) fn missed_packets(&self, numbering_id: u64, after: u64) -> Option<(usize, RangeInclusive<u64>)> {
+        let place = self.sources.iter().position(|source| source.numbering_id == numbering_id)?;
+        let newest = self.sources[place].newest;
+        (!self.muted && newest.saturating_sub(after) <= RESUMED_MAX).then(|| (place, after.saturating_add(1)..=newest))
+    }
+
+    /// Returns the state that other workers need, if this worker is the track's origin.
     pub(super) fn info(&self) -> Option<TrackInfo> {
-        self.publisher?;
+        self.is_origin().then_some(())?;
         let sources = self.sources.iter().map(|source| SourceInfo {
             layer: source.layer,
             codec: source.codec,
@@ -71,11 +80,11 @@ impl WorkerCore {
         entry.publisher_worker = None;
         let key = entry.key;
         let subscriber_workers = self.cascade.others().filter_map(|(worker, other)| {
-            let layers = *other.their_interests.get(&key)?;
-            other.track_updates.insert(key);
+            let (layers, _) = *other.their_interests.get(&key)?;
             Some(SubscriberWorker { worker, layers })
         });
         entry.subscriber_workers = subscriber_workers.collect();
+        self.cascade.queue_track_info(entry);
         self.update_interest(key);
     }
 
@@ -93,24 +102,32 @@ impl WorkerCore {
         for track in &self.peers[index].published {
             let entry = &mut self.tracks[*track];
             let due = entry.info_sent_at.is_none_or(|at| now.saturating_duration_since(at) >= INFO_INTERVAL);
-            if due && !entry.subscriber_workers.is_empty() {
+            if due && !(entry.subscriber_workers.is_empty() && entry.subscriber_trunks.is_empty()) {
                 entry.info_sent_at = Some(now);
                 self.cascade.queue_track_info(entry);
             }
         }
     }
 
-    pub(super) fn handle_interest(&mut self, from: usize, key: TrackKey, layers: Option<u8>, resume: &[ResumePoint]) {
+    pub(super) fn handle_interest(
+        &mut self,
+        from: usize,
+        key: TrackKey,
+        demand: Option<(u8, Kind)>,
+        resume: &[ResumePoint],
+    ) {
+        if let Some((_, kind)) = demand.filter(|_| self.cascade.trunk_of(key).is_some()) {
+            // A track of another node needs no subscriber at the worker that receives it.
+            self.track_index(key, kind);
+        }
         let Self { cascade, tracks, track_by_key, .. } = self;
         let Some(other) = cascade.other_worker(from) else { return };
-        match layers {
-            Some(layers) => other.their_interests.insert(key, layers),
+        match demand {
+            Some(demand) => other.their_interests.insert(key, demand),
             None => other.their_interests.remove(&key),
         };
-        let Some(entry) = track_by_key.get(&key).and_then(|track| tracks.get_mut(*track)) else { return };
-        if entry.publisher.is_none() {
-            return;
-        }
+        let Some(track) = track_by_key.get(&key).copied().filter(|track| tracks[*track].is_origin()) else { return };
+        let (entry, layers) = (&mut tracks[track], demand.map(|(layers, _)| layers));
         let known = entry.subscriber_workers.iter().position(|other| other.worker == from);
         match (known, layers) {
             (Some(place), Some(layers)) => entry.subscriber_workers[place].layers = layers,
@@ -121,24 +138,23 @@ impl WorkerCore {
             }
             (None, None) => {}
         }
+        if let Some(trunk) = entry.from_trunk {
+            resume.iter().for_each(|point| cascade.trunks.add_resume_point(key, *point));
+            cascade.trunks.update_request(trunk, key);
+        }
         for one in resume {
             self.send_missed_packets(from, key, *one);
         }
+        self.remove_track_if_unused(track);
     }
 
     /// Sends the packets that migrated subscriptions have missed.
     fn send_missed_packets(&mut self, to: usize, key: TrackKey, ResumePoint { numbering_id, after }: ResumePoint) {
         let Self { cascade, tracks, track_by_key, .. } = self;
         let Some(entry) = track_by_key.get(&key).and_then(|track| tracks.get(*track)) else { return };
-        let Some(source) =
-            entry.sources.iter().find(|source| source.numbering_id == numbering_id).filter(|_| !entry.muted)
-        else {
-            return;
-        };
-        if source.newest.saturating_sub(after) > RESUMED_MAX {
-            return;
-        }
-        for sequence in after + 1..=source.newest {
+        let Some((source, missed)) = entry.missed_packets(numbering_id, after) else { return };
+        let source = &entry.sources[source];
+        for sequence in missed {
             if let Some(packet) = source.history.get(sequence) {
                 cascade.send_to_worker(to, (key, numbering_id, source.layer), &packet, true);
             }
@@ -148,7 +164,7 @@ impl WorkerCore {
     pub(super) fn handle_remote_key_frame_request(&mut self, now: Instant, key: TrackKey, layers: u8) {
         let owned = self.track_by_key.get(&key).copied();
         // The publisher may have just migrated. Waiting subscribers repeat the request.
-        if let Some(track) = owned.filter(|track| self.tracks[*track].publisher.is_some()) {
+        if let Some(track) = owned.filter(|track| self.tracks[*track].is_origin()) {
             self.request_layers(now, track, layers.into());
         }
     }
@@ -161,13 +177,18 @@ impl WorkerCore {
             let source = entry.sources.iter().find(|source| source.numbering_id == *numbering_id);
             if let Some((source, packet)) = source.and_then(|source| Some((source, source.history.get(*sequence)?))) {
                 cascade.send_to_worker(to, (key, *numbering_id, source.layer), &packet, true);
+            } else if let Some(trunk) = entry.from_trunk {
+                cascade.trunks.request_resend(trunk, (key, *numbering_id, *sequence));
             }
         }
     }
 
-    /// Requests key frames from the publisher's worker, of the layers whose bits are set.
+    /// Requests key frames from the publisher's worker or node, of the layers whose bits are set.
     pub(in super::super) fn request_remote_layers(&mut self, track: usize, layers: u32) {
         let Some(entry) = self.tracks.get(track) else { return };
+        if let Some(trunk) = entry.from_trunk {
+            return self.cascade.trunks.request_key_frames(trunk, entry.key, (layers & 0xff) as u8);
+        }
         let Some(other) =
             entry.publisher_worker.and_then(|publisher_worker| self.cascade.other_worker(publisher_worker))
         else {

@@ -8,6 +8,9 @@ use super::packet_ring::RingPacket;
 use crate::codec::{Codec, Kind};
 use crate::command::SpeakerLevel;
 use crate::id::{RoomKey, TrackKey};
+use crate::packet::SourcePacket;
+use crate::trunk::media_header::SCREEN_BIT;
+use crate::trunk::message::Supply;
 use crate::worker::arena::SendArena;
 use std::time::Instant;
 
@@ -18,19 +21,27 @@ const PACKETS_PER_BATCH: usize = 64;
 /// Missing packets whose request waits; further ones wait for the next NACK.
 const RESENDS_MAX: usize = 1_024;
 
-/// Returns the layers (bits) that these subscribers need.
+/// Returns the layers (bits) that these subscribers need, with [`SCREEN_BIT`] for a screen share.
 fn layers_of(subscribers: &[Subscriber]) -> u8 {
     let bit = |layer: u8| 1_u8.checked_shl(layer.into()).unwrap_or(0);
-    subscribers.iter().fold(0, |sum, Subscriber { subscription, .. }| {
+    subscribers.iter().fold(0, |sum, Subscriber { subscription, preference, .. }| {
         let target = subscription.target().map_or(0, |target| bit(target.layer));
-        sum | target | subscription.newest_source().map_or(0, |(layer, _)| bit(layer))
+        let screen = if preference.is_screen { SCREEN_BIT } else { 0 };
+        sum | screen | target | subscription.newest_source().map_or(0, |(layer, _)| bit(layer))
     })
 }
 
 impl Track {
     /// Returns the layers (bits) that subscribers here need from a publisher at another worker.
     pub(super) fn layers_needed(&self) -> Option<u8> {
-        (self.publisher.is_none() && !self.subscribers.is_empty()).then(|| layers_of(&self.subscribers))
+        (!self.is_origin() && self.is_forwarded()).then(|| self.layers_wanted())
+    }
+
+    /// Returns the layers (bits) that peers, other workers and trunks need from this worker.
+    pub(super) fn layers_wanted(&self) -> u8 {
+        let workers = self.subscriber_workers.iter().map(|other| other.layers);
+        let elsewhere = workers.chain(self.subscriber_trunks.iter().map(|trunk| trunk.layers));
+        elsewhere.fold(layers_of(&self.subscribers), |sum, layers| sum | layers)
     }
 
     /// Returns the last packets that subscriptions were sent: for each numbering, the lowest sequence number.
@@ -51,7 +62,7 @@ impl Track {
 
     /// Returns the index of a source and whether it is new. The source is created, or restarted if its numbering has
     /// changed. `None` if the track has too many sources.
-    fn remote_source(&mut self, (layer, codec, numbering_id): (u8, Codec, u64)) -> Option<(usize, bool)> {
+    pub(super) fn remote_source(&mut self, (layer, codec, numbering_id): (u8, Codec, u64)) -> Option<(usize, bool)> {
         let known = self.sources.iter().position(|source| source.layer == layer && source.codec == codec);
         if let Some(place) = known {
             if self.sources[place].numbering_id == numbering_id {
@@ -86,6 +97,12 @@ impl WorkerCore {
     pub(in super::super) fn subscriptions_changed(&mut self, track: usize, peer: usize) {
         let Some(entry) = self.tracks.get_mut(track).filter(|entry| entry.publisher.is_none()) else { return };
         let needed = layers_of(entry.subscribers_of(peer));
+        if let Some(trunk) = entry.from_trunk {
+            if entry.subscribers.is_empty() || !self.cascade.trunks.requests(trunk, entry.key, needed) {
+                self.cascade.trunks.update_request(trunk, entry.key);
+            }
+            return;
+        }
         for (worker, other) in self.cascade.others() {
             let may_publish = entry.publisher_worker.is_none_or(|publisher_worker| publisher_worker == worker);
             let is_more = other.our_interests.get(&entry.key).is_none_or(|layers| may_publish && needed & !layers != 0);
@@ -134,17 +151,28 @@ impl WorkerCore {
             self.cascade.counters.stale += 1;
             return;
         };
+        let complete = packet.marker || received.late || packet.codec.kind() == Kind::Audio;
+        self.store_remote_packet(now, (track, source, is_new), &packet, complete);
+    }
+
+    /// Stores a packet from another worker or node in a source, which may be new, and queues it for forwarding.
+    pub(super) fn store_remote_packet(
+        &mut self,
+        now: Instant,
+        (track, source, is_new): (usize, usize, bool),
+        packet: &SourcePacket<'_>,
+        complete: bool,
+    ) {
         let entry = &mut self.tracks[track];
         let (known, is_muted) = (&mut entry.sources[source], entry.muted);
-        known.rate.count(now, &packet);
+        known.rate.count(now, packet);
         known.newest = known.newest.max(packet.sequence);
-        known.history.insert(&packet);
+        known.history.insert(packet);
         if is_new {
             self.choose_codecs(track);
             self.allocate_track(now, track);
         }
         if !is_muted {
-            let complete = packet.marker || received.late || packet.codec.kind() == Kind::Audio;
             self.queue_for_forwarding(now, track, (source as u8, packet.sequence), complete);
         }
     }
@@ -159,7 +187,7 @@ impl WorkerCore {
         if let Some(place) = entry.sources.iter().position(same) {
             return Some((place, false));
         }
-        let is_ours = entry.publisher.is_some() || entry.subscribers.is_empty();
+        let is_ours = entry.is_origin() || !entry.is_forwarded();
         // Packets that a former publisher's worker had in its ring are outdated.
         if is_ours || entry.publisher_worker.is_some_and(|publisher_worker| publisher_worker != from) {
             return None;
@@ -171,7 +199,7 @@ impl WorkerCore {
     pub(super) fn apply_track_info(&mut self, now: Instant, from: usize, info: &TrackInfo) {
         let Some(&track) = self.track_by_key.get(&info.track) else { return };
         let entry = &mut self.tracks[track];
-        if entry.publisher.is_some() || entry.subscribers.is_empty() || entry.kind != info.kind {
+        if entry.is_origin() || !entry.is_forwarded() || entry.kind != info.kind {
             return;
         }
         let is_found = entry.publisher_worker.replace(from) != Some(from);
@@ -184,6 +212,7 @@ impl WorkerCore {
         for source in &info.sources {
             is_new |= entry.apply_source_info(source);
         }
+        self.cascade.queue_track_info(entry);
         if is_new {
             self.choose_codecs(track);
         }
@@ -191,6 +220,15 @@ impl WorkerCore {
             self.allocate_track(now, track);
         }
         self.update_interest(info.track);
+    }
+
+    pub(super) fn handle_new_origin(&mut self, from: usize, key: TrackKey) {
+        if let Some(entry) = self.track_by_key.get(&key).and_then(|track| self.tracks.get_mut(*track)) {
+            entry.publisher_worker.take_if(|worker| *worker != from);
+        }
+        if let Some(other) = self.cascade.other_worker(from) {
+            other.repeat_interest(key);
+        }
     }
 
     pub(super) fn handle_track_ended(&mut self, from: usize, key: TrackKey) {
@@ -202,6 +240,9 @@ impl WorkerCore {
     /// Requests a packet that a subscriber needs and the history here lacks from the publisher's worker.
     pub(in super::super) fn request_resend(&mut self, track: usize, numbering_id: u64, sequence: u64) {
         let Some(entry) = self.tracks.get(track) else { return };
+        if let Some(trunk) = entry.from_trunk {
+            return self.cascade.trunks.request_resend(trunk, (entry.key, numbering_id, sequence));
+        }
         let Some(other) =
             entry.publisher_worker.and_then(|publisher_worker| self.cascade.other_worker(publisher_worker))
         else {
@@ -229,21 +270,23 @@ impl WorkerCore {
 
 impl Track {
     /// Marks sources as stopped that the current publisher's worker does not have.
-    fn stop_unlisted_sources(&mut self, named: &[SourceInfo]) {
+    pub(super) fn stop_unlisted_sources(&mut self, named: &[SourceInfo]) {
         for source in &mut self.sources {
             if !named.iter().any(|info| info.numbering_id == source.numbering_id) {
-                source.rate.last_packet = None;
+                (source.rate.last_packet, source.rate.supply) = (None, Supply::Measured);
             }
         }
     }
 
-    /// Updates a source with the state from the publisher's worker. Returns whether the source is new.
-    fn apply_source_info(&mut self, info: &SourceInfo) -> bool {
+    /// Updates a source with the state from the publisher's worker. Returns whether the source is new, or has
+    /// started or ceased to be withheld.
+    pub(super) fn apply_source_info(&mut self, info: &SourceInfo) -> bool {
         let Some((place, is_new)) = self.remote_source((info.layer, info.codec, info.numbering_id)) else {
             return false;
         };
         let source = &mut self.sources[place];
         let last_packet = source.rate.last_packet.max(info.rate.last_packet);
+        let [was_withheld, is_withheld] = [source.rate.supply, info.rate.supply].map(|it| it == Supply::Withheld);
         source.rate = info.rate;
         source.rate.last_packet = last_packet;
         if let Some(report) = info.report.filter(|report| source.report != Some(*report)) {
@@ -252,6 +295,15 @@ impl Track {
                 subscriber.subscription.handle_source_report(report.at, info.layer, report.ntp, report.rtp);
             }
         }
-        is_new
+        if is_withheld && !was_withheld {
+            // The layer continues after a gap that no retransmission fills.
+            let subscriptions = self.subscribers.iter_mut().map(|subscriber| &mut subscriber.subscription);
+            for subscription in
+                subscriptions.filter(|it| it.newest_source().is_some_and(|(layer, _)| layer == info.layer))
+            {
+                subscription.stop_until_key_frame();
+            }
+        }
+        is_new || is_withheld != was_withheld
     }
 }

@@ -37,10 +37,11 @@ impl World {
     pub(super) fn carry_worker_messages(&mut self) {
         let now = self.now;
         for from in 0..self.nodes.len() {
-            for to in 0..self.nodes.len() {
-                while let Some(message) = self.nodes[from].core.poll_worker_message(to) {
+            let first = from - from % self.workers_per_node;
+            for to in first..first + self.workers_per_node {
+                while let Some(message) = self.nodes[from].core.poll_worker_message(to - first) {
                     self.worker_messages += 1;
-                    self.nodes[to].core.handle_worker_message(now, from, message);
+                    self.nodes[to].core.handle_worker_message(now, from - first, message);
                 }
             }
         }

@@ -21,6 +21,7 @@ mod repair;
 mod sender;
 mod shared_port;
 mod slow_reader;
+mod trunks;
 mod world;
 
 use client::Received;

@@ -4,6 +4,7 @@ use super::super::{CoreConfig, WorkerCore};
 use super::client::{Client, payloads};
 use super::pipe::Pipe;
 use super::sender::{EXTENSIONS, Stream};
+use super::trunks::address_of;
 use crate::codec::{Channel, Channels, IceCredentials, Kind, ReceiveSection, RemoteTransport, SendSection, Setup};
 use crate::command::{MediaCommand, MediaEvent, Preference, WorkerSnapshot};
 use crate::id::{ConnectionId, Path, PeerId, RoomKey, TrackKey};
@@ -58,6 +59,15 @@ pub(super) struct World {
     /// Frozen nodes, and the datagrams that wait in their sockets.
     frozen: BTreeMap<usize, Vec<(SocketAddr, Vec<u8>)>>,
     pub(super) relayed: u64,
+    /// Number of consecutive cores that are the workers of one process.
+    pub(super) workers_per_node: usize,
+    /// The network from one core to another.
+    pub(super) trunk_pipes: BTreeMap<(usize, usize), Pipe>,
+    /// A core whose datagrams from other nodes arrive at another core, and that core.
+    pub(super) misdelivered: Option<(usize, usize)>,
+    pub(super) largest_trunk_datagram: usize,
+    /// The latest datagram between cores, with its receiver.
+    pub(super) last_trunk_datagram: Option<(usize, Vec<u8>)>,
     wire: BTreeMap<(Instant, u64), (End, Vec<u8>)>,
     order: u64,
     addresses: BTreeMap<SocketAddr, usize>,
@@ -105,6 +115,11 @@ impl World {
             receiver: None,
             frozen: BTreeMap::new(),
             relayed: 0,
+            workers_per_node: nodes,
+            trunk_pipes: BTreeMap::new(),
+            misdelivered: None,
+            largest_trunk_datagram: 0,
+            last_trunk_datagram: None,
             wire: BTreeMap::new(),
             order: 0,
             addresses: BTreeMap::new(),
@@ -364,6 +379,17 @@ impl World {
                     continue;
                 }
             };
+            let to = usize::from(address.port());
+            if let Some(pipe) = self.trunk_pipes.get_mut(&(node, to)).filter(|_| address == address_of(to)) {
+                let to = self.misdelivered.filter(|(of, _)| *of == to).map_or(to, |(_, other)| other);
+                for at in pipe.carry(self.now, datagram.len(), &mut self.random) {
+                    self.order += 1;
+                    self.wire.insert((at, self.order), (End::Node(to, address_of(node)), datagram.clone()));
+                }
+                self.largest_trunk_datagram = self.largest_trunk_datagram.max(datagram.len());
+                self.last_trunk_datagram = Some((to, datagram));
+                continue;
+            }
             let Some(&client) = self.addresses.get(&address) else { continue };
             assert!(
                 self.home[client] == Some(node) || self.former_node == Some(node) || self.receiver.is_some(),

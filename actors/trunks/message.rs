@@ -1,0 +1,44 @@
+//! Messages by which two nodes open and close a trunk. The receiver of the media sends both.
+
+use serde::{Deserialize, Serialize};
+use starling_cluster::messaging::Topic;
+use starling_media::trunk::{TrunkId, TrunkKeys};
+use std::net::{IpAddr, SocketAddr};
+
+/// Topic of the calls that open a trunk, and of the casts that close one.
+pub const TRUNK: Topic = Topic(0x0b00);
+/// Addresses that are tried; further ones are ignored.
+const ADDRESSES_MAX: usize = 16;
+
+/// Opens a trunk to the caller, in place of an earlier one. The answer is [`Opened`].
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Open {
+    pub(crate) trunk: TrunkId,
+    pub(crate) keys: TrunkKeys,
+    /// The caller's worker.
+    pub(crate) worker: u8,
+}
+
+/// The sending end of a new trunk.
+#[derive(Clone, Debug, Serialize, Deserialize)]
+pub(crate) struct Opened {
+    pub(crate) worker: u8,
+    /// The worker's UDP candidates.
+    pub(crate) addresses: Vec<SocketAddr>,
+}
+
+/// Closes a trunk to the sender of this message.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+pub(crate) struct Close {
+    pub(crate) trunk: TrunkId,
+}
+
+impl Opened {
+    /// Returns the addresses to try. The node's address in the cluster comes first, because that network is usually the shorter
+    /// and cheaper one.
+    pub(crate) fn addresses_from(&self, cluster_ip: IpAddr) -> Vec<SocketAddr> {
+        let internal = self.addresses.first().map(|first| SocketAddr::new(cluster_ip, first.port()));
+        let advertised = self.addresses.iter().copied().filter(|address| Some(*address) != internal);
+        internal.into_iter().chain(advertised).take(ADDRESSES_MAX).collect()
+    }
+}

@@ -1,0 +1,204 @@
+//! Decides which trunks a node has: one from each node with a track that a room here names, and one to each node that asks.
+
+use crate::message::Open;
+use crate::report::TrunkReport;
+use crate::sources::Sources;
+use starling_cluster::member::MemberId;
+use starling_media::trunk::{TrunkId, TrunkKeys, TrunkRoute, TrunkSnapshot, TrunkTable, TrunkTraffic};
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::{Duration, Instant};
+
+/// Time for which a trunk stays open after its last route.
+const LINGER: Duration = Duration::from_secs(10);
+/// Time for which a trunk may be down before it is replaced. The other end may have lost its keys or changed its address.
+const REOPEN_AFTER: Duration = Duration::from_secs(3);
+/// Time after which a trunk to a silent node is closed.
+const ABANDON_AFTER: Duration = Duration::from_secs(30);
+
+/// One end of a trunk.
+#[derive(Debug)]
+struct End {
+    trunk: TrunkId,
+    opened_at: Instant,
+    /// Time at which the trunk was last up, or was opened.
+    up_at: Instant,
+    /// Whether the worker or the other node does not have the trunk.
+    is_lost: bool,
+    snapshot: Option<TrunkSnapshot>,
+}
+
+impl End {
+    fn new(now: Instant, trunk: TrunkId) -> Self {
+        Self { trunk, opened_at: now, up_at: now, is_lost: false, snapshot: None }
+    }
+}
+
+/// The trunks with another node. Both are at one worker, because a shared port steers datagrams by their source address.
+#[derive(Debug)]
+struct Neighbour {
+    worker: usize,
+    incoming: Option<End>,
+    outgoing: Option<End>,
+    /// Last time at which a route led to the node.
+    routed_at: Option<Instant>,
+    /// Start of the time without an answer, and whether that has been logged.
+    down: Option<(Instant, bool)>,
+}
+
+impl Neighbour {
+    fn ends(&self) -> impl Iterator<Item = &End> {
+        self.incoming.iter().chain(&self.outgoing)
+    }
+}
+
+/// Something that the shell has to do.
+#[derive(Debug)]
+pub(crate) enum Effect {
+    /// Opens the receiving end here, and asks the node for the other one.
+    Open(MemberId, Open),
+    Close(MemberId, TrunkId),
+    /// Logs that a node with routes does not answer.
+    Down(MemberId),
+}
+
+/// The trunks and routes of one node.
+#[derive(Debug)]
+pub(crate) struct TrunksState {
+    me: MemberId,
+    workers: usize,
+    pub(crate) sources: Sources,
+    neighbours: BTreeMap<MemberId, Neighbour>,
+}
+
+impl TrunksState {
+    pub(crate) fn new(me: MemberId, workers: usize) -> Self {
+        Self { me, workers, sources: Sources::default(), neighbours: BTreeMap::new() }
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.neighbours.is_empty()
+    }
+
+    /// Returns the workers that have trunks.
+    pub(crate) fn workers(&self) -> BTreeSet<usize> {
+        self.neighbours.values().map(|neighbour| neighbour.worker).collect()
+    }
+
+    fn neighbour(&mut self, node: &MemberId) -> &mut Neighbour {
+        let load = |worker: &usize| self.neighbours.values().filter(|other| other.worker == *worker).count();
+        let known = self.neighbours.get(node).map(|known| known.worker);
+        // The last one of equals, because rooms fill the first workers first.
+        let worker = known.or_else(|| (0..self.workers).rev().min_by_key(load)).unwrap_or(0);
+        let new = Neighbour { worker, incoming: None, outgoing: None, routed_at: None, down: None };
+        self.neighbours.entry(node.clone()).or_insert(new)
+    }
+
+    fn has_trunk(&self, trunk: TrunkId) -> bool {
+        self.neighbours.values().flat_map(Neighbour::ends).any(|end| end.trunk == trunk)
+    }
+
+    /// Opens the trunks that routes need, replaces broken ones, and closes those that are not needed.
+    pub(crate) fn update(
+        &mut self,
+        now: Instant,
+        is_alive: impl Fn(&MemberId) -> bool,
+        mut generate: impl FnMut() -> (TrunkId, TrunkKeys),
+    ) -> Vec<Effect> {
+        let routed: BTreeSet<&MemberId> = self.sources.iter().map(|(_, node)| node).collect();
+        let routed: BTreeSet<MemberId> = routed.into_iter().filter(|node| **node != self.me).cloned().collect();
+        let mut effects = Vec::new();
+        for node in &routed {
+            let neighbour = self.neighbour(node);
+            neighbour.routed_at = Some(now);
+            let is_broken = |end: &End| is_alive(node) && (end.is_lost || now >= end.up_at + REOPEN_AFTER);
+            let (since, is_logged) = neighbour.down.get_or_insert((now, false));
+            if now >= *since + REOPEN_AFTER && !std::mem::replace(is_logged, true) {
+                effects.push(Effect::Down(node.clone()));
+            }
+            if neighbour.incoming.as_ref().is_none_or(is_broken) {
+                let (trunk, keys) = std::iter::repeat_with(&mut generate)
+                    .find(|(trunk, _)| !self.has_trunk(*trunk))
+                    .expect("an endless iterator");
+                let neighbour = self.neighbour(node);
+                neighbour.incoming = Some(End::new(now, trunk));
+                effects.push(Effect::Open(node.clone(), Open { trunk, keys, worker: neighbour.worker as u8 }));
+            }
+        }
+        self.neighbours.retain(|node, neighbour| {
+            let is_idle = !is_alive(node) || neighbour.routed_at.is_none_or(|at| now >= at + LINGER);
+            if let Some(end) = neighbour.incoming.take_if(|_| is_idle && !routed.contains(node)) {
+                neighbour.down = None;
+                effects.push(Effect::Close(node.clone(), end.trunk));
+            }
+            // A node that has just joined may ask before the view has it.
+            let patience = if is_alive(node) { ABANDON_AFTER } else { REOPEN_AFTER };
+            neighbour.outgoing.take_if(|end| end.is_lost || now >= end.up_at + patience);
+            neighbour.ends().next().is_some()
+        });
+        effects
+    }
+
+    /// Accepts another node's trunk in place of its earlier one. Returns the worker, or `None` if the id is in use.
+    pub(crate) fn accept(&mut self, now: Instant, node: &MemberId, trunk: TrunkId) -> Option<usize> {
+        (!self.has_trunk(trunk)).then(|| {
+            let neighbour = self.neighbour(node);
+            neighbour.outgoing = Some(End::new(now, trunk));
+            neighbour.worker
+        })
+    }
+
+    /// Records that a trunk with a node has ended or could not be opened.
+    pub(crate) fn lose(&mut self, node: &MemberId, trunk: TrunkId) {
+        let ends =
+            self.neighbours.get_mut(node).into_iter().flat_map(|it| it.incoming.iter_mut().chain(&mut it.outgoing));
+        ends.filter(|end| end.trunk == trunk).for_each(|end| end.is_lost = true);
+    }
+
+    /// Stores a worker's answer to a question at `asked_at`. `count` gets each trunk's direction and its former and new counts.
+    pub(crate) fn measure(
+        &mut self,
+        asked_at: Instant,
+        worker: usize,
+        snapshots: &[TrunkSnapshot],
+        count: impl Fn(&'static str, &TrunkTraffic, &TrunkTraffic),
+    ) {
+        for neighbour in self.neighbours.values_mut().filter(|neighbour| neighbour.worker == worker) {
+            for (direction, end) in [("incoming", &mut neighbour.incoming), ("outgoing", &mut neighbour.outgoing)] {
+                let Some(end) = end else { continue };
+                let Some(snapshot) = snapshots.iter().find(|snapshot| snapshot.trunk == end.trunk) else {
+                    end.is_lost |= end.opened_at < asked_at;
+                    continue;
+                };
+                let before = end.snapshot.replace(*snapshot).map(|before| before.traffic).unwrap_or_default();
+                count(direction, &before, &snapshot.traffic);
+                end.up_at = if snapshot.is_up { asked_at } else { end.up_at };
+            }
+            if neighbour.incoming.as_ref().is_some_and(|end| end.snapshot.is_some_and(|snapshot| snapshot.is_up)) {
+                neighbour.down = None;
+            }
+        }
+    }
+
+    /// Returns the table for the workers.
+    pub(crate) fn table(&self) -> TrunkTable {
+        let route = |(track, node)| {
+            let neighbour: &Neighbour = self.neighbours.get(node)?;
+            Some((track, TrunkRoute { worker: neighbour.worker, trunk: neighbour.incoming.as_ref()?.trunk }))
+        };
+        let open = self.neighbours.values().flat_map(Neighbour::ends).map(|end| end.trunk).collect();
+        TrunkTable { open, routes: self.sources.iter().filter_map(route).collect() }
+    }
+
+    pub(crate) fn reports(&self) -> Vec<TrunkReport> {
+        let traffic =
+            |end: &Option<End>| end.as_ref().and_then(|end| end.snapshot).map(|it| it.traffic).unwrap_or_default();
+        let report = |(node, neighbour): (&MemberId, &Neighbour)| TrunkReport {
+            node: node.clone(),
+            is_up: neighbour.ends().all(|end| !end.is_lost && end.snapshot.is_some_and(|snapshot| snapshot.is_up)),
+            round_trip_ms: neighbour.ends().find_map(|end| Some(end.snapshot?.round_trip?.as_secs_f32() * 1_000.0)),
+            incoming: traffic(&neighbour.incoming),
+            outgoing: traffic(&neighbour.outgoing),
+        };
+        self.neighbours.iter().map(report).collect()
+    }
+}

@@ -1,0 +1,37 @@
+//! The delay and CPU that a trunk adds. One process has the publisher's and the subscribers' media plane, and is measured beside a
+//! process with one plane for both.
+
+use crate::process_usage;
+use crate::run::{Forwarder, Setting, measure};
+use clap::Args;
+use std::io;
+
+/// Options of the comparison.
+#[derive(Args, Debug)]
+pub(crate) struct TrunkArguments {
+    /// Number of subscribers. With one, the difference in CPU is the cost of one packet on a trunk, at both ends together.
+    #[arg(long, default_value_t = 1)]
+    subscribers: usize,
+    /// Packets per second from the publisher.
+    #[arg(long, value_delimiter = ',', default_value = "150,2000")]
+    rates: Vec<u64>,
+    /// Length of each measurement in seconds.
+    #[arg(long, default_value_t = 10.0)]
+    seconds: f64,
+}
+
+/// Runs the comparison.
+pub(crate) fn run(arguments: &TrunkArguments) -> io::Result<()> {
+    let TrunkArguments { subscribers, seconds, ref rates } = *arguments;
+    let setting = Setting { rates, decrypting_subscribers: subscribers, seconds, stop_at_loss: false };
+    let direct = measure(Forwarder::Starling, subscribers, setting)?;
+    let trunked = measure(Forwarder::StarlingTrunk, subscribers, setting)?;
+    println!("| packets/s | path | delay p50 | delay p99 | CPU per packet that a client receives | lost |");
+    println!("|---|---|---|---|---|---|");
+    for (path, window) in direct.iter().zip(&trunked).flat_map(|(one, other)| [("one node", one), ("trunk", other)]) {
+        let (rate, p50, p99, cpu) = (window.rate, window.delay_p50_us, window.delay_p99_us, window.cpu_us_per_packet);
+        println!("| {rate} | {path} | {p50:.0} µs | {p99:.0} µs | {cpu:.2} µs | {:.2} % |", window.loss * 100.0);
+    }
+    println!("\n{}; load average {}.", process_usage::machine(), process_usage::load_average());
+    Ok(())
+}
