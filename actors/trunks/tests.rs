@@ -10,7 +10,7 @@ use std::sync::OnceLock;
 use tokio::sync::watch;
 
 fn member(number: u64) -> MemberId {
-    MemberId { node_id: format!("ND_node{number}").parse().unwrap(), boot_id: BootId::after(None, number) }
+    MemberId { node_id: format!("ND_node{number}").try_into().unwrap(), boot_id: BootId::after(None, number) }
 }
 
 fn sources(node: u64) -> BTreeMap<TrackKey, MemberId> {

@@ -55,7 +55,7 @@ pub struct TrunkTable {
 /// A command about trunks.
 #[derive(Debug)]
 pub enum TrunkCommand {
-    /// Opens the receiving end, before a table names the trunk. Nothing is sent before [`Self::Connect`].
+    /// Opens the receiving end. Nothing is sent before [`Self::Connect`].
     OpenIncoming {
         /// The trunk.
         trunk: TrunkId,

@@ -100,7 +100,11 @@ impl World {
 
 /// Connects a publisher at the first of these workers, which belongs to node 0, with a subscriber in another room at each other one.
 fn meeting(seed: u64, nodes: usize, workers: &[usize]) -> World {
-    let mut world = World::trunked(seed, nodes);
+    meeting_in(World::trunked(seed, nodes), workers)
+}
+
+fn meeting_in(mut world: World, workers: &[usize]) -> World {
+    let nodes = world.nodes.len() / 2;
     for (room, worker) in workers.iter().enumerate() {
         world.join(*worker, room as u64, false);
     }
@@ -142,16 +146,16 @@ fn each_needed_layer_crosses_once_and_only_while_it_is_subscribed() {
 
 #[test]
 fn loss_on_a_long_path_is_repaired_without_key_frames_or_fewer_layers() {
-    let mut world = meeting(2, 2, &[1, 2, 3]);
-    world.clients[0].streams[3].size = 1_300;
+    let mut world = World::trunked(2, 2);
     world.shape_trunks(|pipe| {
         (pipe.latency, pipe.jitter) = (Duration::from_millis(75), Duration::from_millis(3));
         (pipe.loss, pipe.duplicate) = (0.02, 0.01);
     });
-    // The longer path first looks like a queue.
-    world.run(40_000);
+    let mut world = meeting_in(world, &[1, 2, 3]);
+    world.clients[0].streams[3].size = 1_300;
+    world.run(3_000);
     let (since, key_frames) = (world.now - world.start, world.clients[0].streams[3].key_frames);
-    world.run(15_000);
+    world.run(25_000);
     world.shape_trunks(|pipe| pipe.loss = 0.0);
     world.run(1_000);
     let [sent, received] = world.traffic(0, 1);

@@ -26,7 +26,9 @@ impl WorkerCore {
         match command {
             // A trunk that is open keeps its counters, so that no nonce is used again.
             TrunkCommand::OpenIncoming { trunk, keys } => {
-                trunks.incoming.entry(trunk).or_insert_with(|| Incoming::new(now, trunk, &keys));
+                let incoming = trunks.incoming.entry(trunk).or_insert_with(|| Incoming::new(now, trunk, &keys));
+                let routes = trunks.table.routes.iter().filter(|(_, route)| route.trunk == trunk);
+                incoming.changed.extend(routes.map(|(key, _)| key));
             }
             TrunkCommand::OpenOutgoing { trunk, keys, remote_worker } => {
                 let outgoing = trunks.outgoing.entry(trunk).or_insert_with(|| Outgoing::new(now, trunk, &keys));
