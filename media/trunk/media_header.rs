@@ -133,9 +133,12 @@ impl ParsedMedia {
 /// Packets of which one part can wait for the other.
 const WAITING_PARTS: usize = 64;
 
+/// The packet's number and the part, if one waits, and its bytes.
+type WaitingPart = (Option<(u64, Part)>, Vec<u8>);
+
 /// Joins packets that travel in two parts. Buffers are reused.
 #[derive(Debug)]
-pub(crate) struct Reassembly(Vec<(Option<(u64, Part)>, Vec<u8>)>);
+pub(crate) struct Reassembly(Vec<WaitingPart>);
 
 impl Default for Reassembly {
     fn default() -> Self {

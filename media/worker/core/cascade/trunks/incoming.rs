@@ -166,7 +166,8 @@ impl Incoming {
         &mut self,
         now: Instant,
         key: TrackKey,
-        (demand, resume): (Option<(usize, u8, Kind)>, Vec<(u64, u64)>),
+        demand: Option<(usize, u8, Kind)>,
+        resume: &[(u64, u64)],
         requests: &mut Vec<Request>,
     ) {
         if demand.is_none() && !self.requested.contains_key(&key) {

@@ -145,16 +145,17 @@ impl WorkerCore {
             for key in incoming.take_due_tracks(now) {
                 let known = self.track_by_key.get(&key).copied();
                 let Some(track) = known.filter(|track| self.tracks[*track].from_trunk == Some(*trunk)) else {
-                    incoming.request_track(now, key, (None, Vec::new()), &mut requests);
+                    incoming.request_track(now, key, None, &[], &mut requests);
                     continue;
                 };
                 let (entry, trunks) = (&self.tracks[track], &mut self.cascade.trunks);
                 if incoming.requested.get(&key).is_none_or(|requested| requested.layers().is_none()) {
                     entry.resume_points().into_iter().for_each(|point| trunks.add_resume_point(key, point));
                 }
-                let resume = trunks.take_resume_points(key).iter().map(|it| (it.numbering_id, it.after)).collect();
+                let resume: Vec<_> =
+                    trunks.take_resume_points(key).iter().map(|it| (it.numbering_id, it.after)).collect();
                 let demand = entry.is_wanted().then(|| (track, entry.layers_wanted(), entry.kind));
-                incoming.request_track(now, key, (demand, resume), &mut requests);
+                incoming.request_track(now, key, demand, &resume, &mut requests);
                 // The restart of another worker ends its interests without a message about each track.
                 self.remove_track_if_unused(track);
             }
