@@ -444,7 +444,7 @@ impl Rooms {
             return Err(JoinError::RoomNameEmpty);
         }
         let over = |bytes: usize, limit: usize| limit > 0 && bytes > limit;
-        let bytes = starling_protocol::subroom::public_name(&claims.video.room).len();
+        let bytes = claims.video.room.len();
         if over(bytes, limits.room_name_bytes) {
             return Err(JoinError::RoomNameTooLong { bytes, limit: limits.room_name_bytes });
         }

@@ -384,6 +384,12 @@ pub const METRICS: &[Metric] = &[
         &[],
         "Messages and changes from an audience whose participant stayed unlisted, because too many others were active",
     ),
+    (
+        "starling_rooms_subrooms_detached_total",
+        Counter,
+        &[],
+        "Attachments between a root and a subroom that ended, counted at each side",
+    ),
     ("starling_rooms_reported_total", Counter, &[], "Reports of rooms that ended on this node"),
     ("starling_rooms_restored_total", Counter, &[], "Rooms started from a replica"),
     ("starling_rooms_revocations_dropped_total", Counter, &[], "Token revocations dropped because there were too many"),
