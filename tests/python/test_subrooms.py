@@ -4,7 +4,7 @@ import contextlib
 
 import pytest
 from livekit import api, rtc
-from node import API_KEY, API_SECRET, token
+from node import token
 from participant import joined, until
 
 from cluster import cluster_of, metric, rooms
@@ -26,7 +26,7 @@ async def meeting(node, room_name: str):
         for person in people.values():
             await person.publish_audio()
         await all_hear_each_other(people)
-        server = await stack.enter_async_context(api.LiveKitAPI(f"http://{node.address}", API_KEY, API_SECRET))
+        server = await stack.enter_async_context(api.LiveKitAPI(f"http://{node.address}", "devkey", "secret"))
         yield people, server.room
 
 
@@ -81,8 +81,10 @@ async def test_a_room_on_several_nodes_is_one_room(room_name):
             with pytest.raises(api.TwirpError, match="reserved"):
                 await service.create_room(api.CreateRoomRequest(name=placed["bob"]["name"]))
 
+            reasons = []
+            bob.room.on("disconnected", reasons.append)
             await service.delete_room(api.DeleteRoomRequest(room=room_name))
-            await until("bob is told", lambda: bob.room.disconnect_reason == rtc.DisconnectReason.ROOM_DELETED)
+            await until("bob is told", lambda: reasons == [rtc.DisconnectReason.ROOM_DELETED])
             await until("all parts have ended", lambda: not rooms(entry))
 
 

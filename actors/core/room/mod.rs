@@ -317,7 +317,7 @@ impl RoomState {
         match self.members.deliver(&self.room.name, sid, message) {
             Some(Delivery::Effect(effect)) => self.effects.push_back(effect),
             Some(Delivery::Answer(answer)) => self.answers.push_back((sid.into(), answer)),
-            Some(Delivery::Remote(message)) => self.to_remote(sid, message),
+            Some(Delivery::Remote(message)) => self.pass_to_remote(sid, message),
             None => {}
         }
     }

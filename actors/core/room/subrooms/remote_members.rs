@@ -60,7 +60,7 @@ impl RoomState {
     }
 
     /// Passes on a message for a member of another part, if it concerns that part.
-    pub(crate) fn to_remote(&mut self, sid: &str, message: ToEndpoint) {
+    pub(crate) fn pass_to_remote(&mut self, sid: &str, message: ToEndpoint) {
         match message {
             ToEndpoint::Signal(Message::SubscribedQualityUpdate(update)) => {
                 self.send_home(sid, &Item::Qualities(Blob::of(&update)));
