@@ -2,7 +2,6 @@
 //! time on both sides of a network partition need records of their own, because of two hosts' records the later one counts.
 
 use crate::request::MeetingError;
-use crate::rules::is_rule;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
@@ -28,6 +27,23 @@ const APART: [&str; 8] = [
     "versions/",
     "webinar/",
 ];
+
+/// Prefixes of the records with rules, of which subrooms have copies.
+pub(crate) const RULES: [&str; 9] = [
+    "deleted/",
+    "entry/cohosts/",
+    "entry/host_entered",
+    "entry/mode",
+    "entry/wait_for_host",
+    "locks/rules/",
+    "microphones/",
+    "page",
+    "webinar/",
+];
+
+fn is_rule(key: &str) -> bool {
+    RULES.iter().any(|prefix| key.starts_with(prefix))
+}
 
 /// One value.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

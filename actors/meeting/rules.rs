@@ -1,25 +1,9 @@
 //! The records by which a room treats its participants: locks, roles, the kind of entry, deleted messages. The subrooms of a large room
 //! have copies of them, and no other records.
 
-use crate::{Meeting, Record};
+use crate::Meeting;
+use crate::records::{RULES, Record};
 use std::collections::BTreeMap;
-
-/// Prefixes of their keys.
-const RULES: [&str; 9] = [
-    "deleted/",
-    "entry/cohosts/",
-    "entry/host_entered",
-    "entry/mode",
-    "entry/wait_for_host",
-    "locks/rules/",
-    "microphones/",
-    "page",
-    "webinar/",
-];
-
-pub(crate) fn is_rule(key: &str) -> bool {
-    RULES.iter().any(|prefix| key.starts_with(prefix))
-}
 
 impl Meeting {
     /// A number that changes with [`Meeting::rules`].
