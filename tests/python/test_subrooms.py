@@ -61,7 +61,7 @@ async def test_a_room_on_several_nodes_is_one_room(room_name):
             placed = parts(entry, room_name)
             assert len({room["name"] for room in placed.values()}) == 3
             assert len({room["host"] for room in placed.values()}) > 1
-            assert sum(metric(node, "starling_trunk_packets_total") for node in cluster.nodes.values()) > 0
+            await until("trunks count packets", lambda: any(metric(node, "starling_trunk_packets_total") for node in cluster.nodes.values()))
             assert {person.room.name for person in people.values()} == {room_name}
             assert len({await person.room.sid for person in people.values()}) == 1
             await bob.publish_video()
