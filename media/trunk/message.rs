@@ -45,7 +45,7 @@ pub(crate) struct Interest {
     pub(crate) resume: Vec<(u64, u64)>,
 }
 
-/// What has arrived at the receiving end. Counts are totals, so a lost message costs nothing.
+/// Arrivals at the receiving end. Counts are totals, so a lost message costs nothing.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub(crate) struct Feedback {
     /// The time in the newest heartbeat, plus the time since its arrival.

@@ -14,7 +14,7 @@ pub(crate) const BUSY_PERCENT: u64 = 80;
 /// Load up to which another node takes such joins.
 const SPARE_PERCENT: u64 = 60;
 
-/// What a join brings along for large rooms.
+/// The part of a join that routes it through a large room.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Routing {

@@ -22,7 +22,7 @@ pub(super) struct OtherWorker {
     /// Messages to send. The content is taken from the current state when they are sent.
     pub(super) reset: bool,
     pub(super) interests: BTreeSet<TrackKey>,
-    /// Those of the interests that are sent with resume points, even if their layers are unchanged.
+    /// The interests that are sent with resume points, even if their layers are unchanged.
     pub(super) resumed: BTreeSet<TrackKey>,
     pub(super) new_origins: BTreeSet<TrackKey>,
     pub(super) key_frames: BTreeMap<TrackKey, u8>,

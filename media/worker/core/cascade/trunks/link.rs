@@ -1,4 +1,4 @@
-//! What both ends of a trunk have: keys, a path, and the time at which the other end was last heard.
+//! State of either end of a trunk: keys, a path, and the time at which the other end was last heard.
 
 use crate::id::Path;
 use crate::trunk::cipher::{Address, Direction, OVERHEAD, Opener, Sealer};

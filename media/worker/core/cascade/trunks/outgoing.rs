@@ -44,7 +44,7 @@ pub(super) struct Served {
     pub(super) resume: Vec<(u64, u64)>,
     version: u64,
     expires_at: Instant,
-    /// What subscribers must learn at once of the state that was last sent: mute, limit and numberings.
+    /// The last sent state whose changes subscribers need at once: mute, limit and numberings.
     pub(super) announced: Option<(bool, u8, Vec<u64>)>,
 }
 
