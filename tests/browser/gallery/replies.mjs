@@ -184,4 +184,57 @@ export const admin = {
   },
 };
 
+const parts = [
+  ['one', 'fra', 12],
+  ['two', 'fra', 250],
+  ['two', 'fra', 250],
+  ['four', 'fra', 180],
+  ['five', 'nyc', 250],
+  ['six', 'sin', 64],
+].map(([host, region, count], index) => {
+  const id = index ? `SR_k3Xw9QpLm2a${index}` : null;
+  return { ...room(id ? `lecture~${id}` : 'lecture', host, count), id, region };
+});
+const lecture = room('lecture', 'one', 1_006, { parts });
+const trunk = (from, to, more) => ({
+  from,
+  to,
+  state: 'up',
+  round_trip_ms: 0.4,
+  bps: 4_300_000,
+  loss: 0,
+  repaired: 0,
+  unrepaired: 0,
+  tracks: 4,
+  ...more,
+});
+
+/** A lecture on five nodes in three regions. */
+export const LARGE_ROOM = {
+  snapshot: { ...SIX_NODES, rooms: { ...SIX_NODES.rooms, 'lecture@one': lecture } },
+  replies: {
+    ...admin,
+    [`${API}/events`]: { events: [] },
+    [`${API}/rooms/lecture`]: {
+      ...lecture,
+      sid: 'RM_lecture',
+      recordings: [],
+      participant_count: lecture.participants,
+      participants: participants.map((each, index) => ({ ...each, host: parts[index].host })),
+    },
+    [`${API}/rooms/lecture/quality`]: { participants: quality },
+    [`${API}/trunks`]: {
+      missing: [],
+      trunks: [
+        trunk('five', 'one', { bps: 640_000, tracks: 2, round_trip_ms: 84, loss: 0.002, repaired: 31 }),
+        trunk('five', 'two', { bps: 0, tracks: 2, round_trip_ms: null, state: 'down' }),
+        trunk('one', 'five', { round_trip_ms: 84, loss: 0.003, repaired: 212 }),
+        trunk('one', 'four'),
+        trunk('one', 'six', { bps: 1_200_000, round_trip_ms: 162, loss: 0.041, repaired: 1_930, unrepaired: 6, state: 'congested' }),
+        trunk('one', 'two'),
+      ],
+    },
+  },
+};
+
 export const loggedOut = { [`${API}/session`]: [401, 'log in'] };

@@ -8,7 +8,7 @@
 //   quick    true: part of `make test`, in the dark theme on a phone
 //   readme   name of a picture in docs/images, which the desktop's dark theme renews
 import { BLUE, presentPdf, RED } from '../lib/pdf.mjs';
-import { admin, loggedOut, SIX_NODES } from './replies.mjs';
+import { admin, LARGE_ROOM, loggedOut, SIX_NODES } from './replies.mjs';
 
 const press = key => page => page.keyboard.press(key);
 const wait = ms => page => page.waitForTimeout(ms);
@@ -162,6 +162,9 @@ export const STATES = [
   { name: 'admin overview', open: '/admin/', replies: admin, quick: true },
   { name: 'admin rooms', open: '/admin/rooms', replies: admin },
   { name: 'admin room', open: '/admin/rooms/all%20hands', replies: admin },
+  { name: 'admin large room', open: '/admin/rooms/lecture', ...LARGE_ROOM },
+  { name: 'admin large room, tables', open: '/admin/rooms/lecture', ...LARGE_ROOM, act: page => page.getByLabel('Filter participants').focus() },
+  { name: 'admin large room, overview', open: '/admin/', ...LARGE_ROOM },
   { name: 'admin go live', open: '/admin/rooms/all%20hands', replies: admin, act: button('Go live') },
   { name: 'admin node', open: '/admin/nodes/one', replies: admin, act: wait(1_200) },
   { name: 'admin recordings', open: '/admin/recordings', replies: admin, quick: true },

@@ -1,4 +1,5 @@
 // State of the cluster from the live stream: a snapshot, then numbered changes. Pure.
+import { partLabel } from './subroom';
 
 export interface Member {
   node_id: string;
@@ -38,6 +39,8 @@ export interface Room {
   subscriptions: number;
   /** Number of active recordings; missing from nodes of earlier versions. */
   recordings?: number;
+  /** Root and subrooms of a large room, whose numbers are their sums. */
+  parts?: Room[];
 }
 
 export interface ClusterEvent {
@@ -188,10 +191,15 @@ export function totals(cluster: Cluster): Totals {
   return sum;
 }
 
-/** Rooms by host, sorted by name; every node has a list. */
+/** Root and subrooms of a large room, otherwise the room itself. */
+export function partsOf(room: Room): Room[] {
+  return room.parts ?? [room];
+}
+
+/** Rooms and subrooms by host, sorted by name; every node has a list. */
 export function roomsByHost(cluster: Cluster): Map<string, Room[]> {
   const hosts = new Map<string, Room[]>(Object.keys(cluster.nodes).map((node) => [node, []]));
-  for (const room of Object.values(cluster.rooms)) {
+  for (const room of Object.values(cluster.rooms).flatMap(partsOf)) {
     const list = hosts.get(room.host);
     if (list) list.push(room);
     else hosts.set(room.host, [room]);
@@ -234,8 +242,10 @@ export function alarms(cluster: Cluster, now_ms = Date.now()): Alarm[] {
 
 export type Health = 'good' | 'warn' | 'bad';
 
+/** Health of the room, or of its worst part. */
 export function health(cluster: Cluster, room: Room): Health {
-  return healthOnHost(cluster.nodes[room.host]?.state, hasOtherServingNode(cluster, room.host), room);
+  const all = partsOf(room).map((part) => healthOnHost(cluster.nodes[part.host]?.state, hasOtherServingNode(cluster, part.host), part));
+  return all.includes('bad') ? 'bad' : all.includes('warn') ? 'warn' : 'good';
 }
 
 function healthOnHost(state: Member['state'] | undefined, others: boolean, room: Room): Health {
@@ -251,6 +261,7 @@ function hasOtherServingNode(cluster: Cluster, host: string): boolean {
 /** A room in the box of its host. */
 export interface Cell {
   name: string;
+  label: string;
   health: Health;
   weight: number;
   participants: number;
@@ -267,7 +278,7 @@ export function cellsByHost(cluster: Cluster, known: Cells): Map<string, Cell[]>
       const found = known.get(room);
       const current = healthOnHost(state, others, room);
       if (found?.health === current) return found;
-      const cell = { name: room.name, health: current, weight: weight(room), participants: room.participants };
+      const cell = { name: room.name, label: partLabel(room.name), health: current, weight: weight(room), participants: room.participants };
       known.set(room, cell);
       return cell;
     });

@@ -1,5 +1,6 @@
 // Views of the page and their URL paths. Pure.
 import { basePath } from '../../shared/base-path';
+import { publicName } from './subroom';
 
 export type Route =
   | { view: 'topology' }
@@ -34,7 +35,7 @@ export function pathOf(route: Route): string {
     case 'reports':
       return `${basePath}/admin/reports`;
     case 'room':
-      return `${basePath}/admin/rooms/${encodeURIComponent(route.name)}`;
+      return `${basePath}/admin/rooms/${encodeURIComponent(publicName(route.name))}`;
     case 'node':
       return `${basePath}/admin/nodes/${encodeURIComponent(route.name)}`;
   }

@@ -1,10 +1,12 @@
 // Texts of the admin page. Pure.
 import type { Route } from './route';
 import type { ClusterEvent } from './cluster';
+import { publicName } from './subroom';
 
 /** Describes an event in one sentence. */
 export function describeEvent(event: ClusterEvent): string {
-  const room = event.room ?? 'a room';
+  const name = event.room ?? 'a room';
+  const room = publicName(name) === name ? name : `A subroom of ${publicName(name)}`;
   const [from, to] = [event.from ?? '?', event.to ?? '?'];
   switch (event.kind) {
     case 'placed':
@@ -20,7 +22,7 @@ export function describeEvent(event: ClusterEvent): string {
     case 'merged':
       return `${room} was on two nodes and continues on ${to}`;
     case 'refused':
-      return `No node accepts ${room}`;
+      return `No node accepts ${room === name ? name : `a subroom of ${publicName(name)}`}`;
     case 'host_failed':
       return `${to} does not respond`;
     case 'drain_started':

@@ -1,5 +1,6 @@
 <!-- Plan of a drain, with its deadline and the button that starts it. -->
 <script lang="ts">
+  import { partLabel } from '../core/subroom';
   import { describePlan } from '../core/text';
   import Scroll from './Scroll.svelte';
   import { connection } from '../connection.svelte';
@@ -39,7 +40,7 @@
         <thead><tr><th>Room</th><th class="number">Participants</th><th>New host</th></tr></thead>
         <tbody>
           {#each preview.rooms as room (room.room)}
-            <tr><td>{room.room}</td><td class="number">{room.participants}</td><td>{room.to ?? room.why}</td></tr>
+            <tr><td>{partLabel(room.room)}</td><td class="number">{room.participants}</td><td>{room.to ?? room.why}</td></tr>
           {/each}
         </tbody>
       </table>

@@ -2,7 +2,8 @@
 <script lang="ts">
   import { pathOf } from '../core/route';
   import { ago, delayText, moment, roomCount, traffic } from '../core/text';
-  import { egressKbps, isAlive, statusOf } from '../core/cluster';
+  import { egressKbps, isAlive, partsOf, statusOf } from '../core/cluster';
+  import { partLabel } from '../core/subroom';
   import type { LoadMinute } from '../core/history';
   import { connection } from '../connection.svelte';
   import { Operation } from '../operation.svelte';
@@ -25,7 +26,7 @@
 
   const member = $derived(connection.cluster.nodes[name]);
   const alive = $derived(member !== undefined && isAlive(member));
-  const rooms = $derived(Object.values(connection.cluster.rooms).filter((room) => room.host === name).sort((a, b) => b.participants - a.participants));
+  const rooms = $derived(Object.values(connection.cluster.rooms).flatMap(partsOf).filter((room) => room.host === name).sort((a, b) => b.participants - a.participants));
   const events = $derived(connection.cluster.events.filter((event) => event.from === name || event.to === name));
   const operator = $derived(connection.identity?.role === 'operator');
   const path = $derived(`/nodes/${encodeURIComponent(name)}`);
@@ -105,7 +106,7 @@
   </PageHeader>
   {#if stuck.length}
     <ul class="left" aria-label="Rooms that cannot move">
-      {#each stuck.slice(0, 10) as room (room.room)}<li><a href={pathOf({ view: 'room', name: room.room })}>{room.room}</a> cannot move: {room.why}</li>{/each}
+      {#each stuck.slice(0, 10) as room (room.room)}<li><a href={pathOf({ view: 'room', name: room.room })}>{partLabel(room.room)}</a> cannot move: {room.why}</li>{/each}
     </ul>
   {/if}
   {#if member}
@@ -139,7 +140,7 @@
             <thead><tr><th>Room</th><th class="number">Participants</th><th>Standby</th></tr></thead>
             <tbody>
               {#each rooms.slice(0, 100) as room (room.name)}
-                <tr><td><a href={pathOf({ view: 'room', name: room.name })}>{room.name}</a></td><td class="number">{room.participants}</td><td>{room.standby ?? '–'}</td></tr>
+                <tr><td><a href={pathOf({ view: 'room', name: room.name })}>{partLabel(room.name)}</a></td><td class="number">{room.participants}</td><td>{room.standby ?? '–'}</td></tr>
               {/each}
             </tbody>
           </table>

@@ -1,7 +1,7 @@
 <!-- The table of all rooms. -->
 <script lang="ts">
   import { pathOf } from '../core/route';
-  import { health } from '../core/cluster';
+  import { health, partsOf } from '../core/cluster';
   import Scroll from './Scroll.svelte';
   import { connection } from '../connection.svelte';
 
@@ -13,7 +13,7 @@
   const COLUMNS: [string, Column][] = [['Room', 'name'], ['Host', 'host'], ['Participants', 'participants'], ['Subscriptions', 'subscriptions']];
   const rooms = $derived(
     Object.values(connection.cluster.rooms)
-      .filter((room) => room.name.toLowerCase().includes(filter.toLowerCase()) || room.host === filter)
+      .filter((room) => room.name.toLowerCase().includes(filter.toLowerCase()) || partsOf(room).some(({ host }) => host === filter))
       .sort((a, b) => (sortedBy === 'name' || sortedBy === 'host' ? (a[sortedBy] < b[sortedBy] ? -1 : 1) : b[sortedBy] - a[sortedBy])),
   );
 </script>
@@ -38,9 +38,10 @@
       </thead>
       <tbody>
         {#each rooms.slice(0, SHOWN_MAX) as room (`${room.name}@${room.host}`)}
+          {@const others = new Set(partsOf(room).map(({ host }) => host)).size - 1}
           <tr>
             <td><span class="dot" data-health={health(connection.cluster, room)}></span><a href={pathOf({ view: 'room', name: room.name })}>{room.name}</a></td>
-            <td><a href={pathOf({ view: 'node', name: room.host })}>{room.host}</a></td>
+            <td><a href={pathOf({ view: 'node', name: room.host })}>{room.host}</a>{#if others}<small>and {others} more</small>{/if}</td>
             <td class="number">{room.participants}</td>
             <td class="number">{room.subscriptions}</td>
             <td>{room.standby ?? '–'}</td>

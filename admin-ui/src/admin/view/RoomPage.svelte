@@ -3,6 +3,8 @@
   import { pathOf } from '../core/route';
   import { layers, addSamples, polylinePoints, type QualityHistory, type Quality } from '../core/quality';
   import { isStream, type Recording } from '../core/recording';
+  import { publicName } from '../core/subroom';
+  import type { Part } from '../core/trunks';
   import { ago, kbps, participantCount } from '../core/text';
   import { mergeEvents, type ClusterEvent } from '../core/cluster';
   import { connection, HttpError } from '../connection.svelte';
@@ -11,10 +13,14 @@
   import Events from './Events.svelte';
   import GoLive from './GoLive.svelte';
   import PageHeader from './PageHeader.svelte';
+  import RoomNodes from './RoomNodes.svelte';
   import Scroll from './Scroll.svelte';
 
-  interface Participant { identity: string; sid: string; name: string; state: string; entry: string; connected: boolean; tracks: number; subscriptions: number; joined_at_ms: number }
-  interface RoomDetails { name: string; sid: string; host: string; epoch: number; standby: string | null; participants: Participant[]; recordings?: string[] }
+  interface Participant { identity: string; sid: string; name: string; state: string; entry: string; connected: boolean; tracks: number; subscriptions: number; joined_at_ms: number; host?: string }
+  interface RoomDetails { name: string; sid: string; host: string; epoch: number; standby: string | null; participants: Participant[]; recordings?: string[]; parts?: Part[]; participant_count?: number }
+
+  /** Participants in the table; the filter finds the others. */
+  const SHOWN_MAX = 200;
 
   let { name }: { name: string } = $props();
   let room = $state.raw<RoomDetails | undefined>();
@@ -22,6 +28,9 @@
   let isGone = $state(false);
   const operation = new Operation();
   let target = $state('');
+  let search = $state('');
+  /** Number of the latest request, and of the latest one that was answered. */
+  let [requested, answered] = [0, 0];
   let confirmation = $state<{ title: string; text: string; verb: string; act: () => Promise<unknown> } | undefined>();
   let now = $state(Date.now());
   /** The room's running egresses that are live streams. */
@@ -31,10 +40,13 @@
   let started = $state.raw<{ stream: Recording; watch_path: string | null } | undefined>();
 
   const live = $derived(Object.values(connection.cluster.rooms).find((other) => other.name === name));
-  const targets = $derived(Object.values(connection.cluster.nodes).filter((node) => node.state === 'serving' && node.ready && node.node_id !== live?.host));
+  /** A large room changes with every message of the live stream, so only a move of a part triggers a request. */
+  const trigger = $derived(live?.parts?.map(({ host }) => host).join() ?? live);
+  const count = $derived(room?.participant_count ?? room?.participants.length ?? 0);
+  const targets = $derived(Object.values(connection.cluster.nodes).filter((node) => node.state === 'serving' && node.ready && (live?.parts || node.node_id !== live?.host)));
   /** Events that nodes keep beyond those with which the live stream begins. */
   let earlier = $state.raw<ClusterEvent[]>([]);
-  const history = $derived(mergeEvents(earlier, connection.cluster.events.filter((event) => event.room === name)));
+  const history = $derived(mergeEvents(earlier, connection.cluster.events.filter((event) => publicName(event.room ?? '') === name)));
   const recordings = $derived((room?.recordings ?? []).filter((id) => !streams.some((stream) => stream.id === id)));
   const failure = $derived(started?.stream.status === 'failed' ? started.stream.error : '');
   const operator = $derived(connection.identity?.role === 'operator');
@@ -42,17 +54,23 @@
 
   async function refresh(): Promise<void> {
     now = Date.now();
+    const number = ++requested;
     try {
-      const details = (await connection.get(path)) as RoomDetails;
+      const details = (await connection.get(`${path}?limit=${SHOWN_MAX}&search=${encodeURIComponent(search)}`)) as RoomDetails;
       const ids = details.recordings ?? [];
       const isFollowed = started?.stream.ended_ms === 0;
       const all = ids.length || isFollowed ? ((await connection.get('/recordings')) as { recordings: Recording[] }).recordings : [];
+      // A late response may belong to an earlier filter.
+      if (number < answered) return;
+      answered = number;
       if (started) started = { ...started, stream: all.find(({ id }) => id === started?.stream.id) ?? started.stream };
       // Both at once: otherwise "Stop recording" would apply to a stream for a moment.
       streams = all.filter((egress) => ids.includes(egress.id) && isStream(egress));
       room = { ...details, recordings: ids.filter((id) => all.some((egress) => egress.id === id)) };
       isGone = false;
-      const quality = (await connection.get(`${path}/quality`)) as { participants: Quality[] };
+      const isPartial = details.participants.length < (details.participant_count ?? 0);
+      const only = isPartial ? `?sids=${details.participants.map(({ sid }) => sid).join()}` : '';
+      const quality = (await connection.get(`${path}/quality${only}`)) as { participants: Quality[] };
       lines = addSamples(lines, quality.participants);
     } catch (error) {
       if (!(error instanceof HttpError && error.status === 404)) return;
@@ -70,14 +88,15 @@
   });
 
   $effect(() => {
-    // Requested again when the live stream changes the room, and every two seconds for the participants.
-    void live;
+    // Requested again when the live stream changes the room, when the filter changes, and every two seconds for the participants.
+    void trigger;
     void refresh();
     const timer = setInterval(() => void refresh(), 2000);
     return () => clearInterval(timer);
   });
 
   const run = (label: string, request: () => Promise<unknown>): Promise<void> => operation.run(label, request, refresh);
+  const move = (part: string): Promise<void> => run('Move', () => connection.post(`/rooms/${encodeURIComponent(part)}/move`, target ? { to: target } : {}));
 </script>
 
 {#snippet graph(values: number[], least: number)}
@@ -93,7 +112,7 @@
           {#each targets as node (node.node_id)}<option>{node.node_id}</option>{/each}
         </select>
       </label>
-      <button class="secondary" onclick={() => run('Move', () => connection.post(`${path}/move`, target ? { to: target } : {}))}>Move</button>
+      <button class="secondary" onclick={() => move(name)}>{room?.parts ? 'Move root' : 'Move'}</button>
       {#if recordings.length}
         <button class="secondary" onclick={() => run('Stop recording', () => Promise.all(recordings.map((id) => connection.post(`/recordings/${id}/stop`))))}>Stop recording</button>
       {:else}
@@ -104,7 +123,7 @@
       {:else}
         <button class="secondary" onclick={() => (isGoingLive = true)}>Go live</button>
       {/if}
-      <button class="secondary danger" onclick={() => (confirmation = { title: `Close ${name}?`, text: `${participantCount(room?.participants.length ?? 0)} will be disconnected.`, verb: 'Close room', act: () => connection.post(`${path}/close`) })}>Close</button>
+      <button class="secondary danger" onclick={() => (confirmation = { title: `Close ${name}?`, text: `${participantCount(count)} will be disconnected.`, verb: 'Close room', act: () => connection.post(`${path}/close`) })}>Close</button>
     {/if}
   </PageHeader>
   {#if room}
@@ -112,7 +131,7 @@
       <div><dt>Host</dt><dd><a href={pathOf({ view: 'node', name: room.host })}>{room.host}</a></dd></div>
       <div><dt>Standby</dt><dd>{#if room.standby}<a href={pathOf({ view: 'node', name: room.standby })}>{room.standby}</a>{:else}<span data-tone="warn">none: a failure of the host would end the room</span>{/if}</dd></div>
       <div><dt>Epoch</dt><dd>{room.epoch}</dd></div>
-      <div><dt>Participants</dt><dd>{room.participants.length}</dd></div>
+      <div><dt>Participants</dt><dd>{count}</dd></div>
       {#if recordings.length}<div><dt>Recording</dt><dd><a data-tone="accent" href={pathOf({ view: 'recordings' })}>{recordings.length === 1 ? 'active' : `${recordings.length} active`}</a></dd></div>{/if}
       {#each streams.flatMap((stream) => stream.streams ?? []) as destination}
         <div><dt>Stream</dt><dd><a data-tone={destination.state === 'failed' ? 'bad' : 'accent'} href={pathOf({ view: 'recordings' })} title={[destination.url, destination.error].filter(Boolean).join(': ')}>{destination.state}</a></dd></div>
@@ -123,16 +142,24 @@
       {#if failure}<div><dt>Stream</dt><dd data-tone="bad">failed: {failure}</dd></div>{/if}
       <div><dt>SID</dt><dd><code>{room.sid}</code></dd></div>
     </dl>
+    {#if room.parts}<RoomNodes parts={room.parts} move={operator ? (part) => void move(part.name) : undefined} />{/if}
     <h2>Participants</h2>
+    {#if count > SHOWN_MAX || search}
+      <div class="head">
+        <input type="search" aria-label="Filter participants" placeholder="Identity or name" bind:value={search} />
+        <span class="soft">{room.participants.length} of {count} shown</span>
+      </div>
+    {/if}
     <Scroll label="Participants">
       <table>
         <thead><tr><th>Identity</th><th>Nodes</th><th>State</th><th>RTT</th><th>Loss</th><th>Upstream</th><th>Layers, kbit/s</th><th>Estimate</th><th>Tracks in/out</th><th>Time in meeting</th>{#if operator}<th class="acts"><span class="visually-hidden">Actions</span></th>{/if}</tr></thead>
         <tbody>
           {#each room.participants as participant (participant.sid)}
             {@const line = lines.get(participant.sid)}
+            {@const host = participant.host ?? room.host}
             <tr>
               <td>{participant.identity}{#if participant.name && participant.name !== participant.identity} <small>{participant.name}</small>{/if}</td>
-              <td class="path"><span>{participant.entry}</span>{#if participant.entry !== room.host}{" → "}<span>{room.host}</span>{/if}</td>
+              <td class="path"><span>{participant.entry}</span>{#if participant.entry !== host}{" → "}<span>{host}</span>{/if}</td>
               <td data-tone={participant.connected ? undefined : 'bad'}>{participant.connected ? participant.state.toLowerCase() : 'disconnected'}</td>
               <td class="graph">{#if line?.now.rtt_ms == null}–{:else}<span>{Math.round(line.now.rtt_ms)} ms</span>{@render graph(line.rtts, 100)}{/if}</td>
               <td class="graph" data-tone={(line?.loss ?? 0) > 0.02 ? 'bad' : undefined}>{#if line?.loss === undefined}–{:else}<span>{(line.loss * 100).toFixed(1)} %</span>{@render graph(line.losses, 0.05)}{/if}</td>

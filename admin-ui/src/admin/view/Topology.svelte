@@ -57,12 +57,12 @@
             {#if isStatic}
               {#each rooms.slice(0, CELLS_MAX) as room (room.name)}
                 <a class="cell" href={pathOf({ view: 'room', name: room.name })} data-health={room.health} data-weight={room.weight} data-room={room.name}
-                  title="{room.name}: {participantCount(room.participants)}{HEALTH_TEXT[room.health]}">{room.name}</a>
+                  title="{room.label}: {participantCount(room.participants)}{HEALTH_TEXT[room.health]}">{room.label}</a>
               {/each}
             {:else}
               {#each rooms.slice(0, CELLS_MAX) as room (room.name)}
                 <a class="cell" href={pathOf({ view: 'room', name: room.name })} data-health={room.health} data-weight={room.weight} data-room={room.name}
-                  title="{room.name}: {participantCount(room.participants)}{HEALTH_TEXT[room.health]}" animate:flip={{ duration: 300 }} in:receive={{ key: room.name }} out:send={{ key: room.name }}>{room.name}</a>
+                  title="{room.label}: {participantCount(room.participants)}{HEALTH_TEXT[room.health]}" animate:flip={{ duration: 300 }} in:receive={{ key: room.name }} out:send={{ key: room.name }}>{room.label}</a>
               {/each}
             {/if}
             {#if rooms.length > CELLS_MAX}<span class="more">and {rooms.length - CELLS_MAX} more</span>{/if}
