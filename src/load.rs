@@ -148,18 +148,21 @@ async fn publish(
             noticing_participants: rooms_here.noticing_participants(),
             refused_rooms: rooms_here.refused_rooms(),
         };
-        export(&load, lag, &workers);
+        export(&load, rooms_here.subroom_count(), lag, &workers);
         rooms_here.record_load(&load);
         cluster.set_load(load);
         cluster.set_media(media_addresses(media));
     }
 }
 
-fn export(load: &Load, (control, media): (Duration, Duration), workers: &[WorkerLoad]) {
+fn export(load: &Load, subrooms: u32, (control, media): (Duration, Duration), workers: &[WorkerLoad]) {
+    // A large room counts at its root, so that the sum over all nodes is the number of rooms.
+    let rooms = load.rooms.saturating_sub(subrooms);
     metrics::gauge!("starling_node_cpu_millicores").set(f64::from(load.cpu_millicores));
     metrics::gauge!("starling_node_ffmpeg_cpu_millicores").set(f64::from(load.recordings.ffmpeg_millicores));
     metrics::gauge!("starling_node_egress_mbps").set(f64::from(load.egress_mbps));
-    metrics::gauge!("starling_node_rooms").set(f64::from(load.rooms));
+    metrics::gauge!("starling_node_rooms").set(f64::from(rooms));
+    metrics::gauge!("starling_node_subrooms").set(f64::from(subrooms));
     metrics::gauge!("starling_node_participants").set(f64::from(load.participants));
     for (of, lag) in [("control", control), ("media", media)] {
         metrics::gauge!("starling_node_lag_seconds", "of" => of).set(lag.as_secs_f64());
@@ -170,7 +173,7 @@ fn export(load: &Load, (control, media): (Duration, Duration), workers: &[Worker
         metrics::gauge!("starling_recordings", "stage" => stage).set(f64::from(count));
     }
     // Names that LiveKit's dashboards use.
-    metrics::gauge!("livekit_room_total").set(f64::from(load.rooms));
+    metrics::gauge!("livekit_room_total").set(f64::from(rooms));
     metrics::gauge!("livekit_participant_total").set(f64::from(load.participants));
     export_tracks(workers);
 }

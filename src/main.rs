@@ -5,6 +5,7 @@ mod autoscale;
 mod cli;
 mod config_command;
 mod key_flags;
+mod large_room_tables;
 mod livekit_flags;
 mod load_test_command;
 mod meeting_command;

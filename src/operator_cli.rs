@@ -74,7 +74,7 @@ pub(crate) enum RoomCommand {
     },
     /// Move a room to another node.
     Move {
-        /// Name of the room.
+        /// Name of the room, or of a subroom as `room show` prints it.
         room: String,
         /// Id of the node; without it, the cluster chooses one.
         node: Option<String>,

@@ -1,6 +1,7 @@
 //! Commands that only read: each one requests data from one node and prints it as a table or as JSON.
 
 use crate::admin_client::{AdminClient, encode_segment};
+use crate::large_room_tables::parts_table;
 use crate::operator_cli::{ApiFlags, Events};
 use crate::output::{print, println};
 use crate::status_command::{list, members_table, rooms_table, table, text};
@@ -62,7 +63,7 @@ pub(crate) fn recordings(flags: &ApiFlags, now_s: fn() -> i64) -> Result<(), Any
 pub(crate) fn room(room: &str, flags: &ApiFlags, now_s: fn() -> i64) -> Result<(), AnyError> {
     print(flags, now_s, &format!("/admin/api/v1/rooms/{}", encode_segment(room)), |answer| {
         let rooms = json!({ "rooms": [answer] });
-        format!("{}\n{}", rooms_table(&rooms), participants_table(&rooms))
+        format!("{}\n{}{}", rooms_table(&rooms), parts_table(answer), participants_table(&rooms))
     })
 }
 
@@ -171,7 +172,7 @@ fn participants_table(rooms: &Value) -> String {
                 plain("sid"),
                 plain("state"),
                 plain("entry"),
-                text(&room["host"]),
+                text(participant.get("host").unwrap_or(&room["host"])),
                 plain("tracks"),
                 plain("subscriptions"),
             ]

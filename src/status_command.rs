@@ -1,6 +1,7 @@
 //! `starling status`: prints the nodes and rooms of a cluster as tables or as JSON. Other commands use the tables too.
 
 use crate::admin_client::{AdminClient, AdminError};
+use crate::large_room_tables::{large_rooms, nodes_and_trunks};
 use crate::operator_cli::ApiFlags;
 use crate::output::{print, println};
 use serde_json::Value;
@@ -10,7 +11,7 @@ use starling::config::AdminRole;
 pub(crate) fn run(arguments: &ApiFlags, now_s: fn() -> i64) -> Result<(), Box<dyn std::error::Error + Send + Sync>> {
     let client = AdminClient::new(&arguments.access, AdminRole::Viewer, now_s)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
-    let (cluster, rooms, scaling) = runtime.block_on(async {
+    let (cluster, rooms, scaling, trunks) = runtime.block_on(async {
         let cluster = client.get("/admin/api/v1/cluster").await?;
         let rooms = client.get("/admin/api/v1/rooms").await?;
         let scaling = match client.get("/admin/api/v1/scaling").await {
@@ -18,12 +19,19 @@ pub(crate) fn run(arguments: &ApiFlags, now_s: fn() -> i64) -> Result<(), Box<dy
             Err(AdminError::Status { status: 404, .. }) => Value::Null,
             other => other?,
         };
-        Ok::<_, AdminError>((cluster, rooms, scaling))
+        let has_large_rooms = large_rooms(&rooms).next().is_some();
+        let trunks = if has_large_rooms { client.get("/admin/api/v1/trunks").await? } else { Value::Null };
+        Ok::<_, AdminError>((cluster, rooms, scaling, trunks))
     })?;
     if arguments.json {
-        println!("{}", serde_json::json!({ "cluster": cluster, "rooms": rooms, "scaling": scaling }));
+        let mut all = serde_json::json!({ "cluster": cluster, "rooms": rooms, "scaling": scaling });
+        if !trunks.is_null() {
+            all["trunks"] = trunks;
+        }
+        println!("{all}");
     } else {
         print!("{}\n{}{}", members_table(&cluster), pools_table(&scaling), rooms_table(&rooms));
+        print!("{}", nodes_and_trunks(&rooms, &trunks));
     }
     Ok(())
 }

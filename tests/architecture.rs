@@ -71,7 +71,7 @@ const CRATES: [(&str, &str); 30] = [
     ("actors/agents", "cluster core media protocol rooms runtime"),
     (
         "actors/node",
-        "agents certificates cluster core egress media meeting placement protocol revocation rooms runtime storage",
+        "agents certificates cluster core egress media meeting placement protocol revocation rooms runtime storage trunks",
     ),
     ("chaos/client", "media protocol"),
     ("chaos/load", "certificates client protocol"),

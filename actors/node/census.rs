@@ -85,6 +85,13 @@ impl Rooms {
         (count(served.len()), count(participants))
     }
 
+    /// Number of the subrooms among the rooms of [`Rooms::counts`].
+    #[must_use]
+    pub fn subroom_count(&self) -> u32 {
+        let subrooms = self.context().served.iter().filter(|room| is_subroom(room.key())).count();
+        u32::try_from(subrooms).unwrap_or(u32::MAX)
+    }
+
     /// Number of participants in the rooms that this node serves whose clients would notice a move: they resume or join again.
     #[must_use]
     pub fn noticing_participants(&self) -> u32 {

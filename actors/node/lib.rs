@@ -41,3 +41,4 @@ pub use relay::operator_call::{ForgetOutcome, NodeAnswer, NodeCall, OperatorErro
 pub use rooms::Rooms;
 pub use starling_core::{CallRefusal, ParticipantQuality, RoomAnswer, RoomCall};
 pub use starling_runtime::calls::Unavailable;
+pub use starling_trunks::{TrunkReport, TrunkTraffic};

@@ -81,6 +81,7 @@ impl Rooms {
             }
             NodeCall::Census { signal_node } => return NodeAnswer::Census(self.census(&signal_node).await),
             NodeCall::Forget { node } => return NodeAnswer::Forgotten(self.forget(&node)),
+            NodeCall::Trunks => return NodeAnswer::Trunks(self.context().trunks.reports()),
         }
         NodeAnswer::Progress(self.drain_progress().await)
     }

@@ -8,6 +8,7 @@ use starling_cluster::member::Role;
 use starling_placement::MoveRefusal;
 use starling_protocol::id::NodeId;
 use starling_runtime::journal::JournalEntry;
+use starling_trunks::TrunkReport;
 use std::collections::BTreeSet;
 
 /// Request from an operator, or from another node's audit.
@@ -56,6 +57,8 @@ pub enum NodeCall {
         /// The dead node.
         node: NodeId,
     },
+    /// Report the node's trunks. Only nodes that run subrooms can read this request.
+    Trunks,
 }
 
 /// Result of [`NodeCall::Forget`].
@@ -70,7 +73,7 @@ pub enum ForgetOutcome {
 }
 
 /// Answer to a [`NodeCall`].
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
 pub enum NodeAnswer {
     /// Answer to all requests without an answer of their own.
     Progress(DrainProgress),
@@ -93,6 +96,8 @@ pub enum NodeAnswer {
     LoadHistory(Vec<LoadMinute>),
     /// Result of removing a node from the list of members.
     Forgotten(ForgetOutcome),
+    /// The node's trunks with each other node.
+    Trunks(Vec<TrunkReport>),
 }
 
 /// Failure of an operator's request.

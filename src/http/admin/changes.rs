@@ -107,7 +107,8 @@ async fn forget_everywhere(state: &HttpState, name: &str) -> Result<Vec<String>,
     if was_listed { Ok(missing) } else { Err(Refusal::Unknown("node")) }
 }
 
-/// Moves a room to the given node, or to the best one. A room that is already there stays.
+/// Moves a room to the given node, or to the best one. A room that is already there stays. The name of a large room
+/// moves its root, and the name of one of its `parts` moves that subroom.
 #[utoipa::path(post, path = "/rooms/{room}/move", tag = "act", request_body = MoveRequest,
     params(("room" = String, Path, description = "Room name")),
     responses((status = 200, body = MovedBody), (status = "default", description = COMMON)))]

@@ -3,7 +3,7 @@
 
 use super::answer::COMMON;
 use super::authentication::{Administrator, Viewer};
-use super::body::{EventBody, LiveRoom, MemberBody};
+use super::body::{EventBody, LiveRoom, MemberBody, RoomCounts};
 use super::live_feed::{ClusterState, Feed, Update};
 use super::queries::journal;
 use crate::http::refusal::Refusal;
@@ -159,7 +159,7 @@ async fn send(socket: &mut WebSocket, text: &str) -> Result<(), axum::Error> {
 /// Requests the state of the cluster while a page is open; ends when the node stops.
 pub(crate) async fn poll_cluster(state: Arc<HttpState>) {
     let mut last_events: BTreeMap<MemberId, u64> = BTreeMap::new();
-    let mut rooms = BTreeMap::new();
+    let mut rooms = Vec::new();
     while let Ok(services) = state.services() {
         let live = &state.admin.live;
         if live.pages.load(Ordering::Acquire) == 0 {
@@ -195,19 +195,19 @@ fn now() -> std::time::Instant {
 async fn read_cluster(
     state: &HttpState,
     services: &ClusterServices,
-    rooms: &mut BTreeMap<String, Value>,
+    rooms: &mut Vec<RoomCounts>,
     last_events: &mut BTreeMap<MemberId, u64>,
 ) -> Option<Update> {
     let view = Arc::clone(&services.view.borrow());
     let (overview, (entries, _)) =
         tokio::join!(services.rooms.cluster_rooms(), journal(&*services.rooms, &view, last_events, None));
-    *rooms = rooms_of(&overview, rooms);
+    update_rooms(rooms, &overview);
     let listed = view.members.values().filter(|member| member.is_listed());
     let nodes = listed.map(|member| (member.id.node_id.to_string(), json!(MemberBody::of(member))));
     let audit = state.admin.audit.lock().map(|audit| audit.clone()).unwrap_or_default();
     let cluster = ClusterState {
         nodes: nodes.collect(),
-        rooms: rooms.clone(),
+        rooms: by_name_and_host(rooms),
         missing: overview.missing.iter().map(ToString::to_string).collect(),
         audit,
     };
@@ -220,13 +220,13 @@ async fn read_cluster(
     feed.replace(cluster, events)
 }
 
-/// Rooms by name and host. Rooms of a living node that did not answer stay unchanged.
-fn rooms_of(overview: &RoomsSnapshot, before: &BTreeMap<String, Value>) -> BTreeMap<String, Value> {
-    let is_missing = |room: &Value| overview.missing.iter().any(|node| room["host"] == node.as_str());
-    let mut rooms: BTreeMap<String, Value> =
-        before.iter().filter(|(_, room)| is_missing(room)).map(|(key, room)| (key.clone(), room.clone())).collect();
-    for room in &overview.rooms {
-        rooms.insert(format!("{}@{}", room.name, room.host), json!(LiveRoom::of(room)));
-    }
-    rooms
+/// Replaces the rooms and subrooms. Those of a living node that did not answer stay unchanged.
+fn update_rooms(rooms: &mut Vec<RoomCounts>, overview: &RoomsSnapshot) {
+    rooms.retain(|room| overview.missing.iter().any(|node| room.host == node.as_str()));
+    rooms.extend(overview.rooms.iter().map(RoomCounts::of));
+}
+
+fn by_name_and_host(rooms: &[RoomCounts]) -> BTreeMap<String, Value> {
+    let rooms = LiveRoom::all(rooms).into_iter();
+    rooms.map(|room| (format!("{}@{}", room.whole.name, room.whole.host), json!(room))).collect()
 }

@@ -12,6 +12,7 @@ mod login;
 mod queries;
 pub(super) mod state;
 mod stream;
+mod whole_room;
 
 use crate::config::AdminRole;
 use crate::http::clock;
@@ -68,6 +69,7 @@ fn api() -> OpenApiRouter<Arc<HttpState>> {
         .routes(routes!(queries::rooms))
         .routes(routes!(queries::room))
         .routes(routes!(queries::quality))
+        .routes(routes!(queries::trunks))
         .routes(routes!(queries::events))
         .routes(routes!(queries::recordings))
         .routes(routes!(queries::reports))

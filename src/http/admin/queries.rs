@@ -5,6 +5,7 @@ use super::authentication::Viewer;
 use super::body::{
     ActorsBody, ClusterBody, DrainBody, EventBody, EventsBody, LoadHistoryBody, PersonQuality, PreviewBody,
     QualityBody, RecordingBody, RecordingsBody, ReportBody, ReportSummary, ReportsBody, RoomBody, RoomsBody, StateBody,
+    TrunksBody,
 };
 use crate::http::access;
 use crate::http::refusal::Refusal;
@@ -18,9 +19,10 @@ use starling_cluster::View;
 use starling_egress::EgressFilter;
 use starling_node::{NodeAnswer, NodeCall, RoomCall, Unavailable};
 use starling_protocol::livekit as lk;
+use starling_protocol::subroom::public_name;
 use starling_runtime::journal::{EventKind, JournalEntry};
 use starling_scaling::Advice;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 /// Most events in one response.
@@ -50,25 +52,46 @@ pub(super) async fn scaling(_: Viewer, State(state): State<Arc<HttpState>>) -> R
     responses((status = 200, body = RoomsBody), (status = "default", description = COMMON)))]
 pub(super) async fn rooms(_: Viewer, State(state): State<Arc<HttpState>>) -> Response {
     let result = async {
-        let overview = state.services()?.rooms.complete_rooms().await?;
+        let services = state.services()?;
+        let overview = services.rooms.complete_rooms().await?;
+        let view = Arc::clone(&services.view.borrow());
         let missing = overview.missing.iter().map(ToString::to_string).collect();
-        Ok(RoomsBody { rooms: overview.rooms.iter().map(RoomBody::of).collect(), missing })
+        Ok(RoomsBody { rooms: RoomBody::all(&overview.rooms, &view), missing })
     };
     answer(result.await)
 }
 
 /// One room.
-#[utoipa::path(get, path = "/rooms/{room}", tag = "look", params(("room" = String, Path, description = "Room name")),
+#[utoipa::path(get, path = "/rooms/{room}", tag = "look",
+    params(("room" = String, Path, description = "Room name"),
+        ("search" = Option<String>, Query, description = "Only participants with this text in their identity or name"),
+        ("limit" = Option<usize>, Query, description = "Most participants; publishers come first")),
     responses((status = 200, body = RoomBody), (status = "default", description = COMMON)))]
-pub(super) async fn room(_: Viewer, State(state): State<Arc<HttpState>>, Path(room): Path<String>) -> Response {
+pub(super) async fn room(
+    _: Viewer,
+    State(state): State<Arc<HttpState>>,
+    Path(room): Path<String>,
+    uri: Uri,
+) -> Response {
     let result = async {
-        let rooms = &state.services()?.rooms;
+        let query = access::query(&uri);
+        let Ok(limit) = query.get("limit").map(|text| text.parse::<usize>()).transpose() else {
+            return Err(Refusal::Body("limit must be a number".into()));
+        };
+        let search = query.get("search").map(String::as_str);
+        let services = state.services()?;
+        let rooms = &services.rooms;
         for _ in 0..ROOM_LOOKUPS_MAX {
             let overview = rooms.cluster_rooms().await;
+            let view = Arc::clone(&services.view.borrow());
+            let parts = overview.rooms.iter().filter(|other| public_name(&other.name) == room);
             // After a partition a room may have two hosts: return the later placement.
-            let found = overview.rooms.iter().filter(|other| other.name == room).max_by_key(|other| other.epoch);
-            if let Some(found) = found {
-                return Ok(RoomBody::of(found));
+            let found = RoomBody::all(parts, &view).into_iter().max_by_key(|other| other.epoch);
+            if let Some(mut found) = found {
+                if search.is_some() || limit.is_some() {
+                    found.select(search.unwrap_or_default(), limit.unwrap_or(usize::MAX));
+                }
+                return Ok(found);
             }
             // The call waits for a room that is moving or has lost its host.
             if !rooms.call_room(&room, RoomCall::Room).await?.is_done() {
@@ -81,12 +104,51 @@ pub(super) async fn room(_: Viewer, State(state): State<Arc<HttpState>>, Path(ro
 }
 
 /// Media quality of a room's participants: round trips, losses, bit rates, layers.
-#[utoipa::path(get, path = "/rooms/{room}/quality", tag = "look", params(("room" = String, Path, description = "Room name")),
+#[utoipa::path(get, path = "/rooms/{room}/quality", tag = "look",
+    params(("room" = String, Path, description = "Room name"),
+        ("sids" = Option<String>, Query, description = "Only of these participants, separated by commas")),
     responses((status = 200, body = QualityBody), (status = "default", description = COMMON)))]
-pub(super) async fn quality(_: Viewer, State(state): State<Arc<HttpState>>, Path(room): Path<String>) -> Response {
+pub(super) async fn quality(
+    _: Viewer,
+    State(state): State<Arc<HttpState>>,
+    Path(room): Path<String>,
+    uri: Uri,
+) -> Response {
+    let sids = access::query(&uri).remove("sids");
     let result = async {
-        let qualities = state.services()?.rooms.room_quality(&room).await?.ok_or(Refusal::Unknown("room"))?;
+        let mut qualities = state.services()?.rooms.room_quality(&room).await?.ok_or(Refusal::Unknown("room"))?;
+        if let Some(sids) = &sids {
+            let sids: BTreeSet<&str> = sids.split(',').collect();
+            qualities.retain(|person| sids.contains(person.sid.as_str()));
+        }
         Ok(QualityBody { room, participants: qualities.into_iter().map(PersonQuality::of).collect() })
+    };
+    answer(result.await)
+}
+
+/// Trunks between all living members, with their traffic and loss. All rooms of two nodes share their trunks.
+#[utoipa::path(get, path = "/trunks", tag = "look",
+    responses((status = 200, body = TrunksBody), (status = "default", description = COMMON)))]
+pub(super) async fn trunks(_: Viewer, State(state): State<Arc<HttpState>>) -> Response {
+    let result = async {
+        let services = state.services()?;
+        let view = Arc::clone(&services.view.borrow());
+        // Nodes of earlier versions have no trunks, and cannot read the request.
+        let asked = view.living().filter(|member| member.runs_subrooms()).map(|member| {
+            let node = member.id.node_id.clone();
+            async move {
+                let reply = services.rooms.call_node(node.as_str(), NodeCall::Trunks).await;
+                (node, reply)
+            }
+        });
+        let (mut answers, mut missing) = (Vec::new(), Vec::new());
+        for (node, reply) in futures_util::future::join_all(asked).await {
+            match reply {
+                Ok(NodeAnswer::Trunks(of_node)) => answers.push((node, of_node)),
+                _ => missing.push(node.to_string()),
+            }
+        }
+        Ok(TrunksBody::of(&answers, missing))
     };
     answer(result.await)
 }

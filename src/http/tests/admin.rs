@@ -28,6 +28,12 @@ async fn cluster_and_rooms_have_the_documented_fields() {
     }]});
     assert_eq!(ask("rooms").await, (200, rooms.clone()));
     assert_eq!(ask("rooms/r").await, (200, rooms["rooms"][0].clone()));
+    for (query, found) in [("search=AD", 1), ("search=bob", 0), ("limit=0", 0)] {
+        let (_, room) = ask(&format!("rooms/r?{query}")).await;
+        assert_eq!(room["participants"].as_array().map(Vec::len), Some(found), "{query}");
+        assert_eq!(room["participant_count"], 1, "{query}");
+    }
+    assert_eq!(server.get("/admin/api/v1/rooms/r?limit=many", &viewer).await.0, 400);
     assert_eq!(server.get("/admin/api/v1/rooms/x", &viewer).await, (404, "no such room".into()));
 }
 

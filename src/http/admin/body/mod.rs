@@ -7,13 +7,15 @@ mod node;
 mod recording;
 mod report;
 mod room;
+mod trunk;
 
 pub(super) use actor::{ActorsBody, StateBody};
 pub(super) use event::{EventBody, EventsBody};
 pub(super) use node::{ClusterBody, ForgottenBody, LoadHistoryBody, MemberBody, RolesBody, RolesRequest};
 pub(super) use recording::{RecordingBody, RecordingsBody};
 pub(super) use report::{ReportBody, ReportSummary, ReportsBody};
-pub(super) use room::{LiveRoom, MovedBody, PersonQuality, QualityBody, RoomBody, RoomsBody};
+pub(super) use room::{LiveRoom, MovedBody, PersonQuality, QualityBody, RoomBody, RoomCounts, RoomsBody};
+pub(super) use trunk::TrunksBody;
 
 use crate::config::AdminRole;
 use crate::http::refusal::Refusal;

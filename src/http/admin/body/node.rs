@@ -181,6 +181,9 @@ pub(crate) struct MemberBody {
     ready: bool,
     /// Whether an operator keeps new rooms away from the node, which serves its rooms as before.
     cordoned: bool,
+    /// Round trip from the responding node when their link was opened, milliseconds; absent if not measured.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    round_trip_ms: Option<f64>,
 }
 
 impl ClusterBody {
@@ -208,6 +211,7 @@ impl MemberBody {
             ready: metadata.is_some_and(|metadata| metadata.ready),
             // A node becomes a member and ready at the same moment.
             cordoned: member.state == MemberState::Serving && metadata.is_some_and(|metadata| !metadata.ready),
+            round_trip_ms: (!member.round_trip.is_zero()).then(|| member.round_trip.as_secs_f64() * 1_000.0),
         }
     }
 }

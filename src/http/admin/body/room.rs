@@ -1,8 +1,11 @@
 //! Responses about rooms and participants.
 
+use crate::http::admin::whole_room::WholeRoom;
 use serde::Serialize;
+use starling_cluster::View;
 use starling_core::{ParticipantSnapshot, RoomSnapshot};
 use starling_node::ParticipantQuality;
+use starling_protocol::subroom::root_of;
 use utoipa::ToSchema;
 
 /// Rooms of the cluster.
@@ -14,7 +17,7 @@ pub(crate) struct RoomsBody {
     pub(crate) missing: Vec<String>,
 }
 
-/// A room.
+/// A room. Host, epoch and standby of a large room are those of its root, or of a subroom while the root is missing.
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct RoomBody {
     name: String,
@@ -22,7 +25,7 @@ pub(crate) struct RoomBody {
     /// Node that serves the room.
     host: String,
     /// Number of its placement; later placements have higher ones.
-    epoch: u64,
+    pub(crate) epoch: u64,
     /// Node with the replica.
     standby: Option<String>,
     /// Whether the room has no standby because it is too large.
@@ -30,6 +33,28 @@ pub(crate) struct RoomBody {
     participants: Vec<ParticipantBody>,
     /// Ids of the room's recordings.
     recordings: Vec<String>,
+    /// Root and subrooms of a large room, the root first; absent for other rooms.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    parts: Vec<PartBody>,
+    /// Number of all participants; only in the response to a request with `search` or `limit`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    participant_count: Option<usize>,
+}
+
+/// The root or a subroom of a large room.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct PartBody {
+    /// Name by which the part can be moved.
+    name: String,
+    /// `SR_…`; `null` for the root.
+    id: Option<String>,
+    host: String,
+    epoch: u64,
+    standby: Option<String>,
+    /// Region of the host.
+    region: Option<String>,
+    /// Participants whose sessions are in this part.
+    participants: usize,
 }
 
 /// A participant.
@@ -49,25 +74,72 @@ pub(crate) struct ParticipantBody {
     /// Subscribed tracks.
     subscriptions: usize,
     joined_at_ms: i64,
+    /// Node that hosts the participant's session; only in a large room.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    host: Option<String>,
 }
 
 impl RoomBody {
-    pub(crate) fn of(room: &RoomSnapshot) -> Self {
+    /// Rooms of the nodes' lists, sorted by name; a large room is one room.
+    pub(crate) fn all<'a>(listed: impl IntoIterator<Item = &'a RoomSnapshot>, view: &View) -> Vec<Self> {
+        let rooms = WholeRoom::group(listed, |room| (room.name.as_str(), room.epoch));
+        rooms.iter().map(|room| Self::of(room, view)).collect()
+    }
+
+    fn of(room: &WholeRoom<'_, RoomSnapshot>, view: &View) -> Self {
+        let (mut participants, mut parts) = (Vec::new(), Vec::new());
+        for part in room.parts() {
+            let host = room.is_large.then(|| part.host.to_string());
+            participants.extend(part.participants.iter().map(|it| ParticipantBody::of(it, host.clone())));
+            if room.is_large {
+                parts.push(PartBody::of(part, view));
+            }
+        }
+        let first = room.first;
         Self {
-            name: room.name.clone(),
-            sid: room.sid.clone(),
-            host: room.host.to_string(),
-            epoch: room.epoch,
-            standby: room.standby.as_ref().map(ToString::to_string),
-            exceeds_standby: room.exceeds_standby,
-            participants: room.participants.iter().map(ParticipantBody::of).collect(),
-            recordings: room.recordings.clone(),
+            name: room.name.to_owned(),
+            sid: first.sid.clone(),
+            host: first.host.to_string(),
+            epoch: first.epoch,
+            standby: first.standby.as_ref().map(ToString::to_string),
+            exceeds_standby: first.exceeds_standby,
+            participants,
+            recordings: first.recordings.clone(),
+            parts,
+            participant_count: None,
+        }
+    }
+
+    /// Keeps the participants whose identity or name contains `search`; of more than `limit`, publishers first.
+    pub(crate) fn select(&mut self, search: &str, limit: usize) {
+        self.participant_count = Some(self.participants.len());
+        let search = search.to_lowercase();
+        let matches = |text: &str| text.to_lowercase().contains(&search);
+        self.participants.retain(|participant| matches(&participant.identity) || matches(&participant.name));
+        if self.participants.len() > limit {
+            self.participants.sort_by_key(|participant| (participant.tracks == 0, participant.joined_at_ms));
+            self.participants.truncate(limit);
+        }
+    }
+}
+
+impl PartBody {
+    fn of(part: &RoomSnapshot, view: &View) -> Self {
+        let metadata = view.members.get(&part.host).and_then(|member| member.metadata.as_ref());
+        Self {
+            name: part.name.clone(),
+            id: root_of(&part.name).and(part.name.rsplit('~').next()).map(str::to_owned),
+            host: part.host.to_string(),
+            epoch: part.epoch,
+            standby: part.standby.as_ref().map(ToString::to_string),
+            region: metadata.map(|metadata| metadata.region.clone()),
+            participants: part.participants.len(),
         }
     }
 }
 
 impl ParticipantBody {
-    fn of(participant: &ParticipantSnapshot) -> Self {
+    fn of(participant: &ParticipantSnapshot, host: Option<String>) -> Self {
         Self {
             identity: participant.identity.clone(),
             sid: participant.sid.clone(),
@@ -78,6 +150,7 @@ impl ParticipantBody {
             tracks: participant.tracks.len(),
             subscriptions: participant.subscriptions.len(),
             joined_at_ms: participant.joined_at_ms,
+            host,
         }
     }
 }
@@ -134,11 +207,39 @@ impl PersonQuality {
     }
 }
 
-/// A room in the live stream, with numbers instead of lists.
-#[derive(Debug, Serialize, ToSchema)]
+/// A room in the live stream.
+#[derive(Debug, Serialize)]
 pub(crate) struct LiveRoom {
-    name: String,
-    host: String,
+    #[serde(flatten)]
+    pub(crate) whole: RoomCounts,
+    /// Root and subrooms of a large room, the root first; absent for other rooms.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    parts: Vec<RoomCounts>,
+}
+
+impl LiveRoom {
+    /// Rooms of the nodes' lists; a large room is one room.
+    pub(crate) fn all(listed: &[RoomCounts]) -> Vec<Self> {
+        WholeRoom::group(listed, |room| (room.name.as_str(), room.epoch)).iter().map(Self::of).collect()
+    }
+
+    fn of(room: &WholeRoom<'_, RoomCounts>) -> Self {
+        let whole = RoomCounts {
+            name: room.name.to_owned(),
+            participants: room.parts().map(|part| part.participants).sum(),
+            tracks: room.parts().map(|part| part.tracks).sum(),
+            subscriptions: room.parts().map(|part| part.subscriptions).sum(),
+            ..room.first.clone()
+        };
+        Self { whole, parts: if room.is_large { room.parts().cloned().collect() } else { Vec::new() } }
+    }
+}
+
+/// A room or a part of one, with numbers instead of lists.
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct RoomCounts {
+    pub(crate) name: String,
+    pub(crate) host: String,
     epoch: u64,
     standby: Option<String>,
     participants: usize,
@@ -148,7 +249,7 @@ pub(crate) struct LiveRoom {
     recordings: usize,
 }
 
-impl LiveRoom {
+impl RoomCounts {
     pub(crate) fn of(room: &RoomSnapshot) -> Self {
         Self {
             name: room.name.clone(),
