@@ -395,7 +395,6 @@ pub const METRICS: &[Metric] = &[
     ("starling_rooms_restored_total", Counter, &[], "Rooms started from a replica"),
     ("starling_rooms_revocations_dropped_total", Counter, &[], "Token revocations dropped because there were too many"),
     ("starling_rooms_sessions_not_restored_total", Counter, &[], "Sessions in a replica that could not be restored"),
-    ("starling_rooms_subrooms_detached_total", Counter, &[], "Attachments between a root and a subroom that ended"),
     ("starling_rooms_track_sids_refused_total", Counter, &[], "Track sids of resumed clients that were already in use"),
     ("starling_scaling_held", Gauge, &["pool"], "1 while a fault or a drain keeps a pool from shrinking"),
     ("starling_spares_kept", Gauge, &[], "Checkpoints of other nodes' sessions on this node, with their connections"),
