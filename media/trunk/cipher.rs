@@ -74,6 +74,11 @@ impl Sealer {
         Self { key: key_of(&secret, 0), secret, next: 0 }
     }
 
+    /// Returns the counter of the next datagram.
+    pub(crate) fn counter(&self) -> u64 {
+        self.next
+    }
+
     /// Fills `datagram`, which is [`OVERHEAD`] longer than the parts of the content. Returns `false` if the counter is used up.
     pub(crate) fn seal(&mut self, to: Address, content: &[&[u8]], datagram: &mut [u8]) -> bool {
         let counter = self.next;

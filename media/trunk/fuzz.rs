@@ -3,6 +3,7 @@
 use super::cipher::{Address, Opener};
 use super::media_header::{MEDIA_HEADER_BYTES, ParsedMedia, Reassembly};
 use super::message::{Notice, Request, decode};
+use super::parity::{Parity, ParityDecoder};
 
 /// Reads `bytes` as a stranger's datagram, and as the decrypted content of a datagram in each direction.
 pub fn fuzz_trunk(bytes: &[u8]) {
@@ -11,6 +12,10 @@ pub fn fuzz_trunk(bytes: &[u8]) {
     }
     let messages = decode::<Request>(bytes).count() + decode::<Notice>(bytes).count();
     assert!(messages <= bytes.len(), "each message takes bytes");
+    if let Some(parity) = Parity::parse(bytes) {
+        let restored = ParityDecoder::default().restore(u64::from(bytes[6]) + 1, &parity);
+        assert!(restored.iter().all(|(_, content)| content.len() < bytes.len()));
+    }
     let Some((parsed, rest)) = ParsedMedia::parse(bytes) else { return };
     let mut joined = Vec::new();
     if let Some(packet) =

@@ -8,6 +8,7 @@ pub mod fuzz;
 pub(crate) mod losses;
 pub(crate) mod media_header;
 pub(crate) mod message;
+pub(crate) mod parity;
 pub(crate) mod shedding;
 
 pub use command::{TrunkCommand, TrunkId, TrunkKeys, TrunkRoute, TrunkSnapshot, TrunkTable, TrunkTraffic};

@@ -171,6 +171,8 @@ fn loss_on_a_long_path_is_repaired_without_key_frames_or_fewer_layers() {
     assert_decodable(&video[50..video.len() - 50]);
     let late = audio.windows(2).filter(|pair| pair[1].at > pair[0].at + Duration::from_millis(60)).count();
     assert!(late * 200 < audio.len(), "{late} of {} audio packets took a round trip more", audio.len());
+    let late = video.windows(2).filter(|pair| pair[1].at > pair[0].at + Duration::from_millis(100)).count();
+    assert_eq!(late, 0, "video packets that took a round trip more");
     assert!(world.largest_trunk_datagram <= DATAGRAM_BYTES_MAX);
 }
 

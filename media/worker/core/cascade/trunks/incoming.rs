@@ -7,6 +7,7 @@ use crate::trunk::cipher::Direction;
 use crate::trunk::losses::{LossRate, Losses};
 use crate::trunk::media_header::Reassembly;
 use crate::trunk::message::{Feedback, Heartbeat, Interest, PACKETS_PER_MESSAGE, Request};
+use crate::trunk::parity::ParityDecoder;
 use crate::trunk::{TrunkId, TrunkKeys};
 use crate::worker::arena::SendArena;
 use std::collections::{BTreeMap, BTreeSet};
@@ -84,6 +85,7 @@ pub(super) struct Incoming {
     pub(super) losses: Losses,
     pub(super) loss_rate: LossRate,
     pub(super) reassembly: Reassembly,
+    pub(super) parity: ParityDecoder,
     pub(super) datagrams: u64,
     /// The newest heartbeat and its arrival.
     pub(super) heartbeat: Option<(Heartbeat, Instant)>,
@@ -107,6 +109,7 @@ impl Incoming {
             losses: Losses::default(),
             loss_rate: LossRate::default(),
             reassembly: Reassembly::default(),
+            parity: ParityDecoder::default(),
             datagrams: 0,
             heartbeat: None,
             delay_us: None,

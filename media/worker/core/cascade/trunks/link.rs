@@ -72,6 +72,11 @@ impl Link {
         now.saturating_duration_since(self.opened_at)
     }
 
+    /// Returns the counter of the next datagram.
+    pub(super) fn counter(&self) -> u64 {
+        self.sealer.counter()
+    }
+
     pub(super) fn use_path(&mut self, path: Path) {
         self.path = Some(path);
         self.destinations = vec![path.into()];

@@ -8,6 +8,7 @@ use crate::trunk::cipher::{CONTENT_BYTES_MAX, Direction};
 use crate::trunk::congestion::{Advice, Congestion};
 use crate::trunk::media_header::{LAYERS_MAX, MEDIA_HEADER_BYTES, MediaHeader, Part};
 use crate::trunk::message::{Feedback, Heartbeat, Interest};
+use crate::trunk::parity::{PROTECTED_BYTES_MAX, ParityEncoder};
 use crate::trunk::shedding::Step;
 use crate::trunk::{TrunkId, TrunkKeys};
 use crate::worker::arena::SendArena;
@@ -28,6 +29,9 @@ const COPY_TIME: Duration = Duration::from_secs(20);
 const COPY_DISTANCE: Duration = Duration::from_millis(5);
 /// Copies that may wait; beyond the limit audio is sent once.
 const COPIES_MAX: usize = 1_024;
+/// Share of lost datagrams and round trip from which video gets parity, for [`COPY_TIME`].
+const PARITY_LOSS: f32 = 0.004;
+const PARITY_ROUND_TRIP: Duration = Duration::from_millis(50);
 /// Each packet earns one credit and a repetition of video costs this many, so that repair adds at most a third.
 const REPEAT_COST: u32 = 3;
 const CREDIT_MAX: u32 = 1_024 * REPEAT_COST;
@@ -72,6 +76,8 @@ pub(super) struct Outgoing {
     /// Numbers of audio packets with the time of their copy.
     copies: VecDeque<(Instant, u64)>,
     copies_until: Option<Instant>,
+    parity: ParityEncoder,
+    parity_until: Option<Instant>,
     credit: u32,
     pub(super) heartbeat_at: Option<Instant>,
     pub(super) feedback: Feedback,
@@ -91,6 +97,8 @@ impl Outgoing {
             next_number: 0,
             copies: VecDeque::with_capacity(COPIES_MAX),
             copies_until: None,
+            parity: ParityEncoder::default(),
+            parity_until: None,
             credit: CREDIT_MAX,
             heartbeat_at: None,
             feedback: Feedback::default(),
@@ -139,6 +147,9 @@ impl Outgoing {
         if feedback.loss > COPY_LOSS {
             self.copies_until = Some(now + COPY_TIME);
         }
+        if feedback.loss > PARITY_LOSS && self.link.round_trip > Some(PARITY_ROUND_TRIP) {
+            self.parity_until = Some(now + COPY_TIME);
+        }
         self.feedback = feedback;
         self.congestion.handle_feedback(now, &feedback, self.link.round_trip.unwrap_or_default())
     }
@@ -164,12 +175,13 @@ impl Outgoing {
         if is_copied && self.copies.len() < COPIES_MAX {
             self.copies.push_back((now + COPY_DISTANCE, number));
         }
-        self.write((number, false), source, packet, arena);
+        self.write(now, (number, false), source, packet, arena);
     }
 
     /// Writes the datagrams of a packet, given its number and whether it is a repetition.
     pub(super) fn write(
         &mut self,
+        now: Instant,
         (number, is_repeated): (u64, bool),
         (track, numbering_id, layer): (TrackKey, u64, u8),
         packet: &SourcePacket<'_>,
@@ -179,9 +191,12 @@ impl Outgoing {
             MediaHeader { part: Part::Whole, number, is_repeated, track, numbering_id, layer }.write(packet);
         let (payload, extensions) = (packet.payload, packet.extension_bytes);
         let length = payload.len() + extensions.len();
-        if MEDIA_HEADER_BYTES + length <= CONTENT_BYTES_MAX {
-            self.link.bytes += self.link.send(&[&header, payload, extensions], arena);
-            return;
+        let is_protected = packet.codec.kind() == Kind::Video
+            && !is_repeated
+            && self.parity_until.is_some_and(|until| now < until)
+            && !self.is_congested(now);
+        if MEDIA_HEADER_BYTES + length <= if is_protected { PROTECTED_BYTES_MAX } else { CONTENT_BYTES_MAX } {
+            return self.send_content(now, &[&header, payload, extensions], is_protected, arena);
         }
         let half = length.div_ceil(2);
         let (payloads, extensions) =
@@ -190,7 +205,24 @@ impl Outgoing {
             [(Part::First, payloads.0, extensions.0), (Part::Second, payloads.1, extensions.1)]
         {
             header[0] = part as u8;
-            self.link.bytes += self.link.send(&[&header, payload, extensions], arena);
+            self.send_content(now, &[&header, payload, extensions], is_protected, arena);
+        }
+    }
+
+    fn send_content(&mut self, now: Instant, content: &[&[u8]], is_protected: bool, arena: &mut SendArena) {
+        if is_protected && !self.link.destinations.is_empty() {
+            self.send_parity(now, arena);
+            self.parity.add(now, self.link.counter(), content);
+        }
+        self.link.bytes += self.link.send(content, arena);
+    }
+
+    /// Sends the parity of a group that is complete.
+    pub(super) fn send_parity(&mut self, now: Instant, arena: &mut SendArena) {
+        if self.parity.is_due(now, self.link.counter()) {
+            for content in self.parity.finish(self.feedback.loss) {
+                self.link.bytes += self.link.send(&[&content], arena);
+            }
         }
     }
 

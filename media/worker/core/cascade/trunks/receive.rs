@@ -6,6 +6,7 @@ use crate::id::Path;
 use crate::packet::SourcePacket;
 use crate::trunk::media_header::{MediaHeader, ParsedMedia};
 use crate::trunk::message::{self, Notice, Supply, TrackState};
+use crate::trunk::parity::Parity;
 use crate::trunk::{TrunkId, TrunkTraffic};
 use crate::worker::arena::SendArena;
 use crate::worker::core::state::WorkerCore;
@@ -24,22 +25,29 @@ impl WorkerCore {
         let trunks = &mut self.cascade.trunks;
         let (incoming, length) = (trunks.incoming.get_mut(&trunk)?, datagram.len());
         let (counter, content) = incoming.link.opener.open(datagram)?;
+        let media = ParsedMedia::parse(content);
+        if media.is_some() {
+            incoming.parity.keep(counter, content);
+        }
+        let restored = Parity::parse(content).map(|it| incoming.parity.restore(counter, &it)).unwrap_or_default();
         let former = incoming.link.path;
         if incoming.hear(now, path, length) {
             (trunks.is_urgent, trunks.sweep_at) = (true, None);
             former.into_iter().for_each(|former| self.drop_path_route(former));
         }
-        match ParsedMedia::parse(content) {
-            Some((media, bytes)) => {
-                let mut joined = std::mem::take(&mut self.cascade.trunks.joined);
+        let mut joined = std::mem::take(&mut self.cascade.trunks.joined);
+        if let Some((media, bytes)) = media {
+            self.receive_media(now, (trunk, counter), &media, bytes, &mut joined);
+        }
+        for (counter, content) in restored {
+            if let Some((mut media, bytes)) = ParsedMedia::parse(&content) {
+                media.header.is_repeated = true;
                 self.receive_media(now, (trunk, counter), &media, bytes, &mut joined);
-                self.cascade.trunks.joined = joined;
             }
-            None => {
-                for notice in message::decode(content) {
-                    self.handle_notice(now, (trunk, counter), notice);
-                }
-            }
+        }
+        self.cascade.trunks.joined = joined;
+        for notice in message::decode(content) {
+            self.handle_notice(now, (trunk, counter), notice);
         }
         Some(())
     }

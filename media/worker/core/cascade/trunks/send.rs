@@ -45,7 +45,7 @@ fn repeat(
         && let Some((layer, packet)) = find(tracks, name)
         && outgoing.may_repeat(now, name.0, layer, packet.codec.kind())
     {
-        outgoing.write((number, true), (name.0, name.1, layer), &packet, arena);
+        outgoing.write(now, (number, true), (name.0, name.1, layer), &packet, arena);
     }
 }
 
@@ -247,6 +247,7 @@ impl WorkerCore {
     pub(super) fn tick_outgoing(&mut self, now: Instant, is_regular: bool, arena: &mut SendArena) -> bool {
         let mut is_busy = false;
         for outgoing in self.cascade.trunks.outgoing.values_mut() {
+            outgoing.send_parity(now, arena);
             while let Some(number) = outgoing.poll_copy(now) {
                 repeat(now, outgoing, (&self.tracks, &self.track_by_key), number, arena);
             }
