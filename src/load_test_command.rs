@@ -55,6 +55,9 @@ struct TestFlags {
     /// People of each room who publish, instead of the preset's number.
     #[arg(long, value_name = "N")]
     publishers: Option<usize>,
+    /// Publishers of each room who speak. The other microphones are open and silent.
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    speakers: usize,
     /// Heights of the tiles in which a person sees the cameras, such as 720,360,180; the last one repeats.
     #[arg(long, value_name = "HEIGHTS", value_delimiter = ',', value_parser = height)]
     tiles: Option<Vec<u16>>,
@@ -118,6 +121,7 @@ impl TestFlags {
             people: self.people.unwrap_or(people),
             rooms: self.rooms,
             publishers: self.publishers.unwrap_or(self.preset.publishers()),
+            speakers: self.speakers,
             tiles: self.tiles.clone().unwrap_or_else(|| self.preset.tiles().into()),
             chat_interval: self.chat_interval,
             join_rate: self.join_rate,

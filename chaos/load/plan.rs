@@ -27,6 +27,9 @@ pub struct Plan {
     pub rooms: Option<usize>,
     /// People of each room who publish.
     pub publishers: usize,
+    /// Publishers of each room who speak.
+    #[serde(default = "one_speaker")]
+    pub speakers: usize,
     /// Heights of the tiles; the last one repeats. Empty without cameras.
     pub tiles: Vec<u16>,
     /// Time between two chat messages of a room; zero for none.
@@ -47,6 +50,11 @@ pub struct Plan {
     pub room_prefix: String,
 }
 
+/// The plans of older generators have no such field.
+const fn one_speaker() -> usize {
+    1
+}
+
 /// Refuses a value outside of its range.
 pub(crate) fn within<T: PartialOrd + Debug>(flag: &str, value: T, range: RangeInclusive<T>) -> Result<(), Error> {
     if range.contains(&value) {
@@ -64,6 +72,7 @@ impl Plan {
         within("--people", self.people, 1..=PEOPLE_MAX)?;
         within("--rooms", self.rooms.unwrap_or(1), 1..=self.people)?;
         within("--publishers", self.publishers, 0..=PUBLISHERS_MAX)?;
+        within("--speakers", self.speakers, 0..=self.publishers.max(1))?;
         self.tiles.iter().try_for_each(|height| within("a height of --tiles", *height, 16..=4_320))?;
         within("--join-rate", self.join_rate, (self.people as f64 / DAY.as_secs_f64()).max(0.1)..=10_000.0)?;
         within("--duration", self.duration, SECOND..=DAY)?;
@@ -135,7 +144,11 @@ impl Plan {
         let publishes = seat < self.publishers;
         let client = ClientOptions {
             identity: format!("person-{}", number + 1),
-            microphone: publishes.then_some(Microphone { bitrate: AUDIO_BPS, has_red: true, speaks: seat == 0 }),
+            microphone: publishes.then_some(Microphone {
+                bitrate: AUDIO_BPS,
+                has_red: true,
+                speaks: seat < self.speakers,
+            }),
             camera: if publishes && !self.tiles.is_empty() { SIMULCAST } else { &[] },
             has_feedback: true,
             is_migratable: true,
@@ -162,6 +175,7 @@ pub(crate) mod tests {
             people,
             rooms: None,
             publishers: preset.publishers(),
+            speakers: 1,
             tiles: preset.tiles().into(),
             chat_interval: 10 * SECOND,
             join_rate: 100.0,
@@ -205,6 +219,7 @@ pub(crate) mod tests {
         for (plan, text) in [
             (Plan { people: 0, ..good.clone() }, "--people is 0, and must be from 1 to 200000"),
             (Plan { rooms: Some(11), ..good.clone() }, "--rooms is 11, and must be from 1 to 10"),
+            (Plan { speakers: 5, ..good.clone() }, "--speakers is 5, and must be from 0 to 4"),
             (Plan { join_rate: f64::NAN, ..good.clone() }, "--join-rate is NaN"),
             (Plan { duration: 2 * DAY, ..good.clone() }, "--duration is 172800s"),
             (Plan { duration: 5 * SECOND, until_limit: true, ..good.clone() }, "--duration is 5s, and must be from 9s"),
