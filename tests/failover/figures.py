@@ -193,6 +193,7 @@ def participant_figures(record: dict, participant: dict) -> dict:
     flows = [(flow(record["wire"], sent_ssrcs(each)), flow(record["wire"], heard.get(each["name"], set()))) for each in publishers]
     flows = flows if any(record["wire"].values()) else []
     found["audio_gaps"] = [longest_gap_after([at for at, *_ in arrived], fault, end) for _, arrived in flows]
+    found["senders"] = [each["name"] for each in publishers]
     found["usual_gaps"] = [longest_gap_before([at for at, *_ in arrived], record["since"], fault - MARGIN_MS) for _, arrived in flows]
     # The measurements before and after the fault have the same length, because a longer one finds longer silences.
     alike = min(end, 2 * fault - MARGIN_MS - record["since"])
@@ -228,6 +229,21 @@ def run_figures(record: dict) -> dict:
     """Figures of a run: one entry for each client, and the scenario's own notes."""
     participants = [participant_figures(record, participant) for participant in record["people"]]
     return {"room": record["room"], "recovered": record["recovered"], "notes": record["notes"], "people": participants}
+
+
+def gaps_by_node(runs: list[dict]) -> dict[str, list[float]]:
+    """Audio gaps in a large room: at clients `on` the affected node, at others `from` senders there, and between `others`."""
+    found: dict[str, list[float]] = {"on": [], "from": [], "others": []}
+    for run in runs:
+        affected = run["notes"].get("on_victim")
+        for person in run["people"] if affected else ():
+            for sender, gap in zip(person.get("senders", []), person.get("audio_gaps", []), strict=False):
+                found["on" if person["name"] in affected else "from" if sender in affected else "others"].append(gap)
+    return found
+
+
+def concealed_percent(run: dict, person: dict) -> float:
+    return person["harm"]["concealed_ms"] / len(person["senders"]) / run["notes"]["seconds"] / 10
 
 
 def percentile(values: list[float], percent: int) -> float | None:

@@ -3,25 +3,27 @@ checked on request; the smoke run leaves them out."""
 
 from math import sqrt
 
-from figures import percentile
+from figures import concealed_percent, gaps_by_node, percentile
 
 QUIET_MS = 200  # scenario 3: no packet may be lost, and a shorter silence is caused by the machine
 RTP_MS = {1: (1_000, 500), 2: (1_000, 500)}  # p95 for all clients, and for Python clients in v1
-AUDIO_GAP_MS = {1: 2_000, 2: 2_000, 3: QUIET_MS, 4: 7_000, 5: 300, 6: 300, 7: 300, 9: 300, 10: 350, 11: 450}
+AUDIO_GAP_MS = {1: 2_000, 2: 2_000, 3: QUIET_MS, 4: 7_000, 5: 300, 6: 300, 7: 300, 9: 300, 10: 350, 11: 450, 15: 2_000, 16: 300}
 UNITED_MS = 2_000
 PACKET_MS = 20
-KEEPS_CHAT = {1, 2, 3, 4, 5, 6, 7, 9, 10, 11, 12}  # in scenario 8 the two sides of the partition cannot reach each other
+KEEPS_CHAT = {1, 2, 3, 4, 5, 6, 7, 9, 10, 11, 12, 15, 16, 17, 18}  # in scenario 8 the two sides of the partition cannot reach each other
 # Messages that the SDK had passed to the connection of a dead or paused server are lost with it; only messages that
 # the server received must arrive.
-DIES = {1, 2, 4}
+DIES = {1, 2, 4, 15}
 # With packet loss, a message may be lost if it was sent while its SCTP association restarted and the restart needed a
 # second attempt.
 LOSES = {12}
-KEEPS_IDS = {1, 2, 3, 4, 5, 6, 7, 9, 10, 11, 12, 13, 14}
+KEEPS_IDS = {1, 2, 3, 4, 5, 6, 7, 9, 10, 11, 12, 13, 14, 15, 16, 17, 18}
 # Planned operations: no client may reconnect, and only the silences that the cluster added count.
-PLANNED = {5, 6, 7, 9, 10, 11, 12}
+PLANNED = {5, 6, 7, 9, 10, 11, 12, 16, 18}
 SEAMLESS = {6: 0, 9: 0, 10: 50, 11: 150}  # migrations without packet loss and added gaps, with their round trip, ms
 TAKEN_OVER_MS = {1: 300}  # the standby takes over 250 ms after the crash is detected, and the end of a process is detected within 50
+BYSTANDER_MS = 300  # p95 of the gaps between two clients whose nodes have not failed
+CONCEALED_PERCENT = 0.5  # between regions
 ADDED_MS = 50  # limit for the silence that a migration adds, plus the round trip
 
 
@@ -111,12 +113,18 @@ def judge_notes(number: int, records: list[dict], timed: bool) -> list[str]:
             missed.append(f"{head}: no packets were captured")
         if any((notes.get("codes") or {}).values()):
             missed.append(f"{head}: a node ended with {notes['codes']}")
+        for person in record["people"] if timed and "trunks" in notes else ():
+            if not person.get("harm") or person["harm"]["freezes"] or concealed_percent(record, person) >= CONCEALED_PERCENT:
+                missed.append(f"{head}: {person['name']} had {person.get('harm')}, goal no freeze and < {CONCEALED_PERCENT} % of the sound concealed")
         if number == 8:
             united = notes.get("united_s")
             if united is None:
                 missed.append(f"{head}: no single room with all participants")
             elif timed and united * 1000 >= UNITED_MS:
                 missed.append(f"{head}: a single room {united:.1f} s after the nodes agreed on the members, goal < 2 s")
+    gap = percentile(gaps_by_node(records)["others"], 95)
+    if timed and gap is not None and gap >= BYSTANDER_MS:
+        missed.append(f"{number}: audio gap between other nodes p95 {_ms(gap)}, goal < {BYSTANDER_MS} ms")
     return missed
 
 

@@ -44,6 +44,9 @@ class Meeting:
         self.room, self.url, self.participants, self.flows = room, url, participants, flows
         self.earlier: dict[str, dict] = {}
         self.before: dict[str, dict] = {}
+        self.flows_ms = FLOWS_MS
+        self.publishers: set[str] = set()
+        self.parts: set[str] = set()  # names of the root and subrooms that a scenario has placed
 
     async def open(self, chat: bool = True, poll_ms: float | None = None, publishers: set[str] | None = None, layers: bool = False) -> None:
         """Lets all clients join and publish, cameras in several `layers` if requested; returns when all receive all media."""
@@ -59,11 +62,21 @@ class Meeting:
         await asyncio.gather(
             *(each.do("publish", video=each.kind == "chromium", layers=layers) for each in self.participants if each.name in self.publishers)
         )
-        await self.until_flowing(WARM_S)
+        await self.until_flowing()
         if chat:
-            await asyncio.gather(*(each.do("chat", on=True) for each in self.participants))
+            await self.start_chat()
 
-    async def until_flowing(self, seconds: float) -> None:
+    async def add(self, client: Client, lively: bool = False) -> None:
+        """Lets one more client join and publish. A `lively` camera has the frame rate and bit rate of a real one."""
+        self.participants.append(client)
+        self.publishers.add(client.name)
+        await client.do("join", url=self.url, token=token(self.room, client.name), single=client.version == "v1")
+        await client.do("publish", video=client.kind == "chromium", layers=False, lively=lively)
+
+    async def start_chat(self) -> None:
+        await asyncio.gather(*(each.do("chat", on=True) for each in self.participants))
+
+    async def until_flowing(self, seconds: float = WARM_S) -> None:
         end = time.monotonic() + seconds
         while missing := await self.missing():
             if time.monotonic() > end:

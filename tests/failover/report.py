@@ -1,6 +1,6 @@
 """Rows of the result table, and the report in Markdown."""
 
-from figures import percentile
+from figures import concealed_percent, gaps_by_node, percentile
 
 HEAD = (
     "| | scenario | | client | runs | RTP gap (audio), ms | usual | imposed | usually | lost, made up, freezes | played gap | video gap | held | usually | RTP at new host, ms | `reconnected`, ms | sids, tracks kept | full | unwanted events "
@@ -106,6 +106,30 @@ def healed(records: list[dict]) -> str:
     """Times of scenario 8, milliseconds."""
     times = {name: [record["notes"][name] * 1000 for record in records if record["notes"].get(name) is not None] for name in ("healed_s", "united_s")}
     return f"end of the partition → members agreed {three(times['healed_s'])} ms; members agreed → one room with all participants {three(times['united_s'])} ms"
+
+
+def by_node(records: list[dict]) -> list[str]:
+    """Audio gaps of scenarios 15 and 16."""
+    lines = []
+    for has_root, whose in ((True, "the root's"), (False, "a subroom's")):
+        gaps = gaps_by_node([record for record in records if record["notes"].get("has_root") == has_root])
+        if gaps["on"]:
+            lines.append(
+                f"{whose} host: audio gap on it {three(gaps['on'])}, from it {three(gaps['from'])}, between others {three(gaps['others'])} ms"
+            )
+    return lines
+
+
+def across_regions(records: list[dict]) -> list[str]:
+    """Results of scenario 18, one line for each run."""
+    lines = []
+    for record in (each for each in records if "trunks" in each["notes"]):
+        people = [
+            f"{each['harm']['freezes']} freezes, {concealed_percent(record, each):.2f} % concealed" for each in record["people"] if "harm" in each
+        ]
+        trunks = [f"{each['bps'] / 1e6:.1f} Mbit/s, {each['repaired']} repaired, {each['unrepaired']} not" for each in record["notes"]["trunks"]]
+        lines.append(f"{record['notes']['seconds']:.0f} s; clients: {'; '.join(people)}; trunks: {'; '.join(trunks)}")
+    return lines
 
 
 def document(lines: list[str], remarks: list[str], missed: list[str], about: str) -> str:

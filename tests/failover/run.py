@@ -60,7 +60,7 @@ class Measurement:
 
     async def play(self, scenario: Scenario, browser: SdkProgram | None) -> None:
         """Runs all repetitions of one scenario."""
-        stage = Stage(self.arguments.versions, self.size, browser, self.arguments.clients, scenario.network, scenario.services)
+        stage = Stage(self.arguments.versions, self.size, browser, self.arguments.clients, scenario)
         missed_before, started, records = len(self.missed), time.monotonic(), []
         runs, skipped = 1 if scenario.once else self.arguments.runs, None
         try:
@@ -106,7 +106,7 @@ class Measurement:
                 )
                 self.journal.flush()
             self.keep_logs(f"{scenario.number}-{number}", stage)
-        except NoSuchCommand:
+        except (NoSuchCommand, pytest.skip.Exception):
             raise
         except Exception as error:  # noqa: BLE001 - every failure of a run is a result
             self.missed.append(f"{scenario.number} run {number}: {type(error).__name__}: {str(error)[:400]}")
@@ -129,6 +129,7 @@ class Measurement:
             self.lines.append(report.line(scenario, version, kind, runs, found))
             self.missed += goals.judge(scenario.number, version, kind, found, timed)
         self.missed += goals.judge_notes(scenario.number, records, timed)
+        self.remarks += [f"{scenario.number}: {line}" for line in report.by_node(records) + report.across_regions(records)]
         if scenario.number == 8 and records:
             self.remarks.append(f"8: {report.healed(records)}")
 

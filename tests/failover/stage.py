@@ -29,6 +29,7 @@ class Size:
     rooms: int = 20
     loaded_rooms: int = 6
     moves: int = 20
+    far_s: float = 60  # length of the meeting between regions
     recover_s: float = 60  # a busy machine recovers slowly, which is no failure
     baseline_s: float = 4  # measured before the fault, to know the gaps that the machine causes
     timed: bool = True  # times are checked, and nodes have a higher priority than clients, so that the times are theirs
@@ -38,7 +39,7 @@ class Size:
     def smoke() -> "Size":
         # livekit-client waits 15 s for a resume whose host was lost meanwhile, and then joins again. So the time to
         # recover is not shorter.
-        return Size(pause_s=9, cut_s=6, rooms=4, loaded_rooms=1, moves=2, baseline_s=1.5, watched_s=3, timed=False)
+        return Size(pause_s=9, cut_s=6, rooms=4, loaded_rooms=1, moves=2, far_s=5, baseline_s=1.5, watched_s=3, timed=False)
 
 
 class Stage:
@@ -46,8 +47,8 @@ class Stage:
 
     LOAD_POLL_MS = 500
 
-    def __init__(self, versions: list[str], size: Size, browser: SdkProgram | None, clients: list[str], network: bool, services: bool) -> None:
-        self.versions, self.size, self.browser, self.clients, self.network, self.services = versions, size, browser, clients, network, services
+    def __init__(self, versions: list[str], size: Size, browser: SdkProgram | None, clients: list[str], scenario) -> None:
+        self.versions, self.size, self.browser, self.clients, self.scenario = versions, size, browser, clients, scenario
         self.agents: dict[str, SdkProgram] = {}
         self.testbed: Testbed | None = None
         self.namespaces: Namespaces | None = None
@@ -57,7 +58,7 @@ class Stage:
         self.tap: Tap | None = None
 
     async def open(self) -> None:
-        if self.network:
+        if self.scenario.network:
             self.namespaces = await asyncio.to_thread(Namespaces, len(NAMES), "starlf", "10.78.0")
         try:
             self.tap = Tap(self.namespaces.bridge if self.namespaces else "lo", self.flows)
@@ -66,7 +67,7 @@ class Stage:
         self.testbed = await self._cluster()
 
     async def _cluster(self) -> Testbed:
-        return await asyncio.to_thread(Testbed, self.namespaces, urgent=self.size.timed, services=self.services)
+        return await asyncio.to_thread(Testbed, self.namespaces, urgent=self.size.timed, services=self.scenario.services, flags=self.scenario.flags)
 
     async def agent(self, name: str, kind: str) -> SdkProgram:
         """Process for one client or for all load clients; a new one if the SDK has ended it."""
@@ -84,6 +85,14 @@ class Stage:
         self.meetings.append(meeting)
         await meeting.open(layers=layers)
         return meeting
+
+    def empty_meeting(self, room: str) -> Meeting:
+        """A meeting to which the scenario adds clients."""
+        self.meetings.append(Meeting(room, self.testbed.load_balancer.url, [], self.flows))
+        return self.meetings[-1]
+
+    async def client(self, name: str, kind: str, version: str) -> Client:
+        return Client(name, self.browser if kind == "chromium" else await self.agent(name, kind), version)
 
     def _pair(self, names: tuple[str, str], agents) -> list[Client]:
         versions = (self.versions[0], self.versions[-1])

@@ -6,6 +6,7 @@ import signal
 import socket
 import subprocess
 import time
+from pathlib import Path
 
 from fd_store import FdStore
 from load_balancer import LoadBalancer
@@ -37,7 +38,9 @@ class Testbed:
     """Nodes, load balancer and optional network namespaces. Over a restart nodes keep their name, data and ports, and
     as services also their WebSockets."""
 
-    def __init__(self, namespaces=None, args: tuple[str, ...] = (), urgent: bool = False, services: bool = False) -> None:
+    def __init__(self, namespaces=None, args: tuple[str, ...] = (), urgent: bool = False, services: bool = False, flags: dict | None = None) -> None:
+        self.flags: dict[str, tuple[str, ...]] = flags or {}
+        self.released: dict[str, Path | None] = {}  # binaries that nodes start instead of the tested one, without their flags
         self.namespaces = namespaces
         self.priority = URGENT if urgent and subprocess.run([*URGENT, "true"], capture_output=True, check=False).returncode == 0 else ()
         self.cluster = Cluster(args)
@@ -62,14 +65,33 @@ class Testbed:
     def start(self, name: str) -> Node:
         """Starts a node for the first time or again."""
         port, cluster_port = self.ports[name]
-        flags, prefix = (), self.priority
+        released = self.released.get(name)
+        flags, prefix = () if released else self.flags.get(name, ()), self.priority
         if self.namespaces:
             number = NAMES.index(name)
-            flags, prefix = ("--bind", self.namespaces.addresses[number]), (*self.priority, *self.namespaces.prefix(number))
+            flags, prefix = (*flags, "--bind", self.namespaces.addresses[number]), (*self.priority, *self.namespaces.prefix(number))
         seeds = [each.port_address("cluster") for other, each in self.nodes.items() if other != name and each.alive]
         return self.cluster.start(
-            name, "--port", str(port), "--cluster-port", str(cluster_port), *flags, seeds=seeds, prefix=prefix, store=self.stores.get(name)
+            name,
+            "--port",
+            str(port),
+            "--cluster-port",
+            str(cluster_port),
+            *flags,
+            seeds=seeds,
+            prefix=prefix,
+            store=self.stores.get(name),
+            binary=released or BINARY,
         )
+
+    def replace_all(self, released: Path) -> None:
+        """Replaces the idle cluster with one of a release."""
+        for node in self.nodes.values():
+            node.stop()
+        self.released = dict.fromkeys(NAMES, released)
+        for name in NAMES:
+            self.start(name)
+        self.await_ready()
 
     def await_ready(self) -> None:
         """Waits until every node lists all nodes as serving and the load balancer uses all of them."""

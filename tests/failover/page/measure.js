@@ -56,13 +56,14 @@
 
   /** Runs in a worker: a black box that moves over a changing grey. */
   function film() {
-    onmessage = ({ data: { pictures, width, height, every } }) => {
+    onmessage = ({ data: { pictures, width, height, every, grain } }) => {
       const writer = pictures.getWriter();
       const picture = new Uint8Array((width * height * 3) / 2).fill(128);
       let taken = 0;
       setInterval(() => {
         taken += 1;
         picture.fill(64 + (taken % 128), 0, width * height);
+        for (let at = taken % 3; grain && at < width * height; at += 3) picture[at] += Math.random() * grain;
         const left = (taken * 7) % (width - 40);
         for (let row = height / 3; row < (height * 2) / 3; row += 1)
           picture.fill(16, Math.floor(row) * width + left, Math.floor(row) * width + left + 40);
@@ -117,13 +118,14 @@
       window.client.onEachFrame(element, () => list.push(now()));
     },
 
-    async publish({ video, layers }) {
+    async publish({ video, layers, lively }) {
       await participant.room.localParticipant.publishTrack(tone(), { source: L.Track.Source.Microphone, dtx: false });
       if (video) {
-        await participant.room.localParticipant.publishTrack(participant.picture(layers ? 2 : 1), {
+        await participant.room.localParticipant.publishTrack(participant.picture(layers || lively ? 2 : 1, lively), {
           source: L.Track.Source.Camera,
           backupCodec: false,
           simulcast: layers,
+          videoEncoding: lively ? { maxBitrate: 1_500_000, maxFramerate: 30 } : undefined,
         });
       }
     },
@@ -144,10 +146,11 @@
      * A camera with a rate that does not depend on the page. A full reconnect reopens Chromium's fake device, which
      * then often delivers no frames. Simulcast has two layers from `scale` 2 on.
      */
-    picture(scale) {
+    picture(scale, lively) {
       const camera = new MediaStreamTrackGenerator({ kind: 'video' });
       const worker = new Worker(URL.createObjectURL(new Blob([`(${film})()`])));
-      worker.postMessage({ pictures: camera.writable, width: 320 * scale, height: 180 * scale, every: FRAME_MS }, [camera.writable]);
+      const [every, grain] = lively ? [FRAME_MS / 2, 40] : [FRAME_MS, 0];
+      worker.postMessage({ pictures: camera.writable, width: 320 * scale, height: 180 * scale, every, grain }, [camera.writable]);
       return camera;
     },
 

@@ -1,15 +1,16 @@
 """Scenarios of the measurement."""
 
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
-from . import bad_timing, crash, drain, migration, network_path, partition, rolling
+from . import bad_timing, crash, drain, large_room, migration, network_path, partition, regions, rolling
 
 
 @dataclass(frozen=True)
 class Scenario:
     """`play` runs the scenario once and returns records. `network` gives it network namespaces, `services` gives its
-    nodes a service manager; with `once` one run has all repetitions; `long` scenarios are not part of the smoke run."""
+    nodes a service manager; with `once` one run has all repetitions; `long` scenarios are not part of the smoke run;
+    `flags` are those of each node."""
 
     number: int
     title: str
@@ -18,6 +19,7 @@ class Scenario:
     services: bool = False
     once: bool = False
     long: bool = False
+    flags: dict[str, tuple[str, ...]] = field(default_factory=dict)
 
 
 SCENARIOS = (
@@ -35,4 +37,8 @@ SCENARIOS = (
     Scenario(12, "room migration, 5 % packet loss", network_path.lossy, network=True, once=True, long=True),
     Scenario(13, "SIGSTOP of the host for 1 to 60 s, SRTP indices checked", crash.host_paused_with_audit, network=True),
     Scenario(14, "room migration twice in a row, during 30 joins, during layer changes, to a node that crashes", bad_timing.in_trouble, long=True),
+    Scenario(15, "room on three nodes, kill -9 of each in turn", large_room.killed, flags=large_room.FLAGS),
+    Scenario(16, "room on three nodes, drain of each in turn", large_room.drained, flags=large_room.FLAGS),
+    Scenario(17, "room on three nodes, rolling upgrade from the release", large_room.upgraded, services=True, long=True, flags=large_room.FLAGS),
+    Scenario(18, "room in two regions, 150 ms and 2 % loss between them", regions.far_apart, network=True, long=True, flags=regions.FLAGS),
 )

@@ -36,10 +36,10 @@ async def _crash(stage, websockets_on_host: bool, victim_is_host: bool) -> Recor
     victim = host if victim_is_host else others[0]
     record = Record(room, await asyncio.to_thread(testbed.signal, victim, signal.SIGKILL))
     record.notes = {"host": host, "victim": victim, "entries": sorted(entries)}
-    return await _measure_recovery(stage, meeting, record, stage.size.watched_s)
+    return await measure_recovery(stage, meeting, record, stage.size.watched_s)
 
 
-async def _measure_recovery(stage, meeting, record: Record, at_least: float) -> Record:
+async def measure_recovery(stage, meeting, record: Record, at_least: float) -> Record:
     record.recovered, record.notes["missing"] = await meeting.recover(at_least, stage.size.recover_s + at_least)
     record.stop_now()
     record.notes["new_host"] = await asyncio.to_thread(stage.testbed.host, meeting.room)
@@ -77,7 +77,7 @@ async def host_paused(stage, _number: int, pause_s: float | None = None) -> list
     try:
         others = [node for name, node in testbed.nodes.items() if name != host]
         testbed.node_for_requests = others[0]  # the paused node does not respond
-        return [await _measure_recovery(stage, meeting, record, pause_s + stage.size.watched_s)]
+        return [await measure_recovery(stage, meeting, record, pause_s + stage.size.watched_s)]
     finally:
         testbed.node_for_requests = None
         await resuming

@@ -14,6 +14,7 @@ from scenarios.migration import back_and_forth
 
 TABLE = "starlnat"
 LOSS_PERCENT = 5
+DELAY_TOOL = Path(os.environ.get("STARLING_CHAOS", Path(BINARY).with_name("starling-chaos")))
 
 
 async def through_nat(stage, number: int) -> list[Record]:
@@ -41,14 +42,13 @@ async def lossy(stage, number: int) -> list[Record]:
 
 def far(round_trip_ms: int):
     """Adds latency between clients and nodes."""
-    tool = Path(os.environ.get("STARLING_CHAOS", Path(BINARY).with_name("starling-chaos")))
 
     async def play(stage, number: int) -> list[Record]:
         with contextlib.ExitStack() as latencies:
             for place in range(len(NAMES)):
                 namespaces = stage.testbed.namespaces
                 near, prefix = tuple(namespaces.addresses), tuple(stage.testbed.priority)
-                latencies.enter_context(namespaces.delayed(place, round_trip_ms // 2, tool, near, prefix))
+                latencies.enter_context(namespaces.delayed(place, round_trip_ms // 2, DELAY_TOOL, near, prefix))
             return await back_and_forth(stage, number)
 
     return play
