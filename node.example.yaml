@@ -208,7 +208,7 @@ room:
   # Microphones that automatic subscription covers: those that spoke or were unmuted last. 0 = all.
   microphones_max: 100
   # Participants from which a room grows onto further nodes, and that each of its subrooms takes. 0 = a room stays on one node.
-  subroom_size: 0
+  subroom_size: 250
   # Codecs that clients may publish, preferred ones first. fmtp_line is accepted and ignored.
   enabled_codecs:
     - mime: audio/opus

@@ -129,7 +129,7 @@ impl Default for RoomRules {
             full_room_in_webhooks: false,
             listed_max: 1_000,
             microphones_max: 100,
-            subroom_size: 0,
+            subroom_size: 250,
             defaults: RoomSettings { empty_timeout_s: 300, departure_timeout_s: 20, ..RoomSettings::default() },
             presets: BTreeMap::new(),
         }

@@ -327,7 +327,7 @@ impl Default for Room {
             max_participants: 0,
             listed_max: 1_000,
             microphones_max: 100,
-            subroom_size: 0,
+            subroom_size: 250,
             enabled_codecs: [
                 "audio/opus",
                 "audio/red",
