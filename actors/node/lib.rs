@@ -12,6 +12,7 @@ mod files;
 mod host_search;
 mod inbox;
 mod inspect;
+mod joins;
 mod load_history;
 mod moves;
 mod node_report;

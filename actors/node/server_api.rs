@@ -1,7 +1,8 @@
 //! Methods of the server API that are more than one call for a room.
 
+use crate::joins::check_room_name;
 use crate::room_calls::CallFailure;
-use crate::rooms::{Rooms, check_room_name};
+use crate::rooms::Rooms;
 use starling_core::{JoinError, RoomCall, RoomSettings};
 use starling_placement::{Epoch, RoomHints};
 use starling_protocol::livekit as lk;

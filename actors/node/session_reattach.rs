@@ -1,8 +1,9 @@
 //! Reattachment of WebSockets to sessions that continue elsewhere: the room has moved to another node, or the node with
 //! the WebSocket has started a new process.
 
+use crate::joins::OpenError;
 use crate::relay::{self, RetryReason};
-use crate::rooms::{OpenError, Rooms};
+use crate::rooms::Rooms;
 use starling_protocol::id::NodeId;
 use starling_rooms::{CheckpointStep, RoomMessage, Session, Successor, SuccessorAnswer};
 use starling_runtime::calls::ask_within;

@@ -1,12 +1,13 @@
 //! The host's side of relayed sessions: this node has the room, another one has the WebSocket.
 
+use crate::joins::OpenError;
 use crate::relay::join_route::RetryReason;
 use crate::relay::pump::{PumpEnd, QueueItem, pump};
 use crate::relay::session_table::Arrival;
 use crate::relay::wire::{Cast, HostCloseReason, OpenAnswer};
 use crate::relay::wire_join::WireJoin;
 use crate::relay::{HostKey, Relay, Served};
-use crate::rooms::{OpenError, Rooms};
+use crate::rooms::Rooms;
 use starling_cluster::member::MemberId;
 use starling_core::{JoinError, Routing};
 use starling_placement::{Epoch, Located};

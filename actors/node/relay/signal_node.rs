@@ -1,12 +1,12 @@
 //! The signal node's side of relayed sessions: this node has the WebSocket, another one has the room.
 
+use crate::joins::OpenError;
 use crate::relay::join_route::RetryReason;
 use crate::relay::pump::{PumpEnd, QueueItem, pump};
 use crate::relay::session_table::Arrival;
 use crate::relay::wire::{Call, Cast, OpenAnswer};
 use crate::relay::wire_join::WireJoin;
 use crate::relay::{Client, Relay, wire};
-use crate::rooms::OpenError;
 use serde::de::DeserializeOwned;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CallError, CastError};

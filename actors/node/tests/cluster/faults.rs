@@ -2,7 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "measures virtual time")]
 
 use super::*;
-use crate::rooms::JOIN_TIMEOUT;
+use crate::joins::JOIN_TIMEOUT;
 
 #[tokio::test(start_paused = true)]
 async fn session_can_be_resumed_after_its_signal_node_is_lost() {
