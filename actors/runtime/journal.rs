@@ -4,6 +4,7 @@
 use crate::clock;
 use serde::{Deserialize, Serialize};
 use starling_protocol::id::NodeId;
+use starling_protocol::subroom::root_of;
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -83,6 +84,14 @@ pub struct EventFacts {
     pub took_ms: Option<u64>,
 }
 
+impl EventFacts {
+    /// Whether the event is about this room or one of its subrooms.
+    #[must_use]
+    pub fn is_about(&self, room: &str) -> bool {
+        self.room.as_deref().is_some_and(|name| name == room || root_of(name) == Some(room))
+    }
+}
+
 /// One entry of a journal.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct JournalEntry {
@@ -139,9 +148,8 @@ impl Journal {
     #[must_use]
     pub fn after(&self, after: u64, room: Option<&str>) -> Vec<JournalEntry> {
         let kept = self.kept();
-        let is_meant = |entry: &&JournalEntry| {
-            entry.number > after && room.is_none_or(|room| entry.facts.room.as_deref() == Some(room))
-        };
+        let is_meant =
+            |entry: &&JournalEntry| entry.number > after && room.is_none_or(|room| entry.facts.is_about(room));
         let found = kept.entries.iter().filter(is_meant);
         let skip = if after == 0 { found.clone().count().saturating_sub(JOURNAL_PAGE_ENTRIES) } else { 0 };
         found.skip(skip).take(JOURNAL_PAGE_ENTRIES).cloned().collect()

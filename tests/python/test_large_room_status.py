@@ -35,6 +35,8 @@ async def test_a_room_with_subrooms_is_one_room_with_nodes_and_trunks():
                 "the subroom has moved",
                 lambda: any(part["name"] == subroom["name"] and part["host"] == target for part in admin(entry, "rooms/hall")["parts"]),
             )
+            events = admin(entry, "events?room=hall")["events"]
+            assert {("placed", "hall"), ("moved", subroom["name"])} <= {(event["kind"], event["room"]) for event in events}
             found = admin(entry, "rooms/hall?search=AD&limit=1")
             assert ([(each["identity"], each["host"]) for each in found["participants"]], found["participant_count"]) == ([("ada", root["host"])], 3)
 

@@ -191,7 +191,7 @@ pub(super) async fn report(_: Viewer, State(state): State<Arc<HttpState>>, Path(
 
 /// Events from the journals of all living members, the oldest first. If there are too many, the newest ones.
 #[utoipa::path(get, path = "/events", tag = "look",
-    params(("room" = Option<String>, Query, description = "Only of this room"),
+    params(("room" = Option<String>, Query, description = "Only of this room and its subrooms"),
         ("node" = Option<String>, Query, description = "Only of this node"),
         ("kind" = Option<String>, Query, description = "Only of this kind"),
         ("after_ms" = Option<i64>, Query, description = "Only later than this, milliseconds since the epoch")),
@@ -208,10 +208,11 @@ pub(super) async fn events(_: Viewer, State(state): State<Arc<HttpState>>, uri: 
         let view = Arc::clone(&services.view.borrow());
         let (entries, missing) = journal(&*services.rooms, &view, &mut BTreeMap::new(), query.get("room")).await;
         let is = |name: &str, value: Option<&String>| query.get(name).is_none_or(|wanted| value == Some(wanted));
-        let mut events: Vec<EventBody> = entries.iter().map(EventBody::of).collect();
+        let of_room = entries.iter().filter(|entry| query.get("room").is_none_or(|room| entry.facts.is_about(room)));
+        let mut events: Vec<EventBody> = of_room.map(EventBody::of).collect();
         events.retain(|event| {
             let of_node = is("node", event.from.as_ref()) || is("node", event.to.as_ref());
-            is("room", event.room.as_ref()) && is("kind", Some(&event.kind)) && of_node && event.at_ms > after_ms
+            is("kind", Some(&event.kind)) && of_node && event.at_ms > after_ms
         });
         let skip = events.len().saturating_sub(EVENTS_MAX);
         Ok(EventsBody { events: events.split_off(skip), missing })

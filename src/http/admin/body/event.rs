@@ -27,7 +27,7 @@ pub(crate) struct EventBody {
     /// `drain_late`, `drained`, `drain_cancelled`, `member`, `ordered`, `login`, `mismatch`, `failed`,
     /// `recording`, `stream`.
     pub(crate) kind: String,
-    pub(crate) room: Option<String>,
+    room: Option<String>,
     pub(crate) from: Option<String>,
     pub(crate) to: Option<String>,
     epoch: Option<u64>,
