@@ -60,6 +60,16 @@ impl Rooms {
         if root_of(room).is_some() {
             return Ok(RoomAnswer::Nothing);
         }
+        self.call_part(room, call, hints).await
+    }
+
+    /// Like [`Rooms::route_call`], also for a subroom.
+    pub(crate) async fn call_part(
+        &self,
+        room: &str,
+        call: RoomCall,
+        hints: &RoomHints,
+    ) -> Result<RoomAnswer, CallFailure> {
         self.follow_route(CallRoute::new(Ids::random().sid(""), &call, clock::now()), room, call, hints).await
     }
 

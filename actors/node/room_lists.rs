@@ -6,8 +6,10 @@ use futures_util::future::join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use starling_cluster::member::LinkState;
 use starling_core::{RoomCall, RoomsSnapshot, Survey};
+use starling_placement::RoomHints;
 use starling_protocol::livekit as lk;
 use starling_runtime::calls::{REQUEST_WAIT_MAX, Unavailable};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::{sleep, timeout};
@@ -25,7 +27,7 @@ impl Rooms {
     pub async fn list_rooms(&self, names: Vec<String>) -> Result<Vec<lk::Room>, Unavailable> {
         in_time(async {
             let mut names = if names.is_empty() { Vec::from_iter(self.complete_survey().await.names()) } else { names };
-            let mut seen = std::collections::BTreeSet::new();
+            let mut seen = BTreeSet::new();
             names.retain(|name| seen.insert(name.clone()));
             self.read_rooms(names).await
         })
@@ -47,7 +49,7 @@ impl Rooms {
                     for room in &snapshot.rooms {
                         unlisted.remove(&room.name);
                     }
-                    if self.read_rooms(Vec::from_iter(unlisted)).await?.is_empty() {
+                    if !self.any_part_answers(unlisted).await? {
                         return Ok(snapshot);
                     }
                 }
@@ -55,6 +57,13 @@ impl Rooms {
             }
         })
         .await
+    }
+
+    /// Whether one of these rooms and subrooms exists. Each of those is running when it has answered.
+    async fn any_part_answers(&self, names: BTreeSet<String>) -> Result<bool, Unavailable> {
+        let read = |name: String| async move { self.call_part(&name, RoomCall::Room, &RoomHints::default()).await };
+        let answers = stream::iter(names).map(read).buffered(ROOMS_READ_AT_ONCE);
+        Ok(answers.try_fold(false, |any, answer| std::future::ready(Ok(any || answer.is_done()))).await?)
     }
 
     /// Reads those of the rooms that exist. Each of them is running when it has answered.
