@@ -3,6 +3,7 @@
 use crate::continuity::document::ParticipantRecord;
 use crate::signal::Message;
 use crate::track::TrackFacts;
+use starling_cluster_types::member::MemberId;
 use starling_media_types::codec::Channel;
 use starling_media_types::id::{PeerId, RoomKey, TrackKey};
 use starling_media_types::measurement::Quality;
@@ -144,6 +145,8 @@ pub struct Resume {
 pub struct ForwardedParticipant {
     /// The room that has the participant's connection.
     pub source: RoomKey,
+    /// The node that receives its tracks, if its session is in a subroom.
+    pub node: Option<MemberId>,
     /// The participant; `Disconnected` ends the forwarding.
     pub info: lk::ParticipantInfo,
     /// All published tracks.

@@ -24,8 +24,8 @@ use std::time::Instant;
 pub(crate) enum Endpoint {
     /// A client whose connections an actor on this node serves.
     Session(Box<Session>),
-    /// A participant of another room on this node.
-    Forwarded { source: RoomKey },
+    /// A participant of another room on this node. `node` receives its tracks, if its session is in a subroom of that room.
+    Forwarded { source: RoomKey, node: Option<MemberId> },
     /// The recorders of the room, which share one member.
     Recorder(Recorder),
     /// A participant whose session is in another part of a large room.
@@ -93,7 +93,7 @@ impl Endpoint {
             (Self::Session(_), message) => {
                 Some(Delivery::Effect(RoomEffect::To { sid: sid.into(), message: Box::new(message) }))
             }
-            (Self::Forwarded { source }, ToEndpoint::Signal(Message::SubscribedQualityUpdate(update))) => {
+            (Self::Forwarded { source, .. }, ToEndpoint::Signal(Message::SubscribedQualityUpdate(update))) => {
                 let message = ForwardMessage::Quality { room: room.into(), update: Box::new(update) };
                 Some(Delivery::Effect(RoomEffect::ToForwardingRoom { source: *source, message }))
             }

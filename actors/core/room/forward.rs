@@ -39,7 +39,8 @@ impl RoomState {
         let Some(rooms) = self.room.forwards.get(&member.info.identity) else { return };
         let info = forwarded_info(&member.info);
         let tracks: Vec<TrackFacts> = member.tracks().values().map(|track| track.facts.clone()).collect();
-        let participant = ForwardedParticipant { source: self.key, info, tracks };
+        let node = member.remote().and_then(|remote| remote.node.clone());
+        let participant = ForwardedParticipant { source: self.key, node, info, tracks };
         let send =
             |room: &String| RoomEffect::Forward { room: room.clone(), participant: Box::new(participant.clone()) };
         self.effects.extend(rooms.iter().map(send).collect::<Vec<_>>());
@@ -50,7 +51,7 @@ impl RoomState {
         let Some(rooms) = self.room.forwards.get(&info.identity) else { return };
         let state = lk::participant_info::State::Disconnected as i32;
         let info = lk::ParticipantInfo { state, disconnect_reason: reason as i32, ..forwarded_info(info) };
-        let participant = ForwardedParticipant { source: self.key, info, tracks: Vec::new() };
+        let participant = ForwardedParticipant { source: self.key, node: None, info, tracks: Vec::new() };
         let send =
             |room: &String| RoomEffect::Forward { room: room.clone(), participant: Box::new(participant.clone()) };
         self.effects.extend(rooms.iter().map(send).collect::<Vec<_>>());
@@ -60,7 +61,7 @@ impl RoomState {
     pub(crate) fn forwarding_ended(&mut self, member: &Member, reason: DisconnectReason) {
         let identity = member.info.identity.clone();
         match member.endpoint {
-            Endpoint::Forwarded { source } if reason == DisconnectReason::ParticipantRemoved => {
+            Endpoint::Forwarded { source, .. } if reason == DisconnectReason::ParticipantRemoved => {
                 let message = ForwardMessage::Removed { room: self.room.name.clone(), identity };
                 self.effects.push_back(RoomEffect::ToForwardingRoom { source, message });
             }
@@ -83,7 +84,7 @@ impl RoomState {
             .members
             .all()
             .filter_map(|member| match member.endpoint {
-                Endpoint::Forwarded { source } => Some(source),
+                Endpoint::Forwarded { source, .. } => Some(source),
                 _ => None,
             })
             .collect();
@@ -115,7 +116,7 @@ impl RoomState {
 
     /// Adds, changes or removes a participant of another room.
     fn receive_forwarded(&mut self, participant: ForwardedParticipant, now: Instant) {
-        let ForwardedParticipant { source, info, tracks } = participant;
+        let ForwardedParticipant { source, node, info, tracks } = participant;
         let sid = info.sid.clone();
         let known = self.members.by_identity(&info.identity);
         let is_ended = info.state == lk::participant_info::State::Disconnected as i32;
@@ -136,11 +137,12 @@ impl RoomState {
         let was_active = self.members.get(&sid).is_some_and(|member| is_active(&member.info));
         if is_new {
             self.end_reservation(&info.identity);
-            let mut member = Member::new(info, Endpoint::Forwarded { source });
+            let mut member = Member::new(info, Endpoint::Forwarded { source, node });
             (member.dependent, member.auto_subscribe) = (true, false);
             self.members.insert(member);
         } else if let Some(member) = self.members.get_mut(&sid) {
-            member.endpoint = Endpoint::Forwarded { source };
+            member.endpoint = Endpoint::Forwarded { source, node };
+            self.sharing.sources_of = None;
             member.info = lk::ParticipantInfo { version: member.info.version, ..info };
         }
         let ended: Vec<String> = self.members.get(&sid).map_or(Vec::new(), |member| {

@@ -8,6 +8,7 @@ use crate::state::reorder_buffer::ReorderBuffer;
 use crate::subrooms::record::{RemoteRecord, RemoteTrack};
 use crate::track::TrackFacts;
 use starling_actor_types::blob::Blob;
+use starling_cluster_types::member::MemberId;
 use starling_media_types::codec::{Channel, Kind};
 use starling_media_types::id::PeerId;
 use starling_media_types::measurement::Quality;
@@ -229,6 +230,15 @@ impl Member {
 
     pub(crate) fn remote(&self) -> Option<&Remote> {
         if let Endpoint::Remote(remote) = &self.endpoint { Some(remote) } else { None }
+    }
+
+    /// The node that receives the member's tracks. `me` is the room's host.
+    pub(crate) fn media_node<'a>(&'a self, me: &'a MemberId) -> Option<&'a MemberId> {
+        match &self.endpoint {
+            Endpoint::Remote(remote) => remote.node.as_ref(),
+            Endpoint::Forwarded { node: Some(node), .. } => Some(node),
+            _ => Some(me),
+        }
     }
 
     /// Whether all parts of a large room need the member.

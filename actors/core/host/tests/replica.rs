@@ -190,8 +190,12 @@ fn perform(host: &mut Host, step: Step, other: &Document) {
                 state,
                 ..Default::default()
             };
-            let participant =
-                ForwardedParticipant { source: RoomKey(9), tracks: vec![track(&info.sid, 9, variant)], info };
+            let participant = ForwardedParticipant {
+                source: RoomKey(9),
+                node: None,
+                tracks: vec![track(&info.sid, 9, variant)],
+                info,
+            };
             host.input(RoomInput::Forward(ForwardMessage::Participant(Box::new(participant))));
         }
         _ => host.input(RoomInput::Merge {

@@ -249,7 +249,7 @@ impl RoomState {
         self.sharing.sources_of = changes;
         let mut sources = BTreeMap::new();
         for publisher in self.members.publishers() {
-            let node = publisher.remote().map_or(Some(me), |remote| remote.node.as_ref());
+            let node = publisher.media_node(me);
             sources.extend(publisher.tracks().values().filter_map(|track| Some((track.facts.key, node?.clone()))));
         }
         if sources != self.sharing.sources {

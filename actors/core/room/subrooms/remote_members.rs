@@ -40,7 +40,7 @@ impl RoomState {
             // Clients receive the quality of publishers only.
             record.quality = record.quality.filter(|_| has_tracks);
             if home.is_none() && has_tracks {
-                record.node = self.host.as_ref().map(|(me, _)| me.clone());
+                record.node = self.host.as_ref().and_then(|(me, _)| member.media_node(me)).cloned();
             }
         }
         let item = Item::Member(Box::new(record)).encoded();
