@@ -19,6 +19,9 @@ pub struct PendingWebhook {
     pub requested: BTreeSet<String>,
     /// Creation of the event's room in milliseconds since the epoch, which orders rooms with the same name; 0 = unknown.
     pub room_created_ms: i64,
+    /// Whether other parts of a large room may have events that go first.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub follows_other_parts: bool,
 }
 
 /// Name of the room that an event is about.

@@ -7,7 +7,7 @@ mod backup;
 mod order;
 mod queue;
 
-pub use queue::{EarlierEvents, OrderQuery, WebhookMessage, WebhookQueue};
+pub use queue::{EarlierEvents, OrderQuery, RoomStage, WebhookMessage, WebhookQueue};
 
 use crate::backup::WebhookBackups;
 use backup::{BackupMessage, BackupState};

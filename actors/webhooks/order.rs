@@ -1,7 +1,7 @@
 //! Order of events between rooms with the same name. Before a new room's first event is sent, all nodes are asked whether they
-//! still have events of an earlier room.
+//! still have events of an earlier room. In a large room, the first event of each subroom and `room_finished` wait in the same way.
 
-use crate::queue::{EarlierEvents, OrderQuery, WebhookMessage};
+use crate::queue::{EarlierEvents, OrderQuery, RoomStage, WebhookMessage};
 use crate::{WEBHOOK, Webhooks};
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
@@ -66,7 +66,8 @@ impl Webhooks {
 
     /// Looks at the copies, then at the sender's queues: in the order in which events of a lost node pass through them.
     fn answer_order_query(&self, query: OrderQuery) -> impl Future<Output = OrderAnswer> + use<> {
-        let copies_of = self.backups.state().owners_of_copies(&query.room_name, query.created_ms);
+        let before_ms = query.created_ms.saturating_add(i64::from(query.stage == RoomStage::Finished));
+        let copies_of = self.backups.state().owners_of_copies(&query.room_name, before_ms);
         let (reply, earlier) = oneshot::channel();
         self.queue.push(WebhookMessage::Query { query, reply });
         async move { OrderAnswer { earlier: earlier.await.unwrap_or_default(), copies_of } }

@@ -7,7 +7,31 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Mutex, PoisonError};
 use tokio::sync::{mpsc, oneshot};
 
-/// Asks for undelivered events of rooms that were created before the asking one.
+/// Stage of its room at which an event happens. The parts of a large room send their events from different nodes, in this order.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+pub enum RoomStage {
+    /// `room_started`.
+    #[default]
+    Started,
+    /// Any other event.
+    Running,
+    /// `room_finished`.
+    Finished,
+}
+
+impl RoomStage {
+    /// The stage of the event with this name.
+    #[must_use]
+    pub fn of(event: &str) -> Self {
+        match event {
+            "room_started" => Self::Started,
+            "room_finished" => Self::Finished,
+            _ => Self::Running,
+        }
+    }
+}
+
+/// Asks for undelivered events of rooms that were created before the asking one, and of its own earlier stages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct OrderQuery {
     /// Name of the rooms.
@@ -16,6 +40,9 @@ pub struct OrderQuery {
     pub url: String,
     /// Creation of the asking room, milliseconds since the epoch.
     pub created_ms: i64,
+    /// Stage of the event that waits.
+    #[serde(default)]
+    pub stage: RoomStage,
 }
 
 /// Undelivered events of earlier rooms. The greatest answer of all nodes counts.

@@ -91,13 +91,13 @@ impl WebhookSender {
         self.queues.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn earlier_events(&self, OrderQuery { room_name, url, created_ms }: &OrderQuery) -> EarlierEvents {
+    fn earlier_events(&self, OrderQuery { room_name, url, created_ms, stage }: &OrderQuery) -> EarlierEvents {
         let receiver = Receiver { url: url.clone(), api_key: String::new() };
         let queues = self.queues();
         let from = queues.range(QueueKey { room_name: room_name.clone(), receiver, is_aside: false }..);
         let of_url = from.take_while(|(key, _)| key.room_name == *room_name && key.receiver.url == *url);
         let in_order = of_url.filter(|(key, _)| !key.is_aside);
-        in_order.map(|(_, queue)| queue.earlier_than(*created_ms, clock::now())).max().unwrap_or_default()
+        in_order.map(|(_, queue)| queue.earlier_than((*created_ms, *stage), clock::now())).max().unwrap_or_default()
     }
 
     /// The receivers of the configuration, and the key that signs the events for those that a request names without one.
@@ -125,9 +125,13 @@ impl WebhookSender {
         let wanted = configured.iter().filter(|_| config.filter_params.allows(&event.event)).cloned();
         let mut receivers: BTreeSet<Receiver> = wanted.chain(receiver::requested(&event, &default_key)).collect();
         let urls = receivers.iter().map(|receiver| receiver.url.clone()).collect();
-        let (room_name, room_created_ms) = (webhook_room_name(&event).to_owned(), pending.room_created_ms);
+        let room_name = webhook_room_name(&event).to_owned();
+        let PendingWebhook { room_created_ms, follows_other_parts, .. } = *pending;
         let lk::WebhookEvent { id, event: name, created_at, .. } = event;
-        let entry = Entry::new(room, Arc::new(Event { id, name, created_at, room_created_ms, body, urls }));
+        let entry = Entry::new(
+            room,
+            Arc::new(Event { id, name, created_at, room_created_ms, follows_other_parts, body, urls }),
+        );
         if entry.awaits_other_nodes {
             // Even if it is not sent, it keeps the room's events behind those of an earlier room.
             receivers.extend(configured.iter().cloned());

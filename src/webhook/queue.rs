@@ -5,7 +5,7 @@
 //! a later event. If the receiver takes that one, the failing event is set aside.
 
 use starling_media::id::RoomKey;
-use starling_webhooks::EarlierEvents;
+use starling_webhooks::{EarlierEvents, RoomStage};
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -34,9 +34,18 @@ pub(super) struct Event {
     pub(super) created_at: i64,
     /// See [`starling_core::PendingWebhook::room_created_ms`].
     pub(super) room_created_ms: i64,
+    /// See [`starling_core::PendingWebhook::follows_other_parts`].
+    pub(super) follows_other_parts: bool,
     pub(super) body: Vec<u8>,
     /// All URLs that receive the event.
     pub(super) urls: BTreeSet<String>,
+}
+
+impl Event {
+    /// Place among the events of a room name on all nodes.
+    pub(super) fn rank(&self) -> (i64, RoomStage) {
+        (self.room_created_ms, RoomStage::of(&self.name))
+    }
 }
 
 /// An event in a queue.
@@ -45,7 +54,7 @@ pub(super) struct Entry {
     /// The room or recording that keeps the event until it is delivered.
     pub(super) room: RoomKey,
     pub(super) event: Arc<Event>,
-    /// The event begins a room, and other nodes may have events of an earlier room with this name.
+    /// Other nodes may have events with a lower [`Event::rank`].
     pub(super) awaits_other_nodes: bool,
     /// Failed attempts.
     pub(super) failures: u32,
@@ -57,7 +66,7 @@ pub(super) struct Entry {
 
 impl Entry {
     pub(super) fn new(room: RoomKey, event: Arc<Event>) -> Self {
-        let awaits_other_nodes = event.name == "room_started";
+        let awaits_other_nodes = event.name == "room_started" || event.follows_other_parts;
         Self { room, event, awaits_other_nodes, failures: 0, errors: 0, is_overtaken: false }
     }
 }
@@ -97,9 +106,9 @@ impl Queue {
         if self.position(&entry.event.id).is_some() {
             return Vec::new();
         }
-        // Events that this node takes over from a lost one can belong to an earlier room.
-        let created_ms = entry.event.room_created_ms;
-        let is_later = |known: &Entry| known.awaits_other_nodes && known.event.room_created_ms > created_ms;
+        // Events that this node takes over from a lost one can belong to an earlier room, and those of another part to an earlier stage.
+        let rank @ (created_ms, _) = entry.event.rank();
+        let is_later = |known: &Entry| known.awaits_other_nodes && known.event.rank() > rank;
         let place = self.entries.iter().position(is_later).filter(|_| created_ms > 0);
         self.bytes += entry.event.body.len();
         self.entries.insert(place.unwrap_or(self.entries.len()), entry);
@@ -146,10 +155,10 @@ impl Queue {
         earlier != EarlierEvents::Waiting
     }
 
-    /// Answers a node whose room with this name was created at `created_ms`. Only the first event counts, so that two nodes
+    /// Answers a node whose next event has this [`Event::rank`]. Only the first event counts, so that two nodes
     /// never wait for each other.
-    pub(super) fn earlier_than(&self, created_ms: i64, now: Instant) -> EarlierEvents {
-        let mut earlier = self.entries.iter().take_while(|entry| entry.event.room_created_ms < created_ms).peekable();
+    pub(super) fn earlier_than(&self, rank: (i64, RoomStage), now: Instant) -> EarlierEvents {
+        let mut earlier = self.entries.iter().take_while(|entry| entry.event.rank() < rank).peekable();
         if earlier.peek().is_none() {
             return EarlierEvents::None;
         }
@@ -283,12 +292,34 @@ mod tests {
     #[test]
     fn later_room_waits_until_the_earlier_one_is_done_or_stuck() {
         let (mut queue, now) = queue(&["room_finished"]);
-        assert_eq!([10, 11].map(|ms| queue.earlier_than(ms, now)), [EarlierEvents::None, EarlierEvents::Waiting]);
+        assert_eq!(
+            [10, 11].map(|ms| queue.earlier_than((ms, RoomStage::Started), now)),
+            [EarlierEvents::None, EarlierEvents::Waiting]
+        );
         (0..ERRORS_MAX).for_each(|_| drop(queue.failed("room_finished", Failure::Error, now)));
-        let answers = [now, now + OVERTAKE_WINDOW].map(|at| queue.earlier_than(11, at));
+        let answers = [now, now + OVERTAKE_WINDOW].map(|at| queue.earlier_than((11, RoomStage::Started), at));
         assert_eq!(answers, [EarlierEvents::Stuck, EarlierEvents::Waiting]);
         queue.taken("room_finished");
-        assert_eq!(queue.earlier_than(11, now), EarlierEvents::None);
+        assert_eq!(queue.earlier_than((11, RoomStage::Started), now), EarlierEvents::None);
+    }
+
+    #[test]
+    fn end_of_a_large_room_follows_the_events_of_its_subrooms() {
+        let (mut queue, now) = queue(&[]);
+        let event = Event {
+            id: "end".into(),
+            name: "room_finished".into(),
+            room_created_ms: 10,
+            follows_other_parts: true,
+            ..Event::default()
+        };
+        queue.push(Entry::new(RoomKey(2), Arc::new(event)));
+        queue.push(entry("left", 10));
+        let answers =
+            |queue: &Queue| [RoomStage::Running, RoomStage::Finished].map(|it| queue.earlier_than((10, it), now));
+        assert_eq!(answers(&queue), [EarlierEvents::None, EarlierEvents::Waiting]);
+        queue.taken("left");
+        assert_eq!(answers(&queue), [EarlierEvents::None; 2]);
     }
 
     #[test]

@@ -44,13 +44,14 @@ impl WebhookSender {
         self.queues().get_mut(key).and_then(change)
     }
 
-    /// Whether an event may be sent: no other node has events of an earlier room with this name.
+    /// Whether an event may be sent: no other node has events of an earlier room with this name, or of an earlier stage.
     async fn is_in_order(&self, key: &QueueKey, entry: &Entry, awaited_nodes: &mut Vec<MemberId>) -> bool {
         if !entry.awaits_other_nodes {
             return true;
         }
         let (room_name, url) = (key.room_name.clone(), key.receiver.url.clone());
-        let query = OrderQuery { room_name, url, created_ms: entry.event.room_created_ms };
+        let (created_ms, stage) = entry.event.rank();
+        let query = OrderQuery { room_name, url, created_ms, stage };
         let earlier = match is_expired(entry) {
             true => EarlierEvents::None,
             false => self.context.webhooks.earlier_events(&query, awaited_nodes).await,

@@ -77,6 +77,10 @@ impl RoomState {
         // As in LiveKit, events of tracks only name their room.
         let is_short = track.is_some() && !self.config.room.full_room_in_webhooks;
         let room = if is_short { lk::Room { sid, name, ..Default::default() } } else { self.info() };
+        let follows_other_parts = match &mut self.subroom {
+            Some(subroom) => !std::mem::replace(&mut subroom.has_reported, true),
+            None => event == "room_finished" && self.room.parts.has_grown,
+        };
         let id = self.ids.sid("EV_");
         let event = lk::WebhookEvent {
             event: event.into(),
@@ -87,7 +91,12 @@ impl RoomState {
             created_at: self.calendar.unix_ms(now) / 1_000,
             ..Default::default()
         };
-        self.push_webhook(PendingWebhook { id, event: Blob::of(&event), ..PendingWebhook::default() });
+        self.push_webhook(PendingWebhook {
+            id,
+            event: Blob::of(&event),
+            follows_other_parts,
+            ..PendingWebhook::default()
+        });
     }
 
     /// Sends an event after the earlier ones, and keeps it until it is delivered.

@@ -56,6 +56,8 @@ pub struct PartsRecord {
     pub instance: u64,
     /// Of a subroom: participants and publishers of the whole room, and whether it is recorded.
     pub counted: (usize, usize, bool),
+    /// Of a root: whether it has ever had a subroom, whose webhooks can outlast that subroom.
+    pub has_grown: bool,
 }
 
 impl PartsRecord {

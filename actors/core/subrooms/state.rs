@@ -149,13 +149,24 @@ pub(crate) struct Subroom {
     /// Until then, joins wait for the first attachment.
     pub awaits_until: Option<Instant>,
     pub terms: Terms,
+    /// Whether it has had a webhook event at this host.
+    pub has_reported: bool,
     pub tick_at: Instant,
 }
 
 impl Subroom {
     pub(crate) fn new(id: String, now: Instant) -> Self {
         let (locate, awaits_until) = (Some((now, None)), Some(now + ATTACH_WAIT));
-        Self { id, link: None, locate, failures: 0, awaits_until, terms: Terms::default(), tick_at: now }
+        Self {
+            id,
+            link: None,
+            locate,
+            failures: 0,
+            awaits_until,
+            terms: Terms::default(),
+            has_reported: false,
+            tick_at: now,
+        }
     }
 
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {

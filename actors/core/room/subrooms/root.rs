@@ -31,6 +31,7 @@ impl RoomState {
     /// Adds a subroom, which the root has just named or has not known.
     pub(super) fn add_subroom(&mut self, id: &str, region: String, now: Instant) {
         self.become_root(now).subrooms.insert(id.into(), Branch::new(true, now));
+        self.room.parts.has_grown = true;
         self.room.parts.subrooms.insert(id.into(), SubroomRecord { region, ..SubroomRecord::default() });
     }
 
