@@ -1,4 +1,4 @@
-"""A worker of LiveKit Agents whose agent repeats what it hears."""
+"""A worker of LiveKit Agents whose agent repeats what it hears, and answers the procedure `call_back` with a call of its own."""
 
 import asyncio
 import os
@@ -22,7 +22,11 @@ async def entrypoint(job: JobContext) -> None:
         if track.kind == rtc.TrackKind.KIND_AUDIO:
             echoes.add(asyncio.create_task(echo(track)))
 
+    async def call_back(call: rtc.RpcInvocationData) -> str:
+        return await job.room.local_participant.perform_rpc(destination_identity=call.caller_identity, method="shout", payload=call.payload)
+
     await job.connect()
+    job.room.local_participant.register_rpc_method("call_back", call_back)
     await job.room.local_participant.set_attributes({"worker": os.environ["WORKER"], "metadata": job.job.metadata})
     track = rtc.LocalAudioTrack.create_audio_track("echo", source)
     await job.room.local_participant.publish_track(track)
