@@ -6,23 +6,55 @@ import { partLabel, publicName } from '../src/admin/core/subroom';
 import { BOX, draw, DRAWN_MAX, LABEL, nodesOf, trunksBetween, type Part, type Trunk } from '../src/admin/core/trunks';
 
 const SUBROOM = 'hall~SR_abcDEF012345';
-const part = (host: string, id: string | null, participants = 1): Part => ({ name: `hall~${id}`, id, host, standby: null, region: 'eu', participants });
-const trunk = (from: string, to: string, more: Partial<Trunk> = {}): Trunk =>
-  ({ from, to, state: 'up', round_trip_ms: 1, bps: 1_000_000, loss: 0, repaired: 0, unrepaired: 0, tracks: 1, ...more });
+const part = (host: string, id: string | null, participants = 1): Part => ({
+  name: `hall~${id}`,
+  id,
+  host,
+  standby: null,
+  region: 'eu',
+  participants,
+});
+const trunk = (from: string, to: string, more: Partial<Trunk> = {}): Trunk => ({
+  from,
+  to,
+  state: 'up',
+  round_trip_ms: 1,
+  bps: 1_000_000,
+  loss: 0,
+  repaired: 0,
+  unrepaired: 0,
+  tracks: 1,
+  ...more,
+});
 const nodes = (count: number) => nodesOf(Array.from({ length: count }, (_, index) => part(`n${index}`, index ? `SR_${index}` : null)));
 
 describe('subrooms', () => {
   it('have the name and the page of their room', () => {
-    expect([publicName(SUBROOM), partLabel(SUBROOM), pathOf({ view: 'room', name: SUBROOM })]).toEqual(['hall', 'hall, subroom', '/admin/rooms/hall']);
+    expect([publicName(SUBROOM), partLabel(SUBROOM), pathOf({ view: 'room', name: SUBROOM })]).toEqual([
+      'hall',
+      'hall, subroom',
+      '/admin/rooms/hall',
+    ]);
     for (const other of ['hall', '~SR_abcDEF012345', `${SUBROOM}6`]) expect(partLabel(other)).toBe(other);
   });
 
   it('count as one room, and appear at their own hosts', () => {
-    const room = (name: string, host: string, participants: number): Room => ({ name, host, participants, epoch: 1, standby: null, tracks: 0, subscriptions: 0 });
+    const room = (name: string, host: string, participants: number): Room => ({
+      name,
+      host,
+      participants,
+      epoch: 1,
+      standby: null,
+      tracks: 0,
+      subscriptions: 0,
+    });
     const [root, subroom] = [room('hall', 'a', 2), room(SUBROOM, 'b', 5)];
     const cluster = { ...EMPTY_CLUSTER, rooms: { 'hall@a': { ...root, participants: 7, parts: [root, subroom] } } };
     expect(totals(cluster)).toMatchObject({ rooms: 1, participants: 7 });
-    expect([...roomsByHost(cluster)]).toEqual([['a', [root]], ['b', [subroom]]]);
+    expect([...roomsByHost(cluster)]).toEqual([
+      ['a', [root]],
+      ['b', [subroom]],
+    ]);
   });
 });
 
@@ -43,16 +75,21 @@ describe('the drawing of a room', () => {
     ]);
   });
 
-  it.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 40])('keeps the boxes and labels of %i nodes apart and inside', (count) => {
+  it.each([1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 40])('keeps the boxes and labels of %i nodes apart and inside', count => {
     const all = nodes(count);
-    const drawing = draw(all, all.flatMap((from) => all.map((to) => trunk(from.name, to.name))));
+    const drawing = draw(
+      all,
+      all.flatMap(from => all.map(to => trunk(from.name, to.name))),
+    );
     expect(drawing.nodes).toHaveLength(Math.min(count, DRAWN_MAX));
     const labels = drawing.lines.flatMap(({ label }) => (label ? [{ ...label, ...LABEL }] : []));
     if (count <= 5) expect(labels).toHaveLength((count * (count - 1)) / 2);
     const boxes = [...drawing.nodes.map(({ x, y }) => ({ x, y, ...BOX })), ...labels];
     for (const [index, { x, y, width, height }] of boxes.entries()) {
       expect(Math.min(x - width / 2, y - height / 2, drawing.width - x - width / 2, drawing.height - y - height / 2)).toBeGreaterThanOrEqual(0);
-      expect(boxes.slice(index + 1).filter((other) => 2 * Math.abs(x - other.x) < width + other.width && 2 * Math.abs(y - other.y) < height + other.height)).toEqual([]);
+      expect(
+        boxes.slice(index + 1).filter(other => 2 * Math.abs(x - other.x) < width + other.width && 2 * Math.abs(y - other.y) < height + other.height),
+      ).toEqual([]);
     }
   });
 });

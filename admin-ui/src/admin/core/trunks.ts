@@ -88,7 +88,9 @@ export function nodesOf(parts: Part[]): RoomNode[] {
     node.participants += participants;
     nodes.set(host, node);
   }
-  return [...nodes.values()].sort((a, b) => Number(b.hasRoot) - Number(a.hasRoot) || a.region.localeCompare(b.region) || a.name.localeCompare(b.name));
+  return [...nodes.values()].sort(
+    (a, b) => Number(b.hasRoot) - Number(a.hasRoot) || a.region.localeCompare(b.region) || a.name.localeCompare(b.name),
+  );
 }
 
 export function trunksBetween(nodes: RoomNode[], trunks: Trunk[]): Trunk[] {
@@ -114,15 +116,17 @@ export function draw(all: RoomNode[], trunks: Trunk[]): Drawing {
     const angle = (2 * Math.PI * index) / count;
     return { ...node, x: Math.round(WIDTH / 2 - radius.x * Math.cos(angle)), y: Math.round(height / 2 - radius.y * Math.sin(angle)) };
   });
-  const directions = new Map(trunks.map((trunk) => [`${trunk.from} ${trunk.to}`, trunk]));
-  const lines = nodes.flatMap((start, index) => nodes.slice(index + 1).flatMap((end): Line[] => {
-    const key = `${start.name} ${end.name}`;
-    const both = [directions.get(key), directions.get(`${end.name} ${start.name}`)].filter((trunk) => trunk !== undefined);
-    const [worse] = both.sort((a, b) => SEVERITY[toneOf(b)] - SEVERITY[toneOf(a)] || b.loss - a.loss);
-    if (!worse) return [];
-    const condition = { up: `${lossText(worse.loss)} loss`, congested: `congested, ${lossText(worse.loss)}`, down: 'down' }[worse.state];
-    return [{ key, start, end, tone: toneOf(worse), traffic: kbps(both.reduce((sum, { bps }) => sum + bps, 0)), condition, label: undefined }];
-  }));
+  const directions = new Map(trunks.map(trunk => [`${trunk.from} ${trunk.to}`, trunk]));
+  const lines = nodes.flatMap((start, index) =>
+    nodes.slice(index + 1).flatMap((end): Line[] => {
+      const key = `${start.name} ${end.name}`;
+      const both = [directions.get(key), directions.get(`${end.name} ${start.name}`)].filter(trunk => trunk !== undefined);
+      const [worse] = both.sort((a, b) => SEVERITY[toneOf(b)] - SEVERITY[toneOf(a)] || b.loss - a.loss);
+      if (!worse) return [];
+      const condition = { up: `${lossText(worse.loss)} loss`, congested: `congested, ${lossText(worse.loss)}`, down: 'down' }[worse.state];
+      return [{ key, start, end, tone: toneOf(worse), traffic: kbps(both.reduce((sum, { bps }) => sum + bps, 0)), condition, label: undefined }];
+    }),
+  );
   placeLabels(nodes, lines);
   return { width: WIDTH, height, nodes, lines };
 }
@@ -131,10 +135,10 @@ export function draw(all: RoomNode[], trunks: Trunk[]): Drawing {
 function placeLabels(nodes: Point[], lines: Line[]): void {
   const taken = nodes.map(({ x, y }) => ({ x, y, ...BOX }));
   const isFree = ({ x, y }: Point): boolean =>
-    taken.every((other) => 2 * Math.abs(x - other.x) >= LABEL.width + other.width || 2 * Math.abs(y - other.y) >= LABEL.height + other.height);
+    taken.every(other => 2 * Math.abs(x - other.x) >= LABEL.width + other.width || 2 * Math.abs(y - other.y) >= LABEL.height + other.height);
   for (const line of [...lines].sort((a, b) => SEVERITY[b.tone] - SEVERITY[a.tone])) {
     const { start, end } = line;
-    line.label = LABEL_PLACES.map((share) => ({ x: start.x + share * (end.x - start.x), y: start.y + share * (end.y - start.y) })).find(isFree);
+    line.label = LABEL_PLACES.map(share => ({ x: start.x + share * (end.x - start.x), y: start.y + share * (end.y - start.y) })).find(isFree);
     if (line.label) taken.push({ ...line.label, ...LABEL });
   }
 }

@@ -16,7 +16,7 @@
   const known = $derived(answer === 'failed' ? undefined : answer);
   const nodes = $derived(nodesOf(parts));
   const trunks = $derived(trunksBetween(nodes, known?.trunks ?? []));
-  const silent = $derived((known?.missing ?? []).filter((name) => nodes.some((node) => node.name === name)));
+  const silent = $derived((known?.missing ?? []).filter(name => nodes.some(node => node.name === name)));
   const drawing = $derived(draw(nodes, trunks));
 
   const short = (text: string, max = LETTERS_MAX): string => (text.length > max ? `${text.slice(0, max - 1)}…` : text);
@@ -37,7 +37,12 @@
 
 <h2>Nodes and trunks</h2>
 <Scroll label="Drawing of nodes and trunks">
-  <svg class="trunks" viewBox="0 0 {drawing.width} {drawing.height}" role="img" aria-label="The room's nodes and trunks. The following tables have the same data.">
+  <svg
+    class="trunks"
+    viewBox="0 0 {drawing.width} {drawing.height}"
+    role="img"
+    aria-label="The room's nodes and trunks. The following tables have the same data."
+  >
     {#each drawing.lines as { key, start, end, tone } (key)}
       <line data-tone={tone} x1={start.x} y1={start.y} x2={end.x} y2={end.y} />
     {/each}
@@ -61,14 +66,31 @@
     {/each}
   </svg>
 </Scroll>
-{#if nodes.length > drawing.nodes.length}<p class="soft">The drawing shows {drawing.nodes.length} of {nodes.length} nodes.</p>{/if}
-{#if !nodes.some(({ hasRoot }) => hasRoot)}<p class="left">The root is moving or has lost its host.</p>{/if}
-{#if answer === 'failed'}<p class="left">The state of the trunks is not available.</p>{/if}
-{#if silent.length}<p class="left">No report of trunks from {silent.join(', ')}.</p>{/if}
+{#if nodes.length > drawing.nodes.length}
+  <p class="soft">The drawing shows {drawing.nodes.length} of {nodes.length} nodes.</p>
+{/if}
+{#if !nodes.some(({ hasRoot }) => hasRoot)}
+  <p class="left">The root is moving or has lost its host.</p>
+{/if}
+{#if answer === 'failed'}
+  <p class="left">The state of the trunks is not available.</p>
+{/if}
+{#if silent.length}
+  <p class="left">No report of trunks from {silent.join(', ')}.</p>
+{/if}
 {#if trunks.length}
   <Scroll label="Trunks" short>
     <table>
-      <thead><tr><th>From</th><th>To</th><th>State</th>{#each ['Traffic', 'Tracks', 'Loss', 'Repaired', 'Unrepaired', 'RTT'] as head (head)}<th class="number">{head}</th>{/each}</tr></thead>
+      <thead>
+        <tr>
+          <th>From</th>
+          <th>To</th>
+          <th>State</th>
+          {#each ['Traffic', 'Tracks', 'Loss', 'Repaired', 'Unrepaired', 'RTT'] as head (head)}
+            <th class="number">{head}</th>
+          {/each}
+        </tr>
+      </thead>
       <tbody>
         {#each trunks as trunk (`${trunk.from} ${trunk.to}`)}
           <tr>
@@ -93,16 +115,37 @@
 <h2>Root and subrooms</h2>
 <Scroll label="Root and subrooms" short>
   <table>
-    <thead><tr><th>Part</th><th>Host</th><th>Region</th><th class="number">Participants</th><th>Standby</th>{#if move}<th class="acts"><span class="visually-hidden">Actions</span></th>{/if}</tr></thead>
+    <thead>
+      <tr>
+        <th>Part</th>
+        <th>Host</th>
+        <th>Region</th>
+        <th class="number">Participants</th>
+        <th>Standby</th>
+        {#if move}
+          <th class="acts"><span class="visually-hidden">Actions</span></th>
+        {/if}
+      </tr>
+    </thead>
     <tbody>
       {#each parts as part (part.name)}
         <tr>
-          <td>{#if part.id}<code>{part.id}</code>{:else}root{/if}</td>
+          <td>
+            {#if part.id}
+              <code>{part.id}</code>
+            {:else}
+              root
+            {/if}
+          </td>
           <td><a href={pathOf({ view: 'node', name: part.host })}>{part.host}</a></td>
           <td>{part.region || '–'}</td>
           <td class="number">{part.participants}</td>
           <td data-tone={part.standby ? undefined : 'warn'}>{part.standby ?? 'none'}</td>
-          {#if move}<td class="acts"><button class="plain" aria-label="Move {part.id ?? 'the root'}" onclick={() => move(part)}>Move</button></td>{/if}
+          {#if move}
+            <td class="acts">
+              <button type="button" class="plain" aria-label="Move {part.id ?? 'the root'}" onclick={() => move(part)}>Move</button>
+            </td>
+          {/if}
         </tr>
       {/each}
     </tbody>

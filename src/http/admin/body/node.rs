@@ -211,7 +211,7 @@ impl MemberBody {
             ready: metadata.is_some_and(|metadata| metadata.ready),
             // A node becomes a member and ready at the same moment.
             cordoned: member.state == MemberState::Serving && metadata.is_some_and(|metadata| !metadata.ready),
-            round_trip_ms: (!member.round_trip.is_zero()).then(|| member.round_trip.as_secs_f64() * 1_000.0),
+            round_trip_ms: (!member.round_trip.is_zero()).then_some(member.round_trip.as_secs_f64() * 1_000.0),
         }
     }
 }
