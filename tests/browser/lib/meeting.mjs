@@ -1,7 +1,7 @@
 // Meeting pages at the nodes of a cluster.
 import { readFile } from 'node:fs/promises';
 import { accessibilityProblems } from './axe.mjs';
-import { until } from './check.mjs';
+import { PATIENCE_MS, until } from './check.mjs';
 import { awaitMembers, getAdmin, withCluster } from './cluster.mjs';
 
 const CONNECTED_MS = 30_000;
@@ -22,6 +22,25 @@ export async function joinMeeting(
 
 export const inMeeting = page => page.locator('[data-control=leave]').waitFor();
 
+/** Modes of a story that runs in a small room, and in one whose participants have a part each. */
+export const ROOM_MODES = [null, 'subrooms'];
+
+/** Like `withCluster`, once all nodes serve. In the mode `subrooms`, the story's room has to grow onto a second node. */
+export function withMeeting(stage, names, args, run) {
+  const grows = stage.mode === 'subrooms';
+  return withCluster(names, grows ? [...args, '--set', 'room.subroom_size=1'] : args, async nodes => {
+    await awaitMembers(nodes);
+    const hasGrown = async () => {
+      const { parts } = await getAdmin(
+        nodes.find(node => !node.exit),
+        `rooms/${stage.room}`,
+      );
+      return parts.some(part => part.host !== parts[0].host);
+    };
+    await Promise.all([run(nodes), grows && until('the room has parts on two nodes', hasGrown, 2 * PATIENCE_MS, 500)]);
+  });
+}
+
 /**
  * The `run` of a story on three nodes. `tell` gets `nodes`, `kill()` for the room's host, and `join(name, options)`, which joins at the
  * next living node in turn and returns the page once it is in the meeting.
@@ -29,8 +48,7 @@ export const inMeeting = page => page.locator('[data-control=leave]').waitFor();
 export function onThreeNodes(tell) {
   const names = ['one', 'two', 'three'];
   return stage =>
-    withCluster(names, [], async nodes => {
-      await awaitMembers(nodes);
+    withMeeting(stage, names, [], async nodes => {
       let joins = 0;
       const join = async (name, options) => {
         const alive = nodes.filter(node => !node.exit);

@@ -1,8 +1,19 @@
 // Breakout rooms: people move without a new permission dialogue, and come back although the node with the plan has died.
 import assert from 'node:assert/strict';
 import { until } from '../lib/check.mjs';
-import { awaitMembers, withCluster } from '../lib/cluster.mjs';
-import { awaitConnected, awaitOthers, awaitRoom, confirmed, inMeeting, joinMeeting, killHost, lookAt, openActivity } from '../lib/meeting.mjs';
+import {
+  awaitConnected,
+  awaitOthers,
+  awaitRoom,
+  confirmed,
+  inMeeting,
+  joinMeeting,
+  killHost,
+  lookAt,
+  openActivity,
+  ROOM_MODES,
+  withMeeting,
+} from '../lib/meeting.mjs';
 
 const NAMES = ['one', 'two', 'three'];
 const MOVED_MS = 30_000;
@@ -11,13 +22,12 @@ const room = page => page.evaluate(() => window.starling.room.name);
 
 export default {
   name: 'people go to breakout rooms and come back, also when the node of the main room dies',
-  modes: [null],
+  modes: ROOM_MODES,
   async run(stage) {
     const problems = [];
     const red = `${stage.room}/breakout-1`;
     const blue = `${stage.room}/breakout-2`;
-    await withCluster(NAMES, [], async nodes => {
-      await awaitMembers(nodes);
+    await withMeeting(stage, NAMES, [], async nodes => {
       const ada = await joinMeeting(stage, nodes[0], 'Ada', { video: { roomAdmin: true } });
       await inMeeting(ada);
       const bob = await joinMeeting(stage, nodes[1], 'Bob', { cam: '1' });

@@ -4,8 +4,8 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { accessibilityProblems } from '../lib/axe.mjs';
 import { until } from '../lib/check.mjs';
-import { awaitMembers, getAdmin, withCluster } from '../lib/cluster.mjs';
-import { actOn, attachFile, say } from '../lib/meeting.mjs';
+import { getAdmin } from '../lib/cluster.mjs';
+import { actOn, attachFile, ROOM_MODES, say, withMeeting } from '../lib/meeting.mjs';
 
 const CONTINUED_MS = 30_000;
 const PHONE = { viewport: { width: 390, height: 844 }, hasTouch: true, colorScheme: 'dark' };
@@ -60,10 +60,9 @@ async function killHost(stage, nodes) {
 
 export default {
   name: 'late participants have the history of the chat, but no private messages, also after a crash',
-  modes: [null],
+  modes: ROOM_MODES,
   async run(stage) {
-    await withCluster(['one', 'two'], [], async nodes => {
-      await awaitMembers(nodes);
+    await withMeeting(stage, ['one', 'two'], [], async nodes => {
       const ada = await join(stage, nodes[0], 'Ada');
       const bob = await join(stage, nodes[1], 'Bob');
       await talk(ada, bob);

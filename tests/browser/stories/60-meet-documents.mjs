@@ -3,7 +3,8 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { accessibilityProblems } from '../lib/axe.mjs';
 import { until } from '../lib/check.mjs';
-import { awaitMembers, getAdmin, withCluster } from '../lib/cluster.mjs';
+import { getAdmin } from '../lib/cluster.mjs';
+import { ROOM_MODES, withMeeting } from '../lib/meeting.mjs';
 
 const CONTINUED_MS = 40_000;
 const WORDS = 30;
@@ -46,11 +47,10 @@ async function strokes(page) {
 
 export default {
   name: 'notes and a whiteboard lose nothing when the node of the room dies',
-  modes: [null],
+  modes: ROOM_MODES,
   async run(stage) {
     const names = ['one', 'two', 'three'];
-    await withCluster(names, [], async nodes => {
-      await awaitMembers(nodes);
+    await withMeeting(stage, names, [], async nodes => {
       const join = async (name, node, options) => {
         const query = new URLSearchParams({ room: stage.room, name, autojoin: '1', cam: '0', mic: '0' });
         const { page } = await stage.open(`${node.url}/meet?${query}`, options);

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { accessibilityProblems } from '../lib/axe.mjs';
 import { until } from '../lib/check.mjs';
-import { actOn, micOn, onThreeNodes } from '../lib/meeting.mjs';
+import { actOn, micOn, onThreeNodes, ROOM_MODES } from '../lib/meeting.mjs';
 
 const hands = page =>
   page.evaluate(() =>
@@ -14,7 +14,7 @@ const hands = page =>
 
 export default {
   name: 'a late joiner sees raised hands in order, and a host lowers them',
-  modes: [null],
+  modes: ROOM_MODES,
   gate: [null],
   run: onThreeNodes(async (stage, { join }) => {
     const ada = await join('Ada', { video: { roomAdmin: true, roomCreate: true } });

@@ -1,7 +1,7 @@
 // A host mutes everyone and decides who may unmute. The server enforces it, also for late joiners and after the room's node has died.
 import assert from 'node:assert/strict';
 import { until } from '../lib/check.mjs';
-import { actOn, awaitConnected, awaitOthers, clickButton, largest, lookAt, micOn, onThreeNodes } from '../lib/meeting.mjs';
+import { actOn, awaitConnected, awaitOthers, clickButton, largest, lookAt, micOn, onThreeNodes, ROOM_MODES } from '../lib/meeting.mjs';
 
 const awaitMic = (page, identity, on) => until(`${identity} is ${on ? 'heard' : 'muted'}`, async () => (await micOn(page, identity)) === on);
 
@@ -27,7 +27,7 @@ async function unmuteInVain(page, identity) {
 
 export default {
   name: 'people stay muted until a host lets them unmute, also when the node of the room dies',
-  modes: [null],
+  modes: ROOM_MODES,
   gate: [null],
   run: onThreeNodes(async (stage, { join, kill }) => {
     const bob = await join('Bob');

@@ -3,18 +3,18 @@ import assert from 'node:assert/strict';
 import { readFile } from 'node:fs/promises';
 import { accessibilityProblems } from '../lib/axe.mjs';
 import { until } from '../lib/check.mjs';
-import { awaitMembers, getAdmin, withCluster } from '../lib/cluster.mjs';
+import { getAdmin } from '../lib/cluster.mjs';
+import { ROOM_MODES, withMeeting } from '../lib/meeting.mjs';
 
 const results = page =>
   page.evaluate(() => [...document.querySelectorAll('.poll-option')].map(row => row.querySelector('.poll-votes')?.textContent ?? '').join());
 
 export default {
   name: 'a poll and its votes outlive the host of the room',
-  modes: [null],
+  modes: ROOM_MODES,
   async run(stage) {
     const names = ['one', 'two', 'three'];
-    await withCluster(names, [], async nodes => {
-      await awaitMembers(nodes);
+    await withMeeting(stage, names, [], async nodes => {
       const open = async (node, name) => {
         const query = new URLSearchParams({ room: stage.room, name, autojoin: '1', mic: '0', cam: '0' });
         const { page } = await stage.open(`${node.url}/meet?${query}`, { viewport: { width: 1280, height: 800 }, colorScheme: 'light' });

@@ -1,17 +1,28 @@
 // A host lets guests in from the waiting room. The room's host dies while one of them waits.
 import assert from 'node:assert/strict';
-import { awaitMembers, withCluster } from '../lib/cluster.mjs';
-import { actOn, awaitConnected, awaitOthers, hostOf, inMeeting, joinMeeting, killHost, lookAt, openActivity, others } from '../lib/meeting.mjs';
+import {
+  actOn,
+  awaitConnected,
+  awaitOthers,
+  hostOf,
+  inMeeting,
+  joinMeeting,
+  killHost,
+  lookAt,
+  openActivity,
+  others,
+  ROOM_MODES,
+  withMeeting,
+} from '../lib/meeting.mjs';
 
 const NAMES = ['one', 'two', 'three'];
 
 export default {
   name: 'guests wait until a host admits them, also when the node of the room dies',
-  modes: [null],
+  modes: ROOM_MODES,
   async run(stage) {
     const problems = [];
-    await withCluster(NAMES, [], async nodes => {
-      await awaitMembers(nodes);
+    await withMeeting(stage, NAMES, [], async nodes => {
       const ada = await joinMeeting(stage, nodes[0], 'Ada', { video: { roomAdmin: true } });
       await inMeeting(ada);
       const bob = await joinMeeting(stage, nodes[1], 'Bob');

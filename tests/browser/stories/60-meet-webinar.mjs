@@ -1,8 +1,9 @@
 // A webinar whose viewers are all in the unlisted audience: they join without devices and ask, and the host finds them by name.
 import assert from 'node:assert/strict';
 import { until } from '../lib/check.mjs';
-import { awaitMembers, withCluster } from '../lib/cluster.mjs';
-import { actOn, clickButton, DESKTOP, inMeeting, lookAt, micOn, openActivity, others } from '../lib/meeting.mjs';
+import { actOn, clickButton, DESKTOP, inMeeting, lookAt, micOn, openActivity, others, ROOM_MODES, withMeeting } from '../lib/meeting.mjs';
+
+const FLAGS = ['--set', 'room.listed_max=0', '--set', 'meetings.access=open'];
 
 /** Runs in a page: counts its requests for a camera or microphone in `prompts`. */
 function countPrompts() {
@@ -85,11 +86,7 @@ async function tell(stage, node) {
 
 export default {
   name: 'viewers of a webinar join without devices and ask, and a host finds them in the audience',
-  modes: [null],
+  modes: ROOM_MODES,
   gate: [null],
-  run: stage =>
-    withCluster(['one'], ['--set', 'room.listed_max=0', '--set', 'meetings.access=open'], async nodes => {
-      await awaitMembers(nodes);
-      await tell(stage, nodes[0]);
-    }),
+  run: stage => withMeeting(stage, stage.mode ? ['one', 'two', 'three'] : ['one'], FLAGS, nodes => tell(stage, nodes[0])),
 };
