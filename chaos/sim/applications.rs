@@ -13,6 +13,8 @@ use starling_placement::{AttachRefusal, Epoch, Input, LocateError, Located, Room
 
 /// Interval at which an application starts a call or checks the pending one, milliseconds.
 const CHECK_MS: u64 = 50;
+/// Factor of this interval in rooms with subrooms, where a call costs more.
+const LARGE_ROOM_PACE: u64 = 4;
 /// Time for which the link to a host may be down before the caller locates the room again, milliseconds.
 const SILENCE_MS: u64 = 2_000;
 /// Numbers of applications' requests start here: above those of clients, and below those of merges.
@@ -27,6 +29,8 @@ pub(crate) struct Application {
     pub(crate) sid: Option<String>,
     /// Time of a later answer that the room does not exist.
     pub(crate) missing_at: Option<u64>,
+    /// Not an application, but a root's host that passes the attempt with this request number on to a subroom.
+    pub(crate) delegated_for: Option<u64>,
 }
 
 /// A call without its final answer.
@@ -38,7 +42,9 @@ pub(crate) struct PendingCall {
     /// Id of the call, and content of its message.
     pub(crate) number: u64,
     pub(crate) started_at: u64,
-    call: RoomCall,
+    pub(crate) call: RoomCall,
+    /// The latest attempt.
+    pub(crate) attempt: Option<Attempt>,
     route: CallRoute,
     /// Number of the current step's request; replies to others are ignored.
     request: u64,
@@ -58,14 +64,13 @@ impl World {
     }
 
     pub(crate) fn application_tick(&mut self, application: usize) {
-        self.schedule(self.now + CHECK_MS, Event::ApplicationTick { application });
+        let pace = if self.has_subrooms() { LARGE_ROOM_PACE } else { 1 };
+        self.schedule(self.now + CHECK_MS * pace, Event::ApplicationTick { application });
         let (now, instant) = (self.now, self.instant());
         let Some(call) = &self.applications[application].call else { return self.start_call(application) };
         let node = call.node;
         if !self.nodes[node].runs(now) || self.nodes[node].boot != call.boot || instant >= call.route.deadline() {
-            self.report.calls_unavailable += 1;
-            self.applications[application].call = None;
-            return;
+            return self.finish_call(application, None);
         }
         let Some((host, down_since)) = call.host.clone() else { return };
         let link = self.view(node).alive(&host).map(|member| member.link);
@@ -79,19 +84,40 @@ impl World {
     }
 
     fn start_call(&mut self, application: usize) {
+        if self.is_quiet || self.applications[application].delegated_for.is_some() {
+            return;
+        }
         let node = self.random.random_range(0..self.nodes.len());
         if !self.nodes[node].runs(self.now) || self.now < self.nodes[node].ready_at {
             return;
         }
         self.numbered += 1;
         let (number, now) = (self.numbered, self.instant());
-        let call = if self.random.random() { RoomCall::Room } else { numbered_message(number) };
-        let mut route = CallRoute::new(number.to_string(), &call, now);
+        let call = if self.has_subrooms() {
+            self.call_for_large_room(&self.applications[application].room.clone(), number)
+        } else if self.random.random() {
+            RoomCall::Room
+        } else {
+            numbered_message(number)
+        };
+        let route = CallRoute::new(number.to_string(), &call, now);
+        self.begin_call(application, node, number, call, route);
+    }
+
+    pub(crate) fn begin_call(
+        &mut self,
+        application: usize,
+        node: usize,
+        number: u64,
+        call: RoomCall,
+        mut route: CallRoute,
+    ) {
+        let now = self.instant();
         let is_here = self.nodes[node].rooms.contains_key(&self.applications[application].room);
         let step = route.start(is_here.then(|| self.nodes[node].member()), now);
         let (boot, started_at) = (self.nodes[node].boot, self.now);
         self.applications[application].call =
-            Some(PendingCall { node, boot, number, started_at, call, route, request: 0, host: None });
+            Some(PendingCall { node, boot, number, started_at, call, attempt: None, route, request: 0, host: None });
         self.perform_step(application, step);
     }
 
@@ -123,7 +149,7 @@ impl World {
                 if self.plan.bug == Some(Bug::RepeatsChanges) {
                     (attempt.id, attempt.repeats_after_ms) = (request.to_string(), None);
                 }
-                call.host = Some((host.clone(), None));
+                (call.host, call.attempt) = (Some((host.clone(), None)), Some(attempt.clone()));
                 let payload = Payload::Call { request, room, attempt, call: call.call.clone() };
                 let peer = self.nodes.iter().position(|peer| peer.node_id == host.node_id);
                 if !peer.is_some_and(|peer| self.relay(node, peer, host.boot_id.number(), payload)) {
@@ -134,18 +160,24 @@ impl World {
                 let is_absent = self.survey(node, &room).is_some_and(|survey| survey.is_absent(&room));
                 self.call_event(application, CallEvent::Surveyed { is_absent });
             }
-            CallStep::Finish(result) => {
-                match result {
-                    Ok(answer) => self.judge_answer(application, answer),
-                    Err(_) => self.report.calls_unavailable += 1,
-                }
-                self.applications[application].call = None;
-            }
+            CallStep::Finish(result) => self.finish_call(application, result.ok()),
         }
     }
 
+    fn finish_call(&mut self, application: usize, answer: Option<RoomAnswer>) {
+        let Application { call: Some(call), delegated_for, .. } = &self.applications[application] else { return };
+        let runs = self.nodes[call.node].runs(self.now) && self.nodes[call.node].boot == call.boot;
+        match (*delegated_for, answer) {
+            (Some(request), answer) if runs => self.end_delegation(call.node, request, answer),
+            (Some(_), _) => {}
+            (None, Some(answer)) => self.judge_answer(application, answer),
+            (None, None) => self.report.calls_unavailable += 1,
+        }
+        self.applications[application].call = None;
+    }
+
     /// Asks the linked nodes for a room. They answer at once.
-    fn survey(&self, node: usize, room: &str) -> Option<Survey> {
+    pub(crate) fn survey(&self, node: usize, room: &str) -> Option<Survey> {
         let view = self.view(node);
         let linked = view.living().filter(|member| matches!(member.link, LinkState::Up | LinkState::Own));
         let answers = linked.filter_map(|member| {
@@ -198,6 +230,9 @@ impl World {
 
     pub(crate) fn send_call_reply(&mut self, node: usize, request: u64, reply: HostReply) {
         let Some(application) = self.application_of(request) else { return };
+        if let HostReply::Answered(RoomAnswer::Delegated(subroom)) = reply {
+            return self.delegate(node, application, request, subroom);
+        }
         if reply == HostReply::Answered(RoomAnswer::Done) {
             self.judge_change(application, node);
         }

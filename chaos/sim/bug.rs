@@ -27,11 +27,19 @@ pub enum Bug {
     SilenceMeansMissing,
     /// A caller of the server API repeats a change as a new call.
     RepeatsChanges,
+    /// A subroom does not attach again after it has lost its root.
+    AttachesOnce,
+    /// A part takes a track from its first node for ever.
+    KeepsSources,
+    /// A checkpoint starts at the host's next SRTP index.
+    ReusesIndices,
+    /// A subroom that has closed stays at its node.
+    KeepsSubrooms,
 }
 
 impl Bug {
     /// All deliberate bugs.
-    pub const ALL: [Self; 11] = [
+    pub const ALL: [Self; 15] = [
         Self::KeepsServing,
         Self::LosesAcknowledged,
         Self::KeepsGhosts,
@@ -43,6 +51,10 @@ impl Bug {
         Self::SwallowsMessages,
         Self::SilenceMeansMissing,
         Self::RepeatsChanges,
+        Self::AttachesOnce,
+        Self::KeepsSources,
+        Self::ReusesIndices,
+        Self::KeepsSubrooms,
     ];
 
     /// The name of the invariant that detects the bug.
@@ -60,7 +72,17 @@ impl Bug {
             Self::SwallowsMessages => "messages arrive",
             Self::SilenceMeansMissing => "true answers",
             Self::RepeatsChanges => "applied once",
+            Self::AttachesOnce => "one room",
+            Self::KeepsSources => "right sources",
+            Self::ReusesIndices => "indices used once",
+            Self::KeepsSubrooms => "parts end",
         }
+    }
+
+    /// Whether the bug has an effect only in rooms with subrooms.
+    #[must_use]
+    pub fn needs_subrooms(self) -> bool {
+        matches!(self, Self::AttachesOnce | Self::KeepsSources | Self::ReusesIndices | Self::KeepsSubrooms)
     }
 }
 

@@ -190,7 +190,8 @@ pub fn summary(outcome: &Outcome) -> String {
         format!("interruptions: {}", spread(&of.outages_ms)),
         format!("{} messages between nodes; {} seeds run twice and compared", of.messages, outcome.compared),
     ];
-    lines.join("\n")
+    let subrooms = (of.subrooms.started > 0).then(|| of.subrooms.to_string());
+    lines.into_iter().chain(subrooms).collect::<Vec<_>>().join("\n")
 }
 
 /// Percentiles of sorted values.

@@ -1,6 +1,7 @@
 //! A simulated client: its connection, and what it has received in its session.
 
 use starling_cluster_types::member::MemberId;
+use starling_core::Routing;
 use starling_placement::Epoch;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,13 +9,17 @@ use std::collections::{BTreeMap, BTreeSet};
 #[derive(Debug)]
 pub(crate) struct Client {
     pub(crate) room: String,
+    /// The root or subroom to which the client is connected, or on its way.
+    pub(crate) part: String,
+    /// The way of the current join or resume through a large room.
+    pub(crate) routing: Routing,
     /// The side of a partition that the client reaches; `None` = every node.
     pub(crate) side: Option<u8>,
     pub(crate) stage: Stage,
-    /// Greatest epoch that the client has received (rule 5).
-    pub(crate) seen: Option<Epoch>,
-    /// The host that did not answer; the next locate request names it.
-    pub(crate) failed_host: Option<MemberId>,
+    /// Greatest epoch that the client has received (rule 5), by part.
+    pub(crate) seen: BTreeMap<String, Epoch>,
+    /// The host that did not answer, by part; the next locate request names it.
+    pub(crate) failed_hosts: BTreeMap<String, MemberId>,
     pub(crate) signal_node: usize,
     /// Requests so far, so that each has a number of its own.
     pub(crate) tries: u64,
@@ -27,6 +32,10 @@ pub(crate) struct Client {
     /// Time at which its transports are connected.
     pub(crate) open_at: u64,
     pub(crate) session: ClientSession,
+    /// The last session that a join of the client has started, even one that the client had given up.
+    pub(crate) latest_sid: String,
+    /// Calls of the server API that remove the client and have not ended a session yet.
+    pub(crate) removals_due: u32,
 }
 
 /// The state of a client's connection.
@@ -45,11 +54,15 @@ pub(crate) enum Stage {
 impl Client {
     pub(crate) fn new(room: String, comes_at: u64) -> Self {
         Self {
+            part: room.clone(),
             room,
+            routing: Routing::default(),
+            latest_sid: String::new(),
+            removals_due: 0,
             side: None,
             stage: Stage::Away { until: comes_at },
-            seen: None,
-            failed_host: None,
+            seen: BTreeMap::new(),
+            failed_hosts: BTreeMap::new(),
             signal_node: 0,
             tries: 0,
             joined: false,
@@ -66,6 +79,9 @@ impl Client {
 pub(crate) struct ClientSession {
     /// `PA_…`, once received.
     pub(crate) sid: Option<String>,
+    /// The root or subroom with the session.
+    pub(crate) part: String,
+    pub(crate) joined_at: u64,
     /// Sids of the tracks that the client has published.
     pub(crate) tracks: Vec<String>,
     /// Sequence number of the last reliable message that the client has sent.
@@ -95,4 +111,13 @@ pub(crate) enum PendingRequest {
 /// The client that sent a request, from its number.
 pub(crate) fn client_of(request: u64) -> usize {
     usize::try_from(request & 0xffff).unwrap_or_default()
+}
+
+pub(crate) fn identity(client: usize) -> String {
+    format!("client-{client}")
+}
+
+/// The client with this identity.
+pub(crate) fn client_named(identity: &str) -> Option<usize> {
+    identity.strip_prefix("client-")?.parse().ok()
 }

@@ -10,6 +10,7 @@ use crate::payload::Payload;
 use crate::world::World;
 use rand::Rng;
 use starling_cluster_types::member::MemberId;
+use starling_core::{Routing, Ticket};
 use starling_placement::{AttachRefusal, Epoch, Input, LocateError, Located, RoomHints};
 
 /// Interval at which a client checks its connection, milliseconds.
@@ -18,8 +19,10 @@ pub(crate) const CHECK_MS: u64 = 100;
 const SILENCE_MS: u64 = 2_000;
 /// Time after which a client abandons an attempt without an answer, milliseconds.
 const TRY_MS: u64 = 2_500;
+/// Further time in a room with subrooms, where a join may wait for an attachment, milliseconds.
+const ATTACH_WAIT_MS: u64 = 1_000;
 /// Pause after a refusal, milliseconds.
-const REST_MS: u64 = 200;
+pub(crate) const REST_MS: u64 = 200;
 
 impl World {
     /// Whether packets of the client reach the node.
@@ -34,7 +37,7 @@ impl World {
         if !node.up || !node.is(member) {
             return None;
         }
-        let room = node.rooms.get(&self.clients[client].room)?;
+        let room = node.rooms.get(&self.clients[client].part)?;
         room.participants.contains_key(&client).then_some(*host)
     }
 
@@ -59,7 +62,7 @@ impl World {
     fn leave_failed_host(&mut self, client: usize) {
         let one = &mut self.clients[client];
         if let Stage::Attaching { member, .. } | Stage::Connected { member, .. } = &one.stage {
-            one.failed_host = Some(member.clone());
+            one.failed_hosts.insert(one.part.clone(), member.clone());
         }
         self.pause_client(client, 0);
     }
@@ -83,7 +86,7 @@ impl World {
         }
     }
 
-    fn pause_client(&mut self, client: usize, rest: u64) {
+    pub(crate) fn pause_client(&mut self, client: usize, rest: u64) {
         self.clients[client].stage = Stage::Away { until: self.now + rest };
         if rest == 0 {
             self.locate_room(client);
@@ -98,14 +101,38 @@ impl World {
             return;
         }
         let signal_node = open[self.random.random_range(0..open.len())];
+        let one = &mut self.clients[client];
+        (one.signal_node, one.routing) = (signal_node, Routing::default());
+        self.locate_part(client);
+    }
+
+    /// The signal node follows the root's ticket, as in `actors/node/subrooms.rs`.
+    pub(crate) fn follow_ticket(&mut self, client: usize, ticket: Ticket) {
+        self.report.subrooms.tickets += 1;
+        self.clients[client].routing.ticket = Some(ticket);
+        self.locate_part(client);
+    }
+
+    /// A node has no place for a join. If that is the host of a subroom, the root decides again.
+    pub(crate) fn return_to_root(&mut self, client: usize) {
+        let routing = &mut self.clients[client].routing;
+        let Some(ticket) = routing.ticket.take() else { return self.pause_client(client, REST_MS) };
+        routing.refused_by.push(ticket.subroom);
+        self.report.subrooms.refusals += 1;
+        self.locate_part(client);
+    }
+
+    /// Locates the subroom of the client's ticket, or else the root.
+    fn locate_part(&mut self, client: usize) {
         let request = self.next_request(client);
         let one = &mut self.clients[client];
-        one.signal_node = signal_node;
+        one.part = one.routing.ticket.as_ref().map_or(&one.room, |ticket| &ticket.subroom).clone();
         one.stage = Stage::Locating { request, until: self.now + TRY_MS };
-        let (room, failed_host) = (one.room.clone(), one.failed_host.clone());
+        let (room, failed_host) = (one.part.clone(), one.failed_hosts.get(&one.part).cloned());
+        let (signal_node, create) = (one.signal_node, one.routing.ticket.is_none() || one.session.sid.is_none());
         let max_participants = if self.plan.crowded { PARTICIPANTS } else { 0 };
         let hints = RoomHints { max_participants, ..RoomHints::default() };
-        self.input(signal_node, Input::Locate { request, room, create: true, hints, failed_host });
+        self.input(signal_node, Input::Locate { request, room, create, hints, failed_host });
     }
 
     /// A request number from which [`client_of`] returns the client.
@@ -121,9 +148,17 @@ impl World {
         if !current || self.clients[client].signal_node != signal_node {
             return;
         }
-        self.clients[client].failed_host = None;
+        let one = &mut self.clients[client];
+        one.failed_hosts.remove(&one.part);
+        let (part, is_join) = (one.part.clone(), one.session.sid.is_none());
         match result {
             Ok(Located { host, epoch }) => self.attach_client(client, &host, epoch),
+            Err(LocateError::NoCapacity { .. }) if is_join => self.return_to_root(client),
+            Err(LocateError::NotFound) if self.survey(signal_node, &part).is_some_and(|it| it.is_absent(&part)) => {
+                self.judge_refused(client, signal_node);
+                self.reset_session(client);
+                self.pause_client(client, REST_MS);
+            }
             Err(_) => self.pause_client(client, REST_MS),
         }
     }
@@ -132,7 +167,7 @@ impl World {
     fn attach_client(&mut self, client: usize, member: &MemberId, epoch: Epoch) {
         let Some(host) = self.nodes.iter().position(|node| node.node_id == member.node_id) else { return };
         let request = self.next_request(client);
-        let until = self.now + TRY_MS;
+        let until = self.now + TRY_MS + if self.has_subrooms() { ATTACH_WAIT_MS } else { 0 };
         let signal_node = self.clients[client].signal_node;
         self.clients[client].stage = Stage::Attaching { request, host, member: member.clone(), until };
         let boot = member.boot_id.number();
@@ -140,7 +175,7 @@ impl World {
             signal_node,
             host,
             boot,
-            Payload::Input(Input::Attach { request, room: self.clients[client].room.clone(), epoch: Some(epoch) }),
+            Payload::Input(Input::Attach { request, room: self.clients[client].part.clone(), epoch: Some(epoch) }),
         );
     }
 
@@ -154,7 +189,8 @@ impl World {
         match result {
             Ok(epoch) => {
                 let one = &mut self.clients[client];
-                one.seen = one.seen.take().max(Some(epoch));
+                let greatest = one.seen.remove(&one.part).max(Some(epoch));
+                one.seen.extend(greatest.map(|epoch| (one.part.clone(), epoch)));
                 self.request_session(client, at, request);
             }
             Err(AttachRefusal::Moved { winner, epoch }) => self.redirect_client(client, winner, epoch),
@@ -179,14 +215,15 @@ impl World {
     pub(crate) fn refuse_client(&mut self, client: usize, request: u64) {
         let Stage::Attaching { request: pending, member, .. } = self.clients[client].stage.clone() else { return };
         if pending == request {
-            self.clients[client].failed_host = Some(member);
-            self.clients[client].stage = Stage::Away { until: self.now + REST_MS };
+            let one = &mut self.clients[client];
+            one.failed_hosts.insert(one.part.clone(), member);
+            one.stage = Stage::Away { until: self.now + REST_MS };
         }
     }
 
     /// Connects the client to its room; returns whether the room still has its session.
     pub(crate) fn connect_client(&mut self, client: usize, host: usize, sid: String) -> bool {
-        let (now, member, room) = (self.now, self.nodes[host].member(), self.clients[client].room.clone());
+        let (now, member, room) = (self.now, self.nodes[host].member(), self.clients[client].part.clone());
         let instant = self.instant();
         let Some(actor) = self.nodes[host].rooms.get_mut(&room).filter(|actor| actor.core.has_session(&sid)) else {
             self.clients[client].stage = Stage::Away { until: now + REST_MS };
@@ -219,12 +256,17 @@ impl World {
     pub(crate) fn redirect_client(&mut self, client: usize, winner: MemberId, epoch: Epoch) {
         if let Stage::Connected { host, .. } = self.clients[client].stage {
             self.leave(client, host);
+            // A resume in a subroom needs a new ticket.
+            if self.clients[client].routing.ticket.is_some() {
+                return self.pause_client(client, 0);
+            }
         }
-        if self.clients[client].seen.as_ref().is_some_and(|seen| epoch <= *seen) {
+        let one = &mut self.clients[client];
+        if one.seen.get(&one.part).is_some_and(|seen| epoch <= *seen) {
             self.pause_client(client, REST_MS);
             return;
         }
-        self.clients[client].seen = Some(epoch.clone());
+        one.seen.insert(one.part.clone(), epoch.clone());
         self.attach_client(client, &winner, epoch);
     }
 
@@ -234,7 +276,7 @@ impl World {
         if !self.nodes[host].runs(self.now) {
             return;
         }
-        let room = self.clients[client].room.clone();
+        let room = self.clients[client].part.clone();
         let Some(actor) = self.nodes[host].rooms.get_mut(&room) else { return };
         if let Some(sid) = actor.participants.remove(&client) {
             self.report_client_lost(host, &room, &sid);

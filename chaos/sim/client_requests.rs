@@ -1,12 +1,14 @@
 //! Requests of simulated clients in their rooms.
 
 use crate::actors::RoomRequest;
-use crate::client::{ClientSession, PendingRequest, Stage, client_of};
+use crate::client::{ClientSession, PendingRequest, Stage, client_of, identity};
 use crate::event::Event;
 use crate::node::Retired;
 use crate::payload::Payload;
 use crate::world::World;
 use rand::Rng;
+use starling_core::{JoinError, Surroundings};
+use starling_protocol::subroom::is_subroom;
 
 /// A client sends a request at one in this many checks of its connection.
 const REQUEST_ONE_IN: u32 = 12;
@@ -14,6 +16,8 @@ const REQUEST_ONE_IN: u32 = 12;
 const TRACKS_MAX: usize = 3;
 /// A request without a response is dropped after this, milliseconds.
 const REQUEST_MS: u64 = 3_000;
+/// One in this many joins of a room with subrooms finds its node full.
+const FULL_ONE_IN: u32 = 20;
 
 impl World {
     /// Whether the client's session is at this node, from both sides.
@@ -25,20 +29,21 @@ impl World {
     /// Joins or resumes at the host that admitted the client.
     pub(crate) fn request_session(&mut self, client: usize, host: usize, number: u64) {
         let one = &self.clients[client];
-        let identity = identity(client);
+        let (identity, routing) = (identity(client), Box::new(one.routing.clone()));
         let request = match one.session.sid.clone() {
-            Some(sid) => RoomRequest::Resume { identity, sid, tracks: one.session.tracks.clone(), number },
-            None => RoomRequest::Join { identity, number },
+            Some(sid) => RoomRequest::Resume { identity, sid, tracks: one.session.tracks.clone(), routing, number },
+            None => RoomRequest::Join { identity, routing, number },
         };
-        let (signal_node, boot, room) = (one.signal_node, self.nodes[host].boot, one.room.clone());
+        let (signal_node, boot, room) = (one.signal_node, self.nodes[host].boot, one.part.clone());
         if !self.relay(signal_node, host, boot, Payload::Request { room, request }) {
             self.refuse_client(client, number);
         }
     }
 
     /// A client's request arrives at the room's node.
-    pub(crate) fn receive_request(&mut self, node: usize, room: &str, request: RoomRequest) {
+    pub(crate) fn receive_request(&mut self, node: usize, room: &str, mut request: RoomRequest) {
         if self.nodes[node].rooms.contains_key(room) {
+            self.add_surroundings(node, &mut request);
             self.with_room(node, room, |core, now| core.request(request, now));
             return;
         }
@@ -59,9 +64,21 @@ impl World {
         }
     }
 
+    /// The host describes its node and the cluster for a join. Now and then the node is full.
+    fn add_surroundings(&mut self, node: usize, request: &mut RoomRequest) {
+        if let RoomRequest::Join { routing, number, .. } = request
+            && self.has_subrooms()
+        {
+            let is_full = !self.healed && self.random.random_ratio(1, FULL_ONE_IN);
+            let full = is_full.then(|| JoinError::NodeFull { what: "participants".into(), limit: 1 });
+            let signal_node = &self.nodes[self.clients[client_of(*number)].signal_node].node_id;
+            routing.surroundings = Surroundings::of(&self.view(node), signal_node, full);
+        }
+    }
+
     /// The session is lost: the client has to join again.
     pub(crate) fn reset_session(&mut self, client: usize) {
-        let room = self.clients[client].room.clone();
+        let room = self.clients[client].session.part.clone();
         if let Some(sid) = self.clients[client].session.sid.take() {
             self.drop_session_facts(&room, &sid);
         }
@@ -74,7 +91,7 @@ impl World {
         let Some(sid) = session.sid.clone() else { return };
         let has = last.map(|_| session.has.iter().map(|(sender, last)| (sender.clone(), *last)).collect());
         let repeated: Vec<u32> = last.map(|last| (last + 1..=session.sent).collect()).unwrap_or_default();
-        let (boot, room) = (self.nodes[host].boot, self.clients[client].room.clone());
+        let (boot, room) = (self.nodes[host].boot, self.clients[client].part.clone());
         let at = self.now + self.random.random_range(30..80);
         let messages = repeated.into_iter().map(|sequence| RoomRequest::SendMessage { sid: sid.clone(), sequence });
         self.schedule(at, Event::DataChannelOpen { client, host: self.nodes[host].member() });
@@ -85,9 +102,27 @@ impl World {
         self.clients[client].open_at = at;
     }
 
+    /// Each client sends a last message, and nothing changes from then on.
+    pub(crate) fn send_last_messages(&mut self) {
+        self.is_quiet = true;
+        for client in 0..self.clients.len() {
+            if let Some((host, sid)) = self.connected_node(client).zip(self.clients[client].session.sid.clone()) {
+                self.send_message(client, host, sid);
+            }
+        }
+    }
+
+    fn send_message(&mut self, client: usize, host: usize, sid: String) {
+        let one = &mut self.clients[client];
+        one.session.sent += 1;
+        let request = RoomRequest::SendMessage { sid, sequence: one.session.sent };
+        let payload = Payload::Request { room: one.part.clone(), request };
+        self.schedule(self.now + 2, Event::Local { node: host, boot: self.nodes[host].boot, payload });
+    }
+
     /// A connected client sends a random request now and then.
     pub(crate) fn maybe_send_request(&mut self, client: usize, host: usize) {
-        if self.now <= self.clients[client].open_at || !self.random.random_ratio(1, REQUEST_ONE_IN) {
+        if self.is_quiet || self.now <= self.clients[client].open_at || !self.random.random_ratio(1, REQUEST_ONE_IN) {
             return;
         }
         let now = self.now;
@@ -96,7 +131,7 @@ impl World {
         // A client has one request at a time, and only one client per room changes the room's metadata. Hence requests
         // complete in order, and the greatest number is the latest change.
         let is_free = self.clients[client].session.pending.is_empty();
-        let changes_room = is_free && client < self.plan.rooms;
+        let changes_room = is_free && client < self.plan.rooms && !is_subroom(&self.clients[client].part);
         let kind = self.random.random_range(0..8);
         let number = self.next_request(client);
         self.numbered += 1;
@@ -115,22 +150,11 @@ impl World {
             3 if changes_room => {
                 (RoomRequest::SetRoomMetadata { metadata: counted, number }, PendingRequest::SetRoomMetadata(counted))
             }
-            _ => {
-                session.sent += 1;
-                let request = RoomRequest::SendMessage { sid, sequence: session.sent };
-                let (boot, room) = (self.nodes[host].boot, self.clients[client].room.clone());
-                let payload = Payload::Request { room, request };
-                self.schedule(now + 2, Event::Local { node: host, boot, payload });
-                return;
-            }
+            _ => return self.send_message(client, host, sid),
         };
         session.pending.insert(number, (now, pending));
         let (signal_node, boot, room) =
-            (self.clients[client].signal_node, self.nodes[host].boot, self.clients[client].room.clone());
+            (self.clients[client].signal_node, self.nodes[host].boot, self.clients[client].part.clone());
         self.relay(signal_node, host, boot, Payload::Request { room, request });
     }
-}
-
-fn identity(client: usize) -> String {
-    format!("client-{client}")
 }

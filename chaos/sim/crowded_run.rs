@@ -105,9 +105,10 @@ impl World {
         Ok(())
     }
 
-    fn release_client(&mut self, client: usize) {
+    /// A client leaves its room and does not return.
+    pub(crate) fn release_client(&mut self, client: usize) {
         if let Stage::Connected { host, .. } = self.clients[client].stage {
-            let room = self.clients[client].room.clone();
+            let room = self.clients[client].part.clone();
             let sid = self.nodes[host].rooms.get_mut(&room).and_then(|actor| actor.participants.remove(&client));
             if let Some(sid) = sid {
                 self.with_room(host, &room, |core, now| core.client_left(&sid, now));

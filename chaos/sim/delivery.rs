@@ -80,6 +80,8 @@ impl World {
             Payload::Replication { from, message } => self.receive_replication(node, &from, message),
             Payload::Request { room, request } => self.receive_request(node, &room, request),
             Payload::Call { request, room, attempt, call } => self.receive_call(node, request, room, attempt, call),
+            Payload::ToPart { from, message } => self.receive_for_part(node, from, message),
+            Payload::Fencing { from, part, message } => self.receive_fencing(node, &from, &part, message),
             Payload::CallReply { request, reply } => self.receive_call_reply(request, reply),
             Payload::Fetch { from, room, epoch } => self.fetch(node, &from, room, epoch),
             Payload::Fetched { from, room, epoch, replica } => self.fetched(node, from, &room, &epoch, replica),

@@ -5,6 +5,7 @@ use crate::bug::Bug;
 use crate::event::Phase;
 use crate::migration::{RoomOrigin, record_target};
 use crate::payload::Payload;
+use crate::subrooms::ROOT_REQUESTS;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
 use rand::Rng;
@@ -26,6 +27,9 @@ impl World {
             Effect::Located { request, result } if request >= API_REQUESTS => self.call_located(request, result),
             Effect::Attached { request, result } if request >= API_REQUESTS => {
                 self.call_attached(node, request, result)
+            }
+            Effect::Located { request, result } if request >= ROOT_REQUESTS => {
+                self.root_located(node, request, result.ok().map(|located| located.host))
             }
             Effect::Located { request, result } => self.located(node, request, result),
             Effect::StartRoom { room, epoch, replica_at } => {

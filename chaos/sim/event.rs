@@ -91,6 +91,11 @@ pub(crate) enum Event {
         node: usize,
         boot: u64,
     },
+    /// A node encrypts packets and sends checkpoints.
+    MediaTick {
+        node: usize,
+        boot: u64,
+    },
     /// A node's link to another process ends.
     Lost {
         node: usize,
@@ -116,6 +121,7 @@ pub(crate) enum Event {
     /// A client receives the new host of its room.
     ClientRedirected {
         client: usize,
+        room: String,
         host: usize,
         winner: MemberId,
         epoch: Epoch,
@@ -126,6 +132,10 @@ pub(crate) enum Event {
     },
     /// A client disappears and does not return.
     ClientVanishes {
+        client: usize,
+    },
+    /// A client leaves and joins again later.
+    ClientLeaves {
         client: usize,
     },
     /// An additional random fault without a number.
@@ -163,6 +173,8 @@ pub(crate) enum Event {
 pub(crate) struct Response {
     pub(crate) host: usize,
     pub(crate) boot: u64,
+    /// The root or subroom that responds.
+    pub(crate) room: String,
     /// The number of the client's request.
     pub(crate) number: u64,
     pub(crate) answer: Answer,

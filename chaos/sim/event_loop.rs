@@ -56,12 +56,14 @@ impl World {
                     self.handle_payload(node, payload);
                 }
             }
+            Event::MediaTick { node, boot } => self.media_tick(node, boot),
+            Event::ClientLeaves { client } => self.begin_absence(client),
             Event::Boot { node } => self.boot(node),
             Event::ClientTick { client } => self.client_tick(client),
             Event::ApplicationTick { application } => self.application_tick(application),
-            Event::ClientRedirected { client, host, winner, epoch } => {
+            Event::ClientRedirected { client, room, host, winner, epoch } => {
                 let there = matches!(self.clients[client].stage, Stage::Connected { host: at, .. } if at == host);
-                if there {
+                if there && self.clients[client].part == room {
                     self.redirect_client(client, winner, epoch);
                 }
             }
@@ -153,8 +155,10 @@ impl World {
         let clients = &self.clients;
         let mut lost = Vec::new();
         for (room, actor) in &mut self.nodes[node].rooms {
-            let gone =
-                |client: &usize| !matches!(clients[*client].stage, Stage::Connected { host, .. } if host == node);
+            let gone = |client: &usize| {
+                clients[*client].part != *room
+                    || !matches!(clients[*client].stage, Stage::Connected { host, .. } if host == node)
+            };
             let gone = actor.participants.extract_if(.., |client, _| gone(client));
             lost.extend(gone.map(|(_, sid)| (room.clone(), sid)));
         }

@@ -3,6 +3,7 @@
 use crate::actors::ReplicaStore;
 use crate::event::Event;
 use crate::invariant::acknowledged::REPLICATED_AGAIN_MS;
+use crate::media::MEDIA_MS;
 use crate::node::{DuplicateNode, Seen};
 use crate::world::World;
 use rand::Rng;
@@ -60,7 +61,7 @@ impl World {
         (dead.prepared, dead.frozen, dead.moves) = (BTreeMap::new(), BTreeMap::new(), BTreeSet::new());
         (dead.replica_store, dead.replica_store_timer_at) = (ReplicaStore::default(), None);
         (dead.starting, dead.retired) = (BTreeMap::new(), BTreeMap::new());
-        dead.late_searches = BTreeMap::new();
+        (dead.late_searches, dead.connections) = (BTreeMap::new(), BTreeMap::new());
         let member = dead.member();
         for event in std::mem::take(&mut dead.held) {
             self.schedule(self.now, event);
@@ -101,6 +102,9 @@ impl World {
         self.input(node, Input::View(view));
         self.schedule(self.now + 1, Event::MembershipPoll { node, boot });
         self.schedule(self.now + 500, Event::DetectLostClients { node, boot });
+        if self.has_subrooms() {
+            self.schedule(self.now + MEDIA_MS, Event::MediaTick { node, boot });
+        }
     }
 
     /// Splits the nodes into two sides. Each client reaches one side, or both.

@@ -30,6 +30,9 @@ impl World {
         }
         self.schedule_faults(come);
         self.start_applications(come);
+        if self.has_subrooms() {
+            self.schedule_absences(come);
+        }
         // Keep at least two clients per room.
         let first = self.plan.clients.saturating_sub(VANISHING_CLIENTS).max(2 * self.plan.rooms);
         for client in first..self.plan.clients {
@@ -43,7 +46,13 @@ impl World {
         } else {
             self.converge()?;
             self.judge_drain()?;
+            if self.has_subrooms() {
+                self.send_last_messages();
+            }
             self.judge_documents()?;
+        }
+        if self.has_subrooms() {
+            self.judge_parts()?;
         }
         self.report.history = self.history.fingerprint();
         Ok(self.report)

@@ -1,4 +1,4 @@
-//! Simulation of whole clusters in virtual time: placement cores, rooms with their replicas, clients and applications, under late
+//! Simulation of whole clusters in virtual time: placement cores, rooms with their replicas and subrooms, clients and applications, under late
 //! views, delays, broken links, lost acknowledgements, crashes, pauses, partitions, duplicate nodes, drains, moves and
 //! load balancing. A seed determines the whole history. After the faults the cluster heals, and the invariants are
 //! checked.
@@ -16,6 +16,7 @@ mod client_connection;
 mod client_requests;
 mod command;
 mod crowded_run;
+mod delegations;
 mod delivery;
 mod effects;
 mod event;
@@ -26,6 +27,7 @@ mod fingerprint;
 mod history;
 mod invariant;
 mod late_replicas;
+mod media;
 mod membership;
 mod migration;
 mod migration_faults;
@@ -38,6 +40,9 @@ mod retired_rooms;
 mod room_start;
 mod rooms;
 mod scaled_run;
+mod subroom_report;
+mod subroom_run;
+mod subrooms;
 mod trace;
 mod violation;
 mod world;
@@ -48,6 +53,7 @@ pub use campaign::{Campaign, Failure, Outcome, shrink, summary};
 pub use command::command;
 pub use fencing::{FencingReport, ReusedIndex, simulate_fencing};
 pub use plan::{Plan, Report};
+pub use subroom_report::{PartCounts, SubroomReport};
 pub use violation::{BrokenInvariant, Violation};
 
 /// Runs one history.

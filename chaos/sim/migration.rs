@@ -38,7 +38,9 @@ impl World {
         }
         if self.nodes[node].runs(self.now) {
             self.requested_moves += 1;
-            let (request, room) = (self.requested_moves, self.clients[client].room.clone());
+            let moves_part = self.has_subrooms() && self.random.random_ratio(2, 3);
+            let one = &self.clients[client];
+            let (request, room) = (self.requested_moves, if moves_part { &one.part } else { &one.room }.clone());
             self.nodes[node].moves.insert(request);
             self.input(node, Input::Move { request, room, to });
         }

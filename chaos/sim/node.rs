@@ -1,6 +1,6 @@
 //! A simulated node: its placement core, its rooms, and its view of the cluster.
 
-use crate::actors::{Replica, ReplicaStore, Room};
+use crate::actors::{Connections, Replica, ReplicaStore, Room};
 use crate::event::Event;
 use starling_cluster_types::member::{BootId, MemberId, NodeId};
 use starling_core::LateReplicas;
@@ -50,6 +50,8 @@ pub(crate) struct Node {
     pub(crate) late_searches: BTreeMap<String, LateSearch>,
     /// Rooms that moved to other nodes, by a number of their own.
     pub(crate) retired: BTreeMap<u64, Retired>,
+    /// Connections of roots and subrooms, of which this node is the host, the standby or the witness.
+    pub(crate) connections: BTreeMap<String, Connections>,
     /// Number of times that each room ended here or moved away.
     pub(crate) ends: BTreeMap<String, u64>,
     /// Moves that this node's operators wait for.
@@ -168,6 +170,7 @@ impl Node {
             late_searches: BTreeMap::new(),
             retired: BTreeMap::new(),
             ends: BTreeMap::new(),
+            connections: BTreeMap::new(),
             ready_at: 0,
             draining: false,
             core: None,

@@ -1,8 +1,8 @@
 //! Payloads between simulated nodes, and of a node to itself.
 
-use crate::actors::{Replica, ReplicationMessage, RoomRequest};
+use crate::actors::{FencingMessage, Replica, ReplicationMessage, RoomRequest};
 use starling_cluster_types::member::MemberId;
-use starling_core::{Attempt, HostReply, RoomCall};
+use starling_core::{Attempt, HostReply, RoomCall, SubroomMessage};
 use starling_placement::{Epoch, Input};
 
 /// A payload between two nodes, or of a node to itself.
@@ -18,6 +18,10 @@ pub(crate) enum Payload {
     Call { request: u64, room: String, attempt: Attempt, call: RoomCall },
     /// The reply to [`Payload::Call`].
     CallReply { request: u64, reply: HostReply },
+    /// A message between a root and a subroom.
+    ToPart { from: MemberId, message: Box<SubroomMessage> },
+    /// A message about the connections of a root or subroom.
+    Fencing { from: MemberId, part: String, message: FencingMessage },
     /// Requests the replica of a room.
     Fetch { from: MemberId, room: String, epoch: Epoch },
     /// The answer to [`Payload::Fetch`].

@@ -1,6 +1,7 @@
 //! The size of a simulated cluster, its faults, and the statistics of a history.
 
 use crate::bug::Bug;
+use crate::subroom_report::SubroomReport;
 use std::collections::BTreeSet;
 
 /// The size of a cluster and its faults. All times are milliseconds.
@@ -34,6 +35,8 @@ pub struct Plan {
     pub scaled: bool,
     /// Applications use the server API.
     pub applications: bool,
+    /// Sessions from which a room grows by subrooms; 0 = it does not.
+    pub subroom_size: usize,
     /// A deliberate bug of all nodes.
     pub bug: Option<Bug>,
     /// Numbers of the faults and moves that are left out.
@@ -61,6 +64,7 @@ impl Default for Plan {
             balanced: false,
             scaled: false,
             applications: false,
+            subroom_size: 0,
             bug: None,
             skipped: BTreeSet::new(),
             story: false,
@@ -152,6 +156,8 @@ pub struct Report {
     pub calls_answered: u64,
     /// Calls of the server API without one, or whose node failed.
     pub calls_unavailable: u64,
+    /// Events of rooms with subrooms.
+    pub subrooms: SubroomReport,
 }
 
 impl Plan {
@@ -177,6 +183,17 @@ impl Plan {
     #[must_use]
     pub fn with_applications(seed: u64) -> Self {
         Self { applications: true, ..Self::of_seed(seed) }
+    }
+
+    /// The plan of a seed for a room with two to four subrooms. Half of these plans have few faults, because several faults at
+    /// once excuse some losses.
+    #[must_use]
+    pub fn with_subrooms(seed: u64) -> Self {
+        let choice = |divisor: u64, count: u64| usize::try_from(seed / divisor % count).unwrap_or_default();
+        let (faults, moves, migration_faults) = [(6, 4, 3), (2, 1, 0)][choice(5, 2)];
+        let (subroom_size, applications) = (2 + choice(10, 2), choice(1, 3) == 0);
+        let usual = Self { rooms: 1, clients: 9, faults_ms: 20_000, converge_ms: 6_000, ..Self::of_seed(seed) };
+        Self { faults, moves, migration_faults, subroom_size, applications, ..usual }
     }
 
     /// The plan of a seed for a cluster that balances its loads.
@@ -216,6 +233,7 @@ impl Report {
         self.migration_fault_hits.iter_mut().zip(other.migration_fault_hits).for_each(|(sum, of)| *sum += of);
         self.faults.iter_mut().zip(other.faults).for_each(|(sum, of)| *sum += of);
         self.waiting = self.waiting.max(other.waiting);
+        self.subrooms.add(other.subrooms);
         let sums: [(&mut u64, u64); 32] = [
             (&mut self.messages, other.messages),
             (&mut self.placed, other.placed),

@@ -1,7 +1,8 @@
 //! Responses of rooms to their clients, forwarded by the signal node.
 
 use crate::actors::{Answer, Fact};
-use crate::client::{ClientSession, PendingRequest, Stage, client_of};
+use crate::client::{Client, ClientSession, PendingRequest, Stage, client_of};
+use crate::client_connection::REST_MS;
 use crate::delivery::HELD_MS;
 use crate::event::{Event, Response};
 use crate::retired_rooms::MERGE_CALLS;
@@ -22,7 +23,10 @@ impl World {
         let standby = self.nodes[node].rooms.get(room).and_then(|actor| actor.core.hosted().standby()).cloned();
         let (at, boot) = (self.now + self.random.random_range(1..6), self.nodes[node].boot);
         let replica_store = standby.filter(|_| is_acknowledged);
-        self.schedule(at, Event::Response(Response { host: node, boot, number, answer, replica_store }));
+        self.schedule(
+            at,
+            Event::Response(Response { host: node, boot, room: room.to_owned(), number, answer, replica_store }),
+        );
     }
 
     /// Delivers the response unless the host has crashed. During a partition TCP holds it for a client that waits for
@@ -42,7 +46,7 @@ impl World {
             self.schedule(self.now + HELD_MS, Event::Response(response));
             return;
         }
-        let room = self.clients[client].room.clone();
+        let room = response.room;
         // The host sent the response just before it retired the room.
         let is_exempt = !self.nodes[host].rooms.contains_key(&room) && self.was_contested(&room);
         let is_acknowledged = response.replica_store.is_some();
@@ -54,6 +58,9 @@ impl World {
             Answer::Resumed { sid, last_sequence, is_rebuilt } if waits && is_reachable => {
                 self.resumed(client, host, sid, last_sequence, is_rebuilt)
             }
+            Answer::Subroom(ticket) if waits && is_reachable => return self.follow_ticket(client, ticket),
+            Answer::Full if waits && is_reachable => return self.return_to_root(client),
+            Answer::Unavailable if waits && is_reachable => return self.pause_client(client, REST_MS),
             Answer::Refused if waits && is_reachable => {
                 self.judge_refused(client, host);
                 self.reset_session(client);
@@ -61,7 +68,7 @@ impl World {
                 Vec::new()
             }
             Answer::Joined { sid } | Answer::Resumed { sid, .. } => {
-                self.abandon(client, host, &sid);
+                self.abandon(client, host, &room, &sid);
                 Vec::new()
             }
             Answer::Published { track } if is_reachable => {
@@ -76,8 +83,13 @@ impl World {
     }
 
     fn joined(&mut self, client: usize, host: usize, sid: String) -> Vec<Fact> {
-        self.clients[client].session = ClientSession::default();
-        self.clients[client].session.sid = Some(sid.clone());
+        let one = &mut self.clients[client];
+        one.session = ClientSession {
+            sid: Some(sid.clone()),
+            part: one.part.clone(),
+            joined_at: self.now,
+            ..ClientSession::default()
+        };
         if !self.connect_client(client, host, sid.clone()) {
             return Vec::new();
         }
@@ -90,11 +102,12 @@ impl World {
         self.report.rebuilt += u64::from(is_rebuilt);
         if is_rebuilt {
             // The rebuilt session has the metadata of its token, and has lost all later changes.
-            let room = self.clients[client].room.clone();
+            let room = self.clients[client].session.part.clone();
             self.drop_session_facts(&room, &sid);
         }
         let member = self.nodes[host].member();
-        let session = &mut self.clients[client].session;
+        let Client { session, part, .. } = &mut self.clients[client];
+        session.part.clone_from(part);
         if is_rebuilt {
             session.may_miss.extend(session.has.keys().cloned());
         }
@@ -108,10 +121,10 @@ impl World {
     }
 
     /// Removes a session whose client no longer waits for it: the client's WebSocket has closed.
-    fn abandon(&mut self, client: usize, host: usize, sid: &str) {
-        let room = self.clients[client].room.clone();
-        if !self.is_connected_to(client, host) {
-            self.report_client_lost(host, &room, sid);
+    fn abandon(&mut self, client: usize, host: usize, room: &str, sid: &str) {
+        let is_used = self.is_connected_to(client, host) && self.clients[client].part == room;
+        if !is_used || self.clients[client].session.sid.as_deref() != Some(sid) {
+            self.report_client_lost(host, room, sid);
         }
     }
 

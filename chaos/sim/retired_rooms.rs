@@ -26,7 +26,14 @@ impl World {
         }
         let Some(actor) = self.nodes[node].rooms.remove(room) else { return };
         let (number, room) = (self.next_call(), room.to_owned());
-        if !actor.core.hosted().is_frozen() {
+        let is_migration = actor.core.hosted().is_frozen();
+        if let Some(counts) = self.report.subrooms.of(actor.core.hosted().room()) {
+            *if is_migration { &mut counts.moves } else { &mut counts.conflicts } += 1;
+        }
+        if is_migration {
+            let now = self.instant();
+            self.with_connections(node, &room, |connections| connections.migrate(winner.clone(), now));
+        } else {
             self.exempt_contested(&room);
         }
         self.nodes[node].retired.insert(number, Retired { room, actor, is_transferred: false });
@@ -72,6 +79,7 @@ impl World {
         for output in outputs {
             match output {
                 Output::Cast { to, message } => self.cast(node, &to, message),
+                Output::ToPart { to, message } => self.send_to_part(node, to, message),
                 Output::Merge { winner, replica } => self.call_merge(node, number, &winner, &room, replica),
                 Output::KeepDeparted(departed) => {
                     self.nodes[node].replica_store.keep_departed(*departed, now);
@@ -80,9 +88,9 @@ impl World {
                 Output::Redirect { winner, epoch } => {
                     retired.is_transferred = true;
                     for client in &participants {
-                        let (winner, epoch) = (winner.clone(), epoch.clone());
+                        let (room, winner, epoch) = (room.clone(), winner.clone(), epoch.clone());
                         let at = self.now + self.random.random_range(5..40);
-                        self.schedule(at, Event::ClientRedirected { client: *client, host: node, winner, epoch });
+                        self.schedule(at, Event::ClientRedirected { client: *client, room, host: node, winner, epoch });
                     }
                 }
                 Output::CallReply { number, reply } => self.send_call_reply(node, number, reply),

@@ -9,6 +9,7 @@ use rand::Rng;
 use starling_cluster_types::member::MemberId;
 use starling_core::RoomInput;
 use starling_placement::{Epoch, Input};
+use starling_protocol::subroom::is_subroom;
 use std::collections::BTreeSet;
 
 /// Time that a new host waits for the reported replica, milliseconds: `FETCH_TIMEOUT` of
@@ -115,7 +116,7 @@ impl World {
         if refuses {
             *self.nodes[node].ends.entry(room.to_owned()).or_default() += 1;
         } else {
-            self.create_room(node, room, greatest, found.clone());
+            self.create_room(node, room, greatest, found.clone(), is_rescued);
             if let Some(first) = epochs.first().filter(|_| is_rescued) {
                 self.search_late_replicas(node, room, first.clone(), found.as_ref(), answered);
             }
@@ -136,7 +137,7 @@ impl World {
         self.schedule(at, Event::Local { node, boot, payload });
     }
 
-    fn create_room(&mut self, node: usize, room: &str, epoch: Epoch, found: Option<Replica>) {
+    fn create_room(&mut self, node: usize, room: &str, epoch: Epoch, found: Option<Replica>, is_rescued: bool) {
         let (now, me, seed) = (self.instant(), self.nodes[node].member(), self.random.random());
         self.report.restored += u64::from(found.is_some());
         self.judge_start(room, &epoch, found.as_ref());
@@ -149,6 +150,19 @@ impl World {
         });
         let mut core = Room::start(&self.kind, &me, room, epoch, found, seed, now);
         core.withholds_answers = self.plan.bug == Some(crate::bug::Bug::NeverAnswers);
+        core.keeps_sources = self.plan.bug == Some(crate::bug::Bug::KeepsSources);
+        if !is_restored {
+            self.report.subrooms.started += u64::from(is_subroom(room));
+            self.blank_starts.insert(room.to_owned(), self.now);
+        } else if let Some(counts) = self.report.subrooms.of(core.hosted().room()) {
+            counts.failovers += u64::from(is_rescued);
+        }
+        self.with_connections(node, room, |connections| {
+            connections.cancel_migration();
+            if is_rescued {
+                connections.take_over(now);
+            }
+        });
         let actor = RoomActor {
             is_restored,
             participants: std::collections::BTreeMap::new(),

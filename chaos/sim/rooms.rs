@@ -1,6 +1,7 @@
 //! Rooms and replica stores on simulated nodes: the work that their actors do around the cores.
 
 use crate::actors::{Links, Output, ReplicaStoreOutput, ReplicationMessage, Room};
+use crate::client::client_named;
 use crate::event::Event;
 use crate::node::RoomActor;
 use crate::payload::Payload;
@@ -10,6 +11,7 @@ use rand::Rng;
 use starling_cluster_types::member::MemberId;
 use starling_core::{Failure, RoomInput};
 use starling_placement::{Input, PrepareRefusal};
+use starling_protocol::subroom::is_subroom;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -103,7 +105,19 @@ impl World {
             Output::Load(participants) => {
                 self.input(node, Input::RoomLoad { room: room.to_owned(), participants, is_pinned: false })
             }
-            Output::Ended { sid } => self.session_ended(node, room, &sid),
+            Output::Started { sid, identity } => {
+                self.trace(format_args!("node {node}: {identity} joins {room} as {sid}"));
+                if let Some(client) = client_named(&identity) {
+                    self.clients[client].latest_sid = sid;
+                }
+            }
+            Output::Ended { sid, is_removed } => self.session_ended(node, room, &sid, is_removed),
+            Output::ToPart { to, message } => self.send_to_part(node, to, message),
+            Output::LocateRoot { failed_host, create } => self.locate_root(node, room, failed_host, create),
+            Output::HasSubrooms(has_subrooms) => {
+                self.input(node, Input::RoomSubrooms { room: room.to_owned(), has_subrooms })
+            }
+            Output::Closed if self.plan.bug == Some(crate::bug::Bug::KeepsSubrooms) && is_subroom(room) => {}
             Output::Synced { epoch } => self.report_synced(node, Input::Synced { room: room.to_owned(), epoch }),
             Output::FreezeFailed { epoch } => {
                 let input = Input::FreezeFailed { room: room.to_owned(), epoch };

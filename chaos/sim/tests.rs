@@ -91,7 +91,8 @@ fn each_deliberate_bug_is_caught_by_the_invariant_that_is_for_it() {
     const SEEDS: u64 = 60;
     for bug in Bug::ALL {
         let caught = (0..SEEDS).find_map(|seed| {
-            let violation = run(seed, &Plan { bug: Some(bug), ..Plan::of_seed(seed) }).err()?;
+            let plan = if bug.needs_subrooms() { Plan::with_subrooms(seed) } else { Plan::of_seed(seed) };
+            let violation = run(seed, &Plan { bug: Some(bug), ..plan }).err()?;
             (violation.broken.name() == bug.caught_by()).then_some((seed, violation))
         });
         let Some((seed, violation)) = caught else { panic!("{bug:?} is not detected in {SEEDS} histories") };

@@ -39,6 +39,14 @@ pub enum BrokenInvariant {
     AppliedTwice(String),
     /// The autoscaler removed a node that was needed, oscillated, or missed the policy's size.
     WrongSize(String),
+    /// The parts of a room, or their clients, ended with different participants.
+    PartsDiffer(String),
+    /// A client lacks a track, or its part takes the track from the wrong node.
+    WrongSource(String),
+    /// A root or subroom outlasted its participants.
+    PartRemains(String),
+    /// An SRTP index encrypted two packets.
+    IndexReused(String),
 }
 
 impl BrokenInvariant {
@@ -64,6 +72,10 @@ impl BrokenInvariant {
             Self::FalseAnswer(_) => "true answers",
             Self::AppliedTwice(_) => "applied once",
             Self::WrongSize(_) => "right size",
+            Self::PartsDiffer(_) => "one room",
+            Self::WrongSource(_) => "right sources",
+            Self::PartRemains(_) => "parts end",
+            Self::IndexReused(_) => "indices used once",
         }
     }
 }

@@ -5,9 +5,11 @@ use crate::applications::Application;
 use crate::client::Client;
 use crate::event::{Due, MigrationFault};
 use crate::fingerprint::Fingerprint;
+use crate::media::UsedIndices;
 use crate::network::Network;
 use crate::node::Node;
 use crate::plan::{Plan, Report};
+use crate::subrooms::RootSearch;
 use crate::violation::{BrokenInvariant, Violation};
 use rand::SeedableRng;
 use rand::rngs::SmallRng;
@@ -94,6 +96,13 @@ pub(crate) struct World {
     pub(crate) ended: BTreeSet<String>,
     /// Last crash of one of a room's two hosts, by room.
     pub(crate) two_hosts_at: BTreeMap<String, u64>,
+    /// Last start without a replica, by room.
+    pub(crate) blank_starts: BTreeMap<String, u64>,
+    /// Subrooms that wait for the host of their root, by request.
+    pub(crate) root_searches: BTreeMap<u64, RootSearch>,
+    pub(crate) used_indices: UsedIndices,
+    /// Clients and applications send nothing any more.
+    pub(crate) is_quiet: bool,
     /// No further external faults occur.
     pub(crate) healed: bool,
     /// No further steps of migrations fail.
@@ -113,7 +122,7 @@ impl World {
             seed,
             now: 0,
             start,
-            kind: RoomKind::new(start, GRACE_S, EMPTY_S),
+            kind: RoomKind::new(start, GRACE_S, EMPTY_S, plan.subroom_size),
             plan: plan.clone(),
             due: BinaryHeap::new(),
             scheduled: 0,
@@ -142,6 +151,10 @@ impl World {
             requested_moves: 0,
             ended: BTreeSet::new(),
             two_hosts_at: BTreeMap::new(),
+            blank_starts: BTreeMap::new(),
+            root_searches: BTreeMap::new(),
+            used_indices: UsedIndices::default(),
+            is_quiet: false,
             healed: false,
             calm: false,
             placing: false,

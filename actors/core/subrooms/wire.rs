@@ -8,12 +8,12 @@ use crate::settings::MediaSettings;
 use crate::subrooms::record::RemoteRecord;
 use serde::{Deserialize, Serialize};
 use starling_actor_types::blob::Blob;
-use starling_actor_types::encoding::encode;
+use starling_actor_types::encoding::{decode, encode};
 use starling_cluster_types::member::MemberId;
 use starling_media_types::id::TrackKey;
 use starling_meeting::Record;
 use starling_placement::Epoch;
-use starling_protocol::subroom;
+use starling_protocol::{livekit as lk, subroom};
 use std::collections::BTreeMap;
 
 /// Attachment number with which a root that has a new host ends any attachment.
@@ -52,6 +52,34 @@ impl SubroomMessage {
 
     pub(crate) fn detach(subroom: String, is_for_root: bool, attachment: u64) -> Self {
         Self { subroom, is_for_root, attachment, detaches: true, ..Self::default() }
+    }
+}
+
+/// A summary for traces, without the contents of data messages.
+impl std::fmt::Display for SubroomMessage {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let (direction, number) = (if self.is_for_root { "from" } else { "to" }, self.number);
+        write!(formatter, "{direction} {} in attachment {:x}: ", self.subroom, self.attachment)?;
+        if self.detaches {
+            return write!(formatter, "detach");
+        }
+        write!(formatter, "number {number}")?;
+        for item in self.items.iter().filter_map(|item| decode(&item.bytes()).ok()) {
+            match item {
+                Item::Member(record) => {
+                    let info: lk::ParticipantInfo = record.info.read().unwrap_or_default();
+                    write!(formatter, ", {} {} version {}", info.identity, info.sid, info.version)
+                }
+                Item::Message(SharedMessage { message, .. }) => {
+                    write!(formatter, ", message {} of {}", message.sequence, message.sender)
+                }
+                Item::Left { .. } | Item::Complete | Item::Command { .. } | Item::Closed { .. } => {
+                    write!(formatter, ", {item:?}")
+                }
+                _ => Ok(()),
+            }?;
+        }
+        Ok(())
     }
 }
 

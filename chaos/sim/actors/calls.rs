@@ -4,12 +4,19 @@ use super::{Replica, ReplicaStore};
 use starling_actor_types::blob::Blob;
 use starling_core::{HeldRoom, RoomAnswer, RoomCall};
 use starling_protocol::livekit as lk;
+use std::collections::BTreeSet;
 use std::time::Instant;
 
 /// A call that sends a reliable message with this number to an identity that no client has.
 #[must_use]
 pub(crate) fn numbered_message(number: u64) -> RoomCall {
-    RoomCall::SendData { packet: packet(number), channel: 0 }
+    RoomCall::SendData { packet: packet(number, &["nobody"]), channel: 0 }
+}
+
+/// A call that sends a reliable message with this number to everybody.
+#[must_use]
+pub(crate) fn message_to_all(number: u64) -> RoomCall {
+    RoomCall::SendData { packet: packet(number, &[]), channel: 0 }
 }
 
 /// The room's sid from the answer to [`RoomCall::Room`].
@@ -18,9 +25,10 @@ pub(crate) fn room_sid(answer: RoomAnswer) -> Option<String> {
     answer.message::<lk::Room>().map(|room| room.sid)
 }
 
-fn packet(number: u64) -> Blob {
+fn packet(number: u64, to: &[&str]) -> Blob {
     let user = lk::UserPacket { payload: number.to_be_bytes().to_vec(), ..Default::default() };
-    let (value, destination_identities) = (Some(lk::data_packet::Value::User(user)), vec!["nobody".to_owned()]);
+    let (value, destination_identities) =
+        (Some(lk::data_packet::Value::User(user)), to.iter().map(|to| (*to).to_owned()).collect());
     Blob::of(&lk::DataPacket { value, destination_identities, ..Default::default() })
 }
 
@@ -28,8 +36,18 @@ impl Replica {
     /// Times that the document has the message of [`numbered_message`].
     #[must_use]
     pub(crate) fn count_message(&self, number: u64) -> usize {
-        let payload = packet(number);
-        self.document.reliable_messages.iter().filter(|message| message.payload == payload).count()
+        let payloads = [packet(number, &["nobody"]), packet(number, &[])];
+        self.document.reliable_messages.iter().filter(|message| payloads.contains(&message.payload)).count()
+    }
+
+    /// Whether the document has a message of the server API more than once.
+    #[must_use]
+    pub(crate) fn has_repeated_message(&self) -> bool {
+        let mut seen = BTreeSet::new();
+        self.document
+            .reliable_messages
+            .iter()
+            .any(|message| message.sender.is_empty() && !seen.insert(message.payload.bytes()))
     }
 
     /// Whether the document has logged the call with this id.

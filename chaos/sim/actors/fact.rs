@@ -90,7 +90,23 @@ impl Replica {
 
     /// The sids of all sessions.
     pub(crate) fn sids(&self) -> impl Iterator<Item = &str> {
-        self.document.sessions.keys().map(String::as_str)
+        self.document.sessions.iter().filter(|(_, session)| session.remote.is_none()).map(|(sid, _)| sid.as_str())
+    }
+
+    /// The participant with this sid, whose session may be in another part of the room.
+    pub(crate) fn participant(&self, sid: &str) -> Option<lk::ParticipantInfo> {
+        let session = self.document.sessions.get(sid)?;
+        session.remote.as_ref().map_or(&session.info, |remote| &remote.info).read().ok()
+    }
+
+    /// All participants, also those of other parts.
+    pub(crate) fn participants(&self) -> impl Iterator<Item = lk::ParticipantInfo> {
+        self.document.sessions.keys().filter_map(|sid| self.participant(sid))
+    }
+
+    /// The room's info.
+    pub(crate) fn info(&self) -> lk::Room {
+        self.document.room.room.read().unwrap_or_default()
     }
 }
 

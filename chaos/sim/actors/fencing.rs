@@ -4,6 +4,7 @@
 use starling_cluster_types::member::MemberId;
 use starling_core::{CheckpointStore, Fencing, FencingEffect, FencingTerm, RevokeOutcome, Side, Witness};
 use starling_media_types::reservation::Reservation;
+use std::ops::Range;
 use std::time::Instant;
 
 /// Indices that a host reserves ahead of each checkpoint, as `media` does.
@@ -116,12 +117,28 @@ impl Connections {
 
     /// Encrypts a packet and returns its index; `None` if no index is permitted.
     pub(crate) fn encrypt(&mut self) -> Option<u64> {
+        self.encrypt_many(1).map(|indices| indices.start)
+    }
+
+    /// Encrypts several packets and returns their indices; `None` unless all of them are permitted.
+    pub(crate) fn encrypt_many(&mut self, count: u64) -> Option<Range<u64>> {
         let hosting = self.hosting.as_mut()?;
-        let index = hosting.next;
-        hosting.reserved.allows(index).then(|| {
-            hosting.next += 1;
-            index
+        let indices = hosting.next..hosting.next + count;
+        hosting.reserved.allows(indices.end - 1).then(|| {
+            hosting.next = indices.end;
+            indices
         })
+    }
+
+    /// Whether the node hosts the connections, and has not found that another one has taken them over.
+    #[must_use]
+    pub(crate) fn is_usable(&self) -> bool {
+        self.hosting.as_ref().is_some_and(|hosting| !hosting.fencing.is_lost())
+    }
+
+    /// The room has ended at this node.
+    pub(crate) fn close(&mut self) {
+        (self.hosting, self.takeover) = (None, None);
     }
 
     /// Sets the standby and the witness that this node's view suggests.

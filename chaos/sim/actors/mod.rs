@@ -8,8 +8,9 @@ mod outputs;
 mod replica_store;
 mod requests;
 mod room;
+mod roster;
 
-pub(crate) use calls::{numbered_message, room_sid};
+pub(crate) use calls::{message_to_all, numbered_message, room_sid};
 pub(crate) use fact::Fact;
 pub use fencing::FencingBug;
 pub(crate) use fencing::{Connections, FencingMessage};

@@ -2,7 +2,7 @@
 
 use super::{Replica, ReplicationMessage};
 use starling_cluster_types::member::MemberId;
-use starling_core::HostReply;
+use starling_core::{HostReply, SubroomMessage, Ticket};
 use starling_placement::Epoch;
 
 /// The links from a room's node to others.
@@ -51,11 +51,36 @@ pub(crate) enum Output {
     },
     /// The number of participants changed.
     Load(u32),
+    /// A client's join started a session.
+    Started {
+        /// `PA_…` of the session.
+        sid: String,
+        /// The participant's identity.
+        identity: String,
+    },
     /// A session ended.
     Ended {
         /// `PA_…` of the session.
         sid: String,
+        /// The server API removed the participant.
+        is_removed: bool,
     },
+    /// Send a message to the root or to a subroom.
+    ToPart {
+        /// The receiver's node.
+        to: MemberId,
+        /// The message.
+        message: Box<SubroomMessage>,
+    },
+    /// Find the host of this subroom's root.
+    LocateRoot {
+        /// The node with which the root may have been lost.
+        failed_host: Option<MemberId>,
+        /// Whether a missing root is placed.
+        create: bool,
+    },
+    /// The room got its first subroom, or lost its last one.
+    HasSubrooms(bool),
     /// The replica at the target has every change.
     Synced {
         /// The epoch of the migration.
@@ -105,6 +130,12 @@ pub(crate) enum Answer {
     },
     /// The client is not admitted.
     Refused,
+    /// The client belongs in a subroom.
+    Subroom(Ticket),
+    /// The node has no place for the client.
+    Full,
+    /// The client has to try again, with its session if it has one.
+    Unavailable,
     /// The track is published.
     Published {
         /// `TR_…`.

@@ -6,11 +6,12 @@ use super::room::{Caller, Room};
 use prost::Message as _;
 use starling_actor_types::blob::Blob;
 use starling_core::{
-    Attempt, FromEndpoint, Join, MergeSource, RoomCall, RoomInput, TrackFacts, TrackRecord, WebSocket,
+    Attempt, FromEndpoint, Join, MergeSource, RoomCall, RoomInput, Routing, TrackFacts, TrackRecord, WebSocket,
 };
 use starling_media_types::codec::{Channel, Codec, Kind};
 use starling_protocol::join::{Dialect, JoinParameters};
 use starling_protocol::livekit as lk;
+use starling_protocol::subroom::public_name;
 use starling_protocol::token::{Claims, VideoGrants};
 use std::time::Instant;
 
@@ -21,6 +22,8 @@ pub(crate) enum RoomRequest {
     Join {
         /// The participant's unique identity.
         identity: String,
+        /// The way through a large room.
+        routing: Box<Routing>,
         /// Number for the answer.
         number: u64,
     },
@@ -32,6 +35,8 @@ pub(crate) enum RoomRequest {
         sid: String,
         /// `TR_…` of its tracks.
         tracks: Vec<String>,
+        /// The way through a large room.
+        routing: Box<Routing>,
         /// Number for the answer.
         number: u64,
     },
@@ -98,11 +103,14 @@ impl Room {
     /// Handles a request.
     pub(crate) fn request(&mut self, request: RoomRequest, now: Instant) {
         match request {
-            RoomRequest::Join { identity, number } => self.join(&identity, None, Caller::Join { number }, now),
-            RoomRequest::Resume { identity, sid, tracks, number } => {
+            RoomRequest::Join { identity, routing, number } => {
+                self.join(&identity, None, *routing, Caller::Join { number }, now)
+            }
+            RoomRequest::Resume { identity, sid, tracks, routing, number } => {
                 self.join(
                     &identity,
                     Some(&sid),
+                    *routing,
                     Caller::Resume { number, sid: sid.clone(), tracks, is_rebuilt: false },
                     now,
                 );
@@ -163,8 +171,9 @@ impl Room {
         self.perform(now);
     }
 
-    fn join(&mut self, identity: &str, resumes: Option<&str>, caller: Caller, now: Instant) {
-        let (join, number) = (Box::new(join(self.core.room().name(), identity, resumes)), self.register(caller));
+    fn join(&mut self, identity: &str, resumes: Option<&str>, routing: Routing, caller: Caller, now: Instant) {
+        let (join, number) =
+            (Box::new(join(public_name(self.core.room().name()), identity, resumes, routing)), self.register(caller));
         self.core.handle(RoomInput::Join { join, websocket: self.websocket(number) }, now);
     }
 
@@ -222,6 +231,7 @@ impl Room {
     fn record_tracks(&mut self, sid: &str, tracks: &[TrackFacts], now: Instant) {
         let Some(session) = self.sessions.get_mut(sid) else { return };
         session.record.tracks.extend(tracks.iter().map(track_record));
+        session.published.extend(tracks.iter().map(|track| (track.info.sid.clone(), track.key)));
         session.record_number += 1;
         let (number, record) = (session.record_number, Box::new(session.record.clone()));
         if self.core.replicates() {
@@ -254,7 +264,7 @@ fn reliable_message(sequence: u32) -> Vec<u8> {
     lk::DataPacket { sequence, value, ..Default::default() }.encode_to_vec()
 }
 
-fn join(room: &str, identity: &str, resumes: Option<&str>) -> Join {
+fn join(room: &str, identity: &str, resumes: Option<&str>, routing: Routing) -> Join {
     let video = VideoGrants { room_join: true, room: room.into(), ..Default::default() };
     Join {
         claims: Claims { sub: identity.into(), name: identity.into(), video, ..Default::default() },
@@ -268,6 +278,6 @@ fn join(room: &str, identity: &str, resumes: Option<&str>) -> Join {
         },
         remote: ([127, 0, 0, 1], 1).into(),
         rejoins: false,
-        routing: Default::default(),
+        routing,
     }
 }

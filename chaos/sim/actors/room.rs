@@ -1,6 +1,7 @@
 //! A simulated room: the core that nodes run, with a shell that turns its effects into outputs of the simulation.
 
 use super::outputs::{Answer, Links, Output};
+use super::roster::Roster;
 use super::{Replica, ReplicationMessage};
 use prost::Message as _;
 use starling_actor_types::calendar::{Calendar, millis};
@@ -8,12 +9,14 @@ use starling_actor_types::ids::Numbers;
 use starling_cluster_types::member::MemberId;
 use starling_core::continuity::wire::Message;
 use starling_core::{
-    Failure, FromEndpoint, HostReply, HostedRoom, OutputCommit, ParticipantRecord, RequestId, RoomEffect, RoomInput,
-    RoomReply, RoomState, RoomsConfig, SessionOrigin, SessionStart, ToEndpoint, TokenSigner, signal,
+    Failure, FromEndpoint, HostReply, HostedRoom, JoinError, OutputCommit, ParticipantRecord, RequestId, Resume,
+    RoomAnswer, RoomEffect, RoomInput, RoomReply, RoomState, RoomsConfig, SessionOrigin, SessionStart, ToEndpoint,
+    TokenSigner, signal,
 };
-use starling_media_types::id::{PeerId, RoomKey};
+use starling_media_types::id::{PeerId, RoomKey, TrackKey};
 use starling_placement::Epoch;
 use starling_protocol::livekit as lk;
+use starling_protocol::response::EncodedResponse;
 use starling_protocol::token::Claims;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -40,11 +43,12 @@ impl TokenSigner for NoSigner {
 const START_UNIX_MS: i64 = 1_700_000_000_000;
 
 impl RoomKind {
-    /// Rooms that keep disconnected sessions for `grace_s` seconds and end `empty_s` seconds after the last one.
+    /// Rooms that keep disconnected sessions for `grace_s` seconds and end `empty_s` seconds after the last one. With a
+    /// `subroom_size` they grow by subrooms.
     #[must_use]
-    pub(crate) fn new(start: Instant, grace_s: u32, empty_s: u32) -> Self {
+    pub(crate) fn new(start: Instant, grace_s: u32, empty_s: u32, subroom_size: usize) -> Self {
         let mut config = RoomsConfig::new(Arc::new(NoSigner));
-        config.reconnect_grace_s = grace_s;
+        (config.reconnect_grace_s, config.room.subroom_size) = (grace_s, subroom_size);
         (config.room.defaults.empty_timeout_s, config.room.defaults.departure_timeout_s) = (empty_s, empty_s);
         Self { config: Arc::new(config), start }
     }
@@ -64,6 +68,11 @@ pub(super) struct SimulatedSession {
     pub websocket: u64,
     /// The time at which the client disconnected.
     pub lost_at: Option<Instant>,
+    /// The server API has removed the participant.
+    pub is_removed: bool,
+    /// Keys of the session's tracks, by sid.
+    pub published: BTreeMap<String, TrackKey>,
+    pub roster: Roster,
 }
 
 /// A caller that waits for a reply of the core, with the number of its request in the simulation.
@@ -90,6 +99,10 @@ pub(crate) struct Room {
     /// Deliberate bug: the room sends no responses.
     pub(crate) withholds_answers: bool,
     withheld: usize,
+    /// The node of each track of a large room.
+    pub(super) sources: BTreeMap<TrackKey, MemberId>,
+    /// Deliberate bug: a track keeps its first source.
+    pub(crate) keeps_sources: bool,
 }
 
 impl Room {
@@ -104,7 +117,7 @@ impl Room {
         seed: u64,
         now: Instant,
     ) -> Self {
-        let numbers = Numbers::default();
+        let numbers = Numbers::with_track_base(seed);
         let calendar = Calendar { at: now, unix_ms: START_UNIX_MS + millis(now.saturating_duration_since(kind.start)) };
         let mut state = RoomState::new(Arc::clone(&kind.config), RoomKey(1), name, numbers.clone(), calendar, seed);
         if let Some(replica) = replica {
@@ -122,6 +135,8 @@ impl Room {
             is_ended: false,
             withholds_answers: false,
             withheld: 0,
+            sources: BTreeMap::new(),
+            keeps_sources: false,
         };
         room.perform(now);
         room
@@ -192,17 +207,19 @@ impl Room {
         while let Some(effect) = self.core.poll_effect() {
             match effect {
                 RoomEffect::StartSession(start) => self.start_session(*start, now),
-                RoomEffect::ResumeSession { sid, websocket, .. } => self.resume_session(&sid, websocket, now),
-                RoomEffect::To { sid, message } => {
-                    if let ToEndpoint::ReplaceRecord(start) = *message
-                        && let Some(session) = self.sessions.get_mut(&sid).filter(|session| session.lost_at.is_some())
-                    {
-                        session.record = start.record;
+                RoomEffect::ResumeSession { sid, websocket, resume } => {
+                    self.resume_session(&sid, websocket, *resume, now)
+                }
+                RoomEffect::To { sid, message } => self.send_to_session(&sid, *message),
+                RoomEffect::TrackSources(mut sources) => {
+                    if self.keeps_sources {
+                        sources.append(&mut self.sources);
                     }
+                    self.sources = sources;
                 }
                 RoomEffect::SessionEnded { sid } => {
-                    self.sessions.remove(&sid);
-                    self.outputs.push(Output::Ended { sid });
+                    let is_removed = self.sessions.remove(&sid).is_some_and(|session| session.is_removed);
+                    self.outputs.push(Output::Ended { sid, is_removed });
                 }
                 RoomEffect::SendData { peers, payload, .. } => self.send_data(&peers, &payload),
                 RoomEffect::Reply { .. } | RoomEffect::Recorded { .. } if self.withholds_answers => self.withheld += 1,
@@ -241,6 +258,9 @@ impl Room {
         let replica = |document| Replica { epoch: self.core.epoch().clone(), document };
         Some(match effect {
             RoomEffect::Load { participants, .. } => Output::Load(participants),
+            RoomEffect::ToPart { to, message } => Output::ToPart { to, message },
+            RoomEffect::LocateRoot { failed_host, create } => Output::LocateRoot { failed_host, create },
+            RoomEffect::HasSubrooms(has_subrooms) => Output::HasSubrooms(has_subrooms),
             RoomEffect::TargetCaughtUp { epoch } => Output::Synced { epoch },
             RoomEffect::FreezeFailed { epoch } => Output::FreezeFailed { epoch },
             RoomEffect::KeepDeparted(departed) => Output::KeepDeparted(departed),
@@ -261,14 +281,40 @@ impl Room {
             }
         }
         let (output_commit, peer) = (OutputCommit::default(), self.numbers.peer());
-        let session =
-            SimulatedSession { output_commit, record_number: 0, record: start.record, peer, websocket, lost_at };
+        if lost_at.is_none() {
+            // Before the end of the session that this one replaces.
+            self.outputs.insert(0, Output::Started { sid: start.info.sid.clone(), identity: start.info.identity });
+        }
+        let session = SimulatedSession {
+            output_commit,
+            record_number: 0,
+            record: start.record,
+            peer,
+            websocket,
+            lost_at,
+            is_removed: false,
+            published: start.tracks,
+            roster: Roster::default(),
+        };
         self.sessions.insert(start.info.sid, session);
     }
 
-    fn resume_session(&mut self, sid: &str, websocket: u64, now: Instant) {
+    fn send_to_session(&mut self, sid: &str, message: ToEndpoint) {
+        let Some(session) = self.sessions.get_mut(sid) else { return };
+        match message {
+            ToEndpoint::ReplaceRecord(start) if session.lost_at.is_some() => {
+                (session.record, session.published) = (start.record, start.tracks)
+            }
+            ToEndpoint::Leave { reason, .. } => session.is_removed = reason == lk::DisconnectReason::ParticipantRemoved,
+            message if self.kind.config.room.subroom_size > 0 => session.roster.receive(message),
+            _ => {}
+        }
+    }
+
+    fn resume_session(&mut self, sid: &str, websocket: u64, resume: Resume, now: Instant) {
         if let Some(session) = self.sessions.get_mut(sid) {
             (session.lost_at, session.websocket) = (None, websocket);
+            session.roster.received = resume.updates;
         }
         if let Some(Caller::Resume { tracks, is_rebuilt, .. }) = self.callers.get(&websocket) {
             self.sync_tracks(sid, tracks.clone(), *is_rebuilt, now);
@@ -288,15 +334,25 @@ impl Room {
     }
 
     fn reply(&mut self, request: RequestId, reply: RoomReply, is_acknowledged: bool) {
+        let may_grow = self.kind.config.room.subroom_size > 0;
         let (number, answer) = match (self.callers.remove(&request), reply) {
             (Some(Caller::Call { number }), reply) => {
                 let reply = if let RoomReply::Call(reply) = reply { reply } else { HostReply::Interrupted };
                 return self.outputs.push(Output::CallReply { number, reply });
             }
-            (Some(Caller::Join { number }), RoomReply::Session(first)) => (
-                number,
-                first.ok().and_then(|first| first.joined_sid()).map_or(Answer::Refused, |sid| Answer::Joined { sid }),
-            ),
+            (Some(Caller::Join { number } | Caller::Resume { number, .. }), RoomReply::Subroom(ticket)) => {
+                (number, Answer::Subroom(ticket))
+            }
+            (Some(Caller::Join { number }), RoomReply::Session(Err(JoinError::NodeFull { .. }))) => {
+                (number, Answer::Full)
+            }
+            (
+                Some(Caller::Join { number } | Caller::Resume { number, .. }),
+                RoomReply::Session(Err(_)) | RoomReply::Dropped,
+            ) if may_grow => (number, Answer::Unavailable),
+            (Some(Caller::Join { number }), RoomReply::Session(first)) => {
+                (number, first.ok().and_then(|first| self.joined(first)).unwrap_or(Answer::Refused))
+            }
             (Some(Caller::Resume { number, sid, is_rebuilt, .. }), RoomReply::Session(first)) => {
                 let Some(signal::Message::Reconnect(response)) = first.ok().and_then(|first| first.message()) else {
                     return self.outputs.push(Output::Answer {
@@ -308,12 +364,22 @@ impl Room {
                 (number, Answer::Resumed { sid, last_sequence: response.last_message_seq, is_rebuilt })
             }
             (Some(Caller::Change { number }), RoomReply::Call(HostReply::Answered(answer))) => {
-                (number, if answer.is_done() { Answer::Done } else { Answer::NotThere })
+                let is_done = answer.is_done() && !matches!(answer, RoomAnswer::Delegated(_));
+                (number, if is_done { Answer::Done } else { Answer::NotThere })
             }
             (Some(Caller::Change { number }), RoomReply::Done(_)) => (number, Answer::Done),
             _ => return,
         };
         self.outputs.push(Output::Answer { number, answer, is_acknowledged });
+    }
+
+    /// The client receives the join response before the messages that its session was sent meanwhile.
+    fn joined(&mut self, first: EncodedResponse) -> Option<Answer> {
+        let sid = first.joined_sid()?;
+        if let Some(session) = self.sessions.get_mut(&sid) {
+            session.roster.received.insert(0, first);
+        }
+        Some(Answer::Joined { sid })
     }
 
     fn replicate(&mut self, to: MemberId, message: Message, now: Instant) {

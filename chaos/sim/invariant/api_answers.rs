@@ -2,23 +2,30 @@
 //! and is at another node.
 
 use crate::actors::room_sid;
+use crate::client::client_named;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
-use starling_core::{HeldRoom, RoomAnswer};
+use starling_core::{CallRefusal, HeldRoom, RoomAnswer, RoomCall};
 
 /// Time after the start of a node in which an acknowledgement of its former process may still count, milliseconds.
 const RESTART_MS: u64 = 2_000;
+/// Time after a join within which a subroom has reported the participant to its root, milliseconds.
+const REPORTED_MS: u64 = 500;
 
 impl World {
     /// A room that has the same sid before and after it was reported as missing has existed all the time.
     pub(crate) fn judge_answer(&mut self, application: usize, answer: RoomAnswer) {
         self.report.calls_answered += 1;
-        let Some(caller) = self.applications[application].call.as_ref().map(|call| call.node) else { return };
-        let room = self.applications[application].room.clone();
+        let Some(call) = &self.applications[application].call else { return };
+        let (caller, room) = (call.node, self.applications[application].room.clone());
         if answer == RoomAnswer::Nothing {
             self.narrate(format_args!("node {caller} answers that {room} does not exist"));
             if self.could_find(caller, &room) {
                 self.applications[application].missing_at.get_or_insert(self.now);
+            }
+        } else if let RoomCall::Participant { identity } | RoomCall::Disconnect { identity } = &call.call {
+            if answer == RoomAnswer::Refused(CallRefusal::NoParticipant) {
+                self.judge_missing(&identity.clone(), call.started_at);
             }
         } else if let Some(sid) = room_sid(answer) {
             let known = &mut self.applications[application];
@@ -26,6 +33,17 @@ impl World {
             if let Some(at) = known.missing_at.take().filter(|_| is_same) {
                 self.report_violation(BrokenInvariant::FalseAnswer(format!("{room} was reported missing at {at} ms")));
             }
+        }
+    }
+
+    /// A participant is not reported as missing while it has a session, unless the room may be split or its root was lost with the
+    /// standby.
+    fn judge_missing(&mut self, identity: &str, asked_at: u64) {
+        let Some(client) = client_named(identity) else { return };
+        let one = &self.clients[client];
+        let is_there = self.connected_node(client).is_some() && one.session.joined_at + REPORTED_MS < asked_at;
+        if is_there && !self.was_split_since(asked_at) && !self.was_root_lost(&one.room, asked_at) {
+            self.report_violation(BrokenInvariant::FalseAnswer(format!("{identity} was reported missing")));
         }
     }
 
@@ -54,6 +72,9 @@ impl World {
     pub(crate) fn judge_change(&mut self, application: usize, host: usize) {
         let known = &self.applications[application];
         let (Some(call), Some(actor)) = (&known.call, self.nodes[host].rooms.get(&known.room)) else { return };
+        if !matches!(call.call, RoomCall::SendData { .. }) {
+            return;
+        }
         let (room, number) = (&known.room, call.number);
         // Two hosts of one room may both apply a call.
         let had_two_hosts = self.conflicts_at.get(room).is_some_and(|at| *at >= call.started_at);

@@ -3,6 +3,7 @@
 use crate::node::RoomActor;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
+use starling_protocol::subroom::public_name;
 
 /// Responses that may wait per client: a join, a resume, and one request of each kind.
 const WAITING_PER_CLIENT: usize = 5;
@@ -13,7 +14,7 @@ impl World {
     pub(crate) fn judge_bounds(&mut self, node: usize, room: &str, actor: &RoomActor) {
         let waiting = actor.core.waiting() + actor.core.hosted().queued_inputs();
         self.report.waiting = self.report.waiting.max(waiting as u64);
-        let clients = || self.clients.iter().filter(|client| client.room == room).count();
+        let clients = || self.clients.iter().filter(|client| client.room == public_name(room)).count();
         if waiting > WAITING_MORE && waiting > clients() * WAITING_PER_CLIENT + WAITING_MORE {
             let limit = clients() * WAITING_PER_CLIENT + WAITING_MORE;
             let why =

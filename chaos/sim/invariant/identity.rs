@@ -12,7 +12,7 @@ impl World {
     pub(crate) fn judge_refused(&mut self, client: usize, host: usize) {
         let one = &self.clients[client];
         let Some(sid) = one.session.sid.clone() else { return };
-        let room = one.room.clone();
+        let (room, root) = (one.session.part.clone(), one.room.clone());
         self.report.lost_sessions += 1;
         let knows = |node: &usize| {
             let documents = self.documents_at(*node, &room);
@@ -20,7 +20,7 @@ impl World {
         };
         let within_reach = |node: &usize| *node == host || self.reaches(host, *node);
         // The room had two hosts that have not merged yet, or the client was away for longer than the grace period.
-        if self.had_two_hosts(&room) || self.ended.contains(&sid) {
+        if self.had_two_hosts(&room) || self.had_two_hosts(&root) || self.ended.contains(&sid) {
             return;
         }
         let holder = (0..self.nodes.len()).filter(within_reach).find(knows);
@@ -52,13 +52,33 @@ impl World {
         self.two_hosts_at.extend(rooms.into_iter().map(|room| (room, now)));
     }
 
+    /// Whether a root started without its document so recently that its subrooms may not have attached at that time.
+    pub(crate) fn was_root_lost(&self, room: &str, at: u64) -> bool {
+        self.blank_starts.get(room).is_some_and(|started| at < started + CONFLICT_MS)
+    }
+
+    /// Each call of the server API removes one session at most.
+    fn judge_removal(&mut self, client: usize, sid: &str) {
+        let is_split = self.was_split_since(self.now);
+        match self.clients[client].removals_due.checked_sub(1) {
+            _ if self.ended.contains(sid) => {}
+            Some(due) => self.clients[client].removals_due = due,
+            None if is_split => {}
+            None => self.report_violation(BrokenInvariant::AppliedTwice(format!("client {client} was removed again"))),
+        }
+    }
+
     /// A host ends a session: its client must not be connected.
-    pub(crate) fn session_ended(&mut self, node: usize, room: &str, sid: &str) {
-        let Some(actor) = self.nodes[node].rooms.get_mut(room) else { return };
+    pub(crate) fn session_ended(&mut self, node: usize, room: &str, sid: &str, is_removed: bool) {
+        let Some(actor) = self.nodes[node].rooms.get(room) else { return };
         let client = actor.participants.iter().find(|(_, of)| *of == sid).map(|(client, _)| *client);
         if let Some(client) = client {
-            actor.participants.remove(&client);
-            if self.is_connected_to(client, node) && !self.had_two_hosts(room) {
+            let one = &self.clients[client];
+            let is_current = self.is_connected_to(client, node) && one.part == room && one.latest_sid == sid;
+            self.nodes[node].rooms.get_mut(room).map(|actor| actor.participants.remove(&client));
+            if is_removed {
+                self.judge_removal(client, sid);
+            } else if is_current && !self.had_two_hosts(room) {
                 self.report_violation(BrokenInvariant::SidChanged(format!(
                     "{room}: the session {sid} ended while its client was connected"
                 )));

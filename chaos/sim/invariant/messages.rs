@@ -12,7 +12,9 @@ impl World {
         }
         let member = self.nodes[node].member();
         let is_receiver = |one: &crate::client::Client| {
-            one.session.sid.as_deref() == Some(to) && one.room == room && one.session.channels.as_ref() == Some(&member)
+            one.session.sid.as_deref() == Some(to)
+                && one.session.part == room
+                && one.session.channels.as_ref() == Some(&member)
         };
         let Some(client) = self.clients.iter().position(is_receiver) else { return };
         let reached = self.client_reaches(client, node);

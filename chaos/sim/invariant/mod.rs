@@ -8,5 +8,6 @@ mod bounds;
 mod ghosts;
 mod identity;
 mod messages;
+mod one_room;
 mod placement;
 mod survival;

@@ -72,11 +72,11 @@ impl World {
                 continue;
             }
             let found = self.connected_node(client);
-            let serving = hosts.get(&one.room);
+            let serving = hosts.get(&one.part);
             if found.is_none() || serving.is_none_or(|serving| serving.len() != 1 || serving.first() != found.as_ref())
             {
                 let stage = &one.stage;
-                return Some(format!("client {client} of {} is at {found:?} ({stage:?}); hosts {serving:?}", one.room));
+                return Some(format!("client {client} of {} is at {found:?} ({stage:?}); hosts {serving:?}", one.part));
             }
         }
         self.wrong_directory_entry()
@@ -103,9 +103,9 @@ impl World {
         }
         self.clients.iter().enumerate().find_map(|(client, one)| {
             let host = self.nodes[self.connected_node(client)?].member();
-            let named = entries.get(&one.room);
+            let named = entries.get(&one.part);
             let right = named.is_some_and(|named| named.len() == 1 && named.contains(&host));
-            (!right).then(|| format!("the directory has {} at {named:?}, it is at {host}", one.room))
+            (!right).then(|| format!("the directory has {} at {named:?}, it is at {host}", one.part))
         })
     }
 }

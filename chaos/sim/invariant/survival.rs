@@ -9,7 +9,10 @@ impl World {
     /// A room ended by itself at a running node.
     pub(crate) fn judge_closed(&mut self, node: usize, room: &str, actor: &RoomActor) {
         let me = self.nodes[node].member();
-        let is_there = |client: &&usize| matches!(&self.clients[**client].stage, Stage::Connected { host, member } if *host == node && *member == me);
+        let is_there = |client: &&usize| {
+            self.clients[**client].part == room
+                && matches!(&self.clients[**client].stage, Stage::Connected { host, member } if *host == node && *member == me)
+        };
         let there = actor.participants.keys().find(is_there);
         if let Some(client) = there {
             self.report_violation(BrokenInvariant::Killed(format!(
