@@ -2,7 +2,8 @@
 
 use crate::relay::{JoinRoute, JoinStep, RetryReason};
 use crate::rooms::Rooms;
-use starling_core::JoinError;
+use starling_cluster::member::MemberId;
+use starling_core::{Join, JoinError};
 use starling_placement::{Located, RoomHints};
 use std::time::Duration;
 
@@ -16,15 +17,22 @@ const UNLISTED_ROOM_PAUSE: Duration = Duration::from_millis(100);
 pub(crate) struct HostSearch {
     route: JoinRoute,
     step: JoinStep,
+    /// The last known host of a subroom in which a client resumes.
+    last_host: Option<MemberId>,
 }
 
 impl Default for HostSearch {
     fn default() -> Self {
-        Self { route: JoinRoute::default(), step: JoinStep::Locate { failed_host: None } }
+        Self { route: JoinRoute::default(), step: JoinStep::Locate { failed_host: None }, last_host: None }
     }
 }
 
 impl HostSearch {
+    /// A search for the destination of a join or resume.
+    pub(crate) fn of(join: &Join) -> Self {
+        Self { last_host: join.routing.ticket.as_ref().and_then(|ticket| ticket.last_host.clone()), ..Self::default() }
+    }
+
     /// Returns the next node to try. With `create`, placement assigns a missing room to a node.
     ///
     /// # Errors
@@ -34,7 +42,7 @@ impl HostSearch {
         rooms: &Rooms,
         room: &str,
         hints: &RoomHints,
-        create: bool,
+        mut create: bool,
     ) -> Result<Located, JoinError> {
         match &self.step {
             JoinStep::Try(located) => Ok(located.clone()),
@@ -44,6 +52,7 @@ impl HostSearch {
             JoinStep::Locate { failed_host } => {
                 // No pause before the second attempt: the obstacle is usually gone by then.
                 tokio::time::sleep(JOIN_RETRY_PAUSE * self.route.attempts().saturating_sub(1)).await;
+                let mut failed_host = failed_host.clone();
                 loop {
                     let located = rooms.locate_room(room, hints.clone(), create, failed_host.clone()).await;
                     // A new directory node has no entry for a room whose host has just failed.
@@ -51,6 +60,10 @@ impl HostSearch {
                         || rooms.survey(Some(room)).await.is_some_and(|survey| survey.is_absent(room))
                     {
                         return located;
+                    }
+                    // No node reports a subroom that has lost its host during a migration. Its new host asks all nodes for replicas.
+                    if self.last_host.is_some() {
+                        (create, failed_host) = (true, self.last_host.clone());
                     }
                     tokio::time::sleep(UNLISTED_ROOM_PAUSE).await;
                 }

@@ -145,7 +145,8 @@ impl Rooms {
         };
         // Subrooms close first, so that they revoke their participants' tokens and report their departure before the room's end.
         let of_subrooms = match call {
-            RoomCall::Quality | RoomCall::Delete | RoomCall::Close => self.call_subrooms(&actor, &call, &attempt).await,
+            RoomCall::Quality => self.quality_of_subrooms(&actor, &attempt).await,
+            RoomCall::Delete | RoomCall::Close => self.call_subrooms(&actor, &call, &attempt).await,
             _ => Some(Vec::new()),
         };
         let Some(of_subrooms) = of_subrooms else { return HostReply::NotHere };

@@ -178,7 +178,7 @@ impl Rooms {
 
     /// Tries the nodes that the directory node and other hosts name.
     pub(crate) async fn open_at_host(&self, join: &Join, hints: &RoomHints, create: bool) -> Result<Opened, JoinError> {
-        let mut search = HostSearch::default();
+        let mut search = HostSearch::of(join);
         loop {
             let located = match search.next(self, join.destination(), hints, create).await {
                 Err(JoinError::RoomNotFound) if join.parameters.reconnect => {

@@ -8,6 +8,11 @@ use starling_placement::RoomHints;
 use starling_rooms::{Opened, RoomMessage, Session};
 use starling_runtime::calls::ask;
 use starling_runtime::clock;
+use std::time::Duration;
+use tokio::time::timeout;
+
+/// Time for a subroom to report its media quality. A silent one must not use up the time of the whole call.
+const QUALITY_TIMEOUT: Duration = Duration::from_secs(2);
 
 impl Rooms {
     /// Opens the session where the root's answer sends it. If that subroom has no place, the root decides again.
@@ -47,6 +52,19 @@ impl Rooms {
             Some(answer) => HostReply::Answered(answer),
             None => HostReply::Interrupted,
         }
+    }
+
+    /// Reads the media quality in the subrooms of a root. Those that do not answer in time are left out.
+    pub(crate) async fn quality_of_subrooms(
+        &self,
+        root: &ActorRef<RoomMessage>,
+        attempt: &Attempt,
+    ) -> Option<Vec<RoomAnswer>> {
+        let subrooms = ask(root, |reply| RoomMessage::Subrooms { reply }).await?;
+        let calls = subrooms
+            .iter()
+            .map(|subroom| timeout(QUALITY_TIMEOUT, self.call_subroom(subroom, RoomCall::Quality, attempt)));
+        Some(join_all(calls).await.into_iter().flatten().flatten().collect())
     }
 
     /// Performs a call in all subrooms of a root; `None` unless all of them answer.

@@ -82,6 +82,8 @@ pub(crate) struct ClientSession {
     /// The root or subroom with the session.
     pub(crate) part: String,
     pub(crate) joined_at: u64,
+    /// A host has rebuilt the session, and so does not know which messages it is owed.
+    pub(crate) is_rebuilt: bool,
     /// Sids of the tracks that the client has published.
     pub(crate) tracks: Vec<String>,
     /// Sequence number of the last reliable message that the client has sent.

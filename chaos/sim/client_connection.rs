@@ -124,12 +124,18 @@ impl World {
 
     /// Locates the subroom of the client's ticket, or else the root.
     fn locate_part(&mut self, client: usize) {
+        self.search_part(client, None);
+    }
+
+    /// With a `lost_host`, placement starts a subroom that its directory node does not know, as in `actors/node/host_search.rs`.
+    fn search_part(&mut self, client: usize, lost_host: Option<MemberId>) {
         let request = self.next_request(client);
         let one = &mut self.clients[client];
         one.part = one.routing.ticket.as_ref().map_or(&one.room, |ticket| &ticket.subroom).clone();
         one.stage = Stage::Locating { request, until: self.now + TRY_MS };
-        let (room, failed_host) = (one.part.clone(), one.failed_hosts.get(&one.part).cloned());
-        let (signal_node, create) = (one.signal_node, one.routing.ticket.is_none() || one.session.sid.is_none());
+        let create = one.routing.ticket.is_none() || one.session.sid.is_none() || lost_host.is_some();
+        let (room, signal_node) = (one.part.clone(), one.signal_node);
+        let failed_host = lost_host.or_else(|| one.failed_hosts.get(&room).cloned());
         let max_participants = if self.plan.crowded { PARTICIPANTS } else { 0 };
         let hints = RoomHints { max_participants, ..RoomHints::default() };
         self.input(signal_node, Input::Locate { request, room, create, hints, failed_host });
@@ -150,6 +156,7 @@ impl World {
         }
         let one = &mut self.clients[client];
         one.failed_hosts.remove(&one.part);
+        let last_host = one.routing.ticket.as_ref().and_then(|ticket| ticket.last_host.clone());
         let (part, is_join) = (one.part.clone(), one.session.sid.is_none());
         match result {
             Ok(Located { host, epoch }) => self.attach_client(client, &host, epoch),
@@ -159,6 +166,7 @@ impl World {
                 self.reset_session(client);
                 self.pause_client(client, REST_MS);
             }
+            Err(LocateError::NotFound) if last_host.is_some() => self.search_part(client, last_host),
             Err(_) => self.pause_client(client, REST_MS),
         }
     }

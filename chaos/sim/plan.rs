@@ -37,6 +37,8 @@ pub struct Plan {
     pub applications: bool,
     /// Sessions from which a room grows by subrooms; 0 = it does not.
     pub subroom_size: usize,
+    /// Viewers that are listed to the other clients before they become active.
+    pub listed_max: usize,
     /// A deliberate bug of all nodes.
     pub bug: Option<Bug>,
     /// Numbers of the faults and moves that are left out.
@@ -65,6 +67,7 @@ impl Default for Plan {
             scaled: false,
             applications: false,
             subroom_size: 0,
+            listed_max: 1_000,
             bug: None,
             skipped: BTreeSet::new(),
             story: false,
@@ -186,14 +189,15 @@ impl Plan {
     }
 
     /// The plan of a seed for a room with two to four subrooms. Half of these plans have few faults, because several faults at
-    /// once excuse some losses.
+    /// once excuse some losses. One in three has an application, and one in four an audience.
     #[must_use]
     pub fn with_subrooms(seed: u64) -> Self {
         let choice = |divisor: u64, count: u64| usize::try_from(seed / divisor % count).unwrap_or_default();
         let (faults, moves, migration_faults) = [(6, 4, 3), (2, 1, 0)][choice(5, 2)];
         let (subroom_size, applications) = (2 + choice(10, 2), choice(1, 3) == 0);
         let usual = Self { rooms: 1, clients: 9, faults_ms: 20_000, converge_ms: 6_000, ..Self::of_seed(seed) };
-        Self { faults, moves, migration_faults, subroom_size, applications, ..usual }
+        let listed_max = if choice(20, 4) == 0 { 2 } else { usual.listed_max };
+        Self { faults, moves, migration_faults, subroom_size, listed_max, applications, ..usual }
     }
 
     /// The plan of a seed for a cluster that balances its loads.

@@ -50,6 +50,9 @@ impl World {
         // The host sent the response just before it retired the room.
         let is_exempt = !self.nodes[host].rooms.contains_key(&room) && self.was_contested(&room);
         let is_acknowledged = response.replica_store.is_some();
+        if waits {
+            self.trace(format_args!("client-{client} receives {:?} from {room} at node {host}", response.answer));
+        }
         // The standby may have crashed since.
         let lost_at =
             response.replica_store.filter(|replica_store| self.node_of(replica_store).is_none()).map(|_| self.now);
@@ -100,19 +103,21 @@ impl World {
     fn resumed(&mut self, client: usize, host: usize, sid: String, sequence: u32, is_rebuilt: bool) -> Vec<Fact> {
         self.report.resumed += 1;
         self.report.rebuilt += u64::from(is_rebuilt);
-        if is_rebuilt {
-            // The rebuilt session has the metadata of its token, and has lost all later changes.
+        if is_rebuilt || self.clients[client].part != self.clients[client].session.part {
+            // A rebuilt session has the metadata of its token, and has lost all later changes. A subroom may still have the original.
             let room = self.clients[client].session.part.clone();
             self.drop_session_facts(&room, &sid);
         }
         let member = self.nodes[host].member();
         let Client { session, part, .. } = &mut self.clients[client];
         session.part.clone_from(part);
+        session.is_rebuilt |= is_rebuilt;
         if is_rebuilt {
             session.may_miss.extend(session.has.keys().cloned());
         }
-        session.in_transit.clear();
-        session.channels.take_if(|channels| *channels != member);
+        if session.channels.take_if(|channels| *channels != member).is_some() {
+            session.in_transit.clear();
+        }
         if !self.connect_client(client, host, sid.clone()) {
             return Vec::new();
         }

@@ -153,7 +153,7 @@ impl World {
         core.keeps_sources = self.plan.bug == Some(crate::bug::Bug::KeepsSources);
         if !is_restored {
             self.report.subrooms.started += u64::from(is_subroom(room));
-            self.blank_starts.insert(room.to_owned(), self.now);
+            self.blank_restarts.entry(room.to_owned()).and_modify(|at| *at = Some(self.now)).or_default();
         } else if let Some(counts) = self.report.subrooms.of(core.hosted().room()) {
             counts.failovers += u64::from(is_rescued);
         }

@@ -111,7 +111,7 @@ impl World {
                     self.clients[client].latest_sid = sid;
                 }
             }
-            Output::Ended { sid, is_removed } => self.session_ended(node, room, &sid, is_removed),
+            Output::Ended { sid, leave } => self.session_ended(node, room, &sid, leave),
             Output::ToPart { to, message } => self.send_to_part(node, to, message),
             Output::LocateRoot { failed_host, create } => self.locate_root(node, room, failed_host, create),
             Output::HasSubrooms(has_subrooms) => {

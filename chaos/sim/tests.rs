@@ -33,6 +33,17 @@ const FOUND: [(u64, &str); 17] = [
     (374_066_951_128, "the same, while the node with the replica had not yet detected the death of its host"),
 ];
 
+/// Seeds with subrooms in `make test`. `make test-all` runs 20,000.
+const SUBROOM_SEEDS: u64 = 30;
+/// Like [`FOUND`], for plans with subrooms.
+const FOUND_WITH_SUBROOMS: [(u64, &str); 5] = [
+    (3, "clients ignored the updates of a subroom whose host with the lower versions had won a conflict"),
+    (10, "a root kept a rebuilt session without a client, and ended the connected one in the subroom"),
+    (434, "no node started a subroom whose target had missed the commit of its migration"),
+    (3_333, "a root that had lost its document applied a call again"),
+    (4_089, "clients kept a number of participants whose update was lost with an attachment"),
+];
+
 fn assert_kept(outcome: &Outcome) {
     println!("{}", summary(outcome));
     for failure in &outcome.failures {
@@ -67,6 +78,27 @@ fn no_history_of_faults_breaks_a_promise() {
         of.balanced > 0 && of.no_capacity > SEEDS / 50 && of.over_capacity > SEEDS / 50,
         "a kind of plan is missing"
     );
+}
+
+#[test]
+fn no_history_of_a_room_with_subrooms_breaks_a_promise() {
+    let outcome =
+        Campaign { plan: Plan::with_subrooms, twice_one_in: TWICE_ONE_IN, ..Campaign::of(0, SUBROOM_SEEDS) }.run();
+    assert_kept(&outcome);
+    let of = &outcome.totals.subrooms;
+    for part in [of.roots, of.subrooms] {
+        assert!([part.failovers, part.moves, part.conflicts, part.takeovers].iter().all(|count| *count >= 3), "{of:?}");
+    }
+    assert!(of.started > 2 * SUBROOM_SEEDS && of.remote_tracks > 10 * SUBROOM_SEEDS, "{of:?}");
+    assert!(of.refusals > 0 && of.delegations > SUBROOM_SEEDS, "{of:?}");
+}
+
+#[test]
+fn seeds_with_subrooms_that_once_broke_a_promise_keep_it() {
+    for (seed, what) in FOUND_WITH_SUBROOMS {
+        println!("seed {seed}: {what}");
+        assert_kept(&Campaign { plan: Plan::with_subrooms, twice_one_in: 0, ..Campaign::of(seed, 1) }.run());
+    }
 }
 
 #[test]

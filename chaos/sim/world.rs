@@ -96,8 +96,8 @@ pub(crate) struct World {
     pub(crate) ended: BTreeSet<String>,
     /// Last crash of one of a room's two hosts, by room.
     pub(crate) two_hosts_at: BTreeMap<String, u64>,
-    /// Last start without a replica, by room.
-    pub(crate) blank_starts: BTreeMap<String, u64>,
+    /// All rooms and subrooms that have started, each with the last time that it started again without a replica.
+    pub(crate) blank_restarts: BTreeMap<String, Option<u64>>,
     /// Subrooms that wait for the host of their root, by request.
     pub(crate) root_searches: BTreeMap<u64, RootSearch>,
     pub(crate) used_indices: UsedIndices,
@@ -122,7 +122,7 @@ impl World {
             seed,
             now: 0,
             start,
-            kind: RoomKind::new(start, GRACE_S, EMPTY_S, plan.subroom_size),
+            kind: RoomKind::new(start, GRACE_S, EMPTY_S, plan),
             plan: plan.clone(),
             due: BinaryHeap::new(),
             scheduled: 0,
@@ -151,7 +151,7 @@ impl World {
             requested_moves: 0,
             ended: BTreeSet::new(),
             two_hosts_at: BTreeMap::new(),
-            blank_starts: BTreeMap::new(),
+            blank_restarts: BTreeMap::new(),
             root_searches: BTreeMap::new(),
             used_indices: UsedIndices::default(),
             is_quiet: false,

@@ -6,16 +6,24 @@ from .result import Result, Status
 from .shell import TIME_IS_UP, stream, time_is_up
 from .stories import Choice
 
-SEEDS = 10_000
+CAMPAIGNS = {
+    "10000 simulated clusters": ["--seeds", "10000"],
+    "20000 simulated clusters with subrooms": ["--seeds", "20000", "--subrooms", "--twice-one-in", "100"],
+}
 
 
 def run_simulation(_choice: Choice) -> list[Result]:
     """Runs the simulation; each seed that violates an invariant is a failed test."""
-    title = f"{SEEDS} simulated clusters"
+    return [result for title, arguments in CAMPAIGNS.items() for result in run_campaign(title, arguments)]
+
+
+def run_campaign(title: str, arguments: list[str]) -> list[Result]:
+    """Runs one kind of cluster from a random first seed."""
     if time_is_up():
         return [Result(title, Status.SKIPPED, TIME_IS_UP)]
-    code, lines = stream(["cargo", "run", "--release", "-p", "starling-sim", "--", "--seeds", str(SEEDS), "--from", "random"])
-    failed = [Result(match[1], Status.FAILED, match[2]) for line in lines if (match := re.match(r"(seed \d+): (.*)", line))]
+    code, lines = stream(["cargo", "run", "--release", "-p", "starling-sim", "--", *arguments, "--from", "random"])
+    matches = [match for line in lines if (match := re.match(r"(seed \d+): (.*)", line))]
+    failed = [Result(f"{match[1]} of {title}", Status.FAILED, match[2]) for match in matches]
     if code == 0:
         return [Result(title, Status.PASSED)]
     return failed or [Result(title, Status.FAILED, f"the simulation ended with {code}: {lines[-1] if lines else 'without output'}")]

@@ -184,6 +184,11 @@ impl RoomState {
     /// Delivers the message of a call. If a host that was replaced meanwhile has applied the call too, the merge of its
     /// document recognises the message by the call's id.
     pub(crate) fn send_data_once(&mut self, call_id: &str, packet: &lk::DataPacket, channel: Channel, now: Instant) {
+        // A subroom may have brought the message from another host of the root.
+        let is_same = |known: &ReliableMessage| known.sender.is_empty() && known.nonce.as_ref() == call_id.as_bytes();
+        if self.is_large() && !call_id.is_empty() && self.log.messages().iter().any(is_same) {
+            return;
+        }
         if let Ok(destinations) = destinations(packet) {
             let sender = ("", 0, Blob::from(call_id.as_bytes().to_vec()));
             self.send_to(sender, channel, destinations, Bytes::from(packet.encode_to_vec()), now);

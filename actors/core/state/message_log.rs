@@ -71,6 +71,12 @@ impl MessageLog {
         self.record(bytes, Change::SequenceUsed { sid: String::new(), sequence: 0, nonce: Blob::default(), call });
     }
 
+    /// Notes that calls up to this time may be missing.
+    pub(crate) fn forget_calls(&mut self, now_ms: i64) {
+        self.calls = std::mem::take(&mut self.calls).restored(false, now_ms);
+        self.is_rewritten = true;
+    }
+
     /// Drops all messages.
     pub(crate) fn clear_messages(&mut self) {
         *self = Self { calls: std::mem::take(&mut self.calls), is_rewritten: true, ..Self::default() };

@@ -3,7 +3,7 @@
 use crate::error::JoinError;
 use serde::{Deserialize, Serialize};
 use starling_cluster_types::View;
-use starling_cluster_types::member::{Member, NodeId};
+use starling_cluster_types::member::{Member, MemberId, NodeId};
 use std::time::Duration;
 
 /// Round trip to a signal node in another region from which its clients get a subroom there. Nearer regions, such as the zones of
@@ -39,6 +39,8 @@ pub struct Ticket {
     pub waits: bool,
     /// Number of participants with this one, for the join response.
     pub participants: usize,
+    /// The subroom's host when it last attached. A resume names it as failed if the directory has lost the subroom.
+    pub last_host: Option<MemberId>,
 }
 
 /// The host's node and the cluster at the time of a join.

@@ -4,6 +4,8 @@ use super::{Replica, ReplicationMessage};
 use starling_cluster_types::member::MemberId;
 use starling_core::{HostReply, SubroomMessage, Ticket};
 use starling_placement::Epoch;
+use starling_protocol::livekit::DisconnectReason;
+use starling_protocol::livekit::leave_request::Action;
 
 /// The links from a room's node to others.
 #[derive(Clone, Debug, Default)]
@@ -62,8 +64,8 @@ pub(crate) enum Output {
     Ended {
         /// `PA_…` of the session.
         sid: String,
-        /// The server API removed the participant.
-        is_removed: bool,
+        /// The request to leave that its client was sent.
+        leave: Option<(DisconnectReason, Action)>,
     },
     /// Send a message to the root or to a subroom.
     ToPart {

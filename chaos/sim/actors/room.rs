@@ -3,6 +3,7 @@
 use super::outputs::{Answer, Links, Output};
 use super::roster::Roster;
 use super::{Replica, ReplicationMessage};
+use crate::plan::Plan;
 use prost::Message as _;
 use starling_actor_types::calendar::{Calendar, millis};
 use starling_actor_types::ids::Numbers;
@@ -43,12 +44,12 @@ impl TokenSigner for NoSigner {
 const START_UNIX_MS: i64 = 1_700_000_000_000;
 
 impl RoomKind {
-    /// Rooms that keep disconnected sessions for `grace_s` seconds and end `empty_s` seconds after the last one. With a
-    /// `subroom_size` they grow by subrooms.
+    /// Rooms that keep disconnected sessions for `grace_s` seconds and end `empty_s` seconds after the last one.
     #[must_use]
-    pub(crate) fn new(start: Instant, grace_s: u32, empty_s: u32, subroom_size: usize) -> Self {
+    pub(crate) fn new(start: Instant, grace_s: u32, empty_s: u32, plan: &Plan) -> Self {
         let mut config = RoomsConfig::new(Arc::new(NoSigner));
-        (config.reconnect_grace_s, config.room.subroom_size) = (grace_s, subroom_size);
+        config.reconnect_grace_s = grace_s;
+        (config.room.subroom_size, config.room.listed_max) = (plan.subroom_size, plan.listed_max);
         (config.room.defaults.empty_timeout_s, config.room.defaults.departure_timeout_s) = (empty_s, empty_s);
         Self { config: Arc::new(config), start }
     }
@@ -68,8 +69,8 @@ pub(super) struct SimulatedSession {
     pub websocket: u64,
     /// The time at which the client disconnected.
     pub lost_at: Option<Instant>,
-    /// The server API has removed the participant.
-    pub is_removed: bool,
+    /// The request to leave that the client was sent.
+    pub leave: Option<(lk::DisconnectReason, lk::leave_request::Action)>,
     /// Keys of the session's tracks, by sid.
     pub published: BTreeMap<String, TrackKey>,
     pub roster: Roster,
@@ -218,8 +219,8 @@ impl Room {
                     self.sources = sources;
                 }
                 RoomEffect::SessionEnded { sid } => {
-                    let is_removed = self.sessions.remove(&sid).is_some_and(|session| session.is_removed);
-                    self.outputs.push(Output::Ended { sid, is_removed });
+                    let leave = self.sessions.remove(&sid).and_then(|session| session.leave);
+                    self.outputs.push(Output::Ended { sid, leave });
                 }
                 RoomEffect::SendData { peers, payload, .. } => self.send_data(&peers, &payload),
                 RoomEffect::Reply { .. } | RoomEffect::Recorded { .. } if self.withholds_answers => self.withheld += 1,
@@ -292,7 +293,7 @@ impl Room {
             peer,
             websocket,
             lost_at,
-            is_removed: false,
+            leave: None,
             published: start.tracks,
             roster: Roster::default(),
         };
@@ -305,7 +306,7 @@ impl Room {
             ToEndpoint::ReplaceRecord(start) if session.lost_at.is_some() => {
                 (session.record, session.published) = (start.record, start.tracks)
             }
-            ToEndpoint::Leave { reason, .. } => session.is_removed = reason == lk::DisconnectReason::ParticipantRemoved,
+            ToEndpoint::Leave { reason, action } => session.leave = Some((reason, action)),
             message if self.kind.config.room.subroom_size > 0 => session.roster.receive(message),
             _ => {}
         }

@@ -1,7 +1,10 @@
 //! A participant keeps its room and sid over a fault, unless every node has lost the session.
 
+use crate::client_connection::REST_MS;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
+use starling_protocol::livekit::DisconnectReason;
+use starling_protocol::livekit::leave_request::Action;
 
 /// Time within which the participants of a conflict are in one room, milliseconds: the grace period of sessions that
 /// both hosts had.
@@ -20,7 +23,15 @@ impl World {
         };
         let within_reach = |node: &usize| *node == host || self.reaches(host, *node);
         // The room had two hosts that have not merged yet, or the client was away for longer than the grace period.
-        if self.had_two_hosts(&room) || self.had_two_hosts(&root) || self.ended.contains(&sid) {
+        if self.had_two_hosts(&room) || self.ended.contains(&sid) {
+            return;
+        }
+        // Only the root knows the subroom of a session.
+        if room != root && (self.had_two_hosts(&root) || self.was_root_lost(&root, self.now)) {
+            return;
+        }
+        // A subroom rebuilds no sessions, and a partition may have hidden the replica at its start.
+        if room != root && self.was_split_since(self.now) && self.nodes[host].late_searches.contains_key(&room) {
             return;
         }
         let holder = (0..self.nodes.len()).filter(within_reach).find(knows);
@@ -33,7 +44,7 @@ impl World {
     }
 
     /// Whether the room has two hosts, or had them a moment ago.
-    fn had_two_hosts(&self, room: &str) -> bool {
+    pub(super) fn had_two_hosts(&self, room: &str) -> bool {
         let is_here = |node: &&crate::node::Node| {
             node.up
                 && (node.rooms.contains_key(room)
@@ -54,7 +65,7 @@ impl World {
 
     /// Whether a root started without its document so recently that its subrooms may not have attached at that time.
     pub(crate) fn was_root_lost(&self, room: &str, at: u64) -> bool {
-        self.blank_starts.get(room).is_some_and(|started| at < started + CONFLICT_MS)
+        self.blank_restarts.get(room).copied().flatten().is_some_and(|started| at < started + CONFLICT_MS)
     }
 
     /// Each call of the server API removes one session at most.
@@ -69,15 +80,24 @@ impl World {
     }
 
     /// A host ends a session: its client must not be connected.
-    pub(crate) fn session_ended(&mut self, node: usize, room: &str, sid: &str, is_removed: bool) {
+    pub(crate) fn session_ended(
+        &mut self,
+        node: usize,
+        room: &str,
+        sid: &str,
+        leave: Option<(DisconnectReason, Action)>,
+    ) {
+        self.trace(format_args!("node {node}: {sid} ends in {room}, {leave:?}"));
         let Some(actor) = self.nodes[node].rooms.get(room) else { return };
         let client = actor.participants.iter().find(|(_, of)| *of == sid).map(|(client, _)| *client);
         if let Some(client) = client {
             let one = &self.clients[client];
             let is_current = self.is_connected_to(client, node) && one.part == room && one.latest_sid == sid;
             self.nodes[node].rooms.get_mut(room).map(|actor| actor.participants.remove(&client));
-            if is_removed {
+            if matches!(leave, Some((DisconnectReason::ParticipantRemoved, _))) {
                 self.judge_removal(client, sid);
+            } else if is_current && matches!(leave, Some((_, Action::Resume))) {
+                self.pause_client(client, REST_MS);
             } else if is_current && !self.had_two_hosts(room) {
                 self.report_violation(BrokenInvariant::SidChanged(format!(
                     "{room}: the session {sid} ended while its client was connected"

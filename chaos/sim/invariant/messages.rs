@@ -3,6 +3,7 @@
 use crate::bug::Bug;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
+use starling_protocol::subroom::public_name;
 
 impl World {
     /// A host sends a message to a client.
@@ -27,6 +28,14 @@ impl World {
         }
     }
 
+    /// Whether a part of the client's room had two hosts or lost its document recently. Otherwise the parts repeat their messages,
+    /// even after a partition.
+    fn had_rival_parts(&self, client: usize) -> bool {
+        let room = &self.clients[client].room;
+        let mut parts = self.blank_restarts.keys().filter(|part| public_name(part) == room);
+        self.was_root_lost(room, self.now) || parts.any(|part| self.had_two_hosts(part))
+    }
+
     /// The client receives a message: the first one of a sender, the next number, or a duplicate. A gap is a violation,
     /// except after a partition and for a session that was rebuilt.
     fn receive_message(&mut self, client: usize, sender: &str, sequence: u32) {
@@ -42,6 +51,8 @@ impl World {
             self.report.duplicates += 1;
         } else if sequence > known + 1 {
             self.report.missed += 1;
+            let is_rebuilt = session.is_rebuilt;
+            let split = split && (!self.has_subrooms() || is_rebuilt || self.had_rival_parts(client));
             if !split && !may_miss {
                 let why = format!("client {client} received {sequence} of {sender} after {known}");
                 self.report_violation(BrokenInvariant::MessageLost(why));

@@ -3,6 +3,7 @@
 mod large_rooms;
 mod replica;
 mod stages;
+mod subrooms;
 
 use crate::continuity::wire::Message;
 use crate::tests::{NoSigner, join, node_metadata, now, view, websocket};
@@ -49,13 +50,23 @@ impl Host {
     }
 
     fn with(document: Option<Document>, now: Instant, seed: u64, change: impl FnOnce(&mut RoomsConfig)) -> Self {
+        Self::named("room", document, now, seed, change)
+    }
+
+    fn named(
+        name: &str,
+        document: Option<Document>,
+        now: Instant,
+        seed: u64,
+        change: impl FnOnce(&mut RoomsConfig),
+    ) -> Self {
         let mut config = RoomsConfig::new(Arc::new(NoSigner));
         config.room.defaults.departure_timeout_s = 100_000;
         config.room.defaults.empty_timeout_s = 100_000;
         config.webhook_urls.set(vec!["hook".into()]);
         change(&mut config);
         let calendar = Calendar { at: now, unix_ms: 1_000_000 };
-        let mut state = RoomState::new(Arc::new(config), RoomKey(1), "room", Numbers::default(), calendar, seed);
+        let mut state = RoomState::new(Arc::new(config), RoomKey(1), name, Numbers::default(), calendar, seed);
         if let Some(document) = document {
             state = state.restore(document);
         }
@@ -109,7 +120,11 @@ impl Host {
 
     /// Joins with an open data channel, and returns the sid.
     fn join(&mut self, identity: &str) -> String {
-        let request = self.join_with(join("room", identity));
+        self.connect(join("room", identity))
+    }
+
+    fn connect(&mut self, join: Join) -> String {
+        let (identity, request) = (join.claims.sub.clone(), self.join_with(join));
         self.replicate();
         let Some(RoomReply::Session(Ok(first))) = self.reply(request) else { panic!("{identity} has not joined") };
         let sid = first.joined_sid().unwrap();

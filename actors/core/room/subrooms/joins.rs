@@ -73,8 +73,13 @@ impl RoomState {
     }
 
     fn ticket(&self, id: &str) -> Ticket {
-        let region = self.room.parts.subrooms.get(id).map(|record| record.region.clone()).unwrap_or_default();
-        Ticket { subroom: name(&self.room.name, id), region, ..Ticket::default() }
+        let record = self.room.parts.subrooms.get(id).cloned().unwrap_or_default();
+        Ticket {
+            subroom: name(&self.room.name, id),
+            region: record.region,
+            last_host: record.node,
+            ..Ticket::default()
+        }
     }
 
     fn route_resume(&self, identity: &str) -> Result<Option<Ticket>, JoinError> {

@@ -124,7 +124,7 @@ impl RoomState {
     pub(super) fn update_remote(
         &mut self,
         record: RemoteRecord,
-        info: lk::ParticipantInfo,
+        mut info: lk::ParticipantInfo,
         now: Instant,
     ) -> Vec<OpenedTrack> {
         let (sid, tracks) = (info.sid.clone(), track_facts(record.tracks, &info));
@@ -141,6 +141,8 @@ impl RoomState {
         member.permission = info.permission.clone().unwrap_or_default();
         let audience: lk::SubscriptionPermission = record.audience.read().unwrap_or_default();
         let has_new_audience = std::mem::replace(&mut member.audience, audience.clone()) != audience;
+        // Of two hosts of its part, the one with the lower version may have won. Clients would ignore its updates.
+        info.version = info.version.max(member.info.version);
         // An equal info would encode its attributes in another order, which looks like a change.
         let before = (member.info != info).then(|| std::mem::replace(&mut member.info, info));
         let is_visible = member.visible();

@@ -81,7 +81,8 @@ impl RoomState {
             self.share_member(&sid);
         }
         let changes = self.meeting.rules().into_iter().map(|(key, record)| (key, Some(record))).collect();
-        let mut items = vec![self.room_item(false).encoded(), Item::Rules { changes, is_whole: true }.encoded()];
+        // The subroom may have missed an announcement.
+        let mut items = vec![self.room_item(true).encoded(), Item::Rules { changes, is_whole: true }.encoded()];
         let is_needed =
             |sid: &String| !self.is_behind(id, sid) || self.members.get(sid).is_some_and(|it| !it.tracks().is_empty());
         items.extend(self.sharing.records.iter().filter(|(sid, _)| is_needed(sid)).map(|(_, item)| item.clone()));
@@ -102,6 +103,8 @@ impl RoomState {
         }
         tracing::warn!("the room was lost with its standby, and continues with what a subroom knows of it");
         (self.room.is_configured, self.room.start_is_unreported) = (true, false);
+        // The room is as old as the lost one now, but lacks its log of calls.
+        self.log.forget_calls(self.calendar.unix_ms(now));
         self.meeting.merge(rules);
         self.apply_rules(now);
         self.broadcast_room();

@@ -66,9 +66,12 @@ impl RoomState {
             return true;
         };
         let other_sid = other.info.sid.clone();
+        // A root that could not reach the subroom has rebuilt the session. Its client may be at either, and can resume at the other.
+        let is_same = other_sid == info.sid;
         let is_later = has_joined || self.is_behind(id, &other_sid) || info.joined_at_ms > other.info.joined_at_ms;
-        let (reason, action) = (DisconnectReason::DuplicateIdentity, Action::Disconnect);
-        if is_later && other_sid != info.sid {
+        let (reason, action) =
+            (DisconnectReason::DuplicateIdentity, if is_same { Action::Resume } else { Action::Disconnect });
+        if (is_same && other.is_disconnected()) || (!is_same && is_later) {
             self.disconnect(&other_sid, reason, action, now);
             return true;
         }
