@@ -295,6 +295,8 @@ fn speaker_of_a_subroom_displaces_a_silent_microphone_in_all_parts() {
 #[test]
 fn root_reports_the_departures_of_a_subroom_lost_with_its_standby() {
     let mut parts = Parts::new();
+    parts.subroom.endpoint(&parts.bob, FromEndpoint::Connected);
+    parts.settle();
     parts.break_link();
     let is_departure = |it: &RoomEffect| matches!(it, RoomEffect::Webhook(event) if event.event.read::<lk::WebhookEvent>().unwrap().event == "participant_left");
     parts.root.pass(Duration::from_secs(19));
