@@ -33,6 +33,17 @@ const FOUND: [(u64, &str); 17] = [
     (374_066_951_128, "the same, while the node with the replica had not yet detected the death of its host"),
 ];
 
+/// Seeds with subrooms in `make test`. `make test-all` runs 20,000.
+const SUBROOM_SEEDS: u64 = 30;
+/// Like [`FOUND`], for plans with subrooms.
+const FOUND_WITH_SUBROOMS: [(u64, &str); 5] = [
+    (3, "clients ignored the updates of a subroom whose host with the lower versions had won a conflict"),
+    (10, "a root kept a rebuilt session without a client, and ended the connected one in the subroom"),
+    (434, "no node started a subroom whose target had missed the commit of its migration"),
+    (3_333, "a root that had lost its document applied a call again"),
+    (4_089, "clients kept a number of participants whose update was lost with an attachment"),
+];
+
 fn assert_kept(outcome: &Outcome) {
     println!("{}", summary(outcome));
     for failure in &outcome.failures {
@@ -70,6 +81,27 @@ fn no_history_of_faults_breaks_a_promise() {
 }
 
 #[test]
+fn no_history_of_a_room_with_subrooms_breaks_a_promise() {
+    let outcome =
+        Campaign { plan: Plan::with_subrooms, twice_one_in: TWICE_ONE_IN, ..Campaign::of(0, SUBROOM_SEEDS) }.run();
+    assert_kept(&outcome);
+    let of = &outcome.totals.subrooms;
+    for part in [of.roots, of.subrooms] {
+        assert!([part.failovers, part.moves, part.conflicts, part.takeovers].iter().all(|count| *count >= 3), "{of:?}");
+    }
+    assert!(of.started > 2 * SUBROOM_SEEDS && of.remote_tracks > 10 * SUBROOM_SEEDS, "{of:?}");
+    assert!(of.refusals > 0 && of.delegations > SUBROOM_SEEDS, "{of:?}");
+}
+
+#[test]
+fn seeds_with_subrooms_that_once_broke_a_promise_keep_it() {
+    for (seed, what) in FOUND_WITH_SUBROOMS {
+        println!("seed {seed}: {what}");
+        assert_kept(&Campaign { plan: Plan::with_subrooms, twice_one_in: 0, ..Campaign::of(seed, 1) }.run());
+    }
+}
+
+#[test]
 fn cluster_follows_its_advice_through_faults_without_oscillating() {
     let outcome = Campaign { plan: Plan::scaled, twice_one_in: 0, ..Campaign::of(0, 2) }.run();
     assert_kept(&outcome);
@@ -91,7 +123,8 @@ fn each_deliberate_bug_is_caught_by_the_invariant_that_is_for_it() {
     const SEEDS: u64 = 60;
     for bug in Bug::ALL {
         let caught = (0..SEEDS).find_map(|seed| {
-            let violation = run(seed, &Plan { bug: Some(bug), ..Plan::of_seed(seed) }).err()?;
+            let plan = if bug.needs_subrooms() { Plan::with_subrooms(seed) } else { Plan::of_seed(seed) };
+            let violation = run(seed, &Plan { bug: Some(bug), ..plan }).err()?;
             (violation.broken.name() == bug.caught_by()).then_some((seed, violation))
         });
         let Some((seed, violation)) = caught else { panic!("{bug:?} is not detected in {SEEDS} histories") };

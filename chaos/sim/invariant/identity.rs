@@ -1,7 +1,10 @@
 //! A participant keeps its room and sid over a fault, unless every node has lost the session.
 
+use crate::client_connection::REST_MS;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
+use starling_protocol::livekit::DisconnectReason;
+use starling_protocol::livekit::leave_request::Action;
 
 /// Time within which the participants of a conflict are in one room, milliseconds: the grace period of sessions that
 /// both hosts had.
@@ -12,7 +15,7 @@ impl World {
     pub(crate) fn judge_refused(&mut self, client: usize, host: usize) {
         let one = &self.clients[client];
         let Some(sid) = one.session.sid.clone() else { return };
-        let room = one.room.clone();
+        let (room, root) = (one.session.part.clone(), one.room.clone());
         self.report.lost_sessions += 1;
         let knows = |node: &usize| {
             let documents = self.documents_at(*node, &room);
@@ -21,6 +24,14 @@ impl World {
         let within_reach = |node: &usize| *node == host || self.reaches(host, *node);
         // The room had two hosts that have not merged yet, or the client was away for longer than the grace period.
         if self.had_two_hosts(&room) || self.ended.contains(&sid) {
+            return;
+        }
+        // Only the root knows the subroom of a session.
+        if room != root && (self.had_two_hosts(&root) || self.was_root_lost(&root, self.now)) {
+            return;
+        }
+        // A subroom rebuilds no sessions, and a partition may have hidden the replica at its start.
+        if room != root && self.was_split_since(self.now) && self.nodes[host].late_searches.contains_key(&room) {
             return;
         }
         let holder = (0..self.nodes.len()).filter(within_reach).find(knows);
@@ -33,7 +44,7 @@ impl World {
     }
 
     /// Whether the room has two hosts, or had them a moment ago.
-    fn had_two_hosts(&self, room: &str) -> bool {
+    pub(super) fn had_two_hosts(&self, room: &str) -> bool {
         let is_here = |node: &&crate::node::Node| {
             node.up
                 && (node.rooms.contains_key(room)
@@ -52,13 +63,42 @@ impl World {
         self.two_hosts_at.extend(rooms.into_iter().map(|room| (room, now)));
     }
 
+    /// Whether a root started without its document so recently that its subrooms may not have attached at that time.
+    pub(crate) fn was_root_lost(&self, room: &str, at: u64) -> bool {
+        self.blank_restarts.get(room).copied().flatten().is_some_and(|started| at < started + CONFLICT_MS)
+    }
+
+    /// Each call of the server API removes one session at most.
+    fn judge_removal(&mut self, client: usize, sid: &str) {
+        let is_split = self.was_split_since(self.now);
+        match self.clients[client].removals_due.checked_sub(1) {
+            _ if self.ended.contains(sid) => {}
+            Some(due) => self.clients[client].removals_due = due,
+            None if is_split => {}
+            None => self.report_violation(BrokenInvariant::AppliedTwice(format!("client {client} was removed again"))),
+        }
+    }
+
     /// A host ends a session: its client must not be connected.
-    pub(crate) fn session_ended(&mut self, node: usize, room: &str, sid: &str) {
-        let Some(actor) = self.nodes[node].rooms.get_mut(room) else { return };
+    pub(crate) fn session_ended(
+        &mut self,
+        node: usize,
+        room: &str,
+        sid: &str,
+        leave: Option<(DisconnectReason, Action)>,
+    ) {
+        self.trace(format_args!("node {node}: {sid} ends in {room}, {leave:?}"));
+        let Some(actor) = self.nodes[node].rooms.get(room) else { return };
         let client = actor.participants.iter().find(|(_, of)| *of == sid).map(|(client, _)| *client);
         if let Some(client) = client {
-            actor.participants.remove(&client);
-            if self.is_connected_to(client, node) && !self.had_two_hosts(room) {
+            let one = &self.clients[client];
+            let is_current = self.is_connected_to(client, node) && one.part == room && one.latest_sid == sid;
+            self.nodes[node].rooms.get_mut(room).map(|actor| actor.participants.remove(&client));
+            if matches!(leave, Some((DisconnectReason::ParticipantRemoved, _))) {
+                self.judge_removal(client, sid);
+            } else if is_current && matches!(leave, Some((_, Action::Resume))) {
+                self.pause_client(client, REST_MS);
+            } else if is_current && !self.had_two_hosts(room) {
                 self.report_violation(BrokenInvariant::SidChanged(format!(
                     "{room}: the session {sid} ended while its client was connected"
                 )));

@@ -3,6 +3,7 @@
 use crate::bug::Bug;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
+use starling_protocol::subroom::public_name;
 
 impl World {
     /// A host sends a message to a client.
@@ -12,7 +13,9 @@ impl World {
         }
         let member = self.nodes[node].member();
         let is_receiver = |one: &crate::client::Client| {
-            one.session.sid.as_deref() == Some(to) && one.room == room && one.session.channels.as_ref() == Some(&member)
+            one.session.sid.as_deref() == Some(to)
+                && one.session.part == room
+                && one.session.channels.as_ref() == Some(&member)
         };
         let Some(client) = self.clients.iter().position(is_receiver) else { return };
         let reached = self.client_reaches(client, node);
@@ -23,6 +26,14 @@ impl World {
                 self.receive_message(client, &sender, sequence);
             }
         }
+    }
+
+    /// Whether a part of the client's room had two hosts or lost its document recently. Otherwise the parts repeat their messages,
+    /// even after a partition.
+    fn had_rival_parts(&self, client: usize) -> bool {
+        let room = &self.clients[client].room;
+        let mut parts = self.blank_restarts.keys().filter(|part| public_name(part) == room);
+        self.was_root_lost(room, self.now) || parts.any(|part| self.had_two_hosts(part))
     }
 
     /// The client receives a message: the first one of a sender, the next number, or a duplicate. A gap is a violation,
@@ -40,6 +51,8 @@ impl World {
             self.report.duplicates += 1;
         } else if sequence > known + 1 {
             self.report.missed += 1;
+            let is_rebuilt = session.is_rebuilt;
+            let split = split && (!self.has_subrooms() || is_rebuilt || self.had_rival_parts(client));
             if !split && !may_miss {
                 let why = format!("client {client} received {sequence} of {sender} after {known}");
                 self.report_violation(BrokenInvariant::MessageLost(why));
