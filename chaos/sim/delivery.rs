@@ -37,15 +37,24 @@ impl World {
             self.undeliverable(&payload);
             return;
         }
-        let held = |payload| Event::Deliver { from, to, boot, generation, payload };
-        if !self.network.same_side(from, to) {
-            let again = self.now + HELD_MS;
-            self.network.holds(from, to, again);
-            self.schedule(again, held(payload));
+        let is_first = self.network.held(from, to).is_empty();
+        if !is_first || !self.network.same_side(from, to) {
+            self.network.held(from, to).push_back((boot, generation, payload));
+            if is_first {
+                self.schedule(self.now + HELD_MS, Event::Release { from, to });
+            }
             return;
         }
+        let held = |payload| Event::Deliver { from, to, boot, generation, payload };
         if let Some(payload) = self.hold_if_paused(to, boot, held, payload) {
             self.handle_payload(to, payload);
+        }
+    }
+
+    /// Tries again to deliver the payloads that a partition has held.
+    pub(crate) fn release(&mut self, from: usize, to: usize) {
+        for (boot, generation, payload) in std::mem::take(self.network.held(from, to)) {
+            self.deliver(from, to, boot, generation, payload);
         }
     }
 

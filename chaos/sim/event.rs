@@ -46,6 +46,11 @@ pub(crate) enum Event {
         generation: u64,
         payload: Payload,
     },
+    /// A link tries again to deliver what a partition has held.
+    Release {
+        from: usize,
+        to: usize,
+    },
     /// A node handles its own payload or timer.
     Local {
         node: usize,

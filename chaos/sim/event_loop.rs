@@ -31,6 +31,7 @@ impl World {
     pub(crate) fn handle_event(&mut self, event: Event) {
         match event {
             Event::Deliver { from, to, boot, generation, payload } => self.deliver(from, to, boot, generation, payload),
+            Event::Release { from, to } => self.release(from, to),
             Event::Local { node, boot, payload } => {
                 let again = |payload| Event::Local { node, boot, payload };
                 if let Some(payload) = self.hold_if_paused(node, boot, again, payload) {

@@ -1,8 +1,10 @@
 //! Links between nodes: they deliver in order and with a delay, hold payloads during a partition, and lose them when
 //! they break.
 
+use crate::payload::Payload;
 use rand::Rng;
 use rand::rngs::SmallRng;
+use std::collections::VecDeque;
 
 /// All links.
 #[derive(Debug)]
@@ -16,6 +18,8 @@ pub(crate) struct Network {
     down_until: Vec<u64>,
     /// Arrival of the last payload, by ordered pair.
     last: Vec<u64>,
+    /// Payloads that a partition holds, each with its boot and generation, by ordered pair.
+    held: Vec<VecDeque<(u64, u64, Payload)>>,
 }
 
 impl Network {
@@ -27,6 +31,7 @@ impl Network {
             generation: vec![0; pairs],
             down_until: vec![0; pairs],
             last: vec![0; pairs],
+            held: std::iter::repeat_with(VecDeque::new).take(pairs).collect(),
         }
     }
 
@@ -52,10 +57,9 @@ impl Network {
         self.down_until[pair] = self.down_until[pair].max(until);
     }
 
-    /// A payload on this link waits for the end of a partition until `until` at least. Later payloads arrive after it.
-    pub(crate) fn holds(&mut self, from: usize, to: usize, until: u64) {
-        let last = &mut self.last[from * self.nodes + to];
-        *last = (*last).max(until);
+    /// The payloads that wait on this link for the end of a partition, in the order of sending.
+    pub(crate) fn held(&mut self, from: usize, to: usize) -> &mut VecDeque<(u64, u64, Payload)> {
+        &mut self.held[from * self.nodes + to]
     }
 
     /// The arrival of a payload sent now, behind all earlier ones.
