@@ -55,16 +55,18 @@ impl HostSearch {
                 let mut failed_host = failed_host.clone();
                 loop {
                     let located = rooms.locate_room(room, hints.clone(), create, failed_host.clone()).await;
+                    // The root knows of the subroom, whose loss may be unreported. Its new host asks all nodes for replicas.
+                    if located == Err(JoinError::RoomNotFound) && self.last_host.is_some() && !create {
+                        (create, failed_host) = (true, self.last_host.clone());
+                        continue;
+                    }
                     // A new directory node has no entry for a room whose host has just failed.
                     if located != Err(JoinError::RoomNotFound)
                         || rooms.survey(Some(room)).await.is_some_and(|survey| survey.is_absent(room))
                     {
                         return located;
                     }
-                    // No node reports a subroom that has lost its host during a migration. Its new host asks all nodes for replicas.
-                    if self.last_host.is_some() {
-                        (create, failed_host) = (true, self.last_host.clone());
-                    }
+
                     tokio::time::sleep(UNLISTED_ROOM_PAUSE).await;
                 }
             }

@@ -161,12 +161,13 @@ impl World {
         match result {
             Ok(Located { host, epoch }) => self.attach_client(client, &host, epoch),
             Err(LocateError::NoCapacity { .. }) if is_join => self.return_to_root(client),
+            Err(LocateError::NotFound) if last_host.is_some() => self.search_part(client, last_host),
             Err(LocateError::NotFound) if self.survey(signal_node, &part).is_some_and(|it| it.is_absent(&part)) => {
                 self.judge_refused(client, signal_node);
                 self.reset_session(client);
                 self.pause_client(client, REST_MS);
             }
-            Err(LocateError::NotFound) if last_host.is_some() => self.search_part(client, last_host),
+
             Err(_) => self.pause_client(client, REST_MS),
         }
     }

@@ -4,11 +4,12 @@ use super::ROOT;
 use crate::continuity::document::{ReliableMessage, ReliableMessageBody};
 use crate::continuity::wire::{CHANNELS, channel_number};
 use crate::room::RoomState;
-use crate::room::data::DropReason;
+use crate::room::data::{DropReason, RELIABLE_REPLAY_AGE};
 use crate::state::member::Member;
 use crate::subrooms::wire::{Item, SharedMessage};
 use bytes::Bytes;
 use starling_actor_types::blob::Blob;
+use starling_actor_types::calendar::millis;
 use starling_media_types::codec::Channel;
 use starling_media_types::credit::Credit;
 use std::collections::BTreeSet;
@@ -98,7 +99,14 @@ impl RoomState {
         {
             self.observe_message(&message.sender, &packet, now);
         }
-        self.deliver_in_turn(&message, channel, |member| !is_repeated || member.info.joined_at_ms <= at_ms, now);
+        // A resume replays messages from shortly before the join, and a gap must not follow them.
+        let joined_until_ms = at_ms.saturating_add(millis(RELIABLE_REPLAY_AGE));
+        self.deliver_in_turn(
+            &message,
+            channel,
+            |member| !is_repeated || member.info.joined_at_ms <= joined_until_ms,
+            now,
+        );
         if self.root.is_some() {
             self.share_member(&message.sender);
             self.pass_on(Some(from), shared);
