@@ -136,7 +136,11 @@ async fn room_and_host_limits_apply_to_remote_joins() {
         Ok(()),
         "a participant of a full room may join again"
     );
-    let cluster = Cluster::start(|config| config.limits.change(|limits| limits.participants = 1)).await;
+    let cluster = Cluster::start(|config| {
+        config.limits.change(|limits| limits.participants = 1);
+        config.room.subroom_size = 0;
+    })
+    .await;
     let (name, _keeper) = cluster.room_at(1).await;
     let error = cluster.nodes[0].rooms.join(v1_join(&name, "alice")).await.unwrap_err();
     assert_eq!((error.status(), error.to_string().as_str()), (503, "node limits reached: 1 participants"));
