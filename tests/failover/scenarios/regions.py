@@ -12,6 +12,7 @@ from testbed import NAMES, now_ms
 from cluster import admin, members, until
 from scenarios.crash import measure_recovery
 from scenarios.network_path import DELAY_TOOL
+from scenarios.rolling import restart
 
 ROUND_TRIP_MS = 150
 LOSS_PERCENT = 2
@@ -36,10 +37,14 @@ def _apart(stage):
 
 
 def _await_distance(testbed) -> None:
+    """Restarts the far node, because a link measures its round trip only when it opens."""
+    restart(testbed, FAR)
+    testbed.await_ready()
+
     def is_far() -> bool:
         return all((members(testbed.nodes[name])[FAR]["round_trip_ms"] or 0) > ROUND_TRIP_MS / 2 for name in NAMES if name != FAR)
 
-    until("the nodes have measured their distance", is_far, 60)
+    until("the nodes have measured their distance", is_far)
 
 
 async def far_apart(stage, _number: int) -> list[Record]:
