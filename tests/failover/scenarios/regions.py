@@ -42,7 +42,7 @@ def _await_distance(testbed) -> None:
     testbed.await_ready()
 
     def is_far() -> bool:
-        return all((members(testbed.nodes[name])[FAR]["round_trip_ms"] or 0) > ROUND_TRIP_MS / 2 for name in NAMES if name != FAR)
+        return all(members(testbed.nodes[name])[FAR].get("round_trip_ms", 0) > ROUND_TRIP_MS / 2 for name in NAMES if name != FAR)
 
     until("the nodes have measured their distance", is_far)
 
