@@ -121,7 +121,8 @@ class Measurement:
         (self.arguments.output / f"logs-{name}.txt").write_text(f"{reason}\n{stage.testbed.tails()}\n{clients}\n")
 
     def tell(self, scenario: Scenario, records: list[dict]) -> None:
-        kinds = [*dict.fromkeys(self.arguments.clients)] + ["crowd"] * any(p["kind"] == "crowd" for r in records for p in r["people"])
+        clients = self.arguments.clients[:1] if scenario.number == 18 else self.arguments.clients
+        kinds = [*dict.fromkeys(clients)] + ["crowd"] * any(p["kind"] == "crowd" for r in records for p in r["people"])
         timed = self.size.timed
         runs = len([each for each in records if each["part"] != "chat" and any(p["kind"] != "crowd" for p in each["people"])])
         for kind, version in itertools.product(kinds, self.arguments.versions) if records else ():
