@@ -53,7 +53,7 @@ impl Roster {
 }
 
 impl Room {
-    /// What the room has sent a session about the others.
+    /// The infos of other participants that the room has sent a session.
     pub(crate) fn roster(&self, sid: &str) -> Option<&Roster> {
         self.sessions.get(sid).map(|session| &session.roster)
     }
