@@ -78,6 +78,11 @@ class Namespaces:
         for name in self.names:
             self.rules(name, rules)
 
+    def send_singly(self) -> None:
+        """Has every namespace segment its packets as a network card does. A drop rule would otherwise take a whole batch at once."""
+        for name in self.names:
+            run("ip", "-n", name, "link", "set", "eth0", "gso_max_segs", "1")
+
     def cut(self, size: int) -> None:
         """Separates the first `size` namespaces from the others; this process reaches both sides."""
         self.part(set(range(size)))

@@ -24,6 +24,7 @@ FLAGS = {name: ("--region", "asia" if name == FAR else "europe") for name in NAM
 def _apart(stage):
     """Delays and drops packets between the regions, in both directions. Clients are near every node."""
     namespaces = stage.namespaces
+    namespaces.send_singly()
     *european, asian = namespaces.addresses
     own = [each["local"] for link in json.loads(run("ip", "-j", "-4", "address").stdout) for each in link["addr_info"]]
     with namespaces.delayed(NAMES.index(FAR), ROUND_TRIP_MS // 2, DELAY_TOOL, (asian, *own), tuple(stage.testbed.priority)):
