@@ -148,7 +148,7 @@ impl World {
             }
             replica
         });
-        let mut core = Room::start(&self.kind, &me, room, epoch, found, seed, now);
+        let mut core = Room::start(&self.kind, &me, room, epoch, (found, is_rescued), seed, now);
         core.withholds_answers = self.plan.bug == Some(crate::bug::Bug::NeverAnswers);
         core.keeps_sources = self.plan.bug == Some(crate::bug::Bug::KeepsSources);
         if !is_restored {

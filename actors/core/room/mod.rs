@@ -95,6 +95,8 @@ pub struct RoomState {
     root: Option<Box<Root>>,
     subroom: Option<Box<Subroom>>,
     sharing: Sharing,
+    /// Whether the former host is alive, and receives the media of each session until that continues here.
+    has_migrated: bool,
     config: Arc<RoomsConfig>,
     key: RoomKey,
     ids: Ids,
@@ -158,6 +160,7 @@ impl RoomState {
             root: None,
             subroom: None,
             sharing: Sharing::default(),
+            has_migrated: false,
             closes_at: Some(now + Duration::from_secs(room.settings.empty_timeout_s.into())),
             room: Tracked::new(room),
             members: Members::default(),

@@ -57,6 +57,12 @@ impl RoomState {
         self
     }
 
+    /// Like [`RoomState::restore`], for a room whose former host is alive and transfers the sessions.
+    #[must_use]
+    pub fn arrive(self, document: Document) -> Self {
+        Self { has_migrated: true, ..self }.restore(document)
+    }
+
     /// Adds the sessions of a document as disconnected, and returns their sids. Those whose identity or sid exists are left out.
     pub(super) fn restore_sessions(&mut self, sessions: BTreeMap<String, SessionRecord>, now: Instant) -> Vec<String> {
         let mut restored = Vec::new();

@@ -214,6 +214,7 @@ impl Member {
         RemoteRecord {
             home: self.remote().map(|remote| remote.home.clone()).unwrap_or_default(),
             node: self.remote().and_then(|remote| remote.node.clone()),
+            is_arriving: false,
             info: self.encoded_info().clone(),
             listing: self.listing,
             is_dependent: self.dependent,

@@ -17,6 +17,8 @@ pub struct RemoteRecord {
     pub home: String,
     /// The node that receives its tracks, if it has any.
     pub node: Option<MemberId>,
+    /// Its part has moved, but the former host still receives its tracks.
+    pub is_arriving: bool,
     /// `lk::ParticipantInfo`.
     pub info: Blob,
     pub listing: Listing,

@@ -79,7 +79,7 @@ impl Actor for RoomActor {
             false => AwaitedConnections::None,
         };
         if let Some(document) = document {
-            state = state.restore(*document);
+            state = if is_rescued { state.restore(*document) } else { state.arrive(*document) };
         }
         let (span, actor) = (span::room(&name), myself.clone());
         let entry = RoomEntry {

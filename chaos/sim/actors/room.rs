@@ -114,7 +114,7 @@ impl Room {
         me: &MemberId,
         name: &str,
         epoch: Epoch,
-        replica: Option<Replica>,
+        (replica, is_rescued): (Option<Replica>, bool),
         seed: u64,
         now: Instant,
     ) -> Self {
@@ -122,7 +122,7 @@ impl Room {
         let calendar = Calendar { at: now, unix_ms: START_UNIX_MS + millis(now.saturating_duration_since(kind.start)) };
         let mut state = RoomState::new(Arc::clone(&kind.config), RoomKey(1), name, numbers.clone(), calendar, seed);
         if let Some(replica) = replica {
-            state = state.restore(*replica.document);
+            state = if is_rescued { state.restore(*replica.document) } else { state.arrive(*replica.document) };
         }
         let mut room = Self {
             kind: kind.clone(),

@@ -1,6 +1,7 @@
 //! A root and one subroom, which exchange their messages without delay.
 
 use super::*;
+use crate::input::ImportedSession;
 use starling_media_types::codec::{Codec, Kind};
 use starling_media_types::credit::SenderWindow;
 use starling_media_types::id::TrackKey;
@@ -10,6 +11,7 @@ use starling_meeting::Caller;
 struct Parts {
     root: Host,
     subroom: Host,
+    subroom_node: MemberId,
     /// Sids of the host of the meeting, who is in the root, and of a participant in the subroom.
     ada: String,
     bob: String,
@@ -106,10 +108,10 @@ impl Host {
     }
 
     /// Removes the effects for the other part, and returns the events that they cause there and here.
-    fn subroom_events(&mut self) -> Vec<SubroomEvent> {
+    fn subroom_events(&mut self, from: &MemberId) -> Vec<SubroomEvent> {
         let is_meant = |it: &mut RoomEffect| matches!(it, RoomEffect::ToPart { .. } | RoomEffect::LocateRoot { .. });
         let events = self.effects.extract_if(.., is_meant).map(|effect| match effect {
-            RoomEffect::ToPart { to, message } => SubroomEvent::Message { from: to, message },
+            RoomEffect::ToPart { message, .. } => SubroomEvent::Message { from: from.clone(), message },
             _ => SubroomEvent::RootLocated(Some(member("ND_me"))),
         });
         events.collect()
@@ -123,7 +125,7 @@ impl Parts {
         host.claims.video.room_admin = true;
         let ada = root.connect(host);
         let subroom = part(&root.ticket(overflowing("bob")).subroom, None, root.now, 8);
-        let mut parts = Self { root, subroom, ada, bob: String::new() };
+        let mut parts = Self { root, subroom, subroom_node: member("ND_me"), ada, bob: String::new() };
         parts.settle();
         parts.bob = parts.join_subroom("bob");
         parts
@@ -149,7 +151,8 @@ impl Parts {
                 host.pass(STEP);
                 host.replicate();
             }
-            for event in self.subroom.subroom_events().into_iter().chain(self.root.subroom_events()) {
+            let events = self.subroom.subroom_events(&self.subroom_node);
+            for event in events.into_iter().chain(self.root.subroom_events(&member("ND_me"))) {
                 let is_for_root =
                     matches!(&event, SubroomEvent::Message { message, .. } if message.receiver() == "room");
                 if is_for_root { &mut self.root } else { &mut self.subroom }.input(RoomInput::Subroom(event));
@@ -160,7 +163,7 @@ impl Parts {
     /// Ends the attachment, with the messages that are on their way.
     fn break_link(&mut self) {
         for host in [&mut self.root, &mut self.subroom] {
-            host.subroom_events();
+            host.subroom_events(&member("ND_me"));
             host.input(RoomInput::SendFailed { to: member("ND_me"), failure: Failure::NoLink });
         }
     }
@@ -404,4 +407,32 @@ fn ticket_of_a_resume_names_the_last_host_of_the_subroom() {
     let mut parts = Parts::new();
     parts.break_link();
     assert_eq!(parts.root.ticket(resuming("bob", &parts.bob)).last_host, Some(member("ND_me")));
+}
+
+#[test]
+fn tracks_of_a_moved_part_come_from_its_former_host_until_their_session_has_arrived() {
+    let mut parts = Parts::new();
+    parts.subroom.open_microphone(&parts.bob, 1);
+    parts.settle();
+    let (state, now, target) = (parts.subroom.room.room(), parts.subroom.now, member("ND_target"));
+    let (config, calendar) = (Arc::new(RoomsConfig::new(Arc::new(NoSigner))), Calendar { at: now, unix_ms: 1_000_000 });
+    let arrived =
+        RoomState::new(config, RoomKey(2), state.name(), Numbers::default(), calendar, 9).arrive(state.document());
+    parts.subroom.room = HostedRoom::new(arrived, target.clone(), epoch(2));
+    parts.subroom_node = target.clone();
+    let new_sources = |parts: &mut Parts| {
+        parts.settle();
+        [&mut parts.root, &mut parts.subroom].map(|host| {
+            std::mem::take(&mut host.effects).into_iter().rev().find_map(|effect| match effect {
+                RoomEffect::TrackSources(sources) => sources.get(&TrackKey(1)).cloned(),
+                _ => None,
+            })
+        })
+    };
+    parts.subroom.effects.clear();
+    assert_eq!(new_sources(&mut parts), [Some(member("ND_me")), None]);
+    let session =
+        ImportedSession { sid: parts.bob.clone(), data_peer: PeerId(1), open_channels: Vec::new(), is_rescued: false };
+    parts.subroom.input(RoomInput::SessionsImported { sessions: vec![session], late: Vec::new() });
+    assert_eq!(new_sources(&mut parts), [Some(target.clone()), Some(target)]);
 }

@@ -248,7 +248,7 @@ impl RoomState {
         let Some((me, _)) = self.host.as_ref().filter(|_| self.sharing.sources_of != changes) else { return };
         self.sharing.sources_of = changes;
         let mut sources = BTreeMap::new();
-        for publisher in self.members.publishers() {
+        for publisher in self.members.publishers().filter(|publisher| !self.is_arriving(publisher)) {
             let node = publisher.media_node(me);
             sources.extend(publisher.tracks().values().filter_map(|track| Some((track.facts.key, node?.clone()))));
         }

@@ -35,6 +35,7 @@ impl RoomState {
         }
         let mut record = member.remote_record();
         let has_tracks = !record.tracks.is_empty();
+        record.is_arriving = has_tracks && self.is_arriving(member);
         if self.root.is_some() {
             record.tracks.iter_mut().for_each(|track| track.is_idle = self.room.idle_microphones.contains(&track.sid));
             // Clients receive the quality of publishers only.
@@ -45,11 +46,19 @@ impl RoomState {
         }
         let item = Item::Member(Box::new(record)).encoded();
         if self.sharing.records.get(sid) != Some(&item) {
+            if has_tracks {
+                self.sharing.sources_of = None;
+            }
             // The member's own subroom needs to know which of its microphones are idle.
             let receivers = self.links().filter(|(id, _)| has_tracks || Some(*id) != home.as_deref());
             receivers.for_each(|(_, link)| link.push(item.clone()));
             self.sharing.records.insert(sid.into(), item);
         }
+    }
+
+    /// Whether the former host of this part still receives a member's media. A node that switched to this one earlier would miss packets.
+    pub(super) fn is_arriving(&self, member: &Member) -> bool {
+        self.has_migrated && member.awaits_resume()
     }
 
     /// Has the other parts remove a member, if they have it.
@@ -131,6 +140,7 @@ impl RoomState {
         let Some(member) = self.members.get_mut(&sid) else { return Vec::new() };
         let (was_visible, was_listed, had_tracks) = (member.visible(), member.is_listed(), !member.tracks().is_empty());
         let RemoteRecord { home, node, is_host, may_record, .. } = record;
+        let node = member.remote().filter(|_| record.is_arriving).and_then(|remote| remote.node.clone()).or(node);
         if member.remote().is_some_and(|remote| remote.node != node) {
             self.sharing.sources_of = None;
         }
