@@ -2,8 +2,13 @@
 
 use std::time::Duration;
 
-/// Packets kept, 16 bytes each: over 1 s at 10 Mbit/s. Allocated with the first packet.
+/// Packets kept at most, 16 bytes each: over 1 s at 10 Mbit/s.
 const FLIGHT_PACKETS: usize = 1024;
+/// Size of the ring at the first packet, which is enough for a listener. It doubles rather than overwrite a packet that is needed.
+const FIRST_PACKETS: usize = 64;
+/// Microseconds for which a packet is needed after it has arrived, to recognise its copies, and otherwise.
+const ARRIVED_KEPT_US: u32 = 1_000_000;
+const UNANSWERED_KEPT_US: u32 = 20_000_000;
 /// Later packets that must have arrived before a missing packet counts as lost and not as reordered (three duplicates
 /// in RFC 5681).
 const LATER_ARRIVALS: u16 = 3;
@@ -60,6 +65,17 @@ struct Sent {
     state: PacketState,
 }
 
+impl Sent {
+    fn is_needed(&self, now: u32) -> bool {
+        let kept = match self.state {
+            PacketState::Unused => 0,
+            PacketState::Arrived => ARRIVED_KEPT_US,
+            PacketState::InFlight | PacketState::Suspected | PacketState::Lost => UNANSWERED_KEPT_US,
+        };
+        now.wrapping_sub(self.at) < kept
+    }
+}
+
 /// A packet that feedback reported as missing and that may still arrive.
 #[derive(Clone, Copy, Debug)]
 struct Suspect {
@@ -101,23 +117,40 @@ impl Flight {
     /// Records a sent packet. `at` is in microseconds of the caller's clock, modulo 2³².
     #[inline]
     pub(super) fn sent(&mut self, sequence: u16, size: usize, packet_id: Option<PacketId>, at: u32) {
-        if self.ring.is_empty() {
-            self.ring = vec![Sent::default(); FLIGHT_PACKETS];
+        if self.ring.len() < FLIGHT_PACKETS && self.ring.get(self.place(sequence)).is_none_or(|old| old.is_needed(at)) {
+            self.grow();
         }
         self.newest = sequence;
         let PacketId { ssrc, sequence: original, copy } = packet_id.unwrap_or_default();
         let size = u16::try_from(size).unwrap_or(u16::MAX);
-        self.ring[usize::from(sequence) % FLIGHT_PACKETS] =
-            Sent { at, ssrc, original, sequence, size, copy, state: PacketState::InFlight };
+        let place = self.place(sequence);
+        self.ring[place] = Sent { at, ssrc, original, sequence, size, copy, state: PacketState::InFlight };
+    }
+
+    /// The index of a packet in the ring, whose length is a power of two.
+    fn place(&self, sequence: u16) -> usize {
+        usize::from(sequence) & self.ring.len().wrapping_sub(1)
+    }
+
+    #[cold]
+    fn grow(&mut self) {
+        let larger = vec![Sent::default(); FIRST_PACKETS.max(2 * self.ring.len())];
+        for sent in
+            std::mem::replace(&mut self.ring, larger).into_iter().filter(|sent| sent.state != PacketState::Unused)
+        {
+            let place = self.place(sent.sequence);
+            self.ring[place] = sent;
+        }
     }
 
     fn get(&self, sequence: u16) -> Option<&Sent> {
-        self.ring.get(usize::from(sequence) % FLIGHT_PACKETS).filter(|sent| sent.sequence == sequence)
+        self.ring.get(self.place(sequence)).filter(|sent| sent.sequence == sequence)
     }
 
     /// Ignores later feedback about a packet.
     pub(super) fn forget(&mut self, sequence: u16) {
-        let sent = self.ring.get_mut(usize::from(sequence) % FLIGHT_PACKETS);
+        let place = self.place(sequence);
+        let sent = self.ring.get_mut(place);
         if let Some(sent) = sent.filter(|sent| sent.sequence == sequence) {
             sent.state = PacketState::Unused;
         }
@@ -125,8 +158,8 @@ impl Flight {
 
     /// Processes one status of a feedback. Returns `None` if the packet is unknown or the status is not new.
     pub(super) fn on_status(&mut self, sequence: u16, arrived: bool, now: u32) -> Option<StatusChange> {
-        let sent =
-            self.ring.get_mut(usize::from(sequence) % FLIGHT_PACKETS).filter(|sent| sent.sequence == sequence)?;
+        let place = self.place(sequence);
+        let sent = self.ring.get_mut(place).filter(|sent| sent.sequence == sequence)?;
         if matches!(sent.state, PacketState::Unused | PacketState::Arrived) {
             return None;
         }
@@ -150,10 +183,10 @@ impl Flight {
     /// microseconds.
     pub(super) fn finish_feedback(&mut self, now: u32, round_trip: Option<u32>) {
         let (arrivals, last_arrived) = (std::mem::take(&mut self.arrivals), self.last_arrived.take());
-        let (ring, lost) = (&mut self.ring, &mut self.lost);
+        let (mask, ring, lost) = (self.place(u16::MAX), &mut self.ring, &mut self.lost);
         lost.clear();
         self.suspects.retain_mut(|suspect| {
-            let sent = ring.get_mut(usize::from(suspect.sequence) % FLIGHT_PACKETS);
+            let sent = ring.get_mut(usize::from(suspect.sequence) & mask);
             let Some(sent) =
                 sent.filter(|sent| sent.sequence == suspect.sequence && sent.state == PacketState::Suspected)
             else {
@@ -225,6 +258,19 @@ mod tests {
             flight.sent(sequence, 1_000, packet_id(sequence, 0), 0);
         }
         flight
+    }
+
+    #[test]
+    fn ring_grows_only_for_packets_that_are_needed() {
+        let mut listener = Flight::default();
+        for sequence in 0..5_000 {
+            let at = u32::from(sequence) * 20_000;
+            listener.sent(sequence, 100, None, at);
+            assert!(listener.on_status(sequence, true, at).is_some());
+        }
+        assert_eq!(listener.ring.len(), FIRST_PACKETS);
+        let mut unanswered = flight(0, 1_000);
+        assert!((0..1_000).all(|sequence| unanswered.on_status(sequence, true, 0).is_some()));
     }
 
     /// Processes one feedback about `range` without `missing`. Returns the packets to repair.
