@@ -4,9 +4,10 @@
 use crate::counts::Counts;
 use crate::event::Event;
 use crate::media::{Receiver, Sender, Stamp};
-use crate::options::{Behaviour, ClientOptions};
+use crate::options::{Behaviour, ClientOptions, MediaKind};
 use crate::outbox::Outbox;
 use crate::peer::{DtlsIdentity, MediaPacket};
+use crate::sdp::RemoteTrack;
 use crate::session::Session;
 use starling_media::packet::rtcp::{self, RtcpItem};
 use starling_protocol::livekit::signal_request::Message as Request;
@@ -76,6 +77,13 @@ impl Person {
 
     pub(crate) fn is_connected(&self) -> bool {
         self.sender.is_some()
+    }
+
+    /// Whether the person is connected, publishes nothing, and receives no video.
+    pub(crate) fn is_listener(&self) -> bool {
+        let client = &self.session.client;
+        let is_audio = |track: &RemoteTrack| track.kind == MediaKind::Audio;
+        self.is_connected() && client.local_tracks().is_empty() && client.remote_tracks().iter().all(is_audio)
     }
 
     pub(crate) fn flowing_tracks(&self, now_us: i64) -> usize {

@@ -28,6 +28,7 @@ FLAGS = ("--capacity", "64000m,100Gbps", "--set", "logging.level=warn")
 SAMPLE_S = 0.5
 PEOPLE_PER_GENERATOR = 5_000  # each has two open files
 MEASURED_JOINS = 200
+EARLY_JOINS_END = 250  # the first 50 cost more, because each is announced by itself
 
 
 @dataclass(frozen=True)
@@ -92,7 +93,7 @@ def steady(samples: list[Sample], seconds: float) -> tuple[Sample, Sample]:
 
 def join_ms(samples: list[Sample], until: int, idle_cores) -> float:
     """CPU of one of the last joins before the room has so many people, less what the people before it cost meanwhile."""
-    first = [each for each in samples if each.people <= max(until - MEASURED_JOINS, 10)][-1]
+    first = [each for each in samples if each.people <= until - MEASURED_JOINS][-1]
     last = next(each for each in samples if each.people >= until)
     idle_s = idle_cores((first.people + last.people) / 2) * (last.at - first.at)
     return 1000 * (last.cpu_s - first.cpu_s - idle_s) / (last.people - first.people)
@@ -110,10 +111,10 @@ def listeners(arguments) -> tuple[list[str], bool]:
         return [f"Only {result['connected']} of {people} listeners have joined."], False
     first, last = steady(samples, 20)
     full = cores(first, last)
-    early, late = (join_ms(samples, until, lambda size: empty + (full - empty) * size / people) for until in (MEASURED_JOINS, people))
+    early, late = (join_ms(samples, until, lambda size: empty + (full - empty) * size / people) for until in (EARLY_JOINS_END, people))
     return [
         f"{result['connected']} listeners in {len(parts)} parts on {len({part['host'] for part in parts})} nodes, which use {full:.2f} cores.",
-        f"CPU for one join: {early:.1f} ms among the first {MEASURED_JOINS}, {late:.1f} ms among the last ({late / early:.2f} ×; goal 2 ×).",
+        f"CPU for one join: {early:.1f} ms up to listener {EARLY_JOINS_END}, {late:.1f} ms for the last {MEASURED_JOINS} ({late / early:.2f} ×; goal 2 ×).",
         f"Memory per listener, with standbys: {(last.memory - before.memory) / people / 1000:.0f} kB (goal 120 kB).",
     ], result["passed"]
 

@@ -25,6 +25,8 @@ use tokio::time::{sleep_until, timeout};
 const TURN: Duration = Duration::from_millis(2);
 /// Turns between two visits of a person who speaks or has a camera (20 ms), and of any other (50 ms).
 const PERIODS: [usize; 2] = [10, 25];
+/// Visits that a listener skips after one without a datagram. The kernel records the arrivals meanwhile.
+const RESTS: u8 = 3;
 /// Time after a signal message in which a person without a connection is visited in every turn, so that handshakes do not wait.
 const HANDSHAKE_TIME: Duration = Duration::from_millis(500);
 /// Batches that one visit reads.
@@ -80,6 +82,8 @@ pub(super) struct Worker {
     members: Vec<Member>,
     /// For each of [`PERIODS`], the positions of its members. The n-th of them is visited in the turns that are n modulo the period.
     schedules: [Vec<usize>; 2],
+    /// Visits that each member still skips. They are apart from the members, so that a skipped visit reads little memory.
+    rests: Vec<u8>,
     /// Positions of the members in a handshake.
     hurrying: Vec<usize>,
     websockets: u64,
@@ -100,6 +104,7 @@ impl Worker {
             waiting: VecDeque::new(),
             members: Vec::new(),
             schedules: Default::default(),
+            rests: Vec::new(),
             hurrying: Vec::new(),
             websockets: 0,
             events: unbounded_channel(),
@@ -144,6 +149,7 @@ impl Worker {
                     self.waiting.retain(|guest| guest.number < number);
                     let kept = self.members.partition_point(|member| member.number < number);
                     self.members.truncate(kept);
+                    self.rests.truncate(kept);
                     self.schedules.iter_mut().chain([&mut self.hurrying]).for_each(|list| list.retain(|at| *at < kept));
                 }
                 Ok(Command::Sample(reply)) => drop(reply.send(self.sample())),
@@ -192,7 +198,11 @@ impl Worker {
         for (schedule, period) in PERIODS.into_iter().enumerate() {
             for turn in first..first + count.min(period) {
                 for at in (turn % period..self.schedules[schedule].len()).step_by(period) {
-                    self.visit(self.schedules[schedule][at]);
+                    let position = self.schedules[schedule][at];
+                    match &mut self.rests[position] {
+                        0 => self.visit(position),
+                        rests => *rests -= 1,
+                    }
                 }
             }
         }
@@ -214,6 +224,7 @@ impl Worker {
             signal: None,
             hurries_until: None,
         });
+        self.rests.push(0);
         self.visit(self.members.len() - 1);
     }
 
@@ -235,6 +246,7 @@ impl Worker {
     fn visit(&mut self, position: usize) {
         self.read_clock();
         let (member, turn) = (&mut self.members[position], &mut self.turn);
+        let received = turn.counts.bytes_received;
         for _ in 0..BATCHES_MAX {
             let is_full = member.socket.receive(&mut self.inbox, |from, datagram, at_us| {
                 turn.counts.bytes_received += datagram.len() as u64;
@@ -245,6 +257,8 @@ impl Worker {
             }
         }
         member.person.poll(turn);
+        let is_idle = turn.counts.bytes_received == received && member.person.is_listener();
+        self.rests[position] = if is_idle { RESTS } else { 0 };
         member.socket.send(&turn.outbox);
         turn.counts.bytes_sent += turn.outbox.bytes.len() as u64;
         turn.counts.socket_drops += member.socket.take_drops();
