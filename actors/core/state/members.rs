@@ -8,6 +8,7 @@ use crate::endpoint::message::ToEndpoint;
 use crate::endpoint::{Delivery, Session};
 use crate::state::listings::Listings;
 use crate::state::member::{Member, RoomTrack, Sent};
+use crate::state::replicated_record::ReplicatedRecord;
 use starling_actor_types::blob::Blob;
 use starling_media_types::id::TrackKey;
 use std::collections::{BTreeMap, BTreeSet};
@@ -146,7 +147,7 @@ pub(crate) struct Members {
     /// Members that may have changed since [`Members::take_touched`].
     touched: BTreeSet<String>,
     /// The records that followers have.
-    replicated: BTreeMap<String, SessionRecord>,
+    replicated: BTreeMap<String, ReplicatedRecord>,
 }
 
 impl Members {
@@ -380,11 +381,12 @@ impl Members {
             }
         }
         let changes = std::mem::take(&mut self.unreplicated).into_iter().filter_map(|sid| {
-            match self.get(&sid).and_then(|member| member.record(self.keeps_track_keys)) {
+            match self.get(&sid).and_then(|member| member.record(self.keeps_track_keys)).map(ReplicatedRecord::from) {
                 Some(record) if self.replicated.get(&sid) == Some(&record) => None,
-                Some(record) => {
-                    self.replicated.insert(sid.clone(), record.clone());
-                    Some(Change::Session { sid, record: Box::new(record) })
+                Some(replicated) => {
+                    let record = replicated.record();
+                    self.replicated.insert(sid.clone(), replicated);
+                    Some(Change::Session { sid, record })
                 }
                 None => self.replicated.remove(&sid).map(|_| Change::SessionEnded { sid }),
             }

@@ -10,6 +10,7 @@ pub(crate) mod member;
 pub(crate) mod members;
 pub(crate) mod message_log;
 pub(crate) mod reorder_buffer;
+mod replicated_record;
 pub(crate) mod reservations;
 pub(crate) mod room_data;
 pub(crate) mod server_calls;

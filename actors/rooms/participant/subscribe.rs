@@ -26,7 +26,7 @@ impl ParticipantState {
             is_unsupported: false,
             wanted: None,
         };
-        self.subscriptions.insert(track_sid.clone(), subscription);
+        self.subscriptions.insert(track_sid.clone(), Box::new(subscription));
         self.send_wanted_quality(&track_sid);
         self.negotiate_soon(now);
     }

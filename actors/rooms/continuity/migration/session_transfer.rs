@@ -138,8 +138,8 @@ impl ParticipantState {
             match transfer.remove(&track_sid) {
                 Some(known) => {
                     let SubscriptionTransfer { has_section, codec, ssrcs, is_unsupported } = known;
-                    subscription =
-                        Subscription { has_section, codec, ssrcs, is_unsupported, wanted: None, ..subscription };
+                    *subscription =
+                        Subscription { has_section, codec, ssrcs, is_unsupported, wanted: None, ..*subscription };
                     self.subscriptions.insert(track_sid, subscription);
                 }
                 None => new.push(subscription.facts),

@@ -172,7 +172,7 @@ pub(crate) struct ParticipantState {
     pub negotiations: u32,
     pub tracks: BTreeMap<String, OwnTrack>,
     pub queued_tracks: VecDeque<lk::AddTrackRequest>,
-    pub subscriptions: BTreeMap<String, Subscription>,
+    pub subscriptions: BTreeMap<String, Box<Subscription>>,
     /// Subscriptions that start later, because the client rejoins.
     pub deferred: Option<DeferredSubscriptions>,
     /// The client's settings for received tracks, by track sid.
