@@ -23,6 +23,8 @@ const PROTOCOL: i32 = 17;
 const PROTOCOL_WITH_NEGOTIATED_CHANNELS: i32 = 18;
 /// Delay of the room update with a changed number of participants, as in LiveKit, so that many joins cause one update.
 pub(crate) const ROOM_UPDATE_THROTTLE: Duration = Duration::from_secs(5);
+/// The delay for each participant, where that is longer. A room then sends its clients at most 1,000 such updates per second.
+const ROOM_UPDATE_SHARE: Duration = Duration::from_millis(1);
 /// Version of the protocol between the server and workers of agents.
 const AGENT_PROTOCOL: i32 = 1;
 
@@ -178,7 +180,8 @@ impl RoomState {
         let counted = (counts.visible, counts.publishers, counts.recorders > 0 || self.is_recorded());
         let before = std::mem::replace(&mut self.counted, counted);
         if (counted.0, counted.1) != (before.0, before.1) {
-            self.room_update_at.get_or_insert(now + ROOM_UPDATE_THROTTLE);
+            let delay = ROOM_UPDATE_SHARE.saturating_mul(u32::try_from(counts.participants).unwrap_or(u32::MAX));
+            self.room_update_at.get_or_insert(now + delay.max(ROOM_UPDATE_THROTTLE));
         }
         if counted.2 != before.2 {
             self.broadcast_room();
