@@ -28,11 +28,20 @@ pub trait RequestSink: std::fmt::Debug + Send {
     /// # Errors
     /// [`SessionError`] if too many requests wait, or the session has ended.
     fn send(&self, request: lk::SignalRequest) -> Result<(), SessionError>;
+
+    /// Whether this node answers pings in place of the session's host.
+    fn is_answered_locally(&self) -> bool {
+        false
+    }
 }
 
 impl RequestSink for SessionInput {
     fn send(&self, request: lk::SignalRequest) -> Result<(), SessionError> {
         Self::send(self, request)
+    }
+
+    fn is_answered_locally(&self) -> bool {
+        Self::is_answered_locally(self)
     }
 }
 

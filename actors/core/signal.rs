@@ -59,3 +59,15 @@ impl SharedEncoding {
         self.0.get_or_insert_with(|| (message.clone(), message.into())).1.clone()
     }
 }
+
+/// The answer to a ping of either kind; `None` for other requests.
+#[must_use]
+pub fn pong(request: &lk::signal_request::Message, unix_ms: i64) -> Option<Message> {
+    match request {
+        lk::signal_request::Message::Ping(_) => Some(Message::Pong(unix_ms)),
+        lk::signal_request::Message::PingReq(ping) => {
+            Some(Message::PongResp(lk::Pong { last_ping_timestamp: ping.timestamp, timestamp: unix_ms }))
+        }
+        _ => None,
+    }
+}

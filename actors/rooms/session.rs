@@ -3,13 +3,14 @@
 use crate::participant::message::ParticipantMessage;
 use ractor::ActorRef;
 use serde::{Deserialize, Serialize};
-use starling_cluster::member::MemberId;
+use starling_cluster::View;
+use starling_cluster::member::{LinkState, MemberId};
 use starling_core::{Ticket, refused_resume};
 use starling_protocol::livekit as lk;
 use starling_protocol::response::EncodedResponse;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use tokio::sync::mpsc;
+use tokio::sync::{mpsc, watch};
 
 /// Answer to a signal node that asks where a session continues after its host failed.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -103,7 +104,12 @@ enum Route {
     /// The participant is on this node.
     Here { actor: ActorRef<ParticipantMessage>, websocket: u64, waiting: Arc<AtomicUsize> },
     /// The participant is on another node. Requests wait for the link.
-    Relayed { requests: mpsc::Sender<lk::SignalRequest> },
+    Relayed {
+        /// Boxed, because a queue reserves space for 32 of them.
+        requests: mpsc::Sender<Box<lk::SignalRequest>>,
+        /// The host of a subroom, and the view with its link.
+        subroom_host: Option<(MemberId, watch::Receiver<Arc<View>>)>,
+    },
     /// The session was refused.
     Ended,
 }
@@ -114,9 +120,19 @@ impl SessionInput {
         Self(Route::Here { actor, websocket, waiting: Arc::default() })
     }
 
-    /// Input for a participant on another node.
-    pub fn relayed(requests: mpsc::Sender<lk::SignalRequest>) -> Self {
-        Self(Route::Relayed { requests })
+    /// Input for a participant on another node, which is named if the participant is in a subroom.
+    pub fn relayed(
+        requests: mpsc::Sender<Box<lk::SignalRequest>>,
+        subroom_host: Option<(MemberId, watch::Receiver<Arc<View>>)>,
+    ) -> Self {
+        Self(Route::Relayed { requests, subroom_host })
+    }
+
+    /// Whether the signal node may answer a ping itself. It does for subrooms while it hears their host: relaying the pings of a large
+    /// room would cost more than the rest of its signalling.
+    pub fn is_answered_locally(&self) -> bool {
+        let Route::Relayed { requests, subroom_host: Some((host, view)) } = &self.0 else { return false };
+        !requests.is_closed() && view.borrow().alive(host).is_some_and(|host| host.link == LinkState::Up)
     }
 
     /// Input of a refused session.
@@ -141,7 +157,7 @@ impl SessionInput {
                     ParticipantMessage::Request { websocket: *websocket, request: Box::new(request), admission };
                 actor.cast(message).map_err(|_| SessionError::Ended)
             }
-            Route::Relayed { requests } => requests.try_send(request).map_err(|error| match error {
+            Route::Relayed { requests, .. } => requests.try_send(Box::new(request)).map_err(|error| match error {
                 mpsc::error::TrySendError::Full(_) => SessionError::Busy,
                 mpsc::error::TrySendError::Closed(_) => SessionError::Ended,
             }),

@@ -24,14 +24,17 @@ from machines import Machines
 from node import admin_token, token
 from participant import joined, until
 from released import releases_with
+from signal_client import Session
 from test_regions import distant_port
 from test_webhooks import receiver
 
 from cluster import Cluster, admin, cluster_of, command, members, metric, operate, post, rooms
+from cluster import until as wait_until
 
 # An empty subroom ends after 10 s.
 SHRINK_S = 30
 REJOIN_S = 45
+PINGS = 100
 
 
 def sids(people: dict) -> dict[str, str]:
@@ -111,6 +114,17 @@ async def test_hosts_of_a_subroom_and_of_the_root_drain_while_media_flow(room_na
                 await all_receive_messages(people, drained)
             assert hosts(entry, room_name) == dict.fromkeys(people, "three")
             assert (sids(people), interruptions(people)) == (before, [])
+
+
+def test_the_signal_node_answers_pings_for_a_subroom(room_name):
+    with cluster_of(*NODES, args=ONE_EACH) as cluster:
+        entry, host = cluster.nodes["one"], cluster.nodes["two"]
+        with Session(entry, token(room_name, "ada")), Session(entry, token(room_name, "bob")) as bob:
+            operate(entry, f"rooms/{list(parts(entry, room_name))[1]}/move", to="two")
+            wait_until("bob's session is at the other node", lambda: hosts(entry, room_name)["bob"] == "two" and bob.answers())
+            before = metric(host, "starling_cluster_casts_total")
+            assert all(bob.answers() for _ in range(PINGS))
+            assert metric(host, "starling_cluster_casts_total") - before < PINGS / 2
 
 
 async def test_a_room_shrinks_to_its_root_and_grows_again(room_name):

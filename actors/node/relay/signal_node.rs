@@ -14,6 +14,7 @@ use starling_core::{Join, JoinError, supports_migration};
 use starling_placement::Located;
 use starling_protocol::livekit as lk;
 use starling_protocol::response::EncodedResponse;
+use starling_protocol::subroom::is_subroom;
 use starling_rooms::{
     Opened, SESSION_REQUESTS_MAX, SESSION_RESPONSES_MAX, Session, SessionInput, SessionOutput, Successor,
 };
@@ -49,7 +50,11 @@ pub(crate) async fn join_remote(relay: &Arc<Relay>, located: &Located, join: &Jo
         OpenAnswer::Opened { first, serves } => {
             let first = EncodedResponse(first.bytes());
             opened.store_sid(&first);
-            let requests = if serves { opened.forward_requests(located.host.clone()) } else { SessionInput::ended() };
+            let requests = if serves {
+                opened.forward_requests(located.host.clone(), join.destination())
+            } else {
+                SessionInput::ended()
+            };
             Ok(Opened::Session(Session { first, requests, responses }))
         }
         OpenAnswer::Subroom(ticket) => Ok(Opened::Subroom(ticket)),
@@ -80,10 +85,10 @@ pub(crate) async fn attach_remote(relay: &Arc<Relay>, successor: &Successor) -> 
         output,
     };
     let opened = OpenedSession::new(relay, session, &host, client)?;
-    let answer: OpenAnswer = ask(relay, &host, &Call::Attach { session, room, sid, ticket }).await?;
+    let answer: OpenAnswer = ask(relay, &host, &Call::Attach { session, room: room.clone(), sid, ticket }).await?;
     let OpenAnswer::Opened { first, serves: true } = answer else { return Err(OpenError::Retry(RetryReason::NotHere)) };
     let first = EncodedResponse(first.bytes());
-    Ok(Session { first, requests: opened.forward_requests(host), responses })
+    Ok(Session { first, requests: opened.forward_requests(host, &room), responses })
 }
 
 /// Asks the host whether it would refuse a join.
@@ -147,13 +152,14 @@ impl OpenedSession {
     }
 
     /// Starts forwarding the client's requests to the host.
-    fn forward_requests(self, host: MemberId) -> SessionInput {
-        let (requests, mut queue) = mpsc::channel::<lk::SignalRequest>(SESSION_REQUESTS_MAX);
+    fn forward_requests(self, host: MemberId, room: &str) -> SessionInput {
+        let (requests, mut queue) = mpsc::channel::<Box<lk::SignalRequest>>(SESSION_REQUESTS_MAX);
+        let subroom_host = is_subroom(room).then(|| (host.clone(), self.relay.cluster.view()));
         let mut opened = self;
         tokio::spawn(async move {
             let session = opened.session;
             let cast = |first, frames| Cast::Requests { session, first, frames };
-            let read = |request| QueueItem::Frame(Blob::of(&request));
+            let read = |request: Box<lk::SignalRequest>| QueueItem::Frame(Blob::of(&*request));
             if let PumpEnd::LinkFailed { error, .. } = pump(&opened.relay, &host, &mut queue, read, cast).await {
                 count_ended("stuck");
                 tracing::info!(%host, session, %error, "the link accepts no requests, the relayed session ends");
@@ -163,7 +169,7 @@ impl OpenedSession {
             // Dropping `opened` closes the session.
             drop(opened);
         });
-        SessionInput::relayed(requests)
+        SessionInput::relayed(requests, subroom_host)
     }
 }
 

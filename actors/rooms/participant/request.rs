@@ -1,7 +1,7 @@
 //! Requests of clients, one arm for each message of `SignalRequest`.
 
 use crate::participant::state::{ParticipantState, WebSocketState};
-use starling_core::signal::Message;
+
 use starling_core::{FromEndpoint, TRACK_CHOICES_MAX, signal};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
@@ -39,12 +39,11 @@ impl ParticipantState {
             Request::SubscriptionPermission(request) => self.room(FromEndpoint::SubscriptionPermission(request)),
             Request::SyncState(request) => self.sync_state(&request, now),
             Request::Simulate(request) => self.simulate(&request),
-            Request::Ping(_) => self.send(Message::Pong(self.calendar.unix_ms(now))),
+            Request::Ping(_) | Request::PingReq(_) => {
+                signal::pong(&request, self.calendar.unix_ms(now)).into_iter().for_each(|pong| self.send(pong));
+            }
             Request::UpdateMetadata(request) => self.room(FromEndpoint::UpdateMetadata(Box::new(request))),
-            Request::PingReq(ping) => self.send(Message::PongResp(lk::Pong {
-                last_ping_timestamp: ping.timestamp,
-                timestamp: self.calendar.unix_ms(now),
-            })),
+
             Request::UpdateAudioTrack(request) => self.update_audio_track(request, now),
             Request::UpdateVideoTrack(request) => self.update_video_track(request, now),
             Request::PublishDataTrackRequest(request) => self.room(FromEndpoint::PublishDataTrack(request)),

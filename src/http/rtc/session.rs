@@ -11,10 +11,12 @@ use super::websocket_handoff::DetachedSession;
 use crate::http::state::HttpState;
 use crate::room_backend::{AcceptedSession, RoomBackend};
 use futures_util::{FutureExt, SinkExt, StreamExt};
+use starling_core::signal;
 use starling_protocol::frame::{Encoding, FrameError, decode_binary, decode_text};
 use starling_protocol::livekit::SignalRequest;
 use starling_protocol::response::EncodedResponse;
 use starling_rooms::{SessionError, SessionOutput, Successor};
+use starling_runtime::clock::calendar;
 use std::time::{Duration, Instant};
 use tokio::io::AsyncWriteExt;
 use tokio::time::{MissedTickBehavior, interval, sleep_until, timeout};
@@ -110,7 +112,7 @@ impl<'a> SignalSession<'a> {
             Ok(()) => self.run().await,
             Err(end) => end,
         };
-        self.end(end).await;
+        Box::pin(self.end(end)).await;
     }
 
     /// Serves a client of the previous process. Its session has not handled the given requests.
@@ -124,7 +126,7 @@ impl<'a> SignalSession<'a> {
             Ok(()) => self.run().await,
             Err(end) => end,
         };
-        self.end(end).await;
+        Box::pin(self.end(end)).await;
     }
 
     async fn run(&mut self) -> End {
@@ -158,7 +160,7 @@ impl<'a> SignalSession<'a> {
                         Err(End::Handoff(successor))
                     }
                     Some(SessionOutput::HandedOver(successor)) => {
-                        if self.follow_session(&successor).await.is_none() {
+                        if Box::pin(self.follow_session(&successor)).await.is_none() {
                             // The responses of the old session end next.
                             prompt.schedule(resume_request(), settled_at);
                         }
@@ -190,10 +192,13 @@ impl<'a> SignalSession<'a> {
                 message = self.socket.next() => {
                     received_at = Instant::now();
                     let paced = if matches!(message, Some(Ok(_))) { rate.take(received_at) } else { Ok(()) };
-                    paced.map_err(End::from).and_then(|()| self.decode(message)).and_then(|decoded| match decoded {
-                        Some((request, bytes)) => self.forward(request, bytes),
-                        None => Ok(()),
-                    })
+                    match paced.map_err(End::from).and_then(|()| self.receive(message)) {
+                        Ok(Some(pong)) => {
+                            pings.reset();
+                            self.respond(&pong).await
+                        }
+                        result => result.map(drop),
+                    }
                 }
                 _ = pings.tick() => {
                     if received_at.elapsed() > IDLE_TIMEOUT {
@@ -231,6 +236,17 @@ impl<'a> SignalSession<'a> {
             }
             Some(Ok(Message::Close(_)) | Err(_)) | None => Err(End::Disconnected),
         }
+    }
+
+    /// Passes a WebSocket message on to the session. Returns the pong if it is a ping that this node answers.
+    fn receive(&mut self, message: Option<Result<Message, SocketError>>) -> Result<Option<EncodedResponse>, End> {
+        let Some((request, bytes)) = self.decode(message)? else { return Ok(None) };
+        let ping = request.message.as_ref().filter(|_| self.admitted.requests.is_answered_locally());
+        let Some(pong) = ping.and_then(|ping| signal::pong(ping, calendar().unix_ms)) else {
+            return self.forward(request, bytes).map(|()| None);
+        };
+        count_message("request", true);
+        Ok(Some(pong.into()))
     }
 
     fn forward(&mut self, request: SignalRequest, bytes: usize) -> Result<(), End> {
