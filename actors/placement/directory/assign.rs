@@ -22,10 +22,11 @@ impl Directory {
         // The next request for this name may come from a node with a replica, without hints. Without this record a full
         // node would then accept a large room.
         self.selector.record_participants(room, hints.max_participants);
+        let replica_at = self.find_replica_node(context, room, &waiters);
         let assignment = Assignment {
             host: context.me.clone(),
             epoch: next_epoch(context, room),
-            replica_at: self.find_replica_node(context, room, &waiters),
+            replica_at,
             began: context.now,
             hints,
             participants: 0,

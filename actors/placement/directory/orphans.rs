@@ -10,6 +10,7 @@ use crate::epoch::{Epoch, RoomHints};
 use crate::limits::{ORPHAN_BACKOFF, ORPHAN_EXPIRY, ORPHANS_MAX};
 use crate::message::Message;
 use starling_cluster_types::member::MemberId;
+use starling_protocol::subroom::is_subroom;
 
 impl Directory {
     /// A node with a replica reports the loss of the room's host. This directory node may still consider that host
@@ -84,7 +85,8 @@ impl Directory {
     /// The living node with the best replica of the room: the one that reported the latest epoch, else the registered
     /// standby, else the previous host. A new directory node has none of these if its predecessor died together with
     /// the host. It then computes the lost host's standby, which may detect the loss only seconds later. Without that
-    /// node the room would start empty.
+    /// node the room would start empty. If a room has run before and no such node lives, the result is this node: a host that is
+    /// given any node asks all of them for replicas.
     pub(super) fn find_replica_node(&self, context: &Context<'_>, room: &str, waiters: &Waiters) -> Option<MemberId> {
         let reported = self.orphans.get(room).map(|orphan| &orphan.replica_node);
         let entry = self.entries.get(room);
@@ -95,7 +97,11 @@ impl Directory {
         let known = reported.or(registered).or_else(|| entry?.previous_host.as_ref()).cloned();
         let lost_host = || waiters.values().find_map(|locate| locate.failed_host.as_ref());
         let replica_node = known.or_else(|| context.cluster.standby(room, lost_host()?, self.has_subrooms(room)));
-        replica_node.filter(|replica_node| context.cluster.is_alive(replica_node))
+        // The name of a subroom is used once, so an earlier epoch is one of this subroom.
+        let is_earlier_subroom = is_subroom(room) && context.floor(room) > 0;
+        let has_run = entry.is_some() || lost_host().is_some() || self.has_subrooms(room) || is_earlier_subroom;
+        let replica_node = replica_node.filter(|replica_node| context.cluster.is_alive(replica_node));
+        replica_node.or_else(|| has_run.then(|| context.me.clone()))
     }
 
     pub(super) fn is_orphan(&self, room: &str) -> bool {

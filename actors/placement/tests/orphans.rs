@@ -1,5 +1,6 @@
 //! Rooms whose host died and of which a replica exists.
 
+use crate::tests::cluster::subroom_of;
 use crate::tests::{TestNode, member, room_of, sent, serving, view_of};
 use crate::{Effect, Epoch, Input, Locate, Message, Registration, RoomHints, standby};
 use starling_cluster_types::member::{Load, MemberId};
@@ -273,4 +274,28 @@ fn retries_for_an_orphaned_room_are_rate_limited() {
         effects = directory.advance(50);
     }
     assert!((3..=60).contains(&tries), "{tries} tries in two seconds");
+}
+
+#[test]
+fn replicas_are_searched_after_the_loss_of_host_and_standby() {
+    let [a, b, c, d] = four_nodes();
+    let room = room_of(&a, &[&a, &b, &c, &d]);
+    let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
+    directory.receive(&b, registered(&room, &epoch(3, &a), &c));
+    directory.set_members(&[&d]);
+    assert_eq!(assigned(&a, &directory.locate(1, &room, None)), [(a.clone(), Some(a))]);
+}
+
+#[test]
+fn replicas_are_searched_for_parts_of_a_large_room_that_have_run() {
+    let [a, b, c, d] = four_nodes();
+    let root = room_of(&a, &[&a, &b, &c, &d]);
+    let [new, earlier, running] = [1, 2, 3].map(|number| subroom_of(&root, number));
+    let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
+    directory.receive(&b, Message::Unregister { room: earlier.clone(), epoch: epoch(3, &b) });
+    directory.receive(&b, registered(&running, &epoch(3, &a), &c));
+    for (request, (room, is_searched)) in (1..).zip([(new, false), (earlier, true), (root, true)]) {
+        let assigned = assigned(&a, &directory.locate(request, &room, None));
+        assert_eq!(assigned[0].1.is_some(), is_searched, "{room}");
+    }
 }
