@@ -332,6 +332,10 @@ impl Replicas {
     }
 
     fn drop_copy(&mut self, from: &MemberId, room: &str, epoch: &Epoch) {
+        // Only a node without the room answers with the migration's epoch.
+        if self.wanted.get(room).is_some_and(|wanted| !wanted.is_there && wanted.from == *from) {
+            self.end_migration(room, epoch, true);
+        }
         if !self.replicas.get(room).is_some_and(|copy| copy.host == *from && copy.epoch <= *epoch) {
             return;
         }

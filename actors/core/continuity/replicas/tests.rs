@@ -193,6 +193,17 @@ fn a_migration_gets_its_replica_or_fails() {
 }
 
 #[test]
+fn a_migration_fails_at_once_if_its_source_lacks_the_room() {
+    let (mut replicas, now) = (Replicas::default(), crate::tests::now());
+    replicas.prepare_migration("r", &epoch(7), &member("ND_a"), now);
+    replicas.take_effects();
+    replicas.receive(&member("ND_a"), Message::Drop { room: "r".into(), epoch: epoch(1) }, now).unwrap();
+    assert_eq!(replicas.take_effects(), [], "the source has only changed its standby");
+    replicas.receive(&member("ND_a"), want(7).not_here().unwrap(), now).unwrap();
+    assert_eq!(replicas.take_effects(), [ReplicaEffect::PrepareFailed { room: "r".into(), epoch: epoch(7) }]);
+}
+
+#[test]
 fn another_host_cannot_replace_the_replica_of_a_migration() {
     let (mut replicas, now) = (Replicas::default(), crate::tests::now());
     replicas.prepare_migration("r", &epoch(7), &member("ND_a"), now);
