@@ -16,6 +16,8 @@ const STEP: Duration = Duration::from_millis(10);
 const STEPS: u64 = 2_000;
 /// Most packets per step.
 const PACKETS_MAX: u64 = 60;
+/// One in this many messages is the last one on its link, and late.
+const OVERTAKEN_ONE_IN: u32 = 20;
 
 /// Statistics of one or more histories.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -57,7 +59,7 @@ struct History {
     start: Instant,
     step: u64,
     nodes: Vec<Node>,
-    /// Messages by the step of their arrival, in order. Links preserve the order.
+    /// Messages by the step of their arrival, in order. Each link preserves the order.
     wire: BTreeMap<(u64, u64), (MemberId, MemberId, FencingMessage)>,
     /// Messages sent so far: numbers that order those with the same step of arrival.
     order: u64,
@@ -247,10 +249,13 @@ impl History {
         }
         let delay = self.random.random_range(1..30);
         let free = self.link_free.entry((from, place)).or_default();
-        *free = (*free).max(self.step + delay);
+        let arrival = (*free).max(self.step + delay);
+        // The link is replaced, and the messages on the new one overtake this one.
+        let late = if self.random.random_ratio(1, OVERTAKEN_ONE_IN) { self.random.random_range(30..300) } else { 0 };
+        *free = arrival;
         self.order += 1;
         let sender = self.nodes[from].id.clone();
-        self.wire.insert((*free, self.order), (to.clone(), sender, message));
+        self.wire.insert((arrival + late, self.order), (to.clone(), sender, message));
     }
 }
 
@@ -296,7 +301,9 @@ mod tests {
 
     #[test]
     fn each_deliberate_bug_repeats_an_index() {
-        for bug in [FencingBug::NoReserve, FencingBug::ReusesReserve, FencingBug::SkipsWitness] {
+        for bug in
+            [FencingBug::NoReserve, FencingBug::ReusesReserve, FencingBug::SkipsWitness, FencingBug::IgnoresSerial]
+        {
             let (_, repeated) = all(300, Some(bug));
             println!("{bug:?}: {repeated:?}");
             assert!(repeated.is_some(), "{bug:?} is not detected");

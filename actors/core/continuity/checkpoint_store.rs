@@ -37,14 +37,34 @@ struct Held<T> {
     host: MemberId,
     term: FencingTerm,
     sessions: BTreeMap<String, Kept<T>>,
+    /// Serials of deleted checkpoints, each with its arrival, by sid. An earlier checkpoint must not take their place.
+    deleted: BTreeMap<String, (u64, Instant)>,
+    /// When expired entries of `deleted` were last removed.
+    pruned_at: Instant,
     orphaned_at: Option<Instant>,
     /// When the room started here without claiming the checkpoints.
     passed_over_at: Option<Instant>,
 }
 
+impl<T> Held<T> {
+    fn latest_serial(&self, sid: &str) -> Option<u64> {
+        self.sessions.get(sid).map(|kept| kept.serial).or_else(|| Some(self.deleted.get(sid)?.0))
+    }
+
+    /// Removes the serials of deleted checkpoints whose predecessors cannot arrive any more.
+    fn prune(&mut self, now: Instant) {
+        let is_recent = |at: Instant| now.saturating_duration_since(at) < DISCARDED_TERMS_KEPT;
+        if !is_recent(self.pruned_at) {
+            self.deleted.retain(|_, (_, at)| is_recent(*at));
+            self.pruned_at = now;
+        }
+    }
+}
+
 #[derive(Debug)]
 struct Kept<T> {
     checkpoint: T,
+    serial: u64,
     bytes: usize,
     at: Instant,
 }
@@ -78,14 +98,15 @@ impl<T> Default for CheckpointStore<T> {
 }
 
 impl<T> CheckpointStore<T> {
-    /// Stores a session's checkpoint of about `bytes` in place of its previous one.
+    /// Stores a session's checkpoint of about `bytes` in place of its previous one. One with a lower `serial` than that is ignored:
+    /// it was overtaken on a new link, and the host may have used its indices.
     ///
     /// # Errors
     /// [`CheckpointRefusal`]. The other sessions' checkpoints stay. After [`CheckpointRefusal::TooMuch`] this session has none.
     pub fn keep(
         &mut self,
         (host, term): (&MemberId, FencingTerm),
-        (room, sid): (&str, String),
+        (room, sid, serial): (&str, String, u64),
         (checkpoint, bytes): (T, usize),
         now: Instant,
     ) -> Result<(), CheckpointRefusal> {
@@ -93,10 +114,7 @@ impl<T> CheckpointStore<T> {
         if self.discarded.contains_key(&name) || self.claimed.contains_key(&name) {
             return Err(CheckpointRefusal::Over(term.number));
         }
-        if self.bytes + bytes > CHECKPOINTS_BYTES_MAX {
-            self.forget(host, room, term.number, &sid);
-            return Err(CheckpointRefusal::TooMuch);
-        }
+
         match self.rooms.get(room) {
             Some(held) if held.host == *host && held.term.number > term.number => {
                 return Err(CheckpointRefusal::Over(term.number));
@@ -107,17 +125,38 @@ impl<T> CheckpointStore<T> {
         }
         let held = self.rooms.entry(room.to_owned()).or_insert_with(|| {
             let (host, sessions) = (host.clone(), BTreeMap::new());
-            Held { host, term, sessions, orphaned_at: None, passed_over_at: None }
+            Held {
+                host,
+                term,
+                sessions,
+                deleted: BTreeMap::new(),
+                pruned_at: now,
+                orphaned_at: None,
+                passed_over_at: None,
+            }
         });
-        let before = held.sessions.insert(sid, Kept { checkpoint, bytes, at: now });
-        self.bytes = self.bytes + bytes - before.map_or(0, |before| before.bytes);
+        held.prune(now);
+        if held.latest_serial(&sid).is_some_and(|latest| serial < latest) {
+            return Ok(());
+        }
+        let is_too_much = self.bytes + bytes > CHECKPOINTS_BYTES_MAX;
+        self.bytes -= held.sessions.remove(&sid).map_or(0, |before| before.bytes);
+        if is_too_much {
+            held.deleted.insert(sid, (serial, now));
+            return Err(CheckpointRefusal::TooMuch);
+        }
+        held.sessions.insert(sid, Kept { checkpoint, serial, bytes, at: now });
+        self.bytes += bytes;
         Ok(())
     }
 
     /// The session has ended.
     pub fn forget(&mut self, host: &MemberId, room: &str, term: u64, sid: &str) {
         let held = self.rooms.get_mut(room).filter(|held| held.host == *host && held.term.number == term);
-        if let Some(kept) = held.and_then(|held| held.sessions.remove(sid)) {
+        if let Some(held) = held
+            && let Some((sid, kept)) = held.sessions.remove_entry(sid)
+        {
+            held.deleted.insert(sid, (kept.serial, kept.at));
             self.bytes -= kept.bytes;
         }
     }
@@ -206,7 +245,7 @@ mod tests {
         checkpoint: u32,
         now: Instant,
     ) -> Result<(), CheckpointRefusal> {
-        store.keep((&member("ND_h"), term(number)), ("room", sid.into()), (checkpoint, 10), now)
+        store.keep((&member("ND_h"), term(number)), ("room", sid.into(), checkpoint.into()), (checkpoint, 10), now)
     }
 
     #[test]
@@ -223,6 +262,20 @@ mod tests {
         assert!(!store.discard_term(&member("ND_h"), "room", 1, now), "claimed checkpoints are not discarded");
         assert_eq!(keep(&mut store, 1, "a", 5, now), Err(CheckpointRefusal::Over(1)));
         assert_eq!((store.sessions(), store.bytes), (0, 0));
+    }
+
+    #[test]
+    fn an_overtaken_checkpoint_is_ignored_even_after_its_session() {
+        let (mut store, now) = (CheckpointStore::default(), crate::tests::now());
+        keep(&mut store, 1, "a", 2, now).unwrap();
+        keep(&mut store, 1, "b", 2, now).unwrap();
+        store.forget(&member("ND_h"), "room", 1, "b");
+        keep(&mut store, 1, "a", 1, now).unwrap();
+        keep(&mut store, 1, "b", 1, now).unwrap();
+        let later = now + DISCARDED_TERMS_KEPT;
+        keep(&mut store, 1, "a", 1, later).unwrap();
+        assert!(store.rooms["room"].deleted.is_empty());
+        assert_eq!(store.claim("room", |_| true, now).unwrap().sessions, [(2, Duration::ZERO)]);
     }
 
     #[test]
@@ -263,8 +316,9 @@ mod tests {
         let (mut store, now) = (CheckpointStore::default(), crate::tests::now());
         keep(&mut store, 1, "a", 1, now).unwrap();
         keep(&mut store, 1, "b", 2, now).unwrap();
-        let large = store.keep((&member("ND_h"), term(1)), ("room", "b".into()), (3, CHECKPOINTS_BYTES_MAX), now);
+        let large = store.keep((&member("ND_h"), term(1)), ("room", "b".into(), 4), (4, CHECKPOINTS_BYTES_MAX), now);
         assert_eq!(large, Err(CheckpointRefusal::TooMuch));
+        keep(&mut store, 1, "b", 3, now).unwrap();
         assert_eq!(store.claim("room", |_| true, now).unwrap().sessions, [(1, Duration::ZERO)]);
     }
 }

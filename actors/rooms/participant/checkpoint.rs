@@ -27,7 +27,7 @@ pub(crate) const CHECKPOINT_ACK_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) struct CheckpointSchedule {
     /// The fencing term for whose standby checkpoints are made.
     term: Option<u64>,
-    /// Number of the last checkpoint.
+    /// Number of the last checkpoint. It comes from the node, so that it also rises for a session that is rebuilt with its sid.
     serial: u64,
     due_at: Option<Instant>,
     rests_until: Option<Instant>,
@@ -63,8 +63,8 @@ impl CheckpointSchedule {
         Some([self.rests_until, self.ack_by].into_iter().flatten().fold(due, Instant::max))
     }
 
-    fn begin(&mut self, now: Instant) -> u64 {
-        self.serial += 1;
+    fn begin(&mut self, serial: u64, now: Instant) -> u64 {
+        self.serial = serial;
         (self.due_at, self.ack_by) = (None, Some(now + CHECKPOINT_ACK_TIMEOUT));
         self.serial
     }
@@ -113,7 +113,7 @@ impl RunningParticipant {
             return;
         };
         let Some(term) = self.checkpoints.term else { return };
-        let serial = self.checkpoints.begin(now);
+        let serial = self.checkpoints.begin(self.context.numbers.next(), now);
         let received = self.state.subscriptions.iter().map(|(sid, subscription)| (sid.clone(), subscription.facts.key));
         let own = self.state.tracks.iter().map(|(sid, track)| (sid.clone(), track.key));
         let tracks: BTreeMap<_, _> = received.chain(own).collect();
@@ -155,7 +155,7 @@ mod tests {
         assert_eq!(schedule.poll_timeout(), None, "there is no fencing term");
         schedule.set_term(Some(1), now);
         assert_eq!(schedule.poll_timeout(), Some(now + CHECKPOINT_DELAY));
-        let first = schedule.begin(now);
+        let first = schedule.begin(1, now);
         schedule.packed(CHECKPOINT_BYTES_PER_SECOND, now);
         assert_eq!(
             schedule.poll_timeout(),
@@ -166,7 +166,7 @@ mod tests {
         assert_eq!(schedule.poll_timeout(), Some(now + CHECKPOINT_ACK_TIMEOUT));
         assert!(!schedule.stored(first + 1) && schedule.stored(first) && !schedule.stored(first));
         assert_eq!(schedule.poll_timeout(), Some(now + CHECKPOINT_INTERVAL_MIN + Duration::from_secs(1)));
-        let second = schedule.begin(now);
+        let second = schedule.begin(2, now);
         assert!(schedule.stored(second) && schedule.poll_timeout().is_none(), "the standby has the latest");
         schedule.set_term(None, now);
         schedule.mark_stale(now);

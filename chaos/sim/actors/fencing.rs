@@ -19,6 +19,8 @@ pub enum FencingBug {
     ReusesReserve,
     /// A standby takes over without the witness's decision.
     SkipsWitness,
+    /// A standby stores checkpoints in the order of their arrival.
+    IgnoresSerial,
 }
 
 /// A message between nodes about a room's connections.
@@ -226,7 +228,8 @@ impl Connections {
         match content {
             Content::Store { term, serial, first_index } => {
                 let number = term.number;
-                if self.store.keep((from, term), ("room", "one".into()), (first_index, 1), now).is_ok() {
+                let order = if self.bug == Some(FencingBug::IgnoresSerial) { 0 } else { serial };
+                if self.store.keep((from, term), ("room", "one".into(), order), (first_index, 1), now).is_ok() {
                     self.send(from.clone(), Content::Stored { term: number, serial });
                 }
             }

@@ -39,7 +39,7 @@ pub(crate) fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
         Ok(Cast::Store { room, term, sid, serial, checkpoint }) => {
             let (number, bytes) = (term.number, checkpoint.len());
             context.checkpoints.change(|store| {
-                let kept = store.keep((from, term), (&room, sid.clone()), (checkpoint, bytes), clock::now());
+                let kept = store.keep((from, term), (&room, sid.clone(), serial), (checkpoint, bytes), clock::now());
                 if let Err(refusal) = &kept {
                     tracing::debug!(%from, room, %refusal, "session checkpoint not stored");
                 }

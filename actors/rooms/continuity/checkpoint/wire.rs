@@ -24,7 +24,7 @@ pub struct SessionCheckpoint {
 /// Messages without a reply.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) enum Cast {
-    /// Host to standby: store this encoded [`SessionCheckpoint`] in place of the session's previous one.
+    /// Host to standby: store this encoded [`SessionCheckpoint`] in place of the session's one with a lower `serial`.
     #[serde(rename = "Keep")]
     Store {
         room: String,
