@@ -17,7 +17,7 @@ const UNLISTED_ROOM_PAUSE: Duration = Duration::from_millis(100);
 pub(crate) struct HostSearch {
     route: JoinRoute,
     step: JoinStep,
-    /// The last known host of a subroom in which a client resumes.
+    /// The last known host of the subroom that a ticket names.
     last_host: Option<MemberId>,
 }
 

@@ -37,9 +37,11 @@ impl Rooms {
 
     async fn join_subroom(&self, join: &Join, ticket: Ticket) -> Result<Session, JoinError> {
         let hints = RoomHints { max_participants: 0, region: ticket.region.clone() };
+        // The search for the host starts a subroom that has run before, so that its host looks for replicas.
+        let create = !join.parameters.reconnect && ticket.last_host.is_none();
         let mut join = join.clone();
         join.routing.ticket = Some(ticket);
-        match self.open_at_host(&join, &hints, !join.parameters.reconnect).await? {
+        match self.open_at_host(&join, &hints, create).await? {
             Opened::Session(session) => Ok(session),
             Opened::Subroom(_) => Err(JoinError::Unavailable { reason: "a subroom has passed the join on".into() }),
         }

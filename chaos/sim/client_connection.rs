@@ -133,7 +133,8 @@ impl World {
         let one = &mut self.clients[client];
         one.part = one.routing.ticket.as_ref().map_or(&one.room, |ticket| &ticket.subroom).clone();
         one.stage = Stage::Locating { request, until: self.now + TRY_MS };
-        let create = one.routing.ticket.is_none() || one.session.sid.is_none() || lost_host.is_some();
+        let is_new = |ticket: &Ticket| one.session.sid.is_none() && ticket.last_host.is_none();
+        let create = one.routing.ticket.as_ref().is_none_or(is_new) || lost_host.is_some();
         let (room, signal_node) = (one.part.clone(), one.signal_node);
         let failed_host = lost_host.or_else(|| one.failed_hosts.get(&room).cloned());
         let max_participants = if self.plan.crowded { PARTICIPANTS } else { 0 };

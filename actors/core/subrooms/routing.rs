@@ -39,8 +39,10 @@ pub struct Ticket {
     pub waits: bool,
     /// Number of participants with this one, for the join response.
     pub participants: usize,
-    /// The subroom's host when it last attached. A resume names it as failed if the directory has lost the subroom.
+    /// The subroom's host when it last attached. The signal node names it as failed if the directory has lost the subroom.
     pub last_host: Option<MemberId>,
+    /// The root lacks the session of a resume, and the subroom has not attached. If it lacks the session too, the client retries.
+    pub is_tentative: bool,
 }
 
 /// The host's node and the cluster at the time of a join.

@@ -405,3 +405,75 @@ fn ticket_of_a_resume_names_the_last_host_of_the_subroom() {
     parts.break_link();
     assert_eq!(parts.root.ticket(resuming("bob", &parts.bob)).last_host, Some(member("ND_me")));
 }
+
+#[test]
+fn unknown_resume_restarts_a_subroom_that_does_not_attach() {
+    let mut parts = Parts::new();
+    parts.root = part("room", Some(parts.root.room.room().document()), parts.root.now, 9);
+    parts.root.pass(Duration::from_secs(3));
+    let mut resume = resuming("cy", "PA_cccccccccccc");
+    let ticket = parts.root.ticket(resume.clone());
+    parts.subroom = part(&ticket.subroom, None, parts.root.now, 10);
+    resume.routing.ticket = Some(ticket);
+    let request = parts.subroom.join_with(resume);
+    parts.settle();
+    assert!(matches!(parts.subroom.reply(request), Some(RoomReply::Session(Err(JoinError::Unavailable { .. })))));
+    let request = parts.root.join_with(resuming("cy", "PA_cccccccccccc"));
+    parts.settle();
+    let Some(RoomReply::Session(Ok(first))) = parts.root.reply(request) else { panic!("the root still waits") };
+    assert!(matches!(first.message(), Some(signal::Message::Reconnect(_))));
+}
+
+#[test]
+fn resume_waits_for_subrooms_if_the_root_has_an_earlier_session() {
+    let mut parts = Parts::new();
+    let earlier = parts.root.join("cy");
+    let outdated = parts.root.room.room().document();
+    parts.root.endpoint(&earlier, FromEndpoint::Left { reason: lk::DisconnectReason::ClientInitiated });
+    parts.subroom.endpoint(&parts.bob, FromEndpoint::Left { reason: lk::DisconnectReason::ClientInitiated });
+    parts.settle();
+    let mut join = join("room", "cy");
+    join.routing.ticket = Some(parts.root.ticket(overflowing("cy")));
+    parts.subroom.now += Duration::from_secs(1);
+    let later = parts.subroom.connect(join);
+    parts.root = part("room", Some(outdated), parts.subroom.now, 9);
+    parts.break_link();
+    let request = parts.root.join_with(resuming("cy", &later));
+    parts.settle();
+    assert!(matches!(parts.root.reply(request), Some(RoomReply::Subroom(ticket)) if !ticket.is_tentative));
+}
+
+#[test]
+fn call_about_a_participant_with_a_ticket_is_not_refused() {
+    let mut parts = Parts::new();
+    let ticket = parts.root.ticket(overflowing("cy"));
+    let answer = parts.root.answer(RoomCall::Participant { identity: "cy".into() });
+    assert_eq!(answer, RoomAnswer::Delegated(ticket.subroom));
+    let request = parts.root.call(RoomCall::MayWrite { identity: "cy".into() });
+    assert!(matches!(parts.root.reply(request), Some(RoomReply::Call(HostReply::NotHere))));
+    let answer = parts.root.answer(RoomCall::Participant { identity: "nobody".into() });
+    assert_eq!(answer, RoomAnswer::Refused(CallRefusal::NoParticipant));
+}
+
+#[test]
+fn metadata_set_after_the_loss_of_a_root_outlasts_an_attachment() {
+    let mut parts = Parts::new();
+    let sid = parts.root.info().sid;
+    parts.lose_root();
+    let request = lk::UpdateRoomMetadataRequest { metadata: "later".into(), ..Default::default() };
+    parts.root.answer(RoomCall::UpdateMetadata(request));
+    parts.settle();
+    let info = parts.root.info();
+    assert_eq!((info.sid, info.metadata.as_str()), (sid, "later"));
+}
+
+#[test]
+fn subroom_gets_the_messages_that_were_sent_to_its_former_host() {
+    let mut parts = Parts::new();
+    let outdated = parts.subroom.room.room().document();
+    parts.subroom.send(&parts.bob, Channel::Reliable, 1, Vec::new());
+    parts.settle();
+    parts.subroom = part(parts.subroom.room.room().name(), Some(outdated), parts.subroom.now, 9);
+    parts.settle();
+    assert_eq!(parts.subroom.room.room().document().reliable_messages.len(), 1);
+}

@@ -24,22 +24,32 @@ fn session_of(call: &RoomCall) -> Option<String> {
 }
 
 impl RoomState {
-    /// Whether the answer could be wrong, because a subroom has not attached since the root came to this host.
+    /// Whether the answer could be wrong, because a subroom has not attached since the root came to this host, or has yet to report
+    /// the participant.
     pub(crate) fn lacks_members_for(&self, call: &RoomCall) -> bool {
-        let Some(root) = self.root.as_ref().filter(|root| root.lacks_members()) else { return false };
+        let Some(root) = &self.root else { return false };
         let identity = match call {
-            RoomCall::Participants => return true,
+            RoomCall::Participants => return root.lacks_members(),
             RoomCall::MayWrite { identity } | RoomCall::ForwardParticipant { identity, .. } => Some(identity.clone()),
             RoomCall::Meeting { from, .. } if !from.is_host => Some(from.identity.clone()),
             call => session_of(call),
         };
-        root.awaits_until.is_some() || identity.is_some_and(|identity| !self.members.has_identity(&identity))
+        // A call about a session follows the participant's ticket.
+        let may_be_missing = |identity: &String| {
+            root.lacks_members() || (root.admissions.contains_key(identity) && session_of(call).is_none())
+        };
+        (root.lacks_members() && root.awaits_until.is_some())
+            || identity.is_some_and(|identity| !self.members.has_identity(&identity) && may_be_missing(&identity))
     }
 
     /// The answer to a call about a session in another part.
     pub(crate) fn delegation(&self, call: &RoomCall) -> Option<RoomAnswer> {
         let identity = self.is_large().then(|| session_of(call))??;
-        let home = &self.members.by_identity(&identity)?.remote()?.home;
+        let home = match self.members.by_identity(&identity) {
+            Some(member) => &member.remote()?.home,
+            // The client may have joined, and its subroom's report may be on its way.
+            None => &self.root.as_ref()?.admissions.get(&identity)?.subroom,
+        };
         Some(match self.root {
             Some(_) => RoomAnswer::Delegated(name(&self.room.name, home)),
             None => RoomAnswer::Refused(CallRefusal::NoParticipant),

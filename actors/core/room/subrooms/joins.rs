@@ -35,7 +35,7 @@ impl RoomState {
     /// Whether a join has to wait for an attachment.
     pub(crate) fn holds_back(&self, join: &Join) -> bool {
         let as_root = self.root.as_ref().is_some_and(|root| root.awaits_until.is_some())
-            && !(join.parameters.reconnect && self.members.has_identity(&join.claims.sub));
+            && !(join.parameters.reconnect && self.has_session_of(join));
         as_root || self.subroom.as_ref().is_some_and(|subroom| subroom.awaits_until.is_some())
     }
 
@@ -45,7 +45,7 @@ impl RoomState {
             return self.check_ticket(join).map(|()| None);
         }
         if join.parameters.reconnect {
-            return self.route_resume(&join.claims.sub);
+            return Ok(self.route_resume(join));
         }
         self.note_refusal(join, now);
         let id = match self.destination(join, now) {
@@ -82,13 +82,22 @@ impl RoomState {
         }
     }
 
-    fn route_resume(&self, identity: &str) -> Result<Option<Ticket>, JoinError> {
-        match self.home_of(identity) {
-            None if !self.members.has_identity(identity) && self.lacks_members() => {
-                Err(JoinError::Unavailable { reason: "a node of the room does not answer".into() })
-            }
-            home => Ok(home.map(|id| self.ticket(id))),
-        }
+    /// An unknown session may be in a subroom that has not attached. Its resume has placement start that subroom if it is gone, so
+    /// that it attaches, and the root need not wait for it until its time is over.
+    fn route_resume(&self, join: &Join) -> Option<Ticket> {
+        let (root, identity) = (self.root.as_ref()?, &join.claims.sub);
+        let is_unknown = !self.has_session_of(join) && !root.admissions.contains_key(identity);
+        let missing = root.subrooms.iter().find(|(_, branch)| is_unknown && !branch.is_known);
+        let ticket = self.ticket(missing.map(|(id, _)| id.as_str()).or_else(|| self.home_of(identity))?);
+        // A subroom that has never attached may have run all the same.
+        let last_host = ticket.last_host.clone().or_else(|| self.host.as_ref().map(|(me, _)| me.clone()));
+        Some(Ticket { last_host, is_tentative: missing.is_some(), ..ticket })
+    }
+
+    /// Whether a member has the session of a resume. An outdated document can have an earlier session of the same identity.
+    fn has_session_of(&self, join: &Join) -> bool {
+        let sid = &join.parameters.participant_sid;
+        self.members.by_identity(&join.claims.sub).is_some_and(|member| sid.is_empty() || *sid == member.info.sid)
     }
 
     /// Does everything for a join that concerns the whole room.
@@ -181,6 +190,10 @@ impl RoomState {
     fn check_ticket(&mut self, join: &Join) -> Result<(), JoinError> {
         let Routing { ticket, surroundings, .. } = &join.routing;
         let ticket = ticket.as_ref().ok_or(JoinError::PermissionDenied)?;
+        let is_here = self.members.by_identity(&join.claims.sub).is_some_and(|member| member.remote().is_none());
+        if ticket.is_tentative && !(self.has_session_of(join) && is_here) {
+            return Err(JoinError::Unavailable { reason: "a node of the room does not answer".into() });
+        }
         if join.parameters.reconnect {
             return Ok(());
         }
@@ -214,7 +227,7 @@ impl RoomState {
     }
 
     /// Whether participants of a subroom may be missing at this root.
-    pub(super) fn lacks_members(&self) -> bool {
+    fn lacks_members(&self) -> bool {
         self.root.as_ref().is_some_and(|root| root.lacks_members())
     }
 

@@ -67,10 +67,8 @@ impl RoomState {
     pub(super) fn recent_messages(&self, id: &str, now: Instant) -> Vec<Blob> {
         let (now_ms, mut bytes) = (self.calendar.unix_ms(now), 0);
         let is_needed = |message: &&ReliableMessage| {
-            let is_for_subroom = || {
-                !self.is_behind(id, &message.sender)
-                    && self.homes_of_destinations(message).is_none_or(|homes| homes.contains(id))
-            };
+            // A subroom can lack messages of its own participants, which they sent to another host or in a rebuilt session.
+            let is_for_subroom = || self.homes_of_destinations(message).is_none_or(|homes| homes.contains(id));
             message.has_name() && now_ms - message.at_ms <= REPEATED_AGE_MS && (id == ROOT || is_for_subroom())
         };
         let newest = self.log.messages().iter().rev().filter(is_needed).take_while(|message| {

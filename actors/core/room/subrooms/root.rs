@@ -99,8 +99,13 @@ impl RoomState {
 
     /// Continues the room that a subroom belonged to, if this root has started without a document.
     fn adopt_lost_room(&mut self, room: &SharedRoom, rules: BTreeMap<String, Record>, now: Instant) {
+        let metadata = self.room.settings.metadata.clone();
         if self.room.is_configured || !self.take_over_room(room) {
             return;
+        }
+        // This metadata was set after the loss.
+        if self.metadata_changed || !metadata.is_empty() {
+            self.room.settings.metadata = metadata;
         }
         tracing::warn!("the room was lost with its standby, and continues with what a subroom knows of it");
         (self.room.is_configured, self.room.start_is_unreported) = (true, false);
