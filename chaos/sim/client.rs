@@ -81,6 +81,7 @@ pub(crate) struct ClientSession {
     pub(crate) sid: Option<String>,
     /// The root or subroom with the session.
     pub(crate) part: String,
+    /// Time of the join, or of the resume from which a host rebuilt the session.
     pub(crate) joined_at: u64,
     /// A host has rebuilt the session, and so does not know which messages it is owed.
     pub(crate) is_rebuilt: bool,

@@ -173,8 +173,11 @@ impl World {
         let key = (room.to_owned(), epoch.clone());
         let frozen = self.frozen.remove(&key);
         let is_outdated = || self.serving.keys().any(|(of, served)| of == room && served > epoch);
-        if let Some(frozen) = frozen.filter(|_| !is_outdated()) {
-            self.judge_migrated(room, &frozen, found);
+        match frozen {
+            // The target has been a second host since the commit.
+            Some(_) if is_outdated() => drop(self.two_hosts_at.insert(room.to_owned(), self.now)),
+            Some(frozen) => self.judge_migrated(room, &frozen, found),
+            None => {}
         }
     }
 

@@ -113,6 +113,7 @@ impl World {
         session.part.clone_from(part);
         session.is_rebuilt |= is_rebuilt;
         if is_rebuilt {
+            session.joined_at = self.now;
             session.may_miss.extend(session.has.keys().cloned());
         }
         if session.channels.take_if(|channels| *channels != member).is_some() {

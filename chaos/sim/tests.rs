@@ -36,7 +36,7 @@ const FOUND: [(u64, &str); 17] = [
 /// Seeds with subrooms in `make test`. `make test-all` runs 20,000.
 const SUBROOM_SEEDS: u64 = 10;
 /// Like [`FOUND`], for plans with subrooms.
-const FOUND_WITH_SUBROOMS: [(u64, &str); 8] = [
+const FOUND_WITH_SUBROOMS: [(u64, &str); 11] = [
     (3, "clients ignored the updates of a subroom whose host with the lower versions had won a conflict"),
     (10, "a root kept a rebuilt session without a client, and ended the connected one in the subroom"),
     (434, "no node started a subroom whose target had missed the commit of its migration"),
@@ -45,6 +45,9 @@ const FOUND_WITH_SUBROOMS: [(u64, &str); 8] = [
     (123_236_096_976, "a rebuilt session was not sent the messages that a subroom repeated"),
     (297_220_012_883, "a resume was refused before the directory node had placed the orphaned subroom"),
     (297_220_013_413, "the simulation reordered checkpoints that a partition held, which TCP does not"),
+    (547_568_121_696, "the simulation expected a removed participant before its resume had rebuilt the session"),
+    (583_093_922_622, "the simulation did not count the paused target of a migration as a second host"),
+    (825_525_087_789, "the simulation overlooked a replica that the loser of a conflict had replaced"),
 ];
 
 fn assert_kept(outcome: &Outcome) {

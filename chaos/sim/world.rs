@@ -94,7 +94,7 @@ pub(crate) struct World {
     pub(crate) requested_moves: u64,
     /// Sessions that their host ended.
     pub(crate) ended: BTreeSet<String>,
-    /// Last crash of one of a room's two hosts, by room.
+    /// Last time at which a room had two hosts whose conflict may remain undecided, by room.
     pub(crate) two_hosts_at: BTreeMap<String, u64>,
     /// All rooms and subrooms that have started, each with the last time that it started again without a replica.
     pub(crate) blank_restarts: BTreeMap<String, Option<u64>>,

@@ -83,9 +83,10 @@ impl ReplicaStore {
         Some(Replica { epoch, document: Box::new(document) })
     }
 
-    /// The replica of `host` that one with a later epoch has replaced.
-    pub(crate) fn superseded(&self, room: &str, host: &MemberId) -> Option<Replica> {
-        self.copy_before(room, &self.replicas.fetch(room)?.0, host)
+    /// The replica that one of another host has replaced.
+    pub(crate) fn superseded(&self, room: &str, now: Instant) -> Option<Replica> {
+        let host = self.held(room, now).pop()?.replica_of?;
+        self.copy_before(room, &self.replicas.fetch(room)?.0, &host)
     }
 
     /// The cluster changed.

@@ -85,7 +85,7 @@ impl World {
         let held = |other: usize| {
             self.documents_at(other, room)
                 .into_iter()
-                .chain(self.nodes[other].replica_store.superseded(room, &self.nodes[host].member()))
+                .chain(self.nodes[other].replica_store.superseded(room, self.instant()))
         };
         let is_replicated = || others.flat_map(held).any(|it| it.has_call(&number.to_string()));
         let is_contested = self.nodes.iter().filter(|node| node.rooms.contains_key(room)).count() > 1;
