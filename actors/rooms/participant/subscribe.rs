@@ -149,7 +149,7 @@ impl ParticipantState {
         let has_trailers =
             |it: &Subscription| it.facts.key == track && !it.facts.info.packet_trailer_features.is_empty();
         let reads_trailers = self.info.capabilities.contains(&(lk::client_info::Capability::CapPacketTrailer as i32));
-        !reads_trailers && self.subscriptions.values().any(has_trailers)
+        !reads_trailers && self.subscriptions.values().any(|it| has_trailers(it))
     }
 
     /// Marks tracks whose codecs the client does not support.
