@@ -2,11 +2,13 @@
 
 use super::client_address::is_trusted;
 use super::proxy_protocol::read_client;
+use axum::Router;
 use axum::extract::{ConnectInfo, Request};
 use axum::http::HeaderValue;
 use axum::middleware::map_request;
-use axum::{Extension, Router};
+use hyper::body::Incoming;
 use hyper::server::conn::http1;
+use hyper::service::{Service as _, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use starling_media::worker::MediaPlane;
@@ -259,7 +261,12 @@ async fn serve_connection(
 ) {
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(request_time);
-    let service = TowerToHyperService::new(routes.layer(Extension(ConnectInfo(remote))));
+    // `Router::layer` would copy every route for each connection.
+    let routes = TowerToHyperService::new(routes);
+    let service = service_fn(move |mut request: Request<Incoming>| {
+        request.extensions_mut().insert(ConnectInfo(remote));
+        routes.call(request)
+    });
     let mut connection = pin!(http.serve_connection(TokioIo::new(connection), service).with_upgrades());
     let stop = async {
         let _ = phase.wait_for(|phase| *phase >= ServerPhase::Closed).await;
