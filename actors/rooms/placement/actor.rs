@@ -190,7 +190,7 @@ impl Placement {
                     self.send_to_replica_store(ReplicaStoreMessage::CancelMigration { room, epoch })
                 }
                 Effect::ServeRoom { room, epoch } => {
-                    self.send_to_supervisor(SupervisorMessage::Start { name: room, epoch, replica_at: None });
+                    self.send_to_supervisor(SupervisorMessage::Arrive { name: room, epoch });
                 }
                 Effect::FreezeRoom { room, to, epoch } => self.send_to_room(room, RoomMessage::Freeze { to, epoch }),
                 Effect::ThawRoom { room, epoch } => self.send_to_room(room, RoomMessage::Input(RoomInput::Thaw(epoch))),

@@ -46,7 +46,7 @@ pub(crate) struct RoomArguments {
     pub epoch: Epoch,
     /// Document of a room that was hosted before; `None` for a new room.
     pub document: Option<Box<Document>>,
-    /// Whether the previous host failed while this node was its standby.
+    /// Whether the document is that of a lost host, and not of a migration.
     pub is_rescued: bool,
 }
 

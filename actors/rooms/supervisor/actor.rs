@@ -1,27 +1,26 @@
 //! The supervisor: starts rooms and cleans up after actors that ended.
 
 use crate::continuity::replication::message::{MERGE_TIMEOUT, ReplicaStoreMessage};
-use crate::continuity::replication::replica_search::{SearchResult, age, merge_late_replicas, search};
+use crate::continuity::replication::replica_search::merge_late_replicas;
 use crate::continuity::replication::send::merge_into;
 use crate::node_context::NodeContext;
 use crate::participant::message::ParticipantMessage;
 use crate::placement::message::PlacementMessage;
 use crate::room::actor::{RoomActor, RoomArguments};
 use crate::room::message::RoomMessage;
+use crate::supervisor::documents::{Source, find_document};
 use crate::supervisor::message::{FoundDocument, SupervisorMessage};
 use crate::supervisor::state::{RoomSlot, SupervisorState};
 use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef, ActorStatus, SupervisionEvent};
 use starling_cluster::View;
 use starling_cluster::member::{MemberId, MemberState};
-use starling_core::{
-    DepartedRoom, Document, EgressCommand, Failure, FromEndpoint, LateReplicas, MergeSource, RoomInput,
-};
+use starling_core::{DepartedRoom, Document, EgressCommand, Failure, FromEndpoint, MergeSource, RoomInput};
 use starling_media::id::RoomKey;
 use starling_placement::Epoch;
 use starling_placement::Input;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
-use starling_runtime::calls::{ask, ask_within, respond};
+use starling_runtime::calls::{ask_within, respond};
 use starling_runtime::journal::{EventFacts, EventKind};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -63,7 +62,10 @@ impl Actor for SupervisorActor {
         // Callers that timed out need no reply.
         match message {
             SupervisorMessage::Start { name, epoch, replica_at } => {
-                supervisor.find_document(name, epoch, replica_at, &myself)
+                supervisor.find_document(name, epoch, Source::Replicas { at: replica_at }, &myself)
+            }
+            SupervisorMessage::Arrive { name, epoch } => {
+                supervisor.find_document(name, epoch, Source::Migration, &myself)
             }
             SupervisorMessage::DocumentFound { name, epoch, found } => {
                 supervisor.document_found(name, epoch, found, &myself).await;
@@ -130,13 +132,7 @@ impl Supervisor {
     }
 
     /// Searches the document that a room continues from, unless the room is running.
-    fn find_document(
-        &mut self,
-        name: String,
-        epoch: Epoch,
-        replica_at: Option<MemberId>,
-        myself: &ActorRef<SupervisorMessage>,
-    ) {
+    fn find_document(&mut self, name: String, epoch: Epoch, source: Source, myself: &ActorRef<SupervisorMessage>) {
         if self.running(&name).is_some() {
             self.report_start(&name, epoch, true);
             return;
@@ -148,7 +144,7 @@ impl Supervisor {
         }
         let (context, replica_store, myself) = (Arc::clone(&self.context), self.replica_store.clone(), myself.clone());
         tokio::spawn(async move {
-            let found = find_replica(&context, &replica_store, &name, &epoch, replica_at).await;
+            let found = find_document(&context, &replica_store, &name, &epoch, source).await;
             // The supervisor ends with the process.
             let _ = myself.cast(SupervisorMessage::DocumentFound { name, epoch, found });
         });
@@ -359,35 +355,4 @@ async fn forward_views(mut view: watch::Receiver<Arc<View>>, supervisor: ActorRe
             return;
         }
     }
-}
-
-/// The document that a room continues from: this node's replica, or a later one. Placement names a node with a replica
-/// (`replica_at`) only if the previous host is lost.
-async fn find_replica(
-    context: &NodeContext,
-    replica_store: &ActorRef<ReplicaStoreMessage>,
-    room: &str,
-    epoch: &Epoch,
-    replica_at: Option<MemberId>,
-) -> FoundDocument {
-    let name = room.to_owned();
-    let is_rescued = replica_at.as_ref() == Some(&context.me);
-    let own =
-        ask(replica_store, |reply| ReplicaStoreMessage::TakeReplica { room: name, is_rescued, reply }).await.flatten();
-    let (replica, late) = match replica_at {
-        Some(replica_at) => {
-            let SearchResult { replica, answered } = search(context, room, &replica_at, own).await;
-            let late = LateReplicas::new(epoch.clone(), replica.as_ref().map(age), answered);
-            (replica, Some(late))
-        }
-        // Placement may not have recorded the epoch of this replica. Use it all the same, otherwise the participants
-        // would lose their sessions.
-        None => (own, None),
-    };
-    let document = replica.map(|(of, document)| {
-        tracing::info!(%room, %epoch, %of, sessions = document.sessions.len(), "room restored from its replica");
-        metrics::counter!("starling_rooms_restored_total").increment(1);
-        Box::new(document)
-    });
-    FoundDocument { document, is_rescued, late }
 }

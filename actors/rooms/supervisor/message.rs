@@ -15,6 +15,8 @@ pub enum SupervisorMessage {
     /// Starts a room unless it is running; placement receives the result. The room continues from this node's replica
     /// or from the one at `replica_at`.
     Start { name: String, epoch: Epoch, replica_at: Option<MemberId> },
+    /// Like `Start`, for a room that migrates here. This node has the replica, and the source transfers the sessions.
+    Arrive { name: String, epoch: Epoch },
     /// The search for a room's document has ended.
     DocumentFound { name: String, epoch: Epoch, found: FoundDocument },
     /// The room continues at another node. Its participants are sent there.
@@ -44,7 +46,7 @@ starling_runtime::message!(SupervisorMessage);
 pub struct FoundDocument {
     /// `None`: the room starts empty.
     pub document: Option<Box<Document>>,
-    /// The previous host failed while this node was its standby.
+    /// The document is that of a lost host, and not of a migration.
     pub is_rescued: bool,
     /// The previous host was lost: other nodes may still have later replicas.
     pub late: Option<LateReplicas>,

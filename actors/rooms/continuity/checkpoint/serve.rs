@@ -124,6 +124,7 @@ pub(crate) async fn claim(context: &Arc<NodeContext>, room: &str, claim: Claim) 
     };
     let claimed = context.checkpoints.store().claim(room, has_ended, clock::now());
     let Some(claimed) = claimed else {
+        tracing::info!(room, "no checkpoints of an ended host: clients will resume");
         sweep_after(context, SILENT_HOST_CHECKPOINTS_KEPT);
         return None;
     };

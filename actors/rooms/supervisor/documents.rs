@@ -1,0 +1,53 @@
+//! The search for the document from which a room starts on this node.
+
+use crate::continuity::replication::message::ReplicaStoreMessage;
+use crate::continuity::replication::replica_search::{SearchResult, age, search};
+use crate::node_context::NodeContext;
+use crate::supervisor::message::FoundDocument;
+use ractor::ActorRef;
+use starling_cluster::member::MemberId;
+use starling_core::LateReplicas;
+use starling_placement::Epoch;
+use starling_runtime::calls::ask;
+
+/// Where the document of a room may be.
+#[derive(Debug, PartialEq, Eq)]
+pub(super) enum Source {
+    /// At this node, which has received it from the room's living host.
+    Migration,
+    /// At this node. Placement names a further one only if it knows that the previous host is lost.
+    Replicas { at: Option<MemberId> },
+}
+
+/// The document that a room continues from: this node's replica, or a later one.
+pub(super) async fn find_document(
+    context: &NodeContext,
+    replica_store: &ActorRef<ReplicaStoreMessage>,
+    room: &str,
+    epoch: &Epoch,
+    source: Source,
+) -> FoundDocument {
+    let (name, is_migration) = (room.to_owned(), source == Source::Migration);
+    let replica_at = if let Source::Replicas { at } = source { at } else { None };
+    let is_rescued = replica_at.as_ref() == Some(&context.me);
+    let own =
+        ask(replica_store, |reply| ReplicaStoreMessage::TakeReplica { room: name, is_rescued, reply }).await.flatten();
+    let (replica, late) = match &replica_at {
+        Some(replica_at) => {
+            let SearchResult { replica, answered } = search(context, room, replica_at, own).await;
+            let late = LateReplicas::new(epoch.clone(), replica.as_ref().map(age), answered);
+            (replica, Some(late))
+        }
+        // Placement may not have recorded the epoch of this replica. Use it all the same, otherwise the participants
+        // would lose their sessions.
+        None => (own, None),
+    };
+    let document = replica.map(|(of, document)| {
+        let (sessions, replica_at) = (document.sessions.len(), replica_at.map(tracing::field::display));
+        tracing::info!(%room, %epoch, %of, sessions, replica_at, is_migration, "room restored from its replica");
+        metrics::counter!("starling_rooms_restored_total").increment(1);
+        Box::new(document)
+    });
+    // This node may have the checkpoints although placement has named another standby, or none.
+    FoundDocument { is_rescued: document.is_some() && !is_migration, document, late }
+}
