@@ -139,7 +139,9 @@ impl Rooms {
     fn surroundings(&self, join: &Join, signal_node: &NodeId) -> Result<Surroundings, JoinError> {
         let context = self.context();
         let full = if join.parameters.reconnect { None } else { context.full() };
-        let surroundings = Surroundings::of(&context.cluster.view().borrow(), signal_node, full);
+        let is_cut_off = context.trunks.are_all_down();
+        let surroundings =
+            Surroundings { is_cut_off, ..Surroundings::of(&context.cluster.view().borrow(), signal_node, full) };
         let may_grow = surroundings.has_other_nodes && context.config.room.subroom_size > 0;
         surroundings.full.clone().filter(|_| !may_grow).map_or(Ok(surroundings), Err)
     }

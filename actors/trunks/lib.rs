@@ -82,6 +82,13 @@ impl Trunks {
         self.0.lock().state.reports()
     }
 
+    /// Whether this node has trunks, and none of them works. That is the case if a firewall blocks media between the nodes.
+    #[must_use]
+    pub fn are_all_down(&self) -> bool {
+        let view = Arc::clone(&self.0.cluster.view().borrow());
+        self.0.lock().state.is_cut_off(now(), |node| view.alive(node).is_some())
+    }
+
     /// Answers another node's call, which opens a trunk.
     ///
     /// # Errors

@@ -43,6 +43,8 @@ struct Neighbour {
     routed_at: Option<Instant>,
     /// Start of the time without an answer, and whether that has been logged.
     down: Option<(Instant, bool)>,
+    /// Time at which a trunk with the node was last up, or the first one was opened.
+    heard_at: Instant,
 }
 
 impl Neighbour {
@@ -84,12 +86,12 @@ impl TrunksState {
         self.neighbours.values().map(|neighbour| neighbour.worker).collect()
     }
 
-    fn neighbour(&mut self, node: &MemberId) -> &mut Neighbour {
+    fn neighbour(&mut self, now: Instant, node: &MemberId) -> &mut Neighbour {
         let load = |worker: &usize| self.neighbours.values().filter(|other| other.worker == *worker).count();
         let known = self.neighbours.get(node).map(|known| known.worker);
         // The last one of equals, because rooms fill the first workers first.
         let worker = known.or_else(|| (0..self.workers).rev().min_by_key(load)).unwrap_or(0);
-        let new = Neighbour { worker, incoming: None, outgoing: None, routed_at: None, down: None };
+        let new = Neighbour { worker, incoming: None, outgoing: None, routed_at: None, down: None, heard_at: now };
         self.neighbours.entry(node.clone()).or_insert(new)
     }
 
@@ -108,7 +110,7 @@ impl TrunksState {
         let routed: BTreeSet<MemberId> = routed.into_iter().filter(|node| **node != self.me).cloned().collect();
         let mut effects = Vec::new();
         for node in &routed {
-            let neighbour = self.neighbour(node);
+            let neighbour = self.neighbour(now, node);
             neighbour.routed_at = Some(now);
             let is_broken = |end: &End| is_alive(node) && (end.is_lost || now >= end.up_at + REOPEN_AFTER);
             let (since, is_logged) = neighbour.down.get_or_insert((now, false));
@@ -119,7 +121,7 @@ impl TrunksState {
                 let (trunk, keys) = std::iter::repeat_with(&mut generate)
                     .find(|(trunk, _)| !self.has_trunk(*trunk))
                     .expect("an endless iterator");
-                let neighbour = self.neighbour(node);
+                let neighbour = self.neighbour(now, node);
                 neighbour.incoming = Some(End::new(now, trunk));
                 effects.push(Effect::Open(node.clone(), Open { trunk, keys, worker: neighbour.worker as u8 }));
             }
@@ -141,7 +143,7 @@ impl TrunksState {
     /// Accepts another node's trunk in place of its earlier one. Returns the worker, or `None` if the id is in use.
     pub(crate) fn accept(&mut self, now: Instant, node: &MemberId, trunk: TrunkId) -> Option<usize> {
         (!self.has_trunk(trunk)).then(|| {
-            let neighbour = self.neighbour(node);
+            let neighbour = self.neighbour(now, node);
             neighbour.outgoing = Some(End::new(now, trunk));
             neighbour.worker
         })
@@ -171,12 +173,20 @@ impl TrunksState {
                 };
                 let before = end.snapshot.replace(*snapshot).map(|before| before.traffic).unwrap_or_default();
                 count(direction, &before, &snapshot.traffic);
-                end.up_at = if snapshot.is_up { asked_at } else { end.up_at };
+                if snapshot.is_up {
+                    (end.up_at, neighbour.heard_at) = (asked_at, asked_at);
+                }
             }
             if neighbour.incoming.as_ref().is_some_and(|end| end.snapshot.is_some_and(|snapshot| snapshot.is_up)) {
                 neighbour.down = None;
             }
         }
+    }
+
+    /// Whether there are trunks with living nodes, and none of them has been up for a while.
+    pub(crate) fn is_cut_off(&self, now: Instant, is_alive: impl Fn(&MemberId) -> bool) -> bool {
+        let living = self.neighbours.iter().filter(|(node, _)| is_alive(node));
+        living.map(|(_, neighbour)| neighbour.heard_at).max().is_some_and(|at| now >= at + REOPEN_AFTER)
     }
 
     /// Returns the table for the workers.

@@ -40,9 +40,12 @@ fn silent_or_lost_trunk_is_replaced_and_an_idle_one_closed() {
     state.sources.set(RoomKey(1), sources(1));
     assert_eq!([0, 2, 3, 6].map(|seconds| update(&mut state, seconds)), ["O", "", "DO", "O"]);
     assert!(!state.reports()[0].is_up);
+    assert_eq!([2, 6].map(|seconds| state.is_cut_off(at(seconds), |_| true)), [false, true]);
+    assert!(!state.is_cut_off(at(6), |_| false), "a node that has died");
     let up = TrunkSnapshot { trunk: TrunkId(6), is_up: true, round_trip: None, traffic: TrunkTraffic::default() };
     state.measure(at(9), 0, &[up], |_, _, _| {});
     assert!(update(&mut state, 9).is_empty() && state.reports()[0].is_up);
+    assert!(!state.is_cut_off(at(9), |_| true));
     state.measure(at(10), 0, &[], |_, _, _| {});
     assert_eq!(update(&mut state, 10), "O", "the worker has restarted");
     state.sources.set(RoomKey(1), BTreeMap::new());

@@ -294,7 +294,7 @@ impl RoomState {
                 // A client that joins again may have received older messages in its previous session.
 
                 let young_ms = self.calendar.unix_ms(now).saturating_sub(millis(RELIABLE_REPLAY_AGE));
-                self.replay(sid, |message| message.at_ms >= young_ms.max(joined_ms));
+                self.replay(sid, |message, _| message.at_ms >= young_ms.max(joined_ms));
             }
         }
     }
@@ -315,26 +315,28 @@ impl RoomState {
         let since_ms = away_ms.map_or(self.calendar.unix_ms(now), |_| joined_ms) - replay_ms;
         let last: BTreeMap<&str, u32> =
             states.iter().map(|state| (state.publisher_sid.as_str(), state.last_seq)).collect();
-        self.replay(sid, |message| match last.get(message.sender.as_str()) {
+        self.replay(sid, |message, is_belated| match last.get(message.sender.as_str()) {
             Some(last) if message.sequence > 0 => message.sequence > *last,
             None if message.sequence > 0 => message.at_ms >= since_ms,
-            _ => away_ms.is_some_and(|away_ms| message.at_ms >= away_ms),
+            _ => away_ms.is_some_and(|away_ms| is_belated || message.at_ms >= away_ms),
         });
     }
 
-    /// Sends a participant the recent reliable messages that were meant for it and that `wanted` selects.
-    pub(super) fn replay(&mut self, sid: &str, wanted: impl Fn(&ReliableMessage) -> bool) {
+    /// Sends a participant the recent reliable messages that were meant for it and that `wanted` selects. Its second argument is
+    /// [`RoomState::is_belated`].
+    pub(super) fn replay(&mut self, sid: &str, wanted: impl Fn(&ReliableMessage, bool) -> bool) {
         let channel = Channel::Reliable;
         let Some(member) = self.members.get(sid).filter(|member| !member.waits) else { return };
         let Some(peer) = member.data_peer(channel) else { return };
         let is_meant = |message: &&ReliableMessage| message.sender != sid && message.is_for(sid, &member.info.identity);
-        for message in self.log.messages().iter().filter(is_meant).filter(|message| wanted(message)) {
-            self.effects.push_back(RoomEffect::SendData {
-                peers: vec![peer],
-                channel,
-                payload: message.payload.bytes(),
-            });
-        }
+        let messages =
+            self.log.messages().iter().filter(is_meant).filter(|message| wanted(message, self.is_belated(message)));
+        let payloads: Vec<Bytes> = messages.map(|message| message.payload.bytes()).collect();
+        self.effects.extend(payloads.into_iter().map(|payload| RoomEffect::SendData {
+            peers: vec![peer],
+            channel,
+            payload,
+        }));
     }
 
     /// Handles data messages that reached the room's former host after its last version.

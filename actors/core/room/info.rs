@@ -8,6 +8,7 @@ use crate::continuity::document::Listing;
 use crate::endpoint::message::ToEndpoint;
 use crate::room::entry::ENTRY_ATTRIBUTE;
 use crate::room::{RoomState, rules};
+use crate::state::member::Member;
 use crate::{legacy, permission, signal};
 use starling_actor_types::blob::Blob;
 use starling_protocol::join::{Dialect, JoinParameters};
@@ -185,6 +186,14 @@ impl RoomState {
         }
         if counted.2 != before.2 {
             self.broadcast_room();
+        }
+    }
+
+    /// Takes a session that has left a subroom out of the numbers, which its webhook needs before the root's arrive.
+    pub(super) fn uncount(&mut self, member: &Member) {
+        if self.subroom.is_some() && member.visible() {
+            self.counted.0 = self.counted.0.saturating_sub((!member.dependent).into());
+            self.counted.1 = self.counted.1.saturating_sub(member.info.is_publisher.into());
         }
     }
 

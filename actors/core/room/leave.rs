@@ -105,6 +105,7 @@ impl RoomState {
         }
         self.count_participants(now);
         if home.is_none() {
+            self.uncount(&member);
             self.report_departure(&info, departed, now);
         }
         self.update_closing_time(now);

@@ -152,10 +152,13 @@ impl RoomState {
             let channels = open_channels.into_iter().filter_map(|number| CHANNELS.get(usize::from(number)));
             session.channels = channels.map(|channel| (*channel, data_peer)).collect();
             // Messages of the server have no sequence number. The client lacks those that were sent here before its import.
-            let restored_ms = session.restored_at.take().map_or(i64::MAX, |at| self.calendar.unix_ms(at));
+            let restored_ms = session.restored_at.take().map(|at| self.calendar.unix_ms(at));
             self.schedule_speaker_resync(&sid, now);
 
-            self.replay(&sid, |message| message.at_ms >= if message.sequence > 0 { since_ms } else { restored_ms });
+            self.replay(&sid, |message, is_belated| {
+                (message.sequence > 0 && message.at_ms >= since_ms)
+                    || restored_ms.is_some_and(|restored_ms| is_belated || message.at_ms >= restored_ms)
+            });
         }
     }
 }

@@ -56,6 +56,8 @@ pub struct Surroundings {
     pub has_other_nodes: bool,
     /// The signal node's region, if that is far away and has a node that takes subrooms.
     pub far_region: Option<String>,
+    /// No media pass between this node and the others.
+    pub is_cut_off: bool,
 }
 
 impl Surroundings {
@@ -73,6 +75,7 @@ impl Surroundings {
             far_region: far_region
                 .filter(|region| !region.is_empty() && others().any(|other| other.region() == *region))
                 .map(String::from),
+            is_cut_off: false,
         }
     }
 }

@@ -138,7 +138,8 @@ impl RoomState {
         let fits = surroundings.far_region.is_none()
             && self.members.counts().sessions < size
             && !self.is_crowded(surroundings);
-        if size == 0 || stays || fits || refused_by.len() >= REFUSALS_MAX {
+        // A client in a subroom would neither hear nor see the others.
+        if size == 0 || stays || fits || surroundings.is_cut_off || refused_by.len() >= REFUSALS_MAX {
             return Destination::Root;
         }
         let region = surroundings.far_region.as_ref().unwrap_or(&self.config.node.region);

@@ -109,9 +109,19 @@ impl RoomState {
             self.share_member(&message.sender);
             self.pass_on(Some(from), shared);
         }
+        if is_repeated {
+            let (belated, oldest_ms) = (&mut self.sharing.belated, self.calendar.unix_ms(now) - 2 * REPEATED_AGE_MS);
+            *belated = belated.split_off(&(oldest_ms, 0));
+            belated.insert((at_ms, message.sequence));
+        }
         if channel == Channel::Reliable {
             self.log.keep(message);
         }
+    }
+
+    /// Whether a message has arrived later than its time suggests. The former host of this part cannot have delivered it.
+    pub(crate) fn is_belated(&self, message: &ReliableMessage) -> bool {
+        self.sharing.belated.contains(&(message.at_ms, message.sequence))
     }
 
     /// A part that has a new host accepts some messages again, and a call of the server API may be repeated at the root's next host.

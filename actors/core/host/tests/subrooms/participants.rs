@@ -1,0 +1,83 @@
+//! Joins, places and microphones across the parts.
+
+use super::*;
+
+#[test]
+fn guest_of_a_subroom_is_admitted_although_the_command_is_lost() {
+    let mut parts = Parts::new();
+    parts.ask_meeting("entry/mode", r#"{"mode":"waiting"}"#);
+    let guest = parts.join_subroom("guest");
+    assert_eq!((parts.root.info().num_participants, parts.root.updates_to(&parts.ada, "guest").len()), (2, 0));
+    let (from, body) =
+        (Caller { identity: "ada".into(), ..Caller::default() }, br#"{"identities":["guest"]}"#.to_vec());
+    parts.root.answer(RoomCall::Meeting { from, path: "entry/admit".into(), body: body.into() });
+    parts.break_link();
+    parts.settle();
+    let may_publish =
+        |it: &ToEndpoint| matches!(it, ToEndpoint::PermissionChanged(permission) if permission.can_publish);
+    assert!(parts.subroom.sent_to(&guest).iter().any(may_publish));
+    assert_eq!(parts.root.info().num_participants, 3);
+}
+
+#[test]
+fn free_place_of_a_viewer_goes_to_the_audience_of_a_subroom() {
+    let mut parts = Parts::new();
+    let viewer = parts.root.join("viewer");
+    parts.settle();
+    parts.join_subroom("late");
+    assert_eq!(parts.root.updates_to(&parts.ada, "late"), []);
+    parts.root.endpoint(&viewer, FromEndpoint::Left { reason: lk::DisconnectReason::ClientInitiated });
+    parts.settle();
+    assert!(!parts.root.updates_to(&parts.ada, "late").is_empty());
+    assert!(!parts.subroom.updates_to(&parts.bob, "late").is_empty());
+}
+
+#[test]
+fn speaker_of_a_subroom_displaces_a_silent_microphone_in_all_parts() {
+    let mut parts = Parts::new();
+    let listener = parts.join_subroom("listener");
+    parts.subroom.open_microphone(&parts.bob, 1);
+    parts.pass(Duration::from_secs(6));
+    parts.root.open_microphone(&parts.ada, 2);
+    parts.pass(Duration::from_secs(6));
+    assert_eq!(parts.subroom.was_subscribed(&listener, "TR_1"), Some(false));
+    parts.subroom.input(RoomInput::Speakers(vec![SpeakerLevel { track: TrackKey(1), level: 0.5 }]));
+    parts.pass(Duration::from_secs(1));
+    assert_eq!(parts.subroom.was_subscribed(&listener, "TR_1"), Some(true));
+    assert_eq!(parts.subroom.was_subscribed(&parts.bob, "TR_2"), Some(false));
+    assert_eq!(parts.root.was_subscribed(&parts.ada, "TR_1"), Some(true));
+}
+
+#[test]
+fn call_about_a_participant_with_a_ticket_is_not_refused() {
+    let mut parts = Parts::new();
+    let ticket = parts.root.ticket(overflowing("cy"));
+    let answer = parts.root.answer(RoomCall::Participant { identity: "cy".into() });
+    assert_eq!(answer, RoomAnswer::Delegated(ticket.subroom));
+    let request = parts.root.call(RoomCall::MayWrite { identity: "cy".into() });
+    assert!(matches!(parts.root.reply(request), Some(RoomReply::Call(HostReply::NotHere))));
+    let answer = parts.root.answer(RoomCall::Participant { identity: "nobody".into() });
+    assert_eq!(answer, RoomAnswer::Refused(CallRefusal::NoParticipant));
+}
+
+#[test]
+fn root_without_working_trunks_takes_joins_itself() {
+    let mut parts = Parts::new();
+    parts.root.join("cy");
+    let mut join = join("room", "di");
+    join.routing.surroundings = Surroundings { has_other_nodes: true, is_cut_off: true, ..Surroundings::default() };
+    assert!(parts.root.connect(join.clone()).starts_with("PA_"));
+    (join.claims.sub, join.routing.surroundings.is_cut_off) = ("ed".into(), false);
+    assert_eq!(parts.root.ticket(join).subroom, parts.subroom.room.room().name());
+}
+
+#[test]
+fn subroom_stops_counting_a_participant_before_its_root_does() {
+    let mut parts = Parts::new();
+    parts.pass(Duration::from_secs(6));
+    assert_eq!(parts.subroom.room.room().info().num_participants, 2);
+    parts.subroom.endpoint(&parts.bob, FromEndpoint::Left { reason: lk::DisconnectReason::ClientInitiated });
+    assert_eq!(parts.subroom.room.room().info().num_participants, 1);
+    parts.pass(Duration::from_secs(6));
+    assert_eq!(parts.subroom.room.room().info().num_participants, 1);
+}
