@@ -25,6 +25,7 @@ from node import admin_token, token
 from participant import joined, until
 from released import releases_with
 from signal_client import Session
+from test_load_test import LoadTest
 from test_regions import distant_port
 from test_webhooks import receiver
 
@@ -64,7 +65,7 @@ async def test_a_room_on_several_nodes_is_one_room(room_name):
             assert (room.name, room.num_participants) == (room_name, 3)
             subroom = list(parts(entry, room_name))[1]
             assert not (await service.list_rooms(api.ListRoomsRequest(names=[subroom]))).rooms
-            with pytest.raises(api.TwirpError, match="reserved"):
+            with pytest.raises(api.TwirpError, match="invalid_argument.*reserved"):
                 await service.create_room(api.CreateRoomRequest(name=subroom))
             await service.update_participant(api.UpdateParticipantRequest(room=room_name, identity="cem", metadata="changed"))
             await until("bob sees the change", lambda: bob.room.remote_participants["cem"].metadata == "changed")
@@ -186,6 +187,20 @@ async def test_a_room_grows_when_its_node_is_full(room_name):
                 placed = hosts(cluster.nodes["one"], room_name)
                 assert placed["ada"] == placed["bob"] != placed["cem"]
                 await until("cem hears both", lambda: len([each for each in cem.audio.values() if each["loudest"] > 0.01]) == 2)
+
+
+def test_a_room_grows_when_its_node_is_busy(tmp_path):
+    with Cluster(("--set=room.subroom_size=250", "--set=cluster.rebalance_percent=0")) as cluster:
+        busy = cluster.start("busy", "--capacity=16000m,50Mbps")
+        # 29 viewers receive 52 Mbit/s.
+        with LoadTest(tmp_path, f"ws://{busy.address}", "--preset lecture --people 30 --duration 2m"):
+            wait_until("all have joined", lambda: len(rooms(busy).get("test-1", {}).get("participants", [])) == 30, REJOIN_S)
+            cluster.start("idle", "--capacity=16000m,1000Mbps")
+            cluster.await_all()
+            wait_until("the node is busy", lambda: members(busy)["busy"]["load"]["egress_mbps"] >= 45, REJOIN_S)
+            with Session(busy, token("test-1", "ada")):
+                wait_until("ada is at the idle node", lambda: hosts(busy, "test-1").get("ada") == "idle")
+                assert [(part["host"], part["participants"]) for part in parts(busy, "test-1").values()] == [("busy", 30), ("idle", 1)]
 
 
 async def test_clients_of_a_distant_region_get_a_subroom_there(room_name):

@@ -133,6 +133,7 @@ impl From<JoinError> for TwirpError {
         let code = match error {
             JoinError::RoomNameEmpty
             | JoinError::RoomNameTooLong { .. }
+            | JoinError::RoomNameReserved
             | JoinError::UnknownPreset { .. }
             | JoinError::ParticipantFieldTooLong { .. } => Code::InvalidArgument,
             JoinError::NodeFull { .. } | JoinError::NoCapacity { .. } => Code::ResourceExhausted,
