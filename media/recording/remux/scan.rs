@@ -96,6 +96,8 @@ impl LogScan {
             _ => None,
         };
         let span = Span { from_us: self.last_us, to_us: self.segment_us };
+        // After a move, the former host may have recorded until after the start of this segment.
+        let reason = reason.filter(|reason| *reason != GapReason::NoRecorder || span.from_us <= span.to_us);
         manifest.gaps.extend(reason.map(|reason| Gap { span, reason }));
         if self.epoch != epoch {
             let present = self.present.values_mut().filter(|participant| participant.epoch == self.epoch);
