@@ -121,7 +121,7 @@ class Measurement:
         (self.arguments.output / f"logs-{name}.txt").write_text(f"{reason}\n{stage.testbed.tails()}\n{clients}\n")
 
     def tell(self, scenario: Scenario, records: list[dict]) -> None:
-        clients = self.arguments.clients[:1] if scenario.number == 18 else self.arguments.clients
+        clients = self.arguments.clients[:1] if scenario.one_client_type else self.arguments.clients
         kinds = [*dict.fromkeys(clients)] + ["crowd"] * any(p["kind"] == "crowd" for r in records for p in r["people"])
         timed = self.size.timed
         runs = len([each for each in records if each["part"] != "chat" and any(p["kind"] != "crowd" for p in each["people"])])

@@ -10,7 +10,7 @@ from . import bad_timing, crash, drain, large_room, migration, network_path, par
 class Scenario:
     """`play` runs the scenario once and returns records. `network` gives it network namespaces, `services` gives its
     nodes a service manager; with `once` one run has all repetitions; `long` scenarios are not part of the smoke run;
-    `flags` are those of each node."""
+    `one_client_type` uses only the first type of client; `flags` are those of each node."""
 
     number: int
     title: str
@@ -19,6 +19,7 @@ class Scenario:
     services: bool = False
     once: bool = False
     long: bool = False
+    one_client_type: bool = False
     flags: dict[str, tuple[str, ...]] = field(default_factory=dict)
 
 
@@ -40,5 +41,14 @@ SCENARIOS = (
     Scenario(15, "room on three nodes, kill -9 of each in turn", large_room.killed, flags=large_room.FLAGS),
     Scenario(16, "room on three nodes, drain of each in turn", large_room.drained, flags=large_room.FLAGS),
     Scenario(17, "room on three nodes, rolling upgrade from the release", large_room.upgraded, services=True, long=True, flags=large_room.FLAGS),
-    Scenario(18, "room in two regions, 150 ms and 2 % loss between them", regions.far_apart, network=True, long=True, flags=regions.FLAGS),
+    Scenario(
+        18,
+        "room in two regions, 150 ms and 2 % loss between them",
+        regions.far_apart,
+        network=True,
+        long=True,
+        one_client_type=True,
+        flags=regions.FLAGS,
+    ),
+    Scenario(19, "kill -9 of the host with the WebSockets, after a move from its standby", crash.host_after_move, long=True),
 )

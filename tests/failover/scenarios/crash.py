@@ -1,4 +1,4 @@
-"""Scenarios 1 to 4 and 13: a node crashes or is paused."""
+"""Scenarios 1 to 4, 13 and 19: a node crashes or is paused."""
 
 import asyncio
 import signal
@@ -7,6 +7,8 @@ import uuid
 from meeting import Record
 from tap import Audit
 from testbed import NAMES
+
+from cluster import until
 
 PAUSES_S = (60, 3, 1, 10)  # by run number; run 1 is of 3 s
 
@@ -37,6 +39,34 @@ async def _crash(stage, websockets_on_host: bool, victim_is_host: bool) -> Recor
     record = Record(room, await asyncio.to_thread(testbed.signal, victim, signal.SIGKILL))
     record.notes = {"host": host, "victim": victim, "entries": sorted(entries)}
     return await measure_recovery(stage, meeting, record, stage.size.watched_s)
+
+
+async def host_after_move(stage, _number: int) -> list[Record]:
+    """The standby is the node on which the clients joined. libwebrtc avoids its address for 30 s after the move."""
+    testbed = stage.testbed
+    room, _ = await asyncio.to_thread(testbed.place, f"return-{uuid.uuid4().hex[:8]}")
+    # The two nodes that are not the room's directory node are each other's standby.
+    first = await asyncio.to_thread(_move_to_standby, testbed, room)
+    victim = await asyncio.to_thread(_standby, testbed, room)
+    testbed.load_balancer.use_only({victim})
+    meeting = await stage.open_meeting(room)
+    testbed.load_balancer.use_all()
+    assert await asyncio.to_thread(_move_to_standby, testbed, room) == victim
+    await stage.measure_baseline(meeting)
+    assert await asyncio.to_thread(_standby, testbed, room) == first
+    record = Record(room, await asyncio.to_thread(testbed.signal, victim, signal.SIGKILL), notes={"host": victim, "victim": victim})
+    return [await measure_recovery(stage, meeting, record, stage.size.watched_s)]
+
+
+def _standby(testbed, room: str) -> str:
+    return until("the room has a standby", lambda: next(each["standby"] for each in testbed.rooms() if each["name"] == room))
+
+
+def _move_to_standby(testbed, room: str) -> str:
+    standby = _standby(testbed, room)
+    status, body = testbed.move(room, standby)
+    assert status == 200, body
+    return standby
 
 
 async def measure_recovery(stage, meeting, record: Record, at_least: float) -> Record:

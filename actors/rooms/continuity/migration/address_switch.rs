@@ -64,6 +64,14 @@ impl ParticipantState {
         }
     }
 
+    /// The client has resumed, and earlier candidates may have been lost with its WebSocket. Its ICE restart does not replace
+    /// them: libwebrtc keeps the low priority of an address that it knows already.
+    pub(crate) fn repeat_candidates(&mut self, now: Instant) {
+        for relay in self.relayed_peers.values_mut().filter(|relay| !relay.has_switched && self.supports_migration) {
+            relay.next_candidates = Some((now + CANDIDATES_DELAY, CandidateSet::UdpNextGeneration));
+        }
+    }
+
     /// The former host is gone. A client that has not switched is unreachable and has to resume.
     pub(crate) fn relay_lost(&mut self, peer: PeerId, now: Instant) {
         self.end_relay(peer, now);

@@ -409,6 +409,7 @@ impl ParticipantState {
         if !self.client_returned(now) {
             self.restart_subscriber(now);
         }
+        self.repeat_candidates(now);
         self.send_token(now);
         if let Some(sync) = resume.parameters.sync_state {
             self.sync_state(&sync, now);

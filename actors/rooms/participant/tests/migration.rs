@@ -175,6 +175,23 @@ fn an_abandoned_address_is_sent_again_at_once() {
     }
 }
 
+#[test]
+fn candidates_are_sent_again_to_a_client_that_resumes_before_it_has_switched() {
+    let (client, ..) = publishing();
+    for (has_switched, expected) in [(false, 1), (true, 0)] {
+        let mut there = moved(&client);
+        there.state.peers_imported(true, true, there.now);
+        there.pass(Duration::ZERO);
+        if has_switched {
+            there.state.client_switched(there.state.publisher.peer, there.now);
+        }
+        there.state.resume(2, super::resume::resume_with(|_| {}), there.now);
+        let told = told(&there.pass(CANDIDATES_DELAY));
+        assert_eq!(told.len(), expected, "{told:?}");
+        assert!(told.iter().all(|line| line.contains(" generation ")), "{told:?}");
+    }
+}
+
 /// libwebrtc checks a candidate with the credentials that were current when it received the candidate, so it needs new
 /// candidates after new credentials.
 #[test]
