@@ -164,7 +164,7 @@ fn exceeded(limits: &Limits, name: &str, metadata: &str, attributes: &HashMap<St
 
 impl RoomState {
     /// The room as clients and the server API see it.
-    pub(super) fn info(&self) -> lk::Room {
+    pub(crate) fn info(&self) -> lk::Room {
         let (participants, publishers, active_recording) = self.counted;
         let [num_participants, num_publishers] =
             [participants, publishers].map(|count| u32::try_from(count).unwrap_or(u32::MAX));

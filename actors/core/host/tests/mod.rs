@@ -50,13 +50,13 @@ impl Host {
     }
 
     fn with(document: Option<Document>, now: Instant, seed: u64, change: impl FnOnce(&mut RoomsConfig)) -> Self {
-        Self::named("room", document, now, seed, change)
+        Self::named("room", document, Calendar { at: now, unix_ms: 1_000_000 }, seed, change)
     }
 
     fn named(
         name: &str,
         document: Option<Document>,
-        now: Instant,
+        calendar: Calendar,
         seed: u64,
         change: impl FnOnce(&mut RoomsConfig),
     ) -> Self {
@@ -65,7 +65,7 @@ impl Host {
         config.room.defaults.empty_timeout_s = 100_000;
         config.webhook_urls.set(vec!["hook".into()]);
         change(&mut config);
-        let calendar = Calendar { at: now, unix_ms: 1_000_000 };
+        let now = calendar.at;
         let mut state = RoomState::new(Arc::new(config), RoomKey(1), name, Numbers::default(), calendar, seed);
         if let Some(document) = document {
             state = state.restore(document);

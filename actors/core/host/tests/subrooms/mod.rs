@@ -12,6 +12,7 @@ use starling_media_types::credit::SenderWindow;
 use starling_media_types::id::TrackKey;
 use starling_media_types::measurement::SpeakerLevel;
 use starling_meeting::Caller;
+use std::cell::OnceCell;
 
 struct Parts {
     root: Host,
@@ -23,7 +24,12 @@ struct Parts {
 }
 
 fn part(name: &str, document: Option<Document>, now: Instant, seed: u64) -> Host {
-    Host::named(name, document, now, seed, |config| {
+    thread_local! {
+        /// The clock of all parts, so that a restored part does not go back in time.
+        static CLOCK: OnceCell<Calendar> = const { OnceCell::new() };
+    }
+    let unix_ms = CLOCK.with(|clock| clock.get_or_init(|| Calendar { at: now, unix_ms: 1_000_000 }).unix_ms(now));
+    Host::named(name, document, Calendar { at: now, unix_ms }, seed, |config| {
         (config.room.subroom_size, config.room.listed_max, config.room.microphones_max) = (2, 2, 1);
     })
 }
