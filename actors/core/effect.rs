@@ -49,8 +49,8 @@ pub enum RoomEffect {
     /// The number of connected participants has changed, or whether a move would end a session.
     Load { participants: u32, is_pinned: bool },
 
-    /// Start a recording.
-    Record { info: Box<lk::EgressInfo>, is_paused: bool },
+    /// Start a recording, or continue one whose recorders had epochs up to `last_epoch`.
+    Record { info: Box<lk::EgressInfo>, is_paused: bool, last_epoch: u32 },
     /// Control a recording.
     OrderRecording { id: String, order: RecordingControl },
     /// Send the participants and their tracks to the recorders.

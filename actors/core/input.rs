@@ -47,8 +47,9 @@ pub enum RoomInput {
     Agent(AgentEvent),
     /// A worker accepts a job. The reply is whether the job still waits for one.
     AcceptJob { request: RequestId, acceptance: JobAcceptance },
-    /// New status of a recording, which includes this number of the room's updates of its layout or destinations.
-    Recording { info: Box<lk::EgressInfo>, updates: u32 },
+    /// New status of a recording, which includes this number of the room's updates of its layout or destinations, and the
+    /// epoch of its latest recorder.
+    Recording { info: Box<lk::EgressInfo>, updates: u32, epoch: u32 },
     /// Sends a webhook event of a recording, after the room's earlier ones.
     RecordingWebhook { recording: String, event: Box<PendingWebhook> },
     /// A URL has received a webhook event.

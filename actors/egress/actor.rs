@@ -142,8 +142,8 @@ impl EgressService {
 
     fn handle_command(&mut self, command: EgressCommand, now_ns: i64) {
         match command {
-            EgressCommand::Record { room, worker, info, is_paused } => {
-                self.state.record(room, worker, *info, is_paused, now_ns);
+            EgressCommand::Record { room, worker, info, is_paused, last_epoch } => {
+                self.state.record(room, worker, *info, is_paused, last_epoch, now_ns);
             }
             EgressCommand::Roster { room, roster } => {
                 self.send_to_recorders(room, || RecorderMessage::Roster(Arc::clone(&roster)));

@@ -68,7 +68,7 @@ mod tests {
     fn pause_ends_the_recorder_and_resume_starts_another() {
         let mut state = EgressState::default();
         state.set_slots(1);
-        state.record(ROOM, 0, info("a"), false, 100 * S);
+        state.record(ROOM, 0, info("a"), false, 0, 100 * S);
         drive(&mut state, 100 * S);
         state.pause("a", true, 110 * S);
         assert_eq!(state.recordings()["a"].egress.details, PAUSED);
@@ -77,7 +77,7 @@ mod tests {
         assert_eq!(drive(&mut state, 111 * S), Vec::<String>::new());
         // The room arrives from another node with its recording paused.
         let egress = state.recordings()["a"].egress.clone();
-        state.record(RoomKey(8), 0, egress, true, 120 * S);
+        state.record(RoomKey(8), 0, egress, true, 0, 120 * S);
         assert_eq!(drive(&mut state, 120 * S), Vec::<String>::new());
         state.pause("a", false, 130 * S);
         assert_eq!(drive(&mut state, 130 * S), ["start 130"]);
@@ -99,7 +99,7 @@ mod tests {
         let mut state = EgressState::default();
         let request = lk::RoomCompositeEgressRequest { room_name: "room".into(), ..Default::default() };
         let egress = lk::EgressInfo { request: Some(Request::RoomComposite(request)), ..info("a") };
-        state.record(ROOM, 0, egress, false, 100 * S);
+        state.record(ROOM, 0, egress, false, 0, 100 * S);
         drive(&mut state, 100 * S);
         for layout in ["pyramid", "speaker-dark"] {
             state.control("a", &RecordingControl::UpdateLayout { layout: layout.into() }, 101 * S);

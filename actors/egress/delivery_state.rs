@@ -164,7 +164,7 @@ mod tests {
     fn uploading(ids: &[&str]) -> EgressState {
         let mut state = EgressState::default();
         for id in ids {
-            state.record(ROOM, 0, info(id), false, S);
+            state.record(ROOM, 0, info(id), false, 0, S);
             drive(&mut state, S);
             state.stop(id, 2 * S);
             drive(&mut state, 2 * S);

@@ -54,6 +54,6 @@ pub(crate) enum EgressEffect {
     SaveTombstones,
     /// Send the tombstones to another node.
     SendTombstones { to: MemberId },
-    /// Send the recording's status to its room, with the number of the room's updates that it includes.
-    UpdateRoom { room: RoomKey, info: Box<lk::EgressInfo>, updates: u32 },
+    /// Send the recording's status to its room, with the number of the room's updates that it includes, and its epoch.
+    UpdateRoom { room: RoomKey, info: Box<lk::EgressInfo>, updates: u32, epoch: u32 },
 }

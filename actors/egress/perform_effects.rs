@@ -64,9 +64,9 @@ impl EgressService {
                 ),
                 EgressEffect::SaveTombstones => self.save_tombstones().await,
                 EgressEffect::SendTombstones { to } => self.send_tombstones(to, myself.clone()),
-                EgressEffect::UpdateRoom { room, info, updates } => {
+                EgressEffect::UpdateRoom { room, info, updates, epoch } => {
                     if let Some(entry) = self.shared.rooms.get(&room) {
-                        let _ = entry.actor.cast(RoomMessage::Input(RoomInput::Recording { info, updates }));
+                        let _ = entry.actor.cast(RoomMessage::Input(RoomInput::Recording { info, updates, epoch }));
                     }
                 }
             }

@@ -123,6 +123,9 @@ pub(crate) struct Recording {
     /// When the latest recorder started, seconds since the epoch. Greater than that of each earlier recorder.
     #[serde(skip)]
     pub epoch: u32,
+    /// Highest epoch that the room knew when it arrived.
+    #[serde(skip)]
+    pub last_epoch: u32,
     /// When the other nodes were last asked for the status, nanoseconds since the epoch.
     #[serde(skip)]
     pub status_requested_at: i64,
@@ -199,6 +202,7 @@ impl Recording {
             next_stage: None,
             recorder_failures: 0,
             epoch: 0,
+            last_epoch: 0,
             status_requested_at: 0,
             is_unknown_elsewhere: false,
             is_capture_deleted: false,

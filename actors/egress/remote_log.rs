@@ -148,7 +148,7 @@ mod tests {
     /// A host without the role `record`, and its log node. The recording starts at 100 s.
     fn host_and_log_node() -> (EgressState, EgressState) {
         let (mut host, mut log_node) = (EgressState::default(), EgressState::default());
-        host.record(ROOM, 0, info("a"), false, 100 * S);
+        host.record(ROOM, 0, info("a"), false, 0, 100 * S);
         assert!(matches!(host.poll_effect(), Some(EgressEffect::SendWebhook { event: "egress_started", .. })));
         assert!(matches!(host.poll_effect(), Some(EgressEffect::StartRecorder { log_node: None, .. })));
         assert!(log_node.store_remote_log(host.recordings()["a"].egress.clone(), member("ND_host")));
@@ -219,7 +219,7 @@ mod tests {
     #[test]
     fn recording_that_is_stopped_before_a_log_node_is_found_is_aborted() {
         let mut host = EgressState::default();
-        host.record(ROOM, 0, info("a"), false, 100 * S);
+        host.record(ROOM, 0, info("a"), false, 0, 100 * S);
         while host.poll_effect().is_some() {}
         host.log_node_selected("a", 100, None, 100 * S);
         assert_eq!(

@@ -45,7 +45,7 @@ mod tests {
     fn requested() -> EgressState {
         let mut state = EgressState::default();
         let file_results = vec![lk::FileInfo { filename: "r.mp4".into(), ..Default::default() }];
-        state.record(ROOM, 0, lk::EgressInfo { started_at: S, file_results, ..info("a") }, false, S);
+        state.record(ROOM, 0, lk::EgressInfo { started_at: S, file_results, ..info("a") }, false, 0, S);
         state
     }
 

@@ -215,11 +215,20 @@ impl EgressState {
     }
 
     /// Records a room of this node. A recording that arrived with its room continues under the same id.
-    pub(crate) fn record(&mut self, room: RoomKey, worker: usize, info: lk::EgressInfo, is_paused: bool, now_ns: i64) {
+    pub(crate) fn record(
+        &mut self,
+        room: RoomKey,
+        worker: usize,
+        info: lk::EgressInfo,
+        is_paused: bool,
+        last_epoch: u32,
+        now_ns: i64,
+    ) {
         let id = info.egress_id.clone();
         self.evict_oldest();
         let existing = self.recordings.remove(&id);
         let (epoch, has_recorder) = existing.map_or((0, false), |existing| (existing.epoch, existing.has_recorder));
+
         let new = Recording::new(Stage::Capturing, info);
         // A stream has no file whose start would tell, but each host updates its status.
         let is_untouched = if new.is_stream_only() {
@@ -230,7 +239,7 @@ impl EgressState {
         let is_new = is_untouched && new.egress.status() == EgressStatus::EgressStarting;
         let announced = new.announced.filter(|_| !is_new);
         let (webhook_room, room) = (Some(room), Some((room, worker)));
-        let recording = Recording { room, webhook_room, has_recorder, epoch, is_paused, announced, ..new };
+        let recording = Recording { room, webhook_room, has_recorder, epoch, last_epoch, is_paused, announced, ..new };
         self.recordings.insert(id.clone(), recording);
         self.announce(&id);
         if !has_recorder {
@@ -243,8 +252,8 @@ impl EgressState {
         let Some(recording) = self.recordings.get_mut(id).filter(|recording| !recording.is_paused) else { return };
         let Some((room, worker)) = recording.room else { return };
         let now_s = u32::try_from(now_ns / 1_000_000_000).unwrap_or(u32::MAX);
-        // Recorders on other nodes started at other times, so the time makes epochs unique.
-        recording.epoch = now_s.max(recording.epoch.saturating_add(1));
+        // The room may not know of its lost host's last recorder, which then started at an earlier time.
+        recording.epoch = now_s.max(recording.epoch.max(recording.last_epoch).saturating_add(1));
         (recording.has_recorder, recording.log_node) = (true, None);
         self.effects.push_back(EgressEffect::StartRecorder {
             id: id.into(),
@@ -355,7 +364,12 @@ impl EgressState {
         recording.egress.updated_at = now_ns;
         if let Some((room, _)) = recording.room {
             let info = Box::new(recording.egress.clone());
-            self.effects.push_back(EgressEffect::UpdateRoom { room, info, updates: recording.updates });
+            self.effects.push_back(EgressEffect::UpdateRoom {
+                room,
+                info,
+                updates: recording.updates,
+                epoch: recording.epoch,
+            });
         }
         self.effects.push_back(EgressEffect::Save { id: id.into() });
         self.announce(id);

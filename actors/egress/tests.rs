@@ -74,7 +74,7 @@ pub(crate) fn composed() -> Composed {
 fn recording_is_captured_and_composed() {
     let mut state = EgressState::default();
     state.set_slots(1);
-    state.record(ROOM, 0, info("a"), false, 100 * S);
+    state.record(ROOM, 0, info("a"), false, 0, 100 * S);
     assert_eq!(drive(&mut state, 100 * S), ["start 100"]);
     assert_eq!(status(&state, "a"), EgressStatus::EgressActive);
     state.stop("a", 110 * S);
@@ -91,7 +91,7 @@ fn recording_is_captured_and_composed() {
 #[test]
 fn room_receives_the_error_of_a_recording_that_cannot_start() {
     let mut state = EgressState::default();
-    state.record(ROOM, 0, info("a"), false, S);
+    state.record(ROOM, 0, info("a"), false, 0, S);
     assert!(matches!(state.poll_effect(), Some(EgressEffect::SendWebhook { event: "egress_started", .. })));
     assert!(matches!(state.poll_effect(), Some(EgressEffect::StartRecorder { .. })));
     state.recorder_started("a", Err("no data_dir".into()), S);
@@ -107,7 +107,7 @@ fn room_receives_the_error_of_a_recording_that_cannot_start() {
 #[test]
 fn failed_recorder_is_replaced_five_times() {
     let mut state = EgressState::default();
-    state.record(ROOM, 0, info("a"), false, 100 * S);
+    state.record(ROOM, 0, info("a"), false, 0, 100 * S);
     drive(&mut state, 100 * S);
     for epoch in 101..=105 {
         state.recorder_failed("a", 100 * S);
@@ -122,13 +122,13 @@ fn failed_recorder_is_replaced_five_times() {
 fn recording_moves_with_its_room_and_returns() {
     let mut state = EgressState::default();
     state.set_slots(1);
-    state.record(ROOM, 0, info("a"), false, 100 * S);
+    state.record(ROOM, 0, info("a"), false, 0, 100 * S);
     drive(&mut state, 100 * S);
     state.room_closed(ROOM, true, 105 * S);
     assert_eq!(drive(&mut state, 105 * S), ["finish"]);
     assert_eq!((state.recordings()["a"].stage, status(&state, "a")), (Stage::MovedAway, EgressStatus::EgressActive));
     let moved = state.recordings()["a"].egress.clone();
-    state.record(RoomKey(8), 1, moved, false, 120 * S);
+    state.record(RoomKey(8), 1, moved, false, 0, 120 * S);
     assert_eq!(drive(&mut state, 120 * S), ["start 120"]);
     state.room_closed(ROOM, false, 121 * S);
     assert_eq!(status(&state, "a"), EgressStatus::EgressActive, "the room's earlier instance does not end it");
@@ -137,12 +137,28 @@ fn recording_moves_with_its_room_and_returns() {
 }
 
 #[test]
+fn recorders_on_hosts_that_follow_within_a_second_have_different_epochs() {
+    let mut last_epoch = 0;
+    for (now_s, expected) in [(100, 100), (100, 101), (101, 102), (90, 103)] {
+        let mut state = EgressState::default();
+        state.record(ROOM, 0, info("a"), false, last_epoch, now_s * S);
+        state.recorder_started("a", Ok(()), now_s * S);
+        for effect in std::iter::from_fn(|| state.poll_effect()) {
+            if let EgressEffect::UpdateRoom { epoch, .. } = effect {
+                last_epoch = epoch;
+            }
+        }
+        assert_eq!(last_epoch, expected);
+    }
+}
+
+#[test]
 fn room_that_returns_before_the_recorder_ends_gets_a_new_recorder() {
     let mut state = EgressState::default();
-    state.record(ROOM, 0, info("a"), false, 100 * S);
+    state.record(ROOM, 0, info("a"), false, 0, 100 * S);
     drive(&mut state, 100 * S);
     state.room_closed(ROOM, true, 105 * S);
-    state.record(RoomKey(8), 0, info("a"), false, 105 * S);
+    state.record(RoomKey(8), 0, info("a"), false, 0, 105 * S);
     assert_eq!(drive(&mut state, 105 * S), ["finish", "start 105"]);
 }
 
@@ -150,7 +166,7 @@ fn room_that_returns_before_the_recorder_ends_gets_a_new_recorder() {
 fn failed_composition_is_retried_after_all_others() {
     let mut state = EgressState::default();
     for (id, at) in [("b", 1), ("a", 2)] {
-        state.record(ROOM, 0, info(id), false, at * S);
+        state.record(ROOM, 0, info(id), false, 0, at * S);
         drive(&mut state, at * S);
     }
     state.stop("b", S);
@@ -172,7 +188,7 @@ fn failed_composition_is_retried_after_all_others() {
 fn restarted_node_composes_recordings_that_no_other_node_continued() {
     let mut before = EgressState::default();
     for id in ["a", "b"] {
-        before.record(ROOM, 0, info(id), false, S);
+        before.record(ROOM, 0, info(id), false, 0, S);
         drive(&mut before, S);
     }
     let saved: Vec<_> = before.recordings().values().cloned().collect();
@@ -198,7 +214,7 @@ fn details_name_the_tracks_that_are_missing_from_the_file() {
     let details = |undecodable: &[&str], encrypted: &[&str]| {
         let mut state = EgressState::default();
         state.set_slots(1);
-        state.record(ROOM, 0, info("a"), false, S);
+        state.record(ROOM, 0, info("a"), false, 0, S);
         drive(&mut state, S);
         state.stop("a", 2 * S);
         drive(&mut state, 2 * S);
@@ -222,7 +238,7 @@ pub(crate) fn member(name: &str) -> MemberId {
 fn waiting_recordings_are_offered_and_the_first_result_counts() {
     let mut origin = EgressState::default();
     for (id, at) in [("a", 1), ("b", 2), ("c", 3)] {
-        origin.record(ROOM, 0, info(id), false, at * S);
+        origin.record(ROOM, 0, info(id), false, 0, at * S);
         drive(&mut origin, at * S);
         origin.stop(id, at * S);
         drive(&mut origin, at * S);
@@ -292,7 +308,7 @@ fn finished(at: &[(&str, i64)]) -> EgressState {
     let mut state = EgressState::default();
     state.set_slots(1);
     for (id, at) in at {
-        state.record(ROOM, 0, info(id), false, at * S);
+        state.record(ROOM, 0, info(id), false, 0, at * S);
         drive(&mut state, at * S);
         state.stop(id, at * S);
         drive(&mut state, at * S);
@@ -368,7 +384,7 @@ fn running_and_moved_recordings_are_kept_until_they_end() {
     let retention = Retention { capture: Duration::from_secs(10), recording: Duration::from_secs(60), bytes: 1 };
     let disk_usage = BTreeMap::from([("a".to_owned(), DiskUsage { capture: 10, result: 0 })]);
     let mut state = EgressState::default();
-    state.record(ROOM, 0, info("a"), false, 100 * S);
+    state.record(ROOM, 0, info("a"), false, 0, 100 * S);
     drive(&mut state, 100 * S);
     state.apply_retention(&retention, &disk_usage, 1_000 * S);
     assert_eq!(drive(&mut state, 1_000 * S), Vec::<String>::new(), "the recording is being captured");

@@ -116,14 +116,14 @@ mod tests {
             }
             events
         };
-        state.record(ROOM, 0, info("a"), false, S);
+        state.record(ROOM, 0, info("a"), false, 0, S);
         assert_eq!(webhooks(&mut state, S), ["egress_started EGRESS_STARTING", "egress_updated EGRESS_ACTIVE"]);
         state.pause("a", true, 2 * S);
         assert_eq!(webhooks(&mut state, 2 * S), ["egress_updated EGRESS_ACTIVE"]);
         let moved = state.recordings()["a"].egress.clone();
         state.room_closed(ROOM, true, 3 * S);
         assert_eq!(webhooks(&mut state, 3 * S), Vec::<String>::new(), "the next host sends the webhooks");
-        state.record(ROOM, 0, moved, false, 4 * S);
+        state.record(ROOM, 0, moved, false, 0, 4 * S);
         assert_eq!(webhooks(&mut state, 4 * S), Vec::<String>::new());
         state.stop("a", 5 * S);
         assert_eq!(webhooks(&mut state, 5 * S), ["egress_updated EGRESS_ENDING"]);

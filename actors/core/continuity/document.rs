@@ -68,6 +68,9 @@ pub struct RoomRecord {
     pub recordings: BTreeMap<String, Blob>,
     /// Ids of paused recordings.
     pub paused: BTreeSet<String>,
+    /// Highest epoch of the room's recorders.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub recorder_epoch: Option<u32>,
     /// Recordings that start automatically: `lk::RoomEgress`.
     pub egress: Blob,
     /// Undelivered webhook events, oldest first.

@@ -117,7 +117,7 @@ impl HostedRoom {
                 let is_waiting = self.room.job_accepted(&job_id, worker_id, identity, now);
                 self.reply_after_commit(request, RoomReply::Done(is_waiting));
             }
-            RoomInput::Recording { info, updates } => self.room.recording_reported(*info, updates, now),
+            RoomInput::Recording { info, updates, epoch } => self.room.recording_reported(*info, updates, epoch, now),
             RoomInput::RecordingWebhook { event, .. } if !self.room.is_retired() => self.room.push_webhook(*event),
             RoomInput::RecordingWebhook { recording, event } => {
                 self.emit(RoomEffect::KeepRecordingWebhook { recording, event })

@@ -30,6 +30,8 @@ pub enum EgressCommand {
         info: Box<lk::EgressInfo>,
         /// Whether the recording is paused.
         is_paused: bool,
+        /// Highest epoch of its earlier recorders; 0 = none, or unknown.
+        last_epoch: u32,
     },
     /// Participants and tracks of a recorded room have changed.
     Roster {

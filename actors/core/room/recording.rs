@@ -74,7 +74,7 @@ impl RoomState {
         info.stream_results = streams::stream_urls(&info).iter().flatten().map(streams::new_result).collect();
         Plan::of_request(info.request.as_ref()).map(|plan| plan.cuts).unwrap_or_default().add_results(&mut info);
         self.room.recordings.insert(info.egress_id.clone(), info.clone());
-        self.effects.push_back(RoomEffect::Record { info: Box::new(info.clone()), is_paused: false });
+        self.effects.push_back(RoomEffect::Record { info: Box::new(info.clone()), is_paused: false, last_epoch: 0 });
         self.admit_recorders();
         Some(info)
     }
@@ -168,7 +168,10 @@ impl RoomState {
 
     /// Handles a status that the egress service has sent after applying this number of the room's updates. One that lacks an update
     /// would undo it, and a newer status follows.
-    pub(crate) fn recording_reported(&mut self, info: lk::EgressInfo, updates: u32, now: Instant) {
+    pub(crate) fn recording_reported(&mut self, info: lk::EgressInfo, updates: u32, epoch: u32, now: Instant) {
+        if Some(epoch) > self.room.recorder_epoch {
+            self.room.recorder_epoch = Some(epoch);
+        }
         let is_outdated = self.recording_updates.get(&info.egress_id).is_some_and(|ordered| updates < *ordered);
         if !is_outdated || info.status() >= EgressStatus::EgressEnding {
             self.recording_updated(info, now);
@@ -202,8 +205,8 @@ impl RoomState {
     pub(super) fn continue_recordings(&mut self) {
         self.recording_updates.clear();
         for (id, info) in &self.room.recordings {
-            let is_paused = self.room.paused.contains(id);
-            self.effects.push_back(RoomEffect::Record { info: Box::new(info.clone()), is_paused });
+            let (is_paused, last_epoch) = (self.room.paused.contains(id), self.room.recorder_epoch.unwrap_or(0));
+            self.effects.push_back(RoomEffect::Record { info: Box::new(info.clone()), is_paused, last_epoch });
         }
         self.admit_recorders();
     }

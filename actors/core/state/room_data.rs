@@ -68,6 +68,8 @@ pub(crate) struct RoomData {
     pub recordings: BTreeMap<String, lk::EgressInfo>,
     /// Paused recordings.
     pub paused: BTreeSet<String>,
+    /// Highest epoch of the room's recorders. Those of the next host begin above it, or their segments would have the same names.
+    pub recorder_epoch: Option<u32>,
     /// Undelivered webhook events, oldest first.
     pub webhooks: Vec<PendingWebhook>,
     /// Values of participants who have left with a token that lacks them, oldest first.
@@ -102,6 +104,7 @@ impl RoomData {
             sif_trailer: self.sif_trailer.clone().into(),
             recordings: self.recordings.iter().map(|(id, info)| (id.clone(), Blob::of(info))).collect(),
             paused: self.paused.clone(),
+            recorder_epoch: self.recorder_epoch,
             egress: Blob::of(&self.settings.egress),
             webhooks: self.webhooks.clone(),
             media: self.settings.media,
@@ -132,6 +135,7 @@ impl RoomData {
             sif_trailer: record.sif_trailer.bytes().to_vec(),
             recordings: read_all(record.recordings),
             paused: record.paused,
+            recorder_epoch: record.recorder_epoch,
             webhooks: record.webhooks,
             omitted_values: record.omitted_values,
             idle_microphones: record.idle_microphones,

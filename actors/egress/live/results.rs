@@ -174,7 +174,12 @@ impl EgressState {
             recording.egress.error =
                 failed.map(|result| format!("{}: {}", result.url, result.error)).unwrap_or_default();
             let info = lk::EgressInfo { status: EgressStatus::EgressEnding as i32, ..recording.egress.clone() };
-            self.effects.push_back(EgressEffect::UpdateRoom { room, info: Box::new(info), updates: recording.updates });
+            self.effects.push_back(EgressEffect::UpdateRoom {
+                room,
+                info: Box::new(info),
+                updates: recording.updates,
+                epoch: recording.epoch,
+            });
             return self.stop(id, now_ns);
         }
         if states(before) != states(&recording.egress) {
@@ -247,7 +252,7 @@ mod tests {
     fn update_is_applied_although_a_url_to_remove_has_just_failed() {
         let ([a, b, c], mut state) =
             (["rtmp://a/live/k", "rtmp://b/live/k", "rtmp://c/live/k"], EgressState::default());
-        state.record(ROOM, 0, live(&[a, b]), false, S);
+        state.record(ROOM, 0, live(&[a, b]), false, 0, S);
         end_stream(&mut state.recordings.get_mut("a").unwrap().egress, &a.parse().unwrap(), Some("refused".into()), S);
         drive(&mut state, S);
         state.update_stream("a", &StreamChange { add: vec![c.into()], remove: vec![a.into(), b.into()] }, 2 * S);

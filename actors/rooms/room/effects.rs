@@ -67,8 +67,8 @@ impl RunningRoom {
                 let load = Input::RoomLoad { room: self.name(), participants, is_pinned };
                 drop(self.placement.cast(PlacementMessage::Input(load)))
             }
-            RoomEffect::Record { info, is_paused } => {
-                context.send_to_egress(EgressCommand::Record { room, worker: self.worker, info, is_paused })
+            RoomEffect::Record { info, is_paused, last_epoch } => {
+                context.send_to_egress(EgressCommand::Record { room, worker: self.worker, info, is_paused, last_epoch })
             }
             RoomEffect::OrderRecording { id, order } => {
                 context.send_to_egress(EgressCommand::Control { id, control: order })

@@ -31,7 +31,7 @@ fn recording_is_shown_to_clients_and_recorder_gets_roster() {
     room.state.finish_input(room.now);
     let effects = room.effects();
     assert!(
-        matches!(&effects[0], RoomEffect::Record { info: recording, is_paused: false } if recording.egress_id == info.egress_id)
+        matches!(&effects[0], RoomEffect::Record { info: recording, is_paused: false, last_epoch: 0 } if recording.egress_id == info.egress_id)
     );
     let people = &roster(&effects).expect("a roster").participants;
     assert_eq!((people.len(), people[0].identity.as_str(), people[0].tracks.len()), (1, "ada", 1));
@@ -56,6 +56,7 @@ fn recording_continues_on_next_host() {
     let mut room = Room::new();
     room.join("ada");
     let info = recorded(&mut room);
+    room.state.recording_reported(info.clone(), 0, 1_001, room.now);
     assert!(room.state.pause_recording(&info.egress_id, true, room.now));
     let calendar = Calendar { at: room.now, unix_ms: 2_000_000 };
     let config = Arc::clone(&room.state.config);
@@ -63,7 +64,7 @@ fn recording_continues_on_next_host() {
     let mut there = RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).restore(document);
     let effects: Vec<RoomEffect> = std::iter::from_fn(|| there.poll_effect()).collect();
     assert!(effects.iter().any(
-        |effect| matches!(effect, RoomEffect::Record { info: recording, is_paused: true } if **recording == info)
+        |effect| matches!(effect, RoomEffect::Record { info: recording, is_paused: true, last_epoch: 1_001 } if **recording == info)
     ));
 }
 
@@ -153,12 +154,12 @@ fn second_of_two_racing_stream_updates_is_refused() {
         room.state.order_recording(&before.egress_id, RecordingControl::UpdateStream(change), room.now)
     };
     assert_eq!(add(&mut room), Ok(true));
-    room.state.recording_reported(before.clone(), 0, room.now);
+    room.state.recording_reported(before.clone(), 0, 0, room.now);
     assert_eq!(add(&mut room), Err(crate::CallRefusal::StreamChanged), "an earlier status does not undo the update");
     let mut stored: lk::EgressInfo = room.state.document().room.recordings[&before.egress_id].read().unwrap();
     assert_eq!(stored.stream_results.len(), 2, "the next host has the new destination");
     crate::streams::end_stream(&mut stored, &"rtmp://b/live/k".parse().unwrap(), Some("refused".into()), 1);
-    room.state.recording_reported(stored, 1, room.now);
+    room.state.recording_reported(stored, 1, 0, room.now);
     assert_eq!(add(&mut room), Ok(true), "the destination has failed");
 }
 
