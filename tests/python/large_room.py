@@ -15,6 +15,7 @@ NODES = ("one", "two", "three")
 HOSTS = dict(zip(("ada", "bob", "cem"), NODES, strict=True))
 LOUD = 0.01
 MEDIA_S = 30
+LISTEN_S = 0.5
 
 
 def parts(node, room_name: str) -> dict[str, dict]:
@@ -66,14 +67,40 @@ async def all_hear_each_other(people: dict) -> None:
         await until(f"{own} hears {name}", lambda who=people[own], of=name: who.audio.get(of, {}).get("loudest", 0) > LOUD, MEDIA_S)
 
 
+async def only_heard_by(people: dict, name: str, listeners: list[str]) -> None:
+    """Waits for a period in which exactly these participants hear a speaker."""
+    counters, heard = {own: person.audio[name] for own, person in people.items() if own != name}, None
+    for _ in range(int(MEDIA_S / LISTEN_S)):
+        for each in counters.values():
+            each["loudest"] = 0
+        await asyncio.sleep(LISTEN_S)
+        if (heard := [own for own, each in counters.items() if each["loudest"] > LOUD]) == listeners:
+            return
+    raise AssertionError(f"{name} is heard by {heard}, not by {listeners}")
+
+
+async def data_channels_work(people: dict) -> None:
+    """Waits until a message of each participant has reached the others. Those for the connection of a dead host are lost."""
+    for _ in range(int(MEDIA_S / LISTEN_S)):
+        for person in people.values():
+            await person.send_data("probe")
+        await asyncio.sleep(LISTEN_S)
+        if all(len({message["from"] for message in person.data}) == len(people) - 1 for person in people.values()):
+            return
+    raise AssertionError({name: person.data for name, person in people.items()})
+
+
 async def all_receive_messages(people: dict, text: str) -> None:
+    def senders(person) -> list[str]:
+        return sorted(message["from"] for message in person.data if message["text"] == text)
+
     for person in people.values():
         person.data.clear()
     for person in people.values():
         await person.send_data(text)
     for own, person in people.items():
-        await until(f"{own} has the others' messages", lambda who=person: len(who.data) >= len(people) - 1)
-        assert sorted(message["from"] for message in person.data) == sorted(name for name in people if name != own)
+        await until(f"{own} has the others' messages", lambda who=person: len(senders(who)) >= len(people) - 1)
+        assert senders(person) == sorted(name for name in people if name != own)
 
 
 async def sees_video(viewer, name: str) -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import numpy as np
 import pytest
-from large_room import HOSTS, NODES, ONE_EACH, all_speak, hosts, identities, server_api, spread
+from large_room import HOSTS, NODES, ONE_EACH, all_hear_each_other, all_speak, hosts, identities, only_heard_by, server_api, spread
 from livekit import api, rtc
 from participant import until
 from stream_servers import Nginx, decoded
@@ -15,10 +15,11 @@ from test_recordings import download
 from test_streams import ROOMY, SMALL, is_live, live, status, stop
 from test_webhooks import left, receiver
 
-from cluster import cluster_of
+from cluster import cluster_of, command, operate
 
 TONES_HZ = {"ada": 400, "bob": 900, "cem": 1_500}
 RECORDED_S = 5
+RATE_HZ = 8_000
 
 
 @pytest.mark.parametrize("refused", ["room_started", "participant_left"])
@@ -43,11 +44,19 @@ async def test_webhooks_describe_one_room_in_order(room_name, refused):
     assert {(each.room.name, each.room.sid) for each in webhooks.events} == {(room_name, sid)}
 
 
+def samples(file: Path) -> np.ndarray:
+    return decoded(file, f"-vn -ac 1 -ar {RATE_HZ} -f s16le", np.int16)
+
+
+def tones(sound: np.ndarray) -> list[str]:
+    spectrum, hz = np.abs(np.fft.rfft(sound)), np.fft.rfftfreq(len(sound), 1 / RATE_HZ)
+    return [name for name, tone in TONES_HZ.items() if (spectrum[abs(hz - tone) < 50] ** 2).sum() > 0.1 * (spectrum**2).sum()]
+
+
 def tones_and_colours(file: Path) -> tuple[list[str], list[str]]:
     """The participants whose tone, and those whose colour a file has."""
-    sound = decoded(file, "-vn -ac 1 -ar 8000 -f s16le", np.int16)
-    spectrum, hz = np.abs(np.fft.rfft(sound)), np.fft.rfftfreq(len(sound), 1 / 8_000)
-    heard = [name for name, tone in TONES_HZ.items() if (spectrum[abs(hz - tone) < 50] ** 2).sum() > 0.1 * (spectrum**2).sum()]
+    heard = tones(samples(file))
+
     pixels = decoded(file, "-an -vf scale=32:18:flags=neighbor -pix_fmt rgb24 -f rawvideo", np.uint8).reshape(-1, 3).astype(int)
     return heard, [name for at, name in enumerate(HOSTS) if (2 * pixels[:, at] - pixels.sum(axis=1) > 150).sum() > 100]
 
@@ -77,6 +86,45 @@ async def test_a_recording_and_a_stream_have_each_track_once(room_name, tmp_path
         assert [each["identity"] for each in manifest["participants"]] == list(HOSTS)
         for file in (tmp_path / "file.mp4", *nginx.files("all")):
             assert tones_and_colours(file) == (list(HOSTS), list(HOSTS)), file.name
+
+
+@pytest.mark.parametrize("victim", ["two", "three"])
+async def test_a_recording_continues_through_a_drain_and_a_crash(room_name, tmp_path, victim):
+    """The root moves from the first node to the second. Then its host dies, or that of a subroom."""
+    with cluster_of(*NODES, args=ONE_EACH) as cluster:
+        entry = cluster.start("entry")
+        cluster.await_all()
+        async with spread(entry, room_name) as people, server_api(entry) as livekit:
+            await asyncio.gather(*(people[name].publish_flashes(0, [0, 0, 0], tone) for name, tone in TONES_HZ.items()))
+            begun = await livekit.egress.start_room_composite_egress(api.RoomCompositeEgressRequest(room_name=room_name, audio_only=True))
+            await status(livekit.egress, begun, is_live)
+            await asyncio.to_thread(operate, entry, f"rooms/{room_name}/move", to="two")
+            assert (await asyncio.to_thread(command, entry, "node", "drain", "one")).returncode == 0
+            await asyncio.sleep(RECORDED_S)
+            cluster.nodes.pop(victim).kill()
+            await until("all parts run again", lambda: len([host for host in hosts(entry, room_name).values() if host != victim]) == 3)
+            await asyncio.sleep(RECORDED_S)
+            info = await stop(livekit.egress, begun)
+        assert info.status == api.EGRESS_COMPLETE, info
+        download(entry, info, tmp_path / "file.mp4")
+    sound = samples(tmp_path / "file.mp4")
+    assert len(sound) > 2 * RECORDED_S * RATE_HZ
+    assert tones(sound[: 3 * RATE_HZ]) == tones(sound[-3 * RATE_HZ :]) == list(HOSTS)
+
+
+async def test_subscription_permissions_apply_in_all_parts(room_name):
+    with cluster_of(*NODES, args=ONE_EACH) as cluster:
+        async with spread(cluster.nodes["one"], room_name) as people:
+            await all_speak(people)
+            for name, person in people.items():
+                others = [own for own in people if own != name]
+                for allowed in ([], others[:1], others[1:], others):
+                    permissions = [rtc.ParticipantTrackPermission(participant_identity=own, allow_all=True) for own in allowed]
+                    person.room.local_participant.set_track_subscription_permissions(
+                        allow_all_participants=False, participant_permissions=permissions
+                    )
+                    await only_heard_by(people, name, allowed)
+            await all_hear_each_other(people)
 
 
 async def test_an_agent_hears_and_calls_a_participant_of_a_subroom(room_name):

@@ -12,6 +12,7 @@ from large_room import (
     all_hear_each_other,
     all_receive_messages,
     all_speak,
+    data_channels_work,
     hosts,
     identities,
     parts,
@@ -94,6 +95,7 @@ async def test_everybody_stays_when_a_host_is_killed(room_name, victim):
 
             await until("all parts run again", lambda: len([host for host in hosts(entry, room_name).values() if host != victim]) == 3)
             await all_hear_each_other(people)
+            await data_channels_work(people)
             await all_receive_messages(people, "still here")
             assert await identities(livekit, room_name) == list(HOSTS)
             assert sids(people) == before
@@ -119,13 +121,14 @@ async def test_hosts_of_a_subroom_and_of_the_root_drain_while_media_flow(room_na
 
 def test_the_signal_node_answers_pings_for_a_subroom(room_name):
     with cluster_of(*NODES, args=ONE_EACH) as cluster:
-        entry, host = cluster.nodes["one"], cluster.nodes["two"]
-        with Session(entry, token(room_name, "ada")), Session(entry, token(room_name, "bob")) as bob:
-            operate(entry, f"rooms/{list(parts(entry, room_name))[1]}/move", to="two")
-            wait_until("bob's session is at the other node", lambda: hosts(entry, room_name)["bob"] == "two" and bob.answers())
-            before = metric(host, "starling_cluster_casts_total")
-            assert all(bob.answers() for _ in range(PINGS))
-            assert metric(host, "starling_cluster_casts_total") - before < PINGS / 2
+        entry, bobs = cluster.nodes["one"], token(room_name, "bob")
+        with Session(entry, token(room_name, "ada")), Session(entry, bobs) as first:
+            host = cluster.nodes[hosts(entry, room_name)["bob"]]
+            signal_node = next(node for node in cluster.nodes.values() if node is not host)
+            with Session(signal_node, bobs, sid=first.join.participant.sid) as bob:
+                before = metric(host, "starling_cluster_casts_total")
+                assert all(bob.answers() for _ in range(PINGS))
+                assert metric(host, "starling_cluster_casts_total") - before < PINGS / 2
 
 
 async def test_a_room_shrinks_to_its_root_and_grows_again(room_name):
