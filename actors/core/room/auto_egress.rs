@@ -23,12 +23,12 @@ pub(super) struct AutoEgress {
 
 impl RoomState {
     /// Starts the configured recordings for a newly published track and its participant.
-    pub(crate) fn start_auto_egress(&mut self, sid: &str, track_sid: &str, now: Instant) {
+    pub(crate) fn start_auto_egress(&mut self, sid: &str, track_sid: &str, is_first: bool, now: Instant) {
         if self.room.settings.egress.participant.is_none() && self.room.settings.egress.tracks.is_none() {
             return;
         }
         let Some(member) = self.members.get(sid).filter(|member| member.visible() && !member.dependent) else { return };
-        let (identity, is_first) = (member.info.identity.clone(), member.tracks().len() == 1);
+        let identity = member.info.identity.clone();
         let room_name = self.room.name.clone();
         let participant = self
             .room

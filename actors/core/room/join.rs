@@ -250,6 +250,7 @@ impl RoomState {
         self.announce(sid, false, now);
         self.apply_meeting_effects(now);
         self.report_connected(sid, now);
+        self.report_rebuilt_tracks(sid, now);
     }
 }
 

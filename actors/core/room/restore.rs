@@ -16,6 +16,7 @@ use starling_actor_types::calendar::millis;
 use starling_media_types::id::TrackKey;
 use starling_meeting::Meeting;
 use starling_protocol::livekit as lk;
+use starling_protocol::livekit::participant_info::State;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -135,10 +136,28 @@ impl RoomState {
     pub(super) fn publish_rebuilt(&mut self, sid: &str, tracks: Vec<TrackFacts>, now: Instant) {
         let adopted = self.adopt_tracks(sid, tracks, now);
         let Some(member) = self.members.get_mut(sid) else { return };
+        if member.concealed {
+            member.unreported_tracks.clone_from(&adopted);
+        }
         if std::mem::take(&mut member.concealed) || !adopted.is_empty() {
             self.announce(sid, false, now);
             self.count_participants(now);
             adopted.iter().for_each(|track_sid| self.reconcile_track(sid, track_sid));
+        }
+        self.report_rebuilt_tracks(sid, now);
+    }
+
+    /// Treats the tracks of a rebuilt session as published anew once it has connected. Receivers of webhooks may have seen them end.
+    pub(super) fn report_rebuilt_tracks(&mut self, sid: &str, now: Instant) {
+        let is_due = |member: &Member| !member.unreported_tracks.is_empty() && member.info.state() == State::Active;
+        if !self.members.get(sid).is_some_and(is_due) {
+            return;
+        }
+        let Some(member) = self.members.get_mut(sid) else { return };
+        let (unreported, publisher) = (std::mem::take(&mut member.unreported_tracks), member.info.clone());
+        for track in publisher.tracks.iter().filter(|track| unreported.contains(&track.sid)) {
+            self.report_track("track_published", &publisher, track.clone(), now);
+            self.start_auto_egress(sid, &track.sid, true, now);
         }
     }
 

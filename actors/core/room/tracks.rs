@@ -38,7 +38,8 @@ impl RoomState {
             if let Some(publisher) = self.members.get(sid).map(|member| member.info.clone()) {
                 self.report_track("track_published", &publisher, facts.info, now);
             }
-            self.start_auto_egress(sid, &track_sid, now);
+            let is_first = self.members.get(sid).is_some_and(|member| member.tracks().len() == 1);
+            self.start_auto_egress(sid, &track_sid, is_first, now);
             self.create_jobs(Some(sid), now);
             self.reconcile_track(sid, &track_sid);
         } else {

@@ -34,6 +34,8 @@ pub(crate) struct Member {
     pub dependent: bool,
     /// Hidden from the others until the tracks of the rebuilt session are known.
     pub concealed: bool,
+    /// Tracks of the rebuilt session whose `track_published` waits for its `participant_joined`.
+    pub unreported_tracks: Vec<String>,
     pub listing: Listing,
     /// Time of the last message or change for which the member is listed; `None` if there was none at this host.
     pub active_at: Option<Instant>,
@@ -110,6 +112,7 @@ impl Member {
             waits: false,
             dependent: false,
             concealed: false,
+            unreported_tracks: Vec::new(),
             listing: Listing::Role,
             active_at: None,
             known_at: None,

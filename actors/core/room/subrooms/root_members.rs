@@ -29,6 +29,8 @@ impl RoomState {
         }
         let Some(before) = self.members.get(&sid) else { return };
         let (had_entered, was_active) = (!is_new && !before.waits, before.info.state() == State::Active);
+        // One report can bring several tracks.
+        let is_first = before.tracks().is_empty();
         let is_visible = !record.is_concealed && !info.permission.as_ref().is_some_and(|permission| permission.hidden);
         if before.listing == Listing::Viewer && is_visible && !matches!(record.listing, Listing::Viewer | Listing::Role)
         {
@@ -40,7 +42,7 @@ impl RoomState {
         for (track, is_published) in self.update_remote(record, info, now) {
             self.microphone_opened(&track, is_published, now);
             if is_published {
-                self.start_auto_egress(&sid, &track.info.sid, now);
+                self.start_auto_egress(&sid, &track.info.sid, is_first, now);
                 self.create_jobs(Some(&sid), now);
                 self.reconcile_track(&sid, &track.info.sid);
             }

@@ -190,6 +190,25 @@ fn young_room_rebuilds_unknown_session_with_its_tracks() {
 }
 
 #[test]
+fn rebuilt_session_reports_its_tracks_after_it_has_joined() {
+    for connects_first in [false, true] {
+        let mut room = Room::with(|config| config.webhook_urls.set(vec!["http://receiver.invalid".into()]));
+        let sid = "PA_abcdefghijkl";
+        room.state.rebuild(&back("alice", sid), room.now).unwrap();
+        let mut steps = [FromEndpoint::Rebuilt { tracks: vec![facts(sid, 7, Kind::Video)] }, FromEndpoint::Connected];
+        steps.rotate_left(connects_first.into());
+        for step in steps {
+            room.handle(sid, step);
+        }
+        let events = room.state.room.webhooks.iter().map(|it| it.event.read::<lk::WebhookEvent>().unwrap().event);
+        assert_eq!(
+            events.skip_while(|it| it == "room_started").collect::<Vec<_>>(),
+            ["participant_joined", "track_published"]
+        );
+    }
+}
+
+#[test]
 fn rebuilt_session_cannot_claim_track_of_another() {
     let (mut room, alice, bob) = meeting();
     let sid = "PA_abcdefghijkl";

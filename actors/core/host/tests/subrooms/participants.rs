@@ -81,3 +81,16 @@ fn subroom_stops_counting_a_participant_before_its_root_does() {
     parts.pass(Duration::from_secs(6));
     assert_eq!(parts.subroom.room.room().info().num_participants, 1);
 }
+
+#[test]
+fn participant_whose_tracks_are_reported_together_is_recorded_once() {
+    let mut parts = Parts::new();
+    let mut document = parts.root.room.room().document();
+    document.room.egress = Blob::of(&lk::RoomEgress { participant: Some(Default::default()), ..Default::default() });
+    parts.break_link();
+    parts.root = part("room", Some(document), parts.root.now, 9);
+    parts.subroom.open_microphone(&parts.bob, 1);
+    parts.subroom.open_microphone(&parts.bob, 2);
+    parts.settle();
+    assert_eq!(parts.root.count(|effect| matches!(effect, RoomEffect::Record { .. })), 1);
+}
