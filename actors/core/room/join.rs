@@ -151,11 +151,17 @@ impl RoomState {
     pub(super) fn rebuild(&mut self, join: &Join, now: Instant) -> Option<()> {
         let sid = &join.parameters.participant_sid;
         let is_young = self.subroom.is_none() && now.saturating_duration_since(self.calendar.at) < REBUILD_AGE;
-        let is_free = !self.members.contains(sid) && !self.members.has_identity(&join.claims.sub);
+        // An outdated replica can have an earlier session of the same identity, to which no client has returned.
+        let earlier = self.members.by_identity(&join.claims.sub);
+        let is_free = !self.members.contains(sid) && earlier.is_none_or(|it| it.awaits_resume() && !self.has_migrated);
+        let earlier = earlier.map(|member| member.info.sid.clone());
         if !is_young || !is_free || !is_sid(sid, "PA_") || self.validate(join).is_err() {
             return None;
         }
         self.configure_rebuilt(join, now)?;
+        if let Some(earlier) = earlier {
+            self.disconnect(&earlier, DisconnectReason::DuplicateIdentity, Action::Disconnect, now);
+        }
         let session = Session { awaits_resume: true, restored_at: Some(now), ..self.new_session(join) };
         let mut member = self.new_member(sid, join, session, now).ok()?;
         // Above every version that clients may have received.

@@ -21,10 +21,7 @@ impl World {
             let documents = self.documents_at(*node, &room);
             self.nodes[*node].runs(self.now) && documents.iter().any(|document| document.sids().any(|it| it == sid))
         };
-        // A host that still searches for replicas cannot ask a node to which its link is broken.
-        let is_searching = self.nodes[host].late_searches.contains_key(&room);
-        let cannot_ask = |node: usize| is_searching && !self.nodes[host].peers[node].linked;
-        let within_reach = |node: &usize| *node == host || (self.reaches(host, *node) && !cannot_ask(*node));
+        let within_reach = |node: &usize| *node == host || self.reaches(host, *node);
         // The room had two hosts that have not merged yet, or the client was away for longer than the grace period.
         if self.had_two_hosts(&room) || self.ended.contains(&sid) {
             return;

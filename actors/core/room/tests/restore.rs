@@ -190,6 +190,16 @@ fn young_room_rebuilds_unknown_session_with_its_tracks() {
 }
 
 #[test]
+fn rebuilt_session_replaces_an_earlier_one_of_an_outdated_replica() {
+    let (room, alice, bob) = meeting();
+    let (config, calendar) = (Arc::clone(&room.state.config), Calendar { at: room.now, unix_ms: 2_000_000 });
+    let mut there =
+        RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).restore(room.state.document());
+    there.rebuild(&back("alice", "PA_abcdefghijkl"), room.now).expect("no client has the earlier session");
+    assert_eq!([alice.as_str(), &bob, "PA_abcdefghijkl"].map(|sid| there.members.contains(sid)), [false, true, true]);
+}
+
+#[test]
 fn rebuilt_session_reports_its_tracks_after_it_has_joined() {
     for connects_first in [false, true] {
         let mut room = Room::with(|config| config.webhook_urls.set(vec!["http://receiver.invalid".into()]));
