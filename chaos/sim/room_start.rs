@@ -60,8 +60,12 @@ impl World {
     }
 
     pub(crate) fn fetch(&mut self, node: usize, from: &MemberId, room: String, epoch: Epoch) {
-        let replica = self.nodes[node].replica_store.copy_before(&room, &epoch, from);
         let peer = self.nodes.iter().position(|peer| peer.node_id == from.node_id);
+        // Only the search after a room's start names its epoch. The one before it takes a replica of any epoch.
+        let is_starting = peer.is_some_and(|peer| self.nodes[peer].starting.contains_key(&room));
+        let store = &self.nodes[node].replica_store;
+        let replica = store.copy_before(&room, &epoch, from).or_else(|| store.copy(&room).filter(|_| is_starting));
+
         if let Some(peer) = peer {
             self.relay(node, peer, from.boot_id.number(), Payload::Fetched { from: node, room, epoch, replica });
         }

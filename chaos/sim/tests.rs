@@ -36,7 +36,7 @@ const FOUND: [(u64, &str); 17] = [
 /// Seeds with subrooms in `make test`. `make test-all` runs 20,000.
 const SUBROOM_SEEDS: u64 = 10;
 /// Like [`FOUND`], for plans with subrooms.
-const FOUND_WITH_SUBROOMS: [(u64, &str); 12] = [
+const FOUND_WITH_SUBROOMS: [(u64, &str); 14] = [
     (3, "clients ignored the updates of a subroom whose host with the lower versions had won a conflict"),
     (10, "a root kept a rebuilt session without a client, and ended the connected one in the subroom"),
     (434, "no node started a subroom whose target had missed the commit of its migration"),
@@ -48,7 +48,9 @@ const FOUND_WITH_SUBROOMS: [(u64, &str); 12] = [
     (547_568_121_696, "the simulation expected a removed participant before its resume had rebuilt the session"),
     (583_093_922_622, "the simulation did not count the paused target of a migration as a second host"),
     (825_525_087_789, "the simulation overlooked a replica that the loser of a conflict had replaced"),
-    (864_248_343_351, "the simulation expected a replica to be fetched over a broken link"),
+    (209_762_559_232, "an earlier session in an outdated replica made a root refuse a resume"),
+    (209_762_562_993, "a target that had missed the commit dropped its replica for a second order, and started empty"),
+    (864_248_343_351, "an earlier session in an outdated replica made a root refuse a resume"),
 ];
 
 fn assert_kept(outcome: &Outcome) {

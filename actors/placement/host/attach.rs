@@ -32,7 +32,9 @@ impl Host {
             let can = self.is_prepared(&room, &epoch) || (!context.cluster.is_draining() && !self.is_full(context));
             if can && self.accepts_epoch(context, &room, &epoch) {
                 context.floors.raise(&room, &epoch.counter);
-                self.start(context, room, epoch, StartOptions { attaches: vec![request], ..StartOptions::default() });
+                // This node may have missed the commit of a migration and dropped its replica. The source still has one.
+                let replica_at = (epoch.counter > 1).then(|| context.me.clone());
+                self.start(context, room, epoch, StartOptions { assigned: None, attaches: vec![request], replica_at });
                 return;
             }
             // The session has the epoch from an outdated directory entry, which this message removes.

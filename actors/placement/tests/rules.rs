@@ -229,7 +229,12 @@ fn rule_6_an_attach_with_a_later_epoch_starts_the_room() {
     let attach = |counter| Input::Attach { request: 1, room: room.clone(), epoch: Some(epoch(counter, &b)) };
     let effects = host.input(attach(4));
     assert!(matches!(sent(&effects)[..], [(to, Message::Unregister { epoch, .. })] if *to == b && epoch.counter == 5));
-    assert_eq!(assigned(&host.input(attach(6))), [epoch(6, &b)]);
+    let effects = host.input(attach(6));
+    assert_eq!(assigned(&effects), [epoch(6, &b)]);
+    assert!(
+        effects.iter().any(|effect| matches!(effect, Effect::StartRoom { replica_at: Some(_), .. })),
+        "it has run before"
+    );
     let effects = host.input(Input::RoomStarted { room: room.clone(), epoch: epoch(6, &b) });
     assert_eq!(effects, [Effect::Attached { request: 1, result: Ok(epoch(6, &b)) }]);
 }
