@@ -72,10 +72,11 @@ impl Link {
         now.saturating_duration_since(self.heard_at) >= SILENCE_MAX
     }
 
-    /// Counts a received message. Returns `false` after a gap.
+    /// Counts a received message. Returns `false` after a gap or a silence. A node that was paused would take old messages for new ones.
     pub(crate) fn accept(&mut self, number: u64, now: Instant) -> bool {
+        let was_silent = self.is_silent(now);
         (self.heard_at, self.received) = (now, self.received + 1);
-        number + 1 == self.received
+        number + 1 == self.received && !was_silent
     }
 
     pub(crate) fn push(&mut self, item: Blob) {

@@ -97,6 +97,8 @@ impl RoomState {
         {
             self.observe_message(&message.sender, &packet, now);
         }
+        let message = if is_repeated { self.not_before_predecessor(message) } else { message };
+        let at_ms = message.at_ms;
         // A resume replays messages from shortly before the join, and a gap must not follow them.
         let joined_until_ms = at_ms.saturating_add(millis(RELIABLE_REPLAY_AGE));
         self.deliver_in_turn(
@@ -116,6 +118,17 @@ impl RoomState {
         }
         if channel == Channel::Reliable {
             self.log.keep(message);
+        }
+    }
+
+    /// Messages that are not repeated get the time of their arrival, which may be late. Times decide who is sent a message, so those of one
+    /// sender must not fall: a receiver of the earlier message would miss this one.
+    fn not_before_predecessor(&self, message: ReliableMessage) -> ReliableMessage {
+        let is_predecessor =
+            |known: &&ReliableMessage| known.sequence < message.sequence && known.sender == message.sender;
+        match self.log.messages().iter().rev().find(is_predecessor).map(|known| known.at_ms) {
+            Some(at_ms) if at_ms > message.at_ms => ReliableMessageBody { at_ms, ..(*message).clone() }.into(),
+            _ => message,
         }
     }
 

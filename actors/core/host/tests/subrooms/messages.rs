@@ -113,3 +113,37 @@ fn messages_from_the_outage_of_a_subroom_reach_its_clients_once() {
         assert_eq!(parts.subroom.deliveries(), 2, "{is_imported}");
     }
 }
+
+#[test]
+fn participant_that_got_a_late_message_gets_the_repeated_ones_after_it() {
+    let mut parts = Parts::new();
+    parts.subroom.send(&parts.bob, Channel::Reliable, 1, Vec::new());
+    let delayed = parts.subroom.subroom_events(&member("ND_me"));
+    parts.subroom.send(&parts.bob, Channel::Reliable, 2, Vec::new());
+    for host in [&mut parts.root, &mut parts.subroom] {
+        host.pass(Duration::from_secs(3));
+    }
+    parts.root.connect(join("room", "cy"));
+    delayed.into_iter().for_each(|event| parts.root.input(RoomInput::Subroom(event)));
+    parts.break_link();
+    parts.settle();
+    let receivers = parts.root.effects.iter().filter_map(|effect| match effect {
+        RoomEffect::SendData { peers, .. } => Some(peers.len()),
+        _ => None,
+    });
+    assert_eq!(receivers.collect::<Vec<_>>(), [2, 2]);
+}
+
+#[test]
+fn message_that_waited_for_a_paused_node_keeps_its_time() {
+    let mut parts = Parts::new();
+    send_with_credit(&mut parts.subroom, &parts.bob);
+    let delayed = parts.subroom.subroom_events(&member("ND_me"));
+    parts.subroom.pass(Duration::from_secs(8));
+    parts.root.now += Duration::from_secs(8);
+    delayed.into_iter().for_each(|event| parts.root.input(RoomInput::Subroom(event)));
+    parts.pass(Duration::from_secs(2));
+    let [sent, received] =
+        [&parts.subroom, &parts.root].map(|host| host.room.room().document().reliable_messages[0].at_ms);
+    assert!((received - sent).abs() < 100, "{sent} {received}");
+}
