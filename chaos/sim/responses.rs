@@ -77,7 +77,7 @@ impl World {
             Answer::Published { track } if is_reachable => {
                 self.published(client, host, number, track).into_iter().collect()
             }
-            Answer::Done if is_reachable => self.done(client, number).into_iter().collect(),
+            Answer::Done if is_reachable => self.done(client, &room, number).into_iter().collect(),
             _ => Vec::new(),
         };
         for fact in facts {
@@ -146,9 +146,11 @@ impl World {
         Some(Fact::Track { sid, track })
     }
 
-    fn done(&mut self, client: usize, number: u64) -> Option<Fact> {
+    fn done(&mut self, client: usize, room: &str, number: u64) -> Option<Fact> {
         let session = &mut self.clients[client].session;
         match session.pending.remove(&number)? {
+            // The session was rebuilt in another part meanwhile.
+            (_, PendingRequest::SetMetadata(_)) if session.part != room => None,
             (_, PendingRequest::SetMetadata(number)) => {
                 Some(Fact::ParticipantMetadata { sid: session.sid.clone()?, number })
             }

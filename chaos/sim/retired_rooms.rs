@@ -25,6 +25,7 @@ impl World {
             self.forward_replica(node, room, winner, &epoch, replica);
         }
         let Some(actor) = self.nodes[node].rooms.remove(room) else { return };
+        self.note_rival(room, winner);
         let (number, room) = (self.next_call(), room.to_owned());
         let is_migration = actor.core.hosted().is_frozen();
         if let Some(counts) = self.report.subrooms.of(actor.core.hosted().room()) {

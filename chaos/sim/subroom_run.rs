@@ -10,6 +10,9 @@ use rand::Rng;
 /// joins, a root keeps a ticket for 10 s and a lost subroom for the grace period, and ends 2 s later.
 const ENDED_MS: u64 = 1_000 * GRACE_S as u64 + 5_000;
 
+/// Time for which a room holds back a changed number of participants, milliseconds.
+const COUNT_DELAY_MS: u64 = 5_000;
+
 impl World {
     /// Has about one in two clients leave once during the faults.
     pub(crate) fn schedule_absences(&mut self, come: u64) {
@@ -36,6 +39,7 @@ impl World {
 
     /// Checks that the parts of each room agree, and that none of them outlasts the participants.
     pub(crate) fn judge_parts(&mut self) -> Result<(), Violation> {
+        self.run_until(self.now + COUNT_DELAY_MS)?;
         self.judge_one_room();
         (0..self.clients.len()).for_each(|client| self.release_client(client));
         let began = self.now;

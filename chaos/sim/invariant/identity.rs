@@ -3,6 +3,7 @@
 use crate::client_connection::REST_MS;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
+use starling_cluster_types::member::MemberId;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 
@@ -61,6 +62,13 @@ impl World {
             self.nodes[node].rooms.keys().filter(|room| self.had_two_hosts(room)).cloned().collect();
         let now = self.now;
         self.two_hosts_at.extend(rooms.into_iter().map(|room| (room, now)));
+    }
+
+    /// A host retires a room: records the time if a third node serves it too. That conflict remains undecided if the winner crashes.
+    pub(crate) fn note_rival(&mut self, room: &str, winner: &MemberId) {
+        if self.nodes.iter().any(|node| node.up && node.rooms.contains_key(room) && node.member() != *winner) {
+            self.two_hosts_at.insert(room.to_owned(), self.now);
+        }
     }
 
     /// Whether a root started without its document so recently that its subrooms may not have attached at that time.
