@@ -64,6 +64,8 @@ pub(crate) struct Session {
     pub channels: BTreeMap<Channel, PeerId>,
     /// Last messages that a resuming client has received from each publisher, kept until its channel is open.
     pub receive_states: Option<Vec<lk::DataChannelReceiveState>>,
+    /// Only in a rebuilt session, whose time of joining is too late: the last message that its client had of each sender, by sid.
+    pub last_received: Option<BTreeMap<String, u32>>,
 }
 
 /// Recorders take whole lists of participants and speakers, rather than changes.

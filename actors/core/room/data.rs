@@ -13,6 +13,7 @@ use bytes::Bytes;
 use prost::Message as _;
 use starling_actor_types::blob::Blob;
 use starling_actor_types::calendar::millis;
+use starling_actor_types::ids::is_sid;
 use starling_media_types::codec::Channel;
 use starling_media_types::credit::Credit;
 use starling_media_types::id::PeerId;
@@ -307,6 +308,11 @@ impl RoomState {
         if !session.channels.contains_key(&Channel::Reliable) {
             session.receive_states = Some(states.iter().take(RELIABLE_CACHE_MESSAGES).cloned().collect());
             return;
+        }
+        if let Some(last) = &mut session.last_received {
+            let states =
+                states.iter().filter(|state| is_sid(&state.publisher_sid, "PA_")).take(RELIABLE_CACHE_MESSAGES);
+            *last = states.map(|state| (state.publisher_sid.clone(), state.last_seq)).collect();
         }
         let away_ms = session.restored_at.take().map(|at| self.calendar.unix_ms(at));
         // If the session was never restored, the client has lost only what was in flight. Messages from before a

@@ -23,6 +23,7 @@ use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::livekit::participant_info::State;
 use starling_protocol::response::EncodedResponse;
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 /// Age up to which a room rebuilds unknown sessions from their clients' state.
@@ -162,7 +163,8 @@ impl RoomState {
         if let Some(earlier) = earlier {
             self.disconnect(&earlier, DisconnectReason::DuplicateIdentity, Action::Disconnect, now);
         }
-        let session = Session { awaits_resume: true, restored_at: Some(now), ..self.new_session(join) };
+        let (restored_at, last_received) = (Some(now), Some(BTreeMap::new()));
+        let session = Session { awaits_resume: true, restored_at, last_received, ..self.new_session(join) };
         let mut member = self.new_member(sid, join, session, now).ok()?;
         // Above every version that clients may have received.
         member.info.version = u32::try_from(self.calendar.unix_ms(now) / 1_000).unwrap_or(u32::MAX / 2);

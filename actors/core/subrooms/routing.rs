@@ -41,7 +41,7 @@ pub struct Ticket {
     pub participants: usize,
     /// The subroom's host when it last attached. The signal node names it as failed if the directory has lost the subroom.
     pub last_host: Option<MemberId>,
-    /// The root lacks the session of a resume, and the subroom has not attached. If it lacks the session too, the client retries.
+    /// The root lacks the session of a resume, which may be in this subroom. If it lacks the session too, the client retries.
     pub is_tentative: bool,
 }
 

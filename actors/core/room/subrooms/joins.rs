@@ -9,6 +9,8 @@ use crate::room::RoomState;
 use crate::state::member::Member;
 use crate::subrooms::routing::{BUSY_PERCENT, Routing, Surroundings, Ticket};
 use crate::subrooms::state::Admission;
+use starling_protocol::livekit::DisconnectReason;
+use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::livekit::participant_info::Kind;
 use starling_protocol::subroom::{ID_PREFIX, name};
 use std::time::{Duration, Instant};
@@ -42,7 +44,7 @@ impl RoomState {
     /// Returns the ticket of a join or resume that belongs in a subroom, or `None` if this part handles it.
     pub(crate) fn route_join(&mut self, join: &mut Join, now: Instant) -> Result<Option<Ticket>, JoinError> {
         if self.subroom.is_some() {
-            return self.check_ticket(join).map(|()| None);
+            return self.check_ticket(join, now).map(|()| None);
         }
         if join.parameters.reconnect {
             return Ok(self.route_resume(join));
@@ -91,7 +93,7 @@ impl RoomState {
         let ticket = self.ticket(missing.map(|(id, _)| id.as_str()).or_else(|| self.home_of(identity))?);
         // A subroom that has never attached may have run all the same.
         let last_host = ticket.last_host.clone().or_else(|| self.host.as_ref().map(|(me, _)| me.clone()));
-        Some(Ticket { last_host, is_tentative: missing.is_some(), ..ticket })
+        Some(Ticket { last_host, is_tentative: is_unknown, ..ticket })
     }
 
     /// Whether a member has the session of a resume. An outdated document can have an earlier session of the same identity.
@@ -188,12 +190,11 @@ impl RoomState {
         }
     }
 
-    fn check_ticket(&mut self, join: &Join) -> Result<(), JoinError> {
+    fn check_ticket(&mut self, join: &Join, now: Instant) -> Result<(), JoinError> {
         let Routing { ticket, surroundings, .. } = &join.routing;
         let ticket = ticket.as_ref().ok_or(JoinError::PermissionDenied)?;
-        let is_here = self.members.by_identity(&join.claims.sub).is_some_and(|member| member.remote().is_none());
-        if ticket.is_tentative && !(self.has_session_of(join) && is_here) {
-            return Err(JoinError::Unavailable { reason: "a node of the room does not answer".into() });
+        if ticket.is_tentative {
+            self.check_tentative_resume(join, now)?;
         }
         if join.parameters.reconnect {
             return Ok(());
@@ -207,6 +208,18 @@ impl RoomState {
         }
         self.counted.0 = ticket.participants;
         Ok(())
+    }
+
+    /// Sends a resume back to the root, unless this subroom has its session or one that has replaced it.
+    fn check_tentative_resume(&mut self, join: &Join, now: Instant) -> Result<(), JoinError> {
+        if let Some(member) = self.members.by_identity(&join.claims.sub).filter(|member| member.remote().is_none()) {
+            if self.has_session_of(join) || !member.is_disconnected() || self.is_arriving(member) {
+                return Ok(());
+            }
+            // The client has left this session for a later one, which the root rebuilds only if the identity is free.
+            self.disconnect(&member.info.sid.clone(), DisconnectReason::DuplicateIdentity, Action::Disconnect, now);
+        }
+        Err(JoinError::Unavailable { reason: "a node of the room does not answer".into() })
     }
 
     /// Id of the subroom in which a participant is, or to which it is on its way.

@@ -101,12 +101,13 @@ impl RoomState {
         let at_ms = message.at_ms;
         // A resume replays messages from shortly before the join, and a gap must not follow them.
         let joined_until_ms = at_ms.saturating_add(millis(RELIABLE_REPLAY_AGE));
-        self.deliver_in_turn(
-            &message,
-            channel,
-            |member| !is_repeated || member.info.joined_at_ms <= joined_until_ms,
-            now,
-        );
+        let has_earlier = |member: &Member| {
+            let last = member.session().and_then(|session| session.last_received.as_ref()?.get(&message.sender));
+            last.is_some_and(|last| *last < message.sequence)
+        };
+        let wants =
+            |member: &Member| !is_repeated || member.info.joined_at_ms <= joined_until_ms || has_earlier(member);
+        self.deliver_in_turn(&message, channel, wants, now);
         if self.root.is_some() {
             self.share_member(&message.sender);
             self.pass_on(Some(from), shared);

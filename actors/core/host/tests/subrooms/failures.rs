@@ -185,3 +185,29 @@ fn metadata_set_after_the_loss_of_a_root_outlasts_an_attachment() {
     let info = parts.root.info();
     assert_eq!((info.sid, info.metadata.as_str()), (sid, "later"));
 }
+
+#[test]
+fn earlier_session_in_a_subroom_yields_to_a_resume_unless_its_client_is_there() {
+    for is_outdated in [true, false] {
+        let mut parts = Parts::new();
+        if is_outdated {
+            let state = parts.subroom.room.room();
+            parts.subroom = part(state.name(), Some(state.document()), parts.subroom.now, 10);
+            parts.settle();
+        }
+        let later = resuming("bob", "PA_cccccccccccc");
+        let mut resume = later.clone();
+        resume.routing.ticket = Some(parts.root.ticket(later.clone()));
+        let request = parts.subroom.join_with(resume);
+        parts.settle();
+        let Some(RoomReply::Session(mut answer)) = parts.subroom.reply(request) else { panic!("no answer") };
+        if matches!(answer, Err(JoinError::Unavailable { .. })) {
+            let request = parts.root.join_with(later);
+            parts.settle();
+            let Some(RoomReply::Session(second)) = parts.root.reply(request) else { panic!("no answer") };
+            answer = second;
+        }
+        assert_eq!(matches!(answer.unwrap().message(), Some(signal::Message::Reconnect(_))), is_outdated);
+        assert_eq!(parts.subroom.room.room().document().sessions.contains_key(&parts.bob), !is_outdated);
+    }
+}

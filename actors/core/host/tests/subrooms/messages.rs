@@ -147,3 +147,24 @@ fn message_that_waited_for_a_paused_node_keeps_its_time() {
         [&parts.subroom, &parts.root].map(|host| host.room.room().document().reliable_messages[0].at_ms);
     assert!((received - sent).abs() < 100, "{sent} {received}");
 }
+
+#[test]
+fn rebuilt_session_gets_the_repeated_messages_of_a_sender_that_it_knows() {
+    for knows_sender in [true, false] {
+        let mut parts = Parts::new();
+        for sequence in [1, 2] {
+            parts.subroom.send(&parts.bob, Channel::Reliable, sequence, Vec::new());
+        }
+        parts.subroom.pass(Duration::from_secs(3));
+        parts.root.now = parts.subroom.now;
+        parts.lose_root();
+        parts.root.join_with(resuming("ada", &parts.ada));
+        let state = lk::DataChannelReceiveState { publisher_sid: parts.bob.clone(), last_seq: 1 };
+        parts
+            .root
+            .endpoint(&parts.ada, FromEndpoint::ReceiveStates(knows_sender.then_some(state).into_iter().collect()));
+        parts.root.endpoint(&parts.ada, FromEndpoint::ChannelOpened { channel: Channel::Reliable, peer: PeerId(1) });
+        parts.settle();
+        assert_eq!(parts.root.deliveries(), usize::from(knows_sender));
+    }
+}
