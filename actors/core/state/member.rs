@@ -182,7 +182,9 @@ impl Member {
         if self.remote().is_some() {
             let data = DataRecord { handles: self.data.handles.clone(), ..DataRecord::default() };
             let remote = || Some(Box::new(RemoteRecord { quality: None, ..self.remote_record() }));
-            return self.is_shared().then(|| SessionRecord { remote: remote(), data, ..SessionRecord::default() });
+            let reliable_sequence = self.reliable_sequence;
+            let record = || SessionRecord { remote: remote(), data, reliable_sequence, ..SessionRecord::default() };
+            return self.is_shared().then(record);
         }
         let tracks = self.tracks.iter().filter(|_| with_track_keys);
         let session = self.session()?;

@@ -140,7 +140,10 @@ impl RoomState {
 
     /// A part that has a new host accepts some messages again, and a call of the server API may be repeated at the root's next host.
     fn is_new_message(&mut self, message: &ReliableMessage, is_repeated: bool) -> bool {
-        let is_logged = || self.log.messages().iter().rev().any(|known| known.has_same_name(message));
+        let is_successor =
+            |known: &ReliableMessage| (1..known.sequence).contains(&message.sequence) && known.sender == message.sender;
+        let is_logged =
+            || self.log.messages().iter().rev().any(|known| known.has_same_name(message) || is_successor(known));
         if (is_repeated && self.log.may_have_expired(message))
             || ((is_repeated || message.sender.is_empty()) && is_logged())
         {

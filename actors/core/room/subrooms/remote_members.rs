@@ -115,6 +115,9 @@ impl RoomState {
             };
             if self.is_large() && info.sid == sid && !self.members.has_identity(&info.identity) {
                 self.insert_remote(&info, session.data.handles);
+                if let Some(member) = self.members.get_mut(&sid) {
+                    member.reliable_sequence = session.reliable_sequence;
+                }
                 self.update_remote(record, info, now);
                 self.update_forwards(&sid);
             }

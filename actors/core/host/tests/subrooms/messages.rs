@@ -1,6 +1,7 @@
 //! Data messages between the parts.
 
 use super::*;
+use crate::continuity::document::ReliableMessageBody;
 
 #[test]
 fn sender_waits_until_the_receivers_of_another_part_take_its_message() {
@@ -166,5 +167,23 @@ fn rebuilt_session_gets_the_repeated_messages_of_a_sender_that_it_knows() {
         parts.root.endpoint(&parts.ada, FromEndpoint::ChannelOpened { channel: Channel::Reliable, peer: PeerId(1) });
         parts.settle();
         assert_eq!(parts.root.deliveries(), usize::from(knows_sender));
+    }
+}
+
+#[test]
+fn restored_subroom_drops_a_repeated_message_that_has_left_its_log() {
+    for has_successor in [true, false] {
+        let mut parts = Parts::new();
+        parts.root.send(&parts.ada, Channel::Reliable, 1, Vec::new());
+        parts.settle();
+        let mut document = parts.subroom.room.room().document();
+        let first = document.reliable_messages.pop_front().unwrap();
+        if has_successor {
+            document.sessions.remove(&parts.ada);
+            document.reliable_messages.push_back(ReliableMessageBody { sequence: 2, ..(*first).clone() }.into());
+        }
+        parts.subroom = part(parts.subroom.room.room().name(), Some(document), parts.subroom.now, 9);
+        parts.settle();
+        assert!(parts.subroom.room.room().document().reliable_messages.iter().all(|message| message.sequence != 1));
     }
 }
