@@ -36,7 +36,7 @@ const FOUND: [(u64, &str); 17] = [
 /// Seeds with subrooms in `make test`. `make test-all` runs 20,000.
 const SUBROOM_SEEDS: u64 = 10;
 /// Like [`FOUND`], for plans with subrooms.
-const FOUND_WITH_SUBROOMS: [(u64, &str); 14] = [
+const FOUND_WITH_SUBROOMS: [(u64, &str); 22] = [
     (3, "clients ignored the updates of a subroom whose host with the lower versions had won a conflict"),
     (10, "a root kept a rebuilt session without a client, and ended the connected one in the subroom"),
     (434, "no node started a subroom whose target had missed the commit of its migration"),
@@ -51,6 +51,17 @@ const FOUND_WITH_SUBROOMS: [(u64, &str); 14] = [
     (209_762_559_232, "an earlier session in an outdated replica made a root refuse a resume"),
     (209_762_562_993, "a target that had missed the commit dropped its replica for a second order, and started empty"),
     (864_248_343_351, "an earlier session in an outdated replica made a root refuse a resume"),
+    (513_973_604_253, "the simulation did not wait for the delayed number of participants"),
+    (
+        513_973_605_402,
+        "a paused node gave old messages a new time, so that a resume replayed them without their successors",
+    ),
+    (513_973_607_983, "the simulation overlooked a second host while the first one migrated"),
+    (513_973_616_792, "the simulation took a subroom's late response for one about the rebuilt session"),
+    (807_949_055_479, "a repeated message looked older than its predecessor, and was withheld from a new participant"),
+    (246_484_722_442, "an earlier session in a subroom made it refuse a resume that the root could rebuild"),
+    (361_985_665_603, "a rebuilt session was not sent a repeated message from before the rebuild"),
+    (48_404_303_916, "a moved subroom delivered a message again that had left its log"),
 ];
 
 fn assert_kept(outcome: &Outcome) {
