@@ -95,7 +95,7 @@ async def test_a_recording_continues_through_a_drain_and_a_crash(room_name, tmp_
         entry = cluster.start("entry")
         cluster.await_all()
         async with spread(entry, room_name) as people, server_api(entry) as livekit:
-            await asyncio.gather(*(people[name].publish_flashes(0, [0, 0, 0], tone) for name, tone in TONES_HZ.items()))
+            await asyncio.gather(*(people[name].publish_audio(hz=tone) for name, tone in TONES_HZ.items()))
             begun = await livekit.egress.start_room_composite_egress(api.RoomCompositeEgressRequest(room_name=room_name, audio_only=True))
             await status(livekit.egress, begun, is_live)
             await asyncio.to_thread(operate, entry, f"rooms/{room_name}/move", to="two")
@@ -109,7 +109,8 @@ async def test_a_recording_continues_through_a_drain_and_a_crash(room_name, tmp_
         download(entry, info, tmp_path / "file.mp4")
     sound = samples(tmp_path / "file.mp4")
     assert len(sound) > 2 * RECORDED_S * RATE_HZ
-    assert tones(sound[: 3 * RATE_HZ]) == tones(sound[-3 * RATE_HZ :]) == list(HOSTS)
+    for second in (1, 2, -3, -2):
+        assert tones(sound[second * RATE_HZ : (second + 1) * RATE_HZ]) == list(HOSTS), second
 
 
 async def test_subscription_permissions_apply_in_all_parts(room_name):
