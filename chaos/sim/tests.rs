@@ -36,7 +36,7 @@ const FOUND: [(u64, &str); 17] = [
 /// Seeds with subrooms in `make test`. `make test-all` runs 20,000.
 const SUBROOM_SEEDS: u64 = 10;
 /// Like [`FOUND`], for plans with subrooms.
-const FOUND_WITH_SUBROOMS: [(u64, &str); 22] = [
+const FOUND_WITH_SUBROOMS: [(u64, &str); 25] = [
     (3, "clients ignored the updates of a subroom whose host with the lower versions had won a conflict"),
     (10, "a root kept a rebuilt session without a client, and ended the connected one in the subroom"),
     (434, "no node started a subroom whose target had missed the commit of its migration"),
@@ -62,6 +62,9 @@ const FOUND_WITH_SUBROOMS: [(u64, &str); 22] = [
     (246_484_722_442, "an earlier session in a subroom made it refuse a resume that the root could rebuild"),
     (361_985_665_603, "a rebuilt session was not sent a repeated message from before the rebuild"),
     (48_404_303_916, "a moved subroom delivered a message again that had left its log"),
+    (617_966_833_863, "a root that was paused took an abandoned join, and ended the connected session in a subroom"),
+    (617_966_835_694, "a late replica of a subroom replaced the room's metadata there"),
+    (617_966_846_220, "a merge sorted a sender's later messages before those that it had sent again"),
 ];
 
 fn assert_kept(outcome: &Outcome) {

@@ -2,10 +2,12 @@
 //! standby.
 
 use crate::calls::call_log::{CallLog, LoggedCall};
-use crate::continuity::document::{Change, RELIABLE_CACHE_BYTES, RELIABLE_TAIL_AGE, ReliableMessage, retain};
+use crate::continuity::document::{
+    Change, RELIABLE_CACHE_BYTES, RELIABLE_TAIL_AGE, ReliableMessage, ReliableMessageBody, retain,
+};
 use starling_actor_types::blob::Blob;
 use starling_actor_types::calendar::millis;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 
 /// Changes between two replications. Beyond the limit, the whole document is replicated.
 pub(crate) const TRACKED_MESSAGES_MAX: usize = 1_024;
@@ -89,7 +91,7 @@ impl MessageLog {
         if !messages.is_empty() {
             let mut all: Vec<ReliableMessage> =
                 std::mem::take(&mut self.messages).into_iter().chain(messages).collect();
-            all.sort_by_key(|message| message.at_ms);
+            order(&mut all);
             self.bytes = 0;
             all.into_iter().for_each(|message| self.keep(message));
         }
@@ -110,5 +112,41 @@ impl MessageLog {
         self.change_bytes = self.change_bytes.saturating_add(bytes);
         self.is_rewritten |= self.changes.len() >= TRACKED_MESSAGES_MAX || self.change_bytes > RELIABLE_CACHE_BYTES;
         if self.is_rewritten { self.changes = Vec::new() } else { self.changes.push(change) }
+    }
+}
+
+/// Sorts the messages of two hosts by time, and those of one sender by number. A client may have sent its first messages to the second
+/// host again, after its later ones had reached the first; those are moved behind them.
+fn order(messages: &mut [ReliableMessage]) {
+    messages.sort_by_key(|message| message.sequence);
+    let mut latest_ms: BTreeMap<String, i64> = BTreeMap::new();
+    for message in messages.iter_mut().filter(|message| message.sequence > 0) {
+        let at_ms = latest_ms.entry(message.sender.clone()).or_insert(message.at_ms);
+        *at_ms = message.at_ms.max(*at_ms);
+        if *at_ms > message.at_ms {
+            *message = ReliableMessageBody { at_ms: *at_ms, ..(**message).clone() }.into();
+        }
+    }
+    messages.sort_by_key(|message| message.at_ms);
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn merge_keeps_the_messages_of_a_sender_in_order() {
+        let message = |sender: &str, sequence, at_ms| {
+            ReliableMessage::from(ReliableMessageBody { sender: sender.into(), sequence, at_ms, ..Default::default() })
+        };
+        let mut log = MessageLog::default();
+        log.keep(message("PA_a", 1, 500));
+        log.merge(
+            vec![message("PA_a", 2, 300), message("PA_b", 7, 400), message("PA_a", 3, 600)],
+            CallLog::default(),
+            700,
+        );
+        let kept: Vec<_> = log.messages().iter().map(|message| (message.sequence, message.at_ms)).collect();
+        assert_eq!(kept, [(7, 400), (1, 500), (2, 500), (3, 600)]);
     }
 }

@@ -70,7 +70,10 @@ impl RoomState {
         let other_sid = other.info.sid.clone();
         // A root that could not reach the subroom has rebuilt the session. Its client may be at either, and can resume at the other.
         let is_same = other_sid == info.sid;
-        let is_later = has_joined || self.is_behind(id, &other_sid) || info.joined_at_ms > other.info.joined_at_ms;
+        // A root that was paused has handled joins whose clients have given up.
+        let is_abandoned = other.is_disconnected() && other.info.state() != State::Active;
+        let is_later =
+            has_joined || is_abandoned || self.is_behind(id, &other_sid) || info.joined_at_ms > other.info.joined_at_ms;
         let (reason, action) =
             (DisconnectReason::DuplicateIdentity, if is_same { Action::Resume } else { Action::Disconnect });
         if (is_same && other.is_disconnected()) || (!is_same && is_later) {

@@ -122,6 +122,8 @@ impl RoomState {
         let Some(info) = room.info.read::<lk::Room>().ok().filter(|_| self.take_over_room(room)) else { return };
         self.counted = (info.num_participants as usize, info.num_publishers as usize, info.active_recording);
         self.room.parts.counted = self.counted;
+        // A replica that is found later must not replace the root's metadata.
+        self.metadata_changed = true;
         if let Some(subroom) = &mut self.subroom {
             subroom.terms = room.terms;
         }

@@ -211,3 +211,32 @@ fn earlier_session_in_a_subroom_yields_to_a_resume_unless_its_client_is_there() 
         assert_eq!(parts.subroom.room.room().document().sessions.contains_key(&parts.bob), !is_outdated);
     }
 }
+
+#[test]
+fn late_replica_of_a_subroom_does_not_replace_the_metadata_of_its_root() {
+    let mut parts = Parts::new();
+    let document = parts.subroom.room.room().document();
+    let request = lk::UpdateRoomMetadataRequest { metadata: "later".into(), ..Default::default() };
+    parts.root.answer(RoomCall::UpdateMetadata(request));
+    parts.settle();
+    parts.subroom.input(RoomInput::Merge {
+        request: 99,
+        source: crate::MergeSource::FormerHost,
+        document: Box::new(document),
+    });
+    let room: lk::Room = parts.subroom.room.room().document().room.room.read().unwrap();
+    assert_eq!(room.metadata, "later");
+}
+
+#[test]
+fn abandoned_join_at_the_root_does_not_replace_a_session_in_a_subroom() {
+    let mut parts = Parts::new();
+    parts.lose_root();
+    let websocket = parts.root.join_with(join("room", "bob"));
+    parts.root.replicate();
+    let abandoned = parts.root.room.room().document().sessions.into_keys().next().unwrap();
+    parts.root.endpoint(&abandoned, FromEndpoint::WebSocketClosed { websocket });
+    parts.settle();
+    assert!(parts.subroom.room.room().document().sessions.contains_key(&parts.bob));
+    assert!(!parts.root.room.room().document().sessions.contains_key(&abandoned));
+}
