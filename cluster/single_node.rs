@@ -64,7 +64,7 @@ impl ClusterHandle for SingleNode {
     }
 
     fn set_draining(&self, draining: bool) {
-        self.update(|metadata| metadata.draining = draining);
+        self.update(|metadata| metadata.set_draining(draining));
     }
 
     fn set_ready(&self, ready: bool) {

@@ -147,6 +147,7 @@ async fn publish(
             },
             noticing_participants: rooms_here.noticing_participants(),
             refused_rooms: rooms_here.refused_rooms(),
+            shedding: 0,
         };
         export(&load, rooms_here.subroom_count(), lag, &workers);
         rooms_here.record_load(&load);

@@ -17,7 +17,7 @@ use crate::config::ClusterConfig;
 use crate::key::ClusterKeys;
 use crate::limits::{COMMANDS_QUEUED, JOIN_ADDRESSES_MAX, LEAVE_TIMEOUT, LINK_EVENTS_QUEUED};
 use crate::link::{LinkConfig, Links};
-use crate::member::{Load, MediaAddresses, MemberId, NodeId, NodeMetadata, Role};
+use crate::member::{Health, Load, MediaAddresses, MemberId, NodeId, NodeMetadata, Role};
 use crate::messaging::{BoxFuture, CallError, CastError, ClusterHandle, MessageHandler, Topic, Urgency};
 use crate::metrics;
 use crate::node_metadata::{ChitchatMetadata, GossipConfig, MetadataGossip as _, MetadataTooLarge, encode};
@@ -110,7 +110,12 @@ impl Cluster {
 
     /// Publishes that this node drains and accepts no new rooms, or that it no longer does.
     pub fn set_draining(&self, draining: bool) {
-        self.change(|metadata| metadata.draining = draining);
+        self.change(|metadata| metadata.set_draining(draining));
+    }
+
+    /// Publishes whether clients can use this node.
+    pub fn set_health(&self, health: Health) {
+        self.change(|metadata| metadata.set_health(health));
     }
 
     /// Publishes whether this node accepts rooms; true once [`Cluster::start`] has returned.

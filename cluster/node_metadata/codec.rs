@@ -3,7 +3,7 @@
 //! The address is not encoded: chitchat's identity of a node contains it.
 
 use crate::limits::{LOAD_CPU_STEP, LOAD_EGRESS_STEP, LOAD_LAG_MS_MIN, MEDIA_ADDRESSES_MAX, METADATA_VALUE_BYTES_MAX};
-use crate::member::{Capacity, Load, MediaAddresses, MemberId, NodeMetadata, RecordingLoad, Role};
+use crate::member::{Capacity, Fault, Health, Load, MediaAddresses, MemberId, NodeMetadata, RecordingLoad, Role};
 use std::collections::BTreeSet;
 use std::str::FromStr;
 
@@ -17,6 +17,7 @@ const CAPACITY: &str = "cap";
 pub(super) const LOAD: &str = "load";
 const DRAINING: &str = "drain";
 const SUBROOMS: &str = "sub";
+const HEALTH: &str = "health";
 /// Written last and therefore received last: metadata counts as complete once this key is there.
 const READY: &str = "ready";
 
@@ -45,6 +46,7 @@ pub fn encode(metadata: &NodeMetadata) -> Result<Vec<(&'static str, String)>, Me
         (VERSION, metadata.version.clone()),
         (CAPACITY, format!("{cpu_millicores},{egress_mbps}")),
         (LOAD, format_load(quantised(metadata.load))),
+        (HEALTH, format_health(metadata.health)),
         (DRAINING, format_flag(metadata.draining).to_owned()),
         (SUBROOMS, format_flag(metadata.runs_subrooms).to_owned()),
         (READY, format_flag(metadata.ready).to_owned()),
@@ -78,6 +80,7 @@ pub fn decode<'a>(
             VERSION => assign(&mut metadata.version, parse_text(value)),
             CAPACITY => assign(&mut metadata.capacity, capacity(value)),
             LOAD => assign(&mut metadata.load, load(value)),
+            HEALTH => assign(&mut metadata.health, health(value)),
             DRAINING => assign(&mut metadata.draining, parse_flag(value)),
             SUBROOMS => assign(&mut metadata.runs_subrooms, parse_flag(value)),
             READY => {
@@ -161,6 +164,21 @@ fn media(value: &str) -> Option<Vec<MediaAddresses>> {
     ranges.map(parse).collect()
 }
 
+/// Formats the health as `unreachable,1`; empty without a fault.
+fn format_health(health: Health) -> String {
+    health.fault.map_or_else(String::new, |fault| format!("{},{}", fault.name(), format_flag(health.is_out_of_service)))
+}
+
+fn health(value: &str) -> Option<Health> {
+    if value.is_empty() {
+        return Some(Health::default());
+    }
+    let mut parts = value.split(',');
+    let name = parts.next()?;
+    let fault = Fault::ALL.into_iter().find(|fault| fault.name() == name).unwrap_or(Fault::Unknown);
+    Some(Health { fault: Some(fault), is_out_of_service: parse_flag(parts.next()?)? })
+}
+
 fn capacity(value: &str) -> Option<Capacity> {
     let [cpu_millicores, egress_mbps] = numbers(value)?;
     Some(Capacity { cpu_millicores, egress_mbps })
@@ -178,6 +196,7 @@ fn format_load(load: Load) -> String {
         recordings,
         noticing_participants,
         refused_rooms,
+        shedding,
     } = load;
     let RecordingLoad {
         capturing,
@@ -198,13 +217,13 @@ fn format_load(load: Load) -> String {
         .as_flattened()
         .iter()
         .chain([&egress_kbps, &ffmpeg_millicores, &capture_slots, &unstarted, &noticing_participants, &refused_rooms])
-        .chain([&stream_millicores, &waiting_stream_millicores])
+        .chain([&stream_millicores, &waiting_stream_millicores, &u32::from(shedding)])
         .map(u32::to_string)
         .collect::<Vec<_>>()
         .join(",")
 }
 
-/// Parses a load. Earlier versions publish only the first 4, 6, 10, 11, 12 or 16 numbers.
+/// Parses a load. Earlier versions publish only the first 4, 6, 10, 11, 12, 16 or 18 numbers.
 fn load(value: &str) -> Option<Load> {
     let [cpu_millicores, egress_mbps, rooms, participants] = numbers(value)?;
     let [_, _, _, _, control_lag_ms, media_lag_ms] = numbers(value).unwrap_or_default();
@@ -224,6 +243,7 @@ fn load(value: &str) -> Option<Load> {
         waiting_stream_millicores,
     };
     let [.., egress_kbps] = numbers::<11>(value).unwrap_or_default();
+    let [.., shedding] = numbers::<19>(value).unwrap_or_default();
     Some(Load {
         cpu_millicores,
         egress_mbps,
@@ -235,6 +255,7 @@ fn load(value: &str) -> Option<Load> {
         recordings,
         noticing_participants,
         refused_rooms,
+        shedding: u8::try_from(shedding).unwrap_or(u8::MAX),
     })
 }
 

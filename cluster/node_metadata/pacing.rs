@@ -48,6 +48,8 @@ impl Pacing {
         let pushed = |load: Load| if is_large { Load { control_lag_ms: 0, media_lag_ms: 0, ..load } } else { load };
         if *before != (NodeMetadata { load: before.load, ..after.clone() }) {
             (self.push_at, self.repeats_push) = (Some(now), true);
+        } else if (before.load.shedding == 0) != (after.load.shedding == 0) {
+            self.push_at = Some(now);
         } else if pushed(before.load) != pushed(after.load) {
             self.push_at.get_or_insert(self.pushed_at + (LOAD_PAUSE_PER_NODE * self.nodes).min(LOAD_PUSH_PAUSE_MAX));
         }
@@ -115,6 +117,11 @@ mod tests {
     #[test]
     fn a_drain_is_pushed_at_once_and_repeated() {
         assert_eq!(pushes(500, |metadata| metadata.draining = true), [0, 250]);
+    }
+
+    #[test]
+    fn start_of_an_overload_is_pushed_at_once() {
+        assert_eq!(pushes(500, |metadata| metadata.load.shedding = 1), [0]);
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::limits::{LOAD_INTERVAL, METADATA_NODES_MAX, METADATA_VALUE_BYTES_MAX};
-use crate::member::{BootId, Capacity, Load, MediaAddresses, RecordingLoad, Role};
+use crate::member::{BootId, Capacity, Fault, Health, Load, MediaAddresses, RecordingLoad, Role};
 use chitchat::{ChitchatMessage, Deserializable};
 use proptest::prelude::*;
 use std::collections::BTreeSet;
@@ -41,6 +41,7 @@ fn metadata(member: &MemberId) -> NodeMetadata {
             },
             noticing_participants: 6,
             refused_rooms: 7,
+            shedding: 3,
         },
         http: "http://10.0.0.1:7880".to_owned(),
         media: MediaAddresses::ranges(
@@ -49,6 +50,7 @@ fn metadata(member: &MemberId) -> NodeMetadata {
                 .into(),
         ),
         runs_subrooms: true,
+        health: Health { fault: Some(Fault::PacketLoss), is_out_of_service: true },
         ready: true,
         draining: false,
     }
@@ -76,7 +78,7 @@ fn metadata_has_the_keys_that_released_nodes_read() {
     let text: Vec<String> = pairs.iter().map(|(key, value)| format!("{key}={value}")).collect();
     assert_eq!(
         text.join(" "),
-        "http=http://10.0.0.1:7880 media=10.0.0.1@7882-7883,2001:db8::1@7882-7882 roles=room,transcode region=eu, west=1 ver=0.1.0 cap=4000,1000 load=350,20,3,17,0,64,5,2,1,1,18432,900,8,4,6,7,900,400 drain=0 sub=1 ready=1"
+        "http=http://10.0.0.1:7880 media=10.0.0.1@7882-7883,2001:db8::1@7882-7882 roles=room,transcode region=eu, west=1 ver=0.1.0 cap=4000,1000 load=350,20,3,17,0,64,5,2,1,1,18432,900,8,4,6,7,900,400,3 health=packet_loss,1 drain=0 sub=1 ready=1"
     );
 }
 
@@ -111,6 +113,27 @@ fn additions_of_later_versions_are_ignored() {
 fn a_released_node_runs_no_subrooms() {
     let (metadata, _) = read(&id("b", 2), &[("roles", "room"), ("ready", "1")]);
     assert!(!metadata.expect("readable").runs_subrooms);
+}
+
+#[test]
+fn fault_of_a_later_version_is_unknown() {
+    let (metadata, unreadable) = read(&id("b", 2), &[("health", "on_fire,1,more"), ("ready", "1")]);
+    let health = Health { fault: Some(Fault::Unknown), is_out_of_service: true };
+    assert_eq!((metadata.map(|metadata| metadata.health), unreadable), (Some(health), 0));
+}
+
+#[test]
+fn recovery_ends_only_the_drain_that_the_fault_began() {
+    let out = Health { fault: Some(Fault::Unreachable), is_out_of_service: true };
+    for is_requested in [false, true] {
+        let mut metadata = NodeMetadata::new(id("b", 2));
+        metadata.set_health(out);
+        metadata.set_draining(is_requested);
+        metadata.set_health(out);
+        assert_eq!((metadata.draining, metadata.health.is_out_of_service), (true, !is_requested));
+        metadata.set_health(Health::default());
+        assert_eq!(metadata.draining, is_requested);
+    }
 }
 
 #[test]

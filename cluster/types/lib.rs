@@ -1,5 +1,6 @@
 //! Members of a cluster and limits of its links as plain values, for state machines that must not depend on a runtime.
 
+mod health;
 pub mod member;
 pub mod view;
 

@@ -1,5 +1,6 @@
 //! Members of the cluster: identity, metadata, load, and state.
 
+pub use crate::health::{Fault, Health};
 use serde::{Deserialize, Serialize};
 pub use starling_protocol::id::NodeId;
 use std::collections::BTreeSet;
@@ -90,6 +91,10 @@ pub struct Load {
     /// Rooms that this process has refused for lack of capacity since its start. 0 from nodes of earlier versions.
     #[serde(default)]
     pub refused_rooms: u32,
+    /// How far the node has reduced video because it is overloaded: 0 not at all, 1 no high layers, 2 lowest layers only,
+    /// 3 also lowest frame rate, 4 only cameras of speakers, 5 no cameras, 6 shared screens at their lowest rate, 7 no video.
+    #[serde(default)]
+    pub shedding: u8,
 }
 
 impl Load {
@@ -190,6 +195,9 @@ pub struct NodeMetadata {
     pub ready: bool,
     /// The node accepts no new rooms and migrates those that it hosts.
     pub draining: bool,
+    /// Whether clients can use the node. Without a fault from nodes of earlier versions.
+    #[serde(default)]
+    pub health: Health,
 }
 
 impl NodeMetadata {
@@ -208,7 +216,22 @@ impl NodeMetadata {
             runs_subrooms: true,
             ready: true,
             draining: false,
+            health: Health::default(),
         }
+    }
+
+    /// Starts or cancels a drain that an operator or the end of the process has requested.
+    pub fn set_draining(&mut self, draining: bool) {
+        self.health.is_out_of_service &= !draining;
+        self.draining = draining || self.health.is_out_of_service;
+    }
+
+    /// Sets the health. A node that is out of service drains, so that nodes of every version move its rooms. A requested
+    /// drain continues whatever the health is.
+    pub fn set_health(&mut self, health: Health) {
+        let is_requested = self.draining && !self.health.is_out_of_service;
+        self.health = health;
+        self.set_draining(is_requested);
     }
 }
 
@@ -278,6 +301,12 @@ impl Member {
     #[must_use]
     pub fn region(&self) -> &str {
         self.metadata.as_ref().map_or("", |metadata| &metadata.region)
+    }
+
+    /// The member's health; without a fault until its metadata has arrived, and after its end.
+    #[must_use]
+    pub fn health(&self) -> Health {
+        self.metadata.as_ref().filter(|_| self.is_alive()).map(|metadata| metadata.health).unwrap_or_default()
     }
 
     /// True if the member can run subrooms; false for earlier versions, and until its metadata has arrived.
