@@ -98,7 +98,7 @@ impl Rooms {
             let held = match member.link {
                 LinkState::Own => self.actors.held_rooms(name).await,
                 LinkState::Up => relay::held_rooms(&*self.context().cluster, &member.id, name).await,
-                LinkState::Down | LinkState::Closed | LinkState::Silent => None,
+                LinkState::Down | LinkState::Closed | LinkState::Silent | LinkState::Unresponsive => None,
             };
             Some((member.id.clone(), held?))
         });

@@ -17,6 +17,7 @@ const CAPACITY: &str = "cap";
 pub(super) const LOAD: &str = "load";
 const DRAINING: &str = "drain";
 const SUBROOMS: &str = "sub";
+const HEARTBEATS: &str = "beat";
 const HEALTH: &str = "health";
 /// Written last and therefore received last: metadata counts as complete once this key is there.
 const READY: &str = "ready";
@@ -49,6 +50,7 @@ pub fn encode(metadata: &NodeMetadata) -> Result<Vec<(&'static str, String)>, Me
         (HEALTH, format_health(metadata.health)),
         (DRAINING, format_flag(metadata.draining).to_owned()),
         (SUBROOMS, format_flag(metadata.runs_subrooms).to_owned()),
+        (HEARTBEATS, format_flag(metadata.has_heartbeats).to_owned()),
         (READY, format_flag(metadata.ready).to_owned()),
     ];
     match pairs.iter().find(|(_, value)| value.len() > METADATA_VALUE_BYTES_MAX) {
@@ -67,6 +69,7 @@ pub fn decode<'a>(
     let mut metadata = NodeMetadata {
         roles: BTreeSet::new(),
         runs_subrooms: false,
+        has_heartbeats: false,
         ready: false,
         ..NodeMetadata::new(member.clone())
     };
@@ -83,6 +86,7 @@ pub fn decode<'a>(
             HEALTH => assign(&mut metadata.health, health(value)),
             DRAINING => assign(&mut metadata.draining, parse_flag(value)),
             SUBROOMS => assign(&mut metadata.runs_subrooms, parse_flag(value)),
+            HEARTBEATS => assign(&mut metadata.has_heartbeats, parse_flag(value)),
             READY => {
                 complete = true;
                 assign(&mut metadata.ready, parse_flag(value))

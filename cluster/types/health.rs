@@ -18,6 +18,8 @@ pub enum Fault {
     WrongClock,
     /// The process cannot open further connections.
     NoDescriptors,
+    /// The node has lost all other nodes, and its clients have moved to them.
+    Isolated,
     /// A fault that only a later version has.
     #[serde(other)]
     Unknown,
@@ -25,13 +27,14 @@ pub enum Fault {
 
 impl Fault {
     /// The faults that this version detects.
-    pub const ALL: [Self; 6] = [
+    pub const ALL: [Self; 7] = [
         Self::Unreachable,
         Self::WrongAddress,
         Self::PacketLoss,
         Self::StuckMedia,
         Self::WrongClock,
         Self::NoDescriptors,
+        Self::Isolated,
     ];
 
     /// Name in gossip, metrics and the admin API.
@@ -44,6 +47,7 @@ impl Fault {
             Self::StuckMedia => "stuck_media",
             Self::WrongClock => "wrong_clock",
             Self::NoDescriptors => "no_descriptors",
+            Self::Isolated => "isolated",
             Self::Unknown => "unknown",
         }
     }

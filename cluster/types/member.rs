@@ -191,6 +191,9 @@ pub struct NodeMetadata {
     /// The node can run subrooms, and rooms that have some. False from nodes of earlier versions.
     #[serde(default)]
     pub runs_subrooms: bool,
+    /// The node sends and watches heartbeats. False from nodes of earlier versions.
+    #[serde(default)]
+    pub has_heartbeats: bool,
     /// The node accepts rooms. False until it has joined the cluster.
     pub ready: bool,
     /// The node accepts no new rooms and migrates those that it hosts.
@@ -214,6 +217,7 @@ impl NodeMetadata {
             http: String::new(),
             media: Vec::new(),
             runs_subrooms: true,
+            has_heartbeats: true,
             ready: true,
             draining: false,
             health: Health::default(),
@@ -268,6 +272,9 @@ pub enum LinkState {
     Up,
     /// Connected, but without received data for longer than `LINK_SILENCE`.
     Silent,
+    /// The member's heartbeats have stopped, for this node and another one. Its rooms continue elsewhere while it is still a member.
+    #[serde(rename = "silent", skip_deserializing)]
+    Unresponsive,
 }
 
 /// A member in a [`crate::View`].

@@ -41,6 +41,7 @@ const PLACEMENT_EVENTS: &[&str] = &[
     "not_drained",
     "rescued",
     "host_failed",
+    "needless_takeover",
     "no_capacity",
     "too_low",
     "refused",
