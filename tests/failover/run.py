@@ -50,7 +50,11 @@ class Measurement:
 
     def __init__(self, arguments) -> None:
         self.arguments = arguments
-        self.size = Size.smoke() if arguments.smoke else Size(moves=2 * arguments.runs)
+        self.size = (
+            Size.smoke()
+            if arguments.smoke
+            else Size(moves=2 * arguments.runs, soak_s=60 * arguments.soak_minutes, compiles=not arguments.no_compiler)
+        )
         self.lines: list[str] = []
         self.remarks: list[str] = []
         self.missed: list[str] = []
@@ -94,7 +98,8 @@ class Measurement:
         figures = []
         started = time.monotonic()
         try:
-            for record in await asyncio.wait_for(scenario.play(stage, number), RUN_S * (2 if scenario.once else 1)):
+            limit = RUN_S * (2 if scenario.once else 1) + (self.size.soak_s if scenario.soaks else 0)
+            for record in await asyncio.wait_for(scenario.play(stage, number), limit):
                 raw = dataclasses.asdict(record)
                 found = {**run_figures(raw), "part": record.part, "run": number}
                 figures.append(found)
@@ -131,6 +136,8 @@ class Measurement:
             self.missed += goals.judge(scenario.number, version, kind, found, timed)
         self.missed += goals.judge_notes(scenario.number, records, timed)
         self.remarks += [f"{scenario.number}: {line}" for line in report.by_node(records) + report.across_regions(records)]
+        if scenario.soaks and records:
+            self.remarks.append(f"{scenario.number}: {records[0]['notes']['needless_takeovers']:.0f} needless takeovers in {self.size.soak_s:.0f} s")
         if scenario.number == 8 and records:
             self.remarks.append(f"8: {report.healed(records)}")
 
@@ -194,6 +201,8 @@ def main() -> int:
     parser.add_argument("--versions", type=lambda text: text.split(","), default=["v1", "v0"])
     parser.add_argument("--clients", type=lambda text: text.split(","), default=["chromium", "python"], help="two clients of each type")
     parser.add_argument("--smoke", action="store_true", help="each scenario once and small, without goals for times")
+    parser.add_argument("--soak-minutes", type=float, default=30, help="length of scenario 25")
+    parser.add_argument("--no-compiler", action="store_true", help="scenario 25 starts no compiler, because the machine is busy already")
     parser.add_argument("--output", type=Path, default=ROOT / "target/failover")
     arguments = parser.parse_args()
     if arguments.smoke:

@@ -12,7 +12,7 @@ from node import token
 from sdk_program import SdkProgram
 from signal_client import Session
 from tap import Flows, Tap
-from testbed import NAMES, Testbed
+from testbed import Testbed
 
 PAIRS = ("ada", "bob"), ("cleo", "dan")
 JOINS_AT_ONCE = 4
@@ -30,6 +30,8 @@ class Size:
     loaded_rooms: int = 6
     moves: int = 20
     far_s: float = 60  # length of the meeting between regions
+    soak_s: float = 1_800
+    compiles: bool = True  # the soak starts a compiler
     recover_s: float = 60  # a busy machine recovers slowly, which is no failure
     baseline_s: float = 4  # measured before the fault, to know the gaps that the machine causes
     timed: bool = True  # times are checked, and nodes have a higher priority than clients, so that the times are theirs
@@ -39,7 +41,7 @@ class Size:
     def smoke() -> "Size":
         # livekit-client waits 15 s for a resume whose host was lost meanwhile, and then joins again. So the time to
         # recover is not shorter.
-        return Size(pause_s=9, cut_s=6, rooms=4, loaded_rooms=1, moves=2, far_s=5, baseline_s=1.5, watched_s=3, timed=False)
+        return Size(pause_s=9, cut_s=6, rooms=4, loaded_rooms=1, moves=2, far_s=5, soak_s=10, baseline_s=1.5, watched_s=3, timed=False)
 
 
 class Stage:
@@ -58,8 +60,10 @@ class Stage:
         self.tap: Tap | None = None
 
     async def open(self) -> None:
-        if self.scenario.network:
-            self.namespaces = await asyncio.to_thread(Namespaces, len(NAMES), "starlf", "10.78.0")
+        if self.scenario.network or self.scenario.two_links:
+            # With a network of its own, the soak can run beside other scenarios.
+            tag, net = ("starls", "10.78.1") if self.scenario.soaks else ("starlf", "10.78.0")
+            self.namespaces = await asyncio.to_thread(Namespaces, self.scenario.nodes, tag, net, self.scenario.two_links)
         try:
             self.tap = Tap(self.namespaces.bridge if self.namespaces else "lo", self.flows)
         except PermissionError:
@@ -67,7 +71,9 @@ class Stage:
         self.testbed = await self._cluster()
 
     async def _cluster(self) -> Testbed:
-        return await asyncio.to_thread(Testbed, self.namespaces, urgent=self.size.timed, services=self.scenario.services, flags=self.scenario.flags)
+        return await asyncio.to_thread(
+            Testbed, self.namespaces, urgent=self.size.timed and not self.scenario.soaks, services=self.scenario.services, flags=self.scenario.flags
+        )
 
     async def agent(self, name: str, kind: str) -> SdkProgram:
         """Process for one client or for all load clients; a new one if the SDK has ended it."""

@@ -1,4 +1,4 @@
-"""The cluster under test: three node processes on fixed ports behind HAProxy, and requests about their rooms."""
+"""The cluster under test: three or more node processes on fixed ports behind HAProxy, and requests about their rooms."""
 
 import contextlib
 import os
@@ -42,15 +42,16 @@ class Testbed:
         self.flags: dict[str, tuple[str, ...]] = flags or {}
         self.released: dict[str, Path | None] = {}  # binaries that nodes start instead of the tested one, without their flags
         self.namespaces = namespaces
+        self.names = (*NAMES, *(f"node{number + 1}" for number in range(len(NAMES), len(namespaces.names) if namespaces else 0)))
         self.priority = URGENT if urgent and subprocess.run([*URGENT, "true"], capture_output=True, check=False).returncode == 0 else ()
         self.cluster = Cluster(args)
-        self.stores = {name: FdStore() for name in NAMES} if services else {}
-        self.ports = {name: (7880, 7946) if namespaces else (free_port(socket.SOCK_STREAM), free_port(socket.SOCK_STREAM)) for name in NAMES}
+        self.stores = {name: FdStore() for name in self.names} if services else {}
+        self.ports = {name: (7880, 7946) if namespaces else (free_port(socket.SOCK_STREAM), free_port(socket.SOCK_STREAM)) for name in self.names}
         self.load_balancer = None
         self.killed: set[str] = set()  # killed by a scenario; all other nodes that are gone have ended by themselves
         self.node_for_requests: Node | None = None  # node for requests; by default the first that is running
         try:
-            for name in NAMES:
+            for name in self.names:
                 self.start(name)
             self.cluster.await_all(READY_S)
             self.load_balancer = LoadBalancer({name: node.address for name, node in self.nodes.items()})
@@ -68,8 +69,10 @@ class Testbed:
         released = self.released.get(name)
         flags, prefix = () if released else self.flags.get(name, ()), self.priority
         if self.namespaces:
-            number = NAMES.index(name)
+            number = self.names.index(name)
             flags, prefix = (*flags, "--bind", self.namespaces.addresses[number]), (*self.priority, *self.namespaces.prefix(number))
+            if private := self.namespaces.private_addresses:
+                flags += ("--node-ip", self.namespaces.addresses[number], "--advertise", private[number], "--set", f"cluster.bind={private[number]}")
         seeds = [each.port_address("cluster") for other, each in self.nodes.items() if other != name and each.alive]
         return self.cluster.start(
             name,
@@ -88,15 +91,15 @@ class Testbed:
         """Replaces the idle cluster with one of a release."""
         for node in self.nodes.values():
             node.stop()
-        self.released = dict.fromkeys(NAMES, released)
-        for name in NAMES:
+        self.released = dict.fromkeys(self.names, released)
+        for name in self.names:
             self.start(name)
         self.await_ready()
 
     def await_ready(self) -> None:
         """Waits until every node lists all nodes as serving and the load balancer uses all of them."""
         self.cluster.await_all(READY_S)
-        until("the load balancer uses all nodes", lambda: self.load_balancer.up() == set(NAMES), READY_S)
+        until("the load balancer uses all nodes", lambda: self.load_balancer.up() == set(self.names), READY_S)
 
     def revive(self) -> list[str]:
         """Starts all nodes that are gone, and waits; returns a message for each that had ended by itself."""
@@ -123,7 +126,7 @@ class Testbed:
         """Creates an empty room, on the node `host` if given; returns its name and its host."""
         for number in range(PLACE_TRIES):
             room = f"{stem}-{number}" if host else stem
-            with Session(self.nodes[at or NAMES[0]], token(room, "holder")) as holder:
+            with Session(self.nodes[at or self.names[0]], token(room, "holder")) as holder:
                 placed = self.host(room)
                 holder.send(leave={})
                 until("the holder has left", lambda room=room: not self.participants(room))
@@ -160,7 +163,7 @@ class Testbed:
         return post(node, f"/admin/api/v1/rooms/{room}/move", admin_token("operator"), {"to": to}, COMMAND_S)
 
     def sees_all(self, name: str) -> bool:
-        return serving(self.nodes[name]) == set(NAMES)
+        return serving(self.nodes[name]) == set(self.names)
 
     def tails(self) -> str:
         return "\n".join(f"--- {name}\n{node.tail(200)}" for name, node in self.nodes.items())

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 NET = "10.77.0"
+PRIVATE_NET = "10.76.0"
 
 
 def run(*command: str, check: bool = True, given: str | None = None) -> subprocess.CompletedProcess:
@@ -31,9 +32,9 @@ def need(tool: str, package: str) -> None:
 
 class Namespaces:
     """`count` namespaces with one address each; this process reaches all of them over the bridge. Two sets at the same
-    time need different tags and networks."""
+    time need different tags and networks. With `two_links`, each also has a private address, which only the other namespaces reach."""
 
-    def __init__(self, count: int, tag: str = "starl", net: str = NET) -> None:
+    def __init__(self, count: int, tag: str = "starl", net: str = NET, two_links: bool = False) -> None:
         if os.geteuid() != 0:
             pytest.skip("needs root for network namespaces")
         need("ip", "iproute2")
@@ -41,9 +42,13 @@ class Namespaces:
         self.tag, self.bridge = tag, f"{tag}br"
         self.names = [f"{tag}{number}" for number in range(1, count + 1)]
         self.addresses = [f"{net}.{number}" for number in range(1, count + 1)]
+        self.private_addresses = [f"{PRIVATE_NET}.{number}" for number in range(1, count + 1) if two_links]
+        self.private_bridge = f"{tag}pbr"
         self.close()
         if run("ip", "link", "add", self.bridge, "type", "bridge", check=False).returncode != 0:
             pytest.skip("this kernel or container cannot create bridges")
+        # A bridge otherwise has the lowest hardware address of its cables, and changes it when that one is unplugged.
+        run("ip", "link", "set", self.bridge, "address", "02:00:00:00:00:fe")
         run("ip", "addr", "add", f"{net}.254/24", "dev", self.bridge)
         self._up(self.bridge)
         for number, (name, address) in enumerate(zip(self.names, self.addresses, strict=True)):
@@ -57,6 +62,32 @@ class Namespaces:
             # Clients also send from other addresses of this machine, and responses need a route to them.
             run("ip", "-n", name, "route", "add", "default", "via", f"{net}.254")
             self.rules(name, "")
+        if two_links:
+            self._add_private_links()
+
+    def _add_private_links(self) -> None:
+        run("ip", "link", "add", self.private_bridge, "type", "bridge")
+        self._up(self.private_bridge)
+        for number, (name, address) in enumerate(zip(self.names, self.private_addresses, strict=True)):
+            run("ip", "link", "add", f"{self.tag}p{number}", "type", "veth", "peer", "name", "eth1", "netns", name)
+            self.plug(number)
+            self._up(f"{self.tag}p{number}")
+            run("ip", "-n", name, "addr", "add", f"{address}/24", "dev", "eth1")
+            run("ip", "-n", name, "link", "set", "eth1", "up")
+
+    def unplug(self, number: int, *links: str) -> None:
+        """Takes a namespace's `public` or `private` link off its bridge. The link stays up, so its packets vanish without an error."""
+        cables = {"public": f"{self.tag}v{number}", "private": f"{self.tag}p{number}"}
+        run("ip", "-batch", "-", given="".join(f"link set {cables[link]} nomaster\n" for link in links))
+
+    def plug(self, number: int) -> None:
+        run("ip", "link", "set", f"{self.tag}v{number}", "master", self.bridge)
+        run("ip", "link", "set", f"{self.tag}p{number}", "master", self.private_bridge)
+
+    def lose_between_nodes(self, percent: int) -> None:
+        """Drops a share of all packets on the private links."""
+        for name in self.names:
+            self.rules(name, f"iifname eth1 numgen random mod 100 < {percent} drop;")
 
     @staticmethod
     def _up(device: str) -> None:
@@ -116,4 +147,6 @@ class Namespaces:
             run("ip", "netns", "del", name, check=False)
             # The namespace, and with it the cable, would remain until its last process has ended.
             run("ip", "link", "del", f"{self.tag}v{number}", check=False)
-        run("ip", "link", "del", self.bridge, check=False)
+            run("ip", "link", "del", f"{self.tag}p{number}", check=False)
+        for bridge in (self.bridge, self.private_bridge):
+            run("ip", "link", "del", bridge, check=False)

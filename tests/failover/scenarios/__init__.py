@@ -3,19 +3,23 @@
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 
-from . import bad_timing, crash, drain, large_room, migration, network_path, partition, regions, rolling
+from . import bad_timing, crash, drain, large_room, machine, migration, network_path, partition, regions, rolling, soak
 
 
 @dataclass(frozen=True)
 class Scenario:
     """`play` runs the scenario once and returns records. `network` gives it network namespaces, `services` gives its
     nodes a service manager; with `once` one run has all repetitions; `long` scenarios are not part of the smoke run;
-    `one_client_type` uses only the first type of client; `flags` are those of each node."""
+    `one_client_type` uses only the first type of client; `flags` are those of each node. `two_links` gives it `nodes` namespaces with
+    a private and a public link; in a scenario that `soaks`, nodes have no precedence over other processes."""
 
     number: int
     title: str
     play: Callable[..., Awaitable[list]]
     network: bool = False
+    two_links: bool = False
+    nodes: int = 3
+    soaks: bool = False
     services: bool = False
     once: bool = False
     long: bool = False
@@ -51,4 +55,10 @@ SCENARIOS = (
         flags=regions.FLAGS,
     ),
     Scenario(19, "kill -9 of the host with the WebSockets, after a move from its standby", crash.host_after_move, long=True),
+    Scenario(20, "power loss of the host, WebSockets elsewhere", machine.fails("public", "private", websockets="others"), two_links=True),
+    Scenario(21, "power loss of the host that also has the WebSockets", machine.fails("public", "private", websockets="host"), two_links=True),
+    Scenario(22, "private link of the host cut", machine.fails("private", websockets="all"), two_links=True),
+    Scenario(23, "public link of the host cut", machine.fails("public", websockets="all"), two_links=True),
+    Scenario(24, "power loss of the host among 20 nodes", machine.fails("public", "private", websockets="all"), two_links=True, nodes=20, long=True),
+    Scenario(25, "a compiler beside the nodes, 2 % loss between them", soak.disturbed, two_links=True, soaks=True, once=True, long=True),
 )
