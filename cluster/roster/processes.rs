@@ -79,7 +79,9 @@ impl Process {
         match link {
             _ if matches!(self.state, ProcessState::Forgotten { .. }) => Precedence::Forgotten(id.boot_id),
             _ if !self.is_alive() => Precedence::Gone(id.boot_id),
-            Some(LinkState::Up | LinkState::Silent) => Precedence::Linked(Reverse(id.boot_id)),
+            Some(LinkState::Up | LinkState::Silent | LinkState::Unresponsive) => {
+                Precedence::Linked(Reverse(id.boot_id))
+            }
             Some(LinkState::Closed) => Precedence::LinkEnded(id.boot_id),
             Some(LinkState::Own | LinkState::Down) | None => Precedence::NoLink(Reverse(id.boot_id)),
         }
