@@ -1,11 +1,14 @@
 //! Messages between the control plane and the media workers: `MediaCommand` to a worker, `MediaEvent` from it.
 
 mod event;
+mod shedding;
 mod snapshot;
 
 pub use event::{MediaEvent, PeerEnd};
+pub use shedding::{Pressure, Shedding, VideoLimit};
 pub use snapshot::{
-    FeedbackCounts, KindCounts, LayerSnapshot, PeerSnapshot, SubscriptionSnapshot, WorkerLoad, WorkerSnapshot,
+    FeedbackCounts, KindCounts, LayerSnapshot, PeerActivity, PeerSnapshot, SubscriptionSnapshot, WorkerLoad,
+    WorkerSnapshot,
 };
 pub use starling_media_types::credit::Credit;
 pub(crate) use starling_media_types::credit::SenderWindow;
@@ -221,6 +224,11 @@ pub enum MediaCommand {
     Trunk(TrunkCommand),
     /// Executes several commands without processing a datagram in between.
     Batch(Vec<MediaCommand>),
+    /// Counts the peers whose datagrams arrive.
+    CountPeers {
+        /// Receives the numbers.
+        reply: oneshot::Sender<PeerActivity>,
+    },
     /// Replies at once, which shows that the worker runs.
     Ping {
         /// Receives the reply.
@@ -231,6 +239,13 @@ pub enum MediaCommand {
         /// Receives the load.
         reply: oneshot::Sender<WorkerLoad>,
     },
+    /// Replies with the signs of overload since the previous such command.
+    MeasurePressure {
+        /// Receives the measurement.
+        reply: oneshot::Sender<Pressure>,
+    },
+    /// Sets how far video is reduced. It applies from each subscriber's next allocation on, and not to recorders or trunks.
+    Shed(Shedding),
     /// Replies with the worker's counters and the state of every peer.
     Inspect {
         /// Receives the snapshot.

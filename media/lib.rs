@@ -27,3 +27,5 @@ pub mod trunk;
 pub mod worker;
 
 pub use starling_media_types::{codec, id, reservation};
+
+pub use transport::stun_client;

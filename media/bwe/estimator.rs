@@ -51,6 +51,8 @@ const LISTENER_LIMIT_LIFETIME: Duration = Duration::from_secs(60);
 /// Time after which a REMB message no longer limits the estimate. libwebrtc repeats the message in each of its reports,
 /// which are at most 7.5 s apart.
 const REMB_LIFETIME: Duration = Duration::from_secs(8);
+/// Time for which losses at a limit count as current: two intervals of the loss model.
+const POLICED_TIME: Duration = Duration::from_millis(600);
 /// Largest arrival time in microseconds, 142 years. It leaves room for subtraction.
 const ARRIVAL_MAX: i64 = 1 << 52;
 
@@ -75,6 +77,8 @@ pub struct BandwidthEstimator {
     sent_at: Option<Instant>,
     /// Time of the last reduction.
     congested_at: Option<Instant>,
+    /// Time at which losses last showed a limit of the path.
+    policed_at: Option<Instant>,
     schedule: ProbeSchedule,
     /// Smoothed share of lost packets.
     loss: f64,
@@ -103,6 +107,7 @@ impl BandwidthEstimator {
             rtt: None,
             sent_at: None,
             congested_at: None,
+            policed_at: None,
             schedule: ProbeSchedule::new(now),
             loss: 0.0,
             grown_at: None,
@@ -195,6 +200,14 @@ impl BandwidthEstimator {
         self.queue.is_noticeable() && !self.allows_bursts(now)
     }
 
+    /// Whether a long queue, or losses that follow the bit rate, show that the path is full; `None` without current feedback.
+    #[must_use]
+    pub fn is_path_full(&self, now: Instant) -> Option<bool> {
+        let is_within = |at: Option<Instant>, time| at.is_some_and(|at| now.saturating_duration_since(at) <= time);
+        (self.has_feedback && is_within(self.sent_at, IDLE_TIME))
+            .then(|| self.is_congested(now) || is_within(self.policed_at, POLICED_TIME))
+    }
+
     /// Whether a paced frame may leave at once. After congestion the path's queue may still be full, and would drop a part of
     /// the key frame of a lower layer.
     #[must_use]
@@ -259,6 +272,7 @@ impl BandwidthEstimator {
     fn update(&mut self, now: Instant) {
         let bandwidth = self.losses.finish_feedback(now);
         self.loss = self.losses.loss();
+        self.policed_at = bandwidth.map(|_| now).or(self.policed_at);
         if let Some(result) =
             self.prober.finish_feedback(now, self.rtt.unwrap_or_default(), self.loss, self.queue.millis())
         {

@@ -1,6 +1,6 @@
 //! Events that a media worker reports to the control plane.
 
-use super::{Credit, Quality, SpeakerLevel};
+use super::{Credit, Quality, SpeakerLevel, VideoLimit};
 use crate::codec::{Channel, Codec};
 use crate::id::{PeerId, RoomKey, TrackKey};
 use bytes::Bytes;
@@ -100,7 +100,17 @@ pub enum MediaEvent {
         /// The peer.
         peer: PeerId,
     },
-    /// Congestion paused or resumed a subscription.
+    /// The limit that load shedding puts on a subscription has changed. A worker also reports its first one, which replaces that
+    /// of the subscription's previous worker.
+    VideoLimited {
+        /// The subscriber's peer.
+        peer: PeerId,
+        /// The track.
+        track: TrackKey,
+        /// The new limit.
+        limit: VideoLimit,
+    },
+    /// Congestion or load shedding paused or resumed a subscription.
     StreamPaused {
         /// The subscriber's peer.
         peer: PeerId,

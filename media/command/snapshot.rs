@@ -32,6 +32,19 @@ pub struct WorkerLoad {
     pub lag: Duration,
 }
 
+/// Numbers of peers, by the datagrams that arrive from their clients.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct PeerActivity {
+    /// Peers that have a client.
+    pub peers: usize,
+    /// Peers whose RTP or RTCP arrives.
+    pub sending: usize,
+    /// Peers whose RTP and RTCP have ended in the last seconds.
+    pub stopped: usize,
+    /// Peers from which not even ICE checks arrive.
+    pub silent: usize,
+}
+
 /// RTCP requests for media that a receiver lacks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct FeedbackCounts {

@@ -5,6 +5,7 @@ use crate::id::{ConnectionId, Path, PeerId};
 use crate::worker::capture::CaptureWriter;
 use crate::worker::connection_table::ConnectionTable;
 use crate::worker::impairer::{Direction, Impairer};
+use crate::worker::send_backlog::SendBacklog;
 use crate::worker::socket::{BatchSocket, Message, RawAddress};
 use crate::worker::socket_table::SocketTable;
 use std::collections::HashMap;
@@ -71,6 +72,7 @@ pub(crate) struct SendArena {
     pub(crate) sockets: SocketTable,
     pub(crate) connections: ConnectionTable,
     pub(crate) impairer: Impairer,
+    pub(crate) backlog: SendBacklog,
     recorders: HashMap<PeerId, CaptureWriter>,
     buffer: Vec<u8>,
     /// End of the queued datagrams in `buffer`.
@@ -90,6 +92,7 @@ impl SendArena {
             sockets: SocketTable::new(sockets),
             connections: ConnectionTable::default(),
             impairer: Impairer::default(),
+            backlog: SendBacklog::default(),
             recorders: HashMap::new(),
             buffer: vec![0; FLUSH_BYTES + SLACK_BYTES],
             position: 0,
@@ -209,6 +212,9 @@ impl SendArena {
         if self.recorders.values().any(CaptureWriter::is_due) {
             self.flush_recorders();
         }
+        if !self.backlog.is_empty() {
+            self.flush_backlog();
+        }
         let mut start = 0;
         while start < self.messages.len() {
             let socket = self.message_sockets[start];
@@ -226,33 +232,21 @@ impl SendArena {
         self.recorders.retain(|_, recorder| !recorder.is_due() || recorder.flush(now));
     }
 
-    fn flush_run(&mut self, socket: u8, mut start: usize, end: usize) {
-        while start < end {
-            let outcome = self.sockets[socket].send(&mut self.buffer, &mut self.messages[start..end]);
-            start += outcome.sent;
-            if outcome.segmentation_refused {
-                self.sockets[socket].disable_segmentation();
-            }
-            if outcome.split {
-                self.send_split(socket, start);
-                start += 1;
-            } else if outcome.sent == 0 {
-                self.counters.refused += self.messages[start].count as u64;
-                start += 1;
-            }
-        }
+    #[expect(clippy::disallowed_methods, reason = "the shell reads the clock")]
+    fn flush_backlog(&mut self) {
+        self.backlog.drain(Instant::now(), |socket, message, bytes| {
+            send_until_full(&mut self.sockets[socket], bytes, &mut [message], &mut self.counters) == 1
+        });
     }
 
-    fn send_split(&mut self, socket: u8, index: usize) {
-        let whole = self.messages[index];
-        let mut offset = 0;
-        while offset < whole.length {
-            let length = whole.segment.min(whole.length - offset);
-            let single = Message { offset: whole.offset + offset, length, segment: length, count: 1, ..whole };
-            if self.sockets[socket].send(&mut self.buffer, &mut [single]).sent == 0 {
-                self.counters.refused += 1;
-            }
-            offset += length;
+    #[expect(clippy::disallowed_methods, reason = "the shell reads the clock")]
+    fn flush_run(&mut self, socket: u8, mut start: usize, end: usize) {
+        if !self.backlog.holds(socket) {
+            let messages = &mut self.messages[start..end];
+            start += send_until_full(&mut self.sockets[socket], &mut self.buffer, messages, &mut self.counters);
+        }
+        for message in &self.messages[start..end] {
+            self.backlog.push(socket, *message, &self.buffer, Instant::now());
         }
     }
 
@@ -264,6 +258,43 @@ impl SendArena {
             self.counters.refused += 1;
         }
     }
+}
+
+/// Sends messages until the socket's buffer is full. Returns how many were sent or refused for good.
+fn send_until_full(
+    socket: &mut BatchSocket,
+    bytes: &mut [u8],
+    messages: &mut [Message],
+    counters: &mut ArenaCounters,
+) -> usize {
+    let mut done = 0;
+    while done < messages.len() {
+        let outcome = socket.send(bytes, &mut messages[done..]);
+        done += outcome.sent;
+        if outcome.is_full {
+            break;
+        }
+        if outcome.segmentation_refused {
+            socket.disable_segmentation();
+        }
+        if outcome.sent == 0 {
+            let message = messages[done];
+            counters.refused += if outcome.split { send_split(socket, bytes, message) } else { message.count as u64 };
+            done += 1;
+        }
+    }
+    done
+}
+
+/// Sends the datagrams of a segmented message one by one. Returns the number of refused ones.
+fn send_split(socket: &BatchSocket, bytes: &mut [u8], whole: Message) -> u64 {
+    let mut refused = 0;
+    for offset in (0..whole.length).step_by(whole.segment.max(1)) {
+        let length = whole.segment.min(whole.length - offset);
+        let single = Message { offset: whole.offset + offset, length, segment: length, count: 1, ..whole };
+        refused += u64::from(socket.send(bytes, &mut [single]).sent == 0);
+    }
+    refused
 }
 
 #[cfg(test)]

@@ -17,7 +17,7 @@ use crate::worker::wake::Waker;
 use crate::worker::worker_channels::WorkerChannels;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tokio::sync::mpsc;
 
@@ -29,6 +29,8 @@ const INPUTS_PER_TURN: usize = 256;
 const SLEEP_MAX: Duration = Duration::from_secs(3_600);
 /// Longest sleep while the core still has events or messages to other workers, because their queue was full.
 const EVENTS_RETRY: Duration = Duration::from_millis(5);
+/// Longest sleep while datagrams wait for the kernel. A gigabit link empties the smallest usual send buffer in 2 ms.
+const SEND_RETRY: Duration = Duration::from_micros(500);
 
 /// State of one worker thread.
 pub(crate) struct EventLoop {
@@ -45,8 +47,11 @@ pub(crate) struct EventLoop {
     pub(crate) steering: Steering,
     /// Lets the control plane skip measurements, which would be the only work of an idle worker.
     pub(crate) is_idle: Arc<AtomicBool>,
+    pub(crate) turns: Arc<AtomicU64>,
     /// Whether the arena has other own sockets than before.
     pub(crate) has_new_sockets: bool,
+    /// Whether the current turn has left datagrams in a socket.
+    pub(crate) has_input_left: bool,
 }
 
 impl EventLoop {
@@ -71,6 +76,7 @@ impl EventLoop {
         while !stopped {
             began = Some(self.await_turn(began, &mut coalescing, feedback.deadline(), &mut descriptors));
             self.is_idle.store(false, Ordering::Relaxed);
+            self.turns.fetch_add(1, Ordering::Relaxed);
             if descriptors.is_woken() {
                 self.waker.reset();
                 self.channels.clear_wake_flag();
@@ -113,10 +119,12 @@ impl EventLoop {
     ) -> Instant {
         let mut now = Instant::now();
         let started = began.unwrap_or(now);
-        let traffic = self.core.finish_turn(now.saturating_duration_since(started));
+        let traffic =
+            self.core.finish_turn(now.saturating_duration_since(started), std::mem::take(&mut self.has_input_left));
         let pause_end = coalescing.finish_turn(started, traffic);
+        let send_retry = (!self.arena.backlog.is_empty()).then(|| now + SEND_RETRY);
         let due = self.core.poll_timeout(coalescing.is_busy(now));
-        let due = due.into_iter().chain(feedback_deadline).min();
+        let due = due.into_iter().chain(feedback_deadline).chain(send_retry).min();
         if let Some(until) = pause_end.map(|end| due.map_or(end, |due| due.min(end))).filter(|until| *until > now) {
             std::thread::sleep(until - now);
             now = Instant::now();
@@ -202,9 +210,10 @@ impl EventLoop {
             self.channels.wake_packet_receivers(&mut self.core);
             total += count;
             if count < RECEIVE_BATCH {
-                break;
+                return total;
             }
         }
+        self.has_input_left = true;
         total
     }
 

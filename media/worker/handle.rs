@@ -11,7 +11,7 @@ use crate::worker::wake::Waker;
 use bytes::Bytes;
 use rand::Rng;
 use std::net::SocketAddr;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Instant;
 use tokio::net::TcpStream;
@@ -49,6 +49,7 @@ pub(crate) struct WorkerHandle {
     pub(crate) candidates: RwLock<Arc<[Candidate]>>,
     /// Whether the worker has had no timer and no input since it answered a [`MediaCommand::Measure`].
     pub(crate) is_idle: Arc<AtomicBool>,
+    pub(crate) turns: Arc<AtomicU64>,
     /// Dropped after `commands`, so that the woken worker finds the queue closed.
     pub(crate) waker: Option<WakeOnDrop>,
 }
@@ -111,6 +112,12 @@ impl MediaPlane {
     pub fn is_idle(&self, worker: usize) -> bool {
         let has_no_commands = |handle: &&WorkerHandle| handle.commands.capacity() == CONTROL_TO_WORKER_CAPACITY;
         self.workers.get(worker).filter(has_no_commands).is_some_and(|handle| handle.is_idle.load(Ordering::Relaxed))
+    }
+
+    /// Returns the number of turns that a worker has begun. It rises under any load, unless the worker sleeps or is stuck.
+    #[must_use]
+    pub fn turns(&self, worker: usize) -> u64 {
+        self.workers.get(worker).map_or(0, |handle| handle.turns.load(Ordering::Relaxed))
     }
 
     /// Generates the DTLS certificate of one session.
@@ -199,7 +206,10 @@ impl MediaPlane {
             .map(|_| {
                 let (commands, receiver) = mpsc::channel(CONTROL_TO_WORKER_CAPACITY);
                 let candidates = RwLock::new(Arc::from([]));
-                (WorkerHandle { commands, candidates, is_idle: Arc::default(), waker: None }, receiver)
+                (
+                    WorkerHandle { commands, candidates, is_idle: Arc::default(), turns: Arc::default(), waker: None },
+                    receiver,
+                )
             })
             .unzip();
         let fallback_certificate = Arc::new(Certificate::generate().expect("a certificate"));

@@ -2,7 +2,7 @@
 #![expect(unsafe_code, reason = "batched datagram calls have no safe wrapper")]
 
 use crate::worker::control_message::{self, ControlBuffer};
-use crate::worker::feedback_socket;
+use crate::worker::{feedback_socket, socket_buffers};
 use std::io;
 use std::mem::MaybeUninit;
 use std::net::{IpAddr, SocketAddr};
@@ -15,8 +15,6 @@ pub(crate) const RECEIVE_BATCH: usize = 64;
 pub(crate) const DATAGRAM_BYTES_MAX: usize = 2048;
 /// Messages per `sendmmsg` call.
 const SEND_BATCH: usize = 64;
-/// Requested kernel buffer for each direction. Without CAP_NET_ADMIN the kernel caps it at `net.core.{r,w}mem_max`.
-static SOCKET_BUFFER_BYTES: i32 = 16 << 20;
 
 /// A remote address in the kernel's format, so that no packet needs a conversion.
 #[derive(Clone, Copy)]
@@ -101,6 +99,8 @@ pub(crate) struct SendOutcome {
     pub(crate) split: bool,
     /// Whether the kernel or the device does not support segmentation on this socket.
     pub(crate) segmentation_refused: bool,
+    /// Whether the socket's send buffer is full.
+    pub(crate) is_full: bool,
 }
 
 /// Receive buffers of one worker, shared by its sockets. The kernel's descriptions of them are written once; writing all 64
@@ -285,6 +285,15 @@ impl BatchSocket {
         }
     }
 
+    /// Number of datagrams that did not fit into the receive buffer for media.
+    pub(crate) fn receive_drops(&self) -> u32 {
+        socket_buffers::receive_drops(&self.socket)
+    }
+
+    pub(crate) fn warn_of_small_buffers(&self) {
+        socket_buffers::warn_if_small(&self.socket);
+    }
+
     pub(crate) fn is_ipv4(&self) -> bool {
         matches!(self.local.ip(), IpAddr::V4(_))
     }
@@ -358,7 +367,12 @@ impl BatchSocket {
 fn refusal(error: i32, segmented: bool) -> SendOutcome {
     let unknown = matches!(error, libc::EIO | libc::EOPNOTSUPP | libc::ENOPROTOOPT);
     let too_large = matches!(error, libc::EMSGSIZE | libc::EINVAL);
-    SendOutcome { sent: 0, split: segmented && (unknown || too_large), segmentation_refused: segmented && unknown }
+    SendOutcome {
+        sent: 0,
+        split: segmented && (unknown || too_large),
+        segmentation_refused: segmented && unknown,
+        is_full: error == libc::EAGAIN,
+    }
 }
 
 /// Creates an unbound socket for this local address.
@@ -369,29 +383,11 @@ fn open(address: SocketAddr) -> io::Result<socket2::Socket> {
         socket.set_only_v6(true)?;
     }
     socket.set_nonblocking(true)?;
-    enlarge_buffers(socket.as_raw_fd());
+    socket_buffers::enlarge(&socket);
     if address.ip().is_unspecified() {
         control_message::report_destinations(socket.as_raw_fd(), address.is_ipv4())?;
     }
     Ok(socket)
-}
-
-fn enlarge_buffers(descriptor: i32) {
-    for (forced, plain) in [(libc::SO_RCVBUFFORCE, libc::SO_RCVBUF), (libc::SO_SNDBUFFORCE, libc::SO_SNDBUF)] {
-        for option in [plain, forced] {
-            // SAFETY: the option value is a four-byte integer, as both options demand. Failure of the forced form
-            // (no CAP_NET_ADMIN) leaves the capped size of the plain form.
-            unsafe {
-                libc::setsockopt(
-                    descriptor,
-                    libc::SOL_SOCKET,
-                    option,
-                    (&raw const SOCKET_BUFFER_BYTES).cast(),
-                    size_of::<i32>() as u32,
-                );
-            }
-        }
-    }
 }
 
 /// Sleeps until a descriptor is readable or `wait` has elapsed.
@@ -423,12 +419,12 @@ mod tests {
 
     #[test]
     fn small_path_mtu_splits_one_message_and_keeps_segmentation() {
-        let split = SendOutcome { sent: 0, split: true, segmentation_refused: false };
+        let split = SendOutcome { split: true, ..SendOutcome::default() };
         assert_eq!([refusal(libc::EMSGSIZE, true), refusal(libc::EINVAL, true)], [split; 2]);
         assert_eq!(refusal(libc::EMSGSIZE, false), SendOutcome::default());
-        let refused = SendOutcome { sent: 0, split: true, segmentation_refused: true };
+        let refused = SendOutcome { segmentation_refused: true, ..split };
         assert_eq!(refusal(libc::EIO, true), refused);
-        assert_eq!(refusal(libc::EAGAIN, true), SendOutcome::default());
+        assert_eq!(refusal(libc::EAGAIN, true), SendOutcome { is_full: true, ..SendOutcome::default() });
     }
 
     #[test]

@@ -47,6 +47,11 @@ impl SocketTable {
         self.own.iter().map(|index| (*index, &self.sockets[usize::from(*index)]))
     }
 
+    /// Number of datagrams that did not fit into the receive buffers of the own sockets.
+    pub(crate) fn receive_drops(&self) -> u64 {
+        self.own().map(|(_, socket)| u64::from(socket.receive_drops())).sum()
+    }
+
     /// Adds an own socket or a handle of another worker's. It takes the place of the socket at `replaces`, whose address is
     /// gone.
     pub(crate) fn add(&mut self, socket: BatchSocket, replaces: Option<SocketAddr>) {

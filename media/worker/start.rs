@@ -21,7 +21,7 @@ use crate::worker::wake::Waker;
 use crate::worker::worker_addresses::{NodeAddresses, UdpAddress, WorkerAddresses};
 use crate::worker::worker_channels::{WorkerChannels, connect_cores};
 use std::net::{Ipv4Addr, SocketAddr};
-use std::sync::atomic::AtomicBool;
+use std::sync::atomic::{AtomicBool, AtomicU64};
 use std::sync::{Arc, RwLock};
 use tokio::net::TcpListener;
 use tokio::sync::mpsc;
@@ -53,6 +53,7 @@ pub async fn start(
     let tcp: Vec<SocketAddr> = own_tcp.chain(config.shared_tcp.iter().copied()).collect();
     let (events, event_receiver) = mpsc::channel(WORKER_TO_CONTROL_CAPACITY);
     let (udp_ports, first_sockets): (Vec<UdpPort>, Vec<Vec<BatchSocket>>) = bind_ports(&config)?.into_iter().unzip();
+    first_sockets.iter().flatten().take(1).for_each(BatchSocket::warn_of_small_buffers);
     // Before the other workers have sockets, which might receive the responses.
     let external = external_addresses(&first_sockets, &config.stun_servers).await;
     check_external(&config, &first_sockets, &external)?;
@@ -97,7 +98,9 @@ pub async fn start(
             waker: worker_queues.waker,
             steering: steering.clone(),
             is_idle: worker_queues.is_idle,
+            turns: worker_queues.turns,
             has_new_sockets: false,
+            has_input_left: false,
         };
         std::thread::Builder::new()
             .name(format!("media-{index}"))
@@ -237,6 +240,7 @@ struct WorkerQueues {
     connections: mpsc::Receiver<ConnectionInput>,
     waker: Waker,
     is_idle: Arc<AtomicBool>,
+    turns: Arc<AtomicU64>,
 }
 
 fn worker_queues(
@@ -248,10 +252,16 @@ fn worker_queues(
     let (inputs, connections) = mpsc::channel(CONNECTIONS_TO_WORKER_CAPACITY);
     let candidates = RwLock::new(addresses.candidates(node).into());
     let is_idle = Arc::<AtomicBool>::default();
-    let handle =
-        WorkerHandle { commands, candidates, is_idle: Arc::clone(&is_idle), waker: Some(WakeOnDrop(waker.clone())) };
+    let turns = Arc::<AtomicU64>::default();
+    let handle = WorkerHandle {
+        commands,
+        candidates,
+        is_idle: Arc::clone(&is_idle),
+        turns: Arc::clone(&turns),
+        waker: Some(WakeOnDrop(waker.clone())),
+    };
     let sink = ConnectionSink { inputs, waker: waker.clone() };
-    Ok((handle, sink, WorkerQueues { commands: command_receiver, connections, waker, is_idle }))
+    Ok((handle, sink, WorkerQueues { commands: command_receiver, connections, waker, is_idle, turns }))
 }
 
 /// Creates the arena of a worker. Its own sockets come first, because the table of sockets is limited.

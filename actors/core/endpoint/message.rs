@@ -77,6 +77,8 @@ pub enum FromEndpoint {
     UpdateMetadata(Box<lk::UpdateParticipantMetadata>),
     /// The quality that the client needs of a video track, in this codec; `None` = no video.
     RequestQuality { track_sid: String, codec: String, quality: Option<u8> },
+    /// Load shedding has lowered the requested quality, so the publisher stops unused layers without the usual delay.
+    VideoShed { track_sid: String },
     /// The media of a subscription is negotiated.
     Subscribed { track_sid: String },
     /// Last reliable messages that a resuming client has received from each publisher.

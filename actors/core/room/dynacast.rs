@@ -46,6 +46,15 @@ impl RoomState {
         }
     }
 
+    /// Sends the pending reduction of a track at once.
+    pub(super) fn lower_quality_now(&mut self, track_sid: &str, now: Instant) {
+        let Some(owner) = self.members.publisher_of(track_sid).cloned() else { return };
+        if let Some(track) = self.members.get_mut(&owner).and_then(|member| member.track_mut(track_sid)) {
+            track.dynacast.skip_delay(now);
+        }
+        self.lower_qualities(&owner, now);
+    }
+
     /// Removes the requests of a subscriber that left.
     pub(crate) fn remove_quality_requests(&mut self, sid: &str, now: Instant) {
         let tracks = self.members.publishers().flat_map(Member::tracks);

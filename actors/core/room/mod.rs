@@ -284,6 +284,7 @@ impl RoomState {
             FromEndpoint::StoreDataBlob(request) => self.store_blob(sid, request),
             FromEndpoint::GetDataBlob(request) => self.get_blob(sid, request),
             FromEndpoint::Quality { quality, score } => self.set_quality(sid, quality, score),
+            FromEndpoint::VideoShed { track_sid } => self.lower_quality_now(&track_sid, now),
             FromEndpoint::StreamPaused { track, paused } => self.stream_paused(sid, track, paused),
             FromEndpoint::Record { record, .. } => {
                 if let Some(session) = self.members.session_mut(sid) {

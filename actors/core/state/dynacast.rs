@@ -71,6 +71,11 @@ impl Dynacast {
         tell
     }
 
+    /// Makes a pending reduction due.
+    pub(crate) fn skip_delay(&mut self, now: Instant) {
+        self.lower_at = self.lower_at.map(|_| now);
+    }
+
     pub(crate) fn poll_timeout(&self) -> Option<Instant> {
         self.lower_at
     }

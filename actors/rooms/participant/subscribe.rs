@@ -4,7 +4,7 @@ use crate::participant::state::{ParticipantState, Subscription};
 use starling_core::signal::Message;
 use starling_core::{FromEndpoint, TrackFacts, legacy, sync_streams, temporal_layer};
 use starling_media::codec::{Codec, ExtensionIds, Kind, SendSection};
-use starling_media::command::{MediaCommand, Preference};
+use starling_media::command::{MediaCommand, Preference, VideoLimit};
 use starling_media::id::{PeerId, TrackKey};
 use starling_media::sdp::SubscribedTrack;
 use starling_protocol::livekit as lk;
@@ -25,6 +25,7 @@ impl ParticipantState {
             has_section: false,
             is_unsupported: false,
             wanted: None,
+            limit: VideoLimit::NONE,
         };
         self.subscriptions.insert(track_sid.clone(), Box::new(subscription));
         self.send_wanted_quality(&track_sid);
@@ -188,12 +189,28 @@ impl ParticipantState {
         self.send_wanted_quality(track_sid);
     }
 
+    /// Requests no more of a track than load shedding lets the client receive, so that the publisher can stop the other layers.
+    pub(crate) fn limit_video(&mut self, track: TrackKey, limit: VideoLimit) {
+        let Some(subscription) = self.subscriptions.values_mut().find(|it| it.facts.key == track) else { return };
+        let before = std::mem::replace(&mut subscription.limit, limit).layers;
+        if before == limit.layers {
+            return;
+        }
+        let is_reduced = limit.layers < before && limit.layers <= subscription.preference.spatial_max;
+        let track_sid = subscription.facts.info.sid.clone();
+        self.send_wanted_quality(&track_sid);
+        if is_reduced {
+            self.room(FromEndpoint::VideoShed { track_sid });
+        }
+    }
+
     fn send_wanted_quality(&mut self, track_sid: &str) {
         let Some(subscription) = self.subscriptions.get_mut(track_sid) else { return };
         if subscription.facts.kind != Kind::Video {
             return;
         }
-        let quality = subscription.preference.enabled.then_some(subscription.preference.spatial_max);
+        let allowed = subscription.limit.apply(subscription.preference);
+        let quality = allowed.enabled.then_some(allowed.spatial_max);
         let want = (subscription.codec.clone(), quality);
         if subscription.wanted.as_ref() != Some(&want) {
             subscription.wanted = Some(want.clone());

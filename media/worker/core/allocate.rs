@@ -5,11 +5,12 @@ use super::state::WorkerCore;
 use super::track::{LAYER_TIMEOUT, SourceRate, Subscriber, Track};
 use crate::bwe::BandwidthEstimator;
 use crate::codec::Kind;
-use crate::command::MediaEvent;
+use crate::command::{MediaEvent, Shedding};
 use crate::forward::allocation::{Budget, Demand, allocate};
 use crate::forward::bit_rate::BitRate;
 use crate::forward::layer::{SourceLayers, options};
 use crate::forward::priority::{pinned_layer, priority};
+use crate::forward::speaker::Speech;
 use crate::trunk::message::Supply;
 use std::time::{Duration, Instant};
 
@@ -76,7 +77,10 @@ impl WorkerCore {
         }
         let Some(peer_sender) = self.peer_senders.get(index).and_then(Option::as_ref) else { return };
         let (estimate, confirmed) = self.estimate(peer_sender);
-        let (demands, places, audio_bps) = self.demands(now, index);
+        let (places, audio_bps) = self.subscribed_videos(index);
+        let active_speaker = self.active_speaker(now, &self.peers[index].subscriptions);
+        let has_shed = self.limit_videos(index, &places, active_speaker);
+        let demands = self.demands(&places, active_speaker);
         let allowed = self.peers[index].allow_pause.unwrap_or(self.config.allow_pause);
         let may_pause = allowed && confirmed;
         let is_attempt = may_pause && self.peers[index].resume_attempt.is_running(now);
@@ -102,16 +106,15 @@ impl WorkerCore {
         }
         self.update_pacing(now, index);
         for (((track, place), demand), choice) in places.into_iter().zip(&demands).zip(&allocation.choices) {
-            if is_overloaded {
+            if is_overloaded || has_shed {
                 self.stop_higher_layer(index, (track, place), demand, *choice);
             }
             self.apply_allocation(now, index, (track, place), demand, *choice);
         }
     }
 
-    /// Returns the demands of a subscriber's videos, their tracks with the positions among the tracks' subscribers, and the bit
-    /// rate of its audio.
-    fn demands(&self, now: Instant, index: usize) -> (Vec<Demand>, Vec<(usize, usize)>, u64) {
+    /// Returns the tracks of a subscriber's videos with its positions among their subscribers, and the bit rate of its audio.
+    fn subscribed_videos(&self, index: usize) -> (Vec<(usize, usize)>, u64) {
         let references = &self.peers[index].subscriptions;
         let (mut places, mut audio_bps) = (Vec::new(), 0);
         for reference in references {
@@ -122,12 +125,34 @@ impl WorkerCore {
                 places.push((reference.track, place));
             }
         }
+        (places, audio_bps)
+    }
+
+    /// Applies load shedding to a subscriber's videos. Returns whether one has lost a layer.
+    fn limit_videos(&mut self, index: usize, places: &[(usize, usize)], active_speaker: Option<Speech>) -> bool {
+        let (peer, mut has_shed) = (self.peers[index].id, false);
+        // A recording would keep the damage.
+        let shedding = if self.peers[index].is_recorder { Shedding::NONE } else { self.shedding };
+        for &(track, place) in places {
+            let Track { key, speech, subscribers, .. } = &mut self.tracks[track];
+            let (subscriber, is_active_speaker) =
+                (&mut subscribers[place], speech.is_some() && *speech == active_speaker);
+            let limit = shedding.limit(peer, subscriber.preference.is_screen, is_active_speaker);
+            let before = subscriber.limit.replace(limit);
+            if before != Some(limit) {
+                has_shed |= before.is_some_and(|before| limit.layers < before.layers);
+                self.events.push_back(MediaEvent::VideoLimited { peer, track: *key, limit });
+            }
+        }
+        has_shed
+    }
+
+    fn demands(&self, places: &[(usize, usize)], active_speaker: Option<Speech>) -> Vec<Demand> {
         let videos =
             || places.iter().map(|&(track, place)| (&self.tracks[track], &self.tracks[track].subscribers[place]));
         let pinned = pinned_layer(videos().map(|(_, subscriber)| &subscriber.preference));
-        let active_speaker = self.active_speaker(now, references);
         let demand = |(track, subscriber): (&Track, &Subscriber)| {
-            let options = options(&subscriber.preference, &track.layers_for(subscriber));
+            let options = options(&subscriber.allowed(), &track.layers_for(subscriber));
             let is_active_speaker = active_speaker.is_some() && track.speech == active_speaker;
             Demand {
                 options,
@@ -137,7 +162,7 @@ impl WorkerCore {
                 prominent: subscriber.preference.is_screen,
             }
         };
-        (videos().map(demand).collect(), places, audio_bps)
+        videos().map(demand).collect()
     }
 
     /// Stops a layer that is above the new choice. On an overloaded path its packets would only delay the key frame of
@@ -180,10 +205,12 @@ impl WorkerCore {
         let entry = &mut self.tracks[track];
         let key = entry.key;
         let subscriber = &mut entry.subscribers[place];
-        let congested = choice.is_none() && !demand.options.is_empty();
+        let is_allowed = subscriber.allowed().enabled;
+        let is_shed = subscriber.preference.enabled && !is_allowed;
+        let congested = is_shed || (choice.is_none() && !demand.options.is_empty());
         let target = choice.and_then(|choice| demand.options.get(choice)).map(|option| option.target);
         // A track without known layers keeps its target. Its first packet triggers a new allocation.
-        let unknown = demand.options.is_empty() && subscriber.preference.enabled;
+        let unknown = demand.options.is_empty() && is_allowed;
         if !unknown && subscriber.subscription.target() != target {
             tracing::debug!(?peer, track = ?key, ?target, "target layer has changed");
             let is_first = subscriber.subscription.target().is_none();

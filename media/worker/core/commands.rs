@@ -53,8 +53,11 @@ impl WorkerCore {
                 commands.into_iter().for_each(|command| self.handle_command(now, command, arena));
             }
             MediaCommand::Barrier { room } => self.events.push_back(MediaEvent::Barrier { room }),
+            MediaCommand::CountPeers { reply } => drop(reply.send(self.activity(now))),
             MediaCommand::Ping { reply } => drop(reply.send(())),
             MediaCommand::Measure { reply } => drop(reply.send(self.load(arena))),
+            MediaCommand::MeasurePressure { reply } => drop(reply.send(self.measure_pressure(now, arena))),
+            MediaCommand::Shed(shedding) => self.shedding = shedding,
             MediaCommand::Inspect { reply } => drop(reply.send(self.snapshot(arena))),
             MediaCommand::Impair { impairment } if self.config.test_switches => {
                 arena.impairer = Impairer::new(impairment, 1)

@@ -48,7 +48,7 @@ impl WorkerCore {
         let track = self.track_by_key.get(&key).and_then(|track| self.tracks.get(*track));
         track.is_some_and(|track| {
             !track.subscriber_workers.is_empty()
-                || track.subscribers.iter().any(|subscriber| subscriber.preference.enabled)
+                || track.subscribers.iter().any(|subscriber| subscriber.allowed().enabled)
         })
     }
 

@@ -6,6 +6,7 @@ mod peer_state;
 
 use super::peer::{Peer, PeerSender};
 use super::state::WorkerCore;
+use crate::codec::Kind;
 use crate::command::{DatagramRelay, ImportContext, MediaEvent, PeerEnd};
 use crate::downtrack::{Subscription, SubscriptionState};
 use crate::id::{Path, PeerId, RoomKey};
@@ -333,7 +334,7 @@ impl WorkerCore {
             let Some(reference) = references.iter().find(|reference| reference.ssrc == ssrc) else { continue };
             let Some(section) = self.peers[index].senders.iter().find(|section| section.ssrc == ssrc) else { continue };
             let imported = Subscription::import(section, state, age, now);
-            let muted = self.tracks[reference.track].muted;
+            let (muted, is_video) = (self.tracks[reference.track].muted, section.kind == Kind::Video);
             let subscriber = self.tracks[reference.track].subscriber_mut(index, ssrc);
             match (imported, subscriber) {
                 (Ok(mut imported), Some(subscriber)) => {
@@ -344,6 +345,9 @@ impl WorkerCore {
                         imported.resume();
                     }
                     subscriber.evaluated_packets = imported.snapshot().packets;
+                    // The client may show the video as paused, also since a checkpoint. The next allocation corrects that.
+                    let may_be_paused = imported.target().is_none() || !age.is_zero();
+                    subscriber.congested |= is_video && may_be_paused && subscriber.preference.enabled;
                     subscriber.subscription = imported;
                     subscriber.last_numbering_id =
                         numbering_ids.iter().find(|(of, _)| *of == ssrc).map(|(_, numbering_id)| *numbering_id);

@@ -5,6 +5,7 @@
 //! `process_backlog` once per turn (and soon again if it returns `true`), and `handle_timeout` no later than the time
 //! from `poll_timeout`.
 
+mod activity;
 mod allocate;
 mod backlog;
 mod cascade;
@@ -21,6 +22,7 @@ mod pacing;
 mod paths;
 mod peer;
 mod peer_lifecycle;
+mod pressure;
 mod process_backlog;
 mod publications;
 mod receive_prefetch;
@@ -105,6 +107,9 @@ impl WorkerCore {
                 return;
             }
         }
+        if matches!(class, DatagramClass::Rtp | DatagramClass::Rtcp) && !path.is_relayed() {
+            self.peers[index].last_media = Some(now);
+        }
         match class {
             DatagramClass::Rtp => self.handle_rtp(now, index, datagram),
             DatagramClass::Rtcp => self.handle_rtcp(now, index, datagram, arena),
@@ -114,6 +119,7 @@ impl WorkerCore {
                 // Each check renews the binding. The path may also have belonged to another peer at the first one.
                 let last_received = self.peers.get(index).and_then(|peer| peer.transport.last_received_on(path));
                 if last_received == Some(now) {
+                    self.peers[index].last_check = now;
                     self.bind_path(now, index, path, arena);
                 }
             }

@@ -97,6 +97,10 @@ pub(super) struct Peer {
     pub(super) resume_attempt: ResumeAttempt,
     /// Handshake datagrams that wait for their turn.
     pub(super) handshakes_waiting: usize,
+    /// Arrival of the last RTP or RTCP packet that no other node has relayed.
+    pub(super) last_media: Option<Instant>,
+    /// Arrival of the last ICE message; before the first one, the start of the peer.
+    pub(super) last_check: Instant,
     /// Time of the next visit.
     pub(super) due: Instant,
     pub(super) next_report: Instant,
@@ -132,6 +136,8 @@ impl Peer {
             checkpoint: None,
             resume_attempt: ResumeAttempt::default(),
             handshakes_waiting: 0,
+            last_media: None,
+            last_check: now,
             due: now,
             next_report: now,
             next_allocation: now,

@@ -31,7 +31,7 @@ impl WorkerCore {
         self.count_by_kind(|track| usize::from(track.publisher.is_some()))
     }
 
-    fn subscribed_by_kind(&self) -> KindCounts {
+    pub(super) fn subscribed_by_kind(&self) -> KindCounts {
         self.count_by_kind(|track| track.subscribers.len())
     }
 
@@ -63,7 +63,8 @@ impl WorkerCore {
             handed_stale: self.cascade.counters.stale,
             datagrams_refused: self.counters.datagrams_refused
                 + self.counters.handshakes_dropped
-                + arena.counters().refused,
+                + arena.counters().refused
+                + arena.backlog.dropped(),
             peer_details: self.peers.iter().map(|(index, _)| self.peer_snapshot(index)).collect(),
         }
     }

@@ -6,11 +6,12 @@ use super::forwarding_queue::ForwardingQueue;
 use super::migrated_peers::{MigratedPeers, RelayedDatagram};
 use super::pacers::Pacers;
 use super::peer::{Peer, PeerSender};
+use super::pressure::PressureMeter;
 use super::room_audio::RoomAudio;
 use super::track::Track;
 use super::worker_routes::WorkerRoutes;
 use crate::codec::Channel;
-use crate::command::{FeedbackCounts, MediaEvent, PeerEnd, SpeechThreshold};
+use crate::command::{FeedbackCounts, MediaEvent, PeerEnd, Shedding, SpeechThreshold};
 use crate::id::{Path, PeerId, RoomKey, TrackKey};
 use bytes::{Bytes, BytesMut};
 use slab::Slab;
@@ -98,8 +99,10 @@ pub(crate) struct WorkerCore {
     pub(super) counters: Counters,
     /// Counters at the start of the current turn.
     turn_start: TurnTraffic,
-    /// The longest turn of the event loop since the last [`MediaCommand::Measure`](crate::command::MediaCommand::Measure).
+    /// The longest wait of input since the last [`MediaCommand::Measure`](crate::command::MediaCommand::Measure).
     pub(super) lag: Duration,
+    pub(super) pressure: PressureMeter,
+    pub(super) shedding: Shedding,
     /// Time of the next visits.
     pub(super) next_tick: Option<Instant>,
     /// The same without the allocations and reports of peers that publish nothing, and without speaker updates.
@@ -133,6 +136,8 @@ impl WorkerCore {
             counters: Counters::default(),
             turn_start: TurnTraffic::default(),
             lag: Duration::ZERO,
+            pressure: PressureMeter::default(),
+            shedding: Shedding::NONE,
             next_tick: None,
             next_urgent_tick: None,
             rtcp: Vec::with_capacity(1500),
@@ -146,15 +151,15 @@ impl WorkerCore {
         let (data_events, config) = (self.data_events, self.config.clone());
         let cascade = std::mem::take(&mut self.cascade).reset_after_panic();
         let routes = std::mem::take(&mut self.routes).reset_after_panic();
-        *self = Self { cascade, routes, ..Self::new(config) };
+        *self = Self { cascade, routes, shedding: self.shedding, ..Self::new(config) };
         self.events = waiting;
         self.data_events = data_events;
         self.events.extend(peers.into_iter().map(|peer| MediaEvent::PeerEnded { peer, end: PeerEnd::Fault }));
     }
 
     /// Records the duration of a turn, during which new input had to wait. Returns the traffic of the turn.
-    pub(crate) fn finish_turn(&mut self, took: Duration) -> TurnTraffic {
-        self.lag = self.lag.max(took);
+    pub(crate) fn finish_turn(&mut self, took: Duration, has_input_left: bool) -> TurnTraffic {
+        self.lag = self.lag.max(self.pressure.finish_turn(took, has_input_left));
         let Counters { datagrams_in, datagrams_from_workers, packets_forwarded, .. } = self.counters;
         let datagrams_in = datagrams_in + datagrams_from_workers;
         let before = std::mem::replace(&mut self.turn_start, TurnTraffic { datagrams_in, packets_forwarded });

@@ -1,7 +1,7 @@
 //! Tracks: their source layers, each with a history that all subscribers share, and their subscribers.
 
 use crate::codec::{Codec, Kind, SendSection};
-use crate::command::Preference;
+use crate::command::{Preference, VideoLimit};
 use crate::downtrack::{History, Subscription};
 use crate::forward::bit_rate::BitRate;
 use crate::forward::speaker::Speech;
@@ -62,7 +62,9 @@ pub(super) struct Subscriber {
     pub(super) codec: Option<Codec>,
     pub(super) preference: Preference,
     pub(super) subscription: Subscription,
-    /// Whether congestion has paused the subscription.
+    /// The limit of load shedding that this worker has reported; `None` before the first allocation.
+    pub(super) limit: Option<VideoLimit>,
+    /// Whether congestion or load shedding has paused the subscription.
     pub(super) congested: bool,
     /// Share of lost packets in the subscriber's last report, 0.0 to 1.0.
     pub(super) reported_loss: Option<f32>,
@@ -80,11 +82,17 @@ impl Subscriber {
             codec,
             preference,
             subscription,
+            limit: None,
             congested: false,
             reported_loss: None,
             evaluated_packets: 0,
             last_numbering_id: None,
         }
+    }
+
+    /// The subscriber's preference within the limit of load shedding.
+    pub(super) fn allowed(&self) -> Preference {
+        self.limit.map_or(self.preference, |limit| limit.apply(self.preference))
     }
 }
 

@@ -105,3 +105,18 @@ fn publisher_that_is_hidden_and_shown_again_is_subscribed_again() {
     room.state.grant("ada", permission, room.now);
     assert_eq!(message_names(&room.messages(), &bob).last(), Some(&"subscribe"));
 }
+
+#[test]
+fn shed_layer_stops_at_once_when_no_subscriber_needs_it() {
+    let mut room = Room::new();
+    let (ada, bob, cleo) = (room.join("ada"), room.join("bob"), room.join("cleo"));
+    room.publish(&ada, 1, Kind::Video);
+    let want = |quality| FromEndpoint::RequestQuality { track_sid: "TR_1".into(), codec: "vp8".into(), quality };
+    let shed = || FromEndpoint::VideoShed { track_sid: "TR_1".into() };
+    for (subscriber, quality) in [(&bob, 2), (&cleo, 2), (&bob, 0)] {
+        room.handle(subscriber, want(Some(quality)));
+    }
+    assert!(room.handle(&bob, shed()).is_empty());
+    room.handle(&cleo, want(Some(0)));
+    assert_eq!(message_names(&room.handle(&cleo, shed()), &ada), ["quality wanted"]);
+}

@@ -15,7 +15,7 @@ use starling_core::{
     TokenValues, TrackFacts, is_waiting, permission, signal,
 };
 use starling_media::codec::{Candidate, Channels, Codec, ExtensionIds, IceCredentials, SendSection};
-use starling_media::command::{MediaCommand, Preference, Quality};
+use starling_media::command::{MediaCommand, Preference, Quality, VideoLimit};
 use starling_media::id::{PeerId, RoomKey, TrackKey};
 use starling_media::sdp::{
     Answerer, FIRST_LOCAL_PREFERENCE, LocalTransport, Offerer, PublishedTrack, next_local_preference,
@@ -121,6 +121,8 @@ pub(crate) struct OwnTrack {
 pub(crate) struct Subscription {
     pub facts: TrackFacts,
     pub preference: Preference,
+    /// The most that load shedding lets the client receive.
+    pub limit: VideoLimit,
     /// Whether the media worker has a section for the track, and the codec in which it can be sent.
     pub has_section: bool,
     pub codec: String,

@@ -20,6 +20,7 @@ mod recorder;
 mod repair;
 mod sender;
 mod shared_port;
+mod shedding;
 mod slow_reader;
 mod trunks;
 mod world;

@@ -1,0 +1,81 @@
+//! Measurement of the signs of overload at one worker.
+
+use super::state::WorkerCore;
+use crate::command::Pressure;
+use crate::worker::arena::SendArena;
+use std::collections::BTreeMap;
+use std::net::IpAddr;
+use std::time::{Duration, Instant};
+
+/// Times of the turns since the last measurement, and the counters at that measurement.
+#[derive(Debug, Default)]
+pub(super) struct PressureMeter {
+    busy: Duration,
+    lag: Duration,
+    /// Length of the latest consecutive turns that left datagrams in a socket.
+    behind: Duration,
+    totals: Pressure,
+}
+
+impl PressureMeter {
+    /// Records a turn. Returns the longest time that its input may have waited.
+    pub(super) fn finish_turn(&mut self, took: Duration, has_input_left: bool) -> Duration {
+        let waited = self.behind + took;
+        self.behind = if has_input_left { waited } else { Duration::ZERO };
+        self.busy += took;
+        self.lag = self.lag.max(waited);
+        waited
+    }
+}
+
+impl WorkerCore {
+    /// Returns the pressure since the last call.
+    pub(super) fn measure_pressure(&mut self, now: Instant, arena: &SendArena) -> Pressure {
+        let totals = Pressure {
+            received: self.counters.datagrams_in,
+            receive_drops: arena.sockets.receive_drops(),
+            bytes_sent: arena.counters().bytes,
+            send_drops: arena.backlog.dropped(),
+            ..Pressure::default()
+        };
+        let before = std::mem::replace(&mut self.pressure.totals, totals);
+        Pressure {
+            busy: std::mem::take(&mut self.pressure.busy),
+            lag: std::mem::take(&mut self.pressure.lag),
+            received: totals.received - before.received,
+            // The count of a socket ends with its address.
+            receive_drops: totals.receive_drops.saturating_sub(before.receive_drops),
+            bytes_sent: totals.bytes_sent - before.bytes_sent,
+            send_drops: totals.send_drops - before.send_drops,
+            videos: self.subscribed_by_kind().video,
+            ..self.congestion(now)
+        }
+    }
+
+    /// Counts congested paths by address, so that the thin line of one office does not pass for the node's own link.
+    fn congestion(&self, now: Instant) -> Pressure {
+        let paths = self.peer_senders.iter().enumerate().filter_map(|(index, peer_sender)| {
+            let is_full = peer_sender.as_ref()?.bwe.is_path_full(now)?;
+            Some((self.peers.get(index)?.transport.selected_path()?.remote().ip(), is_full))
+        });
+        let (mut majorities, mut congested_peers) = (BTreeMap::<IpAddr, i32>::new(), 0);
+        for (address, is_full) in paths {
+            *majorities.entry(address).or_default() += if is_full { 1 } else { -1 };
+            congested_peers += usize::from(is_full);
+        }
+        let congested_addresses = majorities.values().filter(|majority| **majority > 0).count();
+        Pressure { congested_peers, addresses: majorities.len(), congested_addresses, ..Pressure::default() }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn lag_grows_over_short_turns_until_the_socket_is_empty() {
+        let mut meter = PressureMeter::default();
+        let turns = [true, true, false, false].map(|is_left| meter.finish_turn(Duration::from_millis(10), is_left));
+        assert_eq!(turns.map(|lag| lag.as_millis()), [10, 20, 30, 10]);
+    }
+}
