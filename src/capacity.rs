@@ -26,7 +26,7 @@ fn whole_cores(declared_millicores: Option<u32>, detected_millicores: u32) -> us
 }
 
 /// The cores on which this process may run, or its CPU limit if that is lower.
-fn cpu_millicores() -> u32 {
+pub(crate) fn cpu_millicores() -> u32 {
     // `available_parallelism` would round the limit to whole cores.
     let cores = rustix::thread::sched_getaffinity(None).map_or(1, |cores| cores.count());
     let limit = crate::cgroup::cpu_limit(|path| std::fs::read_to_string(path).ok());

@@ -2,7 +2,8 @@
 //! converts counters to rates; [`report`] reads the counters and publishes the load.
 #![expect(clippy::disallowed_methods, reason = "the meter gets the system time")]
 
-use crate::cpu_time::{CpuTime, running_children_ms};
+use crate::capacity::cpu_millicores;
+use crate::cpu_time::{CpuTime, process_time, running_children_ms};
 use crate::lag::ControlLag;
 use crate::media_metrics::{count_traffic, export_tracks};
 use crate::turn::media_addresses;
@@ -97,7 +98,7 @@ fn decayed(published_ms: u32, lag: Duration) -> u32 {
     u32::try_from(lag.as_millis()).unwrap_or(u32::MAX).max(published_ms / 2)
 }
 
-/// Measures and publishes the load until the task is aborted.
+/// Measures and publishes the load, and protects the node from overload, until the task is aborted.
 pub(crate) async fn report(
     cluster: Cluster,
     rooms: Rooms,
@@ -108,7 +109,8 @@ pub(crate) async fn report(
     metrics::gauge!("starling_node_capacity_cpu_millicores").set(f64::from(capacity.cpu_millicores));
     metrics::gauge!("starling_node_capacity_egress_mbps").set(f64::from(capacity.egress_mbps));
     let lag = ControlLag::default();
-    tokio::join!(lag.measure(), publish(&cluster, &rooms, &media, &ingress, &lag));
+    let overload = rooms.monitor_overload(capacity, cpu_millicores(), process_time);
+    tokio::join!(lag.measure(), overload, publish(&cluster, &rooms, &media, &ingress, &lag));
 }
 
 async fn publish(
@@ -147,7 +149,7 @@ async fn publish(
             },
             noticing_participants: rooms_here.noticing_participants(),
             refused_rooms: rooms_here.refused_rooms(),
-            shedding: 0,
+            shedding: rooms_here.shedding_level(),
         };
         export(&load, rooms_here.subroom_count(), lag, &workers);
         rooms_here.record_load(&load);
@@ -165,6 +167,7 @@ fn export(load: &Load, subrooms: u32, (control, media): (Duration, Duration), wo
     metrics::gauge!("starling_node_rooms").set(f64::from(rooms));
     metrics::gauge!("starling_node_subrooms").set(f64::from(subrooms));
     metrics::gauge!("starling_node_participants").set(f64::from(load.participants));
+    metrics::gauge!("starling_node_shedding_level").set(f64::from(load.shedding));
     for (of, lag) in [("control", control), ("media", media)] {
         metrics::gauge!("starling_node_lag_seconds", "of" => of).set(lag.as_secs_f64());
         metrics::histogram!("starling_node_lag_distribution_seconds", "of" => of).record(lag.as_secs_f64());

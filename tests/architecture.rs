@@ -93,7 +93,10 @@ const EFFECTS: &[&str] = &[
 ];
 
 /// State machines in files that are not called `state.rs`.
-const STATE_MACHINES: [&str; 7] = [
+const STATE_MACHINES: [&str; 10] = [
+    "overload/admission.rs",
+    "overload/governor.rs",
+    "overload/relief.rs",
     "live/composer.rs",
     "streams/attempts.rs",
     "relay/frame_batcher.rs",

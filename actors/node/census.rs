@@ -178,7 +178,7 @@ impl Rooms {
         rooms
     }
 
-    fn served(&self) -> BTreeSet<RoomKey> {
+    pub(crate) fn served(&self) -> BTreeSet<RoomKey> {
         let served: BTreeSet<ActorId> = self.context().served.iter().map(|actor| actor.get_id()).collect();
         let rooms = self.context().rooms.iter();
         rooms.filter(|room| served.contains(&room.actor.get_id())).map(|room| *room.key()).collect()

@@ -68,7 +68,7 @@ impl Rooms {
         let (view, full) = (Arc::clone(&self.view().borrow()), self.actors.context.full());
         match obstacle(&view, &join.claims.video.room, &self.hints(join), clock::now()) {
             Some(why) => Err(full.unwrap_or(JoinError::NoCapacity { why })),
-            None => full.filter(|_| !self.others_take_rooms()).map_or(Ok(()), Err),
+            None => full.filter(|_| !self.others_take_rooms()).or_else(|| self.new_room_refusal()).map_or(Ok(()), Err),
         }
     }
 
@@ -122,7 +122,9 @@ impl Rooms {
         }
         // Signal nodes of older versions do not check revocations.
         self.check_revocations(join).map_err(OpenError::Join)?;
-        let surroundings = self.surroundings(join, &signal_node).map_err(OpenError::Join)?;
+        let charge = self.admit(join).await;
+        let surroundings =
+            self.surroundings(join, &signal_node, charge.as_ref().err().cloned()).map_err(OpenError::Join)?;
         let room =
             self.hosted_room(join.destination(), epoch).await.map_err(|why| match (why, &surroundings.full) {
                 // A full node starts no room.
@@ -132,13 +134,21 @@ impl Rooms {
         let mut join = Box::new(join.clone());
         join.routing.surroundings = surroundings;
         let answer = ask(&room, |reply| RoomMessage::Join { join, signal_node, reply }).await;
+        if let (Some(Ok(Opened::Session(_))), Ok(charge)) = (&answer, charge) {
+            charge.keep();
+        }
         answer.ok_or(OpenError::Retry(RetryReason::NotHere))?.map_err(OpenError::Join)
     }
 
     /// The state of the cluster for a join at this node. A full node refuses it, unless the room can grow onto another one.
-    fn surroundings(&self, join: &Join, signal_node: &NodeId) -> Result<Surroundings, JoinError> {
+    fn surroundings(
+        &self,
+        join: &Join,
+        signal_node: &NodeId,
+        busy: Option<JoinError>,
+    ) -> Result<Surroundings, JoinError> {
         let context = self.context();
-        let full = if join.parameters.reconnect { None } else { context.full() };
+        let full = if join.parameters.reconnect { None } else { context.full().or(busy) };
         let is_cut_off = context.trunks.are_all_down();
         let surroundings =
             Surroundings { is_cut_off, ..Surroundings::of(&context.cluster.view().borrow(), signal_node, full) };
@@ -153,7 +163,11 @@ impl Rooms {
         if join.parameters.reconnect {
             return Ok(());
         }
-        let full = self.surroundings(join, &self.me())?.full;
+        let full = self.surroundings(join, &self.me(), self.admission_refusal(join))?.full;
+        if let Some(full) = full.clone().filter(|_| self.new_room_refusal().is_some()) {
+            // No other node would take a subroom.
+            return Err(full);
+        }
         let not_here = || full.clone().unwrap_or(JoinError::Unavailable { reason: "the room is moving".into() });
         let room = self.hosted_room(&join.claims.video.room, None).await.map_err(|_| not_here())?;
         let join = Box::new(join.clone());

@@ -17,6 +17,7 @@ mod load_history;
 mod moves;
 mod node_report;
 mod operator;
+mod overload;
 mod quality;
 mod recordings;
 mod relay;

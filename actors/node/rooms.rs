@@ -4,6 +4,7 @@ use crate::config::NodeConfig;
 use crate::drain::DrainController;
 use crate::inbox::ClusterConnection;
 use crate::load_history::LoadHistory;
+use crate::overload::Overload;
 use crate::relay::{Relay, RetryReason};
 use crate::stalls::Stalls;
 use crate::{breakouts, colocation, relay, stalls};
@@ -49,6 +50,7 @@ pub struct Rooms {
     pub(crate) relay: Arc<Relay>,
     pub(crate) drain_controller: Arc<DrainController>,
     pub(crate) load_history: Arc<LoadHistory>,
+    pub(crate) overload: Arc<Overload>,
     pub(crate) stalls: Arc<Stalls>,
 }
 
@@ -92,6 +94,7 @@ impl Rooms {
             relay: Arc::new(Relay::new(cluster)),
             drain_controller: Arc::default(),
             load_history: Arc::default(),
+            overload: Arc::default(),
             stalls: Arc::default(),
         };
         tokio::spawn(relay::dispatch::run(rooms.clone(), inbox));
@@ -268,9 +271,12 @@ impl Rooms {
         match ask_within(&self.actors.placement, PLACEMENT_TIMEOUT, locate).await {
             Some(Ok(located)) => Ok(located),
             Some(Err(LocateError::NotFound)) => Err(JoinError::RoomNotFound),
-            Some(Err(LocateError::NoCapacity { why })) => {
-                Err(self.actors.context.full().unwrap_or(JoinError::NoCapacity { why }))
-            }
+            Some(Err(LocateError::NoCapacity { why })) => Err(self
+                .actors
+                .context
+                .full()
+                .or_else(|| self.new_room_refusal())
+                .unwrap_or(JoinError::NoCapacity { why })),
             Some(Err(LocateError::Unavailable { why })) => Err(JoinError::Unavailable { reason: why.into() }),
             None => Err(JoinError::Unavailable { reason: "the placement does not answer".into() }),
         }

@@ -46,7 +46,9 @@ impl Ledger {
         let NodeMetadata { load, capacity, member, .. } = metadata;
         let minimum = Cost::minimum(self.rooms(member, load, now), load);
         let busy = Cost::measured(load).above_idle(capacity).max(minimum);
-        busy.plus(self.remaining(member, now)).plus(cost).utilisation(capacity)
+        // The measured load of a member that reduces video lacks that video.
+        let shed = f64::from(load.shedding.min(1));
+        busy.plus(self.remaining(member, now)).plus(cost).utilisation(capacity) + shed
     }
 
     pub(super) fn charge(&mut self, host: &MemberId, cost: Cost, now: Instant) {

@@ -75,6 +75,8 @@ pub struct NodeContext {
     pub recordings: watch::Sender<RecordingLoad>,
     /// Whether the node is shutting down. It accepts no joins then.
     pub closing: AtomicBool,
+    /// Whether the node keeps its remaining capacity for the rooms that it has.
+    pub refuses_new_rooms: AtomicBool,
     /// Numbers for new rooms, peers and tracks.
     pub numbers: Numbers,
     /// Peers of the media workers.
@@ -128,6 +130,8 @@ pub struct RoomEntry {
     pub tracks: Arc<AtomicUsize>,
     /// Participants whose clients would notice a move of the room.
     pub noticing: Arc<AtomicUsize>,
+    /// Participants that a move would take to another node; 0 if it would end a session.
+    pub movable: Arc<AtomicUsize>,
     /// Whether another node replicates the room. If so, participants hold their outputs until the standby acknowledges
     /// the changes.
     pub replicates: Arc<AtomicBool>,

@@ -107,6 +107,8 @@ pub const METRICS: &[Metric] = &[
     ("starling_admin_logins_total", Counter, &["result"], "Logins to the admin page: ok, refused, limited"),
     ("starling_admin_orders_total", Counter, &[], "Changes made by operators"),
     ("starling_admin_pages", Gauge, &[], "Open admin pages at this node"),
+    ("starling_admission_refused_total", Counter, &[], "Joins for which this host had no capacity"),
+    ("starling_admission_waiting_joins", Gauge, &[], "Joins that wait for capacity at this host"),
     (
         "starling_agents_jobs_assigned_total",
         Counter,
@@ -234,6 +236,7 @@ pub const METRICS: &[Metric] = &[
     ),
     ("starling_machine_memory_available_bytes", Gauge, &[], "Memory of the machine that programs can still get"),
     ("starling_machine_memory_bytes", Gauge, &[], "Memory of the machine"),
+    ("starling_media_buffer_drops_total", Counter, &["direction"], "Datagrams dropped at a full UDP buffer: in, out"),
     (
         "starling_media_handed_over_datagrams_total",
         Counter,
@@ -283,8 +286,21 @@ pub const METRICS: &[Metric] = &[
         "Longest delay of work in the last second, in the control plane and in media workers",
     ),
     ("starling_node_memory_bytes", Gauge, &[], "Memory of this process"),
+    (
+        "starling_node_overload_moves_total",
+        Counter,
+        &[],
+        "Rooms that this node passed to others while it was overloaded",
+    ),
+    (
+        "starling_node_overloads_total",
+        Counter,
+        &["lacks"],
+        "Overloads, by the scarce resource: cpu, receive_buffer, link",
+    ),
     ("starling_node_participants", Gauge, &[], "Participants in rooms of this node"),
     ("starling_node_rooms", Gauge, &[], "Rooms of this node, without subrooms"),
+    ("starling_node_shedding_level", Gauge, &[], "Extent to which the node reduces video: 0 not at all, 7 completely"),
     ("starling_node_subrooms", Gauge, &[], "Subrooms of large rooms on this node"),
     (
         "starling_nodes_needed",

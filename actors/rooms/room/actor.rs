@@ -88,6 +88,7 @@ impl Actor for RoomActor {
             data_waiting: Arc::default(),
             tracks: Arc::default(),
             noticing: Arc::default(),
+            movable: Arc::default(),
             replicates: Arc::default(),
         };
         context.rooms.insert(key, entry.clone());

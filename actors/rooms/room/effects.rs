@@ -64,6 +64,7 @@ impl RunningRoom {
             RoomEffect::Reply { request, reply, .. } => self.reply(request, reply),
             RoomEffect::AwaitSession { sid, request, id, answer } => self.await_session(&sid, request, id, answer),
             RoomEffect::Load { participants, is_pinned } => {
+                self.entry.movable.store(if is_pinned { 0 } else { participants as usize }, Ordering::Relaxed);
                 let load = Input::RoomLoad { room: self.name(), participants, is_pinned };
                 drop(self.placement.cast(PlacementMessage::Input(load)))
             }

@@ -1,0 +1,193 @@
+//! Admission of people to a host. Joins are paced, so that their own work delays no sound, and each is charged until its media show
+//! in the measured load. Joins that cannot start wait in a bounded queue.
+
+use starling_cluster::member::Capacity;
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+/// Share of its CPU capacity up to which a node admits people. The rest absorbs key frames, moves and resumes.
+const PEOPLE_CPU_SHARE: f64 = 0.85;
+/// The same for new rooms; lower, so that latecomers still get into their meetings.
+pub(super) const ROOMS_CPU_SHARE: f64 = 0.8;
+/// Participants that a node admits whatever its load: so few are not its cause.
+pub(super) const PARTICIPANTS_MIN: usize = 10;
+/// CPU time of one join, milliseconds.
+const JOIN_CPU_MS: f64 = 8.0;
+/// Largest share of the CPU capacity that joins may use.
+const JOINS_CPU_SHARE: f64 = 0.4;
+/// Joins that may start at once, as seconds of their rate.
+const BURST_S: f64 = 0.2;
+/// The charge for a person falls to 1/e in this time, in which tracks are published and bandwidth estimates rise.
+const CHARGE_DECAY: Duration = Duration::from_secs(2);
+/// Least charge for a person, thousandths of a core.
+const PERSON_MILLICORES_MIN: f64 = 1.0;
+/// Longest wait in the queue. LiveKit's SDKs wait 5 s for a WebSocket, and a signal node 6 s for the host.
+pub(super) const WAIT_MAX: Duration = Duration::from_secs(3);
+/// Waiting joins on the largest node.
+const QUEUE_MAX: f64 = 4_096.0;
+/// Weight of the newest measurement in the load.
+const NEWEST_WEIGHT: f64 = 0.2;
+
+/// The load of a node.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Usage {
+    pub(super) cpu_millicores: f64,
+    pub(super) egress_mbps: f64,
+    pub(super) participants: usize,
+    pub(super) is_overloaded: bool,
+}
+
+/// The decision about a join.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Verdict {
+    Admitted,
+    Refused,
+}
+
+/// Load, charges and waiting joins of one node. `T` identifies a waiting join.
+#[derive(Debug)]
+pub(super) struct Admission<T> {
+    capacity: Capacity,
+    usage: Usage,
+    /// People whose media the measured load does not include yet.
+    arriving: f64,
+    /// Joins that may start now. Resumes make it negative.
+    tokens: f64,
+    at: Instant,
+    /// Waiting joins with their deadlines.
+    queue: VecDeque<(T, Instant)>,
+    /// The time since which nobody has fitted.
+    full_since: Option<Instant>,
+}
+
+impl<T> Admission<T> {
+    pub(super) fn new(capacity: Capacity, now: Instant) -> Self {
+        Self {
+            capacity,
+            usage: Usage::default(),
+            arriving: 0.0,
+            tokens: 1.0,
+            at: now,
+            queue: VecDeque::new(),
+            full_since: None,
+        }
+    }
+
+    pub(super) fn measured(&mut self, usage: Usage, now: Instant) {
+        let average = |before: f64, newest: f64| before + (newest - before) * NEWEST_WEIGHT;
+        self.usage = Usage {
+            cpu_millicores: average(self.usage.cpu_millicores, usage.cpu_millicores),
+            egress_mbps: average(self.usage.egress_mbps, usage.egress_mbps),
+            ..usage
+        };
+        self.advance(now);
+    }
+
+    /// Decides about a join, or returns `None` and queues it for [`Self::poll`].
+    pub(super) fn join(&mut self, join: T, now: Instant) -> Option<Verdict> {
+        self.advance(now);
+        if self.queue.is_empty() && self.try_admit() {
+            return Some(Verdict::Admitted);
+        }
+        if self.refuses_joins() {
+            return Some(Verdict::Refused);
+        }
+        self.queue.push_back((join, now + WAIT_MAX));
+        None
+    }
+
+    /// Records the return of a person who was there. It never waits, and its work delays the joins.
+    pub(super) fn resume(&mut self, now: Instant) {
+        self.advance(now);
+        self.tokens = (self.tokens - 1.0).max(-self.join_rate());
+    }
+
+    /// Returns the charge of an admitted join that has opened no session here.
+    pub(super) fn refund(&mut self) {
+        self.arriving = (self.arriving - 1.0).max(0.0);
+        self.tokens += 1.0;
+    }
+
+    /// The next waiting join that is decided.
+    pub(super) fn poll(&mut self, now: Instant) -> Option<(T, Verdict)> {
+        self.advance(now);
+        let is_late = self.queue.front()?.1 <= now;
+        let verdict = if self.try_admit() { Verdict::Admitted } else { Verdict::Refused };
+        let is_decided = verdict == Verdict::Admitted || is_late || self.stays_full();
+        self.queue.pop_front_if(|_| is_decided).map(|(join, _)| (join, verdict))
+    }
+
+    pub(super) fn waiting(&self) -> usize {
+        self.queue.len()
+    }
+
+    /// Whether a further join would not wait.
+    pub(super) fn admits_at_once(&self) -> bool {
+        self.queue.is_empty() && self.may_admit()
+    }
+
+    /// Whether a further join would wait in vain.
+    pub(super) fn refuses_joins(&self) -> bool {
+        self.stays_full() || self.queue.len() as f64 >= (self.join_rate() * WAIT_MAX.as_secs_f64()).min(QUEUE_MAX)
+    }
+
+    pub(super) fn refuses_rooms(&self) -> bool {
+        self.usage.participants >= PARTICIPANTS_MIN && (self.usage.is_overloaded || self.cpu_share() >= ROOMS_CPU_SHARE)
+    }
+
+    fn stays_full(&self) -> bool {
+        self.full_since.is_some_and(|since| self.at >= since + WAIT_MAX)
+    }
+
+    fn advance(&mut self, now: Instant) {
+        let passed = now.saturating_duration_since(self.at);
+        self.at += passed;
+        self.arriving *= (-passed.div_duration_f64(CHARGE_DECAY)).exp();
+        let rate = self.join_rate();
+        self.tokens = (self.tokens + rate * passed.as_secs_f64()).min((rate * BURST_S).max(2.0));
+        self.full_since = if self.has_space() { None } else { self.full_since.or(Some(now)) };
+    }
+
+    fn may_admit(&self) -> bool {
+        self.usage.participants < PARTICIPANTS_MIN || (self.tokens >= 1.0 && self.has_space())
+    }
+
+    fn try_admit(&mut self) -> bool {
+        if !self.may_admit() {
+            return false;
+        }
+        self.tokens = (self.tokens - 1.0).max(0.0);
+        self.arriving += 1.0;
+        self.usage.participants += 1;
+        true
+    }
+
+    /// Whether one more person fits, if those who arrive cost as much as those who are here.
+    fn has_space(&self) -> bool {
+        let Usage { cpu_millicores, egress_mbps, participants, is_overloaded } = self.usage;
+        let expected = |used: f64, least: f64| used + (self.arriving + 1.0) * (used / participants as f64).max(least);
+        participants < PARTICIPANTS_MIN
+            || (!is_overloaded
+                && share(expected(cpu_millicores, PERSON_MILLICORES_MIN), self.capacity.cpu_millicores)
+                    <= PEOPLE_CPU_SHARE
+                && share(expected(egress_mbps, 0.0), self.capacity.egress_mbps) <= 1.0)
+    }
+
+    fn cpu_share(&self) -> f64 {
+        share(self.usage.cpu_millicores, self.capacity.cpu_millicores)
+    }
+
+    /// Joins per second that the spare CPU allows.
+    fn join_rate(&self) -> f64 {
+        let spare = (1.0 - self.cpu_share()).clamp(1.0 - PEOPLE_CPU_SHARE, JOINS_CPU_SHARE);
+        match self.capacity.cpu_millicores {
+            0 => QUEUE_MAX,
+            millicores => spare * f64::from(millicores) / JOIN_CPU_MS,
+        }
+    }
+}
+
+/// The used share of a resource. One that the node does not declare (0) is unlimited.
+pub(super) fn share(used: f64, capacity: u32) -> f64 {
+    if capacity == 0 { 0.0 } else { used / f64::from(capacity) }
+}

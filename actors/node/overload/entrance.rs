@@ -1,0 +1,97 @@
+//! The way of a join through the admission of its host.
+
+use super::admission::{PARTICIPANTS_MIN, ROOMS_CPU_SHARE, Verdict, share};
+use super::shared::Overload;
+use crate::rooms::Rooms;
+use starling_cluster::member::NodeMetadata;
+use starling_core::{Join, JoinError};
+use starling_runtime::clock;
+use std::sync::atomic::Ordering;
+use tokio::sync::oneshot;
+
+/// The charge for an admitted join. It is returned unless the join opens a session at this node.
+#[derive(Debug)]
+pub(crate) struct Charge<'a>(Option<&'a Overload>);
+
+impl Charge<'_> {
+    pub(crate) fn keep(mut self) {
+        self.0 = None;
+    }
+}
+
+impl Drop for Charge<'_> {
+    fn drop(&mut self) {
+        if let Some(mut admission) = self.0.and_then(Overload::admission) {
+            admission.refund();
+        }
+    }
+}
+
+impl Rooms {
+    /// Waits until this node has the capacity for a join.
+    pub(crate) async fn admit(&self, join: &Join) -> Result<Charge<'_>, JoinError> {
+        let (is_return, (reply, answer)) = (self.is_return(join), oneshot::channel());
+        let verdict = {
+            let Some(mut admission) = self.overload.admission() else { return Ok(Charge(None)) };
+            if is_return {
+                admission.resume(clock::now());
+                return Ok(Charge(None));
+            }
+            admission.join(reply, clock::now())
+        };
+        let verdict = match verdict {
+            Some(verdict) => verdict,
+            None => {
+                self.overload.has_waiting.notify_one();
+                answer.await.unwrap_or(Verdict::Refused)
+            }
+        };
+        if verdict == Verdict::Refused {
+            metrics::counter!("starling_admission_refused_total").increment(1);
+            return Err(busy());
+        }
+        Ok(Charge(Some(&self.overload)))
+    }
+
+    /// The refusal that [`Self::admit`] would return at once.
+    pub(crate) fn admission_refusal(&self, join: &Join) -> Option<JoinError> {
+        let refuses = self.overload.admission()?.refuses_joins();
+        (refuses && !self.is_return(join)).then(busy)
+    }
+
+    /// The refusal of a new room, if every node keeps its remaining capacity for the rooms that it has.
+    pub(crate) fn new_room_refusal(&self) -> Option<JoinError> {
+        let refuses = |NodeMetadata { member, load, capacity, .. }: &NodeMetadata| {
+            if *member == self.context().me {
+                return self.context().refuses_new_rooms.load(Ordering::Relaxed);
+            }
+            load.participants as usize >= PARTICIPANTS_MIN
+                && (load.shedding > 0 || share(load.cpu_millicores.into(), capacity.cpu_millicores) >= ROOMS_CPU_SHARE)
+        };
+        let view = self.view();
+        let view = view.borrow();
+        let mut hosts = view.living().filter(|it| it.takes_rooms()).filter_map(|it| it.metadata.as_ref()).peekable();
+        (hosts.peek().is_some() && hosts.all(refuses))
+            .then(|| JoinError::NoCapacity { why: "all nodes need their capacity for the rooms that they have".into() })
+    }
+
+    /// Whether the person is in the meeting already: the client resumes, was told to join again, or replaces its session.
+    fn is_return(&self, join: &Join) -> bool {
+        let context = self.context();
+        if join.parameters.reconnect || join.rejoins {
+            return true;
+        }
+        // The search reads all participants, so it is left out while it cannot change the result.
+        if self.overload.admission().is_none_or(|admission| admission.admits_at_once()) {
+            return false;
+        }
+        let same = context.participants.iter().filter(|entry| entry.identity == join.claims.sub);
+        let rooms: Vec<_> = same.map(|entry| entry.room).collect();
+        rooms.iter().any(|key| context.rooms.get(key).is_some_and(|room| room.name == join.destination()))
+    }
+}
+
+/// Released nodes read this error too, and a room answers it with a subroom on another node.
+fn busy() -> JoinError {
+    JoinError::NodeFull { what: "percent of its capacity for joins".into(), limit: 100 }
+}

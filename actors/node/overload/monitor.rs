@@ -1,0 +1,158 @@
+//! The task that measures a node five times per second, and acts on overload.
+
+use super::admission::{Admission, Usage};
+use super::governor::{Governor, Sample, Shortage};
+use super::relief::{MovableRoom, Move, Relief};
+use crate::rooms::Rooms;
+use futures_util::future::{BoxFuture, join_all};
+use starling_cluster::member::Capacity;
+use starling_media::command::{MediaCommand, Pressure, Shedding};
+use starling_media::worker::MediaPlane;
+use starling_runtime::clock;
+use starling_runtime::journal::{EventFacts, EventKind};
+use std::sync::atomic::Ordering;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::sync::oneshot;
+use tokio::time::{sleep, timeout};
+
+/// Interval of the measurements: two periods of a control group's CPU limit.
+const INTERVAL: Duration = Duration::from_millis(200);
+/// Time limit for the answer of a media worker.
+const WORKER_TIMEOUT: Duration = Duration::from_secs(1);
+/// Interval at which waiting joins are admitted.
+const QUEUE_INTERVAL: Duration = Duration::from_millis(20);
+
+impl Rooms {
+    /// Protects this node from overload for as long as the future is polled. Admission follows the declared `capacity`, and load
+    /// shedding the CPU that the process really has. `cpu_time` reads the CPU time of the process.
+    pub fn monitor_overload(
+        &self,
+        capacity: Capacity,
+        cpu_limit_millicores: u32,
+        cpu_time: fn() -> Duration,
+    ) -> BoxFuture<'_, ()> {
+        self.overload.admission.get_or_init(|| Mutex::new(Admission::new(capacity, clock::now())));
+        Box::pin(async move {
+            tokio::join!(self.watch_load(cpu_limit_millicores, cpu_time), self.serve_join_queue());
+        })
+    }
+
+    /// The extent to which this node reduces video: 0 not at all, 7 completely.
+    #[must_use]
+    pub fn shedding_level(&self) -> u8 {
+        self.overload.level.load(Ordering::Relaxed)
+    }
+
+    async fn serve_join_queue(&self) {
+        loop {
+            let waiting = self.overload.answer_waiting();
+            metrics::gauge!("starling_admission_waiting_joins").set(waiting as f64);
+            if waiting == 0 {
+                self.overload.has_waiting.notified().await;
+            }
+            sleep(QUEUE_INTERVAL).await;
+        }
+    }
+
+    async fn watch_load(&self, cpu_limit_millicores: u32, cpu_time: fn() -> Duration) {
+        let (context, mut governor, mut relief) = (self.context(), Governor::default(), Relief::default());
+        let mut applied = vec![Shedding::NONE; context.media.worker_count()];
+        let mut before = (clock::now(), cpu_time());
+        loop {
+            sleep(INTERVAL).await;
+            let pressure = measure(&context.media).await;
+            let (now, cpu) = (clock::now(), cpu_time());
+            let length = now.saturating_duration_since(before.0);
+            let cpu_millicores = 1_000.0 * cpu.saturating_sub(before.1).div_duration_f64(length);
+            before = (now, cpu);
+
+            let sample = Sample { length, cpu_share: cpu_millicores / f64::from(cpu_limit_millicores), pressure };
+            let was_overloaded = governor.is_overloaded();
+            governor.handle(&sample, now);
+            report(&governor, &sample, was_overloaded);
+            apply(&context.media, governor.shedding(), &mut applied);
+            self.overload.level.store(governor.shedding().level(), Ordering::Relaxed);
+
+            let (participants, is_overloaded) = (context.participants.len(), governor.is_overloaded());
+            if let Some(mut admission) = self.overload.admission() {
+                admission.measured(
+                    Usage { cpu_millicores, egress_mbps: sample.egress_mbps(), participants, is_overloaded },
+                    now,
+                );
+                context.refuses_new_rooms.store(admission.refuses_rooms(), Ordering::Relaxed);
+            }
+            if relief.is_due(is_overloaded && context.config.rebalance_percent > 0, now) {
+                let view = Arc::clone(&self.view().borrow());
+                for planned in relief.plan(&view, self.movable_rooms(), now) {
+                    tokio::spawn(pass_on(self.clone(), planned.clone()));
+                }
+            }
+        }
+    }
+
+    fn movable_rooms(&self) -> Vec<MovableRoom> {
+        let served = self.served();
+        let rooms = self.context().rooms.iter().filter(|entry| served.contains(entry.key())).map(|entry| MovableRoom {
+            name: entry.name.clone(),
+            participants: entry.movable.load(Ordering::Relaxed),
+            is_noticed: entry.noticing.load(Ordering::Relaxed) > 0,
+        });
+        rooms.filter(|room| room.participants > 0).collect()
+    }
+}
+
+/// The pressure of all workers that are awake and answer.
+async fn measure(media: &MediaPlane) -> Pressure {
+    let awake = (0..media.worker_count()).filter(|worker| !media.is_idle(*worker));
+    let answers = awake.map(|worker| async move {
+        let (reply, answer) = oneshot::channel();
+        media.send(worker, MediaCommand::MeasurePressure { reply }).ok()?;
+        timeout(WORKER_TIMEOUT, answer).await.ok()?.ok()
+    });
+    join_all(answers).await.into_iter().flatten().fold(Pressure::default(), Pressure::merge)
+}
+
+/// Sends a change to the workers. One whose queue is full receives it with the next call.
+fn apply(media: &MediaPlane, shedding: Shedding, applied: &mut [Shedding]) {
+    for (worker, applied) in applied.iter_mut().enumerate() {
+        if *applied != shedding && media.send(worker, MediaCommand::Shed(shedding)).is_ok() {
+            *applied = shedding;
+        }
+    }
+}
+
+fn report(governor: &Governor, sample: &Sample, was_overloaded: bool) {
+    tracing::trace!(?sample, shedding = ?governor.shedding(), "load measured");
+    let Pressure { lag, receive_drops, send_drops, .. } = sample.pressure;
+    for (direction, count) in [("in", receive_drops), ("out", send_drops)].into_iter().filter(|(_, count)| *count > 0) {
+        metrics::counter!("starling_media_buffer_drops_total", "direction" => direction).increment(count);
+    }
+    if let Some(lacks) = governor.shortage().map(Shortage::name).filter(|_| !was_overloaded) {
+        metrics::counter!("starling_node_overloads_total", "lacks" => lacks).increment(1);
+        tracing::warn!(
+            lacks,
+            ?lag,
+            receive_drops,
+            send_drops,
+            "node is overloaded: it reduces video and holds joins back"
+        );
+    } else if was_overloaded && !governor.is_overloaded() {
+        tracing::info!("node is no longer overloaded");
+    }
+}
+
+async fn pass_on(rooms: Rooms, Move { room, to, .. }: Move) {
+    let facts = EventFacts {
+        room: Some(room.clone()),
+        to: Some(to.node_id.clone()),
+        action: Some("move".into()),
+        who: Some(format!("overloaded node {}", rooms.me())),
+        ..EventFacts::default()
+    };
+    rooms.journal().record(EventKind::Ordered, facts);
+    match rooms.move_room(&room, Some(to.node_id.as_str())).await {
+        Ok(_) => metrics::counter!("starling_node_overload_moves_total").increment(1),
+        Err(error) => tracing::info!(room, %to, %error, "room stays on this overloaded node"),
+    }
+}

@@ -1,0 +1,36 @@
+//! The state that the monitor shares with joins and with the report of the load.
+
+use super::admission::{Admission, Verdict};
+use starling_runtime::clock;
+use std::sync::atomic::AtomicU8;
+use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
+use tokio::sync::{Notify, oneshot};
+
+type JoinQueue = Admission<oneshot::Sender<Verdict>>;
+
+/// Admission and the level of load shedding.
+#[derive(Debug, Default)]
+pub(crate) struct Overload {
+    /// Set when the monitor starts. Until then every join is admitted.
+    pub(super) admission: OnceLock<Mutex<JoinQueue>>,
+    /// Wakes the monitor when a join begins to wait.
+    pub(super) has_waiting: Notify,
+    pub(super) level: AtomicU8,
+}
+
+impl Overload {
+    pub(super) fn admission(&self) -> Option<MutexGuard<'_, JoinQueue>> {
+        self.admission.get().map(|admission| admission.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Answers the waiting joins that are decided. Returns the number of the others.
+    pub(super) fn answer_waiting(&self) -> usize {
+        let Some(mut admission) = self.admission() else { return 0 };
+        while let Some((join, verdict)) = admission.poll(clock::now()) {
+            if join.send(verdict) == Err(Verdict::Admitted) {
+                admission.refund();
+            }
+        }
+        admission.waiting()
+    }
+}

@@ -1,0 +1,101 @@
+//! Load shedding in a closed loop.
+
+use super::TICK;
+use crate::overload::governor::{Governor, Sample, Shortage};
+use starling_media::command::{Pressure, Shedding};
+use starling_media::id::PeerId;
+use starling_runtime::clock;
+use std::collections::VecDeque;
+use std::time::{Duration, Instant};
+
+/// A node whose load follows the shedding 400 ms later.
+struct Node {
+    governor: Governor,
+    lacks: Shortage,
+    pending: VecDeque<Shedding>,
+    now: Instant,
+}
+
+impl Node {
+    fn new(lacks: Shortage) -> Self {
+        Self { governor: Governor::default(), lacks, pending: [Shedding::NONE; 2].into(), now: clock::now() }
+    }
+
+    fn handle(&mut self, cpu_share: f64, pressure: Pressure) {
+        self.now += TICK;
+        self.governor
+            .handle(&Sample { length: TICK, cpu_share, pressure: Pressure { videos: 64, ..pressure } }, self.now);
+    }
+
+    /// Offers a multiple of the node's limit. Returns the load of each tick.
+    fn run(&mut self, demand: f64, seconds: usize) -> Vec<f64> {
+        (0..5 * seconds).map(|_| self.tick(demand)).collect()
+    }
+
+    fn tick(&mut self, demand: f64) -> f64 {
+        let shedding = self.pending.pop_front().unwrap();
+        let cost = |peer| [0.1, 0.2, 0.4, 1.0][usize::from(shedding.limit(PeerId(peer), false, false).layers)];
+        let load = demand * (0..64).map(cost).sum::<f64>() / 64.0;
+        let pressure = Pressure { bytes_sent: (load * 25e6) as u64, ..Pressure::default() };
+        let excess = (load - 1.0).max(0.0);
+        match self.lacks {
+            Shortage::Cpu => self.handle(load.min(1.0), Pressure { lag: Duration::from_secs_f64(excess), ..pressure }),
+            _ => self.handle(0.1, Pressure { send_drops: (excess * 20e3) as u64, ..pressure }),
+        }
+        self.pending.push_back(self.governor.shedding());
+        load
+    }
+}
+
+#[test]
+fn video_gives_way_within_a_second_and_is_back_within_15() {
+    for (lacks, demand) in [Shortage::Cpu, Shortage::Link].into_iter().flat_map(|it| [1.1, 2.0, 4.0].map(|x| (it, x))) {
+        let mut node = Node::new(lacks);
+        node.run(0.5, 5);
+        assert!(node.run(demand, 60)[4] < 1.0, "{lacks:?} at {demand}");
+        node.run(0.5, 15);
+        assert!(!node.governor.is_overloaded(), "{lacks:?} at {demand}: {:?}", node.governor);
+    }
+}
+
+#[test]
+fn lasting_lack_of_cpu_settles_near_the_limit() {
+    for demand in [1.1, 1.5, 2.0, 3.0, 4.0, 6.0] {
+        let mut node = Node::new(Shortage::Cpu);
+        node.run(demand, 60);
+        let loads = node.run(demand, 600);
+        assert!(loads.iter().all(|load| *load == loads[0] && (0.8..1.0).contains(load)), "{demand}: {}", loads[0]);
+    }
+}
+
+#[test]
+fn full_link_is_probed_rarely_and_by_little() {
+    for demand in [1.1, 2.0, 4.0] {
+        let mut node = Node::new(Shortage::Link);
+        node.run(demand, 300);
+        let loads = node.run(demand, 600);
+        let excess = loads.iter().filter(|load| **load > 1.0).count();
+        assert!(100 * excess < loads.len() && loads.iter().all(|load| (0.5..1.2).contains(load)), "{demand}: {excess}");
+    }
+}
+
+#[test]
+fn stall_or_lag_with_spare_cpu_is_no_overload() {
+    let (mut node, lag) = (Node::new(Shortage::Cpu), Duration::from_secs(1));
+    for cpu_share in [1.0, 0.3, 0.3, 1.0, 0.3] {
+        node.handle(cpu_share, Pressure { lag, ..Pressure::default() });
+        assert!(!node.governor.is_overloaded());
+    }
+}
+
+#[test]
+fn one_congested_office_among_others_is_not_the_nodes_link() {
+    let shortages = [(30, 1, 3), (2, 2, 2), (30, 2, 3)].map(|(congested_peers, congested_addresses, addresses)| {
+        let mut node = Node::new(Shortage::Link);
+        (0..5).for_each(|_| {
+            node.handle(0.1, Pressure { congested_peers, congested_addresses, addresses, ..Pressure::default() })
+        });
+        node.governor.shortage()
+    });
+    assert_eq!(shortages, [None, None, Some(Shortage::Link)]);
+}

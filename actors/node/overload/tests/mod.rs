@@ -1,0 +1,9 @@
+//! Tests of the overload protection in virtual time, with a model of a node's load.
+
+mod admission;
+mod governor;
+mod relief;
+
+use std::time::Duration;
+
+const TICK: Duration = Duration::from_millis(200);
