@@ -52,6 +52,7 @@ macro_rules! counts {
     ($($(#[$doc:meta])* $name:ident,)*) => {
         /// Events of a period.
         #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+        #[serde(default)]
         pub struct Counts {
             $($(#[$doc])* pub $name: u64,)*
             /// Received frames by simulcast layer, from the lowest.
@@ -60,6 +61,10 @@ macro_rules! counts {
             pub join: Histogram,
             /// Time from sending an audio packet or the end of a frame to its arrival at the receiver's socket.
             pub delay: Histogram,
+            /// The same for audio alone.
+            pub audio_delay: Histogram,
+            /// The same for video alone.
+            pub video_delay: Histogram,
             /// The same for chat messages.
             pub chat_delay: Histogram,
             /// Time by which the generator was behind its schedule.
@@ -75,6 +80,8 @@ macro_rules! counts {
                 self.frames.iter_mut().zip(other.frames).for_each(|(sum, frames)| *sum += frames);
                 self.join.add(&other.join);
                 self.delay.add(&other.delay);
+                self.audio_delay.add(&other.audio_delay);
+                self.video_delay.add(&other.video_delay);
                 self.chat_delay.add(&other.chat_delay);
                 self.lateness.add(&other.lateness);
                 other.reasons.iter().for_each(|(reason, count)| self.add_reason(reason.clone(), *count));
@@ -100,6 +107,10 @@ counts! {
     packets_received,
     /// Media packets that did not arrive in time, even after NACKs.
     packets_lost,
+    /// Received audio packets among these.
+    audio_received,
+    /// Lost audio packets among these.
+    audio_lost,
     /// Media packets that arrived after later ones.
     packets_repaired,
     /// Packets that were sent again after a NACK.
@@ -142,6 +153,9 @@ pub struct Sample {
     pub connected: u64,
     /// Tracks of which a packet has arrived recently, over all receivers.
     pub tracks: u64,
+    /// Subscribed audio tracks of which no packet has arrived recently. Their losses would show only with the next packet.
+    #[serde(default)]
+    pub silent_tracks: u64,
     /// Share of the time that the busiest thread spent on a CPU, thousandths.
     pub busy_permille: u64,
 }
@@ -152,6 +166,7 @@ impl Sample {
         self.counts.add(&other.counts);
         self.connected += other.connected;
         self.tracks += other.tracks;
+        self.silent_tracks += other.silent_tracks;
         self.busy_permille = self.busy_permille.max(other.busy_permille);
     }
 }

@@ -90,6 +90,10 @@ impl Person {
         self.receiver.flowing_tracks(now_us)
     }
 
+    pub(crate) fn silent_tracks(&self, now_us: i64) -> usize {
+        self.receiver.silent_tracks(now_us)
+    }
+
     pub(crate) fn handle_signal(&mut self, message: &Response, turn: &mut Turn) {
         if let (Response::SubscribedQualityUpdate(update), Some(sender)) = (message, &mut self.sender) {
             sender.handle_subscribed(update);

@@ -67,6 +67,7 @@ pub(crate) struct Period {
     pub(crate) length: Duration,
     pub(crate) counts: Counts,
     connected: u64,
+    silent_tracks: u64,
     tracks: Series,
     busy: Series,
     cores: Series,
@@ -85,6 +86,7 @@ impl Period {
         self.length += *length;
         self.counts.add(&sample.counts);
         self.connected = sample.connected;
+        self.silent_tracks = sample.silent_tracks;
         self.tracks.add(sample.tracks as f64);
         self.busy.add(sample.busy_permille as f64 / 10.0);
         if !nodes.is_empty() {
@@ -117,6 +119,29 @@ impl Percentiles {
     }
 }
 
+/// Loss and delay of sound or of video.
+#[derive(Clone, Copy, Debug, Serialize)]
+pub(crate) struct MediaFigures {
+    pub(crate) packets: u64,
+    pub(crate) loss_percent: Option<f64>,
+    pub(crate) delay_ms: Option<Percentiles>,
+}
+
+impl MediaFigures {
+    fn audio(counts: &Counts) -> Self {
+        Self::new(counts.audio_received, counts.audio_lost, &counts.audio_delay)
+    }
+
+    fn video(counts: &Counts) -> Self {
+        let received = counts.packets_received.saturating_sub(counts.audio_received);
+        Self::new(received, counts.packets_lost.saturating_sub(counts.audio_lost), &counts.video_delay)
+    }
+
+    fn new(packets: u64, lost: u64, delay: &Histogram) -> Self {
+        Self { packets, loss_percent: percent(lost, packets + lost), delay_ms: Percentiles::of(delay) }
+    }
+}
+
 /// Cores that one server process has used.
 #[derive(Clone, Debug, Serialize)]
 pub(crate) struct NodeFigures {
@@ -143,6 +168,11 @@ pub(crate) struct Figures {
     pub(crate) loss_percent: Option<f64>,
     pub(crate) repaired_percent: Option<f64>,
     pub(crate) delay_ms: Option<Percentiles>,
+    pub(crate) audio: MediaFigures,
+    pub(crate) video: MediaFigures,
+    /// Sound from the first join on, and not only during the measurement.
+    pub(crate) audio_with_joins: MediaFigures,
+    pub(crate) silent_tracks: u64,
     /// Shares of the received frames by layer, from the lowest.
     pub(crate) layers_percent: [Option<f64>; 3],
     /// Frames in the size of their tiles, as a share of those that the tiles need.
@@ -191,6 +221,10 @@ impl Figures {
             loss_percent: percent(counts.packets_lost, packets),
             repaired_percent: percent(counts.packets_repaired, packets),
             delay_ms: Percentiles::of(&counts.delay),
+            audio: MediaFigures::audio(counts),
+            video: MediaFigures::video(counts),
+            audio_with_joins: MediaFigures::audio(whole),
+            silent_tracks: period.silent_tracks,
             layers_percent: counts.frames.map(|frames| percent(frames, counts.frames.iter().sum())),
             frames_percent: percent(counts.frames_as_wanted * 1_000, counts.milliframes_wanted)
                 .map(|share| share.min(100.0)),

@@ -17,8 +17,18 @@ type Line = (&'static str, fn(&Point) -> Option<f64>);
 const PLOTS: [(&str, &[Line]); 6] = [
     ("People", &[("connected", |point| Some(point.connected as f64))]),
     ("CPU, cores", &[("nodes", |point| point.server_cores), ("generator", |point| Some(point.generator_cores))]),
-    ("Delay, ms", &[("p50", |point| Some(point.delay_ms?.p50)), ("p95", |point| Some(point.delay_ms?.p95))]),
-    ("Loss, %", &[("after retransmissions", |point| point.loss_percent)]),
+    (
+        "Delay, ms",
+        &[
+            ("p50", |point| Some(point.delay_ms?.p50)),
+            ("sound p95", |point| Some(point.audio.delay_ms?.p95)),
+            ("video p95", |point| Some(point.video.delay_ms?.p95)),
+        ],
+    ),
+    (
+        "Loss after retransmissions, %",
+        &[("sound", |point| point.audio.loss_percent), ("video", |point| point.video.loss_percent)],
+    ),
     ("Traffic, Mbit/s", &[("received", |point| Some(point.received_mbps)), ("sent", |point| Some(point.sent_mbps))]),
     (
         "Layers, % of the frames",

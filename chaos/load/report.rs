@@ -1,7 +1,7 @@
 //! The result of a test: its JSON, and the tables of the terminal and the HTML page.
 
 use crate::error::Error;
-use crate::figures::{Figures, Percentiles};
+use crate::figures::{Figures, MediaFigures, Percentiles};
 use crate::plan::Plan;
 use crate::preset::Preset;
 use crate::schedule::{Limit, Schedule, Step};
@@ -17,6 +17,9 @@ pub(crate) struct Point {
     pub(crate) connected: u64,
     pub(crate) loss_percent: Option<f64>,
     pub(crate) delay_ms: Option<Percentiles>,
+    pub(crate) audio: MediaFigures,
+    pub(crate) video: MediaFigures,
+    pub(crate) frames_percent: Option<f64>,
     pub(crate) layers_percent: [Option<f64>; 3],
     pub(crate) received_mbps: f64,
     pub(crate) sent_mbps: f64,
@@ -30,6 +33,9 @@ impl Point {
             connected,
             loss_percent,
             delay_ms,
+            audio,
+            video,
+            frames_percent,
             layers_percent,
             received_mbps,
             sent_mbps,
@@ -43,6 +49,9 @@ impl Point {
             connected,
             loss_percent,
             delay_ms,
+            audio,
+            video,
+            frames_percent,
             layers_percent,
             received_mbps,
             sent_mbps,
@@ -103,6 +112,10 @@ fn percentiles(values: Option<Percentiles>) -> String {
     values.map_or("-".into(), |Percentiles { p50, p95, p99 }| {
         format!("p50 {p50:.1} ms, p95 {p95:.1} ms, p99 {p99:.1} ms")
     })
+}
+
+fn media(figures: MediaFigures) -> String {
+    format!("{} lost; {}", number(figures.loss_percent, 2, " %"), percentiles(figures.delay_ms))
 }
 
 impl Report {
@@ -195,7 +208,10 @@ impl Report {
             ),
         );
         row("delay", percentiles(figures.delay_ms));
+        row("sound", format!("{}; {} tracks silent", media(figures.audio), figures.silent_tracks));
+        row("sound, with the joins", media(figures.audio_with_joins));
         if let Some(share) = figures.frames_percent {
+            row("video", media(figures.video));
             let layers = SIMULCAST.iter().zip(figures.layers_percent);
             let layers: Vec<_> =
                 layers.map(|(layer, share)| format!("{}p {}", layer.height, number(share, 0, " %"))).collect();

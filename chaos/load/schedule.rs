@@ -224,8 +224,13 @@ pub(crate) mod tests {
         let mut schedule = Schedule::new(plan.clone());
         for second in 1.. {
             let (people, counts) = (schedule.people(), Counts { packets_received: 100, ..Counts::default() });
-            let mut sample =
-                Sample { counts, connected: people as u64, tracks: plan.tracks_of(people), busy_permille: 100 };
+            let mut sample = Sample {
+                counts,
+                connected: people as u64,
+                tracks: plan.tracks_of(people),
+                silent_tracks: 0,
+                busy_permille: 100,
+            };
             change(people, second, &mut sample);
             let nodes = vec![NodeCpu { name: "<one>".into(), cores: people as f64 / 1_000.0, capacity: Some(1.0) }];
             if schedule.handle(&Tick { length: Duration::from_secs(1), sample, nodes }, Duration::from_secs(second))

@@ -169,6 +169,7 @@ impl Worker {
         Ok(Sample {
             connected: people().filter(|person| person.is_connected()).count() as u64,
             tracks: people().map(|person| person.flowing_tracks(self.turn.now_us) as u64).sum(),
+            silent_tracks: people().map(|person| person.silent_tracks(self.turn.now_us) as u64).sum(),
             busy_permille: cpu_us / (since.elapsed().as_millis() as u64).max(1),
             counts: Counts { cpu_us, ..std::mem::take(&mut self.turn.counts) },
         })

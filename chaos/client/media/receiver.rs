@@ -107,6 +107,11 @@ impl Receiver {
         }
     }
 
+    /// Number of audio tracks of which no packet has arrived recently.
+    pub(crate) fn silent_tracks(&self, now_us: i64) -> usize {
+        self.streams.iter().filter(|stream| stream.track.kind == MediaKind::Audio && !stream.is_flowing(now_us)).count()
+    }
+
     fn position(&self, ssrc: u32) -> Option<usize> {
         self.routes.binary_search_by_key(&ssrc, |(ssrc, _)| *ssrc).ok().map(|at| self.routes[at].1)
     }

@@ -105,7 +105,7 @@ impl Stream {
                     nack_us: 0,
                 });
             } else {
-                counts.packets_lost += 1;
+                self.count_lost(1, counts);
             }
         }
         let Some(stamp) = stamp else { return };
@@ -113,7 +113,7 @@ impl Stream {
         if let Some((before, _)) = self.latest.filter(|(before, _)| before.layer == stamp.layer)
             && (gap.is_none() || self.track.kind == MediaKind::Audio)
         {
-            counts.packets_lost += u64::from(stamp.number.saturating_sub(before.number)).saturating_sub(missed + 1);
+            self.count_lost(u64::from(stamp.number.saturating_sub(before.number)).saturating_sub(missed + 1), counts);
         }
         self.latest = Some((stamp, at_us));
         self.count(header.marker, stamp, at_us, counts);
@@ -144,11 +144,21 @@ impl Stream {
         counts.packets_received += 1;
         let is_frame = marker && self.track.kind == MediaKind::Video;
         if is_frame || self.track.kind == MediaKind::Audio {
+            let of_kind = if is_frame { &mut counts.video_delay } else { &mut counts.audio_delay };
+            of_kind.record_us(stamp.delay_us(at_us));
             counts.delay.record_us(stamp.delay_us(at_us));
+            counts.audio_received += u64::from(!is_frame);
         }
         if let Some(frames) = counts.frames.get_mut(usize::from(stamp.layer)).filter(|_| is_frame) {
             *frames += 1;
             counts.frames_as_wanted += u64::from(usize::from(stamp.layer) >= self.wanted_layer);
+        }
+    }
+
+    fn count_lost(&self, packets: u64, counts: &mut Counts) {
+        counts.packets_lost += packets;
+        if self.track.kind == MediaKind::Audio {
+            counts.audio_lost += packets;
         }
     }
 
@@ -161,7 +171,7 @@ impl Stream {
         let is_video = self.track.kind == MediaKind::Video;
         let wait_us = if is_video { VIDEO_WAIT_US } else { AUDIO_WAIT_US };
         let lost = self.missing.extract_if(.., |missing| now_us - missing.since_us > wait_us).count();
-        counts.packets_lost += lost as u64;
+        self.count_lost(lost as u64, counts);
         if lost > 0 && is_video && self.next_pli_us <= now_us {
             self.next_pli_us = now_us + PLI_INTERVAL_US;
             rtcp::pli(out, sender, self.track.ssrc);
