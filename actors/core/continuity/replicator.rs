@@ -250,7 +250,7 @@ impl Replicator {
         self.version += 1;
         self.pending.push_back((self.version, now));
         for (member, follower) in &mut self.followers {
-            if follower.takes(self.version, weight, now) {
+            if follower.takes(self.version, (changes, weight), now) {
                 let (to, changes) = (member.clone(), changes.to_vec());
                 self.outs.push_back(ReplicatorEffect::Changes { to, after, version: self.version, changes });
             }
@@ -262,6 +262,9 @@ impl Replicator {
         let of_this = self.begun <= *epoch && *epoch <= self.epoch;
         let Some(follower) = self.followers.get_mut(from).filter(|_| of_this) else { return };
         follower.received(version, now);
+        if let Some((after, version, changes)) = follower.take_backlog() {
+            self.outs.push_back(ReplicatorEffect::Changes { to: from.clone(), after, version, changes });
+        }
         self.confirm();
         self.release(now);
     }
@@ -320,8 +323,11 @@ impl Replicator {
 
     /// Handles deadlines.
     pub(crate) fn tick(&mut self, now: Instant) {
-        for follower in self.followers.values_mut() {
-            follower.tick(now);
+        for (member, follower) in &mut self.followers {
+            if let Some(version) = follower.tick(now) {
+                let to = member.clone();
+                self.outs.push_back(ReplicatorEffect::Changes { to, after: version, version, changes: Vec::new() });
+            }
         }
         self.drop_useless();
         self.mention(|follower| follower.is_quiet(now), now);
@@ -332,7 +338,7 @@ impl Replicator {
     fn mention(&mut self, is_due: impl Fn(&Follower) -> bool, now: Instant) {
         let version = self.version;
         for (member, follower) in &mut self.followers {
-            if is_due(follower) && follower.takes(version, 0, now) {
+            if is_due(follower) && follower.takes(version, (&[], 0), now) {
                 let to = member.clone();
                 self.outs.push_back(ReplicatorEffect::Changes { to, after: version, version, changes: Vec::new() });
             }

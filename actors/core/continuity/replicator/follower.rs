@@ -1,14 +1,18 @@
 //! Replication state of one node that follows a room: its last acknowledged version, and the changes in flight.
 
+use crate::continuity::document::Change;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
 
-/// Versions in flight to one node. Beyond this a snapshot follows once they are acknowledged.
+/// Versions in flight to one node. Further changes wait, and follow in one message once these are acknowledged.
 pub(crate) const REPLICA_WINDOW_VERSIONS: usize = 256;
-/// Bytes in flight to one node for one room, an eighth of a link's window. Beyond this a snapshot follows as well.
+/// Bytes in flight or waiting for one node and room, an eighth of a link's window. Beyond this a snapshot follows instead.
 pub(crate) const REPLICA_WINDOW_BYTES: usize = starling_cluster_types::WINDOW_BYTES / 8;
-/// Without an acknowledgement for this long, messages count as lost, and a snapshot is sent.
+/// Without an acknowledgement for this long, an empty change asks for one. A node that has missed a message answers with a
+/// request for a snapshot; a node that is only slow is spared that work.
 pub(crate) const REPLICA_RECEIPT_MAX: Duration = Duration::from_secs(2);
+/// Unanswered empty changes after which a snapshot is sent all the same: a released node requests one only once.
+pub(crate) const REPLICA_REMINDERS_MAX: u32 = 4;
 /// Interval between two snapshots for one node.
 pub(crate) const REPLICA_SNAPSHOT_PAUSE: Duration = Duration::from_millis(20);
 /// A node without changes is sent an empty one this often, so that it keeps its replica.
@@ -57,6 +61,10 @@ pub(crate) struct Flight {
     at: Instant,
     /// A version was skipped. A snapshot follows once nothing is in flight.
     overflowed: bool,
+    /// Changes after `last` that wait for the window, and the version that they lead to. `bytes` includes them.
+    backlog: Option<(u64, Vec<Change>)>,
+    /// Empty changes since the last acknowledgement.
+    reminders: u32,
 }
 
 impl Follower {
@@ -102,21 +110,35 @@ impl Follower {
     /// Registers a snapshot as sent. Changes follow from here on.
     pub(crate) fn sends_snapshot(&mut self, version: u64, now: Instant) {
         let sent = VecDeque::from([(version, 0)]);
-        self.progress = Progress::Following(Flight { sent, bytes: 0, last: version, at: now, overflowed: false });
+        self.progress = Progress::Following(Flight {
+            sent,
+            bytes: 0,
+            last: version,
+            at: now,
+            overflowed: false,
+            backlog: None,
+            reminders: 0,
+        });
         (self.was_sent, self.begun_at) = (version, version);
         self.rests_until = now + REPLICA_SNAPSHOT_PAUSE;
     }
 
     /// Registers the changes of a version as sent. Returns `false` if they must not be sent, because a snapshot is due or the window
     /// is full.
-    pub(crate) fn takes(&mut self, version: u64, weight: usize, now: Instant) -> bool {
+    pub(crate) fn takes(&mut self, version: u64, (changes, weight): (&[Change], usize), now: Instant) -> bool {
         let Progress::Following(flight) = &mut self.progress else { return false };
         if flight.overflowed {
             return false;
         }
-        if flight.sent.len() >= REPLICA_WINDOW_VERSIONS || flight.bytes + weight > REPLICA_WINDOW_BYTES {
-            flight.overflowed = true;
+        if flight.bytes + weight > REPLICA_WINDOW_BYTES {
+            (flight.overflowed, flight.backlog) = (true, None);
             self.drained(now);
+            return false;
+        }
+        if flight.sent.len() >= REPLICA_WINDOW_VERSIONS || flight.backlog.is_some() {
+            let (latest, backlog) = flight.backlog.get_or_insert_default();
+            backlog.extend_from_slice(changes);
+            (*latest, flight.bytes) = (version, flight.bytes + weight);
             return false;
         }
         if flight.sent.is_empty() {
@@ -138,10 +160,19 @@ impl Follower {
         while let Some((_, weight)) = flight.sent.pop_front_if(|(sent, _)| *sent <= version) {
             flight.bytes -= weight;
         }
-        flight.at = now;
+        (flight.at, flight.reminders) = (now, 0);
         self.has = self.has.max(version);
         self.is_over_limit = false;
         self.drained(now);
+    }
+
+    /// Registers the waiting changes as sent, once nothing is in flight. Returns them with the versions before and after them.
+    pub(crate) fn take_backlog(&mut self) -> Option<(u64, u64, Vec<Change>)> {
+        let Progress::Following(flight) = &mut self.progress else { return None };
+        let (version, changes) = flight.backlog.take_if(|_| flight.sent.is_empty())?;
+        flight.sent.push_back((version, flight.bytes));
+        self.was_sent = version;
+        Some((std::mem::replace(&mut flight.last, version), version, changes))
     }
 
     /// Schedules the snapshot that replaces a skipped version, once nothing is in flight.
@@ -159,14 +190,19 @@ impl Follower {
         matches!(&self.progress, Progress::Following(flight) if flight.sent.is_empty() && now >= flight.at + REPLICA_KEEPALIVE)
     }
 
-    pub(crate) fn tick(&mut self, now: Instant) {
+    /// Handles deadlines. Returns the version whose acknowledgement an empty change has to ask for.
+    pub(crate) fn tick(&mut self, now: Instant) -> Option<u64> {
         self.target_until = self.target_until.filter(|until| now < *until);
-        if let Progress::Following(flight) = &self.progress
-            && !flight.sent.is_empty()
-            && now >= flight.at + REPLICA_RECEIPT_MAX
-        {
-            self.progress = Progress::Due { at: now };
+        let Progress::Following(flight) = &mut self.progress else { return None };
+        if flight.sent.is_empty() || now < flight.at + REPLICA_RECEIPT_MAX {
+            return None;
         }
+        if flight.reminders >= REPLICA_REMINDERS_MAX {
+            self.progress = Progress::Due { at: now };
+            return None;
+        }
+        (flight.at, flight.reminders) = (now, flight.reminders + 1);
+        Some(flight.last)
     }
 
     pub(crate) fn next_deadline(&self) -> Instant {

@@ -4,7 +4,7 @@ use super::*;
 use crate::continuity::document::{Document, SessionRecord};
 use crate::continuity::replicas::{ReplicaEffect, Replicas};
 use crate::continuity::replicator::follower::{
-    REPLICA_KEEPALIVE, REPLICA_RECEIPT_MAX, REPLICA_WINDOW_BYTES, REPLICA_WINDOW_VERSIONS,
+    REPLICA_KEEPALIVE, REPLICA_RECEIPT_MAX, REPLICA_REMINDERS_MAX, REPLICA_WINDOW_BYTES, REPLICA_WINDOW_VERSIONS,
 };
 use crate::continuity::wire::Message;
 use proptest::prelude::*;
@@ -149,7 +149,7 @@ fn the_only_replica_is_kept() {
 }
 
 #[test]
-fn a_full_window_is_followed_by_a_snapshot() {
+fn changes_beyond_a_full_window_follow_in_one_message() {
     let now = crate::tests::now();
     let mut room = followed(now);
     for protocol in 0..=i32::try_from(REPLICA_WINDOW_VERSIONS).unwrap() {
@@ -167,7 +167,9 @@ fn a_full_window_is_followed_by_a_snapshot() {
     let later = now + REPLICA_RETRY;
     room.acknowledged(&member("ND_b"), &epoch(1), last_sent, later);
     let version = room.version();
-    assert_eq!(all(&mut room, later).last(), Some(&ReplicatorEffect::Snapshot { to: member("ND_b"), version }));
+    let changes = vec![change(1, i32::try_from(REPLICA_WINDOW_VERSIONS).unwrap()), change(1, -1)];
+    let backlog = ReplicatorEffect::Changes { to: member("ND_b"), after: last_sent, version, changes };
+    assert_eq!(all(&mut room, later), [backlog, released(last_sent, 0)]);
     room.acknowledged(&member("ND_b"), &epoch(1), version, later);
     assert_eq!(room.released(), version);
 }
@@ -277,9 +279,13 @@ fn an_idle_replica_is_kept_by_empty_changes() {
     assert_eq!(quiet, now + REPLICA_KEEPALIVE);
     room.tick(quiet);
     let mention = ReplicatorEffect::Changes { to: member("ND_b"), after: 1, version: 1, changes: Vec::new() };
-    assert_eq!(all(&mut room, quiet), [mention]);
-    room.tick(quiet + REPLICA_RECEIPT_MAX);
-    let again = all(&mut room, quiet + REPLICA_RECEIPT_MAX);
+    let mut at = quiet;
+    for _ in 0..=REPLICA_REMINDERS_MAX {
+        assert_eq!(all(&mut room, at), std::slice::from_ref(&mention), "a slow node is sent no snapshot");
+        at += REPLICA_RECEIPT_MAX;
+        room.tick(at);
+    }
+    let again = all(&mut room, at);
     assert_eq!(
         again,
         [ReplicatorEffect::Snapshot { to: member("ND_b"), version: 1 }],

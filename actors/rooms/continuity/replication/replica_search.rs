@@ -15,18 +15,21 @@ use starling_runtime::encoding::{decode, encode};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::timeout;
+use tokio::sync::watch;
+use tokio::time::{sleep, timeout};
 
 /// First-ranked nodes (`starling_placement::ranked`) that are asked for a replica of a room whose host was lost, besides the node
 /// that reported the loss. Hosts choose the standby by the same rank, and may have missed some nodes during a partition.
 pub(crate) const SEARCH_FIRST: usize = 6;
-/// Timeout for fetching a replica from the node that reported one. Then the room starts without it.
+/// Time for the node that reported a replica, once another replica is found. A later answer is merged into the running room.
 pub(crate) const FETCH_TIMEOUT: Duration = Duration::from_millis(500);
-/// Timeout for nodes that may have another replica.
+/// The same for nodes that may have another replica.
 pub(crate) const SEARCH_TIMEOUT: Duration = Duration::from_millis(250);
-const _: () = assert!(
-    FETCH_TIMEOUT.as_millis() + SEARCH_TIMEOUT.as_millis() < starling_placement::limits::ASSIGN_TIMEOUT.as_millis()
-);
+/// Time for a linked node while no replica is found: a room that starts late is better than one without its state.
+const SLOW_FETCH_TIMEOUT: Duration = Duration::from_secs(5);
+const _: () = assert!(2 * SLOW_FETCH_TIMEOUT.as_millis() <= starling_placement::limits::RESCUE_EXTENSION.as_millis());
+/// Pause before a running room asks a node again that has not answered.
+const LATE_FETCH_RETRY: Duration = Duration::from_secs(1);
 
 /// A replica, with the epoch under which its host served the room.
 type Replica = (Epoch, Document);
@@ -54,9 +57,20 @@ pub(crate) async fn search(
     let ranks = linked.into_iter().enumerate();
     let (first, others): (Vec<_>, Vec<_>) = ranks.partition(|(rank, peer)| *rank < SEARCH_FIRST || peer == copy_at);
     for nodes in [first, others] {
+        let is_found = &watch::Sender::new(result.replica.is_some());
         let fetched = |(_, peer): (usize, MemberId)| async move {
             let within = if peer == *copy_at { FETCH_TIMEOUT } else { SEARCH_TIMEOUT };
-            let answer = fetch(context, &peer, (room, None), within).await;
+            let within = within + context.cluster.view().borrow().round_trip(&peer);
+            let is_dispensable = async {
+                sleep(within).await;
+                is_found.subscribe().wait_for(|is_found| *is_found).await.is_ok()
+            };
+            let answer = tokio::select! {
+                biased;
+                answer = fetch(context, &peer, (room, None), SLOW_FETCH_TIMEOUT) => answer,
+                true = is_dispensable => None,
+            };
+            is_found.send_modify(|is_found| *is_found |= matches!(answer, Some(Some(_))));
             (peer, answer)
         };
         for (peer, answer) in join_all(nodes.into_iter().map(fetched)).await {
@@ -80,7 +94,8 @@ pub(crate) async fn merge_late_replicas(context: Arc<NodeContext>, room: String,
         while context.served.contains_key(&room) {
             let linked = linked_nodes(&view.borrow_and_update(), &room);
             for node in late.unasked(linked) {
-                let Some(replica) = fetch(&context, &node, (&room, Some(late.started())), SEARCH_TIMEOUT).await else {
+                let Some(replica) = fetch(&context, &node, (&room, Some(late.started())), SLOW_FETCH_TIMEOUT).await
+                else {
                     continue;
                 };
                 if late.answered(node, replica.as_ref().map(age))
@@ -89,7 +104,7 @@ pub(crate) async fn merge_late_replicas(context: Arc<NodeContext>, room: String,
                     merge_late(&context, &room, replica).await;
                 }
             }
-            if view.changed().await.is_err() {
+            if matches!(timeout(LATE_FETCH_RETRY, view.changed()).await, Ok(Err(_))) {
                 return;
             }
         }
@@ -131,7 +146,13 @@ async fn fetch(
 ) -> Option<Option<Replica>> {
     let call = encode(&Call::Fetch { room: room.to_owned(), started: started.cloned() }).ok()?;
     let within = within + context.cluster.view().borrow().round_trip(from);
-    let answer = context.cluster.call(from, REPLICATION, call, within).await;
+    let mut view = context.cluster.view();
+    let is_lost = |view: &Arc<View>| view.alive(from).is_none_or(|node| node.link == LinkState::Unresponsive);
+    let answer = tokio::select! {
+        biased;
+        answer = context.cluster.call(from, REPLICATION, call, within) => answer,
+        true = async { view.wait_for(is_lost).await.is_ok() } => return None,
+    };
     let answer =
         answer.inspect_err(|error| tracing::info!(%room, keeper = %from, %error, "replica of a room not fetched"));
     decode(&answer.ok()?).ok()
