@@ -25,6 +25,7 @@ mod single_node;
 pub use node::{Cluster, JoinError};
 pub use single_node::SingleNode;
 pub use starling_cluster_types::{View, member, view};
+pub use starling_heartbeats as heartbeats;
 
 /// Hexadecimal text, for comparing encoded messages with those of released versions.
 #[cfg(test)]

@@ -5,9 +5,9 @@ use std::sync::{Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 /// Interval at which the process notes that it runs.
-const BEAT: Duration = Duration::from_millis(200);
+const BEAT: Duration = Duration::from_millis(100);
 /// A longer gap between two beats is a stall. No host is replaced sooner.
-const GAP_MAX: Duration = Duration::from_millis(600);
+const GAP_MAX: Duration = Duration::from_millis(250);
 /// Time after a stall in which links return and placement retires the replaced rooms.
 const DOUBT: Duration = Duration::from_secs(10);
 
@@ -42,7 +42,7 @@ mod tests {
         let (stalls, start) = (Stalls::default(), clock::now());
         assert!(!stalls.beat(start) && !stalls.beat(start + BEAT));
         let woken = start + Duration::from_secs(1);
-        let doubts = (0..100).take_while(|beats| stalls.beat(woken + BEAT * *beats)).count();
-        assert_eq!(doubts, 50);
+        let doubts = (0..200).take_while(|beats| stalls.beat(woken + BEAT * *beats)).count();
+        assert_eq!(doubts, 100);
     }
 }

@@ -315,6 +315,13 @@ pub enum PlacementEvent {
         /// The silent host.
         host: MemberId,
     },
+    /// This node has taken a room from a host that answered again before the membership declared it dead.
+    NeedlessTakeover {
+        /// The room's name.
+        room: String,
+        /// The former host.
+        from: MemberId,
+    },
     /// This directory node found no host for a room.
     NoCapacity {
         /// The room's name.

@@ -305,6 +305,8 @@ impl Roles {
             Message::Abort { room, epoch } => host.aborted(context, &from, &room, &epoch),
             Message::Migrated { room, epoch } => host.migrated(context, &from, room, epoch),
             Message::Orphaned { room, epoch, host } => directory.report_orphan(context, &from, room, epoch, host),
+            Message::Replaces { room, epoch, host: former } => host.replaces(&room, epoch, former),
+            Message::TakenOver { room, epoch } => host.taken_over(context, &from, room, epoch),
             Message::Pinned { room } => directory.postpone_rebalance(context, &from, &room),
             Message::Placed { room, epoch } => orphan_reports.placed(&room, &epoch),
         }

@@ -26,6 +26,11 @@ pub const SETTLE_CHANGES_MAX: usize = 32;
 pub const WAITING_MAX: usize = 65_536;
 /// A host that has not acknowledged an assignment within this time is skipped.
 pub const ASSIGN_TIMEOUT: Duration = Duration::from_millis(800);
+/// A host that continues a room gets this much longer while its link is up. It may be slow or wait for a replica, and the next host
+/// would find neither the replica that this one has taken, nor the checkpoints.
+pub const RESCUE_EXTENSION: Duration = Duration::from_secs(10);
+/// A host repeats for this long that it has taken over a room, once the former host has returned. Their link may open later.
+pub const TAKEOVER_NOTICE_PERIOD: Duration = Duration::from_secs(5);
 /// Hosts that a directory node tries for one room. Then the waiting locate requests fail.
 pub const ASSIGN_TRIES_MAX: usize = 5;
 /// Times that a directory node repeats one assignment because the host has recorded a higher epoch. Each repetition

@@ -3,7 +3,7 @@
 use crate::rendezvous::{NodeKey, RoomKey, weight};
 use crate::standby::{first_by_rank, is_draining, needs_subroom_node, standby_among};
 use starling_cluster_types::View;
-use starling_cluster_types::member::{LinkState, Member, MemberId, NodeMetadata, Role};
+use starling_cluster_types::member::{LinkState, Member, MemberId, MemberState, NodeMetadata, Role};
 use starling_protocol::subroom::is_subroom;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -67,7 +67,12 @@ pub(super) struct Membership {
 
 impl Membership {
     /// Stores a view; returns the change of the living members, the directory nodes or the draining members.
-    pub(super) fn update(&mut self, view: Arc<View>) -> Option<Change> {
+    pub(super) fn update(&mut self, mut view: Arc<View>) -> Option<Change> {
+        // An unresponsive member counts as dead here, so that neither its rooms nor its share of the directory wait for the membership.
+        if view.living().any(|member| member.link == LinkState::Unresponsive) {
+            let members = Arc::make_mut(&mut view).members.values_mut();
+            members.filter(|it| it.link == LinkState::Unresponsive).for_each(|it| it.state = MemberState::Dead);
+        }
         let living: BTreeSet<MemberId> = view.living().map(|member| member.id.clone()).collect();
         let draining = view.living().filter(|member| is_draining(member)).map(|member| member.id.clone()).collect();
         let directory_nodes = DirectoryNodes::new(&view);
@@ -118,6 +123,20 @@ impl Membership {
     pub(super) fn has_ended(&self, id: &MemberId) -> bool {
         let known = self.view.as_ref().and_then(|view| view.members.get(&id.node_id));
         known.is_some_and(|member| member.id.boot_id > id.boot_id || (member.id == *id && !member.is_alive()))
+    }
+
+    /// Whether the member's heartbeats have stopped, and the membership has not declared it dead yet.
+    pub(super) fn is_unresponsive(&self, id: &MemberId) -> bool {
+        self.link(id) == Some(LinkState::Unresponsive)
+    }
+
+    /// Whether messages of the member arrive.
+    pub(super) fn is_reachable(&self, id: &MemberId) -> bool {
+        matches!(self.link(id), Some(LinkState::Own | LinkState::Up))
+    }
+
+    fn link(&self, id: &MemberId) -> Option<LinkState> {
+        self.view.as_ref()?.members.get(&id.node_id).filter(|member| member.id == *id).map(|member| member.link)
     }
 
     /// Whether this node drains.

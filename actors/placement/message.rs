@@ -205,6 +205,22 @@ pub enum Message {
         /// The room's name.
         room: String,
     },
+    /// From the directory node, after [`Message::Assign`]: the assignment replaces an unresponsive host.
+    Replaces {
+        /// The room's name.
+        room: String,
+        /// The epoch of the assignment.
+        epoch: Epoch,
+        /// The unresponsive host.
+        host: MemberId,
+    },
+    /// From the new host to the replaced one, once that answers again: retire the room.
+    TakenOver {
+        /// The room's name.
+        room: String,
+        /// The epoch of the assignment.
+        epoch: Epoch,
+    },
 }
 
 /// An operator's request to move a room.
@@ -426,6 +442,8 @@ impl Message {
             | Self::Migrated { room, .. }
             | Self::Orphaned { room, .. }
             | Self::Pinned { room }
+            | Self::Replaces { room, .. }
+            | Self::TakenOver { room, .. }
             | Self::Placed { room, .. } => Some(room),
             Self::Register { .. } | Self::Probe { .. } | Self::ProbeVia { .. } | Self::ProbeAnswer { .. } => None,
         }

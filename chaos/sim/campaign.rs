@@ -150,7 +150,7 @@ pub fn shrink(seed: u64, plan: &Plan) -> Option<(Plan, Violation)> {
 pub fn summary(outcome: &Outcome) -> String {
     let Report { migration_fault_hits, faults, .. } = outcome.totals;
     let of = &outcome.totals;
-    let [deaths, partitions, pauses, links, drains, duplicates] = faults;
+    let [deaths, partitions, pauses, links, drains, duplicates, private, public, overloads] = faults;
     let phases = ["requested", "replicating", "replicated", "freezing", "synced", "committed", "serving"];
     let migration_fault_hits: Vec<String> =
         phases.iter().zip(migration_fault_hits).map(|(phase, hits)| format!("{phase} {hits}")).collect();
@@ -158,6 +158,11 @@ pub fn summary(outcome: &Outcome) -> String {
         format!(
             "{deaths} deaths, {partitions} partitions, {pauses} pauses, {links} broken links, {drains} drains and {duplicates} \
              duplicate nodes at random"
+        ),
+        format!("{private} private and {public} public links cut, {overloads} overloaded nodes"),
+        format!(
+            "{} times a node found a host unresponsive, {} needless takeovers",
+            of.unresponsive, of.needless_takeovers
         ),
         format!(
             "{} rooms placed, {} placed again, {} conflicts, {} merged, {} replicas merged late",

@@ -28,7 +28,9 @@ impl World {
     /// Whether packets of the client reach the node.
     pub(crate) fn client_reaches(&self, client: usize, node: usize) -> bool {
         let side = self.clients[client].side;
-        self.nodes[node].runs(self.now) && side.is_none_or(|side| self.network.side[node] == side)
+        self.nodes[node].runs(self.now)
+            && self.network.private_until[node] <= self.now
+            && side.is_none_or(|side| self.network.side[node] == side)
     }
 
     pub(crate) fn connected_node(&self, client: usize) -> Option<usize> {

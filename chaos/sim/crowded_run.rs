@@ -1,7 +1,8 @@
 //! Clusters that are too small for their rooms: no placement exceeds a node's capacity, although directory nodes decide
 //! at the same time and with outdated metadata. Once most participants have left, the remaining rooms are placed.
 //!
-//! Only placements are checked: participants who join a running room may exceed the declared capacity.
+//! Only placements of new rooms are checked: rooms that have lost their host, and participants who join a running room, may
+//! exceed the declared capacity.
 
 use crate::client::Stage;
 use crate::node::egress_tenths;

@@ -109,8 +109,9 @@ impl World {
     fn send(&mut self, node: usize, to: &MemberId, message: Message, urgency: Urgency) {
         if let Message::Assign { room, .. } | Message::Prepare { room, .. } = &message {
             let view = self.view(node);
-            self.judge_assigning(&view, to, room);
-            if let Message::Assign { participants, .. } = &message {
+            let is_rescue = matches!(message, Message::Assign { replica_at: Some(_), .. });
+            self.judge_assigning(&view, to, room, is_rescue);
+            if let Message::Assign { participants, replica_at: None, .. } = &message {
                 self.judge_view_capacity(&view, to, room, *participants);
             }
         }
@@ -146,6 +147,7 @@ impl World {
         match event {
             PlacementEvent::Placed { .. } => self.report.placed += 1,
             PlacementEvent::Replaced { .. } => self.report.replaced += 1,
+            PlacementEvent::NeedlessTakeover { .. } => self.report.needless_takeovers += 1,
             PlacementEvent::Conflict { .. } => self.report.conflicts += 1,
             PlacementEvent::Moved { room, epoch, .. } => {
                 self.report.moved += 1;

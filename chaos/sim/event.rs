@@ -167,6 +167,15 @@ pub(crate) enum Event {
     Move {
         number: usize,
     },
+    /// A node runs its heartbeats.
+    Heartbeats {
+        node: usize,
+        boot: u64,
+    },
+    /// A node finds that clients do not reach it, and drains.
+    OutOfService {
+        node: usize,
+    },
     HealPartition,
     EndDrain {
         node: usize,

@@ -79,6 +79,8 @@ impl World {
                 self.judge_aborted(source, boot, room, ends, since);
             }
             Event::Move { number } => self.with_own_random(number, Self::move_random_room),
+            Event::Heartbeats { node, boot } => self.heartbeat_step(node, boot),
+            Event::OutOfService { node } => self.nodes[node].draining |= self.now < self.network.private_until[node],
             Event::HealPartition => self.heal_partition(),
             Event::EndDrain { node } => self.nodes[node].draining = false,
         }

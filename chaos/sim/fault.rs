@@ -22,18 +22,22 @@ impl World {
     /// Causes a random fault.
     pub(crate) fn fault(&mut self) {
         let node = self.random.random_range(0..self.nodes.len());
-        match self.random.random_range(0..7) {
+        match self.random.random_range(0..10) {
             0 | 1 => self.crash(node),
             2 => self.partition(),
             3 => self.pause(node),
             4 => self.break_link(node),
             5 => self.start_duplicate(node),
+            6 => self.cut_private_link(node),
+            7 => self.cut_public_link(node),
+            8 => self.overload(node),
             _ => self.drain(node),
         }
     }
 
     /// Ends a node's process with everything in its memory, unless it is the last one. The node starts again later. In
     /// half of the cases only the process dies, and the machine refuses connections, which other nodes detect sooner.
+    /// The others are power losses.
     pub(crate) fn crash(&mut self, node: usize) {
         let up = self.nodes.iter().filter(|node| node.up).count();
         if !self.nodes[node].up || up <= 1 {
@@ -93,6 +97,7 @@ impl World {
         (born.paused_until, born.ready_at, born.draining) = (0, self.now + READY_MS, false);
         born.peers = vec![Seen::default(); peers];
         (born.rooms, born.served, born.tick_at) = (BTreeMap::new(), BTreeMap::new(), None);
+        (born.heartbeats, born.datagrams) = Default::default();
         born.generation = 1;
         born.core = Some(PlacementCore::new(born.member(), settings, seed));
         let boot = born.boot;
@@ -101,6 +106,7 @@ impl World {
         let view = self.view_for_core(node);
         self.input(node, Input::View(view));
         self.schedule(self.now + 1, Event::MembershipPoll { node, boot });
+        self.schedule(self.now + 1, Event::Heartbeats { node, boot });
         self.schedule(self.now + 500, Event::DetectLostClients { node, boot });
         if self.has_subrooms() {
             self.schedule(self.now + MEDIA_MS, Event::MediaTick { node, boot });
@@ -119,6 +125,40 @@ impl World {
                 side => Some(side - 1),
             };
         }
+        self.schedule_healing();
+    }
+
+    /// Cuts one node off from the others, but not from clients.
+    fn cut_private_link(&mut self, node: usize) {
+        self.report.faults[6] += 1;
+        self.network.side.fill(0);
+        self.network.side[node] = 1;
+        self.clients.iter_mut().for_each(|client| client.side = None);
+        self.schedule_healing();
+    }
+
+    /// Cuts one node off from clients, but not from the others. It drains once it has noticed.
+    fn cut_public_link(&mut self, node: usize) {
+        self.report.faults[7] += 1;
+        let (noticed, until) =
+            (self.now + self.random.random_range(1_000..3_000), self.now + self.random.random_range(500..8_000));
+        self.record_fault(until, true);
+        self.narrate(format_args!("no client reaches node {node} until {until}"));
+        self.network.private_until[node] = until;
+        self.schedule(noticed, Event::OutOfService { node });
+        self.schedule(until, Event::EndDrain { node });
+    }
+
+    /// Delays a node's messages, but not its heartbeats. It may miss a directory node's probe, so that a room gets a second host.
+    fn overload(&mut self, node: usize) {
+        self.report.faults[8] += 1;
+        let until = self.now + self.random.random_range(1_000..7_000);
+        self.record_fault(until, true);
+        self.narrate(format_args!("node {node} is overloaded until {until}"));
+        self.network.slow_until[node] = until;
+    }
+
+    fn schedule_healing(&mut self) {
         let heals = self.now + self.random.random_range(500..15_000);
         let sides = self.network.side.clone();
         self.narrate(format_args!("partition {sides:?} until {heals}"));
@@ -188,6 +228,8 @@ impl World {
 
     pub(crate) fn heal_everything(&mut self) {
         self.healed = true;
+        self.network.private_until.fill(0);
+        self.network.slow_until.fill(0);
         self.heal_partition();
         for node in 0..self.nodes.len() {
             self.boot(node);

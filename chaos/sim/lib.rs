@@ -24,6 +24,7 @@ mod event_loop;
 mod fault;
 mod fencing;
 mod fingerprint;
+mod heartbeats;
 mod history;
 mod invariant;
 mod late_replicas;

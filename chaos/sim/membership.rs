@@ -41,6 +41,8 @@ impl World {
         }
         if changed {
             let view = self.view_for_core(me);
+            let now = self.instant();
+            self.nodes[me].heartbeats.set_view(&view, now);
             self.input(me, Input::View(view));
             self.request_late_replicas(me);
         }
@@ -165,7 +167,7 @@ impl World {
             .filter_map(|peer| self.seen_member(me, peer))
             .map(|member| (member.id.node_id.clone(), member))
             .collect();
-        Arc::new(View { me: node.member(), generation: node.generation, members })
+        node.heartbeats.mark(Arc::new(View { me: node.member(), generation: node.generation, members }))
     }
 
     /// A member in a node's view, from the node's information about that peer.

@@ -160,7 +160,7 @@ impl World {
                 "{member} serves {room} under {epoch}, its replica is for {copy:?}"
             )));
         }
-        if !from_replica && !self.nodes[node].rooms.contains_key(&room) {
+        if !from_replica && replica_at.is_none() && !self.nodes[node].rooms.contains_key(&room) {
             self.judge_host_capacity(node, &room);
         }
         self.judge_serving(node, &room, &epoch, if from_replica { RoomOrigin::FromReplica } else { RoomOrigin::New });

@@ -12,6 +12,10 @@ pub(crate) struct Network {
     nodes: usize,
     /// The side of a partition on which each node is.
     pub(crate) side: Vec<u8>,
+    /// Until then no client reaches the node.
+    pub(crate) private_until: Vec<u64>,
+    /// Until then the node is overloaded, and payloads from and to it wait for hundreds of milliseconds.
+    pub(crate) slow_until: Vec<u64>,
     /// Incremented when a link breaks, so that earlier payloads are lost. By unordered pair.
     generation: Vec<u64>,
     /// Time at which a broken link returns, by unordered pair.
@@ -28,6 +32,8 @@ impl Network {
         Self {
             nodes,
             side: vec![0; nodes],
+            private_until: vec![0; nodes],
+            slow_until: vec![0; nodes],
             generation: vec![0; pairs],
             down_until: vec![0; pairs],
             last: vec![0; pairs],
@@ -65,7 +71,9 @@ impl Network {
     /// The arrival of a payload sent now, behind all earlier ones.
     pub(crate) fn arrival(&mut self, from: usize, to: usize, now: u64, random: &mut SmallRng) -> u64 {
         let slow = if random.random_ratio(1, 50) { random.random_range(20..200) } else { 0 };
-        let at = (now + random.random_range(1..6) + slow).max(self.last[from * self.nodes + to]);
+        let is_overloaded = now < self.slow_until[from].max(self.slow_until[to]);
+        let lag = if is_overloaded { random.random_range(50..500) } else { 0 };
+        let at = (now + random.random_range(1..6) + slow + lag).max(self.last[from * self.nodes + to]);
         self.last[from * self.nodes + to] = at;
         at
     }

@@ -4,6 +4,7 @@ use crate::actors::{Connections, Replica, ReplicaStore, Room};
 use crate::event::Event;
 use starling_cluster_types::member::{BootId, MemberId, NodeId};
 use starling_core::LateReplicas;
+use starling_heartbeats::{Heartbeats, Message};
 use starling_placement::{Epoch, PlacementCore};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -29,6 +30,9 @@ pub(crate) struct Node {
     pub(crate) held: Vec<Event>,
     pub(crate) ready_at: u64,
     pub(crate) draining: bool,
+    pub(crate) heartbeats: Heartbeats,
+    /// Datagrams for the heartbeats, with their senders.
+    pub(crate) datagrams: Vec<(MemberId, Message)>,
     pub(crate) core: Option<PlacementCore>,
     pub(crate) rooms: BTreeMap<String, Box<RoomActor>>,
     /// This node's information about each node, itself included.
@@ -110,6 +114,8 @@ pub(crate) struct Starting {
     pub(crate) answered: BTreeSet<MemberId>,
     /// The node with the replica that the directory node named.
     pub(crate) replica_at: Option<usize>,
+    /// Until then the room waits for slow nodes, unless it has a replica.
+    pub(crate) gives_up_at: u64,
     /// The previous host was lost.
     pub(crate) is_rescued: bool,
 }
@@ -173,6 +179,8 @@ impl Node {
             connections: BTreeMap::new(),
             ready_at: 0,
             draining: false,
+            heartbeats: Heartbeats::default(),
+            datagrams: Vec::new(),
             core: None,
             rooms: BTreeMap::new(),
             peers: vec![Seen::default(); nodes],

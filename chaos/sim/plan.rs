@@ -33,6 +33,8 @@ pub struct Plan {
     pub balanced: bool,
     /// People come and go, and an autoscaler starts and ends machines, up to `nodes`.
     pub scaled: bool,
+    /// Hosts send heartbeats. They do not while a released node is a member.
+    pub heartbeats: bool,
     /// Applications use the server API.
     pub applications: bool,
     /// Sessions from which a room grows by subrooms; 0 = it does not.
@@ -65,6 +67,7 @@ impl Default for Plan {
             crowded: false,
             balanced: false,
             scaled: false,
+            heartbeats: true,
             applications: false,
             subroom_size: 0,
             listed_max: 1_000,
@@ -115,8 +118,12 @@ pub struct Report {
     pub drain_outage_ms: u64,
     /// Rooms moved by the final drain.
     pub drained_rooms: u64,
-    /// Crashes, partitions, pauses, broken links, drains, duplicate nodes.
-    pub faults: [u64; 6],
+    /// Crashes, partitions, pauses, broken links, drains, duplicate nodes, cut private links, cut public links, overloads.
+    pub faults: [u64; 9],
+    /// Times that a node found a host unresponsive.
+    pub unresponsive: u64,
+    /// Rooms taken from a host that returned before it was declared dead.
+    pub needless_takeovers: u64,
     /// Rooms without a host that a replica store reported.
     pub orphaned: u64,
     /// Rooms that started from a replica.
@@ -164,11 +171,11 @@ pub struct Report {
 }
 
 impl Plan {
-    /// The usual plan of a seed: 2 to 6 nodes.
+    /// The usual plan of a seed: 2 to 6 nodes, in one of seven clusters without heartbeats.
     #[must_use]
     pub fn of_seed(seed: u64) -> Self {
         let nodes = 2 + usize::try_from(seed % 5).unwrap_or_default();
-        Self { nodes, ..Self::default() }
+        Self { nodes, heartbeats: !seed.is_multiple_of(7), ..Self::default() }
     }
 
     /// The plan of a seed in a campaign: one in 50 has a crowded cluster, one in 100 a balanced one, and one in 10 applications.
@@ -204,7 +211,7 @@ impl Plan {
     #[must_use]
     pub fn balanced(seed: u64) -> Self {
         let nodes = 3 + usize::try_from(seed / 100 % 3).unwrap_or_default();
-        Self { balanced: true, nodes, rooms: 12, clients: 48, faults: 2, ..Self::default() }
+        Self { balanced: true, heartbeats: false, nodes, rooms: 12, clients: 48, faults: 2, ..Self::default() }
     }
 
     /// The plan for a day of a cluster that sizes itself.
@@ -238,7 +245,9 @@ impl Report {
         self.faults.iter_mut().zip(other.faults).for_each(|(sum, of)| *sum += of);
         self.waiting = self.waiting.max(other.waiting);
         self.subrooms.add(other.subrooms);
-        let sums: [(&mut u64, u64); 32] = [
+        let sums: [(&mut u64, u64); 34] = [
+            (&mut self.unresponsive, other.unresponsive),
+            (&mut self.needless_takeovers, other.needless_takeovers),
             (&mut self.messages, other.messages),
             (&mut self.placed, other.placed),
             (&mut self.replaced, other.replaced),

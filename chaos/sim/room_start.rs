@@ -2,11 +2,11 @@
 
 use crate::actors::{Replica, Room};
 use crate::event::Event;
-use crate::node::{RoomActor, Starting};
+use crate::node::{Node, RoomActor, Starting};
 use crate::payload::Payload;
 use crate::world::World;
 use rand::Rng;
-use starling_cluster_types::member::MemberId;
+use starling_cluster_types::member::{LinkState, MemberId};
 use starling_core::RoomInput;
 use starling_placement::{Epoch, Input};
 use starling_protocol::subroom::is_subroom;
@@ -17,6 +17,8 @@ use std::collections::BTreeSet;
 const FETCH_MS: u64 = 500;
 /// Time that it waits for a later replica at other nodes, milliseconds: `SEARCH_TIMEOUT` of the same file.
 const SEARCH_MS: u64 = 250;
+/// Time that it waits while it has no replica, milliseconds: `SLOW_FETCH_TIMEOUT` of the same file.
+const SLOW_FETCH_MS: u64 = 5_000;
 
 impl World {
     /// Looks for the room's latest replica, unless the room runs.
@@ -37,6 +39,7 @@ impl World {
             awaited: BTreeSet::new(),
             answered: BTreeSet::new(),
             replica_at: None,
+            gives_up_at: self.now + SLOW_FETCH_MS,
             is_rescued: replica_at.is_some(),
         };
         self.nodes[node].starting.insert(room.clone(), starting);
@@ -97,12 +100,17 @@ impl World {
         self.schedule(at, Event::Local { node, boot, payload });
     }
 
-    /// Stops waiting for answers, except a little longer for the node with the reported replica.
+    /// Stops waiting for answers, except a little longer for the node with the reported replica, and for linked nodes while no replica
+    /// is found.
     pub(crate) fn fetch_ends(&mut self, node: usize, room: &str, epoch: &Epoch, is_last: bool) {
+        let view = self.view(node);
+        let is_linked = |peer: &Node| view.alive(&peer.member()).is_some_and(|it| it.link == LinkState::Up);
+        let linked: Vec<bool> = self.nodes.iter().map(is_linked).collect();
         let starting = self.nodes[node].starting.get_mut(room);
         let Some(starting) = starting.filter(|it| it.epochs.first() == Some(epoch)) else { return };
         let replica_at = starting.replica_at;
-        starting.awaited.retain(|peer| !is_last && Some(*peer) == replica_at);
+        let is_needed = starting.found.is_none() && self.now < starting.gives_up_at;
+        starting.awaited.retain(|peer| (!is_last && Some(*peer) == replica_at) || (is_needed && linked[*peer]));
         if starting.awaited.is_empty() {
             self.start_room_actor(node, room);
         } else {

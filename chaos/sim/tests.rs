@@ -95,6 +95,7 @@ fn no_history_of_faults_breaks_a_promise() {
         "too few faults had an effect"
     );
     assert!(of.calls_answered > 100 * SEEDS && of.calls_answered > 20 * of.calls_unavailable, "{of:?}");
+    assert!(of.unresponsive > SEEDS && of.needless_takeovers > 0, "heartbeats had too little effect");
     assert!(of.merged_late > 0, "no replica appeared after its room had started again");
     assert!(of.judged_at_deaths > SEEDS && of.judged_at_moves > 10 * SEEDS && of.survived > 10 * SEEDS, "{of:?}");
     assert!(

@@ -20,6 +20,8 @@ pub enum Kind {
     Foca,
     /// Node metadata: [`crate::node_metadata`].
     Chitchat,
+    /// Heartbeats of hosts: [`crate::heartbeats`].
+    Heartbeat,
 }
 
 impl Kind {
@@ -27,6 +29,7 @@ impl Kind {
         match self {
             Self::Foca => b'F',
             Self::Chitchat => b'C',
+            Self::Heartbeat => b'H',
         }
     }
 
@@ -34,6 +37,7 @@ impl Kind {
         match byte {
             b'F' => Some(Self::Foca),
             b'C' => Some(Self::Chitchat),
+            b'H' => Some(Self::Heartbeat),
             _ => None,
         }
     }

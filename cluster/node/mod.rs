@@ -1,7 +1,7 @@
 //! This node's part in the cluster: opens the ports, joins, and runs membership, metadata and links.
 //!
 //! [`Cluster`] is the handle. `join` greets seeds and saved members before foca may announce this node; `run` is the
-//! task that owns foca, the roster and the UDP socket.
+//! task that owns foca, the roster and the UDP socket, on a `thread` of its own.
 
 mod duplicate_id;
 mod error;
@@ -10,6 +10,7 @@ mod membership_log;
 mod ports;
 mod run;
 mod saved_members;
+mod thread;
 
 pub use error::JoinError;
 
@@ -27,7 +28,7 @@ use bytes::Bytes;
 use duplicate_id::DuplicateId;
 use join::Joiner;
 use ports::Ports;
-use run::{Command, Runner};
+use run::Command;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -262,7 +263,7 @@ async fn start_tasks(
     let (commands, inbox) = mpsc::channel(COMMANDS_QUEUED);
     let own = watch::Sender::new(metadata);
     let duplicate_id = DuplicateId::new(me.node_id.clone());
-    let runner = Runner::new(run::Parts {
+    let views = thread::start(run::Parts {
         cluster_name: config.name.clone(),
         keys,
         address,
@@ -276,9 +277,8 @@ async fn start_tasks(
         link_events,
         commands: inbox,
         duplicate_id: duplicate_id.clone(),
-    })?;
-    let views = runner.views();
-    tokio::spawn(runner.run());
+    })
+    .await?;
     tracing::info!(node = %me, %address, cluster = config.name, "cluster port opened");
     let joiner =
         Joiner::new(config, address, saved, links.clone(), commands.downgrade(), views.clone(), duplicate_id.clone());

@@ -1,4 +1,4 @@
-//! The task that owns foca, the roster and the UDP socket. It makes no decisions; it passes inputs and effects between
+//! The task that owns foca, the heartbeats, the roster and the UDP socket. It makes no decisions; it passes inputs and effects between
 //! them.
 #![expect(clippy::disallowed_methods, reason = "this task supplies the time to the pure state machines")]
 
@@ -7,6 +7,7 @@ use super::error::JoinError;
 use super::membership_log::log_change;
 use super::saved_members;
 use crate::encryption::{Decryptor, Encryptor, Kind};
+use crate::heartbeats::{self, Heartbeats};
 use crate::identity::SavedMembers;
 use crate::key::ClusterKeys;
 use crate::limits::{DATAGRAM_BYTES_MAX, DATAGRAMS_BEFORE_TIMERS, SAVE_DELAY, SAVE_INTERVAL, SOCKET_ERROR_PAUSE};
@@ -75,6 +76,7 @@ struct Core {
     encryptor: Encryptor,
     decryptor: Decryptor,
     membership: Membership,
+    heartbeats: Heartbeats,
     /// The counters that the metrics have.
     counts: Option<MembershipCounts>,
     roster: Roster,
@@ -117,6 +119,7 @@ impl Runner {
             encryptor: Encryptor::new(&parts.keys, &parts.cluster_name, &me)?,
             decryptor: Decryptor::new(&parts.keys, &parts.cluster_name).refusing(&me),
             membership: Membership::new(me.clone(), parts.address, rand::random(), now),
+            heartbeats: Heartbeats::default(),
             views: watch::Sender::new(roster.view()),
             duplicate_id: parts.duplicate_id,
             has_joined: false,
@@ -168,7 +171,7 @@ impl Runner {
                 Some(Command::Announce { to, seeds }) => core.announce(&to, seeds),
                 Some(Command::Forget(node)) => core.forget(node),
                 Some(Command::Leave { done }) => {
-                    core.leave();
+                    core.leave().await;
                     let _ = done.send(());
                     return Next::End;
                 }
@@ -198,13 +201,20 @@ impl Runner {
 impl Core {
     fn next_deadline(&self) -> Instant {
         let saving = self.saving.as_ref().filter(|saving| saving.is_due).map(|saving| saving.earliest);
-        let deadlines = [self.membership.next_deadline(), self.roster_deadline, self.load.next_deadline(), saving];
+        let deadlines = [
+            self.membership.next_deadline(),
+            self.heartbeats.next_deadline(),
+            self.roster_deadline,
+            self.load.next_deadline(),
+            saving,
+        ];
         // foca always has a deadline until it leaves; the fallback is only for the type.
         deadlines.into_iter().flatten().min().unwrap_or_else(|| Instant::now() + SAVE_INTERVAL)
     }
 
     fn tick(&mut self) {
         let now = Instant::now();
+        self.heartbeats.tick(now);
         self.membership.tick(now);
         let counts = self.membership.counts();
         if self.counts.replace(counts) != Some(counts) {
@@ -230,7 +240,7 @@ impl Core {
         }
     }
 
-    /// Passes a received datagram to foca or chitchat. A datagram that cannot be decrypted, or that arrives before this
+    /// Passes a received datagram to its protocol. A datagram that cannot be decrypted, or that arrives before this
     /// node has joined, is counted and never answered.
     fn datagram(&mut self, datagram: &[u8], from: SocketAddr, port: &ChitchatPort) {
         if !self.has_joined {
@@ -251,6 +261,13 @@ impl Core {
                 if let Err(error) = self.membership.datagram(decrypted.payload, now) {
                     tracing::debug!(%from, %error, "datagram of foca dropped");
                     metrics::datagram_dropped("foca_refused");
+                }
+            }
+            Kind::Heartbeat => {
+                metrics::gossip("in", "heartbeat", datagram.len());
+                match rmp_serde::from_slice::<(MemberId, heartbeats::Message)>(decrypted.payload) {
+                    Ok((sender, message)) => self.heartbeats.receive(&sender, message, now),
+                    Err(_) => metrics::datagram_dropped("heartbeat_unreadable"),
                 }
             }
             Kind::Chitchat => {
@@ -291,11 +308,12 @@ impl Core {
         self.roster_input(Input::Forget(node));
     }
 
-    fn leave(&mut self) {
+    async fn leave(&mut self) {
         self.membership.leave(Instant::now());
         self.handle_outputs();
         if let (Some(saving), Some(members)) = (&self.saving, saved_members::members_to_save(&self.roster.view())) {
-            saved_members::save(members, saving.folder.clone());
+            // The thread's runtime ends next, and would cancel the write.
+            let _ = saved_members::save(members, saving.folder.clone()).await;
         }
     }
 
@@ -330,7 +348,10 @@ impl Core {
 
     fn carry_out(&mut self, effect: Effect) {
         match effect {
-            Effect::View(view) => self.publish(view),
+            Effect::View(view) => {
+                self.heartbeats.set_view(&view, Instant::now());
+                self.publish(view);
+            }
             Effect::WantLinks(wanted) => {
                 self.metadata.set_members(&wanted);
                 self.links.set_members(wanted);
@@ -353,6 +374,7 @@ impl Core {
     }
 
     fn publish(&mut self, view: Arc<View>) {
+        let view = self.heartbeats.mark(view);
         metrics::view(&view);
         self.links.watch_for(&view);
         if let Some(saving) = &mut self.saving {
@@ -361,8 +383,34 @@ impl Core {
         self.views.send_replace(view);
     }
 
-    /// Passes foca's outputs to the socket and the roster until there are none left.
+    fn heartbeat_effect(&mut self, effect: heartbeats::Effect) {
+        let view = self.roster.view();
+        match effect {
+            heartbeats::Effect::Send(to, message) => {
+                if let (Some(to), Ok(payload)) =
+                    (view.members.get(&to.node_id), rmp_serde::to_vec(&(&self.me, message)))
+                {
+                    self.send(Kind::Heartbeat, to.address, &payload);
+                }
+            }
+            heartbeats::Effect::Unresponsive(member) => {
+                self.publish(view);
+                tracing::warn!(%member, "member's heartbeats have stopped: other nodes take over its rooms");
+                metrics::membership_change("unresponsive");
+            }
+            heartbeats::Effect::Responsive(member) => {
+                self.publish(view);
+                tracing::info!(%member, "unresponsive member answers again");
+                metrics::membership_change("responsive");
+            }
+        }
+    }
+
+    /// Passes the outputs of heartbeats and foca to the socket and the roster until there are none left.
     fn handle_outputs(&mut self) {
+        while let Some(effect) = self.heartbeats.poll_effect() {
+            self.heartbeat_effect(effect);
+        }
         while let Some(output) = self.membership.poll_output() {
             match output {
                 Output::Send { to, payload } => self.send(Kind::Foca, to, &payload),
@@ -399,7 +447,7 @@ impl Saving {
         self.earliest = now + SAVE_INTERVAL;
         if let Some(members) = saved_members::members_to_save(view) {
             self.saved = Some(members.clone());
-            saved_members::save(members, self.folder.clone());
+            drop(saved_members::save(members, self.folder.clone()));
         }
     }
 }
@@ -408,5 +456,6 @@ fn kind_label(kind: Kind) -> &'static str {
     match kind {
         Kind::Foca => "foca",
         Kind::Chitchat => "chitchat",
+        Kind::Heartbeat => "heartbeat",
     }
 }

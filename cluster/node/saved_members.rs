@@ -6,6 +6,7 @@ use crate::member::NodeId;
 use crate::view::View;
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
+use tokio::task::JoinHandle;
 
 /// Addresses of the members that this node's previous process saved.
 pub(super) async fn load(data_dir: Option<&Path>) -> Vec<SocketAddr> {
@@ -37,8 +38,8 @@ pub(super) fn members_to_save(view: &View) -> Option<SavedMembers> {
 }
 
 /// Saves members in the background.
-pub(super) fn save(members: SavedMembers, folder: PathBuf) {
-    in_background(move || members.save(&folder));
+pub(super) fn save(members: SavedMembers, folder: PathBuf) -> JoinHandle<()> {
+    in_background(move || members.save(&folder))
 }
 
 /// Removes a node from the saved members, in the background.
@@ -50,10 +51,10 @@ pub(super) fn forget(node: NodeId, folder: PathBuf) {
     });
 }
 
-fn in_background(save: impl FnOnce() -> Result<(), IdentityError> + Send + 'static) {
+fn in_background(save: impl FnOnce() -> Result<(), IdentityError> + Send + 'static) -> JoinHandle<()> {
     tokio::task::spawn_blocking(move || {
         if let Err(error) = save() {
             tracing::warn!(%error, "members cannot be saved");
         }
-    });
+    })
 }

@@ -11,7 +11,7 @@ use crate::continuity::replicator::follower::REPLICA_KEEPALIVE;
 use crate::continuity::wire::Message;
 use serde_json::{Value, json};
 use starling_cluster_types::View;
-use starling_cluster_types::member::MemberId;
+use starling_cluster_types::member::{LinkState, MemberId};
 use starling_placement::Epoch;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
@@ -301,8 +301,8 @@ impl Replicas {
             return Err(ReplicaRefusal::Older { known: copy.epoch.clone() });
         }
         if copy.host != *from || copy.document.version != after || version < after {
-            // Requested once: changes that are already on their way are ignored.
-            if copy.host != *from || !std::mem::replace(&mut copy.is_wanting, true) {
+            // Requested once: changes that are already on their way are ignored. An empty one shows that the host still waits.
+            if copy.host != *from || !std::mem::replace(&mut copy.is_wanting, true) || version == after {
                 self.send(from, want);
             }
             return Ok(());
@@ -437,7 +437,7 @@ impl Replicas {
     /// Handles a change of the cluster: hosts of replicas may be gone.
     pub fn view_changed(&mut self, view: &View, now: Instant) {
         for (room, copy) in &mut self.replicas {
-            let alive = view.alive(&copy.host).is_some();
+            let alive = view.alive(&copy.host).is_some_and(|host| host.link != LinkState::Unresponsive);
             if alive {
                 copy.orphaned_at = None;
             } else if copy.orphaned_at.is_none() {

@@ -27,6 +27,8 @@ pub(super) const RESTORED_VERSION_STEP: u32 = 1_000;
 /// Reliable messages up to this age are sent again after an import, because some may have been in flight. Clients drop
 /// duplicates by their sequence numbers.
 const IN_FLIGHT_REPLAY_AGE: Duration = Duration::from_secs(1);
+/// The same after the loss of the host, whose detection takes up to 2 s.
+const RESCUED_REPLAY_AGE: Duration = Duration::from_secs(3);
 
 impl RoomState {
     /// Turns a new room into the one that another node hosted. All participants are disconnected.
@@ -163,9 +165,10 @@ impl RoomState {
 
     /// Continues sessions whose connections have arrived, and delivers the messages that were in flight.
     pub(crate) fn sessions_imported(&mut self, imported: Vec<ImportedSession>, now: Instant) {
-        let since_ms = self.calendar.unix_ms(now).saturating_sub(millis(IN_FLIGHT_REPLAY_AGE));
         self.repeat_updates(imported.iter().filter(|it| it.is_rescued).map(|it| it.sid.clone()).collect(), now);
-        for ImportedSession { sid, data_peer, open_channels, .. } in imported {
+        for ImportedSession { sid, data_peer, open_channels, is_rescued } in imported {
+            let age = if is_rescued { RESCUED_REPLAY_AGE } else { IN_FLIGHT_REPLAY_AGE };
+            let since_ms = self.calendar.unix_ms(now).saturating_sub(millis(age));
             let Some(session) = self.members.session_mut(&sid) else { continue };
             (session.awaits_resume, session.is_websocket_closed) = (false, false);
             let channels = open_channels.into_iter().filter_map(|number| CHANNELS.get(usize::from(number)));

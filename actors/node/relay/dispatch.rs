@@ -4,8 +4,9 @@ use crate::inbox::{InboxItem, InboxReceiver};
 use crate::relay::silent_hosts::SilentHosts;
 use crate::relay::wire::HostCloseReason;
 use crate::relay::wire::{Call, Cast};
-use crate::relay::{Relay, cluster_rooms, host, host_failover, wire};
+use crate::relay::{Relay, ResumeReason, cluster_rooms, host, host_failover, isolation, wire};
 use crate::rooms::Rooms;
+use futures_util::FutureExt;
 use serde::Serialize;
 use starling_certificates::CertificateAnswer;
 use starling_cluster::member::MemberId;
@@ -28,6 +29,7 @@ pub(crate) async fn run(rooms: Rooms, mut inbox: InboxReceiver) {
     let dispatcher = Dispatcher::new(rooms.actors.clone());
     let (mut silent_hosts, mut view) = (SilentHosts::default(), rooms.view());
     silent_hosts.update(&view.borrow_and_update(), clock::now());
+    let mut isolation = std::pin::pin!(isolation::release_clients(rooms.clone()).fuse());
     loop {
         let relay = &rooms.relay;
         let retry_at = relay.tables().retries.next_deadline();
@@ -46,11 +48,12 @@ pub(crate) async fn run(rooms: Rooms, mut inbox: InboxReceiver) {
                 rooms.actors.view_changed(&view);
                 rooms.agents().view_changed(&view);
             }
+            () = &mut isolation => {}
             () = relay.retry_added.notified() => {}
             item = inbox.next() => match item {
                 Some(InboxItem::Message(inbound)) => dispatch(&rooms, &dispatcher, inbound),
                 Some(InboxItem::LinkLost(member)) => {
-                    host_failover::fail_over(&rooms, &member, relay.link_lost(&member));
+                    host_failover::fail_over(&rooms, &member, relay.link_lost(&member), ResumeReason::LinkLost);
                     rooms.actors.link_lost(member);
                 }
                 None => return,
@@ -60,7 +63,7 @@ pub(crate) async fn run(rooms: Rooms, mut inbox: InboxReceiver) {
 }
 
 /// Reports silent hosts to the directory nodes of their rooms. A directory node probes the host and assigns the room to
-/// another one if there is no answer; then this node's clients of the room resume.
+/// another one if there is no answer; then this node's clients of the room follow it.
 fn report_silent_hosts(rooms: &Rooms, silent: Vec<MemberId>) {
     for host in silent {
         let names = rooms.relay.rooms_at_host(&host);
@@ -69,7 +72,12 @@ fn report_silent_hosts(rooms: &Rooms, silent: Vec<MemberId>) {
             let (rooms, host) = (rooms.clone(), host.clone());
             tokio::spawn(async move {
                 if rooms.locate_without(&room, &host).await.is_some_and(|located| located.host != host) {
-                    rooms.relay.room_moved(&room, &host);
+                    host_failover::fail_over(
+                        &rooms,
+                        &host,
+                        rooms.relay.room_moved(&room, &host),
+                        ResumeReason::HostSilent,
+                    );
                 }
             });
         }

@@ -17,7 +17,7 @@ pub(crate) const SUCCESSOR_TIMEOUT: Duration = Duration::from_millis(2_500);
 pub(crate) const SUCCESSOR_RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Attaches each client to its session at the room's new host, or makes it resume.
-pub(super) fn fail_over(rooms: &Rooms, lost: &MemberId, clients: Vec<Client>) {
+pub(super) fn fail_over(rooms: &Rooms, lost: &MemberId, clients: Vec<Client>, reason: ResumeReason) {
     let mut by_room = BTreeMap::<String, Vec<Client>>::new();
     for client in clients {
         by_room.entry(client.room.clone()).or_default().push(client);
@@ -35,14 +35,14 @@ pub(super) fn fail_over(rooms: &Rooms, lost: &MemberId, clients: Vec<Client>) {
                 let (rooms, lost, mut host) = (rooms.clone(), lost.clone(), host.clone());
                 tokio::spawn(async move {
                     let answer = await_session(&rooms, &lost, &client, &mut host, deadline).await;
-                    continue_client(&client, answer);
+                    continue_client(&client, answer, reason);
                 });
             }
         });
     }
 }
 
-fn continue_client(client: &Client, answer: SuccessorAnswer) {
+fn continue_client(client: &Client, answer: SuccessorAnswer, reason: ResumeReason) {
     let why = match answer {
         SuccessorAnswer::Here(successor) => {
             metrics::counter!("starling_relay_sessions_followed_total").increment(1);
@@ -54,7 +54,7 @@ fn continue_client(client: &Client, answer: SuccessorAnswer) {
         SuccessorAnswer::Nowhere => "its connections have no usable checkpoint",
     };
     tracing::info!(room = %client.room, sid = %client.sid, why, "a client whose host is lost has to resume");
-    client.resume(ResumeReason::LinkLost);
+    client.resume(reason);
 }
 
 /// Asks for the client's session until the answer is final or the time is over. `host` is asked first, and is the node that gave the

@@ -10,6 +10,7 @@ pub(crate) mod dispatch;
 pub(crate) mod frame_batcher;
 pub(crate) mod host;
 pub(crate) mod host_failover;
+mod isolation;
 pub(crate) mod join_route;
 pub(crate) mod node_call;
 pub(crate) mod operator_call;
@@ -242,9 +243,9 @@ impl Relay {
             .collect()
     }
 
-    /// Makes the clients of a room resume after the room has moved away from a silent host. The silent host is not
-    /// informed, because the link is blocked.
-    fn room_moved(&self, room: &str, host: &MemberId) {
+    /// Closes the sessions of a room that has moved away from a silent host, which is not informed because the link is blocked.
+    /// Returns the clients whose sessions may continue at the new host; the others resume.
+    fn room_moved(&self, room: &str, host: &MemberId) -> Vec<Client> {
         let (mut tables, mut gone) = (self.tables(), Vec::new());
         let at_host: Vec<u64> = tables.signal_sessions.of_member(host).copied().collect();
         for session in at_host {
@@ -254,7 +255,9 @@ impl Relay {
             }
         }
         drop(tables);
-        gone.iter().for_each(|client| client.resume(ResumeReason::HostSilent));
+        let (follow, resume): (Vec<_>, Vec<_>) = gone.into_iter().partition(|client| client.supports_migration);
+        resume.iter().for_each(|client| client.resume(ResumeReason::HostSilent));
+        follow
     }
 
     /// Asks the hosts to detach the sessions of all WebSockets at this node, which the node's next process takes over.

@@ -1,7 +1,7 @@
-//! Hosts whose links have been silent for so long that their rooms should move to other hosts. Pure.
+//! Hosts whose heartbeats or links have been silent for so long that their rooms should move to other hosts. Pure.
 
 use starling_cluster::View;
-use starling_cluster::member::{LinkState, MemberId};
+use starling_cluster::member::{LinkState, Member, MemberId};
 use std::collections::BTreeMap;
 use std::time::Duration;
 use std::time::Instant;
@@ -21,10 +21,14 @@ pub(crate) struct SilentHosts {
 impl SilentHosts {
     /// Adds and removes members after a change of the cluster.
     pub(crate) fn update(&mut self, view: &View, now: Instant) {
-        let silent = |member: &MemberId| view.alive(member).is_some_and(|member| member.link == LinkState::Silent);
-        self.members.retain(|member, _| silent(member));
-        for member in view.living().filter(|member| member.link == LinkState::Silent) {
-            self.members.entry(member.id.clone()).or_insert(now + SILENCE_REPORT_DELAY);
+        let delay = |member: &Member| match member.link {
+            LinkState::Silent => Some(SILENCE_REPORT_DELAY),
+            LinkState::Unresponsive => Some(Duration::ZERO),
+            _ => None,
+        };
+        self.members.retain(|member, _| view.alive(member).and_then(delay).is_some());
+        for (member, delay) in view.living().filter_map(|member| Some((member, delay(member)?))) {
+            self.members.entry(member.id.clone()).or_insert(now + delay);
         }
     }
 
@@ -47,7 +51,7 @@ impl SilentHosts {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use starling_cluster::member::{Member, MemberState};
+    use starling_cluster::member::MemberState;
     use std::net::{Ipv4Addr, SocketAddr};
 
     fn view(link: LinkState, state: MemberState) -> View {
@@ -62,6 +66,13 @@ mod tests {
             metadata: Some(facts),
         };
         View { me, generation: 1, members: BTreeMap::from([(member.id.node_id.clone(), member)]) }
+    }
+
+    #[test]
+    fn unresponsive_host_is_reported_at_once() {
+        let (mut silent_hosts, now) = (SilentHosts::default(), starling_runtime::clock::now());
+        silent_hosts.update(&view(LinkState::Unresponsive, MemberState::Suspect), now);
+        assert_eq!(silent_hosts.due(now).len(), 1);
     }
 
     #[test]

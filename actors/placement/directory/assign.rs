@@ -7,6 +7,7 @@ use crate::effect::{LocateError, MessageRefusal, PlacementEvent, Table};
 use crate::epoch::{Epoch, Located, RoomHints};
 use crate::limits::{ASSIGN_TIMEOUT, ASSIGN_TRIES_MAX, ENTRIES_MAX, TOO_LOW_MAX};
 use crate::message::{DirectoryRefusal, Message, Registration};
+use crate::standby::may_know;
 use starling_cluster_types::member::MemberId;
 use starling_protocol::subroom::is_subroom;
 use std::collections::BTreeSet;
@@ -23,7 +24,9 @@ impl Directory {
         // node would then accept a large room.
         self.selector.record_participants(room, hints.max_participants);
         let replica_at = self.find_replica_node(context, room, &waiters);
+        let lost = self.entries.get(room).map(|entry| &entry.host).or_else(|| Some(&self.orphans.get(room)?.host));
         let assignment = Assignment {
+            replaces: lost.filter(|lost| context.cluster.is_unresponsive(lost)).cloned(),
             host: context.me.clone(),
             epoch: next_epoch(context, room),
             replica_at,
@@ -55,7 +58,8 @@ impl Directory {
         }
     }
 
-    /// Selects and charges a host that has not been tried, preferably the node with the replica.
+    /// Selects and charges a host that has not been tried, preferably the node with the replica. If no node has capacity, a room
+    /// that has lost its host continues on a full one, which sheds video.
     fn select_host(
         &mut self,
         context: &Context<'_>,
@@ -73,10 +77,15 @@ impl Directory {
         let takes = |replica_node: &MemberId| {
             self.selector.try_charge(replica_node, room, assignment.participants, context.cluster, context.now)
         };
-        if let Some(replica_node) = replica_node.filter(takes) {
+        if let Some(replica_node) = replica_node.clone().filter(takes) {
             Ok(replica_node)
         } else if assignment.tried.len() < ASSIGN_TRIES_MAX {
-            self.selector.choose(room, &assignment.hints, excluded, context.cluster, context.now)
+            self.selector.choose(room, &assignment.hints, excluded, context.cluster, context.now).or_else(|why| {
+                let able =
+                    context.cluster.members().filter(|it| it.takes_rooms() && may_know(it, room) && !excluded(&it.id));
+                let full = able.map(|member| &member.id).max_by_key(|id| replica_node.as_ref() == Some(id));
+                full.filter(|_| assignment.replica_at.is_some()).cloned().ok_or(why)
+            })
         } else {
             Err(format!("{} nodes did not take the room", assignment.tried.len()))
         }
@@ -101,9 +110,11 @@ impl Directory {
         epoch: Epoch,
     ) {
         let asked = self.assignments.get(&room).filter(|asked| asked.host == *from && epoch >= asked.epoch);
-        if asked.is_some() && context.cluster.is_alive(from) && !self.has_other_host(context, &room, from) {
+        let before = self.entries.get(&room).map(|entry| entry.host.clone());
+        let replaced = asked.and_then(|asked| asked.replaces.clone());
+        let is_free = replaced == before || !self.has_other_host(context, &room, from);
+        if asked.is_some() && context.cluster.is_alive(from) && is_free {
             context.floors.raise(&room, &epoch.counter);
-            let before = self.entries.get(&room).map(|entry| entry.host.clone());
             let waited = asked.map_or(context.now, |asked| asked.began);
             let waited = context.now.saturating_duration_since(waited);
             report_placed(context, &room, before.clone(), from, &epoch, waited);
@@ -115,7 +126,7 @@ impl Directory {
             if let Some(entry) = self.entries.get_mut(&room) {
                 // If the lost host returns, it still counts participants that have moved on, so its registration must
                 // not win a conflict.
-                entry.previous_host = before.filter(|before| before != from);
+                entry.previous_host = before.or(replaced).filter(|before| before != from);
             }
             self.answer_waiters(context, &room);
             return;
@@ -136,7 +147,11 @@ impl Directory {
         self.selector.refund(from, room, assignment.participants, context.now);
         assignment.epoch_retries += 1;
         let may_retry = assignment.epoch_retries <= TOO_LOW_MAX;
-        if may_retry && self.selector.try_charge(from, room, assignment.participants, context.cluster, context.now) {
+        let may_be_full = assignment.replica_at.is_some() && context.cluster.takes_rooms(from);
+        if may_retry
+            && (self.selector.try_charge(from, room, assignment.participants, context.cluster, context.now)
+                || may_be_full)
+        {
             assignment.epoch = next_epoch(context, room);
             send_assign(context, room, assignment);
         } else {
@@ -209,8 +224,12 @@ fn send_assign(context: &mut Context<'_>, room: &str, assignment: &mut Assignmen
     assignment.ends_at = context.now + ASSIGN_TIMEOUT + context.cluster.round_trip(&assignment.host) + search;
     let Assignment { epoch, participants, replica_at, .. } = &*assignment;
     let (room, epoch) = (room.to_owned(), epoch.clone());
+    let replaced = assignment.replaces.clone().filter(|host| *host != assignment.host);
+    let notice = replaced.map(|host| Message::Replaces { room: room.clone(), epoch: epoch.clone(), host });
     let message = Message::Assign { room, epoch, participants: *participants, replica_at: replica_at.clone() };
-    context.send(&assignment.host, message);
+    for message in std::iter::once(message).chain(notice) {
+        context.send(&assignment.host, message);
+    }
 }
 
 /// Answers the waiting requests. If no host refused and some did not answer, the clients may retry.

@@ -22,7 +22,10 @@ impl Directory {
         for registration in rooms {
             context.floors.raise(&registration.room, &registration.epoch.counter);
             self.selector.record_participants(&registration.room, registration.participants);
-            if context.is_directory_of(&registration.room) {
+            // The acknowledgement decides a takeover. A conflict would go to the former host, whose connections are being claimed.
+            let assignment = self.assignments.get(&registration.room);
+            let is_taken_over = assignment.is_some_and(|assignment| assignment.replaces.is_some());
+            if context.is_directory_of(&registration.room) && !is_taken_over {
                 let room = registration.room.clone();
                 self.claim(context, from, registration);
                 self.answer_waiters(context, &room);

@@ -14,6 +14,10 @@ impl Directory {
         let cluster = context.cluster;
         match cluster.directory_node(&locate.room) {
             Some(directory_node) if directory_node == context.me => self.locate_here(context, locate),
+            // The sender has detected the loss of the directory node first. A forwarded request would be lost.
+            Some(directory_node) if locate.failed_host.as_ref() == Some(directory_node) => {
+                answer(context, locate, Err(DirectoryRefusal::Retry));
+            }
             Some(directory_node) if locate.hops < HOPS_MAX => {
                 let hops = locate.hops + 1;
                 context.send(directory_node, Message::Locate(Locate { hops, ..locate }));

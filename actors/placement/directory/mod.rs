@@ -147,7 +147,8 @@ impl Directory {
             self.locate_all(context, waiters);
         }
         self.end_probes(context);
-        self.reassign_where(context, |_, assignment| assignment.ends_at <= now);
+        let cluster = context.cluster;
+        self.reassign_where(context, |_, assignment| assignment.is_overdue(cluster, now));
         self.place_orphans(context);
         if self.sweep_at.is_none_or(|at| at <= now) {
             self.sweep_at = Some(now + SWEEP_INTERVAL);

@@ -24,7 +24,7 @@ impl Directory {
         host: MemberId,
     ) {
         context.floors.raise(&room, &epoch.counter);
-        if !context.is_directory_of(&room) || !context.cluster.is_alive(from) {
+        if !may_place(context, &room, &host) || !context.cluster.is_alive(from) {
             return;
         }
         let later = self.entries.get(&room).filter(|entry| entry.epoch > epoch);
@@ -111,7 +111,7 @@ impl Directory {
     /// Tries again to place rooms that had to wait.
     pub(super) fn place_orphans(&mut self, context: &mut Context<'_>) {
         let now = context.now;
-        self.orphans.retain(|room, orphan| now < orphan.until && context.is_directory_of(room));
+        self.orphans.retain(|room, orphan| now < orphan.until && may_place(context, room, &orphan.host));
         let due = self.orphans.iter().filter(|(_, orphan)| orphan.retry_at <= now);
         let rooms: Vec<String> = due.map(|(room, _)| room.clone()).collect();
         for room in rooms {
@@ -121,7 +121,7 @@ impl Directory {
 
     /// Places the room unless its host is alive. A living host registers within the settle window.
     fn place_orphan(&mut self, context: &mut Context<'_>, room: &str) {
-        let Some(orphan) = self.orphans.get(room) else { return };
+        let Some(orphan) = self.orphans.get(room).filter(|_| context.is_directory_of(room)) else { return };
         let entry = self.entries.get(room);
         if let Some(entry) = entry.filter(|entry| self.is_active(context, &entry.host)) {
             if entry.epoch > orphan.epoch {
@@ -146,4 +146,9 @@ impl Directory {
         let hints = waiters.values().next().map_or(RoomHints::default(), |locate| locate.hints.clone());
         self.assign(context, room, hints, waiters);
     }
+}
+
+/// Whether this node is the room's directory node, or becomes it once it has detected the loss of the host too.
+fn may_place(context: &Context<'_>, room: &str, lost: &MemberId) -> bool {
+    context.is_directory_of(room) || context.cluster.directory_and_successor(room) == [Some(lost), Some(context.me)]
 }

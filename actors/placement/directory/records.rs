@@ -2,7 +2,8 @@
 
 use crate::effect::MoveCause;
 use crate::epoch::{Epoch, RoomHints};
-use crate::limits::{MOVE_BACKOFF, MOVE_BACKOFF_MAX};
+use crate::limits::{MOVE_BACKOFF, MOVE_BACKOFF_MAX, RESCUE_EXTENSION};
+use crate::membership::Membership;
 use crate::message::Locate;
 use starling_cluster_types::member::MemberId;
 use std::collections::{BTreeMap, BTreeSet};
@@ -48,6 +49,8 @@ pub(crate) struct Assignment {
     pub epoch: Epoch,
     /// Set if the room's host died: the node with a replica.
     pub replica_at: Option<MemberId>,
+    /// The unresponsive host that loses the room, even if it returns during the assignment.
+    pub replaces: Option<MemberId>,
     pub began: Instant,
     pub hints: RoomHints,
     /// Participants that the host is charged for.
@@ -59,6 +62,14 @@ pub(crate) struct Assignment {
     pub epoch_retries: usize,
     pub ends_at: Instant,
     pub waiters: Waiters,
+}
+
+impl Assignment {
+    /// Whether the host has taken too long, so that the next one is tried.
+    pub(crate) fn is_overdue(&self, cluster: &Membership, now: Instant) -> bool {
+        let is_extended = self.replica_at.is_some() && cluster.is_reachable(&self.host);
+        now >= if is_extended { self.ends_at + RESCUE_EXTENSION } else { self.ends_at }
+    }
 }
 
 #[derive(Debug)]

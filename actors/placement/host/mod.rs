@@ -4,6 +4,7 @@ mod attach;
 pub(crate) mod migrate_in;
 pub(crate) mod migrate_out;
 mod register;
+mod takeover;
 
 use crate::context::Context;
 use crate::cost::Cost;
@@ -12,6 +13,7 @@ use crate::epoch::Epoch;
 use crate::host::attach::DelayedAttach;
 use crate::host::migrate_in::{Arrival, Prepared};
 use crate::host::migrate_out::Outgoing;
+use crate::host::takeover::Takeover;
 use crate::ledger::Ledger;
 use crate::limits::{FLOORS_MAX, PIN_INTERVAL, REGISTER_FAST_INTERVAL, REGISTER_FAST_PERIOD, REGISTER_INTERVAL};
 use crate::lru_map::LruMap;
@@ -56,6 +58,7 @@ struct Hosted {
     /// The time of the next [`Message::Pinned`]; `None` unless the room is pinned.
     pin_at: Option<Instant>,
     has_subrooms: bool,
+    takeover: Option<Takeover>,
     phase: Phase,
 }
 
@@ -159,7 +162,12 @@ impl Host {
             return;
         }
         let cost = Cost::of_room(&room, participants);
-        if context.cluster.is_draining() || self.is_full(context) || self.would_exceed_capacity(context, cost) {
+        // A room that has lost its host may have no other place.
+        let is_new = replica_at.is_none();
+        if context.cluster.is_draining()
+            || self.is_full(context)
+            || (is_new && self.would_exceed_capacity(context, cost))
+        {
             context.send(from, Message::AssignRefused { room, epoch });
             return;
         }
@@ -320,6 +328,7 @@ impl Host {
     fn register(&mut self, context: &mut Context<'_>) {
         let is_fast = self.register_fast_until.is_some_and(|until| context.now < until);
         self.register_at = Some(context.now + if is_fast { REGISTER_FAST_INTERVAL } else { REGISTER_INTERVAL });
+        self.notify_former_hosts(context);
         let mut batches = register::Batches::default();
         for (room, hosted) in &mut self.rooms {
             hosted.standby = context.cluster.standby(room, context.me, hosted.has_subrooms);
@@ -349,7 +358,15 @@ impl Host {
         let standby = context.cluster.standby(&room, context.me, false);
         self.rooms.insert(
             room.clone(),
-            Hosted { epoch: epoch.clone(), participants: 0, standby, pin_at: None, has_subrooms: false, phase },
+            Hosted {
+                epoch: epoch.clone(),
+                participants: 0,
+                standby,
+                pin_at: None,
+                has_subrooms: false,
+                takeover: None,
+                phase,
+            },
         );
         self.start_or_serve(context, room, epoch, replica_at);
     }

@@ -2,8 +2,8 @@
 
 use crate::tests::cluster::subroom_of;
 use crate::tests::{TestNode, member, room_of, sent, serving, view_of};
-use crate::{Effect, Epoch, Input, Locate, Message, Registration, RoomHints, standby};
-use starling_cluster_types::member::{Load, MemberId};
+use crate::{Effect, Epoch, Input, Locate, Message, PlacementEvent, Registration, RoomHints, standby};
+use starling_cluster_types::member::{LinkState, Load, Member, MemberId};
 
 fn four_nodes() -> [MemberId; 4] {
     [member("ND_a", 1), member("ND_b", 1), member("ND_c", 1), member("ND_d", 1)]
@@ -298,4 +298,80 @@ fn replicas_are_searched_for_parts_of_a_large_room_that_have_run() {
         let assigned = assigned(&a, &directory.locate(request, &room, None));
         assert_eq!(assigned[0].1.is_some(), is_searched, "{room}");
     }
+}
+
+/// Shows `node` the nodes a to d, changed by `change`.
+fn see(node: &mut TestNode, change: impl Fn(&mut Member)) -> Vec<Effect> {
+    let mut members = four_nodes().map(|id| serving(&node.me, &id, 1_000, Load::default()));
+    members.iter_mut().for_each(change);
+    node.input(Input::View(view_of(&node.me, members.to_vec())))
+}
+
+fn unresponsive(host: &MemberId) -> impl Fn(&mut Member) {
+    move |member| {
+        if member.id == *host {
+            member.link = LinkState::Unresponsive;
+        }
+    }
+}
+
+#[test]
+fn an_unresponsive_host_loses_its_room_even_if_it_returns_at_once() {
+    let [a, b, c, d] = four_nodes();
+    let room = room_of(&a, &[&a, &b, &c, &d]);
+    let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
+    directory.receive(&b, registered(&room, &epoch(3, &a), &c));
+    directory.receive(&c, orphaned(&room, &epoch(3, &a), &b));
+    let effects = see(&mut directory, unresponsive(&b));
+    assert_eq!(assigned(&a, &effects), [(c.clone(), Some(c.clone()))]);
+    assert!(
+        sent(&effects).contains(&(&c, &Message::Replaces { room: room.clone(), epoch: epoch(4, &a), host: b.clone() }))
+    );
+    see(&mut directory, |_| {});
+    directory.receive(&b, registered(&room, &epoch(3, &a), &c));
+    assert_eq!(assigned(&a, &directory.advance(3_000)), [], "a slow standby keeps the assignment");
+    directory.receive(&c, Message::AssignAck { room: room.clone(), epoch: epoch(4, &a) });
+    directory.receive(&b, registered(&room, &epoch(3, &a), &c));
+    assert_eq!(directory.entry_host(&room), Some(c));
+}
+
+#[test]
+fn a_returning_host_retires_and_the_takeover_counts_as_needless() {
+    let [a, b, c, d] = four_nodes();
+    let room = room_of(&b, &[&a, &b, &c, &d]);
+    let assign =
+        |counter| Message::Assign { room: room.clone(), epoch: epoch(counter, &a), participants: 2, replica_at: None };
+    let (mut former, mut standby) = (TestNode::settled(&b, &[&a, &c, &d]), TestNode::settled(&c, &[&a, &b, &d]));
+    former.receive(&a, assign(3));
+    former.input(Input::RoomLoad { room: room.clone(), participants: 9, is_pinned: false });
+    former.advance(1_100);
+    see(&mut standby, unresponsive(&b));
+    standby.receive(&a, assign(4));
+    standby.receive(&a, Message::Replaces { room: room.clone(), epoch: epoch(4, &a), host: b.clone() });
+    let mut effects = see(&mut standby, |_| {});
+    effects.extend(standby.advance(2_000));
+    let is_needless = |effect: &&Effect| matches!(effect, Effect::Event(PlacementEvent::NeedlessTakeover { .. }));
+    assert_eq!(effects.iter().filter(is_needless).count(), 1);
+    for (_, message) in sent(&effects).into_iter().filter(|(to, _)| **to == b) {
+        former.receive(&c, message.clone());
+    }
+    assert_eq!((former.hosted_epoch(&room), former.entry_host(&room)), (None, Some(c)));
+}
+
+#[test]
+fn a_room_continues_at_its_standby_when_all_survivors_are_full() {
+    let [a, b, c, d] = four_nodes();
+    let room = room_of(&a, &[&a, &b, &c, &d]);
+    let (mut directory, mut standby) = (TestNode::settled(&a, &[&b, &c, &d]), TestNode::settled(&c, &[&a, &b, &d]));
+    for node in [&mut directory, &mut standby] {
+        see(node, |member| {
+            member.metadata.as_mut().unwrap().load.cpu_millicores = 1_200;
+            unresponsive(&b)(member);
+        });
+    }
+    let effects = directory.receive(&c, orphaned(&room, &epoch(3, &a), &b));
+    for (_, message) in sent(&effects).into_iter().filter(|(to, _)| **to == c) {
+        standby.receive(&a, message.clone());
+    }
+    assert_eq!(standby.hosted_epoch(&room), Some(epoch(4, &a)));
 }

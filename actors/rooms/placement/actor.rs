@@ -282,6 +282,10 @@ fn log_event(event: &PlacementEvent) {
             tracing::warn!(%host, "host does not answer and receives no new rooms");
             "host_failed"
         }
+        PlacementEvent::NeedlessTakeover { room, from } => {
+            tracing::warn!(%room, %from, "room was taken from a host that answers again");
+            "needless_takeover"
+        }
         PlacementEvent::NoCapacity { room, why } => {
             tracing::warn!(%room, %why, "no node can host the room");
             "no_capacity"

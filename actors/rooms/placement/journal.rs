@@ -45,6 +45,7 @@ pub(crate) fn of_placement(event: &PlacementEvent) -> Option<(EventKind, EventFa
         }
         // A draining node retries these rooms continuously. Its progress report lists them.
         PlacementEvent::NotDrained { .. }
+        | PlacementEvent::NeedlessTakeover { .. }
         | PlacementEvent::EpochTooLow { .. }
         | PlacementEvent::Refused { .. }
         | PlacementEvent::Full { .. } => return None,

@@ -47,12 +47,13 @@ impl World {
         }
     }
 
-    /// A directory node assigns a room: checks that its own view permitted the host.
-    pub(crate) fn judge_assigning(&mut self, view: &View, host: &MemberId, room: &str) {
+    /// A directory node assigns a room: checks that its own view permitted the host. A room that has lost its host may exceed a capacity.
+    pub(crate) fn judge_assigning(&mut self, view: &View, host: &MemberId, room: &str, is_rescue: bool) {
         let member = view.alive(host).filter(|member| member.takes_rooms() && member.state == MemberState::Serving);
         let fits = member.and_then(|member| member.metadata.as_ref()).is_some_and(|metadata| {
-            metadata.load.cpu_millicores <= metadata.capacity.cpu_millicores
-                && metadata.load.egress_mbps <= metadata.capacity.egress_mbps
+            is_rescue
+                || (metadata.load.cpu_millicores <= metadata.capacity.cpu_millicores
+                    && metadata.load.egress_mbps <= metadata.capacity.egress_mbps)
         });
         if !fits {
             self.report_violation(BrokenInvariant::WrongPlace(format!("{room} at {host}: {member:?}")));

@@ -6,6 +6,7 @@ use crate::continuity::checkpoint;
 use crate::continuity::checkpoint::serve::Claim;
 use crate::continuity::checkpoint::wire::{Cast, SessionCheckpoint};
 use crate::continuity::migration::migrate_out::PACK_TIMEOUT;
+use crate::node_context::NodeContext;
 use crate::participant::message::ParticipantMessage;
 use crate::room::message::{CheckpointStep, RoomMessage};
 use crate::room::state::RunningRoom;
@@ -37,6 +38,15 @@ pub(crate) struct Connections {
 impl Connections {
     pub(crate) fn next_deadline(&self) -> Option<Instant> {
         [self.fencing.next_deadline(), self.must_move_by].into_iter().flatten().min()
+    }
+}
+
+impl NodeContext {
+    /// Has the clients of all rooms resume, because other nodes may have taken over their connections.
+    pub fn replace_all_connections(&self) {
+        for participant in &self.participants {
+            let _ = participant.actor.cast(ParticipantMessage::ReplaceConnections { all: true });
+        }
     }
 }
 

@@ -6,9 +6,9 @@ use crate::node_context::NodeContext;
 use crate::room::message::{CheckpointStep, RoomMessage};
 use bytes::Bytes;
 use serde::de::DeserializeOwned;
-use starling_cluster::View;
 use starling_cluster::member::{LinkState, MemberId};
 use starling_cluster::messaging::{Unreadable, Urgency};
+use starling_cluster::{View, heartbeats};
 use starling_core::{CheckpointRefusal, FencingTerm, RevokeOutcome, SILENT_HOST_CHECKPOINTS_KEPT, Side};
 use starling_runtime::clock;
 use starling_runtime::encoding::{decode, encode};
@@ -17,6 +17,8 @@ use std::time::Duration;
 
 /// Timeout for one answer of a standby or a witness.
 pub(crate) const REVOKE_TIMEOUT: Duration = Duration::from_millis(500);
+/// Timeout for the answer to a claim. It is not repeated, and all clients resume without it, so a slow witness is worth the wait.
+const CLAIM_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Handles a change of the cluster: checkpoints of a host that is gone are deleted after a while.
 pub(crate) fn view_changed(context: &Arc<NodeContext>, view: &View) {
@@ -108,8 +110,8 @@ pub(crate) async fn revoke(context: &NodeContext, room: String, term: &FencingTe
 /// Condition for claiming the connections of a room's previous host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Claim {
-    /// Clients of a host that is only silent resume instead: the host may still serve them, and their SDKs repeat what was lost
-    /// meanwhile.
+    /// The host's process or its heartbeats have ended. Where only its links are silent, seconds have passed, and clients are
+    /// resuming already.
     IfHostEnded,
     /// A client has left the host, and cannot resume without its connections.
     EvenIfSilent,
@@ -120,7 +122,13 @@ pub(crate) async fn claim(context: &Arc<NodeContext>, room: &str, claim: Claim) 
     let view = Arc::clone(&context.cluster.view().borrow());
     let has_ended = |host: &MemberId| {
         let host = view.members.get(&host.node_id).filter(|member| member.id == *host);
-        claim == Claim::EvenIfSilent || host.is_some_and(|host| host.link == LinkState::Closed)
+        claim == Claim::EvenIfSilent
+            || host.is_some_and(|host| match host.link {
+                LinkState::Closed | LinkState::Unresponsive => true,
+                // The directory node has found the host unresponsive: before this node, or only for a moment.
+                LinkState::Up => heartbeats::is_supported(&view),
+                LinkState::Own | LinkState::Down | LinkState::Silent => false,
+            })
     };
     let claimed = context.checkpoints.store().claim(room, has_ended, clock::now());
     let Some(claimed) = claimed else {
@@ -151,6 +159,7 @@ pub(crate) async fn claim(context: &Arc<NodeContext>, room: &str, claim: Claim) 
 
 async fn ask<T: DeserializeOwned>(context: &NodeContext, of: &MemberId, call: &Call) -> Option<T> {
     let body = encode(call).ok()?;
-    let within = REVOKE_TIMEOUT + context.cluster.view().borrow().round_trip(of);
+    let is_claim = matches!(call, Call::Decide { side: Side::Standby, .. });
+    let within = if is_claim { CLAIM_TIMEOUT } else { REVOKE_TIMEOUT } + context.cluster.view().borrow().round_trip(of);
     decode(&context.cluster.call(of, CHECKPOINT, body, within).await.ok()?).ok()
 }
