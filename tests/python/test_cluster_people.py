@@ -1,11 +1,12 @@
-"""Participants in a room that migrates to another node, whose host then crashes."""
+"""Participants in a room that migrates to another node, whose host then crashes or falls silent."""
 
 import asyncio
+import signal
 
 import pytest
 from participant import participants, until
 
-from cluster import cluster_of, operate, rooms
+from cluster import cluster_of, metric, operate, rooms
 
 SOUND_FRAMES = 100  # one second of audio
 
@@ -45,3 +46,32 @@ async def test_participants_stay_connected_over_a_migration_and_a_host_crash(roo
             await say("after the crash", bob, ada)
             assert rooms(entry)[room_name]["host"] != "three"
             assert [participant.room.local_participant.sid for participant in (ada, bob)] == sids
+
+
+@pytest.mark.gate("v1")
+async def test_the_standby_continues_the_connections_of_a_silent_host(room_name: str, single: bool) -> None:
+    with cluster_of("one", "two", "three") as cluster:
+        entry, host, third = cluster.nodes.values()
+
+        def total(name: str, **labels: str) -> float:
+            return sum(metric(node, name, **labels) for node in (entry, third))
+
+        async with participants(entry, room_name, single, "ada", "bob") as (ada, bob):
+            sids = {participant.room.local_participant.sid for participant in (ada, bob)}
+            for participant in (ada, bob):
+                await participant.publish_audio()
+            await heard_again(ada, bob)
+            await asyncio.to_thread(operate, entry, f"rooms/{room_name}/move", to="two")
+            await heard_again(ada, bob)
+            await until("the standby has both checkpoints", lambda: total("starling_spares_kept") == 2)
+            host.process.send_signal(signal.SIGSTOP)
+            try:
+                await until("the standby uses them", lambda: total("starling_spares_used_total") >= 2)
+            finally:
+                host.process.send_signal(signal.SIGCONT)
+            assert total("starling_cluster_life_changes_total", change="unresponsive") > 0
+            await heard_again(ada, bob)
+            await say("after the pause", bob, ada)
+            room = rooms(entry)[room_name]
+            assert room["host"] != "two"
+            assert {each["sid"] for each in room["participants"]} == sids

@@ -27,6 +27,8 @@ struct Links {
     cut: BTreeSet<(MemberId, MemberId)>,
     /// Number of casts that each direction of a link still loses.
     losses: BTreeMap<(MemberId, MemberId), u32>,
+    /// Time that the answers of a node take.
+    lags: BTreeMap<MemberId, Duration>,
 }
 
 #[derive(Debug)]
@@ -104,6 +106,13 @@ impl ClusterHandle for FakeCluster {
             let Some(handler) = self.way(to, false)? else { return Err(late) };
             let (reply, answer) = oneshot::channel();
             handler.handle_message(IncomingMessage { from: self.me.clone(), topic, body, reply: Some(reply) });
+            let lag = self.links.lock().unwrap().lags.get(to).copied();
+            let answer = async {
+                if let Some(lag) = lag {
+                    tokio::time::sleep(lag).await;
+                }
+                answer.await
+            };
             match tokio::time::timeout(timeout, answer).await {
                 Ok(Ok(Ok(body))) => Ok(body),
                 Ok(Ok(Err(unreadable))) => Err(CallError::Unreadable { to: to.clone(), why: unreadable.why }),
@@ -199,6 +208,11 @@ impl Cluster {
     /// Publishes whether a node is draining.
     pub(crate) fn set_draining(&self, node: usize, draining: bool) {
         self.nodes[node].peers.set_draining(draining);
+    }
+
+    /// Delays the answers of a node.
+    pub(crate) fn set_lag(&self, node: usize, lag: Duration) {
+        self.links.lock().unwrap().lags.insert(self.nodes[node].id.clone(), lag);
     }
 
     /// Stops a node. All other nodes consider it dead.

@@ -300,3 +300,20 @@ async fn retiring_room_forwards_its_replica_to_the_winner() {
     assert_eq!(room.participants.len(), 1, "participants of the replica can resume at the winner");
     assert!(loser.rooms.snapshot().await.rooms.iter().all(|room| room.name != name));
 }
+
+#[tokio::test(start_paused = true)]
+async fn room_waits_for_the_replica_of_a_slow_node() {
+    let cluster = Cluster::start(|_| {}).await;
+    let (name, keeper) = cluster.room_at(0).await;
+    settle().await;
+    let before = cluster.room_from(1, &name).await;
+    let standby = cluster.node_index(before.standby.as_ref().unwrap().as_str());
+    let third = 3 - standby;
+    cluster.set_lag(standby, Duration::from_secs(2));
+    cluster.kill(0);
+    cluster.set_draining(standby, true);
+    settle().await;
+    let _again = cluster.resume(third, &name, "keeper", &sid(&keeper)).await;
+    let after = cluster.room_from(third, &name).await;
+    assert_eq!((&after.sid, sids(&after)), (&before.sid, sids(&before)));
+}
