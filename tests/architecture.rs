@@ -43,10 +43,11 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it.
-const CRATES: [(&str, &str); 30] = [
+const CRATES: [(&str, &str); 31] = [
     ("protocol", ""),
     ("cluster/types", "protocol"),
-    ("cluster", "cluster-types protocol"),
+    ("cluster/heartbeats", "cluster-types"),
+    ("cluster", "cluster-types heartbeats protocol"),
     ("media/types", ""),
     ("media", "media-types"),
     ("media/recording", ""),
@@ -110,6 +111,7 @@ const STATE_MACHINES: [&str; 10] = [
 const MUST_NOT_KNOW: [(&str, &[&str]); 55] = [
     ("protocol", &["starling_"]),
     ("cluster/types", EFFECTS),
+    ("cluster/heartbeats", EFFECTS),
     ("media/types", EFFECTS),
     ("actors/types", EFFECTS),
     ("actors/core", EFFECTS),
