@@ -19,6 +19,8 @@ FOLDER = Path(os.environ.get("STARLING_RELEASED", ROOT.parent / "shared/released
 UNPACKED = ROOT / "target/released"
 # The first release with a Debian package and a Helm chart.
 FIRST_PACKAGES = "024fd779"
+# Releases without subrooms, and without an index of the reports.
+BEFORE_SUBROOMS = BEFORE_REPORT_INDEX = ("0058223", "9894c0e")
 
 
 @dataclass(frozen=True)
@@ -47,9 +49,9 @@ class Release:
         return to / "data"
 
 
-def releases_with(file: str) -> list:
-    """Parameters of a test: every release that has this file, or one skipped parameter with the reason."""
-    found = sorted(path.parent for path in FOLDER.glob(f"*/{file}"))
+def releases_with(file: str, among: tuple[str, ...] | None = None) -> list:
+    """Parameters of a test: every release that has this file, or one skipped parameter with the reason. `among` limits the releases."""
+    found = sorted(path.parent for path in FOLDER.glob(f"*/{file}") if among is None or path.parent.name in among)
     if found:
         return [pytest.param(Release(folder), id=folder.name) for folder in found]
     reason = f"no release with {file} in {FOLDER} (STARLING_RELEASED names another folder)"

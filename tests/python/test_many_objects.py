@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 from node import admin_token, token
-from released import releases_with
+from released import BEFORE_REPORT_INDEX, releases_with
 from s3_servers import SERVERS
 from signal_client import Session
 from test_buckets import delete_recording, end_room, node_with, reported_rooms, store  # noqa: F401 (a fixture)
@@ -153,7 +153,8 @@ def test_released_and_current_nodes_list_each_other_s_reports(store, release, pl
             assert admin(old, f"reports/{summary['sid']}")["room"] == summary["room"]
         if place == "bucket":
             assert reported_rooms(old) == reported_rooms(new)
-            # A report that the released node writes as it stops.
+        if place == "bucket" and release.folder.name in BEFORE_REPORT_INDEX:
+            # A report that the released node writes as it stops, without an entry in the index.
             key, body, _ = report("last", time.time())
             store.put(f"live/{key}", body, time.time())
             ended.insert(0, ("last", "old"))

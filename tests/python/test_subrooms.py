@@ -24,7 +24,7 @@ from livekit import api, rtc
 from machines import Machines
 from node import admin_token, token
 from participant import joined, until
-from released import releases_with
+from released import BEFORE_SUBROOMS, releases_with
 from signal_client import Session
 from test_load_test import LoadTest
 from test_regions import distant_port
@@ -223,7 +223,7 @@ async def test_clients_of_a_distant_region_get_a_subroom_there(room_name):
         await all_receive_messages(people, "across regions")
 
 
-@pytest.mark.parametrize("release", releases_with("starling.xz"))
+@pytest.mark.parametrize("release", releases_with("starling.xz", among=BEFORE_SUBROOMS))
 async def test_a_released_node_hosts_no_subroom_and_its_clients_join(room_name, release):
     with Cluster() as cluster:
         entry = cluster.start("one", *ONE_EACH)
@@ -256,6 +256,17 @@ async def test_a_released_node_hosts_no_subroom_and_its_clients_join(room_name, 
                 await all_hear_each_other(people)
                 await all_receive_messages(people, drained)
             assert members(entry)["old"]["load"]["rooms"] == 0
+
+
+@pytest.mark.parametrize("release", [each for each in releases_with("starling.xz") if each.id not in BEFORE_SUBROOMS])
+async def test_a_room_spans_a_released_node_and_a_current_one(room_name, release):
+    with Cluster() as cluster:
+        entry = cluster.start("one", *ONE_EACH)
+        cluster.start("old", *ONE_EACH, binary=release.binary())
+        cluster.await_all()
+        async with spread(entry, room_name, {"ada": "one", "bob": "old"}) as people:
+            await all_speak(people)
+            await all_receive_messages(people, "across versions")
 
 
 async def test_clients_return_after_a_subroom_is_lost_with_its_standby(room_name):
