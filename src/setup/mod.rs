@@ -6,6 +6,7 @@
 //! - `flags`, and `questions` on the terminal about settings that no flag has
 //! - `firewall`: commands that open the ports
 //! - `machine`: files, programs and addresses of this machine
+//! - `udp_buffers`: the kernel's limits for media sockets
 //! - `probe` observes DNS, ports, certificates and clocks; `findings` says what follows
 
 mod findings;
@@ -16,6 +17,7 @@ mod machine;
 mod probe;
 mod questions;
 mod settings;
+mod udp_buffers;
 
 pub(crate) use flags::Setup;
 
@@ -208,6 +210,9 @@ fn test(file: &Path, patience: Duration) -> Result<usize, AnyError> {
     let loaded = load(&Sources { yaml: Some(read_file(file)?), environment, ..Sources::default() });
     if let Some(error) = loaded.errors.first() {
         return Err(format!("{}: {error}", file.display()).into());
+    }
+    if let Some(advice) = udp_buffers::advice() {
+        println!("{advice}\n");
     }
     let hint = if patience.is_zero() { "" } else { " (a new certificate takes up to a minute)" };
     println!("Browsers outside meet this{hint}:");

@@ -88,6 +88,7 @@ async def test_package_has_a_working_node(tmp_path, package, room_name):
         environment = {**os.environ, "STARLING_BINARY": str(binary)}
         subprocess.run([tmp_path / "root/usr/lib/starling/first-configuration", configuration.parent], env=environment, check=True)
     assert configuration.stat().st_mode & 0o777 == 0o600
+    assert "\nnet.core.wmem_max = 16777216\n" in (tmp_path / "root/usr/lib/sysctl.d/30-starling.conf").read_text()
     key, secret = re.search(r"^keys:\n  (\S+): (\S+)$", configuration.read_text(), re.MULTILINE).groups()
     with Node(("--config", str(configuration), "--data-dir", str(tmp_path / "data"), "--cluster-port", "0"), binary=binary) as node:
         await meet(node.address, room_name, key, secret)
