@@ -99,6 +99,9 @@ cluster:
   # Whether a standby stores checkpoints of a room's connections, including their keys, in memory. When the host dies,
   # the same clients continue after a short silence. Needs three nodes. false = all clients resume.
   takeover: true
+  # Whether a node that clients cannot use gives up its rooms until it works again; see docs/operating.md.
+  # false = it only reports its fault.
+  drain_on_fault: true
 
 # How many nodes the cluster wants; see docs/scaling.md. Give all nodes the same policy.
 scaling:

@@ -187,3 +187,21 @@ tests:
           - exp_labels: {severity: warning, pool: silent}
             exp_annotations:
               summary: No node reports the wanted size of the pool silent, so its autoscaler does nothing
+  - interval: 15s
+    input_series:
+      - {series: 'starling_node_fault{instance="one", fault="unreachable"}', values: '0x10 1x20'}
+      - {series: 'starling_node_fault{instance="one", fault="wrong_clock"}', values: '0x30'}
+      - {series: 'starling_node_shedding_level{instance="one"}', values: '0x10 4x20'}
+    alert_rule_test:
+      - {eval_time: 2m, alertname: StarlingNodeUnusable, exp_alerts: []}
+      - eval_time: 4m
+        alertname: StarlingNodeUnusable
+        exp_alerts:
+          - exp_labels: {severity: page, instance: one, fault: unreachable}
+            exp_annotations: {summary: "Clients cannot use one: unreachable"}
+      - {eval_time: 3m, alertname: StarlingOverloaded, exp_alerts: []}
+      - eval_time: 4m
+        alertname: StarlingOverloaded
+        exp_alerts:
+          - exp_labels: {severity: warning, instance: one}
+            exp_annotations: {summary: "one is overloaded and reduces video: level 4 of 7"}

@@ -15,6 +15,23 @@ groups:
         annotations:
           summary: "The cluster has {{ $value }} dead members"
           description: "Remove a node that will not return with: starling node forget NODE"
+      - alert: StarlingNodeUnusable
+        expr: starling_node_fault > 0
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: "Clients cannot use {{ $labels.instance }}: {{ $labels.fault }}"
+      - alert: StarlingOverloaded
+        expr: starling_node_shedding_level > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is overloaded and reduces video: level {{ $value }} of 7"
+      - alert: StarlingLogDropped
+        expr: increase(starling_log_lines_dropped_total[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} drops log lines: their reader is too slow, or the disk is full"
       - alert: StarlingViewsDiffer
         expr: max(starling_cluster_members{state="serving"}) != min(starling_cluster_members{state="serving"})
         for: 1m

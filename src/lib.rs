@@ -11,6 +11,7 @@ pub mod config;
 mod cpu_time;
 mod derived_keys;
 pub mod fd_store;
+mod health;
 pub mod http;
 mod http_servers;
 mod https_certificate;

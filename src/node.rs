@@ -17,7 +17,9 @@ use crate::rooms::{rooms_config, set_limits, webhook_urls};
 use crate::telemetry::LevelError;
 use crate::turn::{BuiltInTurn, media_addresses, urls_by_name};
 use crate::turn_port::TurnPort;
-use crate::{VERSION, audit, load, machine, member_events, restart, stored_meetings, telemetry, watchdog, webhook};
+use crate::{
+    VERSION, audit, health, load, machine, member_events, restart, stored_meetings, telemetry, watchdog, webhook,
+};
 use starling_certificates::FileError;
 use starling_cluster::identity::{Identity, IdentityError};
 use starling_cluster::key::{ClusterKeys, KeyError};
@@ -106,7 +108,7 @@ pub struct Node {
     cluster: Cluster,
     rooms: Rooms,
     sessions_gone: mpsc::Receiver<()>,
-    /// Tasks that publish the load, audit the node, advise on scaling and renew the certificate.
+    /// Tasks that publish the load, check and audit the node, advise on scaling and renew the certificate.
     tasks: Vec<JoinHandle<()>>,
     /// Tasks that serve `turn.udp_port`.
     turn_tasks: JoinSet<()>,
@@ -170,21 +172,22 @@ impl Node {
         let tcp_media = turn_on_https.map(|turn| TcpMedia { ice: media.plane.clone(), turn });
         let http_servers = HttpServers::start(&state, ports, certificates, tcp_media, turn_server, store.is_some());
 
-        let (cluster, connection, ingress_calls, meeting_calls) =
-            join_cluster(&config, cluster_keys, &http_servers, &mut metadata).await?;
+        let (cluster, connection, calls) = join_cluster(&config, cluster_keys, &http_servers, &mut metadata).await?;
         let turn_tasks = turn.map_or_else(JoinSet::new, |turn| {
             let https = http_servers.https_addresses.first().map(|https| (https.port(), media.plane.common_udp_port()));
             turn.serve(&cluster, &media.plane, urls_by_name(&config, certificates, https), &mut rooms_config)
         });
         let rooms = Rooms::start(rooms_config, media.plane.clone(), media.events, connection).await?;
         let webhook = webhook::start(config.webhook.clone(), state.keys.clone(), Arc::clone(rooms.context()));
-        let ingress = RunningIngress::start(&state, rooms.clone(), ingress_calls, rtmp);
-        let meeting_tasks = state.start_meetings(&rooms.context().cluster, &rooms.context().storage, meeting_calls);
+        let ingress = RunningIngress::start(&state, rooms.clone(), calls.ingress, rtmp);
+        let meeting_tasks = state.start_meetings(&rooms.context().cluster, &rooms.context().storage, calls.meetings);
         state.start_serving(Arc::new(rooms.clone()), cluster.view());
         inherited_websockets.continue_all(&state);
         state.has_handoff.store(false, Ordering::Release);
 
         let mut tasks = start_tasks(&config, &state, &cluster, &rooms, &ingress, metadata.capacity);
+        let may_drain = config.cluster.drain_on_fault;
+        tasks.push(tokio::spawn(health::run(cluster.clone(), media.plane, calls.health, may_drain)));
         tasks.extend(certificate.renew(Arc::new(cluster.clone())));
         tracing::info!(node = %metadata.member, http = ?http_servers.http_addresses, https = ?http_servers.https_addresses, cluster = ?cluster.address(), "node started");
         Ok(Self {
@@ -373,24 +376,32 @@ async fn start_media(config: &Config, ports: &HttpPorts) -> Result<(Media, Optio
     Ok((media::start(&media_config).await?, turn))
 }
 
+/// Inboxes for the calls of other nodes that are not for the rooms.
+struct DivertedCalls {
+    ingress: Calls,
+    meetings: Calls,
+    health: Calls,
+}
+
 /// Completes the metadata with the URL for browsers, and joins the cluster. Also returns the inboxes for other nodes' messages.
 async fn join_cluster(
     config: &Config,
     keys: Option<ClusterKeys>,
     http_servers: &HttpServers,
     metadata: &mut NodeMetadata,
-) -> Result<(Cluster, ClusterConnection, Calls, Calls), StartError> {
+) -> Result<(Cluster, ClusterConnection, DivertedCalls), StartError> {
     let addresses = ClusterAddresses::choose(config).await?;
     metadata.http = url_for_browsers(config, http_servers, keys.is_some().then(|| addresses.advertise.ip()));
     if keys.is_none() {
         tracing::info!("no cluster key: this node is alone and opens no cluster port");
     }
     let (deliver, inbox) = starling_node::inbox();
-    let (deliver, ingress_calls) = starling_ingress::divert_calls(deliver);
-    let (deliver, meeting_calls) = stored_meetings::divert_calls(deliver);
+    let (deliver, ingress) = starling_ingress::divert_calls(deliver);
+    let (deliver, meetings) = stored_meetings::divert_calls(deliver);
+    let (deliver, health) = starling_registry::divert_calls(health::TOPIC, deliver);
     let cluster = Cluster::start(cluster::cluster_config(config, keys, addresses, metadata.clone()), deliver).await?;
     let connection = ClusterConnection { cluster: Arc::new(cluster.clone()), inbox };
-    Ok((cluster, connection, ingress_calls, meeting_calls))
+    Ok((cluster, connection, DivertedCalls { ingress, meetings, health }))
 }
 
 /// Starts the tasks that watch a serving node. Returns those that have to be aborted when it stops.

@@ -44,7 +44,7 @@ pub(crate) fn members_table(cluster: &Value) -> String {
         let own = if member["node_id"] == cluster["node_id"] { " *" } else { "" };
         vec![
             format!("{}{own}", text(&member["node_id"])),
-            if member["cordoned"] == true { "cordoned".to_owned() } else { text(&member["state"]) },
+            state(member),
             text(&member["address"]),
             text(&member["region"]),
             roles.join(","),
@@ -55,7 +55,27 @@ pub(crate) fn members_table(cluster: &Value) -> String {
             text(&member["version"]),
         ]
     });
-    table(&heads, rows.collect())
+    table(&heads, rows.collect()) + &list(&cluster["members"]).iter().flat_map(problems).collect::<String>()
+}
+
+fn state(member: &Value) -> String {
+    if member["fault"]["out_of_service"] == true {
+        "unusable".to_owned()
+    } else if member["cordoned"] == true {
+        "cordoned".to_owned()
+    } else {
+        text(&member["state"])
+    }
+}
+
+/// Lines about a living member's fault and overload.
+fn problems(member: &Value) -> impl Iterator<Item = String> {
+    let has_ended = member["state"] == "dead" || member["state"] == "left";
+    let fault = if member["fault"]["out_of_service"] == true { "is out of service" } else { "has a fault" };
+    [(fault, &member["fault"]["why"]), ("is overloaded", &member["load"]["shedding"])]
+        .into_iter()
+        .filter(move |(_, why)| !has_ended && !why.is_null())
+        .map(|(what, why)| format!("{} {what}: {}\n", text(&member["node_id"]), text(why)))
 }
 
 /// The scaling advice, followed by an empty line; nothing without pools.
@@ -172,6 +192,17 @@ mod tests {
     fn small_traffic_has_a_decimal() {
         let shown = |mbps: u32, kbps: u32| text(&egress_mbps(&json!({"egress_mbps": mbps, "egress_kbps": kbps})));
         assert_eq!([shown(0, 0), shown(0, 340), shown(12, 12_300), shown(7, 0)], ["0", "0.3", "12", "7"]);
+    }
+
+    #[test]
+    fn faults_and_overload_follow_the_table() {
+        let printed = members_table(&json!({"members": [
+            {"node_id": "a", "state": "draining", "fault": {"why": "stuck", "out_of_service": true}},
+            {"node_id": "b", "state": "serving", "load": {"shedding": "no video"}},
+            {"node_id": "c", "state": "dead", "load": {"shedding": "no video"}},
+        ]}));
+        assert!(printed.contains("\na     unusable "), "{printed}");
+        assert!(printed.ends_with("\na is out of service: stuck\nb is overloaded: no video\n"), "{printed}");
     }
 
     #[test]

@@ -39,6 +39,7 @@ fn fault(member: &Member) -> Option<String> {
     match member.state {
         MemberState::Suspect => Some(format!("{node} is suspect")),
         MemberState::Dead => Some(format!("{node} is dead")),
+        _ if member.health().is_out_of_service => Some(format!("{node} is out of service")),
         _ => (member.is_alive() && member.metadata.is_none()).then(|| format!("the load of {node} is unknown")),
     }
 }

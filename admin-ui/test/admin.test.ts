@@ -247,6 +247,14 @@ describe('texts and graphs', () => {
     expect([0, 340, 2_560, 100_000, 1_200_000].map(traffic)).toEqual(['0 Mbit/s', '340 kbit/s', '2.6 Mbit/s', '100 Mbit/s', '1.2 Gbit/s']);
   });
 
+  it('names the fault and the overload of a living node', () => {
+    const one = member('one', { state: 'draining', fault: { why: 'a media thread is stuck', out_of_service: true } });
+    const load = { cpu_millicores: 0, egress_mbps: 0, rooms: 0, participants: 0, control_lag_ms: 0, media_lag_ms: 0, shedding: 'it sends no video' };
+    const nodes = { one, two: member('two', { load }), three: member('three', { load, state: 'left' }) };
+    expect(statusOf(one)).toBe('unusable');
+    expect(alarms(cluster({ nodes, rooms: {} })).map((alarm) => alarm.text)).toEqual(['Node one is out of service: a media thread is stuck', 'Node two is overloaded: it sends no video']);
+  });
+
   it('names a draining node without rooms drained', () => {
     expect(statusOf(member('one', { state: 'draining', rooms: 2 }))).toBe('draining');
     expect(statusOf(member('one', { state: 'draining', rooms: 0 }))).toBe('drained');

@@ -61,6 +61,8 @@ pub struct Cluster {
     /// Whether a standby stores checkpoints of a room's connections, including their keys, and continues them when the
     /// host dies; otherwise the clients resume. Needs three nodes.
     pub takeover: bool,
+    /// Whether a node that clients cannot use gives up its rooms; otherwise it only reports its fault.
+    pub drain_on_fault: bool,
 }
 
 impl Default for Cluster {
@@ -79,6 +81,7 @@ impl Default for Cluster {
             rebalance_percent: 30,
             handover: true,
             takeover: true,
+            drain_on_fault: true,
         }
     }
 }

@@ -26,6 +26,7 @@ pub(super) async fn health(State(state): State<Arc<HttpState>>, headers: HeaderM
     let mut response = match (state.is_ready(), accept.contains("text/html")) {
         (false, _) => text(StatusCode::NOT_ACCEPTABLE, "Not Ready"),
         (true, true) => assets::landing(&state),
+        (true, false) if state.disabling_fault().is_some() => text(StatusCode::NOT_ACCEPTABLE, "Not Ready"),
         (true, false) => text(StatusCode::OK, "OK"),
     };
     // Pages of other sites check this route before they connect.
@@ -38,8 +39,11 @@ pub(super) async fn live() -> Response {
     text(StatusCode::OK, "OK")
 }
 
-/// `/ready`: the node accepts sessions and is not draining.
+/// `/ready`: the node accepts sessions, and is neither draining nor out of service.
 pub(super) async fn ready(State(state): State<Arc<HttpState>>) -> Response {
+    if let Some(why) = state.disabling_fault().map(crate::health::describe) {
+        return text(StatusCode::SERVICE_UNAVAILABLE, format!("node is out of service: {why}"));
+    }
     match state.services() {
         Ok(_) if state.drains() => Refusal::Draining.response(),
         Ok(_) => text(StatusCode::OK, "OK"),

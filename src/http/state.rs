@@ -15,6 +15,7 @@ use crate::room_backend::RoomBackend;
 use crate::stored_meetings::StoredMeetings;
 use metrics_exporter_prometheus::PrometheusHandle;
 use starling_cluster::View;
+use starling_cluster::member::Fault;
 use starling_cluster::messaging::ClusterHandle;
 use starling_media::worker::MediaPlane;
 use starling_node::ParticipantKey;
@@ -174,6 +175,13 @@ impl HttpState {
             let own = view.members.get(&view.me.node_id).and_then(|member| member.metadata.as_ref());
             own.is_some_and(|metadata| metadata.draining)
         })
+    }
+
+    /// The fault because of which load balancers should send clients to other nodes.
+    pub(super) fn disabling_fault(&self) -> Option<Fault> {
+        let view = self.services.get()?.view.borrow();
+        let health = view.alive(&view.me)?.health();
+        health.fault.filter(|fault| health.is_out_of_service || *fault == Fault::Isolated)
     }
 
     /// Rooms and cluster, while the node accepts sessions.

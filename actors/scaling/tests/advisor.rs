@@ -102,6 +102,18 @@ fn nothing_shrinks_while_a_node_is_suspect_dead_or_unknown() {
 }
 
 #[test]
+fn node_out_of_service_is_no_capacity_and_no_scale_in() {
+    use starling_cluster_types::member::{Fault, Health};
+    let mut cluster = Cluster::new(6, |_| ());
+    let health = Health { fault: Some(Fault::Unreachable), is_out_of_service: true };
+    cluster.member("n6").metadata.as_mut().unwrap().set_health(health);
+    cluster.member("n6").state = MemberState::Draining;
+    let advice = cluster.run(300);
+    assert_eq!((advice.wanted, advice.running, advice.next_to_remove), (6, 5, None));
+    assert_eq!(advice.hold.map(|hold| (hold.kind, hold.why)), Some((HoldKind::Fault, "n6 is out of service".into())));
+}
+
+#[test]
 fn partition_holds_after_its_other_side_is_no_longer_listed() {
     let mut cluster = Cluster::new(9, |_| ());
     for state in [MemberState::Dead, MemberState::Forgotten] {

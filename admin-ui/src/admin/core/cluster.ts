@@ -14,6 +14,8 @@ export interface Member {
   rooms: number;
   http: string | null;
   ready: boolean;
+  /** The fault that keeps clients from using the node; missing from nodes of earlier versions. */
+  fault?: { why: string; out_of_service: boolean } | null;
 }
 
 export interface Load {
@@ -25,6 +27,8 @@ export interface Load {
   participants: number;
   control_lag_ms: number;
   media_lag_ms: number;
+  /** How an overloaded node has reduced video, in words; missing from nodes of earlier versions. */
+  shedding?: string | null;
   /** Missing from nodes of earlier versions. */
   recordings?: { capturing: number; waiting: number; composing: number; slots: number };
 }
@@ -158,6 +162,7 @@ export interface Totals {
   suspect: number;
   draining: number;
   drained: number;
+  unusable: number;
   dead: number;
   left: number;
   rooms: number;
@@ -174,7 +179,7 @@ export interface Totals {
 
 export function totals(cluster: Cluster): Totals {
   const sum: Totals = {
-    serving: 0, cordoned: 0, suspect: 0, draining: 0, drained: 0, dead: 0, left: 0, rooms: 0, participants: 0, egress: 0, budget: 0, capturing: 0, waiting: 0, composing: 0, slots: 0,
+    serving: 0, cordoned: 0, suspect: 0, draining: 0, drained: 0, unusable: 0, dead: 0, left: 0, rooms: 0, participants: 0, egress: 0, budget: 0, capturing: 0, waiting: 0, composing: 0, slots: 0,
   };
   for (const member of Object.values(cluster.nodes)) {
     const status = statusOf(member);
@@ -219,9 +224,18 @@ export interface Alarm {
 /** Time for which a mismatch on another node stays an alarm, milliseconds. */
 const MISMATCH_MS = 600_000;
 
+/** A living node's fault and overload. */
+export function nodeAlarms(member: Member): Alarm[] {
+  const { node_id: node, fault, load } = member;
+  const found: Alarm[] = [];
+  if (fault) found.push({ text: `Node ${node} ${fault.out_of_service ? 'is out of service' : 'has a fault'}: ${fault.why}`, tone: 'bad', node });
+  if (load?.shedding) found.push({ text: `Node ${node} is overloaded: ${load.shedding}`, tone: 'warn', node });
+  return isAlive(member) ? found : [];
+}
+
 /** All alarms, the most severe first. */
 export function alarms(cluster: Cluster, now_ms = Date.now()): Alarm[] {
-  const found: Alarm[] = [];
+  const found = Object.values(cluster.nodes).flatMap(nodeAlarms);
   const hostCounts = new Map<string, number>();
   for (const room of Object.values(cluster.rooms)) hostCounts.set(room.name, (hostCounts.get(room.name) ?? 0) + 1);
   for (const [name, times] of hostCounts) if (times > 1) found.push({ text: `Room ${name} is on ${times} nodes`, tone: 'bad', room: name });
@@ -301,9 +315,10 @@ export function egressKbps(member: Member): number {
 }
 
 /** State of a node as the page names it. */
-export type NodeStatus = Member['state'] | 'cordoned' | 'drained';
+export type NodeStatus = Member['state'] | 'cordoned' | 'drained' | 'unusable';
 
 export function statusOf(member: Member): NodeStatus {
+  if (member.fault?.out_of_service) return 'unusable';
   if (member.state === 'draining' && member.rooms === 0) return 'drained';
   return member.state === 'serving' && !member.ready ? 'cordoned' : member.state;
 }

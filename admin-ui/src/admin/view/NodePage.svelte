@@ -2,7 +2,7 @@
 <script lang="ts">
   import { pathOf } from '../core/route';
   import { ago, delayText, moment, roomCount, traffic } from '../core/text';
-  import { egressKbps, isAlive, partsOf, statusOf } from '../core/cluster';
+  import { egressKbps, isAlive, nodeAlarms, partsOf, statusOf } from '../core/cluster';
   import { partLabel } from '../core/subroom';
   import type { LoadMinute } from '../core/history';
   import { connection } from '../connection.svelte';
@@ -74,12 +74,14 @@
   });
 
   const status = $derived(member && (isDrained ? 'drained' : statusOf(member)));
-  const tone = $derived(({ serving: 'good', cordoned: 'accent', draining: 'accent', drained: 'accent', suspect: 'warn', dead: 'bad', left: 'accent' } as const)[status ?? 'dead']);
+  const tone = $derived(({ serving: 'good', cordoned: 'accent', draining: 'accent', drained: 'accent', suspect: 'warn', unusable: 'bad', dead: 'bad', left: 'accent' } as const)[status ?? 'dead']);
   const message = $derived.by(() => {
     if (member && !alive) {
       const end = events.findLast((event) => event.kind === 'member' && event.action === member.state);
       return operation.message || `${end ? `Offline since ${moment(end.at_ms)}. ` : ''}These are the last reported values.`;
     }
+    const problem = member && drain?.stage === 'serving' ? nodeAlarms(member)[0] : undefined;
+    if (problem) return operation.message || `${problem.text}.${status === 'unusable' ? ' It returns by itself when it works again.' : ''}`;
     if (status === 'cordoned') return operation.message || 'Serves its rooms and accepts no new ones.';
     if (!member || !drain || drain.stage === 'serving') return operation.message;
     const late = drain.rooms_left > 0 ? 'The deadline has passed' : 'Not safe to remove';

@@ -17,6 +17,7 @@
     {#if sum.draining}<div data-tone="accent"><dt>draining</dt><dd>{sum.draining}</dd></div>{/if}
     {#if sum.drained}<div data-tone="accent"><dt>drained</dt><dd>{sum.drained}</dd></div>{/if}
     {#if sum.suspect}<div data-tone="warn"><dt>suspect</dt><dd>{sum.suspect}</dd></div>{/if}
+    {#if sum.unusable}<div data-tone="bad"><dt>unusable</dt><dd>{sum.unusable}</dd></div>{/if}
     {#if sum.dead}<div data-tone="bad"><dt>dead</dt><dd>{sum.dead}</dd></div>{/if}
     {#if sum.left}<div><dt>left</dt><dd>{sum.left}</dd></div>{/if}
     <div><dt>rooms</dt><dd>{sum.rooms}</dd></div>

@@ -3,7 +3,7 @@
 use super::name_of;
 use serde::{Deserialize, Serialize};
 use starling_cluster::View;
-use starling_cluster::member::{Member, MemberState, NodeMetadata, RecordingLoad, Role};
+use starling_cluster::member::{Health, Member, MemberState, NodeMetadata, RecordingLoad, Role};
 use starling_node::LoadMinute;
 use utoipa::ToSchema;
 
@@ -109,6 +109,10 @@ pub(crate) struct LoadBody {
     control_lag_ms: u32,
     /// Recent delay of the media workers, milliseconds; 0 if below 16.
     media_lag_ms: u32,
+    /// How far the node has reduced video because it is overloaded, from 0 (not at all) to 7 (no video).
+    shedding_level: u8,
+    /// That level in words; `null` at level 0.
+    shedding: Option<&'static str>,
     /// Recordings on the node.
     recordings: RecordingLoadBody,
 }
@@ -181,9 +185,29 @@ pub(crate) struct MemberBody {
     ready: bool,
     /// Whether an operator keeps new rooms away from the node, which serves its rooms as before.
     cordoned: bool,
+    /// The fault that keeps clients from using the node, if it has one.
+    fault: Option<FaultBody>,
     /// Round trip from the responding node when their link was opened, milliseconds; absent if not measured.
     #[serde(skip_serializing_if = "Option::is_none")]
     round_trip_ms: Option<f64>,
+}
+
+/// A fault that a node has found in itself.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct FaultBody {
+    /// `unreachable`, `wrong_address`, `packet_loss`, `stuck_media`, `wrong_clock`, `no_descriptors`, `isolated` or `unknown`.
+    kind: &'static str,
+    /// The fault in words.
+    why: &'static str,
+    /// Whether the node is `draining` because of the fault. It then returns by itself.
+    out_of_service: bool,
+}
+
+impl FaultBody {
+    fn of(health: Health) -> Option<Self> {
+        let fault = health.fault?;
+        Some(Self { kind: fault.name(), why: crate::health::describe(fault), out_of_service: health.is_out_of_service })
+    }
 }
 
 impl ClusterBody {
@@ -211,6 +235,7 @@ impl MemberBody {
             ready: metadata.is_some_and(|metadata| metadata.ready),
             // A node becomes a member and ready at the same moment.
             cordoned: member.state == MemberState::Serving && metadata.is_some_and(|metadata| !metadata.ready),
+            fault: FaultBody::of(member.health()),
             round_trip_ms: (!member.round_trip.is_zero()).then_some(member.round_trip.as_secs_f64() * 1_000.0),
         }
     }
@@ -233,9 +258,24 @@ impl LoadBody {
             participants: load.participants,
             control_lag_ms: load.control_lag_ms,
             media_lag_ms: load.media_lag_ms,
+            shedding_level: load.shedding,
+            shedding: describe_shedding(load.shedding),
             recordings: RecordingLoadBody::of(load.recordings),
         }
     }
+}
+
+fn describe_shedding(level: u8) -> Option<&'static str> {
+    Some(match level {
+        0 => return None,
+        1 => "it sends no high video layers",
+        2 => "it sends only the lowest video layers",
+        3 => "it sends the lowest video layers at the lowest frame rate",
+        4 => "it sends only the cameras of speakers",
+        5 => "it sends no cameras",
+        6 => "it sends no cameras, and shared screens at their lowest rate",
+        _ => "it sends no video",
+    })
 }
 
 impl RecordingLoadBody {

@@ -1,0 +1,35 @@
+//! The self-check: a node that clients cannot use goes out of service, and returns when it works again. See
+//! `docs/design/self-check.md`.
+//!
+//! `monitor` collects the evidence, and `prober` collects it for other nodes. All other files are pure.
+
+mod addresses;
+mod clock_check;
+mod isolation;
+mod monitor;
+mod prober;
+mod prober_choice;
+mod reachability;
+mod report;
+#[cfg(test)]
+mod tests;
+mod verdict;
+
+pub(crate) use monitor::run;
+pub(crate) use report::TOPIC;
+
+use starling_cluster::member::Fault;
+
+/// A fault in words for operators.
+pub(crate) fn describe(fault: Fault) -> &'static str {
+    match fault {
+        Fault::Unreachable => "its public address has stopped answering",
+        Fault::WrongAddress => "its public address has never answered; check rtc.node_ip and the firewall",
+        Fault::PacketLoss => "its public link loses many packets",
+        Fault::StuckMedia => "a media thread is stuck",
+        Fault::WrongClock => "its clock differs from those of the other nodes",
+        Fault::NoDescriptors => "it has reached the limit of open files",
+        Fault::Isolated => "it is cut off from the other nodes",
+        Fault::Unknown => "its log has the reason",
+    }
+}
