@@ -49,7 +49,17 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 type AnyError = Box<dyn Error + Send + Sync>;
 
+/// Writes the last lines of the log when `main` returns or panics.
+struct FlushLog;
+
+impl Drop for FlushLog {
+    fn drop(&mut self) {
+        telemetry::flush_log();
+    }
+}
+
 fn main() -> ExitCode {
+    let _flush = FlushLog;
     match run(Cli::parse_from(with_settings(std::env::args_os()))) {
         Ok(()) => ExitCode::SUCCESS,
         Err(error) => {
@@ -218,7 +228,7 @@ fn print_banner(addresses: &[SocketAddr], keys: &KeyRing) -> Result<(), AnyError
     } else {
         address.to_string()
     };
-    let mut output = std::io::stdout();
+    let mut output = Vec::new();
     writeln!(output, "\n  Starling {} in development mode\n", starling::VERSION)?;
     writeln!(output, "  meeting page   http://{host}/meet")?;
     writeln!(output, "  admin page     http://{host}/admin")?;
@@ -233,6 +243,8 @@ fn print_banner(addresses: &[SocketAddr], keys: &KeyRing) -> Result<(), AnyError
         }
     }
     writeln!(output)?;
+    // Standard output may be a full pipe.
+    std::thread::Builder::new().spawn(move || std::io::stdout().write_all(&output))?;
     Ok(())
 }
 

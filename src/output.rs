@@ -1,7 +1,7 @@
 //! Standard output of the commands. The macros of `std` panic if it cannot be written, as in `starling events | head`.
 
 use std::fmt::Arguments;
-use std::io::{ErrorKind, Write as _, stderr, stdout};
+use std::io::{ErrorKind, Write as _, stdout};
 
 /// Exit code that shells report for a program that SIGPIPE has ended.
 const CLOSED_PIPE: i32 = 141;
@@ -32,7 +32,7 @@ pub(crate) fn write(text: Arguments<'_>) {
 
 /// Writes the error with which the process ends. If that fails too, only the exit code remains.
 pub(crate) fn report(error: &str) {
-    let _ = writeln!(stderr(), "starling: {error}");
+    starling::telemetry::write_error(&format!("starling: {error}\n"));
 }
 
 /// The text of an error, followed by those of its causes.

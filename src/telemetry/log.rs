@@ -1,5 +1,6 @@
 //! Log output, and the filter that selects its lines.
 
+use super::log_queue::{self, LogWriter};
 use crate::config::Logging;
 use std::io::IsTerminal as _;
 use std::sync::OnceLock;
@@ -83,15 +84,16 @@ fn is_directive(part: &str) -> bool {
     is_module && (part.contains(['=', '[']) || target.contains("::") || is_ours)
 }
 
-/// Starts the log on stderr. Lines that cannot be written are dropped. A second call has no effect.
+/// Starts the log on stderr. Lines that cannot be written in time are dropped. A second call has no effect.
 ///
 /// # Errors
 /// [`LevelError`] for an invalid level or filter.
 pub fn start_log(logging: &Logging, level: &str) -> Result<(), LevelError> {
     let has_colours =
         std::io::stderr().is_terminal() && std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
-    let builder = tracing_subscriber::fmt().with_env_filter(log_filter(level)?).with_writer(std::io::stderr);
-    // tracing would report a line that it cannot write with `eprintln!`, which panics on the same full disk or closed pipe.
+    let builder = tracing_subscriber::fmt().with_env_filter(log_filter(level)?).with_writer(|| LogWriter);
+    log_queue::start();
+    // tracing would report its own errors with `eprintln!`, which waits for a full pipe and panics on a closed one.
     let builder = builder.with_ansi(has_colours).log_internal_errors(false);
     let (result, replace) = if logging.json {
         let builder = builder.json().with_filter_reloading();

@@ -4,10 +4,12 @@ mod buckets;
 mod catalogue;
 mod first_values;
 mod log;
+mod log_queue;
 
 pub use buckets::BUCKETS;
 pub use catalogue::{Kind, METRICS, Metric};
 pub use log::{LevelError, log_filter, set_log_filter, start_log};
+pub use log_queue::{flush_log, write_error};
 
 use metrics_exporter_prometheus::{BuildError, Matcher, PrometheusBuilder, PrometheusHandle};
 use std::sync::OnceLock;

@@ -1,10 +1,16 @@
 """Nodes and commands on machines that lack root certificates, the files of /etc, or room for their output."""
 
+import contextlib
+import fcntl
 import os
+import re
 import signal
 import ssl
 import subprocess
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
+from typing import BinaryIO
 
 import pytest
 import requests
@@ -19,7 +25,7 @@ from test_recordings import egress_api
 from test_webhook_receivers import ONE_ROOM, open_and_close
 from test_webhooks import receiver
 
-from cluster import until
+from cluster import metric, request, until
 
 pytestmark = pytest.mark.gate
 
@@ -145,6 +151,43 @@ async def test_node_serves_a_meeting_while_its_log_cannot_be_written(room_name, 
         async with joined(f"ws://{node.address}", token(room_name, "ada")):
             node.process.send_signal(signal.SIGHUP)
             assert [each["identity"] for each in call(node, "ListParticipants", room_name)["participants"]] == ["ada"]
+
+
+@contextlib.contextmanager
+def node_with_a_full_pipe(*flags: str) -> Iterator[tuple[Node, BinaryIO]]:
+    """A node whose standard output and error are a pipe that is full from the start, and the end from which to read it."""
+    reader, writer = os.pipe()
+    os.write(writer, b"\n" * fcntl.fcntl(writer, fcntl.F_GETPIPE_SZ))
+    with os.fdopen(reader, "rb") as pipe, Node(flags, stdout=writer) as node:
+        os.close(writer)
+        yield node, pipe
+
+
+async def test_node_serves_survives_a_panic_and_stops_while_its_log_is_not_read(room_name: str) -> None:
+    with node_with_a_full_pipe() as (node, _):
+        async with joined(f"ws://{node.address}", token(room_name, "ada")):
+            request(node, "POST", f"/debug/crash?room={room_name}")
+            until("the room's panic is handled", lambda: metric(node, "starling_actors_failures_total", kind="room"))
+
+
+def test_dropped_log_lines_are_counted_and_the_last_ones_written() -> None:
+    with ThreadPoolExecutor() as threads, node_with_a_full_pipe("--set", "logging.level=info,starling::http=debug") as (node, pipe):
+        # The line about the refusal has the unknown key.
+        headers = {"Authorization": f"Bearer {token('room', 'ada', iss='k' * 4_000)}", "Connection": "Upgrade", "Upgrade": "websocket"}
+        headers |= {"Sec-WebSocket-Version": "13", "Sec-WebSocket-Key": "A" * 22 + "=="}
+
+        def overflows() -> float:
+            for _ in range(100):
+                assert request(node, "GET", "/rtc", headers)[0] == 401
+            return metric(node, "starling_log_lines_dropped_total")
+
+        dropped = until("the queue of the log overflows", overflows, 60)
+        until(
+            "the log reports them", lambda: any(int(count) >= dropped for line in pipe for count in re.findall(rb"were dropped.* lines=(\d+)", line))
+        )
+        rest = threads.submit(pipe.read)
+        assert node.stop() == 0
+        assert b"node stopped" in rest.result()
 
 
 @pytest.mark.parametrize("command", ["generate-keys", "cluster-key", "ports --dev", "token create --dev --room r --identity i"])
