@@ -110,6 +110,16 @@ export const SIX_NODES = {
   rooms: Object.fromEntries(manyRooms.map(each => [`${each.name}@${each.host}`, each])),
 };
 
+/** A node that is out of service, and an overloaded one. */
+export const TROUBLED = {
+  ...SNAPSHOT,
+  nodes: {
+    one: node('one', { load: { ...SNAPSHOT.nodes.one.load, shedding: 'it sends only the cameras of speakers' } }),
+    two: node('two'),
+    three: node('three', { state: 'draining', rooms: 0, fault: { why: 'its public address has stopped answering', out_of_service: true } }),
+  },
+};
+
 const people = ['Ana López', 'Jonas Weber', 'Mei Tanaka', 'Samuel Okafor'];
 const participants = people.map((name, index) => ({
   identity: name.toLowerCase().replaceAll(' ', '-'),
@@ -165,6 +175,8 @@ export const admin = {
   [`${API}/rooms/all%20hands/quality`]: { participants: quality },
   [`${API}/nodes/one/drain`]: { stage: 'serving', rooms_left: 3, entries: 41, rooms: [] },
   [`${API}/nodes/one/load`]: { minutes },
+  [`${API}/nodes/three/drain`]: { stage: 'serving', rooms_left: 0, entries: 0, rooms: [] },
+  [`${API}/nodes/three/load`]: { minutes },
   [`${API}/recordings`]: {
     recordings: [
       recording('EG_1', 'all hands', 'active', { started_ms: now - 3 * MINUTE_MS, ended_ms: 0 }),

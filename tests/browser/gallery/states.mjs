@@ -8,7 +8,7 @@
 //   quick    true: part of `make test`, in the dark theme on a phone
 //   readme   name of a picture in docs/images, which the desktop's dark theme renews
 import { BLUE, presentPdf, RED } from '../lib/pdf.mjs';
-import { admin, LARGE_ROOM, loggedOut, SIX_NODES } from './replies.mjs';
+import { admin, LARGE_ROOM, loggedOut, SIX_NODES, TROUBLED } from './replies.mjs';
 
 const press = key => page => page.keyboard.press(key);
 const wait = ms => page => page.waitForTimeout(ms);
@@ -160,6 +160,8 @@ export const STATES = [
   // The admin page
   { name: 'admin login', open: '/admin/', replies: loggedOut },
   { name: 'admin overview', open: '/admin/', replies: admin, quick: true },
+  { name: 'admin unusable node, overview', open: '/admin/', replies: admin, snapshot: TROUBLED },
+  { name: 'admin unusable node', open: '/admin/nodes/three', replies: admin, snapshot: TROUBLED },
   { name: 'admin rooms', open: '/admin/rooms', replies: admin },
   { name: 'admin room', open: '/admin/rooms/all%20hands', replies: admin },
   { name: 'admin large room', open: '/admin/rooms/lecture', ...LARGE_ROOM },
