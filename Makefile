@@ -10,7 +10,7 @@ SEQUENCES ?= 2000
 
 UI_SOURCES := $(shell find admin-ui -type f -not -path '*/node_modules/*' -not -path '*/dist/*' 2>/dev/null)
 
-.PHONY: run package cluster test test-all bench bench-cluster capacity failover quality conformance gallery chaos fmt lint node aws-lc ui fuzz
+.PHONY: run package cluster test test-all bench bench-cluster capacity overload failover quality conformance gallery chaos fmt lint node aws-lc ui fuzz
 
 ## runs a development node with its web pages: make run ARGS="--port 8880"
 run: node
@@ -57,6 +57,12 @@ bench-cluster: ui
 capacity: $(if $(STARLING_BINARY),,node)
 	tests/run --install-only
 	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" tests/.venv/bin/python tests/capacity/run.py \
+	  $(if $(LIVEKIT_SERVER),--livekit $(LIVEKIT_SERVER)) $(ARGS)
+
+## measures sound at up to four times a node's limit: make overload LIVEKIT_SERVER=FILE; STARLING_BINARY=FILE skips the build
+overload: $(if $(STARLING_BINARY),,node)
+	tests/run --install-only
+	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" tests/.venv/bin/python tests/capacity/overload.py \
 	  $(if $(LIVEKIT_SERVER),--livekit $(LIVEKIT_SERVER)) $(ARGS)
 
 ## measures what clients notice of failures, migrations and restarts: make failover RUNS=3 ONLY=1,2; STARLING_BINARY=FILE skips the build
