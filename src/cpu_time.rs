@@ -1,7 +1,6 @@
 //! CPU time of this process and of its children, from `/proc` (proc(5)).
 
 use std::fs::{read_dir, read_to_string};
-use std::time::Duration;
 
 /// Linux reports CPU time in hundredths of a second on every architecture (USER_HZ).
 const MILLISECONDS_PER_TICK: u64 = 10;
@@ -28,15 +27,6 @@ impl CpuTime {
         let mut pair = || Some((times.next()?? + times.next()??) * MILLISECONDS_PER_TICK);
         Some(Self { own_ms: pair()?, ended_children_ms: pair()? })
     }
-}
-
-/// CPU time of this process, exact enough for intervals of a fraction of a second.
-#[expect(unsafe_code, reason = "the standard library does not read this clock")]
-pub(crate) fn process_time() -> Duration {
-    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: the call writes one `timespec`.
-    unsafe { libc::clock_gettime(libc::CLOCK_PROCESS_CPUTIME_ID, &raw mut time) };
-    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
 }
 
 /// CPU time of the children that this process has not waited for yet. Each thread lists those that it has started.

@@ -3,7 +3,7 @@
 #![expect(clippy::disallowed_methods, reason = "the meter gets the system time")]
 
 use crate::capacity::cpu_millicores;
-use crate::cpu_time::{CpuTime, process_time, running_children_ms};
+use crate::cpu_time::{CpuTime, running_children_ms};
 use crate::lag::ControlLag;
 use crate::media_metrics::{count_traffic, export_tracks};
 use crate::turn::media_addresses;
@@ -109,7 +109,7 @@ pub(crate) async fn report(
     metrics::gauge!("starling_node_capacity_cpu_millicores").set(f64::from(capacity.cpu_millicores));
     metrics::gauge!("starling_node_capacity_egress_mbps").set(f64::from(capacity.egress_mbps));
     let lag = ControlLag::default();
-    let overload = rooms.monitor_overload(capacity, cpu_millicores(), process_time);
+    let overload = rooms.monitor_overload(capacity, cpu_millicores());
     tokio::join!(lag.measure(), overload, publish(&cluster, &rooms, &media, &ingress, &lag));
 }
 

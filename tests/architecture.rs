@@ -94,7 +94,8 @@ const EFFECTS: &[&str] = &[
 ];
 
 /// State machines in files that are not called `state.rs`.
-const STATE_MACHINES: [&str; 10] = [
+const STATE_MACHINES: [&str; 11] = [
+    "overload/refusals.rs",
     "overload/admission.rs",
     "overload/governor.rs",
     "overload/relief.rs",

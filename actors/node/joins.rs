@@ -84,7 +84,14 @@ impl Rooms {
             let opened = self.open_at_host(&join, &self.hints(&join), self.may_create(&join)).await?;
             self.follow_ticket(&join, opened).await
         };
-        tokio::time::timeout(JOIN_TIMEOUT, session).await.unwrap_or(late)
+        let began = clock::now();
+        let session = tokio::time::timeout(JOIN_TIMEOUT, session).await.unwrap_or(late);
+        if matches!(session, Err(JoinError::NodeFull { .. } | JoinError::NoCapacity { .. }))
+            && !join.parameters.reconnect
+        {
+            self.pace_refusal(&join, began).await;
+        }
+        session
     }
 
     /// Tries the nodes that the directory node and other hosts name.

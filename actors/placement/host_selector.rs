@@ -172,10 +172,10 @@ impl HostSelector {
         member.metadata.as_ref().map(|metadata| self.ledger.utilisation(metadata, Cost::default(), now))
     }
 
-    /// `None` when the room would exceed the member's declared capacity.
+    /// `None` when the room would exceed the member's declared capacity, or the member reduces video already.
     fn candidate<'a>(&self, member: &'a Member, cost: Cost, hints: &RoomHints, now: Instant) -> Option<Candidate<'a>> {
         let metadata = member.metadata.as_ref()?;
-        if !self.ledger.fits(metadata, cost, now) {
+        if metadata.load.shedding > 0 || !self.ledger.fits(metadata, cost, now) {
             return None;
         }
         Some(Candidate {
@@ -218,6 +218,6 @@ fn refusal_reason(cluster: &Membership, able: usize, cost: Cost) -> String {
         }
     }
     format!(
-        "{draining} nodes drain, {suspect} are suspect, {dead} are dead, {unfit} are not ready, without link, without the role, or just failed"
+        "{draining} nodes drain, {suspect} are suspect, {dead} are dead, {unfit} are not ready, without link, without the role, too busy, or just failed"
     )
 }

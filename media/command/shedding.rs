@@ -89,6 +89,8 @@ impl VideoLimit {
 /// Signs of overload at one worker since the previous [`MediaCommand::MeasurePressure`](super::MediaCommand::MeasurePressure).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Pressure {
+    /// CPU time.
+    pub cpu: Duration,
     /// Time in which the worker had work, including the time that it waited for a core.
     pub busy: Duration,
     /// Longest time for which the worker did not catch up with its input.
@@ -112,10 +114,11 @@ pub struct Pressure {
 }
 
 impl Pressure {
-    /// The pressure of two workers: the times of the busier one, and the sums of the counts.
+    /// The pressure of two workers: the longer of their busy times and lags, and the sums of the rest.
     #[must_use]
     pub fn merge(self, other: Self) -> Self {
         Self {
+            cpu: self.cpu + other.cpu,
             busy: self.busy.max(other.busy),
             lag: self.lag.max(other.lag),
             received: self.received + other.received,

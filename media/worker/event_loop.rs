@@ -8,6 +8,7 @@ use crate::worker::arena::SendArena;
 use crate::worker::coalescing::Coalescing;
 use crate::worker::config::TurnRequest;
 use crate::worker::core::{RelayedDatagram, WorkerCore};
+use crate::worker::cpu_time::thread_cpu_time;
 use crate::worker::descriptors::Descriptors;
 use crate::worker::feedback_wait::FeedbackWait;
 use crate::worker::socket::{Inbox, RECEIVE_BATCH, ReceiveBuffers};
@@ -258,6 +259,9 @@ impl EventLoop {
                     ) {
                         // Publish the peer's events of this worker before its next worker can produce any.
                         self.publish_events();
+                    }
+                    if matches!(command, MediaCommand::MeasurePressure { .. }) {
+                        self.core.set_cpu_time(thread_cpu_time());
                     }
                     let is_idle =
                         matches!(command, MediaCommand::Measure { .. }) && self.core.poll_timeout(false).is_none();

@@ -23,6 +23,7 @@ INCIDENTS = (
     Trial("steady", "--people 200 --join-rate 4", 0.3),
     Trial("rush", "--people 200 --join-rate 20", 0.3),
     Trial("node-lost", "--people 184 --join-rate 8", 0.25, seconds=30, nodes=3),
+    Trial("node-lost-all-in", "--people 184 --join-rate 8", 0.25, seconds=30, nodes=3, flags=ADMITS_ALL),
     Trial("stampede", "--preset audio --people 1500 --rooms 1 --join-rate 300", 0.5, seconds=20),
     Trial("no-admission", "--people 200 --join-rate 8", 0.3, seconds=20, flags=ADMITS_ALL),
     Trial("thin-link", "--people 48", 1, seconds=40, link_mbps=(1_000, 30)),

@@ -101,7 +101,7 @@ async def play(trial: Trial, output: Path) -> dict:
                     # The two have only the address of the first node.
                     max(servers[1:], key=lambda node: metric(node, "starling_node_participants")).kill()
                 result = await crowd.result()
-            heard = await talk.heard()
+            heard, disconnects = await talk.heard(), len(talk.disconnects)
         load_ended = crowd.started + result["timeline"][-1]["second"]
         await asyncio.sleep(max(3, load_ended + RETURN_MAX_S + 2 - time.monotonic()))
         call.process.send_signal(signal.SIGINT)
@@ -109,7 +109,7 @@ async def play(trial: Trial, output: Path) -> dict:
         return {
             **{name: result[name] for name in ("people", "connected", "resumed", "silent_tracks", "frames_percent", "generator_overload")},
             "name": trial.name,
-            "dropped": result["dropped"] + called["dropped"] + len(talk.disconnects),
+            "dropped": result["dropped"] + called["dropped"] + disconnects,
             "loss": sound["loss_percent"],
             "delay": sound["delay_ms"] and sound["delay_ms"]["p95"],
             "video_loss": result["video"]["loss_percent"],

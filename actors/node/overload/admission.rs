@@ -13,6 +13,10 @@ pub(super) const ROOMS_CPU_SHARE: f64 = 0.8;
 pub(super) const PARTICIPANTS_MIN: usize = 10;
 /// CPU time of one join, milliseconds.
 const JOIN_CPU_MS: f64 = 8.0;
+/// CPU time of a refusal that has asked other nodes, milliseconds.
+const REFUSAL_CPU_MS: f64 = 4.0;
+/// Least CPU of the participants, with their signalling, as a multiple of that of their media.
+const MEDIA_FACTOR: f64 = 1.3;
 /// Largest share of the CPU capacity that joins may use.
 const JOINS_CPU_SHARE: f64 = 0.4;
 /// Joins that may start at once, as seconds of their rate.
@@ -23,6 +27,8 @@ const CHARGE_DECAY: Duration = Duration::from_secs(2);
 const PERSON_MILLICORES_MIN: f64 = 1.0;
 /// Longest wait in the queue. LiveKit's SDKs wait 5 s for a WebSocket, and a signal node 6 s for the host.
 pub(super) const WAIT_MAX: Duration = Duration::from_secs(3);
+/// Time after an overload in which joins are paced by the CPU that the process has, even if its declared capacity is larger.
+const CAUTION_TIME: Duration = Duration::from_secs(60);
 /// Waiting joins on the largest node.
 const QUEUE_MAX: f64 = 4_096.0;
 /// Weight of the newest measurement in the load.
@@ -32,6 +38,8 @@ const NEWEST_WEIGHT: f64 = 0.2;
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct Usage {
     pub(super) cpu_millicores: f64,
+    /// The part of the media workers.
+    pub(super) media_millicores: f64,
     pub(super) egress_mbps: f64,
     pub(super) participants: usize,
     pub(super) is_overloaded: bool,
@@ -48,7 +56,13 @@ pub(super) enum Verdict {
 #[derive(Debug)]
 pub(super) struct Admission<T> {
     capacity: Capacity,
+    cpu_limit_millicores: u32,
+    overloaded_at: Option<Instant>,
     usage: Usage,
+    /// CPU that remains in use when joins and refusals end. If those counted, a crowd would keep itself out of an empty node.
+    lasting_millicores: f64,
+    /// CPU time of the joins and refusals since the last measurement, milliseconds.
+    passing_ms: f64,
     /// People whose media the measured load does not include yet.
     arriving: f64,
     /// Joins that may start now. Resumes make it negative.
@@ -61,10 +75,14 @@ pub(super) struct Admission<T> {
 }
 
 impl<T> Admission<T> {
-    pub(super) fn new(capacity: Capacity, now: Instant) -> Self {
+    pub(super) fn new(capacity: Capacity, cpu_limit_millicores: u32, now: Instant) -> Self {
         Self {
             capacity,
+            cpu_limit_millicores,
+            overloaded_at: None,
             usage: Usage::default(),
+            lasting_millicores: 0.0,
+            passing_ms: 0.0,
             arriving: 0.0,
             tokens: 1.0,
             at: now,
@@ -73,8 +91,15 @@ impl<T> Admission<T> {
         }
     }
 
-    pub(super) fn measured(&mut self, usage: Usage, now: Instant) {
+    /// Adds the measurement of an interval of this length.
+    pub(super) fn measured(&mut self, usage: Usage, length: Duration, now: Instant) {
         let average = |before: f64, newest: f64| before + (newest - before) * NEWEST_WEIGHT;
+        let passing = std::mem::take(&mut self.passing_ms) / length.as_secs_f64();
+        let lasting =
+            (usage.cpu_millicores - passing).max(usage.media_millicores * MEDIA_FACTOR).min(usage.cpu_millicores);
+        self.lasting_millicores = average(self.lasting_millicores, lasting);
+        self.overloaded_at =
+            usage.is_overloaded.then_some(now).or(self.overloaded_at.filter(|at| now < *at + CAUTION_TIME));
         self.usage = Usage {
             cpu_millicores: average(self.usage.cpu_millicores, usage.cpu_millicores),
             egress_mbps: average(self.usage.egress_mbps, usage.egress_mbps),
@@ -100,6 +125,11 @@ impl<T> Admission<T> {
     pub(super) fn resume(&mut self, now: Instant) {
         self.advance(now);
         self.tokens = (self.tokens - 1.0).max(-self.join_rate());
+    }
+
+    /// Records that this node, as the signal node, has refused a join.
+    pub(super) fn count_refusal(&mut self) {
+        self.passing_ms += REFUSAL_CPU_MS;
     }
 
     /// Returns the charge of an admitted join that has opened no session here.
@@ -132,7 +162,9 @@ impl<T> Admission<T> {
     }
 
     pub(super) fn refuses_rooms(&self) -> bool {
-        self.usage.participants >= PARTICIPANTS_MIN && (self.usage.is_overloaded || self.cpu_share() >= ROOMS_CPU_SHARE)
+        self.usage.participants >= PARTICIPANTS_MIN
+            && (self.usage.is_overloaded
+                || share(self.lasting_millicores, self.capacity.cpu_millicores) >= ROOMS_CPU_SHARE)
     }
 
     fn stays_full(&self) -> bool {
@@ -157,6 +189,7 @@ impl<T> Admission<T> {
             return false;
         }
         self.tokens = (self.tokens - 1.0).max(0.0);
+        self.passing_ms += JOIN_CPU_MS;
         self.arriving += 1.0;
         self.usage.participants += 1;
         true
@@ -164,26 +197,24 @@ impl<T> Admission<T> {
 
     /// Whether one more person fits, if those who arrive cost as much as those who are here.
     fn has_space(&self) -> bool {
-        let Usage { cpu_millicores, egress_mbps, participants, is_overloaded } = self.usage;
+        let Usage { egress_mbps, participants, is_overloaded, .. } = self.usage;
         let expected = |used: f64, least: f64| used + (self.arriving + 1.0) * (used / participants as f64).max(least);
         participants < PARTICIPANTS_MIN
             || (!is_overloaded
-                && share(expected(cpu_millicores, PERSON_MILLICORES_MIN), self.capacity.cpu_millicores)
+                && share(expected(self.lasting_millicores, PERSON_MILLICORES_MIN), self.capacity.cpu_millicores)
                     <= PEOPLE_CPU_SHARE
                 && share(expected(egress_mbps, 0.0), self.capacity.egress_mbps) <= 1.0)
     }
 
-    fn cpu_share(&self) -> f64 {
-        share(self.usage.cpu_millicores, self.capacity.cpu_millicores)
-    }
-
     /// Joins per second that the spare CPU allows.
     fn join_rate(&self) -> f64 {
-        let spare = (1.0 - self.cpu_share()).clamp(1.0 - PEOPLE_CPU_SHARE, JOINS_CPU_SHARE);
-        match self.capacity.cpu_millicores {
-            0 => QUEUE_MAX,
-            millicores => spare * f64::from(millicores) / JOIN_CPU_MS,
-        }
+        let millicores = match self.capacity.cpu_millicores {
+            0 => self.cpu_limit_millicores,
+            declared if self.overloaded_at.is_some() => declared.min(self.cpu_limit_millicores),
+            declared => declared,
+        };
+        let spare = (1.0 - share(self.usage.cpu_millicores, millicores)).clamp(1.0 - PEOPLE_CPU_SHARE, JOINS_CPU_SHARE);
+        spare * f64::from(millicores) / JOIN_CPU_MS
     }
 }
 

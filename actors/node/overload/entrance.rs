@@ -6,7 +6,10 @@ use crate::rooms::Rooms;
 use starling_cluster::member::NodeMetadata;
 use starling_core::{Join, JoinError};
 use starling_runtime::clock;
+use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
+use std::sync::PoisonError;
 use std::sync::atomic::Ordering;
+use std::time::Instant;
 use tokio::sync::oneshot;
 
 /// The charge for an admitted join. It is returned unless the join opens a session at this node.
@@ -51,6 +54,19 @@ impl Rooms {
             return Err(busy());
         }
         Ok(Charge(Some(&self.overload)))
+    }
+
+    /// Waits before the signal node answers a join that found no capacity, if its client is one of a crowd that keeps retrying.
+    pub(crate) async fn pace_refusal(&self, join: &Join, began: Instant) {
+        if let Some(mut admission) = self.overload.admission() {
+            admission.count_refusal();
+        }
+        let client = BuildHasherDefault::<DefaultHasher>::new().hash_one((&join.claims.video.room, &join.claims.sub));
+        let delay =
+            self.overload.refusals.lock().unwrap_or_else(PoisonError::into_inner).delay(client, began, clock::now());
+        if !delay.is_zero() {
+            tokio::time::sleep(delay).await;
+        }
     }
 
     /// The refusal that [`Self::admit`] would return at once.

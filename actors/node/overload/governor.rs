@@ -9,6 +9,10 @@ const SATURATED: f64 = 0.92;
 /// Lag of a saturated node that is overload, and lag that people hear.
 const LAG_MAX: Duration = Duration::from_millis(40);
 const LAG_SEVERE: Duration = Duration::from_millis(150);
+/// Lag of signalling on a saturated node that is overload.
+const CONTROL_LAG_MAX: Duration = Duration::from_millis(300);
+/// Part of the process's CPU that the media workers must use for less video to make a difference.
+const MEDIA_PART_MIN: f64 = 0.4;
 /// Dropped datagrams in one sample that are overload. Receive drops also have to be a hundredth of the input.
 const DROPS_MIN: u64 = 10;
 /// Fewest congested subscribers from which the node's own link is suspected.
@@ -60,6 +64,9 @@ pub(super) struct Sample {
     pub(super) length: Duration,
     /// Used share of the CPU that the process may use.
     pub(super) cpu_share: f64,
+    /// The part of that use that belongs to the media workers.
+    pub(super) media_part: f64,
+    pub(super) control_lag: Duration,
     pub(super) pressure: Pressure,
 }
 
@@ -72,13 +79,23 @@ impl Sample {
         self.cpu_share.max(self.pressure.busy.div_duration_f64(self.length)).min(1.0)
     }
 
+    fn is_audible(&self) -> bool {
+        self.pressure.lag >= LAG_SEVERE || self.pressure.receive_drops >= DROPS_MIN
+    }
+
+    /// Whether less video is worth its price if the CPU is short.
+    fn gains_by_shedding(&self) -> bool {
+        self.media_part >= MEDIA_PART_MIN || self.is_audible()
+    }
+
     fn shortage(&self) -> Option<Shortage> {
         let Pressure {
             lag, received, receive_drops, send_drops, congested_peers, addresses, congested_addresses, ..
         } = self.pressure;
         let overflows = receive_drops >= DROPS_MIN.max(received / 100);
         let is_congested = congested_peers >= CONGESTED_PEERS_MIN && 2 * congested_addresses > addresses;
-        if self.utilisation() >= SATURATED && (lag >= LAG_MAX || overflows) {
+        let lags = (lag >= LAG_MAX && self.gains_by_shedding()) || self.control_lag >= CONTROL_LAG_MAX;
+        if self.utilisation() >= SATURATED && (lags || overflows) {
             Some(Shortage::Cpu)
         } else if send_drops >= DROPS_MIN || is_congested {
             Some(Shortage::Link)
@@ -103,6 +120,8 @@ pub(super) struct Governor {
     shedding: Shedding,
     /// Whether the previous sample showed a shortage. A single one is a stall or a burst of key frames.
     was_short: bool,
+    /// The latest sign of a full link. The subscribers' own estimates answer it too, so such signs come and go.
+    link_full_at: Option<Instant>,
     /// The current overload, and the time of its latest sign.
     overload: Option<(Shortage, Instant)>,
     shed_at: Option<Instant>,
@@ -137,9 +156,14 @@ impl Governor {
         self.overload.take_if(|(_, at)| now >= *at + CALM_TIME);
         self.ceiling.take_if(|ceiling| now >= ceiling.since + ceiling.hold + CEILING_KEPT);
         let shortage = sample.shortage();
-        match (std::mem::replace(&mut self.was_short, shortage.is_some()), shortage) {
+        let was_link_full = is_within(self.link_full_at, CALM_TIME, now);
+        let is_link_full = shortage == Some(Shortage::Link);
+        self.link_full_at = is_link_full.then_some(now).or(self.link_full_at);
+        let is_confirmed =
+            std::mem::replace(&mut self.was_short, shortage.is_some()) || (was_link_full && is_link_full);
+        match (is_confirmed, shortage) {
             (true, Some(shortage)) => self.shed(shortage, sample, now),
-            (_, None) if self.overload.is_none() => self.return_video(now),
+            (_, None) if self.overload.is_none() && !was_link_full => self.return_video(now),
             _ => {}
         }
         if sample.pressure.videos == 0 {
@@ -149,7 +173,7 @@ impl Governor {
 
     fn shed(&mut self, shortage: Shortage, sample: &Sample, now: Instant) {
         let persists = self.overload.replace((shortage, now)).is_some();
-        if is_within(self.shed_at, SHED_PAUSE, now) {
+        if is_within(self.shed_at, SHED_PAUSE, now) || (shortage == Shortage::Cpu && !sample.gains_by_shedding()) {
             return;
         }
         self.shed_at = Some(now);
@@ -159,8 +183,7 @@ impl Governor {
             self.ceiling =
                 Some(Ceiling { shortage, mbps: self.egress_mbps.max(1.0), since: now, hold: hold.min(HOLD_MAX) });
         }
-        let Pressure { lag, receive_drops, .. } = sample.pressure;
-        let is_audible = lag >= LAG_SEVERE || receive_drops > 0 || shortage == Shortage::Link;
+        let is_audible = sample.is_audible() || shortage == Shortage::Link;
         self.shedding = self.shedding.more(match (is_audible && !is_relapse, persists) {
             (true, _) => 2 * Shedding::LEVEL_STEPS,
             (false, true) => Shedding::LEVEL_STEPS,

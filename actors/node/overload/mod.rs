@@ -1,10 +1,11 @@
-//! Protection of a node from overload (`docs/overload.md`). `governor` reduces video, `admission` holds joins back, and `relief` passes
-//! rooms to other nodes. These are state machines; `monitor` gives them measurements, and `entrance` gives them joins.
+//! Protection of a node from overload (`docs/overload.md`). `governor` reduces video, `admission` holds joins back, `refusals` slows
+//! retries, and `relief` passes rooms to other nodes. These are state machines; `monitor` gives them measurements, and `entrance` gives them joins.
 
 mod admission;
 mod entrance;
 mod governor;
 mod monitor;
+mod refusals;
 mod relief;
 mod shared;
 #[cfg(test)]

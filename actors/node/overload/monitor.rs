@@ -7,7 +7,7 @@ use crate::rooms::Rooms;
 use futures_util::future::{BoxFuture, join_all};
 use starling_cluster::member::Capacity;
 use starling_media::command::{MediaCommand, Pressure, Shedding};
-use starling_media::worker::MediaPlane;
+use starling_media::worker::{MediaPlane, process_cpu_time};
 use starling_runtime::clock;
 use starling_runtime::journal::{EventFacts, EventKind};
 use std::sync::atomic::Ordering;
@@ -25,16 +25,13 @@ const QUEUE_INTERVAL: Duration = Duration::from_millis(20);
 
 impl Rooms {
     /// Protects this node from overload for as long as the future is polled. Admission follows the declared `capacity`, and load
-    /// shedding the CPU that the process really has. `cpu_time` reads the CPU time of the process.
-    pub fn monitor_overload(
-        &self,
-        capacity: Capacity,
-        cpu_limit_millicores: u32,
-        cpu_time: fn() -> Duration,
-    ) -> BoxFuture<'_, ()> {
-        self.overload.admission.get_or_init(|| Mutex::new(Admission::new(capacity, clock::now())));
+    /// shedding the CPU that the process really has.
+    pub fn monitor_overload(&self, capacity: Capacity, cpu_limit_millicores: u32) -> BoxFuture<'_, ()> {
+        self.overload
+            .admission
+            .get_or_init(|| Mutex::new(Admission::new(capacity, cpu_limit_millicores, clock::now())));
         Box::pin(async move {
-            tokio::join!(self.watch_load(cpu_limit_millicores, cpu_time), self.serve_join_queue());
+            tokio::join!(self.watch_load(cpu_limit_millicores), self.serve_join_queue());
         })
     }
 
@@ -55,19 +52,27 @@ impl Rooms {
         }
     }
 
-    async fn watch_load(&self, cpu_limit_millicores: u32, cpu_time: fn() -> Duration) {
+    async fn watch_load(&self, cpu_limit_millicores: u32) {
         let (context, mut governor, mut relief) = (self.context(), Governor::default(), Relief::default());
         let mut applied = vec![Shedding::NONE; context.media.worker_count()];
-        let mut before = (clock::now(), cpu_time());
+        let mut before = (clock::now(), process_cpu_time());
         loop {
             sleep(INTERVAL).await;
+            let control_lag = clock::now().saturating_duration_since(before.0 + INTERVAL);
             let pressure = measure(&context.media).await;
-            let (now, cpu) = (clock::now(), cpu_time());
+            let (now, cpu) = (clock::now(), process_cpu_time());
             let length = now.saturating_duration_since(before.0);
             let cpu_millicores = 1_000.0 * cpu.saturating_sub(before.1).div_duration_f64(length);
+            let media_millicores = 1_000.0 * pressure.cpu.div_duration_f64(length);
             before = (now, cpu);
 
-            let sample = Sample { length, cpu_share: cpu_millicores / f64::from(cpu_limit_millicores), pressure };
+            let sample = Sample {
+                length,
+                cpu_share: cpu_millicores / f64::from(cpu_limit_millicores),
+                media_part: media_millicores / cpu_millicores.max(1.0),
+                control_lag,
+                pressure,
+            };
             let was_overloaded = governor.is_overloaded();
             governor.handle(&sample, now);
             report(&governor, &sample, was_overloaded);
@@ -76,10 +81,9 @@ impl Rooms {
 
             let (participants, is_overloaded) = (context.participants.len(), governor.is_overloaded());
             if let Some(mut admission) = self.overload.admission() {
-                admission.measured(
-                    Usage { cpu_millicores, egress_mbps: sample.egress_mbps(), participants, is_overloaded },
-                    now,
-                );
+                let egress_mbps = sample.egress_mbps();
+                let usage = Usage { cpu_millicores, media_millicores, egress_mbps, participants, is_overloaded };
+                admission.measured(usage, length, now);
                 context.refuses_new_rooms.store(admission.refuses_rooms(), Ordering::Relaxed);
             }
             if relief.is_due(is_overloaded && context.config.rebalance_percent > 0, now) {

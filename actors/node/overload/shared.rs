@@ -1,6 +1,7 @@
 //! The state that the monitor shares with joins and with the report of the load.
 
 use super::admission::{Admission, Verdict};
+use super::refusals::Refusals;
 use starling_runtime::clock;
 use std::sync::atomic::AtomicU8;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
@@ -15,6 +16,7 @@ pub(crate) struct Overload {
     pub(super) admission: OnceLock<Mutex<JoinQueue>>,
     /// Wakes the monitor when a join begins to wait.
     pub(super) has_waiting: Notify,
+    pub(super) refusals: Mutex<Refusals>,
     pub(super) level: AtomicU8,
 }
 

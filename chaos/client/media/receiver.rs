@@ -60,7 +60,7 @@ impl Receiver {
         let mut before = std::mem::take(&mut self.streams);
         let stream = |track: &RemoteTrack| match before.iter().position(|stream| stream.track == *track) {
             Some(at) => before.swap_remove(at),
-            None => Stream::new(track.clone()),
+            None => Stream::new(track.clone(), self.counted_us),
         };
         self.streams = tracks.iter().map(stream).collect();
         let ssrcs = |(at, track): (usize, &RemoteTrack)| {
@@ -109,7 +109,7 @@ impl Receiver {
 
     /// Number of audio tracks of which no packet has arrived recently.
     pub(crate) fn silent_tracks(&self, now_us: i64) -> usize {
-        self.streams.iter().filter(|stream| stream.track.kind == MediaKind::Audio && !stream.is_flowing(now_us)).count()
+        self.streams.iter().filter(|stream| stream.track.kind == MediaKind::Audio && stream.is_silent(now_us)).count()
     }
 
     fn position(&self, ssrc: u32) -> Option<usize> {

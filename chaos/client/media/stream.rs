@@ -34,6 +34,7 @@ pub(super) struct Stream {
     /// The tile that the server has been sent, and the layer that it needs.
     pub(super) tile: Option<Tile>,
     pub(super) wanted_layer: usize,
+    subscribed_us: i64,
     highest: Option<u64>,
     missing: Vec<Missing>,
     /// Stamp and arrival of the latest media packet.
@@ -51,11 +52,12 @@ pub(super) struct Stream {
 }
 
 impl Stream {
-    pub(super) fn new(track: RemoteTrack) -> Self {
+    pub(super) fn new(track: RemoteTrack, subscribed_us: i64) -> Self {
         Self {
             track,
             tile: None,
             wanted_layer: 0,
+            subscribed_us,
             highest: None,
             missing: Vec::new(),
             latest: None,
@@ -81,6 +83,11 @@ impl Stream {
 
     pub(super) fn is_flowing(&self, now_us: i64) -> bool {
         self.latest.is_some_and(|(_, at_us)| now_us - at_us < SILENCE_US)
+    }
+
+    /// Whether a packet is overdue. Unlike for [`Self::is_flowing`], a new subscription has time for its first one.
+    pub(super) fn is_silent(&self, now_us: i64) -> bool {
+        now_us - self.subscribed_us >= SILENCE_US && !self.is_flowing(now_us)
     }
 
     /// Handles a packet with the track's own SSRC.

@@ -236,6 +236,7 @@ impl WorkerCore {
         }
         let packets = || packets[..chunk.len()].iter().flatten();
         let (is_video, mut wanted_layers) = (track.kind == Kind::Video, 0);
+        let is_far_behind = self.pressure.is_far_behind();
         let mut subscribers = track.subscribers.iter_mut();
         while let Some(subscriber) = subscribers.next() {
             prefetch_next(subscribers.as_slice(), &self.peer_senders);
@@ -246,8 +247,9 @@ impl WorkerCore {
                 }
                 continue;
             };
-            if is_video && arena.connections.is_behind(&peer_sender.destination, now) {
-                // The key frame that is requested once the connection has caught up replaces these packets.
+            let is_skipped = is_far_behind && !self.peers[peer].is_recorder;
+            if is_video && (is_skipped || arena.connections.is_behind(&peer_sender.destination, now)) {
+                // The key frame that is requested once the worker or the connection has caught up replaces these packets.
                 if subscription.is_sending() {
                     subscription.stop_until_key_frame();
                     self.pacing.discard(peer, subscription.ssrc());

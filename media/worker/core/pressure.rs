@@ -7,9 +7,14 @@ use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::time::{Duration, Instant};
 
+/// Backlog from which a worker skips video by itself. The control plane, which orders load shedding, may be just as late.
+const BEHIND_MAX: Duration = Duration::from_millis(150);
+
 /// Times of the turns since the last measurement, and the counters at that measurement.
 #[derive(Debug, Default)]
 pub(super) struct PressureMeter {
+    /// CPU time since the start of the thread.
+    cpu: Duration,
     busy: Duration,
     lag: Duration,
     /// Length of the latest consecutive turns that left datagrams in a socket.
@@ -18,6 +23,11 @@ pub(super) struct PressureMeter {
 }
 
 impl PressureMeter {
+    /// Whether video has to be skipped until the worker has caught up with its input.
+    pub(super) fn is_far_behind(&self) -> bool {
+        self.behind >= BEHIND_MAX
+    }
+
     /// Records a turn. Returns the longest time that its input may have waited.
     pub(super) fn finish_turn(&mut self, took: Duration, has_input_left: bool) -> Duration {
         let waited = self.behind + took;
@@ -29,9 +39,15 @@ impl PressureMeter {
 }
 
 impl WorkerCore {
+    /// Sets the CPU time of the worker's thread, for the next measurement.
+    pub(crate) fn set_cpu_time(&mut self, cpu: Duration) {
+        self.pressure.cpu = cpu;
+    }
+
     /// Returns the pressure since the last call.
     pub(super) fn measure_pressure(&mut self, now: Instant, arena: &SendArena) -> Pressure {
         let totals = Pressure {
+            cpu: self.pressure.cpu,
             received: self.counters.datagrams_in,
             receive_drops: arena.sockets.receive_drops(),
             bytes_sent: arena.counters().bytes,
@@ -40,6 +56,7 @@ impl WorkerCore {
         };
         let before = std::mem::replace(&mut self.pressure.totals, totals);
         Pressure {
+            cpu: totals.cpu.saturating_sub(before.cpu),
             busy: std::mem::take(&mut self.pressure.busy),
             lag: std::mem::take(&mut self.pressure.lag),
             received: totals.received - before.received,

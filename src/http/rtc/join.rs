@@ -73,11 +73,15 @@ pub(crate) fn join(
 /// The response to a refused join or its `validate`. livekit-client shows the application the reason only for the statuses 401
 /// and 403, and then stops trying. It gets 403 for every refusal that a repetition would not change.
 pub(crate) fn refusal_response(refusal: &Refusal, uri: &Uri, headers: &HeaderMap) -> Response {
-    let (mut response, query) = (refusal.response(), query(uri));
+    let mut response = refusal.response();
+    if !matches!(response.status(), StatusCode::BAD_REQUEST | StatusCode::TOO_MANY_REQUESTS) {
+        return response;
+    }
+    let query = query(uri);
     let is_sdk = query.contains_key("sdk") || query.contains_key("join_request");
     let is_livekit_client =
         (is_sdk && !browser(headers).is_empty()) || query.get("sdk").is_some_and(|sdk| sdk == "reactnative");
-    if is_livekit_client && matches!(response.status(), StatusCode::BAD_REQUEST | StatusCode::TOO_MANY_REQUESTS) {
+    if is_livekit_client {
         *response.status_mut() = StatusCode::FORBIDDEN;
     }
     response

@@ -9,8 +9,8 @@ use std::time::Instant;
 const CAPACITY: Capacity = Capacity { cpu_millicores: 1_000, egress_mbps: 1_000 };
 
 fn node(usage: Usage) -> (Admission<usize>, Instant) {
-    let (mut admission, now) = (Admission::new(CAPACITY, clock::now()), clock::now() + TICK);
-    (0..50).for_each(|_| admission.measured(usage, now));
+    let (mut admission, now) = (Admission::new(CAPACITY, 1_000, clock::now()), clock::now() + TICK);
+    (0..50).for_each(|_| admission.measured(usage, TICK, now));
     (admission, now)
 }
 
@@ -43,10 +43,12 @@ fn people_whose_load_comes_late_do_not_overfill_the_node() {
             admission.measured(
                 Usage {
                     cpu_millicores: cpu * flowing,
+                    media_millicores: 0.8 * cpu * flowing,
                     egress_mbps: egress * flowing,
                     participants,
                     is_overloaded: false,
                 },
+                TICK,
                 now,
             );
             let waited = decided(&mut admission, now).into_iter().map(|(_, verdict)| verdict);
@@ -63,7 +65,7 @@ fn node_that_stays_overloaded_refuses_without_a_wait() {
     assert_eq!(admission.join(1, now), None);
     assert_eq!(decided(&mut admission, now + WAIT_MAX), [(1, Verdict::Refused)]);
     assert_eq!(admission.join(2, now + WAIT_MAX), Some(Verdict::Refused));
-    admission.measured(using(100.0), now + WAIT_MAX);
+    admission.measured(using(100.0), TICK, now + WAIT_MAX);
     assert_eq!(admission.join(3, now + WAIT_MAX), Some(Verdict::Admitted));
 }
 
@@ -86,4 +88,17 @@ fn first_few_people_enter_a_node_that_is_busy_otherwise() {
     let (mut admission, now) = node(Usage { participants: 0, is_overloaded: true, ..using(1_000.0) });
     assert!(!admission.refuses_rooms());
     assert_eq!((0..50).filter(|join| admission.join(*join, now) == Some(Verdict::Admitted)).count(), PARTICIPANTS_MIN);
+}
+
+#[test]
+fn cpu_of_refusals_keeps_nobody_out_but_that_of_media_does() {
+    let verdicts = [100.0, 700.0].map(|media_millicores| {
+        let (mut admission, now) = node(using(100.0));
+        for _ in 0..50 {
+            (0..50).for_each(|_| admission.count_refusal());
+            admission.measured(Usage { media_millicores, ..using(1_000.0) }, TICK, now);
+        }
+        admission.join(1, now)
+    });
+    assert_eq!(verdicts, [Some(Verdict::Admitted), None]);
 }

@@ -23,8 +23,16 @@ impl Node {
 
     fn handle(&mut self, cpu_share: f64, pressure: Pressure) {
         self.now += TICK;
-        self.governor
-            .handle(&Sample { length: TICK, cpu_share, pressure: Pressure { videos: 64, ..pressure } }, self.now);
+        self.governor.handle(
+            &Sample {
+                length: TICK,
+                cpu_share,
+                media_part: 0.8,
+                control_lag: Duration::ZERO,
+                pressure: Pressure { videos: 64, ..pressure },
+            },
+            self.now,
+        );
     }
 
     /// Offers a multiple of the node's limit. Returns the load of each tick.
@@ -98,4 +106,14 @@ fn one_congested_office_among_others_is_not_the_nodes_link() {
         node.governor.shortage()
     });
     assert_eq!(shortages, [None, None, Some(Shortage::Link)]);
+}
+
+#[test]
+fn late_signalling_stops_joins_and_leaves_cheap_video_alone() {
+    let (mut governor, now) = (Governor::default(), clock::now());
+    let pressure = Pressure { lag: Duration::from_millis(60), videos: 2, ..Pressure::default() };
+    let sample =
+        Sample { length: TICK, cpu_share: 1.0, media_part: 0.1, control_lag: Duration::from_secs(1), pressure };
+    (0..10).for_each(|tick| governor.handle(&sample, now + TICK * tick));
+    assert_eq!((governor.is_overloaded(), governor.shedding()), (true, Shedding::NONE));
 }
