@@ -474,7 +474,11 @@ export class LiveSession implements Session {
         void this.findOtherNode();
       })
       .on(RoomEvent.Moved, changed)
-      .on(RoomEvent.Reconnected, () => this.connected())
+      .on(RoomEvent.Reconnected, () => {
+        // Another node does not resume the videos that the previous one had paused: it just sends them.
+        for (const other of room.remoteParticipants.values()) for (const { track } of other.videoTrackPublications.values()) track?.setStreamState(Track.StreamState.Active);
+        this.connected();
+      })
       .on(RoomEvent.Connected, () => this.connected())
       .on(RoomEvent.Disconnected, (reason) => {
         if (!this.moving) this.end(reason === undefined ? undefined : DisconnectReason[reason]);

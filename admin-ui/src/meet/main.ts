@@ -12,8 +12,9 @@ import { recall } from '../shared/store';
 import { applyTheme } from '../shared/theme.svelte';
 import { type Access, type AccessResult, refusalOf, requestToken } from './access';
 import type { JoinRequest } from './core/embed';
+import { isBusy, retryDelay } from './core/join-retry';
 import { addressOf, inviteLink, makeIdentity, readParams, roomKey, signalUrl } from './core/params';
-import { joinProblem } from './core/problems';
+import { type JoinFailure, joinProblem } from './core/problems';
 import { tokenProblem } from './core/token';
 import { applyAppearance, Embedding } from './embed';
 import { ENTRY_TEXTS, enter, type Entry, type EntryProblem, invitations, logOut, meetingPath, readEntry, takeLoginFailure } from './entry';
@@ -141,14 +142,14 @@ function accountOf(leave: () => void): Account | undefined {
 
 function showLobby(): Lobby {
   let session: LiveSession | undefined;
-  let cancelled = false;
+  let joining = new AbortController();
 
   const refuse = (problem: string): void => {
     lobby.problem = problem;
     embedding?.failed(problem);
   };
-  const join = async (choice: LobbyChoice): Promise<void> => {
-    cancelled = false;
+  /** Returns the failure of the connection. Other problems are shown at once. */
+  const attempt = async (choice: LobbyChoice, signal: AbortSignal): Promise<JoinFailure | void> => {
     const isExact = choice.token !== undefined || path?.link !== undefined || (params.exact && choice.room === params.room);
     const room = isExact ? choice.room : roomKey(choice.room);
     const pass = room === meeting.room && choice.name === meeting.name ? meeting.pass : undefined;
@@ -164,7 +165,7 @@ function showLobby(): Lobby {
     let server: { url: string; token: string } | undefined;
     try {
       const access: AccessResult = choice.token ? { token: choice.token, url: undefined } : await accessTo(room, name, pass);
-      if (cancelled) return;
+      if (signal.aborted) return;
       if (access === 'needs-token') {
         lobby.needsToken = true;
         return refuse(t('needsToken'));
@@ -179,22 +180,44 @@ function showLobby(): Lobby {
       window.starling.room = session.room;
       server = { url: access.url ?? signalUrl(location.origin + basePath), token: access.token };
       await session.join(server.url, server.token);
-      if (cancelled) return await session.leave();
+      if (signal.aborted) return await session.leave();
       enterMeeting(session, lobby.preview.handOver());
     } catch (error) {
-      const refusal = server && !cancelled ? await refusalOf(server.url, server.token) : undefined;
-      if (!cancelled) refuse(joinProblem(refusal ?? joinFailure(error)));
+      const refusal = server && !signal.aborted ? await refusalOf(server.url, server.token) : undefined;
+      return refusal ?? joinFailure(error);
+    }
+  };
+  const join = async (choice: LobbyChoice): Promise<void> => {
+    joining = new AbortController();
+    const { signal } = joining;
+    const failures: JoinFailure[] = [];
+    while (!signal.aborted) {
+      const failure = await attempt(choice, signal);
+      if (!failure || signal.aborted) return;
+      failures.push(failure);
+      const delay = retryDelay(failures, Math.random());
+      if (delay === undefined) return refuse(joinProblem(failure));
+      if (isBusy(failure)) lobby.problem = t('waitingForSpace');
+      await new Promise((resolve) => {
+        setTimeout(resolve, delay);
+        signal.onabort = resolve;
+      });
     }
   };
 
   const cancel = (): void => {
-    cancelled = true;
+    joining.abort();
+    lobby.problem = '';
     void session?.leave();
     embedding?.failed(t('joinCancelled'));
   };
+  const leave = (): void => {
+    joining.abort();
+    lobby.leave();
+  };
   const isRoomFixed = path !== undefined && (path.link !== undefined || Boolean(entry?.title));
   const lobby = new Lobby({ ...meeting, isRoomFixed, isViewer, join, cancel });
-  showScreen({ kind: 'lobby', lobby, account: accountOf(() => lobby.leave()) });
+  showScreen({ kind: 'lobby', lobby, account: accountOf(leave) });
   return lobby;
 }
 

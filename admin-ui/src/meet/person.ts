@@ -59,5 +59,6 @@ function pictureOf(publication: TrackPublication | undefined): Picture | undefin
   const key = trackKeys.get(track) ?? newId();
   trackKeys.set(track, key);
   const { width, height } = publication.dimensions ?? {};
-  return { key, aspect: width && height ? width / height : undefined, attach: (element) => void track.attach(element), detach: (element) => void track.detach(element) };
+  const isPaused = track.streamState === Track.StreamState.Paused;
+  return { key, isPaused, aspect: width && height ? width / height : undefined, attach: (element) => void track.attach(element), detach: (element) => void track.detach(element) };
 }

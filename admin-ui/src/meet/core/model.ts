@@ -8,6 +8,8 @@ export interface Picture {
   readonly key: string;
   /** Width divided by height, as the publisher has announced it. */
   readonly aspect?: number | undefined;
+  /** The server sends no frames for now, because it or the line is overloaded. */
+  readonly isPaused?: boolean;
   attach(element: HTMLVideoElement): void;
   detach(element: HTMLVideoElement): void;
 }

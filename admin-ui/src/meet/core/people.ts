@@ -3,7 +3,7 @@ import type { Person } from './model';
 
 function isSame(a: Person, b: Person): boolean {
   return (Object.keys(a) as (keyof Person)[]).every(key => {
-    if (key === 'camera' || key === 'screen') return a[key]?.key === b[key]?.key;
+    if (key === 'camera' || key === 'screen') return a[key]?.key === b[key]?.key && a[key]?.isPaused === b[key]?.isPaused;
     return key === 'locks' ? a.locks.join() === b.locks.join() : a[key] === b[key];
   });
 }

@@ -338,6 +338,8 @@ export const de: Texts = {
   tokenRefused: 'Dieses Zugangstoken ist ungültig. Fordere ein neues an.',
   notAllowed: 'Du bist nicht berechtigt, an diesem Meeting teilzunehmen.',
   requestRefused: 'Das hat nicht geklappt: {reason}',
+  videoPaused: 'Video pausiert, damit der Ton klar bleibt',
+  waitingForSpace: 'Der Server ist ausgelastet. Du trittst automatisch bei, sobald Platz ist.',
   serverBusy: 'Der Server ist ausgelastet. Versuche es gleich noch einmal.',
   serverUnreachable: 'Der Server ist nicht erreichbar. Prüfe deine Verbindung und versuche es erneut.',
   serverSlow: 'Der Server hat nicht rechtzeitig geantwortet. Versuche es erneut.',

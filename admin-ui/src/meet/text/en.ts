@@ -338,6 +338,8 @@ export const en = {
   tokenRefused: "This access token isn't valid. Ask for a new one.",
   notAllowed: "You don't have permission to join this meeting.",
   requestRefused: "That didn't work: {reason}",
+  videoPaused: 'Video paused to keep the sound clear',
+  waitingForSpace: 'The server is busy. You will join automatically as soon as there is space.',
   serverBusy: 'The server is busy. Try again in a moment.',
   serverUnreachable: "Can't reach the server. Check your connection and try again.",
   serverSlow: 'The server took too long to respond. Try again.',

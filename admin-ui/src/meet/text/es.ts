@@ -338,6 +338,8 @@ export const es: Texts = {
   tokenRefused: 'Este token de acceso no es válido. Pide uno nuevo.',
   notAllowed: 'No tienes permiso para unirte a esta reunión.',
   requestRefused: 'Algo ha fallado: {reason}',
+  videoPaused: 'Vídeo en pausa para mantener el sonido claro',
+  waitingForSpace: 'El servidor está ocupado. Entrarás automáticamente en cuanto haya espacio.',
   serverBusy: 'El servidor está ocupado. Inténtalo de nuevo en un momento.',
   serverUnreachable: 'No se puede conectar con el servidor. Revisa tu conexión y vuelve a intentarlo.',
   serverSlow: 'El servidor ha tardado demasiado en responder. Vuelve a intentarlo.',

@@ -338,6 +338,8 @@ export const fr: Texts = {
   tokenRefused: 'Ce jeton d’accès n’est pas valide. Demandez-en un nouveau.',
   notAllowed: 'Vous n’avez pas l’autorisation de rejoindre cette réunion.',
   requestRefused: 'Cela n’a pas fonctionné : {reason}',
+  videoPaused: 'Vidéo en pause pour préserver le son',
+  waitingForSpace: 'Le serveur est occupé. Vous rejoindrez la réunion automatiquement dès que possible.',
   serverBusy: 'Le serveur est occupé. Réessayez dans un instant.',
   serverUnreachable: 'Le serveur est injoignable. Vérifiez votre connexion, puis réessayez.',
   serverSlow: 'Le serveur a mis trop de temps à répondre. Réessayez.',

@@ -338,6 +338,8 @@ export const ja: Texts = {
   tokenRefused: 'このアクセストークンは無効です。新しいトークンを依頼してください。',
   notAllowed: 'この会議に参加する権限がありません。',
   requestRefused: '操作を完了できませんでした：{reason}',
+  videoPaused: '音声を優先するため映像を一時停止中',
+  waitingForSpace: 'サーバーが混み合っています。空きができ次第、自動的に参加します。',
   serverBusy: 'サーバーが混み合っています。少し待って、もう一度お試しください。',
   serverUnreachable: 'サーバーに接続できません。接続を確認して、もう一度お試しください。',
   serverSlow: 'サーバーの応答がタイムアウトしました。もう一度お試しください。',

@@ -338,6 +338,8 @@ export const pt: Texts = {
   tokenRefused: 'Este token de acesso não é válido. Peça um novo.',
   notAllowed: 'Você não tem permissão para participar desta reunião.',
   requestRefused: 'Algo deu errado: {reason}',
+  videoPaused: 'Vídeo pausado para manter o som nítido',
+  waitingForSpace: 'O servidor está ocupado. Você entrará automaticamente assim que houver espaço.',
   serverBusy: 'O servidor está ocupado. Tente novamente em instantes.',
   serverUnreachable: 'Não é possível acessar o servidor. Verifique sua conexão e tente novamente.',
   serverSlow: 'O servidor demorou demais para responder. Tente novamente.',

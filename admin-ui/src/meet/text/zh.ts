@@ -338,6 +338,8 @@ export const zh: Texts = {
   tokenRefused: '此访问令牌无效。请索取新的令牌。',
   notAllowed: '你无权加入此会议。',
   requestRefused: '操作失败：{reason}',
+  videoPaused: '为保证声音清晰，视频已暂停',
+  waitingForSpace: '服务器繁忙。一有空位，你将自动加入。',
   serverBusy: '服务器繁忙。请稍后重试。',
   serverUnreachable: '无法连接服务器。请检查网络连接，然后重试。',
   serverSlow: '服务器响应超时。请重试。',

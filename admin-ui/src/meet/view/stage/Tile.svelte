@@ -59,6 +59,9 @@
     onplaying={started}
     {@attach show}
   ></video>
+  {#if person[kind]?.isPaused}
+    <p class="tile-paused">{t('videoPaused')}</p>
+  {/if}
   {#if !isScreen && handPlace !== undefined}
     <span class="tile-hand" role="img" aria-label={t('handRaised', { place: handPlace })}
       ><Icon name="hand" /><b aria-hidden="true">{digits(handPlace)}</b></span
