@@ -3,7 +3,7 @@
 use crate::bot::{BotOptions, MediaKind};
 use crate::fault::{
     ClockJump, Crash, Drain, DuplicateNode, Fault, Freeze, FullDisk, JoinBurst, Latency, LowBandwidth, Migration,
-    PacketLoss, Partition, Restart, RestartMode, RoomGrowth, Rush, SlowDisk, UsageBaseline,
+    PacketLoss, Partition, PowerLoss, Restart, RestartMode, RoomGrowth, Rush, SlowDisk, Throttle, UsageBaseline,
 };
 use crate::history::RECOVERY_MS;
 use rand::rngs::StdRng;
@@ -116,14 +116,16 @@ impl Plan {
     pub fn unplanned_fault(&mut self) -> (u64, Fault) {
         let node = self.random_node();
         let restart = [RestartMode::Intact, RestartMode::WithoutData, RestartMode::DeadSeeds][self.random_index(3)];
-        // The first 7 numbers are faults that need no root.
-        let kinds = if self.size.has_network { 15 } else { 7 };
+        // The first 8 numbers are faults that need no root.
+        let kinds = if self.size.has_network { 18 } else { 8 };
         match self.random_index(kinds) {
             0..=2 => (self.random_ms(500, 8_000), Crash { node, restart }.into()),
             3 | 4 => (self.random_ms(500, 12_000), Freeze { node }.into()),
             5 => (self.random_ms(2_000, 6_000), self.duplicate_node(node).into()),
             6 => (self.random_ms(2_000, 8_000), SlowDisk { node, sync_ms: [200, 2_000][self.random_index(2)] }.into()),
-            7..=10 => (self.random_ms(2_000, 12_000), self.partition(node).into()),
+            7 => (self.random_ms(2_000, 8_000), Throttle { node }.into()),
+            15 | 16 => (self.random_ms(500, 8_000), PowerLoss { node }.into()),
+            8..=10 | 14 => (self.random_ms(2_000, 12_000), self.partition(node).into()),
             11 => (self.random_ms(2_000, 8_000), FullDisk { node }.into()),
             12 => (self.random_ms(3_000, 10_000), Latency { node, delay_ms: [50, 150][self.random_index(2)] }.into()),
             13 => {
@@ -143,7 +145,8 @@ impl Plan {
             Partition::Gossip(node),
             Partition::Links(node),
             Partition::Media(node),
-        ][self.random_index(6)]
+            Partition::Public(node),
+        ][self.random_index(7)]
     }
 
     /// A random planned operation and its duration.
@@ -201,6 +204,8 @@ macro_rules! into_fault {
 into_fault!(
     Partition,
     Crash,
+    PowerLoss,
+    Throttle,
     Drain,
     Latency,
     Freeze,

@@ -13,10 +13,12 @@ mod low_bandwidth;
 mod migration;
 mod packet_loss;
 mod partition;
+mod power_loss;
 mod restart;
 mod room_growth;
 mod rush;
 mod slow_disk;
+mod throttle;
 mod usage_baseline;
 
 pub use clock_jump::ClockJump;
@@ -31,10 +33,12 @@ pub use low_bandwidth::LowBandwidth;
 pub use migration::Migration;
 pub use packet_loss::PacketLoss;
 pub use partition::Partition;
+pub use power_loss::PowerLoss;
 pub use restart::Restart;
 pub use room_growth::RoomGrowth;
 pub use rush::Rush;
 pub use slow_disk::SlowDisk;
+pub use throttle::Throttle;
 pub use usage_baseline::UsageBaseline;
 
 use crate::history::InjectedFault;
@@ -60,7 +64,7 @@ macro_rules! faults {
             /// True if the fault needs network namespaces or a disk of its own, and so root.
             #[must_use]
             pub const fn needs_root(&self) -> bool {
-                matches!(self, Self::Partition(_) | Self::PacketLoss(_) | Self::LowBandwidth(_) | Self::FullDisk(_) | Self::Latency(_))
+                matches!(self, Self::Partition(_) | Self::PacketLoss(_) | Self::LowBandwidth(_) | Self::FullDisk(_) | Self::Latency(_) | Self::PowerLoss(_))
             }
 
             /// Injects the fault; `id` is its number in this run.
@@ -85,6 +89,8 @@ macro_rules! faults {
 faults!(
     Partition,
     Crash,
+    PowerLoss,
+    Throttle,
     Drain,
     Latency,
     Freeze,

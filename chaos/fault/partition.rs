@@ -1,5 +1,5 @@
 //! Network partitions: nodes are cut off from each other completely or in part. Clients reach every node, except
-//! where their media are blocked.
+//! where their media or its public link are blocked.
 
 use super::injectable::InjectableFault;
 use crate::history::FaultClass;
@@ -21,6 +21,8 @@ pub enum Partition {
     Links(usize),
     /// The node receives no media from clients.
     Media(usize),
+    /// Only the cluster port of the node works, as if its public link were cut.
+    Public(usize),
 }
 
 impl Partition {
@@ -31,6 +33,7 @@ impl Partition {
             | Self::Inbound(node)
             | Self::Gossip(node)
             | Self::Links(node)
+            | Self::Public(node)
             | Self::Media(node) => node,
         }
     }
@@ -49,7 +52,8 @@ impl Partition {
             Self::Gossip(_) => others(&|node| node == centre).map(DropRule::Gossip),
             Self::Links(_) => others(&|node| node == centre).map(DropRule::Links),
             Self::Media(_) if node == centre => Some(DropRule::Media),
-            Self::Inbound(_) | Self::Media(_) => None,
+            Self::Public(_) if node == centre => Some(DropRule::Public),
+            Self::Inbound(_) | Self::Media(_) | Self::Public(_) => None,
         }
     }
 }
@@ -66,6 +70,7 @@ impl InjectableFault for Partition {
             Self::Gossip(_) => "no gossip between the node and the others".into(),
             Self::Links(_) => "no links between the node and the others".into(),
             Self::Media(_) => "the node receives no media from clients".into(),
+            Self::Public(_) => "the node and clients receive nothing from each other".into(),
         }
     }
 

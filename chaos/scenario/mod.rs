@@ -5,6 +5,7 @@ mod churn;
 mod crowds;
 mod deaths;
 mod frozen;
+mod machines;
 mod mixed;
 mod oddities;
 mod parted;
@@ -43,6 +44,7 @@ pub const SCENARIOS: &[Scenario] = &[
     Scenario { name: "crowds", about: "bursts of joins into existing and new rooms", draw: crowds::draw },
     Scenario { name: "deaths", about: "kill -9 of one node after the other", draw: deaths::draw },
     Scenario { name: "frozen", about: "SIGSTOP of one node after the other", draw: frozen::draw },
+    Scenario { name: "machines", about: "power loss, cut private and public links, overload", draw: machines::draw },
     Scenario {
         name: "mixed",
         about: "random faults, alone or during a drain, a migration or a restart",

@@ -10,6 +10,7 @@ mod namespaces;
 mod node;
 mod recordings;
 mod reports;
+mod throttling;
 
 pub use api_poller::ApiPoller;
 pub use delay::LinkDelay;
@@ -99,6 +100,8 @@ pub struct Testbed {
     duplicates: Vec<Node>,
     /// Additional latencies by fault id.
     delays: BTreeMap<usize, LinkDelay>,
+    /// Throttled processes by fault id.
+    throttled: BTreeMap<usize, throttling::Throttling>,
     key: PathBuf,
     /// Drop rules of each node by fault id.
     drop_rules: Vec<BTreeMap<usize, Vec<DropRule>>>,
@@ -142,6 +145,7 @@ impl Testbed {
             duplicates: Vec::new(),
             baseline: BTreeMap::new(),
             delays: BTreeMap::new(),
+            throttled: BTreeMap::new(),
             recordings: Vec::new(),
             nodes,
             options,
@@ -285,6 +289,16 @@ impl Testbed {
     pub fn delay(&mut self, id: usize, node: usize, delay: Duration) -> Result<(), TestbedError> {
         self.delays.insert(id, LinkDelay::start(&namespaces::cable(node), namespaces::BRIDGE, delay, Vec::new())?);
         Ok(())
+    }
+
+    /// Throttles the current process of a node.
+    pub fn throttle(&mut self, id: usize, node: usize) {
+        self.throttled.extend(self.nodes[node].pid().and_then(throttling::Throttling::start).map(|it| (id, it)));
+    }
+
+    /// Ends the throttling of the fault with this id.
+    pub fn end_throttle(&mut self, id: usize) {
+        self.throttled.remove(&id);
     }
 
     /// Removes the drop rules and the latency of a fault.

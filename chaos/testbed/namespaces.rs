@@ -28,6 +28,10 @@ pub enum DropRule {
     Links(BTreeSet<usize>),
     /// Media from clients.
     Media,
+    /// All packets but those of cluster ports, also on their way from the node.
+    Public,
+    /// All packets, also on their way from the node.
+    Everything,
     /// A random share of all datagrams, percent.
     Random(u8),
     /// All packets above a rate, kilobytes per second.
@@ -43,6 +47,8 @@ impl DropRule {
             Self::Gossip(nodes) => format!("ip saddr {{ {} }} udp dport {CLUSTER_PORT} drop;", of(nodes)),
             Self::Links(nodes) => format!("ip saddr {{ {} }} meta l4proto tcp drop;", of(nodes)),
             Self::Media => format!("udp dport {MEDIA_PORT} drop;"),
+            Self::Public => format!("th sport != {CLUSTER_PORT} th dport != {CLUSTER_PORT} drop;"),
+            Self::Everything => "drop;".into(),
             Self::Random(percent) => format!("meta l4proto udp numgen random mod 100 < {percent} drop;"),
             Self::AboveRate(kilobytes) => {
                 format!("limit rate over {kilobytes} kbytes/second burst {kilobytes} kbytes drop;")
@@ -114,13 +120,16 @@ impl Namespaces {
     /// # Errors
     /// The error of `nft`.
     pub fn set_drop_rules(&self, node: usize, drop_rules: &[DropRule]) -> io::Result<()> {
-        let mut rules = String::new();
+        let (mut rules, mut outgoing) = (String::new(), String::new());
         for rule in drop_rules {
             let _ = writeln!(rules, "{}", rule.rule());
+            if matches!(rule, DropRule::Public | DropRule::Everything) {
+                let _ = writeln!(outgoing, "{}", rule.rule());
+            }
         }
         let table = format!(
             "add table inet chaos\ndelete table inet chaos\ntable inet chaos {{\nchain input {{\ntype filter hook input \
-             priority 0;\n{rules}}}\n}}\n"
+             priority 0;\n{rules}}}\nchain output {{\ntype filter hook output priority 0;\n{outgoing}}}\n}}\n"
         );
         run_with_input(&["ip", "netns", "exec", &namespace(node), "nft", "-f", "-"], Some(&table))
     }
