@@ -4,7 +4,7 @@ import asyncio
 import signal
 
 import pytest
-from participant import participants, until
+from participant import Participant, participants, until
 
 from cluster import cluster_of, metric, operate, rooms
 
@@ -26,6 +26,14 @@ async def say(text: str, speaker, listener) -> None:
     await until(f"{text!r} arrives", lambda: any(each["text"] == text for each in listener.data), 30)
 
 
+async def say_until_heard(text: str, speaker: Participant, listener: Participant) -> None:
+    """Messages to a failed host are lost, and the SDK's concealed audio hides the moment at which the client has switched."""
+    async with asyncio.timeout(30):
+        while not any(each["text"] == text for each in listener.data):
+            await speaker.send_data(text)
+            await asyncio.sleep(0.2)
+
+
 @pytest.mark.gate("v1")
 async def test_participants_stay_connected_over_a_migration_and_a_host_crash(room_name, single):
     with cluster_of("one", "two", "three") as cluster:
@@ -43,7 +51,7 @@ async def test_participants_stay_connected_over_a_migration_and_a_host_crash(roo
             assert rooms(entry)[room_name]["host"] == "three"
             cluster.nodes["three"].kill()
             await heard_again(ada, bob)
-            await say("after the crash", bob, ada)
+            await say_until_heard("after the crash", bob, ada)
             assert rooms(entry)[room_name]["host"] != "three"
             assert [participant.room.local_participant.sid for participant in (ada, bob)] == sids
 
@@ -71,7 +79,7 @@ async def test_the_standby_continues_the_connections_of_a_silent_host(room_name:
                 host.process.send_signal(signal.SIGCONT)
             assert total("starling_cluster_life_changes_total", change="unresponsive") > 0
             await heard_again(ada, bob)
-            await say("after the pause", bob, ada)
+            await say_until_heard("after the pause", bob, ada)
             room = rooms(entry)[room_name]
             assert room["host"] != "two"
             assert {each["sid"] for each in room["participants"]} == sids
