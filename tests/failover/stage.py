@@ -12,7 +12,7 @@ from node import token
 from sdk_program import SdkProgram
 from signal_client import Session
 from tap import Flows, Tap
-from testbed import Testbed
+from testbed import ORDINARY, URGENT, Testbed
 
 PAIRS = ("ada", "bob"), ("cleo", "dan")
 JOINS_AT_ONCE = 4
@@ -71,9 +71,8 @@ class Stage:
         self.testbed = await self._cluster()
 
     async def _cluster(self) -> Testbed:
-        return await asyncio.to_thread(
-            Testbed, self.namespaces, urgent=self.size.timed and not self.scenario.soaks, services=self.scenario.services, flags=self.scenario.flags
-        )
+        priority = ORDINARY if self.scenario.soaks else URGENT if self.size.timed else ()
+        return await asyncio.to_thread(Testbed, self.namespaces, priority=priority, services=self.scenario.services, flags=self.scenario.flags)
 
     async def agent(self, name: str, kind: str) -> SdkProgram:
         """Process for one client or for all load clients; a new one if the SDK has ended it."""

@@ -24,6 +24,8 @@ COMMAND_S = 90
 # Without the privilege nodes have the clients' priority.
 CORES = sorted(os.sched_getaffinity(0))
 URGENT = ("taskset", "-c", ",".join(map(str, CORES[: max(1, len(CORES) // 2)])), "chrt", "--rr", "1")
+# The weight of any other program, instead of a share of the measuring session's low one.
+ORDINARY = ("setsid",)
 
 
 def now_ms() -> float:
@@ -38,12 +40,14 @@ class Testbed:
     """Nodes, load balancer and optional network namespaces. Over a restart nodes keep their name, data and ports, and
     as services also their WebSockets."""
 
-    def __init__(self, namespaces=None, args: tuple[str, ...] = (), urgent: bool = False, services: bool = False, flags: dict | None = None) -> None:
+    def __init__(
+        self, namespaces=None, args: tuple[str, ...] = (), priority: tuple[str, ...] = (), services: bool = False, flags: dict | None = None
+    ) -> None:
         self.flags: dict[str, tuple[str, ...]] = flags or {}
         self.released: dict[str, Path | None] = {}  # binaries that nodes start instead of the tested one, without their flags
         self.namespaces = namespaces
         self.names = (*NAMES, *(f"node{number + 1}" for number in range(len(NAMES), len(namespaces.names) if namespaces else 0)))
-        self.priority = URGENT if urgent and subprocess.run([*URGENT, "true"], capture_output=True, check=False).returncode == 0 else ()
+        self.priority = priority if subprocess.run([*priority, "true"], capture_output=True, check=False).returncode == 0 else ()
         self.cluster = Cluster(args)
         self.stores = {name: FdStore() for name in self.names} if services else {}
         self.ports = {name: (7880, 7946) if namespaces else (free_port(socket.SOCK_STREAM), free_port(socket.SOCK_STREAM)) for name in self.names}
