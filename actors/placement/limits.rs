@@ -50,6 +50,10 @@ pub const STALL_THRESHOLD: Duration = Duration::from_secs(1);
 /// Longest recovery after a stall. The recovery normally ends [`SETTLE_WINDOW`] after the node's links have returned.
 pub const STALL_RECOVERY_MAX: Duration = Duration::from_secs(3);
 
+/// A session waits this long for its room to leave a node that is out of service. Admitted there, its client would have no media, and
+/// could not resume again for seconds.
+pub const OUT_OF_SERVICE_WAIT: Duration = Duration::from_secs(2);
+
 /// A probed host that has not answered within this time has failed.
 pub const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Third nodes that forward each probe.

@@ -1,28 +1,40 @@
-//! Sessions that enter a room of this node. After a stall they wait until the recovery ends or the room has moved.
+//! Sessions that enter a room of this node. After a stall, and while the node is out of service, they wait for the room to move.
 
 use crate::context::Context;
 use crate::effect::{AttachRefusal, Effect, Table};
 use crate::epoch::Epoch;
 use crate::host::{Host, Hosted, Phase, StartOptions};
-use crate::limits::ATTACHES_MAX;
+use crate::limits::{ATTACHES_MAX, OUT_OF_SERVICE_WAIT};
 use crate::message::Message;
+use std::time::Instant;
 
-/// A session that waits for the end of the recovery.
+/// A session that waits for the end of the recovery, and until `until`.
 #[derive(Debug)]
 pub(super) struct DelayedAttach {
     request: u64,
     room: String,
     epoch: Option<Epoch>,
+    until: Instant,
 }
 
 impl Host {
     /// Rules 5 and 6: a session enters a room, possibly with a later epoch than this host has recorded.
     pub(crate) fn attach(&mut self, context: &mut Context<'_>, request: u64, room: String, epoch: Option<Epoch>) {
+        let is_out_of_service = context.cluster.own_metadata().is_some_and(|own| own.health.is_out_of_service);
+        if is_out_of_service && self.rooms.contains_key(&room) {
+            let until = context.now + OUT_OF_SERVICE_WAIT;
+            return self.delay_attach(context, DelayedAttach { request, room, epoch, until });
+        }
+        self.attach_now(context, request, room, epoch);
+    }
+
+    fn attach_now(&mut self, context: &mut Context<'_>, request: u64, room: String, epoch: Option<Epoch>) {
         if self.delay_if_frozen(context, &room, request) {
             return;
         }
         if context.is_recovering && self.rooms.contains_key(&room) {
-            return self.delay_attach(context, request, room, epoch);
+            let until = context.now;
+            return self.delay_attach(context, DelayedAttach { request, room, epoch, until });
         }
         if let Some(hosted) = self.rooms.get_mut(&room) {
             attach_hosted(context, hosted, request);
@@ -49,10 +61,10 @@ impl Host {
         context.effects.push(Effect::Attached { request, result: Err(refusal) });
     }
 
-    /// Queues a session until the recovery ends.
-    fn delay_attach(&mut self, context: &mut Context<'_>, request: u64, room: String, epoch: Option<Epoch>) {
+    fn delay_attach(&mut self, context: &mut Context<'_>, attach: DelayedAttach) {
+        let request = attach.request;
         if self.delayed_attaches.len() < ATTACHES_MAX {
-            self.delayed_attaches.push(DelayedAttach { request, room, epoch });
+            self.delayed_attaches.push(attach);
         } else {
             context.full(Table::Attaches);
             context.effects.push(Effect::Attached { request, result: Err(AttachRefusal::NotHere) });
@@ -63,14 +75,14 @@ impl Host {
         !self.delayed_attaches.is_empty()
     }
 
-    /// Answers sessions whose room has moved away, and all of them once the recovery has ended.
+    /// Answers sessions whose room has moved away, and those whose wait has ended.
     pub(super) fn answer_delayed_attaches(&mut self, context: &mut Context<'_>) {
         let rooms = &self.rooms;
-        let known = self
-            .delayed_attaches
-            .extract_if(.., |delayed_attaches| !context.is_recovering || !rooms.contains_key(&delayed_attaches.room));
-        for DelayedAttach { request, room, epoch } in known.collect::<Vec<_>>() {
-            self.attach(context, request, room, epoch);
+        let known = self.delayed_attaches.extract_if(.., |attach| {
+            (!context.is_recovering && attach.until <= context.now) || !rooms.contains_key(&attach.room)
+        });
+        for DelayedAttach { request, room, epoch, .. } in known.collect::<Vec<_>>() {
+            self.attach_now(context, request, room, epoch);
         }
     }
 }

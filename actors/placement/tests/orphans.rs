@@ -375,3 +375,24 @@ fn a_room_continues_at_its_standby_when_all_survivors_are_full() {
     }
     assert_eq!(standby.hosted_epoch(&room), Some(epoch(4, &a)));
 }
+
+#[test]
+fn sessions_wait_for_their_room_to_leave_a_node_that_is_out_of_service() {
+    let [a, b, c, d] = four_nodes();
+    let room = room_of(&a, &[&a, &b, &c, &d]);
+    let mut host = TestNode::settled(&b, &[&a, &c, &d]);
+    host.receive(&a, Message::Assign { room: room.clone(), epoch: epoch(3, &a), participants: 2, replica_at: None });
+    host.input(Input::RoomStarted { room: room.clone(), epoch: epoch(3, &a) });
+    see(&mut host, |member| member.metadata.as_mut().unwrap().health.is_out_of_service = member.id == b);
+    let answer = |effects: Vec<Effect>| {
+        effects
+            .into_iter()
+            .find_map(|effect| if let Effect::Attached { result, .. } = effect { Some(result) } else { None })
+    };
+    let attach = |request| Input::Attach { request, room: room.clone(), epoch: Some(epoch(3, &a)) };
+    assert_eq!(answer(host.input(attach(1))), None);
+    assert_eq!(answer(host.advance(2_100)), Some(Ok(epoch(3, &a))), "the room cannot leave");
+    assert_eq!(answer(host.input(attach(2))), None);
+    let moved = host.receive(&a, Message::Decision { room: room.clone(), winner: c.clone(), epoch: epoch(4, &a) });
+    assert_eq!(answer(moved), Some(Err(crate::AttachRefusal::Moved { winner: c, epoch: epoch(4, &a) })));
+}
