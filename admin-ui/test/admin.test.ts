@@ -252,7 +252,10 @@ describe('texts and graphs', () => {
     const load = { cpu_millicores: 0, egress_mbps: 0, rooms: 0, participants: 0, control_lag_ms: 0, media_lag_ms: 0, shedding: 'it sends no video' };
     const nodes = { one, two: member('two', { load }), three: member('three', { load, state: 'left' }) };
     expect(statusOf(one)).toBe('unusable');
-    expect(alarms(cluster({ nodes, rooms: {} })).map((alarm) => alarm.text)).toEqual(['Node one is out of service: a media thread is stuck', 'Node two is overloaded: it sends no video']);
+    expect(alarms(cluster({ nodes, rooms: {} })).map(alarm => alarm.text)).toEqual([
+      'Node one is out of service: a media thread is stuck',
+      'Node two is overloaded: it sends no video',
+    ]);
   });
 
   it('names a draining node without rooms drained', () => {

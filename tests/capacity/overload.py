@@ -17,15 +17,15 @@ OUTPUT = ROOT / "target/overload"
 PRESETS = ("audio", "call", "meeting", "lecture")
 FACTORS = (0.5, 1.0, 2.0, 4.0)
 ARRIVAL_S = 10
-# Admission lets everybody in, so that only load shedding protects the node.
-ADMITS_ALL = ("--capacity", "64000m,100Gbps")
+# With this capacity, a node admits people until it is overloaded.
+OVERBOOKED = ("--capacity", "64000m,100Gbps")
 INCIDENTS = (
     Trial("steady", "--people 200 --join-rate 4", 0.3),
     Trial("rush", "--people 200 --join-rate 20", 0.3),
     Trial("node-lost", "--people 184 --join-rate 8", 0.25, seconds=30, nodes=3),
-    Trial("node-lost-all-in", "--people 184 --join-rate 8", 0.25, seconds=30, nodes=3, flags=ADMITS_ALL),
+    Trial("node-lost-overbooked", "--people 184 --join-rate 8", 0.25, seconds=30, nodes=3, flags=OVERBOOKED),
     Trial("stampede", "--preset audio --people 1500 --rooms 1 --join-rate 300", 0.5, seconds=20),
-    Trial("no-admission", "--people 200 --join-rate 8", 0.3, seconds=20, flags=ADMITS_ALL),
+    Trial("overbooked", "--people 200 --join-rate 8", 0.3, seconds=20, flags=OVERBOOKED),
     Trial("thin-link", "--people 48", 1, seconds=40, link_mbps=(1_000, 30)),
     Trial("small-buffers", "--preset lecture --people 250 --rooms 1", 1, link_mbps=(1_000, 1_000), has_small_buffers=True),
 )
@@ -34,7 +34,7 @@ INCIDENTS = (
 async def limit_of(preset: str, cores: float) -> int:
     """The most people whom a node serves in full quality."""
     search = Trial(
-        f"{preset}-limit", f"--preset {preset} --until-limit --step-time 3s --join-rate {60 * cores} --duration 80s", cores, flags=ADMITS_ALL
+        f"{preset}-limit", f"--preset {preset} --until-limit --step-time 3s --join-rate {60 * cores} --duration 80s", cores, flags=OVERBOOKED
     )
     with servers_of(search, OUTPUT) as (servers, _), Crowd(servers, search.crowd, OUTPUT / search.name) as crowd:
         result = await crowd.result()

@@ -34,7 +34,7 @@ def server_on(core: int, livekit: Path | None, log: Path):
         with single_livekit_server(livekit, log, prefix) as server:
             yield server
         return
-    # LiveKit's server admits everybody. With this capacity the node does too, so that quality ends both searches.
+    # LiveKit's server admits everybody. With this capacity the node does too until it is overloaded, so that quality ends both searches.
     node = PlainNode(("--capacity", "64000m,100Gbps", "--set", "logging.level=warn"), prefix)
     try:
         yield node

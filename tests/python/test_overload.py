@@ -16,7 +16,7 @@ from websockets.exceptions import InvalidStatus
 
 from cluster import Cluster, get, metric, rooms
 
-ADMITS_ALL = ("--capacity", "64000m,100Gbps")
+OVERBOOKED = ("--capacity", "64000m,100Gbps")
 LEVEL = "starling_node_shedding_level"
 
 
@@ -48,7 +48,7 @@ def test_a_rush_is_queued_or_refused_and_people_who_are_in_come_back():
 
 
 async def test_video_gives_way_to_sound_when_the_cpu_shrinks_and_returns(tmp_path):
-    with CpuLimit(2) as cpu, Node(ADMITS_ALL, cpu.prefix) as node:
+    with CpuLimit(2) as cpu, Node(OVERBOOKED, cpu.prefix) as node:
         async with conversation(node.address) as talk:
             with LoadTest(tmp_path, f"ws://{node.address}", "--preset call --people 16 --allow-busy --duration 1h") as test:
                 await measuring(test)
@@ -66,7 +66,7 @@ async def test_video_gives_way_to_sound_when_the_cpu_shrinks_and_returns(tmp_pat
 
 
 async def test_rooms_leave_a_node_whose_cpu_shrinks(tmp_path):
-    with CpuLimit(2) as cpu, Cluster(ADMITS_ALL) as cluster:
+    with CpuLimit(2) as cpu, Cluster(OVERBOOKED) as cluster:
         small = cluster.start("small", prefix=cpu.prefix)
         with LoadTest(tmp_path, f"ws://{small.address}", "--preset call --people 16 --duration 1h") as test:
             await measuring(test)
@@ -82,7 +82,7 @@ async def test_rooms_leave_a_node_whose_cpu_shrinks(tmp_path):
 
 
 async def test_cameras_pause_on_a_link_that_cannot_carry_their_lowest_layers(tmp_path):
-    with link_of(100) as link, Node((*link.flags, *ADMITS_ALL), link.prefix) as node:
+    with link_of(100) as link, Node((*link.flags, *OVERBOOKED), link.prefix) as node:
         with LoadTest(tmp_path, f"ws://{node.address}", "--people 12 --rooms 1 --tiles 180 --duration 25s") as test:
             await measuring(test)
             link.set(4)
@@ -94,7 +94,7 @@ async def test_cameras_pause_on_a_link_that_cannot_carry_their_lowest_layers(tmp
 
 
 def test_frames_larger_than_the_send_buffer_arrive_without_repairs(tmp_path):
-    with link_of(200) as link, Node((*link.flags, *ADMITS_ALL), link.prefix) as node:
+    with link_of(200) as link, Node((*link.flags, *OVERBOOKED), link.prefix) as node:
         shrink_buffers(node.pid, send_bytes=8_000)
         with LoadTest(tmp_path, f"ws://{node.address}", "--preset lecture --people 30 --duration 5s") as test:
             result = test.result()

@@ -16,7 +16,9 @@ export default {
     };
     const ada = await join('Ada', 'cam=0&mic=1');
     await ada.waitForFunction(() => window.starling.room?.localParticipant.trackPublications.size === 1);
-    await until('the node counts the track', async () => (await (await fetch(`${stage.node.url}/metrics`)).text()).includes('livekit_track_published_total{kind="AUDIO"} 1'));
+    await until('the node counts the track', async () =>
+      (await (await fetch(`${stage.node.url}/metrics`)).text()).includes('livekit_track_published_total{kind="AUDIO"} 1'),
+    );
 
     const bob = await join('Bob', 'cam=0&mic=0');
     const notice = bob.getByText('You will join automatically');
