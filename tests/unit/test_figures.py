@@ -8,6 +8,7 @@ README = (ROOT / "README.md").read_text()
 ROOMS = "docs/performance.md#rooms"
 FORWARDING = "docs/performance.md#forwarding"
 CRASHES = "docs/failures.md#crashes-frozen-hosts-partitions"
+MACHINES = "docs/failures.md#power-loss-and-cut-links"
 DIFFERENCES = "docs/livekit.md#differences-from-livekits-server"
 
 
@@ -25,7 +26,7 @@ def span(values):
 
 def seconds(scenario, title, part):
     """The p50 (part 0) or p95 (part 1) of all clients in a scenario."""
-    return [ms / 1000 for row in rows(CRASHES) if row[""] == scenario for ms in numbers(row[title].split("/")[part])]
+    return [ms / 1000 for row in rows(CRASHES) + rows(MACHINES) if row[""] == scenario for ms in numbers(row[title].split("/")[part])]
 
 
 def silence(scenario):
@@ -41,6 +42,7 @@ def test_readme_quotes_its_sources():
         (span(column(rows(ROOMS), "Starling : loop")), ROOMS),
         (span(column(forwarding, "ratio")), FORWARDING),
         (f"the same in {scenarios} scenarios, but for listed differences", DIFFERENCES),
+        (silence("20"), MACHINES),
         (silence("1"), CRASHES),
         (f"{silence('2')}; they resume their session in {min(resumed):.1f} to {max(resumed):.1f} s", CRASHES),
     ]
