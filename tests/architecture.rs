@@ -109,7 +109,7 @@ const STATE_MACHINES: [&str; 11] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 55] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 56] = [
     ("protocol", &["starling_"]),
     ("cluster/types", EFFECTS),
     ("cluster/heartbeats", EFFECTS),
