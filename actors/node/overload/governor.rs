@@ -1,6 +1,7 @@
 //! Detection of overload, and the control of load shedding: video gives way in large steps, and returns in steps that shrink with
 //! the headroom.
 
+use super::admission::PARTICIPANTS_MIN;
 use starling_media::command::{Pressure, Shedding};
 use std::time::{Duration, Instant};
 
@@ -67,6 +68,7 @@ pub(super) struct Sample {
     /// The part of that use that belongs to the media workers.
     pub(super) media_part: f64,
     pub(super) control_lag: Duration,
+    pub(super) participants: usize,
     pub(super) pressure: Pressure,
 }
 
@@ -76,7 +78,9 @@ impl Sample {
     }
 
     fn utilisation(&self) -> f64 {
-        self.cpu_share.max(self.pressure.busy.div_duration_f64(self.length)).min(1.0)
+        // A few people do not fill a worker. It waits for other programs, such as their browsers on a developer's machine.
+        let busy = if self.participants < PARTICIPANTS_MIN { Duration::ZERO } else { self.pressure.busy };
+        self.cpu_share.max(busy.div_duration_f64(self.length)).min(1.0)
     }
 
     fn is_audible(&self) -> bool {

@@ -71,6 +71,7 @@ impl Rooms {
                 cpu_share: cpu_millicores / f64::from(cpu_limit_millicores),
                 media_part: media_millicores / cpu_millicores.max(1.0),
                 control_lag,
+                participants: context.participants.len(),
                 pressure,
             };
             let was_overloaded = governor.is_overloaded();
@@ -79,7 +80,7 @@ impl Rooms {
             apply(&context.media, governor.shedding(), &mut applied);
             self.overload.level.store(governor.shedding().level(), Ordering::Relaxed);
 
-            let (participants, is_overloaded) = (context.participants.len(), governor.is_overloaded());
+            let (participants, is_overloaded) = (sample.participants, governor.is_overloaded());
             if let Some(mut admission) = self.overload.admission() {
                 let egress_mbps = sample.egress_mbps();
                 let usage = Usage { cpu_millicores, media_millicores, egress_mbps, participants, is_overloaded };

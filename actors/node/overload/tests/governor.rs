@@ -26,6 +26,7 @@ impl Node {
         self.governor.handle(
             &Sample {
                 length: TICK,
+                participants: 64,
                 cpu_share,
                 media_part: 0.8,
                 control_lag: Duration::ZERO,
@@ -112,8 +113,27 @@ fn one_congested_office_among_others_is_not_the_nodes_link() {
 fn late_signalling_stops_joins_and_leaves_cheap_video_alone() {
     let (mut governor, now) = (Governor::default(), clock::now());
     let pressure = Pressure { lag: Duration::from_millis(60), videos: 2, ..Pressure::default() };
-    let sample =
-        Sample { length: TICK, cpu_share: 1.0, media_part: 0.1, control_lag: Duration::from_secs(1), pressure };
+    let sample = Sample {
+        length: TICK,
+        participants: 64,
+        cpu_share: 1.0,
+        media_part: 0.1,
+        control_lag: Duration::from_secs(1),
+        pressure,
+    };
     (0..10).for_each(|tick| governor.handle(&sample, now + TICK * tick));
     assert_eq!((governor.is_overloaded(), governor.shedding()), (true, Shedding::NONE));
+}
+
+#[test]
+fn busy_worker_is_overload_unless_the_node_has_only_a_few_people() {
+    let overloaded = [3, 64].map(|participants| {
+        let (mut governor, now) = (Governor::default(), clock::now());
+        let pressure = Pressure { busy: TICK, lag: TICK, videos: 6, ..Pressure::default() };
+        let sample =
+            Sample { length: TICK, participants, cpu_share: 0.1, media_part: 0.8, control_lag: TICK, pressure };
+        (0..3).for_each(|tick| governor.handle(&sample, now + TICK * tick));
+        governor.is_overloaded()
+    });
+    assert_eq!(overloaded, [false, true]);
 }
