@@ -50,5 +50,5 @@ def plot(results: list[dict], file: Path) -> None:
     for axes, preset in zip(grid[0], presets, strict=True):
         axes.set_title(preset)
     grid[0][-1].legend()
-    figure.supxlabel("people who come, as a multiple of the node's limit; dotted lines are goals", fontsize="medium")
+    figure.supxlabel("people who come : the node's limit\n(dotted lines are goals)", fontsize="medium")
     figure.savefig(file, dpi=90)
