@@ -198,7 +198,9 @@ impl<T> Admission<T> {
     /// Whether one more person fits, if those who arrive cost as much as those who are here.
     fn has_space(&self) -> bool {
         let Usage { egress_mbps, participants, is_overloaded, .. } = self.usage;
-        let expected = |used: f64, least: f64| used + (self.arriving + 1.0) * (used / participants as f64).max(least);
+        // The load is that of the people whose media flow. With very few of them, it is mostly that of the idle node.
+        let settled = (participants as f64 - self.arriving).max(participants as f64 / 2.0);
+        let expected = |used: f64, least: f64| used + (self.arriving + 1.0) * (used / settled).max(least);
         participants < PARTICIPANTS_MIN
             || (!is_overloaded
                 && share(expected(self.lasting_millicores, PERSON_MILLICORES_MIN), self.capacity.cpu_millicores)

@@ -15,6 +15,7 @@ fn meeting() -> World {
     let mut world = World::with(51, 2, |_| {});
     world.connected(3);
     world.publish_audio(0, SOUND);
+    world.clients[0].streams[0].level = 10;
     world.subscribe(2, SOUND, Kind::Audio);
     for (publisher, track) in [(0, SPEAKER), (1, SILENT), (1, SCREEN)] {
         world.publish_video(publisher, track, &VIDEO_LAYERS);
@@ -73,15 +74,14 @@ fn cameras_give_way_before_the_speaker_and_screens_last() {
 }
 
 #[test]
-fn level_3_lowers_the_frame_rate() {
+fn level_3_requests_only_the_lowest_frame_rate() {
     let mut world = meeting();
-    let [full, slow] = [2, 3].map(|level| {
+    let temporal = [2, 3].map(|level| {
         shed(&mut world, level);
-        world.run(1_500);
-        layers(&mut world);
-        world.clients[2].of(TrackKey(SILENT)).iter().filter(|packet| packet.marker).count()
+        world.run(400);
+        reported_limit(&world).unwrap().apply(Preference::default()).temporal_max
     });
-    assert!(slow > 0 && 2 * slow <= full, "{slow} of {full} frames");
+    assert_eq!(temporal, [3, 0]);
 }
 
 #[test]
