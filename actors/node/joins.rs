@@ -43,9 +43,9 @@ impl Rooms {
         let (hints, mut search) = (self.hints(join), HostSearch::default());
         loop {
             let located = match search.next(self, &join.claims.video.room, &hints, false).await {
-                Err(JoinError::RoomNotFound) if self.may_create(join) => return self.check_capacity(join),
                 // A resume is answered over its WebSocket.
                 Err(JoinError::RoomNotFound) if join.parameters.reconnect => return Ok(()),
+                Err(JoinError::RoomNotFound) if self.may_create(join) => return self.check_capacity(join),
                 located => located?,
             };
             let valid = if located.host == self.actors.context.me {
@@ -81,7 +81,9 @@ impl Rooms {
         let late = Err(JoinError::Unavailable { reason: "the join took too long".into() });
         let session = async {
             // A resume may create a room as well: the room may have been lost with its host and its standby.
-            let opened = self.open_at_host(&join, &self.hints(&join), self.may_create(&join)).await?;
+            let (hints, is_return) = (self.hints(&join), join.parameters.reconnect || join.rejoins);
+            let open = || self.open_at_host(&join, &hints, self.may_create(&join));
+            let opened = self.place_if_needed(join.destination(), is_return, open).await?;
             self.follow_ticket(&join, opened).await
         };
         let began = clock::now();

@@ -57,7 +57,8 @@ impl Rooms {
         let identity = identity.to_owned();
         let found = self.call(from, RoomCall::Participant { identity: identity.clone() }).await?;
         let participant: lk::ParticipantInfo = found.message().ok_or(TransferError::NoParticipant)?;
-        let destination = self.create_room(lk::CreateRoomRequest { name: to.into(), ..Default::default() }).await?;
+        let create = || self.create_room(lk::CreateRoomRequest { name: to.into(), ..Default::default() });
+        let destination = self.place_if_needed(to, how != Transfer::Forward, create).await?;
         let takes_place = how != Transfer::Forward && !matches!(participant.kind(), Kind::Agent | Kind::Egress);
         let moved = (how != Transfer::Forward).then(|| Blob::of(&participant));
         let is_reserved = match self.reserve(&destination, &identity, takes_place, moved).await {

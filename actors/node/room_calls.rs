@@ -175,6 +175,7 @@ impl Rooms {
                     return reply;
                 }
             }
+            RoomCall::Reserve { identity, .. } => self.expect_join(room, identity),
             _ => {}
         }
         let limit = REQUEST_WAIT_MAX + call.duration();

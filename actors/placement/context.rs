@@ -19,6 +19,8 @@ pub(super) struct Context<'a> {
     pub(super) is_recovering: bool,
     /// Greatest epoch counter recorded per room name: the next placement must be above it (rule 2).
     pub(super) floors: &'a mut LruMap<u64>,
+    /// Rooms that a full node takes, until this time.
+    pub(super) needed: &'a mut LruMap<Instant>,
     pub(super) effects: &'a mut Vec<Effect>,
     pub(super) to_self: &'a mut VecDeque<Message>,
 }
@@ -59,6 +61,10 @@ impl Context<'_> {
 
     pub(super) fn is_directory_of(&self, room: &str) -> bool {
         self.cluster.directory_node(room) == Some(self.me)
+    }
+
+    pub(super) fn is_needed(&self, room: &str) -> bool {
+        self.needed.get(room).is_some_and(|until| self.now < *until)
     }
 
     pub(super) fn floor(&self, room: &str) -> u64 {

@@ -25,6 +25,13 @@ pub enum Input {
         /// The host from the previous answer, if the caller could not reach it.
         failed_host: Option<MemberId>,
     },
+    /// People who are in a meeting already need this room. For [`crate::limits::NEEDED_TIME`], it is placed even if all nodes are full.
+    Needed {
+        /// The room's name.
+        room: String,
+    },
+    /// Whether this node keeps its remaining capacity for the rooms that it has.
+    RefusesNewRooms(bool),
     /// The caller no longer waits; no answer follows.
     Cancel {
         /// The number from [`Input::Locate`].

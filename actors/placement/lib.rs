@@ -51,7 +51,7 @@ use crate::context::Context;
 use crate::directory::Directory;
 use crate::host::Host;
 use crate::host::migrate_out::DRAIN_REQUEST;
-use crate::limits::{FLOORS_MAX, ROOMS_MAX, TICK};
+use crate::limits::{FLOORS_MAX, NEEDED_TIME, ROOMS_MAX, TICK};
 use crate::locator::{LocateQuery, Locator};
 use crate::lru_map::LruMap;
 use crate::membership::{Change, Membership};
@@ -87,6 +87,7 @@ pub struct PlacementCore {
     cluster: Membership,
     /// Greatest epoch counter recorded per room name, from messages and from own decisions (rule 2).
     floors: LruMap<u64>,
+    needed: LruMap<Instant>,
     stall_guard: StallGuard,
     roles: Roles,
     /// [`Effect::Drained`] was returned for the current drain.
@@ -122,6 +123,7 @@ impl PlacementCore {
             me,
             cluster: Membership::default(),
             floors: LruMap::new(FLOORS_MAX),
+            needed: LruMap::new(ROOMS_MAX),
             stall_guard: StallGuard::default(),
             roles,
             reported_drained: false,
@@ -138,9 +140,9 @@ impl PlacementCore {
             Input::View(view) => self.update_view(view, now),
             _ => None,
         };
-        let Self { me, cluster, floors, stall_guard, roles, to_self, .. } = self;
+        let Self { me, cluster, floors, needed, stall_guard, roles, to_self, .. } = self;
         let is_recovering = stall_guard.is_recovering(now);
-        let mut context = Context { now, me, cluster, is_recovering, floors, effects, to_self };
+        let mut context = Context { now, me, cluster, is_recovering, floors, needed, effects, to_self };
         if was_stalled {
             roles.host.register_now(&mut context);
         }
@@ -226,6 +228,8 @@ impl Roles {
             Input::Locate { request, room, create, hints, failed_host } => {
                 locator.locate(context, request, LocateQuery { room, create, hints, failed_host });
             }
+            Input::Needed { room } => context.send_to_directory(&room, Message::Needed { room: room.clone() }),
+            Input::RefusesNewRooms(refuses) => host.refuses_new_rooms = refuses,
             Input::Cancel { request } => locator.cancel(request),
             Input::Received { from, message } => self.receive(context, from, message),
             Input::RoomStarted { room, .. } => host.room_started(context, &room),
@@ -305,6 +309,7 @@ impl Roles {
             Message::Abort { room, epoch } => host.aborted(context, &from, &room, &epoch),
             Message::Migrated { room, epoch } => host.migrated(context, &from, room, epoch),
             Message::Orphaned { room, epoch, host } => directory.report_orphan(context, &from, room, epoch, host),
+            Message::Needed { room } => context.needed.raise(&room, &(context.now + NEEDED_TIME)),
             Message::Replaces { room, epoch, host: former } => host.replaces(&room, epoch, former),
             Message::TakenOver { room, epoch } => host.taken_over(context, &from, room, epoch),
             Message::Pinned { room } => directory.postpone_rebalance(context, &from, &room),

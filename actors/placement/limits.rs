@@ -54,6 +54,9 @@ pub const STALL_RECOVERY_MAX: Duration = Duration::from_secs(3);
 /// could not resume again for seconds.
 pub const OUT_OF_SERVICE_WAIT: Duration = Duration::from_secs(2);
 
+/// Time for which a room that people need is placed regardless of capacity.
+pub const NEEDED_TIME: Duration = Duration::from_secs(10);
+
 /// A probed host that has not answered within this time has failed.
 pub const PROBE_TIMEOUT: Duration = Duration::from_millis(500);
 /// Third nodes that forward each probe.

@@ -221,6 +221,11 @@ pub enum Message {
         /// The epoch of the assignment.
         epoch: Epoch,
     },
+    /// Before [`Message::Locate`] and [`Message::Assign`]: the room is for people who are in a meeting already, so a full node takes it.
+    Needed {
+        /// The room's name.
+        room: String,
+    },
 }
 
 /// An operator's request to move a room.
@@ -442,6 +447,7 @@ impl Message {
             | Self::Migrated { room, .. }
             | Self::Orphaned { room, .. }
             | Self::Pinned { room }
+            | Self::Needed { room }
             | Self::Replaces { room, .. }
             | Self::TakenOver { room, .. }
             | Self::Placed { room, .. } => Some(room),

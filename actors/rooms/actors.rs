@@ -104,7 +104,6 @@ impl RoomActors {
             cluster: Arc::clone(&cluster),
             journal: Arc::new(Journal::new(me.node_id.clone())),
             me,
-            refuses_new_rooms: false.into(),
             failures: Failures::default(),
             egress: OnceLock::new(),
             agents: OnceLock::new(),

@@ -75,8 +75,6 @@ pub struct NodeContext {
     pub recordings: watch::Sender<RecordingLoad>,
     /// Whether the node is shutting down. It accepts no joins then.
     pub closing: AtomicBool,
-    /// Whether the node keeps its remaining capacity for the rooms that it has.
-    pub refuses_new_rooms: AtomicBool,
     /// Numbers for new rooms, peers and tracks.
     pub numbers: Numbers,
     /// Peers of the media workers.

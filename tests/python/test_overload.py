@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 from conversation import conversation
-from node import Node, token
+from node import Node, server_token, token
 from participant import until
 from scarcity import CpuLimit, link_of, shrink_buffers
 from signal_client import Session
 from test_load_test import LoadTest, sessions
 from websockets.exceptions import InvalidStatus
 
-from cluster import Cluster, get, metric, rooms
+from cluster import Cluster, get, metric, post, rooms
 
 OVERBOOKED = ("--capacity", "64000m,100Gbps")
 LEVEL = "starling_node_shedding_level"
@@ -45,6 +45,25 @@ def test_a_rush_is_queued_or_refused_and_people_who_are_in_come_back():
         assert resumed.first.WhichOneof("message") == "reconnect"
         assert stack.enter_context(Session(node, token("rush", "ada"))).answers(), "a reload of the page"
         assert any(second_rush)
+
+
+@pytest.mark.gate
+def test_a_full_node_has_a_new_room_for_people_who_are_in_a_meeting():
+    with Node(("--capacity", "40m,100Mbps")) as node, contextlib.ExitStack() as stack:
+        # As after a restart of all nodes, clients resume into rooms of which nothing is left, and then join again.
+        for number in range(40):
+            stack.enter_context(Session(node, token(f"lost-{number}", "ada"), sid="PA_000000000000"))
+        people = [stack.enter_context(Session(node, token(f"lost-{number}", "ada"))) for number in range(40)]
+        assert get(node, "/rtc/validate", token("new", "cleo"))[0] == 503
+
+        for number, person in enumerate(people[:20]):
+            move = {"room": f"lost-{number}", "identity": "ada", "destination_room": f"group-{number}"}
+            admin = server_token(roomAdmin=True, room=move["room"], destinationRoom=move["destination_room"])
+            status, body = post(node, "/twirp/livekit.RoomService/MoveParticipant", admin, move)
+            assert status == 200, body
+            moved = stack.enter_context(Session(node, person.receive("room_moved").room_moved.token))
+            assert moved.join.room.name == move["destination_room"]
+        assert metric(node, "starling_admission_refused_total") == 0
 
 
 async def test_video_gives_way_to_sound_when_the_cpu_shrinks_and_returns(tmp_path):

@@ -5,10 +5,11 @@ use super::shared::Overload;
 use crate::rooms::Rooms;
 use starling_cluster::member::NodeMetadata;
 use starling_core::{Join, JoinError};
+use starling_placement::Input;
+use starling_rooms::PlacementMessage;
 use starling_runtime::clock;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::PoisonError;
-use std::sync::atomic::Ordering;
 use std::time::Instant;
 use tokio::sync::oneshot;
 
@@ -34,6 +35,10 @@ impl Rooms {
     /// Waits until this node has the capacity for a join.
     pub(crate) async fn admit(&self, join: &Join) -> Result<Charge<'_>, JoinError> {
         let (is_return, (reply, answer)) = (self.is_return(join), oneshot::channel());
+        if join.parameters.reconnect {
+            // If its session is gone, the client joins again, perhaps through another signal node.
+            self.expect_join(&join.claims.video.room, &join.claims.sub);
+        }
         let verdict = {
             let Some(mut admission) = self.overload.admission() else { return Ok(Charge(None)) };
             if is_return {
@@ -54,6 +59,34 @@ impl Rooms {
             return Err(busy());
         }
         Ok(Charge(Some(&self.overload)))
+    }
+
+    /// Admits this person within the next minute, however full the node is.
+    pub(crate) fn expect_join(&self, room: &str, identity: &str) {
+        self.overload.expected().add((room.to_owned(), identity.to_owned()), clock::now());
+    }
+
+    /// Runs a request that may create a room. If people who are in a meeting already need that room, a full node takes it.
+    pub(crate) async fn place_if_needed<T, F: Future<Output = Result<T, JoinError>>>(
+        &self,
+        room: &str,
+        mut is_needed: bool,
+        request: impl Fn() -> F,
+    ) -> Result<T, JoinError> {
+        loop {
+            match request().await {
+                // Released nodes cannot read this message, so it follows only a refusal.
+                Err(JoinError::NoCapacity { .. }) if std::mem::take(&mut is_needed) => {
+                    self.tell_placement(Input::Needed { room: room.to_owned() });
+                }
+                result => return result,
+            }
+        }
+    }
+
+    pub(super) fn tell_placement(&self, input: Input) {
+        // Placement ends with the process.
+        let _ = self.actors.placement.cast(PlacementMessage::Input(input));
     }
 
     /// Waits before the signal node answers a join that found no capacity, if its client is one of a crowd that keeps retrying.
@@ -79,7 +112,7 @@ impl Rooms {
     pub(crate) fn new_room_refusal(&self) -> Option<JoinError> {
         let refuses = |NodeMetadata { member, load, capacity, .. }: &NodeMetadata| {
             if *member == self.context().me {
-                return self.context().refuses_new_rooms.load(Ordering::Relaxed);
+                return self.overload.admission().is_some_and(|admission| admission.refuses_rooms());
             }
             load.participants as usize >= PARTICIPANTS_MIN
                 && (load.shedding > 0 || share(load.cpu_millicores.into(), capacity.cpu_millicores) >= ROOMS_CPU_SHARE)
@@ -91,7 +124,7 @@ impl Rooms {
             .then(|| JoinError::NoCapacity { why: "all nodes need their capacity for the rooms that they have".into() })
     }
 
-    /// Whether the person is in the meeting already: the client resumes, was told to join again, or replaces its session.
+    /// Whether the person is in the meeting already: the client resumes, was moved here or told to join again, or replaces its session.
     fn is_return(&self, join: &Join) -> bool {
         let context = self.context();
         if join.parameters.reconnect || join.rejoins {
@@ -101,6 +134,9 @@ impl Rooms {
         if self.overload.admission().is_none_or(|admission| admission.admits_at_once()) {
             return false;
         }
+        if self.overload.expected().contains(&(join.claims.video.room.clone(), join.claims.sub.clone()), clock::now()) {
+            return true;
+        }
         let same = context.participants.iter().filter(|entry| entry.identity == join.claims.sub);
         let rooms: Vec<_> = same.map(|entry| entry.room).collect();
         rooms.iter().any(|key| context.rooms.get(key).is_some_and(|room| room.name == join.destination()))
@@ -109,5 +145,5 @@ impl Rooms {
 
 /// Released nodes read this error too, and a room answers it with a subroom on another node.
 fn busy() -> JoinError {
-    JoinError::NodeFull { what: "percent of its capacity for joins".into(), limit: 100 }
+    JoinError::NodeFull { what: "percent of its capacity is in use; try again shortly".into(), limit: 100 }
 }

@@ -8,6 +8,7 @@ use futures_util::future::{BoxFuture, join_all};
 use starling_cluster::member::Capacity;
 use starling_media::command::{MediaCommand, Pressure, Shedding};
 use starling_media::worker::{MediaPlane, process_cpu_time};
+use starling_placement::Input;
 use starling_runtime::clock;
 use starling_runtime::journal::{EventFacts, EventKind};
 use std::sync::atomic::Ordering;
@@ -55,6 +56,7 @@ impl Rooms {
     async fn watch_load(&self, cpu_limit_millicores: u32) {
         let (context, mut governor, mut relief) = (self.context(), Governor::default(), Relief::default());
         let mut applied = vec![Shedding::NONE; context.media.worker_count()];
+        let mut refuses_rooms = false;
         let mut before = (clock::now(), process_cpu_time());
         loop {
             sleep(INTERVAL).await;
@@ -85,7 +87,10 @@ impl Rooms {
                 let egress_mbps = sample.egress_mbps();
                 let usage = Usage { cpu_millicores, media_millicores, egress_mbps, participants, is_overloaded };
                 admission.measured(usage, length, now);
-                context.refuses_new_rooms.store(admission.refuses_rooms(), Ordering::Relaxed);
+                if admission.refuses_rooms() != refuses_rooms {
+                    refuses_rooms = !refuses_rooms;
+                    self.tell_placement(Input::RefusesNewRooms(refuses_rooms));
+                }
             }
             if relief.is_due(is_overloaded && context.config.rebalance_percent > 0, now) {
                 let view = Arc::clone(&self.view().borrow());

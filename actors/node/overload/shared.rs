@@ -2,6 +2,7 @@
 
 use super::admission::{Admission, Verdict};
 use super::refusals::Refusals;
+use crate::pending_rejoins::PendingRejoins;
 use starling_runtime::clock;
 use std::sync::atomic::AtomicU8;
 use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
@@ -17,12 +18,18 @@ pub(crate) struct Overload {
     /// Wakes the monitor when a join begins to wait.
     pub(super) has_waiting: Notify,
     pub(super) refusals: Mutex<Refusals>,
+    /// People who come from another room, or whose resume may have failed.
+    expected: Mutex<PendingRejoins>,
     pub(super) level: AtomicU8,
 }
 
 impl Overload {
     pub(super) fn admission(&self) -> Option<MutexGuard<'_, JoinQueue>> {
         self.admission.get().map(|admission| admission.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    pub(super) fn expected(&self) -> MutexGuard<'_, PendingRejoins> {
+        self.expected.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Answers the waiting joins that are decided. Returns the number of the others.

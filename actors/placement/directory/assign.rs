@@ -59,7 +59,7 @@ impl Directory {
     }
 
     /// Selects and charges a host that has not been tried, preferably the node with the replica. If no node has capacity, a room
-    /// that has lost its host continues on a full one, which sheds video.
+    /// that has lost its host or is needed runs on a full one, which sheds video.
     fn select_host(
         &mut self,
         context: &Context<'_>,
@@ -84,7 +84,7 @@ impl Directory {
                 let able =
                     context.cluster.members().filter(|it| it.takes_rooms() && may_know(it, room) && !excluded(&it.id));
                 let full = able.map(|member| &member.id).max_by_key(|id| replica_node.as_ref() == Some(id));
-                full.filter(|_| assignment.replica_at.is_some()).cloned().ok_or(why)
+                full.filter(|_| assignment.replica_at.is_some() || context.is_needed(room)).cloned().ok_or(why)
             })
         } else {
             Err(format!("{} nodes did not take the room", assignment.tried.len()))
@@ -147,7 +147,8 @@ impl Directory {
         self.selector.refund(from, room, assignment.participants, context.now);
         assignment.epoch_retries += 1;
         let may_retry = assignment.epoch_retries <= TOO_LOW_MAX;
-        let may_be_full = assignment.replica_at.is_some() && context.cluster.takes_rooms(from);
+        let may_be_full =
+            (assignment.replica_at.is_some() || context.is_needed(room)) && context.cluster.takes_rooms(from);
         if may_retry
             && (self.selector.try_charge(from, room, assignment.participants, context.cluster, context.now)
                 || may_be_full)
@@ -226,8 +227,9 @@ fn send_assign(context: &mut Context<'_>, room: &str, assignment: &mut Assignmen
     let (room, epoch) = (room.to_owned(), epoch.clone());
     let replaced = assignment.replaces.clone().filter(|host| *host != assignment.host);
     let notice = replaced.map(|host| Message::Replaces { room: room.clone(), epoch: epoch.clone(), host });
+    let needed = context.is_needed(&room).then(|| Message::Needed { room: room.clone() });
     let message = Message::Assign { room, epoch, participants: *participants, replica_at: replica_at.clone() };
-    for message in std::iter::once(message).chain(notice) {
+    for message in needed.into_iter().chain([message]).chain(notice) {
         context.send(&assignment.host, message);
     }
 }

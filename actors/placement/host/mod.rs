@@ -42,6 +42,8 @@ pub(super) struct Host {
     /// twice.
     served: LruMap<Epoch>,
     rooms_max: usize,
+    /// The node keeps its remaining capacity for the rooms that it has.
+    pub(super) refuses_new_rooms: bool,
     /// Charges for rooms that this node accepted recently, from every directory node.
     ledger: Ledger,
     register_at: Option<Instant>,
@@ -99,6 +101,7 @@ impl Host {
             arrivals,
             served,
             rooms_max,
+            refuses_new_rooms: false,
             ledger,
             register_at: None,
             register_fast_until: None,
@@ -163,10 +166,10 @@ impl Host {
         }
         let cost = Cost::of_room(&room, participants);
         // A room that has lost its host may have no other place.
-        let is_new = replica_at.is_none();
+        let is_new = replica_at.is_none() && !context.is_needed(&room);
         if context.cluster.is_draining()
             || self.is_full(context)
-            || (is_new && self.would_exceed_capacity(context, cost))
+            || (is_new && (self.refuses_new_rooms || self.would_exceed_capacity(context, cost)))
         {
             context.send(from, Message::AssignRefused { room, epoch });
             return;

@@ -396,3 +396,23 @@ fn sessions_wait_for_their_room_to_leave_a_node_that_is_out_of_service() {
     let moved = host.receive(&a, Message::Decision { room: room.clone(), winner: c.clone(), epoch: epoch(4, &a) });
     assert_eq!(answer(moved), Some(Err(crate::AttachRefusal::Moved { winner: c, epoch: epoch(4, &a) })));
 }
+
+#[test]
+fn a_full_node_takes_a_new_room_only_while_people_need_it() {
+    let [a, b, c, d] = four_nodes();
+    let room = room_of(&a, &[&a, &b, &c, &d]);
+    let hosts = |needed_ms_ago: Option<u64>| {
+        let (mut directory, mut host) = (TestNode::settled(&a, &[&b, &c, &d]), TestNode::settled(&d, &[&a, &b, &c]));
+        see(&mut directory, |member| member.metadata.as_mut().unwrap().load.cpu_millicores = 1_200);
+        host.input(Input::RefusesNewRooms(true));
+        if let Some(ms) = needed_ms_ago {
+            directory.input(Input::Needed { room: room.clone() });
+            directory.advance(ms);
+        }
+        for (_, message) in sent(&directory.receive(&c, asked(&c, &room, true))).into_iter().filter(|it| *it.0 == d) {
+            host.receive(&a, message.clone());
+        }
+        host.hosted_epoch(&room).is_some()
+    };
+    assert_eq!([None, Some(100), Some(11_000)].map(hosts), [false, true, false]);
+}

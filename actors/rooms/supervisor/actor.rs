@@ -168,10 +168,7 @@ impl Supervisor {
         let name = sought.0.as_str();
         let Some(epochs) = self.state.starting.remove(name) else { return };
         let Some(greatest) = epochs.iter().max().cloned() else { return };
-        // Clients resume into a room that has run before, even if its document is lost.
-        let is_new = document.is_none() && late.is_none() && self.running(name).is_none();
-        let is_refused = is_new && self.context.refuses_new_rooms.load(Ordering::Relaxed);
-        let runs = !is_refused && self.start(name, greatest, (document, is_rescued), myself).await;
+        let runs = self.start(name, greatest, (document, is_rescued), myself).await;
         if let Some(late) = late.filter(|_| runs) {
             tokio::spawn(merge_late_replicas(Arc::clone(&self.context), name.to_owned(), late));
         }

@@ -6,7 +6,6 @@ pub(super) mod connected_participants;
 mod inherited_websockets;
 mod join;
 mod message_rate;
-pub(super) mod pending_rejoins;
 mod resume_prompt;
 mod session;
 mod socket;

@@ -1,8 +1,8 @@
 //! Participants whose clients received `Leave{RECONNECT}` and have not joined again yet. After such a join, the host
 //! delays the subscriptions (`actors/rooms/participant/rejoin.rs`). The signal node has the list, because clients
-//! return to the same address, whereas their room may move to any node.
+//! return to the same address, whereas their room may move to any node. A host has another one, for its admission.
 
-use starling_node::ParticipantKey;
+use crate::node_report::ParticipantKey;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::response::EncodedResponse;
 use std::collections::{HashMap, VecDeque};
@@ -16,14 +16,14 @@ const PENDING_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Participants that are expected to join again, with the time of the `Leave`.
 #[derive(Debug, Default)]
-pub(crate) struct PendingRejoins {
+pub struct PendingRejoins {
     added_at: HashMap<ParticipantKey, Instant>,
     order: VecDeque<(Instant, ParticipantKey)>,
 }
 
 impl PendingRejoins {
     /// Adds a participant.
-    pub(crate) fn add(&mut self, participant: ParticipantKey, now: Instant) {
+    pub fn add(&mut self, participant: ParticipantKey, now: Instant) {
         while self.order.len() >= PENDING_MAX {
             self.remove_oldest();
         }
@@ -32,11 +32,15 @@ impl PendingRejoins {
     }
 
     /// Removes a participant; returns whether the list had it.
-    pub(crate) fn take(&mut self, participant: &ParticipantKey, now: Instant) -> bool {
+    pub fn take(&mut self, participant: &ParticipantKey, now: Instant) -> bool {
         while self.order.front().is_some_and(|(at, _)| now >= *at + PENDING_TIMEOUT) {
             self.remove_oldest();
         }
         self.added_at.remove(participant).is_some()
+    }
+
+    pub(crate) fn contains(&self, participant: &ParticipantKey, now: Instant) -> bool {
+        self.added_at.get(participant).is_some_and(|at| now < *at + PENDING_TIMEOUT)
     }
 
     fn remove_oldest(&mut self) {
@@ -49,7 +53,7 @@ impl PendingRejoins {
 }
 
 /// Whether a response requests the client to join again.
-pub(crate) fn is_rejoin_request(response: &EncodedResponse) -> bool {
+pub fn is_rejoin_request(response: &EncodedResponse) -> bool {
     response.leave().is_some_and(|leave| leave.action() == Action::Reconnect)
 }
 
