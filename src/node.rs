@@ -187,7 +187,7 @@ impl Node {
 
         let mut tasks = start_tasks(&config, &state, &cluster, &rooms, &ingress, metadata.capacity);
         let may_drain = config.cluster.drain_on_fault;
-        tasks.push(tokio::spawn(health::run(cluster.clone(), media.plane, calls.health, may_drain)));
+        tasks.push(tokio::spawn(health::run(cluster.clone(), media.plane, rooms.clone(), calls.health, may_drain)));
         tasks.extend(certificate.renew(Arc::new(cluster.clone())));
         tracing::info!(node = %metadata.member, http = ?http_servers.http_addresses, https = ?http_servers.https_addresses, cluster = ?cluster.address(), "node started");
         Ok(Self {

@@ -18,7 +18,7 @@ use starling_core::{JoinError, RoomSettings, RoomsSnapshot};
 use starling_egress::Egress;
 use starling_media::command::MediaEvent;
 use starling_media::worker::{MediaPlane, Relocation};
-use starling_placement::{AttachRefusal, Epoch, LocateError, Located, RoomHints};
+use starling_placement::{AttachRefusal, Epoch, Input, LocateError, Located, RoomHints};
 use starling_protocol::id::NodeId;
 use starling_revocation::Revocations;
 use starling_rooms::{
@@ -253,6 +253,16 @@ impl Rooms {
 
     pub(crate) fn region(&self) -> String {
         self.actors.context.config.node.region.clone()
+    }
+
+    /// While clients may not reach this node, sessions wait briefly for their rooms to leave it.
+    pub fn set_link_in_doubt(&self, is_in_doubt: bool) {
+        self.tell_placement(Input::LinkInDoubt(is_in_doubt));
+    }
+
+    pub(crate) fn tell_placement(&self, input: Input) {
+        // Placement ends with the process.
+        let _ = self.actors.placement.cast(PlacementMessage::Input(input));
     }
 
     /// Finds the host of a room. If there is none and `create` is set, placement assigns the room to a node.

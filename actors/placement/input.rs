@@ -32,6 +32,8 @@ pub enum Input {
     },
     /// Whether this node keeps its remaining capacity for the rooms that it has.
     RefusesNewRooms(bool),
+    /// Whether this node's public link has just fallen silent, so that its rooms may be about to leave.
+    LinkInDoubt(bool),
     /// The caller no longer waits; no answer follows.
     Cancel {
         /// The number from [`Input::Locate`].

@@ -230,6 +230,7 @@ impl Roles {
             }
             Input::Needed { room } => context.send_to_directory(&room, Message::Needed { room: room.clone() }),
             Input::RefusesNewRooms(refuses) => host.refuses_new_rooms = refuses,
+            Input::LinkInDoubt(is_in_doubt) => host.is_link_in_doubt = is_in_doubt,
             Input::Cancel { request } => locator.cancel(request),
             Input::Received { from, message } => self.receive(context, from, message),
             Input::RoomStarted { room, .. } => host.room_started(context, &room),

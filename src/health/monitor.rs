@@ -16,6 +16,7 @@ use starling_cluster::messaging::{CallError, ClusterHandle};
 use starling_cluster::{Cluster, View};
 use starling_media::command::{MediaCommand, PeerActivity};
 use starling_media::worker::MediaPlane;
+use starling_node::Rooms;
 use starling_registry::Calls;
 use starling_runtime::clock;
 use starling_runtime::encoding::{decode, encode};
@@ -40,11 +41,11 @@ const PROBERS: usize = 3;
 const LAG_MAX_MS: u32 = 128;
 
 /// Checks this node, and probes others for them, until the task is aborted. Without `may_leave_service`, faults are only reported.
-pub(crate) async fn run(cluster: Cluster, media: MediaPlane, calls: Calls, may_leave_service: bool) {
+pub(crate) async fn run(cluster: Cluster, media: MediaPlane, rooms: Rooms, calls: Calls, may_leave_service: bool) {
     let (is_reached, (found, remote_fault)) = (AtomicBool::new(false), watch::channel(None));
     tokio::join!(
         prober::serve(calls, cluster.view(), &is_reached),
-        RemoteChecks::default().run(&cluster, &media, found, &is_reached),
+        RemoteChecks::default().run(&cluster, &media, &rooms, found, &is_reached),
         publish(&cluster, &media, remote_fault, may_leave_service),
     );
 }
@@ -136,6 +137,7 @@ impl RemoteChecks {
         mut self,
         cluster: &Cluster,
         media: &MediaPlane,
+        rooms: &Rooms,
         found: watch::Sender<Option<Fault>>,
         is_reached: &AtomicBool,
     ) {
@@ -159,9 +161,13 @@ impl RemoteChecks {
             if !has_problem && load(me).participants == 0 && skipped < pause {
                 continue;
             }
+            let was_in_doubt = self.reachability.has_just_fallen_silent();
             if self.round(cluster, media, &view, me, has_problem).await {
                 metrics::counter!("starling_node_probe_rounds_total").increment(1);
                 skipped = 0;
+            }
+            if self.reachability.has_just_fallen_silent() != was_in_doubt {
+                rooms.set_link_in_doubt(!was_in_doubt);
             }
             is_reached.store(self.reachability.is_reached(), Ordering::Relaxed);
             let isolated = self.isolation.is_isolated.then_some(Fault::Isolated);

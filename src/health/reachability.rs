@@ -72,6 +72,11 @@ impl Reachability {
         self.has_answered && self.silent_rounds == 0
     }
 
+    /// Whether the node may be about to leave service. A load balancer can notice that sooner, and make clients resume.
+    pub(super) fn has_just_fallen_silent(&self) -> bool {
+        self.has_answered && self.is_doubted && self.silent_rounds <= 2 * SILENT_ROUNDS
+    }
+
     /// Whether the next round should come soon, and have several probers.
     pub(super) fn needs_attention(&self) -> bool {
         let has_loss = self.is_reached() && self.losses.iter().rev().take(2).any(|loss| loss.least > 0.0);

@@ -241,3 +241,13 @@ fn node_is_isolated_if_links_and_clients_fall_silent_together() {
     assert!(!is_isolated(LinkState::Silent, TALKING, &[1]) && !is_isolated(LinkState::Closed, GONE, &[1]));
     assert!(!is_isolated(LinkState::Silent, GONE, &[30]));
 }
+
+#[test]
+fn sessions_wait_from_the_first_silent_round_on_but_not_behind_a_firewall() {
+    let mut link = working_link();
+    let waits = [0, 1, 6].map(|rounds| {
+        after(&mut link, rounds, &round(&silence(), TALKING));
+        link.has_just_fallen_silent()
+    });
+    assert_eq!(waits, [false, true, false]);
+}

@@ -6,7 +6,6 @@ use crate::rooms::Rooms;
 use starling_cluster::member::NodeMetadata;
 use starling_core::{Join, JoinError};
 use starling_placement::Input;
-use starling_rooms::PlacementMessage;
 use starling_runtime::clock;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::PoisonError;
@@ -82,11 +81,6 @@ impl Rooms {
                 result => return result,
             }
         }
-    }
-
-    pub(super) fn tell_placement(&self, input: Input) {
-        // Placement ends with the process.
-        let _ = self.actors.placement.cast(PlacementMessage::Input(input));
     }
 
     /// Waits before the signal node answers a join that found no capacity, if its client is one of a crowd that keeps retrying.

@@ -1,4 +1,4 @@
-//! Sessions that enter a room of this node. After a stall, and while the node is out of service, they wait for the room to move.
+//! Sessions that enter a room of this node. After a stall, and while clients may not reach the node, they wait for the room to move.
 
 use crate::context::Context;
 use crate::effect::{AttachRefusal, Effect, Table};
@@ -21,7 +21,7 @@ impl Host {
     /// Rules 5 and 6: a session enters a room, possibly with a later epoch than this host has recorded.
     pub(crate) fn attach(&mut self, context: &mut Context<'_>, request: u64, room: String, epoch: Option<Epoch>) {
         let is_out_of_service = context.cluster.own_metadata().is_some_and(|own| own.health.is_out_of_service);
-        if is_out_of_service && self.rooms.contains_key(&room) {
+        if (is_out_of_service || self.is_link_in_doubt) && self.rooms.contains_key(&room) {
             let until = context.now + OUT_OF_SERVICE_WAIT;
             return self.delay_attach(context, DelayedAttach { request, room, epoch, until });
         }

@@ -44,6 +44,7 @@ pub(super) struct Host {
     rooms_max: usize,
     /// The node keeps its remaining capacity for the rooms that it has.
     pub(super) refuses_new_rooms: bool,
+    pub(super) is_link_in_doubt: bool,
     /// Charges for rooms that this node accepted recently, from every directory node.
     ledger: Ledger,
     register_at: Option<Instant>,
@@ -102,6 +103,7 @@ impl Host {
             served,
             rooms_max,
             refuses_new_rooms: false,
+            is_link_in_doubt: false,
             ledger,
             register_at: None,
             register_fast_until: None,

@@ -383,7 +383,7 @@ fn sessions_wait_for_their_room_to_leave_a_node_that_is_out_of_service() {
     let mut host = TestNode::settled(&b, &[&a, &c, &d]);
     host.receive(&a, Message::Assign { room: room.clone(), epoch: epoch(3, &a), participants: 2, replica_at: None });
     host.input(Input::RoomStarted { room: room.clone(), epoch: epoch(3, &a) });
-    see(&mut host, |member| member.metadata.as_mut().unwrap().health.is_out_of_service = member.id == b);
+    host.input(Input::LinkInDoubt(true));
     let answer = |effects: Vec<Effect>| {
         effects
             .into_iter()
@@ -392,6 +392,8 @@ fn sessions_wait_for_their_room_to_leave_a_node_that_is_out_of_service() {
     let attach = |request| Input::Attach { request, room: room.clone(), epoch: Some(epoch(3, &a)) };
     assert_eq!(answer(host.input(attach(1))), None);
     assert_eq!(answer(host.advance(2_100)), Some(Ok(epoch(3, &a))), "the room cannot leave");
+    host.input(Input::LinkInDoubt(false));
+    see(&mut host, |member| member.metadata.as_mut().unwrap().health.is_out_of_service = member.id == b);
     assert_eq!(answer(host.input(attach(2))), None);
     let moved = host.receive(&a, Message::Decision { room: room.clone(), winner: c.clone(), epoch: epoch(4, &a) });
     assert_eq!(answer(moved), Some(Err(crate::AttachRefusal::Moved { winner: c, epoch: epoch(4, &a) })));
