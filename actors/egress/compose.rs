@@ -10,7 +10,7 @@ use starling_protocol::livekit::egress_info::Request;
 use starling_recording::Codec;
 use starling_recording::compose::{Composed as Video, Container, Progress, compose, copy_track};
 use starling_recording::manifest::{Manifest, Track};
-use starling_recording::remux::{TRACKS_FOLDER, remux};
+use starling_recording::remux::{TRACKS_FOLDER, join_pieces, remux};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
@@ -74,7 +74,7 @@ pub(crate) fn compose_recording(
     Ok(composed)
 }
 
-/// Composes the tracks if the plan has a layout. Otherwise the result is the longest track's file. Also returns the length in
+/// Composes the tracks if the plan has a layout. Otherwise the result is the file of the only track. Also returns the length in
 /// microseconds.
 fn compose_file(
     folder: &Path,
@@ -84,9 +84,9 @@ fn compose_file(
     progress: impl FnMut(Progress<'_>),
 ) -> Result<(Video, i64), String> {
     let Some(composition) = &plan.composition_of(file) else {
-        let track = manifest.tracks.iter().max_by_key(|track| track.span.to_us - track.span.from_us);
+        let track = join_pieces(folder, &manifest.tracks).map_err(|error| error.to_string())?;
         let track = track.ok_or("nothing of the track was recorded")?;
-        let path = track_file(folder, track, file);
+        let path = track_file(folder, &track, file);
         let video = Video { path, undecodable_tracks: BTreeSet::new(), lacks_names: false };
         return Ok((video, track.span.to_us - track.span.from_us));
     };

@@ -12,6 +12,8 @@ from participant import participants, until
 from test_agent_protocol import call
 from test_recordings import download, egress_api, over, probe
 
+from cluster import cluster_of, command, operate, rooms
+
 RECORDED_S = 2
 
 
@@ -63,6 +65,32 @@ async def test_a_file_has_the_requested_name_and_the_ending_of_its_content(node,
         assert (info.file_results[0].filename, content_type(node, info)) == (filename, mime_type)
         download(node, info, tmp_path / "file")
         assert set(probe(tmp_path / "file")) == codecs | {"duration"}
+
+
+async def test_a_track_is_whole_after_a_move_and_a_pause(room_name, tmp_path):
+    with cluster_of("one", "two") as cluster:
+        node = cluster.nodes["one"]
+        async with participants(node, room_name, True, "ada") as (ada,), egress_api(node) as egress:
+            tracks = await ada.publish_video(), await ada.publish_audio()
+            await until("the room has both tracks", lambda: len(call(node, "GetParticipant", room_name, identity="ada")["tracks"]) == 2)
+            requests = (api.TrackEgressRequest(room_name=room_name, track_id=track, file=api.DirectFileOutput()) for track in tracks)
+            ids = [(await egress.start_track_egress(request)).egress_id for request in requests]
+            await asyncio.sleep(3)
+            [other] = set(cluster.nodes) - {rooms(node)[room_name]["host"]}
+            await asyncio.to_thread(operate, node, f"rooms/{room_name}/move", to=other)
+            for verb in ("pause", "resume"):
+                await asyncio.sleep(3)
+                for each in ids:
+                    (await asyncio.to_thread(command, node, "recording", verb, each)).check_returncode()
+            await asyncio.sleep(3)
+            for each in ids:
+                await egress.stop_egress(api.StopEgressRequest(egress_id=each))
+            for each in ids:
+                info = await over(egress, each)
+                download(node, info, tmp_path / "track")
+                assert 8 < probe(tmp_path / "track")["duration"] < 11.5 and 8e9 < info.file.duration < 11.5e9
+                decoded = subprocess.run(["ffmpeg", "-nostdin", "-v", "error", "-i", tmp_path / "track", "-f", "framemd5", "-"], capture_output=True, check=True)
+                assert not decoded.stderr
 
 
 async def test_encoding_and_audio_mixing_follow_the_request(node, room_name, tmp_path):

@@ -4,7 +4,7 @@ use super::*;
 use crate::codec::Codec;
 use crate::log::Event;
 use crate::manifest::{Gap, GapReason};
-use crate::remux::{TRACKS_FOLDER, remux};
+use crate::remux::{TRACKS_FOLDER, join_pieces, remux};
 use crate::testing::{Encoded, Meeting, Network, TemporaryFolder, encode, ffmpeg};
 use std::panic::{AssertUnwindSafe, catch_unwind, resume_unwind};
 use std::process::Command;
@@ -330,4 +330,19 @@ fn missing_segment_is_listed_as_a_gap() {
     assert_eq!(gaps.len(), 1);
     let Gap { span, reason } = &gaps[0];
     assert_eq!((span.from_us / S, span.to_us / S, *reason), (10, 22, GapReason::Lost));
+}
+
+#[test]
+fn pieces_of_a_track_are_joined_at_their_times() {
+    let folder = TemporaryFolder::new();
+    let mut meeting = Meeting::default();
+    meeting.join(0, "ada", Network::default().delay_us);
+    meeting.publish(0, "ada", 1, Codec::Opus, &beeps(9, 500), Network::default());
+    // An overlap, a piece within another one, and a gap.
+    for (epoch, from, to) in [(1, 0, 3), (2, 2, 6), (3, 4, 5), (4, 7, 10)] {
+        meeting.record(folder.path(), epoch, from * S, to * S);
+    }
+    let track = join_pieces(folder.path(), &remux(folder.path()).unwrap().tracks).unwrap().unwrap();
+    let found = beep_times(&folder.path().join(TRACKS_FOLDER).join(track.file_name()));
+    assert_in_time(&found, &[0, 1, 2, 3, 4, 5, 7, 8].map(|second| second * S + 500 * MS));
 }

@@ -3,14 +3,18 @@
 //!
 //! The conversion can be repeated at any time with the same result.
 
+mod join;
 pub(crate) mod scan;
 pub(crate) mod track_writer;
 
+pub use join::join_pieces;
+
+use crate::codec::Codec;
 use crate::log::{Content, Item, SEGMENT_BYTES_MAX, SegmentFile, SegmentReader, segment_files};
 use crate::manifest::Manifest;
 use crate::matroska::Patch;
 use crate::rtp::RtpPacket;
-use scan::{LogScan, Pauses, TrackKey};
+use scan::{LogScan, Pauses, ScanResult, TrackKey};
 use std::collections::BTreeMap;
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
@@ -44,6 +48,11 @@ pub enum RemuxError {
     /// The folder has no readable segment.
     #[error("{}: folder has no readable log segment", .0.display())]
     NoSegments(PathBuf),
+    /// The pieces of a track do not fit into one file.
+    #[error(
+        "the track changed its codec from {0:?} to {1:?}, and one file cannot have both; a track composite egress can"
+    )]
+    CodecChanged(Codec, Codec),
 }
 
 /// Converts the log in a recording's folder; writes the tracks and the manifest into the same folder.
@@ -51,21 +60,7 @@ pub enum RemuxError {
 /// # Errors
 /// When a file cannot be read or written, or no segment is readable. Damaged segments are no error: the manifest lists the gaps.
 pub fn remux(folder: &Path) -> Result<Manifest, RemuxError> {
-    let raw = folder.join(SEGMENTS_FOLDER);
-    let segments = segment_files(&raw).map_err(at(&raw))?;
-    let mut scan = LogScan::default();
-    for segment in &segments {
-        let bytes = read(segment)?;
-        let Ok(reader) = SegmentReader::new(&bytes) else { continue };
-        scan.segment(reader.header(), bytes.len() as u64);
-        for item in reader {
-            match item {
-                Item::Record(record) => scan.record(&record),
-                Item::Damaged(range) => scan.damaged(range.start, range.end),
-            }
-        }
-    }
-    let scan = scan.finish().ok_or(RemuxError::NoSegments(raw))?;
+    let (segments, scan) = scan_log(folder)?;
     let mut manifest = scan.manifest;
 
     let tracks = folder.join(TRACKS_FOLDER);
@@ -88,6 +83,26 @@ pub fn remux(folder: &Path) -> Result<Manifest, RemuxError> {
     manifest.tracks.sort_by_key(|track| (track.span.from_us, track.epoch, track.number));
     write_atomically(&folder.join(MANIFEST_FILE), &manifest.to_json())?;
     Ok(manifest)
+}
+
+/// The first pass.
+fn scan_log(folder: &Path) -> Result<(Vec<SegmentFile>, ScanResult), RemuxError> {
+    let raw = folder.join(SEGMENTS_FOLDER);
+    let segments = segment_files(&raw).map_err(at(&raw))?;
+    let mut scan = LogScan::default();
+    for segment in &segments {
+        let bytes = read(segment)?;
+        let Ok(reader) = SegmentReader::new(&bytes) else { continue };
+        scan.segment(reader.header(), bytes.len() as u64);
+        for item in reader {
+            match item {
+                Item::Record(record) => scan.record(&record),
+                Item::Damaged(range) => scan.damaged(range.start, range.end),
+            }
+        }
+    }
+    let scan = scan.finish().ok_or(RemuxError::NoSegments(raw))?;
+    Ok((segments, scan))
 }
 
 /// A track and its media file.

@@ -29,6 +29,7 @@ pub(crate) struct TrackWriter {
     /// Whether frames are dropped until the next key frame, because they cannot be decoded.
     awaits_key: bool,
     newest_us: i64,
+    until_us: i64,
     file: Option<TrackFile>,
     lost_packets: u64,
 }
@@ -62,9 +63,22 @@ impl TrackWriter {
             frames: Vec::new(),
             awaits_key: codec.is_video(),
             newest_us: i64::MIN,
+            until_us: i64::MAX,
             file: None,
             lost_packets: 0,
         }
+    }
+
+    /// Leaves out the frames from this time on.
+    pub(crate) fn until(self, until_us: i64) -> Self {
+        Self { until_us, ..self }
+    }
+
+    /// Continues the file of another writer.
+    pub(crate) fn after(self, mut before: Self) -> Self {
+        before.reorder_buffer.finish();
+        before.advance();
+        Self { file: before.file, lost_packets: before.lost_packets, ..self }
     }
 
     /// Adds a packet. The packets and their order must be the same as in [`super::scan::LogScan`], so that timestamps extend alike.
@@ -118,6 +132,9 @@ impl TrackWriter {
         }
         // A frame cannot be captured after it arrived, whatever its timestamp says.
         let at_us = self.clock.at(frame.timestamp).min(self.newest_us);
+        if at_us >= self.until_us {
+            return;
+        }
         if self.file.is_none() {
             let parameters = if self.codec.is_video() {
                 let Ok(parameters) = video_parameters(self.codec, &frame.data) else { return };
