@@ -23,9 +23,10 @@ impl Checkpoints {
         witness.decide(host, term, side, clock::now())
     }
 
-    pub(crate) fn change(&self, act: impl FnOnce(&mut CheckpointStore)) {
+    pub(crate) fn change<T>(&self, act: impl FnOnce(&mut CheckpointStore) -> T) -> T {
         let mut store = self.store();
-        act(&mut store);
+        let result = act(&mut store);
         metrics::gauge!("starling_spares_kept").set(store.sessions() as f64);
+        result
     }
 }

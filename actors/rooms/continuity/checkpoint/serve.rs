@@ -77,7 +77,7 @@ pub(crate) fn receive(context: &NodeContext, from: &MemberId, body: &[u8]) {
 pub(crate) fn serve(context: &NodeContext, from: &MemberId, body: &[u8]) -> Result<Bytes, Unreadable> {
     let answer = match decode::<Call>(body) {
         Ok(Call::DiscardTerm { room, term }) => {
-            encode(&context.checkpoints.store().discard_term(from, &room, term, clock::now()))
+            encode(&context.checkpoints.change(|store| store.discard_term(from, &room, term, clock::now())))
         }
         // Only the host itself may ask as the host.
         Ok(Call::Decide { host, side: Side::Host, .. }) if host != *from => encode(&None::<Side>),
@@ -130,7 +130,7 @@ pub(crate) async fn claim(context: &Arc<NodeContext>, room: &str, claim: Claim) 
                 LinkState::Own | LinkState::Down | LinkState::Silent => false,
             })
     };
-    let claimed = context.checkpoints.store().claim(room, has_ended, clock::now());
+    let claimed = context.checkpoints.change(|store| store.claim(room, has_ended, clock::now()));
     let Some(claimed) = claimed else {
         tracing::info!(room, "no checkpoints of an ended host: clients will resume");
         sweep_after(context, SILENT_HOST_CHECKPOINTS_KEPT);
