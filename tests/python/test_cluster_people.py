@@ -83,3 +83,32 @@ async def test_the_standby_continues_the_connections_of_a_silent_host(room_name:
             room = rooms(entry)[room_name]
             assert room["host"] != "two"
             assert {each["sid"] for each in room["participants"]} == sids
+
+
+async def test_microphones_stay_as_they_were_last_set_when_the_host_crashes(room_name: str) -> None:
+    with cluster_of("one", "two", "three") as cluster:
+        entry, host, third = cluster.nodes.values()
+        async with participants(entry, room_name, True, "ada", "bob") as (ada, bob):
+
+            def muted() -> list[bool]:
+                others = (bob.room.remote_participants["ada"], ada.room.remote_participants["bob"])
+                return [each.muted for other in others for each in other.track_publications.values()]
+
+            for participant in (ada, bob):
+                await participant.publish_audio()
+            await heard_again(ada, bob)
+            hers, his = (each.track for it in (ada, bob) for each in it.room.local_participant.track_publications.values())
+            hers.mute()
+            await until("ada is muted", lambda: muted() == [True, False])
+            await asyncio.to_thread(operate, entry, f"rooms/{room_name}/move", to="two")
+            await heard_again(ada, bob)
+            await until("the standby has both checkpoints", lambda: sum(metric(node, "starling_spares_kept") for node in (entry, third)) == 2)
+            await heard_again(ada, bob)
+            hers.unmute()
+            his.mute()
+            await until("they have changed turns", lambda: muted() == [False, True])
+            host.process.kill()
+            await until("the standby continues", lambda: sum(metric(node, "starling_spares_used_total") for node in (entry, third)) == 2)
+            await say_until_heard("after the crash", ada, bob)
+            await heard_again(ada, bob)
+            assert muted() == [False, True]

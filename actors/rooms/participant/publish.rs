@@ -223,10 +223,8 @@ impl ParticipantState {
         sections
     }
 
-    /// Ends a track: its section has ended, or the participant may not publish it any more.
-    pub(crate) fn unpublish(&mut self, track_sid: &str) {
-        let Some(track) = self.tracks.remove(track_sid) else { return };
-        self.answerer.unpublish(track.key);
+    /// Sends the media worker the receivers of the last negotiation, for the current tracks and their SSRCs.
+    pub(crate) fn repeat_receivers(&mut self) {
         if let Some(current) = self.answerer.current() {
             self.media(MediaCommand::SetReceivers {
                 peer: self.publisher.peer,
@@ -234,6 +232,13 @@ impl ParticipantState {
                 sections: self.with_known_ssrcs(current.receivers),
             });
         }
+    }
+
+    /// Ends a track: its section has ended, or the participant may not publish it any more.
+    pub(crate) fn unpublish(&mut self, track_sid: &str) {
+        let Some(track) = self.tracks.remove(track_sid) else { return };
+        self.answerer.unpublish(track.key);
+        self.repeat_receivers();
         if track.announced {
             self.room(FromEndpoint::TrackUnpublished { track_sid: track_sid.into() });
         }

@@ -103,6 +103,9 @@ impl ParticipantState {
         self.begin_relays(now);
         let recorded = std::mem::take(&mut self.tracks);
         self.tracks = transfer.tracks.into_iter().filter_map(|track| imported_track(track, &number)).collect();
+        if transfer.checkpoint_age.is_some() {
+            self.apply_recorded_tracks(&recorded);
+        }
         let queued = transfer.queued_tracks.iter().take(PENDING_TRACKS_MAX);
         self.queued_tracks = queued.filter_map(|request| request.read().ok()).collect();
         let (extensions, sections) = transfer.sections;
@@ -128,6 +131,24 @@ impl ParticipantState {
             self.negotiate_soon(now);
         }
         Ok(())
+    }
+
+    /// Updates the tracks of a checkpoint. Without a negotiation, they may have been requested, muted or ended since, or have got layers.
+    fn apply_recorded_tracks(&mut self, recorded: &BTreeMap<String, OwnTrack>) {
+        for (_, ended) in self.tracks.extract_if(.., |sid, _| !recorded.contains_key(sid)) {
+            self.answerer.unpublish(ended.key);
+        }
+        for (sid, recorded) in recorded {
+            match self.tracks.get_mut(sid) {
+                // The host was lost between this checkpoint and the record.
+                Some(track) if track.announced && !recorded.announced => {}
+                Some(track) => (track.info, track.announced) = (recorded.info.clone(), recorded.announced),
+                None => {
+                    self.answerer.publish(recorded.published.clone());
+                    self.tracks.insert(sid.clone(), recorded.clone());
+                }
+            }
+        }
     }
 
     /// Keeps sections and SSRCs of tracks that the room still lets the participant receive, ends the others, and adds new ones.
@@ -167,6 +188,7 @@ impl ParticipantState {
 
     /// The session's record is newer than its checkpoint: repeats changes to the workers and the client.
     pub(crate) fn reapply_changes(&mut self) {
+        self.repeat_receivers();
         let peer = self.publisher.peer;
         let muted: Vec<_> = self.tracks.values().map(|track| (track.key, track.info.muted)).collect();
         for (track, muted) in muted {

@@ -100,7 +100,7 @@ pub(crate) struct Subscriber {
 }
 
 /// A published track, announced or pending.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct OwnTrack {
     pub key: TrackKey,
     pub request: lk::AddTrackRequest,

@@ -1,5 +1,6 @@
 //! Tests of `ParticipantState` with session descriptions like those of real clients.
 
+mod checkpoint;
 mod firefox;
 mod migration;
 mod negotiation;

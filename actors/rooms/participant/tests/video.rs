@@ -5,7 +5,7 @@ use starling_core::legacy;
 use starling_protocol::livekit::video_layer::Mode;
 
 /// A camera of 720p in three layers, as livekit-client announces it.
-fn camera(codecs: &[(&str, &str)]) -> lk::AddTrackRequest {
+pub(super) fn camera(codecs: &[(&str, &str)]) -> lk::AddTrackRequest {
     let layer = |quality, width, height| lk::VideoLayer { quality, width, height, bitrate: 1, ..Default::default() };
     let codec = |(codec, cid): &(&str, &str)| lk::SimulcastCodec {
         codec: (*codec).into(),
@@ -26,7 +26,7 @@ fn camera(codecs: &[(&str, &str)]) -> lk::AddTrackRequest {
 }
 
 /// Video sections of a v1 client, each with (mid, cid, payload type, codec, rids).
-fn video(sections: &[(&str, &str, u8, &str, &[&str])]) -> String {
+pub(super) fn video(sections: &[(&str, &str, u8, &str, &[&str])]) -> String {
     let fingerprint = ["CD"; 32].join(":");
     let mut sdp = "v=0\r\no=- 1 2 IN IP4 127.0.0.1\r\ns=-\r\nt=0 0\r\na=group:BUNDLE".to_owned();
     for (mid, ..) in sections {
@@ -53,7 +53,7 @@ fn video(sections: &[(&str, &str, u8, &str, &[&str])]) -> String {
 
 impl Client {
     /// Simulates the first packet of a layer. Returns the track's description that the room is sent.
-    fn layer(&mut self, sid: &str, codec: Codec, layer: u8, ssrc: u32) -> TrackFacts {
+    pub(super) fn layer(&mut self, sid: &str, codec: Codec, layer: u8, ssrc: u32) -> TrackFacts {
         let track = self.state.tracks[sid].key;
         let event = MediaEvent::LayerStarted { peer: PUBLISHER, track, codec, layer, ssrc };
         self.state.handle_media(event, self.now);
