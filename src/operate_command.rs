@@ -49,9 +49,9 @@ pub(crate) fn node(command: &NodeCommand, now_s: fn() -> i64) -> Result<(), AnyE
         NodeCommand::Actors { node, id, search, flags } => {
             query_command::actors(node, id.as_deref(), search, flags, now_s)
         }
-        NodeCommand::Undrain(OneNode { node, flags }) => {
-            post(flags, now_s, &path(node, "undrain"), |_| format!("{node} accepts rooms again"))
-        }
+        NodeCommand::Undrain(OneNode { node, flags }) => post(flags, now_s, &path(node, "undrain"), |_| {
+            format!("{node} accepts rooms again, unless it is cordoned or out of service")
+        }),
         NodeCommand::Cordon(OneNode { node, flags }) => {
             post(flags, now_s, &path(node, "cordon"), |_| format!("{node} accepts no new rooms"))
         }

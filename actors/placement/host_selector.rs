@@ -218,6 +218,6 @@ fn refusal_reason(cluster: &Membership, able: usize, cost: Cost) -> String {
         }
     }
     format!(
-        "{draining} nodes drain, {suspect} are suspect, {dead} are dead, {unfit} are not ready, without link, without the role, too busy, or just failed"
+        "{draining} nodes drain or are out of service, {suspect} are suspect, {dead} are dead, {unfit} are cordoned, without link, without the role, too busy, or just failed"
     )
 }

@@ -263,8 +263,8 @@ pub enum PrepareRefusal {
     /// The target drains.
     #[error("it drains")]
     Draining,
-    /// The target's table of rooms is full.
-    #[error("it hosts as many rooms as it may")]
+    /// The target's table of rooms is full, or its capacity is in use.
+    #[error("it has no capacity for another room")]
     Full,
     /// The source is not alive in the target's view.
     #[error("the source is not in its view")]

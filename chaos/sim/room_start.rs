@@ -69,8 +69,13 @@ impl World {
         let store = &self.nodes[node].replica_store;
         let replica = store.copy_before(&room, &epoch, from).or_else(|| store.copy(&room).filter(|_| is_starting));
 
-        if let Some(peer) = peer {
-            self.relay(node, peer, from.boot_id.number(), Payload::Fetched { from: node, room, epoch, replica });
+        let Some(peer) = peer else { return };
+        let answer = Payload::Fetched { from: node, room: room.clone(), epoch, replica };
+        // Without a link in both directions, a real call fails at once.
+        if !self.relay(node, peer, from.boot_id.number(), answer)
+            && let Some(starting) = self.nodes[peer].starting.get_mut(&room)
+        {
+            starting.awaited.remove(&node);
         }
     }
 

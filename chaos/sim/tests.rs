@@ -10,7 +10,7 @@ const TWICE_ONE_IN: u64 = 12;
 
 /// Further seeds that once violated an invariant, with the cause. Their histories change with the simulation, so the
 /// causes have unit tests too.
-const FOUND: [(u64, &str); 17] = [
+const FOUND: [(u64, &str); 21] = [
     (956, "an orphaned replica blocked new replicas of a living room"),
     (2_241, "a message to an ended process had no answer"),
     (7_165, "a drain paused for 3 s after each late message"),
@@ -31,6 +31,10 @@ const FOUND: [(u64, &str); 17] = [
     (369_529_910_502, "the target of a migration missed the commit, and the room was reported as missing"),
     (498_248_154_096, "a new directory node chose a lower epoch than that of the only replica, which was then ignored"),
     (374_066_951_128, "the same, while the node with the replica had not yet detected the death of its host"),
+    (795_524_365_636, "a directory node waited 10 s for a host that had dropped its assignment"),
+    (396_869_299_579, "a takeover made a directory node ignore a third host of the room"),
+    (806_772_400_873, "the simulation counted unresponsive nodes as within a caller's reach"),
+    (806_772_401_073, "the simulation overlooked a replaced replica once its replacement was dropped"),
 ];
 
 /// Seeds with subrooms in `make test`. `make test-all` runs 20,000.

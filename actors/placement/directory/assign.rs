@@ -37,6 +37,7 @@ impl Directory {
             was_refused: false,
             epoch_retries: 0,
             ends_at: context.now,
+            repeat_at: context.now,
             waiters,
         };
         self.try_next_host(context, room.to_owned(), assignment);
@@ -98,6 +99,15 @@ impl Directory {
             assignment.tried.insert(assignment.host.clone());
             assignment.epoch = next_epoch(context, &room);
             self.try_next_host(context, room, assignment);
+        }
+    }
+
+    /// Asks slow hosts again. A host drops an assignment without an answer while this node is not yet alive in its view.
+    pub(super) fn repeat_assignments(&mut self, context: &mut Context<'_>) {
+        let now = context.now;
+        for (room, assignment) in self.assignments.iter_mut().filter(|(_, assignment)| assignment.repeat_at <= now) {
+            assignment.repeat_at = now + ASSIGN_TIMEOUT;
+            send_messages(context, room, assignment);
         }
     }
 
@@ -223,7 +233,12 @@ fn send_assign(context: &mut Context<'_>, room: &str, assignment: &mut Assignmen
     // A host that continues a room asks other nodes for their replicas, in up to two rounds.
     let search = assignment.replica_at.as_ref().map_or(Duration::ZERO, |_| 2 * context.cluster.longest_round_trip());
     assignment.ends_at = context.now + ASSIGN_TIMEOUT + context.cluster.round_trip(&assignment.host) + search;
-    let Assignment { epoch, participants, replica_at, .. } = &*assignment;
+    assignment.repeat_at = assignment.ends_at;
+    send_messages(context, room, assignment);
+}
+
+fn send_messages(context: &mut Context<'_>, room: &str, assignment: &Assignment) {
+    let Assignment { epoch, participants, replica_at, .. } = assignment;
     let (room, epoch) = (room.to_owned(), epoch.clone());
     let replaced = assignment.replaces.clone().filter(|host| *host != assignment.host);
     let notice = replaced.map(|host| Message::Replaces { room: room.clone(), epoch: epoch.clone(), host });

@@ -24,7 +24,8 @@ impl Directory {
             self.selector.record_participants(&registration.room, registration.participants);
             // The acknowledgement decides a takeover. A conflict would go to the former host, whose connections are being claimed.
             let assignment = self.assignments.get(&registration.room);
-            let is_taken_over = assignment.is_some_and(|assignment| assignment.replaces.is_some());
+            let is_taken_over = assignment
+                .is_some_and(|it| it.replaces.as_ref().is_some_and(|former| former == from || it.host == *from));
             if context.is_directory_of(&registration.room) && !is_taken_over {
                 let room = registration.room.clone();
                 self.claim(context, from, registration);

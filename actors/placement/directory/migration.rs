@@ -120,7 +120,10 @@ impl Directory {
         let member = context.cluster.members().find(|member| member.id == *to);
         let why = match member {
             None => "it is not a member",
-            Some(member) if !member.takes_rooms() => "it is not serving, not ready, draining, or without the role",
+            Some(member) if member.health().is_out_of_service => {
+                "it is out of service; `starling status` has the reason"
+            }
+            Some(member) if !member.takes_rooms() => "it is not serving, cordoned, draining, or without the role",
             Some(_) if self.without_migration.contains(to) => "it does not support moves",
             Some(_) if self.failed.get(to).is_some_and(|until| context.now < *until) => {
                 "it did not answer a recent probe"

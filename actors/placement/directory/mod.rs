@@ -149,6 +149,7 @@ impl Directory {
         self.end_probes(context);
         let cluster = context.cluster;
         self.reassign_where(context, |_, assignment| assignment.is_overdue(cluster, now));
+        self.repeat_assignments(context);
         self.place_orphans(context);
         if self.sweep_at.is_none_or(|at| at <= now) {
             self.sweep_at = Some(now + SWEEP_INTERVAL);

@@ -61,6 +61,8 @@ pub(crate) struct Assignment {
     pub was_refused: bool,
     pub epoch_retries: usize,
     pub ends_at: Instant,
+    /// When the host is asked again, if it has more time than `ends_at`.
+    pub repeat_at: Instant,
     pub waiters: Waiters,
 }
 

@@ -24,7 +24,9 @@ impl Host {
     /// The assignment of this epoch has replaced an unresponsive host.
     pub(crate) fn replaces(&mut self, room: &str, epoch: Epoch, from: MemberId) {
         if let Some(hosted) = self.rooms.get_mut(room).filter(|hosted| hosted.epoch == epoch) {
-            hosted.takeover = Some(Takeover { from, epoch, is_judged: false, returned_at: None });
+            // A repeated assignment changes nothing.
+            hosted.takeover.take_if(|known| known.epoch != epoch);
+            hosted.takeover.get_or_insert(Takeover { from, epoch, is_judged: false, returned_at: None });
         }
     }
 

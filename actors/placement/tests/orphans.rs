@@ -418,3 +418,16 @@ fn a_full_node_takes_a_new_room_only_while_people_need_it() {
     };
     assert_eq!([None, Some(100), Some(11_000)].map(hosts), [false, true, false]);
 }
+
+#[test]
+fn a_silent_standby_is_asked_again_under_the_same_epoch() {
+    let [a, b, c, d] = four_nodes();
+    let room = room_of(&a, &[&a, &b, &c, &d]);
+    let (mut directory, mut standby) = (TestNode::settled(&a, &[&b, &c, &d]), TestNode::settled(&c, &[&a, &b, &d]));
+    see(&mut directory, unresponsive(&b));
+    directory.receive(&c, orphaned(&room, &epoch(3, &a), &b));
+    for (_, message) in sent(&directory.advance(900)).into_iter().filter(|(to, _)| **to == c) {
+        standby.receive(&a, message.clone());
+    }
+    assert_eq!(standby.hosted_epoch(&room), Some(epoch(4, &a)));
+}

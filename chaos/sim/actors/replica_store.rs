@@ -83,8 +83,11 @@ impl ReplicaStore {
         Some(Replica { epoch, document: Box::new(document) })
     }
 
-    /// The replica that one of another host has replaced.
-    pub(crate) fn superseded(&self, room: &str, now: Instant) -> Option<Replica> {
+    /// The replica of `former` that one of another host has replaced. That other host may have dropped its own since.
+    pub(crate) fn superseded(&self, room: &str, former: &MemberId, now: Instant) -> Option<Replica> {
+        if self.replicas.fetch(room).is_none() {
+            return self.copy_before(room, &Epoch { counter: u64::MAX, decider: former.clone() }, former);
+        }
         let host = self.held(room, now).pop()?.replica_of?;
         self.copy_before(room, &self.replicas.fetch(room)?.0, &host)
     }

@@ -5,6 +5,7 @@ use crate::actors::room_sid;
 use crate::client::client_named;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
+use starling_cluster_types::member::LinkState;
 use starling_core::{CallRefusal, HeldRoom, RoomAnswer, RoomCall};
 
 /// Time after the start of a node in which an acknowledgement of its former process may still count, milliseconds.
@@ -49,9 +50,10 @@ impl World {
 
     /// Whether at most one node is out of the caller's reach, and another one has the room or its replica.
     fn could_find(&self, caller: usize, room: &str) -> bool {
+        let view = self.view(caller);
         let is_near = |peer: &usize| {
-            let seen = &self.nodes[caller].peers[*peer];
-            *peer == caller || (self.reaches(caller, *peer) && seen.linked && seen.boot == Some(self.nodes[*peer].boot))
+            let is_linked = view.alive(&self.nodes[*peer].member()).is_some_and(|it| it.link == LinkState::Up);
+            *peer == caller || (self.reaches(caller, *peer) && is_linked)
         };
         let near: Vec<usize> = (0..self.nodes.len()).filter(is_near).collect();
         // A leftover replica of a former host says nothing about a host that is out of reach.
@@ -83,9 +85,11 @@ impl World {
         let others = (0..self.nodes.len()).filter(|other| *other != host);
         // The last snapshot of a conflict's loser can arrive just after the standby has acknowledged the winner's change.
         let held = |other: usize| {
-            self.documents_at(other, room)
-                .into_iter()
-                .chain(self.nodes[other].replica_store.superseded(room, self.instant()))
+            self.documents_at(other, room).into_iter().chain(self.nodes[other].replica_store.superseded(
+                room,
+                &self.nodes[host].member(),
+                self.instant(),
+            ))
         };
         let is_replicated = || others.flat_map(held).any(|it| it.has_call(&number.to_string()));
         let is_contested = self.nodes.iter().filter(|node| node.rooms.contains_key(room)).count() > 1;
