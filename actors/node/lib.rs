@@ -41,6 +41,7 @@ pub use moves::{Transfer, TransferError};
 pub use node_report::{ActorCount, ActorEntry, Census, ParticipantKey};
 pub use operator::MovedRoom;
 pub use pending_rejoins::{PendingRejoins, is_rejoin_request};
+pub use relay::isolation::BALANCER_NOTICE;
 pub use relay::operator_call::{ForgetOutcome, NodeAnswer, NodeCall, OperatorError};
 pub use rooms::Rooms;
 pub use starling_core::{CallRefusal, ParticipantQuality, RoomAnswer, RoomCall};

@@ -39,6 +39,8 @@ pub struct PeerActivity {
     pub peers: usize,
     /// Peers whose RTP or RTCP arrives.
     pub sending: usize,
+    /// Sending peers that came from another node. Their clients follow this node's ICE checks, whatever address it announces.
+    pub migrated: usize,
     /// Peers whose RTP and RTCP have ended in the last seconds.
     pub stopped: usize,
     /// Peers from which not even ICE checks arrive.

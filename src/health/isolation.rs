@@ -3,6 +3,7 @@
 use starling_cluster::View;
 use starling_cluster::member::{LinkState, MemberState};
 use starling_media::command::PeerActivity;
+use starling_node::BALANCER_NOTICE;
 use std::time::{Duration, Instant};
 
 /// Time after the loss of the last link in which the silence of clients points to a takeover.
@@ -14,6 +15,8 @@ const ISOLATION_MAX: Duration = Duration::from_secs(120);
 pub(super) struct Isolation {
     linked_at: Option<Instant>,
     pub(super) is_isolated: bool,
+    /// From then on the clients were told to resume.
+    released_at: Option<Instant>,
 }
 
 impl Isolation {
@@ -32,12 +35,12 @@ impl Isolation {
             || is_within(TAKEOVER_MAX) && lost.filter(|member| member.link != LinkState::Closed).count() >= 2
     }
 
-    /// Clients that go on sending show that the other nodes have died.
-    pub(super) fn judge(&mut self, peers: PeerActivity) {
-        if peers.sending > peers.stopped {
-            self.is_isolated = false;
+    /// Clients that go on sending show that the other nodes have died. Those that have resumed here show nothing.
+    pub(super) fn judge(&mut self, peers: PeerActivity, now: Instant) {
+        if self.is_isolated {
+            self.is_isolated = peers.sending <= peers.stopped || self.released_at.is_some_and(|at| at <= now);
         } else if peers.stopped > peers.sending.max(1) {
-            self.is_isolated = true;
+            (self.is_isolated, self.released_at) = (true, Some(now + BALANCER_NOTICE));
         }
     }
 }

@@ -67,9 +67,10 @@ async fn publish(
         health.fault = health.fault.filter(|fault| may_leave_service || *fault != Fault::Isolated);
         // Also without a change: an operator may have cancelled a drain.
         cluster.set_health(health);
-        if std::mem::replace(&mut published, health) != health {
+        let before = std::mem::replace(&mut published, health);
+        if before != health {
             export(health);
-            log(health);
+            log(before, health, &view);
         }
         let deadline = verdict.next_deadline(now);
         tokio::select! {
@@ -87,10 +88,17 @@ fn export(health: Health) {
     metrics::gauge!("starling_node_out_of_service").set(f64::from(health.is_out_of_service));
 }
 
-fn log(health: Health) {
+fn log(before: Health, health: Health, view: &View) {
+    let addresses = view.alive(&view.me).map(|me| probed_addresses(view, me)).unwrap_or_default();
     match health.fault.map(describe) {
-        Some(why) if health.is_out_of_service => tracing::error!("the node is out of service: {why}"),
-        Some(why) => tracing::warn!("the node has a fault: {why}"),
+        Some(why) if health.is_out_of_service => tracing::error!(?addresses, "the node is out of service: {why}"),
+        Some(why) if before.is_out_of_service => {
+            tracing::warn!(
+                ?addresses,
+                "too few other nodes take rooms, so the node serves although it has a fault: {why}"
+            );
+        }
+        Some(why) => tracing::warn!(?addresses, "the node has a fault: {why}"),
         None => tracing::info!("the node works again"),
     }
 }
@@ -150,7 +158,7 @@ impl RemoteChecks {
             if self.isolation.update(&view, clock::now())
                 && let Some(peers) = count_peers(media).await
             {
-                self.isolation.judge(peers);
+                self.isolation.judge(peers, clock::now());
             }
             let has_problem = self.isolation.is_isolated
                 || self.reachability.needs_attention()
@@ -238,6 +246,7 @@ async fn count_peers(media: &MediaPlane) -> Option<PeerActivity> {
         one.map(|one| PeerActivity {
             peers: sum.peers + one.peers,
             sending: sum.sending + one.sending,
+            migrated: sum.migrated + one.migrated,
             stopped: sum.stopped + one.stopped,
             silent: sum.silent + one.silent,
         })

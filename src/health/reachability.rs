@@ -117,7 +117,9 @@ impl Reachability {
 
     fn judge_silence(&mut self, round: &Round<'_>, peers: PeerActivity) {
         self.silent_rounds = self.silent_rounds.saturating_add(1);
-        let has_working_clients = peers.sending > peers.stopped;
+        // Only clients that connected here show that the announced address is right.
+        let has_working_clients =
+            peers.sending > peers.stopped && (self.has_answered || peers.sending > peers.migrated);
         if has_working_clients {
             self.filtered_rounds =
                 if self.has_answered { self.filtered_rounds.saturating_add(1) } else { FILTERED_ROUNDS };

@@ -18,9 +18,9 @@ use starling_runtime::clock::{self, Calendar};
 use std::net::SocketAddr;
 use std::time::Duration;
 
-const IDLE: PeerActivity = PeerActivity { peers: 0, sending: 0, stopped: 0, silent: 0 };
+const IDLE: PeerActivity = PeerActivity { peers: 0, sending: 0, migrated: 0, stopped: 0, silent: 0 };
 const TALKING: PeerActivity = PeerActivity { peers: 8, sending: 8, ..IDLE };
-const GONE: PeerActivity = PeerActivity { peers: 8, sending: 0, stopped: 8, silent: 8 };
+const GONE: PeerActivity = PeerActivity { peers: 8, stopped: 8, silent: 8, ..IDLE };
 
 fn id(number: usize) -> MemberId {
     MemberId { node_id: format!("n{number}").try_into().unwrap(), boot_id: BootId::after(None, 1) }
@@ -93,7 +93,7 @@ fn working_clients_outweigh_probes_also_after_they_have_left() {
         assert_eq!(after(&mut link, rounds, &round(&silence(), TALKING)), None);
         assert_eq!(after(&mut link, 50, &round(&silence(), GONE)), None);
     }
-    let with_local_agents = PeerActivity { peers: 8, sending: 4, stopped: 4, silent: 0 };
+    let with_local_agents = PeerActivity { peers: 8, sending: 4, stopped: 4, ..IDLE };
     assert_eq!(after(&mut working_link(), 3, &round(&silence(), with_local_agents)), Some(Fault::Unreachable));
 }
 
@@ -232,7 +232,7 @@ fn node_is_isolated_if_links_and_clients_fall_silent_together() {
         view.members.values_mut().skip(1).for_each(|it| (it.state, it.link) = (MemberState::Suspect, link));
         for second in seconds {
             if isolation.update(&view, start + Duration::from_secs(*second)) {
-                isolation.judge(peers);
+                isolation.judge(peers, start);
             }
         }
         isolation.is_isolated
@@ -250,4 +250,22 @@ fn sessions_wait_from_the_first_silent_round_on_but_not_behind_a_firewall() {
         link.has_just_fallen_silent()
     });
     assert_eq!(waits, [false, true, false]);
+}
+
+#[test]
+fn clients_that_resume_at_an_isolated_node_do_not_make_it_ready() {
+    let stays_isolated = [1, 3].map(|second| {
+        let (mut isolation, start) = (Isolation::default(), clock::now());
+        isolation.judge(GONE, start);
+        isolation.judge(TALKING, start + Duration::from_secs(second));
+        isolation.is_isolated
+    });
+    assert_eq!(stays_isolated, [false, true]);
+}
+
+#[test]
+fn migrated_clients_do_not_show_that_an_address_is_right() {
+    let migrated = PeerActivity { migrated: 8, ..TALKING };
+    assert_eq!(after(&mut new_link(), 200, &round(&silence(), migrated)), Some(Fault::WrongAddress));
+    assert_eq!(after(&mut working_link(), 200, &round(&silence(), migrated)), None);
 }

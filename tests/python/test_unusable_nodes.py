@@ -180,6 +180,25 @@ async def test_new_node_with_a_wrong_address_gets_no_rooms(site: Site, say, coun
         await hear_each_other([ada, bob])
 
 
+async def test_node_with_a_wrong_address_leaves_service_again_after_it_was_the_last_resort(site: Site) -> None:
+    two = site.add("two")
+    one = site.add("one", "--node-ip", f"{NET}.99")
+    await until("one is out of service", lambda: faults(two) == {"one": ("wrong_address", True)})
+    async with Listener() as ada, Listener() as bob:
+        for name, person in (("ada", ada), ("bob", bob)):
+            await person.join(f"ws://{two.address}", token("call", name))
+            await person.publish_audio()
+        await hear_each_other([ada, bob])
+        operate(two, "nodes/two/cordon")
+        await until("one serves", lambda: faults(two) == {"one": ("wrong_address", False)})
+        await probed(one, 2)
+        operate(two, "rooms/call/move", to="one")
+        await probed(one, 30)
+        operate(two, "nodes/two/uncordon")
+        await gives_up_its_room(two, "wrong_address", [ada, bob])
+    assert "works again" not in one.log.read_text()
+
+
 async def test_fault_is_only_reported_without_drain_on_fault(site: Site) -> None:
     two = site.add("two")
     one = site.add("one", "--node-ip", f"{NET}.99", "--set", "cluster.drain_on_fault=false")
@@ -270,6 +289,19 @@ async def test_node_is_not_ready_while_it_has_lost_both_cluster_and_clients(site
         await hear_each_other(people)
     site.network.plug(0)
     await until("one is ready", lambda: answers(one), LONG_S)
+
+
+async def test_isolated_node_stays_unready_when_its_clients_have_no_other_way_in(site: Site) -> None:
+    one, *_ = await site.complete()
+    async with call_at_one(one) as people:
+        site.network.unplug(0, "private")
+        await until("both have resumed", lambda: all("reconnected" in each.events for each in people), LONG_S)
+        for _ in range(3):
+            await hear_each_other(people)
+        assert get(one, "/ready")[0] == 503
+        site.network.plug(0)
+        await returns(site)
+        await hear_each_other(people)
 
 
 async def test_last_node_stays_ready_when_the_others_lose_power(site: Site) -> None:

@@ -10,7 +10,7 @@ pub(crate) mod dispatch;
 pub(crate) mod frame_batcher;
 pub(crate) mod host;
 pub(crate) mod host_failover;
-mod isolation;
+pub(crate) mod isolation;
 pub(crate) mod join_route;
 pub(crate) mod node_call;
 pub(crate) mod operator_call;

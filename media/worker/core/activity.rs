@@ -18,6 +18,7 @@ impl WorkerCore {
             let has_sent_within = |time| peer.last_media.is_some_and(|at| now < at + time);
             counts.peers += 1;
             counts.sending += usize::from(has_sent_within(SENDING));
+            counts.migrated += usize::from(peer.has_migrated && has_sent_within(SENDING));
             counts.stopped += usize::from(has_sent_within(STOPPED) && !has_sent_within(SENDING));
             counts.silent += usize::from(now >= peer.last_check + SILENT && !has_sent_within(SILENT));
         }

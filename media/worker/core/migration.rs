@@ -168,6 +168,7 @@ impl WorkerCore {
         peer.ingress = Ingress::import(now, state.ingress, age).map_err(|error| format!("peer state: {error}"))?;
         peer.preferences = state.preferences.into_iter().collect();
         peer.muted = state.muted;
+        peer.has_migrated = true;
         peer.allow_pause = state.allow_pause;
         peer.imported_peer_sender = state.peer_sender;
         // Imported subscriptions use their SSRCs again. Other subscriptions must not.

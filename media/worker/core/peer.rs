@@ -86,6 +86,8 @@ pub(super) struct Peer {
     pub(super) muted: Vec<TrackKey>,
     /// Whether the peer's packets go to a recorder. Such a peer has no client.
     pub(super) is_recorder: bool,
+    /// Whether the peer was imported.
+    pub(super) has_migrated: bool,
     /// Whether congestion may pause its subscriptions, if the client has set this.
     pub(super) allow_pause: Option<bool>,
     /// SSRCs that were used for sending. Another subscription with one of them would repeat indices.
@@ -130,6 +132,7 @@ impl Peer {
             preferences: BTreeMap::new(),
             muted: Vec::new(),
             is_recorder: false,
+            has_migrated: false,
             allow_pause: None,
             used_ssrcs: BTreeSet::new(),
             imported_peer_sender: None,
