@@ -109,7 +109,7 @@ pub(crate) async fn report(
     metrics::gauge!("starling_node_capacity_cpu_millicores").set(f64::from(capacity.cpu_millicores));
     metrics::gauge!("starling_node_capacity_egress_mbps").set(f64::from(capacity.egress_mbps));
     let lag = ControlLag::default();
-    let overload = rooms.monitor_overload(capacity, cpu_millicores());
+    let overload = rooms.monitor_overload(capacity, cpu_millicores);
     tokio::join!(lag.measure(), overload, publish(&cluster, &rooms, &media, &ingress, &lag));
 }
 

@@ -1,6 +1,6 @@
 //! Participants whose clients received `Leave{RECONNECT}` and have not joined again yet. After such a join, the host
 //! delays the subscriptions (`actors/rooms/participant/rejoin.rs`). The signal node has the list, because clients
-//! return to the same address, whereas their room may move to any node. A host has another one, for its admission.
+//! return to the same address, whereas their room may move to any node. A host has two more, for its admission.
 
 use crate::node_report::ParticipantKey;
 use starling_protocol::livekit::leave_request::Action;
@@ -12,7 +12,7 @@ use std::time::{Duration, Instant};
 /// application may miss tracks.
 const PENDING_MAX: usize = 10_000;
 /// Time for which a participant is in the list; a client that joins later has started a new session.
-const PENDING_TIMEOUT: Duration = Duration::from_secs(60);
+pub(crate) const PENDING_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Participants that are expected to join again, with the time of the `Leave`.
 #[derive(Debug, Default)]
@@ -39,8 +39,8 @@ impl PendingRejoins {
         self.added_at.remove(participant).is_some()
     }
 
-    pub(crate) fn contains(&self, participant: &ParticipantKey, now: Instant) -> bool {
-        self.added_at.get(participant).is_some_and(|at| now < *at + PENDING_TIMEOUT)
+    pub(crate) fn was_added(&self, participant: &ParticipantKey, within: Duration, now: Instant) -> bool {
+        self.added_at.get(participant).is_some_and(|at| now < *at + within)
     }
 
     fn remove_oldest(&mut self) {

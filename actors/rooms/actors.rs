@@ -41,6 +41,8 @@ use tokio::sync::{broadcast, mpsc, watch};
 
 /// Requests for rooms of other nodes that may wait; beyond the limit the oldest are lost.
 const WANTED_ROOMS_MAX: usize = 1_024;
+/// The same for ended sessions.
+const DEPARTURES_MAX: usize = 1_024;
 /// Actions in breakout rooms that may wait; beyond the limit the oldest are lost.
 const BREAKOUT_COMMANDS_MAX: usize = 4_096;
 
@@ -109,6 +111,7 @@ impl RoomActors {
             agents: OnceLock::new(),
             agent_kinds: watch::Sender::default(),
             wanted_rooms: broadcast::Sender::new(WANTED_ROOMS_MAX),
+            departures: broadcast::Sender::new(DEPARTURES_MAX),
             breakout_commands: broadcast::Sender::new(BREAKOUT_COMMANDS_MAX),
             storage,
             recordings: watch::Sender::default(),

@@ -17,6 +17,7 @@ use starling_media::id::{PeerId, RoomKey};
 use starling_media::worker::{MediaPlane, SendCommandError};
 use starling_meeting::BreakoutEffect;
 use starling_protocol::livekit as lk;
+use starling_protocol::subroom::public_name;
 use starling_runtime::blob::Blob;
 use starling_runtime::ids::Numbers;
 use starling_runtime::journal::Journal;
@@ -67,6 +68,8 @@ pub struct NodeContext {
     pub agent_kinds: watch::Sender<Arc<BTreeSet<AgentKind>>>,
     /// Rooms that have to move to this node.
     pub wanted_rooms: broadcast::Sender<WantedRoom>,
+    /// Room and identity of each session that ends.
+    pub departures: broadcast::Sender<(String, String)>,
     /// Actions of meetings in their breakout rooms.
     pub breakout_commands: broadcast::Sender<BreakoutCommand>,
     /// Object storage.
@@ -234,6 +237,10 @@ impl NodeContext {
         for (peer, entry) in participant.peers.iter().filter_map(|peer| Some((*peer, self.peers.remove(*peer)?))) {
             // `send` counts a command that a full worker refuses. The peer then ends by its consent timer.
             let _ = self.send(entry.worker, MediaCommand::ClosePeer { peer });
+        }
+        if let Some(room) = self.rooms.get(&participant.room) {
+            // Nobody listens while the node starts.
+            let _ = self.departures.send((public_name(&room.name).to_owned(), participant.identity.clone()));
         }
         Some(participant)
     }

@@ -48,6 +48,23 @@ def test_a_rush_is_queued_or_refused_and_people_who_are_in_come_back():
 
 
 @pytest.mark.gate
+async def test_a_full_node_keeps_the_seat_of_a_person_who_reloads_the_page():
+    with Node(("--capacity", "20m,100Mbps")) as node, contextlib.ExitStack() as stack:
+        ada = stack.enter_context(Session(node, token("full", "ada")))
+        # Clients whose resumes fail are admitted beyond the capacity, and use up the turns of the next joins.
+        for number in range(20):
+            stack.enter_context(Session(node, token("full", f"guest-{number}"), sid="PA_000000000000"))
+            stack.enter_context(Session(node, token("full", f"guest-{number}")))
+        left = node.log.read_text().count("participant left")
+        ada.send(leave={"reason": 1})
+        await until("ada has left", lambda: node.log.read_text().count("participant left") > left)
+        with pytest.raises(InvalidStatus):
+            for number in range(5):
+                stack.enter_context(Session(node, token("full", f"late-{number}")))
+        assert stack.enter_context(Session(node, token("full", "ada"))).answers()
+
+
+@pytest.mark.gate
 def test_a_full_node_has_a_new_room_for_people_who_are_in_a_meeting():
     with Node(("--capacity", "40m,100Mbps")) as node, contextlib.ExitStack() as stack:
         # As after a restart of all nodes, clients resume into rooms of which nothing is left, and then join again.

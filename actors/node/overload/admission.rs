@@ -56,7 +56,7 @@ pub(super) enum Verdict {
 #[derive(Debug)]
 pub(super) struct Admission<T> {
     capacity: Capacity,
-    cpu_limit_millicores: u32,
+    pub(super) cpu_limit_millicores: u32,
     overloaded_at: Option<Instant>,
     usage: Usage,
     /// CPU that remains in use when joins and refusals end. If those counted, a crowd would keep itself out of an empty node.

@@ -2,6 +2,7 @@
 
 use super::admission::{PARTICIPANTS_MIN, ROOMS_CPU_SHARE, Verdict, share};
 use super::shared::Overload;
+use crate::pending_rejoins::PENDING_TIMEOUT;
 use crate::rooms::Rooms;
 use starling_cluster::member::NodeMetadata;
 use starling_core::{Join, JoinError};
@@ -9,8 +10,12 @@ use starling_placement::Input;
 use starling_runtime::clock;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
 use std::sync::PoisonError;
-use std::time::Instant;
+use std::time::{Duration, Instant};
+use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::oneshot;
+
+/// Time in which a person who has left gets back into a full node, as after a reload of the page.
+const SEAT_KEPT: Duration = Duration::from_secs(20);
 
 /// The charge for an admitted join. It is returned unless the join opens a session at this node.
 #[derive(Debug)]
@@ -63,6 +68,19 @@ impl Rooms {
     /// Admits this person within the next minute, however full the node is.
     pub(crate) fn expect_join(&self, room: &str, identity: &str) {
         self.overload.expected().add((room.to_owned(), identity.to_owned()), clock::now());
+    }
+
+    /// Records the people who leave, for as long as the future is polled.
+    pub(super) async fn keep_seats(&self) {
+        let mut departures = self.context().departures.subscribe();
+        loop {
+            match departures.recv().await {
+                Ok(person) => self.overload.departed().add(person, clock::now()),
+                // So many have left that the node has space.
+                Err(RecvError::Lagged(_)) => {}
+                Err(RecvError::Closed) => return,
+            }
+        }
     }
 
     /// Runs a request that may create a room. If people who are in a meeting already need that room, a full node takes it.
@@ -118,7 +136,7 @@ impl Rooms {
             .then(|| JoinError::NoCapacity { why: "all nodes need their capacity for the rooms that they have".into() })
     }
 
-    /// Whether the person is in the meeting already: the client resumes, was moved here or told to join again, or replaces its session.
+    /// Whether the person is in the meeting already: the client resumes, was moved here or told to join again, has just left, or replaces its session.
     fn is_return(&self, join: &Join) -> bool {
         let context = self.context();
         if join.parameters.reconnect || join.rejoins {
@@ -128,7 +146,10 @@ impl Rooms {
         if self.overload.admission().is_none_or(|admission| admission.admits_at_once()) {
             return false;
         }
-        if self.overload.expected().contains(&(join.claims.video.room.clone(), join.claims.sub.clone()), clock::now()) {
+        let (person, now) = ((join.claims.video.room.clone(), join.claims.sub.clone()), clock::now());
+        if self.overload.expected().was_added(&person, PENDING_TIMEOUT, now)
+            || self.overload.departed().was_added(&person, SEAT_KEPT, now)
+        {
             return true;
         }
         let same = context.participants.iter().filter(|entry| entry.identity == join.claims.sub);

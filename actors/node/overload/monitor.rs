@@ -19,6 +19,8 @@ use tokio::time::{sleep, timeout};
 
 /// Interval of the measurements: two periods of a control group's CPU limit.
 const INTERVAL: Duration = Duration::from_millis(200);
+/// Interval at which the CPU limit is read. Containers can be resized while they run.
+const LIMIT_INTERVAL: Duration = Duration::from_secs(2);
 /// Time limit for the answer of a media worker.
 const WORKER_TIMEOUT: Duration = Duration::from_secs(1);
 /// Interval at which waiting joins are admitted.
@@ -26,13 +28,11 @@ const QUEUE_INTERVAL: Duration = Duration::from_millis(20);
 
 impl Rooms {
     /// Protects this node from overload for as long as the future is polled. Admission follows the declared `capacity`, and load
-    /// shedding the CPU that the process really has.
-    pub fn monitor_overload(&self, capacity: Capacity, cpu_limit_millicores: u32) -> BoxFuture<'_, ()> {
-        self.overload
-            .admission
-            .get_or_init(|| Mutex::new(Admission::new(capacity, cpu_limit_millicores, clock::now())));
+    /// shedding the CPU that the process really has, which `read_cpu_limit` returns in millicores.
+    pub fn monitor_overload(&self, capacity: Capacity, read_cpu_limit: fn() -> u32) -> BoxFuture<'_, ()> {
+        self.overload.admission.get_or_init(|| Mutex::new(Admission::new(capacity, read_cpu_limit(), clock::now())));
         Box::pin(async move {
-            tokio::join!(self.watch_load(cpu_limit_millicores), self.serve_join_queue());
+            tokio::join!(self.watch_load(read_cpu_limit), self.serve_join_queue(), self.keep_seats());
         })
     }
 
@@ -53,11 +53,12 @@ impl Rooms {
         }
     }
 
-    async fn watch_load(&self, cpu_limit_millicores: u32) {
+    async fn watch_load(&self, read_cpu_limit: fn() -> u32) {
         let (context, mut governor, mut relief) = (self.context(), Governor::default(), Relief::default());
         let mut applied = vec![Shedding::NONE; context.media.worker_count()];
         let mut refuses_rooms = false;
         let mut before = (clock::now(), process_cpu_time());
+        let (mut cpu_limit_millicores, mut limit_read_at) = (read_cpu_limit(), clock::now());
         loop {
             sleep(INTERVAL).await;
             let control_lag = clock::now().saturating_duration_since(before.0 + INTERVAL);
@@ -67,6 +68,9 @@ impl Rooms {
             let cpu_millicores = 1_000.0 * cpu.saturating_sub(before.1).div_duration_f64(length);
             let media_millicores = 1_000.0 * pressure.cpu.div_duration_f64(length);
             before = (now, cpu);
+            if now >= limit_read_at + LIMIT_INTERVAL {
+                (cpu_limit_millicores, limit_read_at) = (read_cpu_limit(), now);
+            }
 
             let sample = Sample {
                 length,
@@ -86,6 +90,7 @@ impl Rooms {
             if let Some(mut admission) = self.overload.admission() {
                 let egress_mbps = sample.egress_mbps();
                 let usage = Usage { cpu_millicores, media_millicores, egress_mbps, participants, is_overloaded };
+                admission.cpu_limit_millicores = cpu_limit_millicores;
                 admission.measured(usage, length, now);
                 if admission.refuses_rooms() != refuses_rooms {
                     refuses_rooms = !refuses_rooms;

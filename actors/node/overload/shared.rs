@@ -20,6 +20,8 @@ pub(crate) struct Overload {
     pub(super) refusals: Mutex<Refusals>,
     /// People who come from another room, or whose resume may have failed.
     expected: Mutex<PendingRejoins>,
+    /// People whose sessions have ended here.
+    departed: Mutex<PendingRejoins>,
     pub(super) level: AtomicU8,
 }
 
@@ -30,6 +32,10 @@ impl Overload {
 
     pub(super) fn expected(&self) -> MutexGuard<'_, PendingRejoins> {
         self.expected.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn departed(&self) -> MutexGuard<'_, PendingRejoins> {
+        self.departed.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Answers the waiting joins that are decided. Returns the number of the others.
