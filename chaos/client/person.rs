@@ -180,7 +180,7 @@ impl Person {
                     counts.resumed += 1;
                     self.receiver.repeat_tiles();
                 }
-                Event::Negotiated => self.receiver.set_tracks(client.remote_tracks()),
+                Event::Negotiated => self.receiver.set_tracks(client.remote_tracks(), turn.now_us),
                 Event::Connected => {
                     if once(&mut history.connected) == 1 {
                         counts.join.record(turn.now.saturating_duration_since(self.started));

@@ -56,11 +56,11 @@ impl Receiver {
     }
 
     /// Applies the tracks of an answer.
-    pub(crate) fn set_tracks(&mut self, tracks: &[RemoteTrack]) {
+    pub(crate) fn set_tracks(&mut self, tracks: &[RemoteTrack], now_us: i64) {
         let mut before = std::mem::take(&mut self.streams);
-        let stream = |track: &RemoteTrack| match before.iter().position(|stream| stream.track == *track) {
-            Some(at) => before.swap_remove(at),
-            None => Stream::new(track.clone(), self.counted_us),
+        let stream = |track: &RemoteTrack| match before.iter().position(|stream| stream.track.sid == track.sid) {
+            Some(at) => before.swap_remove(at).continued_as(track),
+            None => Stream::new(track.clone(), now_us),
         };
         self.streams = tracks.iter().map(stream).collect();
         let ssrcs = |(at, track): (usize, &RemoteTrack)| {

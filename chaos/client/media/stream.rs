@@ -71,6 +71,14 @@ impl Stream {
         }
     }
 
+    /// The same track in a later answer. If a new host gives it another SSRC, the stamps still show what was lost in between.
+    pub(super) fn continued_as(self, track: &RemoteTrack) -> Self {
+        if self.track == *track {
+            return self;
+        }
+        Self { latest: self.latest, ..Self::new(track.clone(), self.subscribed_us) }
+    }
+
     /// Accepts any sequence number next: another server numbers the packets.
     pub(super) fn restart(&mut self) {
         (self.highest, self.transit) = (None, None);

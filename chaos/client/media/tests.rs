@@ -33,10 +33,13 @@ impl Pair {
         let tracks = Sections::new(&options).published;
         let ((audio, _), (video, rtx)) = (tracks[0].ssrcs[0], tracks[1].ssrcs[2]);
         let mut receiver = Receiver::new(None, now_us);
-        receiver.set_tracks(&[
-            RemoteTrack { kind: MediaKind::Audio, sid: "TR_A".into(), ssrc: audio, rtx_ssrc: None },
-            RemoteTrack { kind: MediaKind::Video, sid: "TR_V".into(), ssrc: video, rtx_ssrc: Some(rtx) },
-        ]);
+        receiver.set_tracks(
+            &[
+                RemoteTrack { kind: MediaKind::Audio, sid: "TR_A".into(), ssrc: audio, rtx_ssrc: None },
+                RemoteTrack { kind: MediaKind::Video, sid: "TR_V".into(), ssrc: video, rtx_ssrc: Some(rtx) },
+            ],
+            now_us,
+        );
         Self {
             sender: Sender::new(&options, &tracks, 0, now_us),
             receiver,
@@ -160,4 +163,27 @@ fn retransmissions_never_exceed_the_media() {
     let mut pair = Pair::new(true);
     pair.run(5, |header, _| header.payload_type != crate::sdp::RTX && header.sequence % 10 == 0);
     assert!((500..=pair.counts.packets_sent).contains(&pair.counts.packets_resent), "{:?}", pair.counts);
+}
+
+#[test]
+fn sound_that_is_lost_before_a_track_returns_with_another_ssrc_is_counted() {
+    let mut pair = Pair::new(true);
+    let audio = pair.audio;
+    pair.run(1, |_, _| true);
+    pair.run(3, |_, _| false);
+    let track = RemoteTrack { kind: MediaKind::Audio, sid: "TR_A".into(), ssrc: 7, rtx_ssrc: None };
+    pair.receiver.set_tracks(&[track], pair.now_us);
+    pair.run(1, |header, packet| {
+        packet[8..12].copy_from_slice(&7_u32.to_be_bytes());
+        header.ssrc == audio
+    });
+    assert_eq!(pair.counts.audio_lost, 150);
+}
+
+#[test]
+fn the_wait_for_admission_does_not_make_a_track_silent() {
+    let mut receiver = Receiver::new(None, 0);
+    let track = RemoteTrack { kind: MediaKind::Audio, sid: "TR_A".into(), ssrc: 7, rtx_ssrc: None };
+    receiver.set_tracks(&[track], 10_000_000);
+    assert_eq!([11_000_000, 12_000_000].map(|now_us| receiver.silent_tracks(now_us)), [0, 1]);
 }
