@@ -189,8 +189,8 @@ async def test_queries_of_livekits_dashboard_have_values_during_a_meeting(room_n
             assert metric(node, "livekit_room_total") == 1 and metric(node, "livekit_participant_total") == 2
             for kind in ("AUDIO", "VIDEO"):
                 assert metric(node, "livekit_track_published_total", kind=kind) == 1
-            for direction in ("incoming", "outgoing"):
-                assert metric(node, "livekit_packet_total", direction=direction, transmission="initial") > 20
+            initial = [{"direction": direction, "transmission": "initial"} for direction in ("incoming", "outgoing")]
+            await client_until("packets are counted", lambda: all(metric(node, "livekit_packet_total", **labels) > 20 for labels in initial))
             assert metric(node, "starling_media_received_bytes_total") > metric(node, "starling_media_received_datagrams_total") > 20
 
 

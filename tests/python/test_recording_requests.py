@@ -89,7 +89,9 @@ async def test_a_track_is_whole_after_a_move_and_a_pause(room_name, tmp_path):
                 info = await over(egress, each)
                 download(node, info, tmp_path / "track")
                 assert 8 < probe(tmp_path / "track")["duration"] < 11.5 and 8e9 < info.file.duration < 11.5e9
-                decoded = subprocess.run(["ffmpeg", "-nostdin", "-v", "error", "-i", tmp_path / "track", "-f", "framemd5", "-"], capture_output=True, check=True)
+                decoded = subprocess.run(
+                    ["ffmpeg", "-nostdin", "-v", "error", "-i", tmp_path / "track", "-f", "framemd5", "-"], capture_output=True, check=True
+                )
                 assert not decoded.stderr
 
 
