@@ -329,7 +329,11 @@ fn an_unresponsive_host_loses_its_room_even_if_it_returns_at_once() {
     );
     see(&mut directory, |_| {});
     directory.receive(&b, registered(&room, &epoch(3, &a), &c));
-    assert_eq!(assigned(&a, &directory.advance(3_000)), [], "a slow standby keeps the assignment");
+    assert_eq!(
+        assigned(&a, &directory.advance(3_000)),
+        vec![(c.clone(), Some(c.clone())); 3],
+        "a slow standby keeps the assignment"
+    );
     directory.receive(&c, Message::AssignAck { room: room.clone(), epoch: epoch(4, &a) });
     directory.receive(&b, registered(&room, &epoch(3, &a), &c));
     assert_eq!(directory.entry_host(&room), Some(c));

@@ -342,5 +342,5 @@ fn rule_13_a_node_that_is_not_ready_receives_no_room() {
     node.input(Input::View(crate::tests::view_of(&a, vec![mine])));
     let effects = node.locate(1, "r", None);
     assert!(effects.iter().any(|effect| matches!(effect,
-        Effect::Located { result: Err(LocateError::NoCapacity { why }), .. } if why.contains("not ready"))));
+        Effect::Located { result: Err(LocateError::NoCapacity { why }), .. } if why.contains("are cordoned"))));
 }
