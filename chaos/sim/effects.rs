@@ -107,7 +107,10 @@ impl World {
     }
 
     fn send(&mut self, node: usize, to: &MemberId, message: Message, urgency: Urgency) {
-        if let Message::Assign { room, .. } | Message::Prepare { room, .. } = &message {
+        // A repeated assignment selects no host. One that has begun to drain refuses it.
+        if let Message::Assign { room, epoch, .. } | Message::Prepare { room, epoch, .. } = &message
+            && self.selections.insert((room.clone(), epoch.clone(), to.clone()))
+        {
             let view = self.view(node);
             let is_rescue = matches!(message, Message::Assign { replica_at: Some(_), .. });
             self.judge_assigning(&view, to, room, is_rescue);

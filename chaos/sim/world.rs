@@ -60,6 +60,8 @@ pub(crate) struct World {
     pub(crate) attaching_calls: BTreeMap<u64, (String, RoomRequest)>,
     /// The host of each room and epoch, for the whole history.
     pub(crate) serving: BTreeMap<(String, Epoch), MemberId>,
+    /// The hosts that directory nodes have selected, each with room and epoch.
+    pub(crate) selections: BTreeSet<(String, Epoch, MemberId)>,
     /// The target of each room and epoch of a migration, for the whole history.
     pub(crate) migration_targets: BTreeMap<(String, Epoch), MemberId>,
     /// Source and target of each migration, for the whole history.
@@ -133,6 +135,7 @@ impl World {
             applications: Vec::new(),
             attaching_calls: BTreeMap::new(),
             serving: BTreeMap::new(),
+            selections: BTreeSet::new(),
             migration_targets: BTreeMap::new(),
             migration_nodes: BTreeMap::new(),
             last_migrations: BTreeMap::new(),
