@@ -55,7 +55,13 @@ impl Directory {
                 send_assign(context, &room, &mut assignment);
                 self.assignments.insert(room, assignment);
             }
-            Err(why) => fail_assignment(context, room, assignment, why),
+            Err(why) => {
+                let is_refused = assignment.tried.is_empty() || assignment.was_refused;
+                if is_subroom(&room) && is_refused && assignment.replica_at.is_none() {
+                    self.unplaced.raise(&room, &assignment.epoch.counter);
+                }
+                fail_assignment(context, room, assignment, why);
+            }
         }
     }
 

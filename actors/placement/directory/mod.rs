@@ -19,7 +19,8 @@ use crate::directory::settle::Settling;
 use crate::effect::MoveRefusal;
 use crate::epoch::{Epoch, Located};
 use crate::host_selector::HostSelector;
-use crate::limits::{ENTRY_STALE, WAITING_MAX};
+use crate::limits::{ENTRY_STALE, ROOMS_MAX, WAITING_MAX};
+use crate::lru_map::LruMap;
 use crate::membership::Change;
 use crate::message::{DirectoryRefusal, Locate, Message};
 use crate::snapshot::{DirectoryEntry, MovingRoom};
@@ -43,6 +44,8 @@ pub(super) struct Directory {
     failed: BTreeMap<MemberId, Instant>,
     migrations: BTreeMap<String, Migration>,
     orphans: BTreeMap<String, Orphan>,
+    /// The last epoch under which a new subroom found no host. Such epochs do not show that it has run.
+    unplaced: LruMap<u64>,
     rebalance: Rebalance,
     /// Processes that do not support migrations.
     without_migration: BTreeSet<MemberId>,
@@ -62,6 +65,7 @@ impl Directory {
             failed: BTreeMap::new(),
             migrations: BTreeMap::new(),
             orphans: BTreeMap::new(),
+            unplaced: LruMap::new(ROOMS_MAX),
             rebalance: Rebalance::new(spread),
             without_migration: BTreeSet::new(),
             selector: HostSelector::new(seed),

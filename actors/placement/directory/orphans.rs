@@ -98,7 +98,8 @@ impl Directory {
         let lost_host = || waiters.values().find_map(|locate| locate.failed_host.as_ref());
         let replica_node = known.or_else(|| context.cluster.standby(room, lost_host()?, self.has_subrooms(room)));
         // The name of a subroom is used once, so an earlier epoch is one of this subroom.
-        let is_earlier_subroom = is_subroom(room) && context.floor(room) > 0;
+        let is_earlier_subroom =
+            is_subroom(room) && context.floor(room) > self.unplaced.get(room).copied().unwrap_or(0);
         let has_run = entry.is_some() || lost_host().is_some() || self.has_subrooms(room) || is_earlier_subroom;
         let replica_node = replica_node.filter(|replica_node| context.cluster.is_alive(replica_node));
         replica_node.or_else(|| has_run.then(|| context.me.clone()))

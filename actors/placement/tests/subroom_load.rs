@@ -115,3 +115,14 @@ fn small_subrooms_gather_once_and_within_their_region() {
     cluster.run(RESTED_MS);
     assert_eq!(moves_for_balance(&cluster), moves);
 }
+
+#[test]
+fn a_refused_subroom_is_refused_again() {
+    let mut cluster = Cluster::new("nnn", 1_000);
+    (0..3).for_each(|node| cluster.metadata(node).load.egress_mbps = 1_000);
+    cluster.gossip();
+    for _ in 0..3 {
+        let located = cluster.locate(0, &subroom_of("hall", 1), RoomHints::default());
+        assert!(matches!(located, Err(LocateError::NoCapacity { .. })), "{located:?}");
+    }
+}
