@@ -20,6 +20,8 @@ const DROPS_MIN: u64 = 10;
 const CONGESTED_PEERS_MIN: usize = 8;
 /// Time for a reduction to reach subscribers and publishers, before the next one.
 const SHED_PAUSE: Duration = Duration::from_millis(550);
+/// Level of a full node during a takeover. Cameras pause, because a change of layers would cost key frames.
+const TAKEOVER_LEVEL: u8 = 5;
 /// Time after its last sign at which an overload is over.
 const CALM_TIME: Duration = Duration::from_secs(2);
 /// Time for returned video to show in the load, before more returns.
@@ -172,6 +174,15 @@ impl Governor {
         }
         if sample.pressure.videos == 0 {
             self.shedding = Shedding::NONE;
+        }
+    }
+
+    /// People of a lost host are about to arrive. If they will not fit, cameras pause first, so that the takeover gets the CPU.
+    pub(super) fn expect(&mut self, people: f64, participants: usize, now: Instant) {
+        let expected = self.utilisation * (1.0 + people / participants as f64);
+        if people > 0.0 && participants >= PARTICIPANTS_MIN && expected >= RETURN_MAX {
+            self.shedding = self.shedding.max(Shedding::NONE.more(TAKEOVER_LEVEL * Shedding::LEVEL_STEPS));
+            (self.overload, self.shed_at) = (Some((Shortage::Cpu, now)), Some(now));
         }
     }
 

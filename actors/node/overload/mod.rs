@@ -8,6 +8,7 @@ mod monitor;
 mod refusals;
 mod relief;
 mod shared;
+mod takeovers;
 #[cfg(test)]
 mod tests;
 

@@ -3,8 +3,10 @@
 use super::admission::{Admission, Usage};
 use super::governor::{Governor, Sample, Shortage};
 use super::relief::{MovableRoom, Move, Relief};
+use super::takeovers::expected_people;
 use crate::rooms::Rooms;
 use futures_util::future::{BoxFuture, join_all};
+use starling_cluster::View;
 use starling_cluster::member::Capacity;
 use starling_media::command::{MediaCommand, Pressure, Shedding};
 use starling_media::worker::{MediaPlane, process_cpu_time};
@@ -56,11 +58,13 @@ impl Rooms {
     async fn watch_load(&self, read_cpu_limit: fn() -> u32) {
         let (context, mut governor, mut relief) = (self.context(), Governor::default(), Relief::default());
         let mut applied = vec![Shedding::NONE; context.media.worker_count()];
-        let mut refuses_rooms = false;
+        let (mut refuses_rooms, mut seen) = (false, Arc::clone(&self.view().borrow()));
         let mut before = (clock::now(), process_cpu_time());
         let (mut cpu_limit_millicores, mut limit_read_at) = (read_cpu_limit(), clock::now());
         loop {
-            sleep(INTERVAL).await;
+            let was_overloaded = governor.is_overloaded();
+            // The interval ends this wait.
+            let _ = timeout(INTERVAL, self.prepare_takeovers(&mut seen, &mut governor, &mut applied)).await;
             let control_lag = clock::now().saturating_duration_since(before.0 + INTERVAL);
             let pressure = measure(&context.media).await;
             let (now, cpu) = (clock::now(), process_cpu_time());
@@ -80,7 +84,6 @@ impl Rooms {
                 participants: context.participants.len(),
                 pressure,
             };
-            let was_overloaded = governor.is_overloaded();
             governor.handle(&sample, now);
             report(&governor, &sample, was_overloaded);
             apply(&context.media, governor.shedding(), &mut applied);
@@ -104,6 +107,17 @@ impl Rooms {
                 }
             }
         }
+    }
+
+    /// Reduces video as soon as a host is lost whose people will not fit here. Never returns.
+    async fn prepare_takeovers(&self, seen: &mut Arc<View>, governor: &mut Governor, applied: &mut [Shedding]) {
+        let (context, mut views) = (self.context(), self.view());
+        while let Ok(view) = views.wait_for(|view| !Arc::ptr_eq(view, seen)).await.map(|view| Arc::clone(&view)) {
+            governor.expect(expected_people(seen, &view), context.participants.len(), clock::now());
+            apply(&context.media, governor.shedding(), applied);
+            *seen = view;
+        }
+        std::future::pending().await
     }
 
     fn movable_rooms(&self) -> Vec<MovableRoom> {

@@ -137,3 +137,15 @@ fn busy_worker_is_overload_unless_the_node_has_only_a_few_people() {
     });
     assert_eq!(overloaded, [false, true]);
 }
+
+#[test]
+fn cameras_pause_for_a_takeover_only_if_its_people_will_not_fit() {
+    for (demand, people, level) in [(0.8, 32.0, 5), (0.8, 2.0, 0), (0.4, 32.0, 0), (0.9, 0.0, 0)] {
+        let mut node = Node::new(Shortage::Cpu);
+        node.run(demand, 5);
+        node.governor.expect(people, 64, node.now);
+        assert_eq!(node.governor.shedding().level(), level, "{people} people at a load of {demand}");
+        node.run(0.5, 12);
+        assert!(!node.governor.is_overloaded());
+    }
+}
