@@ -47,7 +47,8 @@ impl DropRule {
             Self::Gossip(nodes) => format!("ip saddr {{ {} }} udp dport {CLUSTER_PORT} drop;", of(nodes)),
             Self::Links(nodes) => format!("ip saddr {{ {} }} meta l4proto tcp drop;", of(nodes)),
             Self::Media => format!("udp dport {MEDIA_PORT} drop;"),
-            Self::Public => format!("th sport != {CLUSTER_PORT} th dport != {CLUSTER_PORT} drop;"),
+            // Without the set, nft 1.0 merges the two conditions into one that spares only gossip.
+            Self::Public => format!("th sport != {{ 0, {CLUSTER_PORT} }} th dport != {CLUSTER_PORT} drop;"),
             Self::Everything => "drop;".into(),
             Self::Random(percent) => format!("meta l4proto udp numgen random mod 100 < {percent} drop;"),
             Self::AboveRate(kilobytes) => {
