@@ -294,14 +294,17 @@ async def test_node_is_not_ready_while_it_has_lost_both_cluster_and_clients(site
 async def test_isolated_node_stays_unready_when_its_clients_have_no_other_way_in(site: Site) -> None:
     one, *_ = await site.complete()
     async with call_at_one(one) as people:
+        sids = [each.room.local_participant.sid for each in people]
         site.network.unplug(0, "private")
         await until("both have resumed", lambda: all("reconnected" in each.events for each in people), LONG_S)
         for _ in range(3):
             await hear_each_other(people)
         assert get(one, "/ready")[0] == 503
+        assert [each.room.local_participant.sid for each in people] == sids
         site.network.plug(0)
-        await returns(site)
-        await hear_each_other(people)
+        await until("one is ready", lambda: answers(one), LONG_S)
+        for _ in range(3):
+            await hear_each_other(people)
 
 
 async def test_last_node_stays_ready_when_the_others_lose_power(site: Site) -> None:

@@ -10,6 +10,7 @@ use starling_core::signal;
 use starling_media::codec::ExtensionIds;
 use starling_media::command::{MediaCommand, Quality};
 use starling_media::sdp::Answerer;
+use starling_media::transport::Certificate;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -67,6 +68,11 @@ impl ParticipantState {
             self.send(signal::leave(DisconnectReason::Migration, Action::Resume));
             self.effects.push_back(ParticipantEffect::CloseWebSocket);
             self.websocket = WebSocketState::Lost { at: now };
+        }
+        // A client repeats its DTLS handshake only for another fingerprint.
+        match Certificate::generate() {
+            Ok(certificate) => self.certificate = certificate.into(),
+            Err(_) => return self.end(DisconnectReason::MediaFailure, Some(Action::Reconnect), true),
         }
         self.reset_transports();
     }

@@ -56,3 +56,12 @@ fn an_ended_track_stays_ended_and_a_requested_one_stays_requested() {
     assert_eq!(there.state.tracks.values().map(|track| &track.request.cid).collect::<Vec<_>>(), ["cam"]);
     assert!(commands.iter().any(|it| matches!(it, MediaCommand::SetReceivers { sections, .. } if sections.is_empty())));
 }
+
+#[test]
+fn replaced_connections_have_another_fingerprint() {
+    let (mut client, _, answer) = publishing();
+    assert!(answer.sdp.contains(&client.state.publisher.local.fingerprint));
+    client.state.replace_connections(true, client.now);
+    assert!(!answer.sdp.contains(&client.state.publisher.local.fingerprint));
+    assert_eq!(client.state.publisher.local.fingerprint, client.state.certificate.fingerprint());
+}
