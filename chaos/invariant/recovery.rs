@@ -1,5 +1,6 @@
 //! Bots receive each other again soon after a node crashes or is paused; judged if that was the only fault.
 
+use crate::bot::BotEvent;
 use crate::fault_cost::{FaultCost, percentile};
 use crate::history::{FaultClass, History};
 
@@ -14,7 +15,14 @@ pub(super) fn judge(history: &History) -> Vec<String> {
         if history.faults_at(fault.from_ms, fault.to_ms).count() > 1 {
             continue;
         }
-        let promised = if fault.kind == "freeze" { PAUSE_MS } else { CRASH_MS };
+        // No node can reach a client without a checkpoint whose WebSocket ended at a silent node. It waits for its own timeout.
+        let mut events = history.bot_logs.iter().filter(|log| !log.is_migratable).flat_map(|log| &log.events);
+        let has_timed_out = events.any(|(at_ms, event)| {
+            (fault.from_ms..fault.from_ms + PAUSE_MS).contains(at_ms)
+                && matches!(event, BotEvent::SignalLost { why } if why == "no response to pings")
+        });
+        let promised =
+            if fault.kind == "freeze" || (fault.kind == "power loss" && has_timed_out) { PAUSE_MS } else { CRASH_MS };
         let silence = percentile(&FaultCost::of(history, fault).gaps, 0.95).unwrap_or(0);
         if silence > history.with_slack(promised) {
             let (kind, nodes) = (&fault.kind, fault.nodes.join(" "));
