@@ -239,7 +239,7 @@ impl NodeContext {
             let _ = self.send(entry.worker, MediaCommand::ClosePeer { peer });
         }
         if let Some(room) = self.rooms.get(&participant.room) {
-            // Nobody listens while the node starts.
+            // Sending fails only until the overload monitor has subscribed, and until then the host admits every join.
             let _ = self.departures.send((public_name(&room.name).to_owned(), participant.identity.clone()));
         }
         Some(participant)

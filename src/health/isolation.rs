@@ -15,7 +15,7 @@ const ISOLATION_MAX: Duration = Duration::from_secs(120);
 pub(super) struct Isolation {
     linked_at: Option<Instant>,
     pub(super) is_isolated: bool,
-    /// From then on the clients were told to resume.
+    /// When this node first prompts its clients to resume.
     released_at: Option<Instant>,
 }
 
