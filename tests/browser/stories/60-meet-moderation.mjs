@@ -8,6 +8,17 @@ const notes = page => page.getByLabel('Shared notes');
 const ink = page => page.evaluate(shareOfColour, ['.whiteboard canvas.static', [30, 30, 30], 30]);
 const allow = (page, name, on) => page.getByRole('switch', { name }).setChecked(on);
 
+/** Holds back the page's updates of participants until it calls `releaseUpdates`. */
+function holdUpdates() {
+  const { client } = window.starling.room.engine;
+  const [deliver, held] = [client.onParticipantUpdate, []];
+  client.onParticipantUpdate = update => held.push(update);
+  window.releaseUpdates = () => {
+    client.onParticipantUpdate = deliver;
+    for (const update of held) deliver(update);
+  };
+}
+
 async function sounds(ada, bob) {
   const played = () => ada.evaluate(() => window.notesPlayed);
   await ada.click('[data-control=settings]');
@@ -80,9 +91,15 @@ async function locks(ada, bob) {
   await ada.click('[data-control=people]');
   await clickButton(ada.locator('[data-person=pupil]'), 'More options for Ada');
   await ada.getByRole('menuitem', { name: 'Change permissions' }).click();
-  for (const name of ['Send chat messages', 'Turn on their camera']) await allow(ada, name, true);
-  await ada.keyboard.press('Escape');
+  const chat = ada.getByRole('switch', { name: 'Send chat messages' });
+  await until('the host sees the lock', async () => !(await chat.isChecked()));
+  await ada.evaluate(holdUpdates);
+  await chat.check();
   await bob.locator('.chat-left:empty').waitFor({ state: 'attached' });
+  assert.ok(await chat.isChecked(), 'the switch does not jump back while the update is on its way');
+  await ada.evaluate(() => window.releaseUpdates());
+  await allow(ada, 'Turn on their camera', true);
+  await ada.keyboard.press('Escape');
   await say(bob, 'Thank you');
   await until('the camera is allowed', () =>
     bob.evaluate(() => !window.starling.room.localParticipant.attributes['starling.locks'].includes('camera')),

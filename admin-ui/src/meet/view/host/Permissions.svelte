@@ -12,8 +12,8 @@
   /** No exception gives a viewer a device. */
   const offered = $derived(LOCKS.filter(lock => !person?.isViewer || (lock !== 'camera' && lock !== 'screen')));
 
-  async function allowUnmute(isAllowed: boolean): Promise<void> {
-    if (meeting.host) await meeting.notices.run(meeting.host.allowUnmute(isAllowed, person?.identity));
+  async function allowUnmute(isAllowed: boolean): Promise<boolean> {
+    return meeting.host ? await meeting.notices.run(meeting.host.allowUnmute(isAllowed, person?.identity)) : false;
   }
 </script>
 
