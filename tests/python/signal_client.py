@@ -1,7 +1,10 @@
 """Signaling client without WebRTC: sends LiveKit's frames over a WebSocket, also those that no SDK would send."""
 
 import base64
+import contextlib
+import select
 import ssl
+import threading
 import time
 from urllib.parse import urlencode
 
@@ -26,9 +29,33 @@ def join_path(single: bool = False, auto_subscribe: bool = True, protocol: int |
     return f"/rtc?{urlencode({'auto_subscribe': int(auto_subscribe), 'protocol': protocol, 'sdk': 'js', **query})}"
 
 
+class LockedTlsSocket(ssl.SSLSocket):
+    """TLS socket for one reading and one writing thread. OpenSSL can drop a write while another thread reads a session ticket."""
+
+    lock = threading.Lock()
+
+    def recv(self, buflen: int = 1024, flags: int = 0) -> bytes:
+        while True:
+            with self.lock, contextlib.suppress(ssl.SSLWantReadError):
+                seconds = self.gettimeout()
+                self.setblocking(False)
+                try:
+                    return super().recv(buflen, flags)
+                finally:
+                    self.settimeout(seconds)
+            if not select.select([self], [], [], seconds)[0]:
+                raise TimeoutError
+
+    def sendall(self, data, flags: int = 0) -> None:
+        with self.lock:
+            super().sendall(data, flags)
+
+
 def open_socket(node, token: str, path: str, security: ssl.SSLContext | None = None) -> ClientConnection:
     """`security` opens a secure WebSocket."""
     url, headers = f"{'wss' if security else 'ws'}://{node.address}{path}", {"Authorization": f"Bearer {token}"}
+    if security:
+        security.sslsocket_class = LockedTlsSocket
     return connect(url, ssl=security, additional_headers=headers, open_timeout=FRAME_S, close_timeout=2, max_size=None, compression=None)
 
 
