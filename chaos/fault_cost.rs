@@ -1,7 +1,7 @@
 //! Cost of a fault: the time until it was detected, until rooms and WebSockets were back, and the longest silence of
 //! each bot.
 
-use crate::bot::{BotEvent, BotLog, Gap};
+use crate::bot::{BotEvent, Gap, ReceivedTrack};
 use crate::history::{History, InjectedFault, RECOVERY_MS};
 
 /// Silences that begin up to this long after a fault's end are attributed to the fault, milliseconds.
@@ -41,7 +41,7 @@ impl FaultCost {
         let mut cost = Self {
             detection: detected.filter_map(|event| after(event.at_ms)).min().into_iter().collect(),
             room_recovery: placed.filter_map(|event| after(event.at_ms)).collect(),
-            gaps: history.bot_logs.iter().filter_map(|log| longest_gap(history, log, fault)).collect(),
+            gaps: history.bot_logs.iter().filter_map(|log| longest_gap(history, log.tracks.values(), fault)).collect(),
             reconnects: reconnects.collect(),
         };
         for list in [&mut cost.room_recovery, &mut cost.gaps, &mut cost.reconnects] {
@@ -63,10 +63,14 @@ impl FaultCost {
 }
 
 /// Longest silence with lost packets, minus the stalls of the bots' own thread.
-fn longest_gap(history: &History, log: &BotLog, fault: &InjectedFault) -> Option<u64> {
+pub(crate) fn longest_gap<'a>(
+    history: &History,
+    tracks: impl Iterator<Item = &'a ReceivedTrack>,
+    fault: &InjectedFault,
+) -> Option<u64> {
     let until_ms = fault.to_ms.saturating_add(AFTERMATH_MS);
     let is_attributed = |gap: &&Gap| gap.missing > 0 && gap.from_ms <= until_ms && gap.to_ms >= fault.from_ms;
-    let gaps = log.tracks.values().flat_map(|track| &track.gaps).filter(is_attributed);
+    let gaps = tracks.flat_map(|track| &track.gaps).filter(is_attributed);
     gaps.map(|gap| gap.length_ms().saturating_sub(history.stalled_ms(gap.from_ms, gap.to_ms))).max()
 }
 

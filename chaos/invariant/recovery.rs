@@ -1,8 +1,8 @@
 //! Bots receive each other again soon after a node crashes or is paused; judged if that was the only fault.
 
-use crate::bot::BotEvent;
-use crate::fault_cost::{FaultCost, percentile};
-use crate::history::{FaultClass, History};
+use crate::bot::{BotEvent, BotLog};
+use crate::fault_cost::{longest_gap, percentile};
+use crate::history::{FaultClass, History, InjectedFault};
 
 /// Limit after a crash for 95 % of the bots, milliseconds.
 const CRASH_MS: u64 = 2_000;
@@ -15,16 +15,11 @@ pub(super) fn judge(history: &History) -> Vec<String> {
         if history.faults_at(fault.from_ms, fault.to_ms).count() > 1 {
             continue;
         }
-        // No node can reach a client without a checkpoint whose WebSocket ended at a silent node. It waits for its own timeout.
-        let mut events = history.bot_logs.iter().filter(|log| !log.is_migratable).flat_map(|log| &log.events);
-        let has_timed_out = events.any(|(at_ms, event)| {
-            (fault.from_ms..fault.from_ms + PAUSE_MS).contains(at_ms)
-                && matches!(event, BotEvent::SignalLost { why } if why == "no response to pings")
-        });
-        let promised =
-            if fault.kind == "freeze" || (fault.kind == "power loss" && has_timed_out) { PAUSE_MS } else { CRASH_MS };
-        let silence = percentile(&FaultCost::of(history, fault).gaps, 0.95).unwrap_or(0);
-        if silence > history.with_slack(promised) {
+        let of_all = silence(history, fault, &[]);
+        let stranded: Vec<&BotLog> = history.bot_logs.iter().filter(|log| is_stranded(log, fault)).collect();
+        let promised = if fault.kind == "freeze" { PAUSE_MS } else { CRASH_MS };
+        let limits = [(of_all, PAUSE_MS), (silence(history, fault, &stranded), promised)];
+        if let Some((silence, _)) = limits.into_iter().find(|(silence, limit)| *silence > history.with_slack(*limit)) {
             let (kind, nodes) = (&fault.kind, fault.nodes.join(" "));
             broken.push(format!("a {kind} of {nodes} at {} ms caused {silence} ms of silence", fault.from_ms));
         }
@@ -32,10 +27,31 @@ pub(super) fn judge(history: &History) -> Vec<String> {
     broken
 }
 
+/// No node can reach a client without a checkpoint whose WebSocket ended at a silent node. It waits for its own timeout.
+fn is_stranded(log: &BotLog, fault: &InjectedFault) -> bool {
+    let has_timed_out = log.events.iter().any(|(at_ms, event)| {
+        (fault.from_ms..fault.from_ms + PAUSE_MS).contains(at_ms)
+            && matches!(event, BotEvent::SignalLost { why } if why == "no response to pings")
+    });
+    fault.kind == "power loss" && !log.is_migratable && has_timed_out
+}
+
+/// The longest silence of 95 % of the bots, without what the `excluded` ones send and receive.
+fn silence(history: &History, fault: &InjectedFault, excluded: &[&BotLog]) -> u64 {
+    let counts = |identity: &str| excluded.iter().all(|log| log.identity != identity);
+    let longest = |log: &BotLog| {
+        let tracks = log.tracks.iter().filter(|(source, _)| source.split('/').next().is_some_and(counts));
+        longest_gap(history, tracks.map(|(_, track)| track), fault)
+    };
+    let mut gaps: Vec<u64> = history.bot_logs.iter().filter(|log| counts(&log.identity)).filter_map(longest).collect();
+    gaps.sort_unstable();
+    percentile(&gaps, 0.95).unwrap_or(0)
+}
+
 #[cfg(test)]
 mod tests {
-    use crate::bot::{Gap, ReceivedTrack};
-    use crate::invariant::sample::assert_detected_by;
+    use crate::bot::{BotEvent, Gap, ReceivedTrack};
+    use crate::invariant::sample::{assert_detected_by, valid_history};
 
     #[test]
     fn a_long_silence_after_a_crash_is_detected() {
@@ -43,5 +59,19 @@ mod tests {
             let gaps = vec![Gap { from_ms: 20_000, to_ms: 22_500, missing: 124 }];
             history.bot_logs[0].tracks.insert("bob/audio".into(), ReceivedTrack { gaps, ..ReceivedTrack::default() });
         });
+    }
+
+    #[test]
+    fn a_stranded_client_excuses_only_its_own_silence() {
+        let is_broken = |receiver: usize, source: &str, silence_ms: u64| {
+            let mut history = valid_history();
+            history.faults[0].kind = "power loss".into();
+            history.bot_logs[1].events.push((24_000, BotEvent::SignalLost { why: "no response to pings".into() }));
+            let gaps = vec![Gap { from_ms: 20_000, to_ms: 20_000 + silence_ms, missing: 124 }];
+            history.bot_logs[receiver].tracks.insert(source.into(), ReceivedTrack { gaps, ..ReceivedTrack::default() });
+            !super::judge(&history).is_empty()
+        };
+        assert!(!is_broken(0, "bob/audio", 5_000) && !is_broken(1, "ada/audio", 5_000));
+        assert!(is_broken(0, "cy/audio", 5_000) && is_broken(0, "bob/audio", 7_500));
     }
 }
