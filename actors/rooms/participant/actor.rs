@@ -184,7 +184,9 @@ impl RunningParticipant {
             }
             ParticipantMessage::Media(event) => self.state.handle_media(*event, now),
             ParticipantMessage::SetCheckpointTerm { term } => self.set_checkpoint_term(term, now),
-            ParticipantMessage::ReplaceConnections { all } => self.state.replace_connections(all, now),
+            ParticipantMessage::ReplaceConnections { all } => {
+                self.state.replace_connections(all, self.context.media.new_certificate(), now);
+            }
             ParticipantMessage::CheckpointStored { serial } => self.checkpoint_stored(serial),
             ParticipantMessage::Ticket { reply } => respond(reply, self.migration.ticket()),
             ParticipantMessage::ImportSession { session, tracks, reply } => {

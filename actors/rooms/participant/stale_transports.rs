@@ -14,6 +14,7 @@ use starling_media::transport::Certificate;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
+use std::sync::Arc;
 use std::time::Instant;
 
 /// Username fragments of earlier ICE generations that a transport keeps. A client that misses as many restarts in a row gets
@@ -56,8 +57,8 @@ impl ParticipantState {
     }
 
     /// Another node may encrypt with the same keys. A disconnected client gets new connections when it returns. With `all` a
-    /// connected client resumes for new ones.
-    pub(crate) fn replace_connections(&mut self, all: bool, now: Instant) {
+    /// connected client resumes for new ones. They need another `certificate`, or the client would not repeat its DTLS handshake.
+    pub(crate) fn replace_connections(&mut self, all: bool, certificate: Arc<Certificate>, now: Instant) {
         let is_here = matches!(self.websocket, WebSocketState::Open(_));
         // A session whose client is still returning has no checkpoint, so no other node has its keys.
         let is_away = self.client_return.as_ref().is_some_and(|client_return| !client_return.is_settled());
@@ -69,11 +70,7 @@ impl ParticipantState {
             self.effects.push_back(ParticipantEffect::CloseWebSocket);
             self.websocket = WebSocketState::Lost { at: now };
         }
-        // A client repeats its DTLS handshake only for another fingerprint.
-        match Certificate::generate() {
-            Ok(certificate) => self.certificate = certificate.into(),
-            Err(_) => return self.end(DisconnectReason::MediaFailure, Some(Action::Reconnect), true),
-        }
+        self.certificate = certificate;
         self.reset_transports();
     }
 

@@ -61,7 +61,11 @@ fn an_ended_track_stays_ended_and_a_requested_one_stays_requested() {
 fn replaced_connections_have_another_fingerprint() {
     let (mut client, _, answer) = publishing();
     assert!(answer.sdp.contains(&client.state.publisher.local.fingerprint));
-    client.state.replace_connections(true, client.now);
+    client.state.replace_connections(
+        true,
+        starling_media::transport::Certificate::generate().unwrap().into(),
+        client.now,
+    );
     assert!(!answer.sdp.contains(&client.state.publisher.local.fingerprint));
     assert_eq!(client.state.publisher.local.fingerprint, client.state.certificate.fingerprint());
 }

@@ -68,7 +68,11 @@ fn firefox_joins_again_instead_of_getting_new_transports() {
 
     let (mut client, ..) = firefox();
     client.state.websocket_closed(1, client.now);
-    client.state.replace_connections(false, client.now);
+    client.state.replace_connections(
+        false,
+        starling_media::transport::Certificate::generate().unwrap().into(),
+        client.now,
+    );
     assert!(!client.seen().contains(&Seen::End), "the session may continue at the node that has the connections");
     client.state.resume(2, back(), client.now);
     assert_eq!(leave(&client.seen()), Some(Action::Reconnect));
