@@ -19,7 +19,7 @@ use starling_rooms::{SessionError, SessionOutput, Successor};
 use starling_runtime::clock::calendar;
 use std::time::{Duration, Instant};
 use tokio::io::AsyncWriteExt;
-use tokio::time::{MissedTickBehavior, interval, sleep_until, timeout};
+use tokio::time::{Interval, MissedTickBehavior, interval, sleep_until, timeout};
 use tokio_tungstenite::tungstenite::protocol::CloseFrame;
 use tokio_tungstenite::tungstenite::{Error as SocketError, Message};
 
@@ -34,6 +34,8 @@ const SEND_TIMEOUT: Duration = Duration::from_secs(10);
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time limit for a client that was prompted to resume to close the WebSocket itself, as in LiveKit.
 const RESUME_CLOSE_TIMEOUT: Duration = Duration::from_secs(5);
+/// Size after which no further response is added to a write, bytes.
+const BATCH_BYTES: usize = 8 * 1024;
 /// Longest reason of a close frame, bytes (RFC 6455 §5.5).
 const CLOSE_REASON_BYTES_MAX: usize = 123;
 
@@ -138,18 +140,16 @@ impl<'a> SignalSession<'a> {
         let mut pings = interval(PING_INTERVAL);
         pings.set_missed_tick_behavior(MissedTickBehavior::Delay);
         pings.reset();
+        let mut taken = None;
         loop {
             let step = tokio::select! {
-                output = self.admitted.responses.recv() => match output {
+                output = next_output(&mut taken, &mut self.admitted) => match output {
                     Some(SessionOutput::Signal(response)) if is_resume_prompt(&response) => {
                         prompt.schedule(response, settled_at);
                         Ok(())
                     }
                     Some(SessionOutput::Signal(response)) => {
-                        if response.is_pong() {
-                            pings.reset();
-                        }
-                        self.respond(&response).await
+                        self.respond_in_batch(response, &mut pings).await.map(|next| taken = next)
                     }
                     Some(SessionOutput::HandedOver(_)) if self.must_resume_after_restart() => {
                         // The responses of the detached session end next.
@@ -204,7 +204,7 @@ impl<'a> SignalSession<'a> {
                     if received_at.elapsed() > IDLE_TIMEOUT {
                         Err(End::Silent)
                     } else {
-                        self.send(Message::Ping(Vec::new().into())).await
+                        self.send([Message::Ping(Vec::new().into())]).await
                     }
                 }
             };
@@ -245,14 +245,14 @@ impl<'a> SignalSession<'a> {
         let Some(pong) = ping.and_then(|ping| signal::pong(ping, calendar().unix_ms)) else {
             return self.forward(request, bytes).map(|()| None);
         };
-        count_message("request", true);
+        count_messages("request", 1, true);
         Ok(Some(pong.into()))
     }
 
     fn forward(&mut self, request: SignalRequest, bytes: usize) -> Result<(), End> {
         self.unacked.push(&request, bytes);
         let sent = self.admitted.requests.send(request);
-        count_message("request", sent.is_ok());
+        count_messages("request", 1, sent.is_ok());
         match sent {
             // The session may continue elsewhere and handle the request there. Otherwise its responses end next.
             Err(SessionError::Ended) => Ok(()),
@@ -275,13 +275,38 @@ impl<'a> SignalSession<'a> {
     async fn respond(&mut self, response: &EncodedResponse) -> Result<(), End> {
         self.resumes |= is_resume_prompt(response);
         self.state.record_pending_rejoin(response, &self.client.participant);
-        let sent = self.send(self.client.message(response)?).await;
-        count_message("response", sent.is_ok());
+        let sent = self.send([self.client.message(response)?]).await;
+        count_messages("response", 1, sent.is_ok());
         sent
     }
 
-    async fn send(&mut self, message: Message) -> Result<(), End> {
-        match timeout(SEND_TIMEOUT, super::socket::send(&mut self.socket, message)).await {
+    /// Sends a response and the ordinary ones that wait behind it in one write. Returns the output that ended the batch.
+    async fn respond_in_batch(
+        &mut self,
+        mut response: EncodedResponse,
+        pings: &mut Interval,
+    ) -> Result<Option<SessionOutput>, End> {
+        let (mut batch, mut bytes) = (Vec::new(), 0);
+        let next = loop {
+            if response.is_pong() {
+                pings.reset();
+            }
+            self.state.record_pending_rejoin(&response, &self.client.participant);
+            let message = self.client.message(&response)?;
+            bytes += message.len();
+            batch.push(message);
+            match self.admitted.responses.try_recv().ok() {
+                Some(SessionOutput::Signal(next)) if bytes < BATCH_BYTES && !is_resume_prompt(&next) => response = next,
+                other => break other,
+            }
+        };
+        let (count, sent) = (batch.len(), self.send(batch).await);
+        count_messages("response", count, sent.is_ok());
+        sent.map(|()| next)
+    }
+
+    async fn send(&mut self, messages: impl IntoIterator<Item = Message>) -> Result<(), End> {
+        match timeout(SEND_TIMEOUT, super::socket::send(&mut self.socket, messages)).await {
             Ok(Ok(())) => Ok(()),
             Ok(Err(_)) => Err(End::Disconnected),
             Err(_) => Err(End::NotReading),
@@ -351,10 +376,15 @@ impl<'a> SignalSession<'a> {
 }
 
 /// Counts a message of a client or to a client, as LiveKit does.
-fn count_message(direction: &'static str, is_sent: bool) {
+fn count_messages(direction: &'static str, count: usize, is_sent: bool) {
     let status = if is_sent { "success" } else { "failure" };
     metrics::counter!("livekit_node_messages", "type" => "signal", "status" => status, "direction" => direction)
-        .increment(1);
+        .increment(count as u64);
+}
+
+/// The output that was `taken` from the session already, or else its next one.
+async fn next_output(taken: &mut Option<SessionOutput>, session: &mut AcceptedSession) -> Option<SessionOutput> {
+    if taken.is_some() { taken.take() } else { session.responses.recv().await }
 }
 
 /// Prompts the client to resume, because its session cannot continue on this WebSocket.

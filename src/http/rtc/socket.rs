@@ -4,7 +4,7 @@ use crate::http::listen::Connection;
 use axum::body::Body;
 use axum::extract::Request;
 use axum::response::Response;
-use bytes::Buf;
+use bytes::{Buf, Bytes};
 use futures_util::SinkExt;
 use hyper::upgrade::{OnUpgrade, Parts};
 use hyper_util::rt::TokioIo;
@@ -151,22 +151,29 @@ async fn with_config(connection: Either<Connection, Empty>, ahead: Vec<u8>, conf
     WebSocketStream::from_raw_socket(stream, Role::Server, Some(config)).await
 }
 
-/// Sends a message on an open WebSocket. Nothing else may be sent after a cancelled call.
+/// Sends messages on an open WebSocket: control messages first, and the others in one write, for which all but the last are
+/// copied. Nothing else may be sent after a cancelled call.
 ///
 /// Tungstenite's buffers never shrink, and a join response can have a megabyte. Therefore data messages bypass the write
 /// buffer, and a WebSocket whose read buffer may have grown is replaced between two received messages.
-pub(super) async fn send(socket: &mut Socket, message: Message) -> Result<(), Error> {
-    let (kind, payload) = match message {
-        Message::Binary(bytes) => (Data::Binary, bytes),
-        Message::Text(text) => (Data::Text, text.into()),
-        control => return socket.send(control).await,
-    };
+pub(super) async fn send(socket: &mut Socket, messages: impl IntoIterator<Item = Message>) -> Result<(), Error> {
+    let (config, mut head, mut payload) = (*socket.get_config(), Vec::new(), Bytes::new());
+    for message in messages {
+        let (kind, next) = match message {
+            Message::Binary(bytes) => (Data::Binary, bytes),
+            Message::Text(text) => (Data::Text, text.into()),
+            control => {
+                socket.feed(control).await?;
+                continue;
+            }
+        };
+        head.extend_from_slice(&std::mem::replace(&mut payload, next));
+        FrameHeader { opcode: OpCode::Data(kind), ..FrameHeader::default() }.format(payload.len() as u64, &mut head)?;
+    }
     // A pong may be half sent.
     socket.flush().await?;
-    let (config, mut header) = (*socket.get_config(), Vec::new());
-    FrameHeader { opcode: OpCode::Data(kind), ..FrameHeader::default() }.format(payload.len() as u64, &mut header)?;
     let stream = socket.get_mut();
-    stream.connection.write_all_buf(&mut Buf::chain(header.as_slice(), payload)).await?;
+    stream.connection.write_all_buf(&mut Buf::chain(head.as_slice(), payload)).await?;
     stream.connection.flush().await?;
     if stream.received > READ_BYTES && stream.is_drained && stream.tail == PartialMessage::default() {
         let connection = std::mem::replace(&mut stream.connection, Either::Right(tokio::io::empty()));
@@ -178,7 +185,6 @@ pub(super) async fn send(socket: &mut Socket, message: Message) -> Result<(), Er
 #[cfg(test)]
 mod tests {
     use super::*;
-    use bytes::Bytes;
     use futures_util::{FutureExt, StreamExt};
 
     const LARGE: usize = 300_000;
@@ -195,13 +201,21 @@ mod tests {
         let (mut server, mut client) = pair().await;
         let binary = [0, 125, 126, 65_535, 65_536, 20 * LARGE].map(|length| Message::binary(vec![7; length]));
         for message in binary.into_iter().chain([Message::text("é".repeat(200)), Message::Ping(Bytes::new())]) {
-            let (sent, received) = tokio::join!(send(&mut server, message.clone()), client.next());
+            let (sent, received) = tokio::join!(send(&mut server, [message.clone()]), client.next());
             assert!(sent.is_ok() && received.unwrap().unwrap() == message);
         }
         // The client does not read. Tungstenite would copy the payload and drop it before it waits.
         let payload = Bytes::from(vec![7; 100 * LARGE]);
-        let mut sending = std::pin::pin!(send(&mut server, Message::Binary(payload.clone())));
+        let mut sending = std::pin::pin!(send(&mut server, [Message::Binary(payload.clone())]));
         assert!((&mut sending).now_or_never().is_none() && !payload.is_unique());
+    }
+
+    #[tokio::test]
+    async fn messages_of_one_write_arrive_apart_and_in_order() {
+        let (mut server, client) = pair().await;
+        let messages = [Message::binary(vec![1; 200]), Message::binary(vec![]), Message::text("é"), Message::text("z")];
+        send(&mut server, messages.clone()).await.unwrap();
+        assert_eq!(client.take(4).map(Result::unwrap).collect::<Vec<_>>().await, messages);
     }
 
     #[tokio::test]
@@ -216,7 +230,7 @@ mod tests {
             if byte > 1 {
                 assert!(server.next().now_or_never().is_none());
             }
-            send(&mut server, Message::text("response")).await.unwrap();
+            send(&mut server, [Message::text("response")]).await.unwrap();
             if byte == 2 {
                 client.get_mut().write_all(&frame(3)[4..]).await.unwrap();
             }
