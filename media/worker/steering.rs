@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 const PAUSE_MIN: Duration = Duration::from_millis(50);
 const PAUSE_MAX: Duration = Duration::from_millis(500);
 /// Between these limits a pause is this many times as long as the update.
-const PAUSE_FACTOR: u32 = 50;
+const PAUSE_FACTOR: u32 = 400;
 /// Time after which a longer program is tried again. The kernel may have been short of memory, or its limit may have risen.
 const LIMIT_TIME: Duration = Duration::from_secs(60);
 
