@@ -16,7 +16,6 @@ pub mod http;
 mod http_servers;
 mod https_certificate;
 mod ingress;
-mod lag;
 mod load;
 mod local_address;
 mod machine;

@@ -4,7 +4,6 @@
 
 use crate::capacity::cpu_millicores;
 use crate::cpu_time::{CpuTime, running_children_ms};
-use crate::lag::ControlLag;
 use crate::media_metrics::{count_traffic, export_tracks};
 use crate::turn::media_addresses;
 use starling_cluster::Cluster;
@@ -108,18 +107,11 @@ pub(crate) async fn report(
 ) {
     metrics::gauge!("starling_node_capacity_cpu_millicores").set(f64::from(capacity.cpu_millicores));
     metrics::gauge!("starling_node_capacity_egress_mbps").set(f64::from(capacity.egress_mbps));
-    let lag = ControlLag::default();
     let overload = rooms.monitor_overload(capacity, cpu_millicores);
-    tokio::join!(lag.measure(), overload, publish(&cluster, &rooms, &media, &ingress, &lag));
+    tokio::join!(overload, publish(&cluster, &rooms, &media, &ingress));
 }
 
-async fn publish(
-    cluster: &Cluster,
-    rooms_here: &Rooms,
-    media: &MediaPlane,
-    ingress: &Reservations,
-    control: &ControlLag,
-) {
+async fn publish(cluster: &Cluster, rooms_here: &Rooms, media: &MediaPlane, ingress: &Reservations) {
     let mut workers = vec![WorkerLoad::default(); media.worker_count()];
     let mut meter = LoadMeter::new(read(media, &mut workers, true).await, Instant::now());
     let mut load = Load::default();
@@ -133,7 +125,7 @@ async fn publish(
         meter.measure(read(media, &mut workers, recordings.composing > 0 || reserved > 0).await, Instant::now());
         let (rooms, participants) = rooms_here.counts();
         let slowest = workers.iter().map(|worker| worker.lag).max().unwrap_or_default();
-        let lag = (control.take(), slowest);
+        let lag = (rooms_here.take_control_lag(), slowest);
         load = Load {
             // Placement must leave the CPU of streams out and in alone, which unlike a composition cannot wait.
             cpu_millicores: meter.cpu_millicores.saturating_add(reserved),

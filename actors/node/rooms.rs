@@ -234,6 +234,12 @@ impl Rooms {
         self.actors.context.cluster.view()
     }
 
+    /// The longest time by which the runtime was late for a timer since the last call.
+    #[must_use]
+    pub fn take_control_lag(&self) -> Duration {
+        self.stalls.take_lag()
+    }
+
     /// State that all actors of this node share.
     pub fn context(&self) -> &Arc<NodeContext> {
         &self.actors.context

@@ -1,6 +1,7 @@
-//! Stalls of this process. While it stood still, other nodes may have continued its rooms, and it learns of that only later.
+//! Delays and stalls of this process. While it stood still, other nodes may have continued its rooms, and it learns of that only later.
 
 use starling_runtime::clock;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
@@ -11,25 +12,40 @@ const GAP_MAX: Duration = Duration::from_millis(250);
 /// Time after a stall in which links return and placement retires the replaced rooms.
 const DOUBT: Duration = Duration::from_secs(10);
 
-/// The latest beat and the end of the latest stall.
+/// What the gaps between the beats have shown.
 #[derive(Debug, Default)]
-pub(crate) struct Stalls(Mutex<(Option<Instant>, Option<Instant>)>);
+pub(crate) struct Stalls {
+    /// The latest beat and the end of the latest stall.
+    times: Mutex<(Option<Instant>, Option<Instant>)>,
+    longest_lag_us: AtomicU64,
+}
 
 impl Stalls {
     /// Notes that the process runs. Returns whether it has stalled recently.
     pub(crate) fn beat(&self, now: Instant) -> bool {
-        let (beat, stall) = &mut *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let (beat, stall) = &mut *self.times.lock().unwrap_or_else(PoisonError::into_inner);
         if beat.replace(now).is_some_and(|before| now.saturating_duration_since(before) > GAP_MAX) {
             *stall = Some(now);
         }
         stall.is_some_and(|ended| now.saturating_duration_since(ended) < DOUBT)
     }
+
+    /// Returns the longest time by which the timer of a beat was late since the last call.
+    pub(crate) fn take_lag(&self) -> Duration {
+        Duration::from_micros(self.longest_lag_us.swap(0, Ordering::Relaxed))
+    }
 }
 
 /// Beats as long as the node exists.
 pub(crate) async fn watch(stalls: Weak<Stalls>) {
-    while stalls.upgrade().map(|stalls| stalls.beat(clock::now())).is_some() {
-        tokio::time::sleep(BEAT).await;
+    let mut due = clock::now();
+    while let Some(stalls) = stalls.upgrade() {
+        let now = clock::now();
+        let lag_us = u64::try_from(now.saturating_duration_since(due).as_micros()).unwrap_or(u64::MAX);
+        stalls.longest_lag_us.fetch_max(lag_us, Ordering::Relaxed);
+        stalls.beat(now);
+        due = now + BEAT;
+        tokio::time::sleep_until(due.into()).await;
     }
 }
 
@@ -44,5 +60,15 @@ mod tests {
         let woken = start + Duration::from_secs(1);
         let doubts = (0..200).take_while(|beats| stalls.beat(woken + BEAT * *beats)).count();
         assert_eq!(doubts, 100);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn delay_of_a_blocked_runtime_is_returned_once() {
+        let stalls = std::sync::Arc::new(Stalls::default());
+        tokio::spawn(watch(std::sync::Arc::downgrade(&stalls)));
+        tokio::task::yield_now().await;
+        tokio::time::advance(4 * BEAT).await;
+        tokio::time::sleep(BEAT).await;
+        assert_eq!([stalls.take_lag(), stalls.take_lag()], [3 * BEAT, Duration::ZERO]);
     }
 }
