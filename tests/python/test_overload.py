@@ -83,6 +83,12 @@ def test_a_full_node_has_a_new_room_for_people_who_are_in_a_meeting():
         assert metric(node, "starling_admission_refused_total") == 0
 
 
+async def test_a_node_follows_a_change_of_its_cpu_limit():
+    with CpuLimit(1) as cpu, Node(prefix=cpu.prefix) as node:
+        cpu.set(0.5)
+        await until("the node knows the limit", lambda: "the CPU limit has changed millicores=500" in node.tail())
+
+
 async def test_video_gives_way_to_sound_when_the_cpu_shrinks_and_returns(tmp_path):
     with CpuLimit(2) as cpu, Node(OVERBOOKED, cpu.prefix) as node:
         async with conversation(node.address) as talk:

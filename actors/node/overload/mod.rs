@@ -10,6 +10,6 @@ mod relief;
 mod shared;
 mod takeovers;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 
 pub(crate) use shared::Overload;

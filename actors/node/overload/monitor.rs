@@ -73,7 +73,10 @@ impl Rooms {
             let media_millicores = 1_000.0 * pressure.cpu.div_duration_f64(length);
             before = (now, cpu);
             if now >= limit_read_at + LIMIT_INTERVAL {
-                (cpu_limit_millicores, limit_read_at) = (read_cpu_limit(), now);
+                limit_read_at = now;
+                if std::mem::replace(&mut cpu_limit_millicores, read_cpu_limit()) != cpu_limit_millicores {
+                    tracing::info!(millicores = cpu_limit_millicores, "the CPU limit has changed");
+                }
             }
 
             let sample = Sample {

@@ -29,7 +29,8 @@ pub(crate) async fn run(rooms: Rooms, mut inbox: InboxReceiver) {
     let dispatcher = Dispatcher::new(rooms.actors.clone());
     let (mut silent_hosts, mut view) = (SilentHosts::default(), rooms.view());
     silent_hosts.update(&view.borrow_and_update(), clock::now());
-    let mut isolation = std::pin::pin!(isolation::release_clients(rooms.clone()).fuse());
+    let prompt = || rooms.context().replace_all_connections();
+    let mut isolation = std::pin::pin!(isolation::release_clients(rooms.view(), prompt).fuse());
     loop {
         let relay = &rooms.relay;
         let retry_at = relay.tables().retries.next_deadline();

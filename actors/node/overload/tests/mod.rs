@@ -2,7 +2,8 @@
 
 mod admission;
 mod governor;
-mod relief;
+pub(crate) mod relief;
+mod takeovers;
 
 use std::time::Duration;
 

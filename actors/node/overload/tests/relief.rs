@@ -7,7 +7,7 @@ use starling_runtime::clock;
 use std::time::{Duration, Instant};
 
 /// The view of the overloaded node. Each other node has a name, a region, a CPU load and a level of shedding.
-fn view(others: &[(&str, &str, u32, u8)]) -> View {
+pub(crate) fn view(others: &[(&str, &str, u32, u8)]) -> View {
     let member = |&(name, region, cpu_millicores, shedding): &(&str, &str, u32, u8)| {
         let id = MemberId { node_id: name.to_owned().try_into().unwrap(), boot_id: BootId::after(None, 1) };
         let metadata = Some(NodeMetadata {
