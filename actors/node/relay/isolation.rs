@@ -32,11 +32,12 @@ pub(super) async fn release_clients(mut view: watch::Receiver<Arc<View>>, prompt
 mod tests {
     use super::*;
     use crate::overload::tests::relief::view;
+    use starling_runtime::clock::now;
 
     #[tokio::test(start_paused = true)]
     async fn clients_are_prompted_three_times_in_each_isolation_and_not_after_it() {
         let (views, receiver) = watch::channel(Arc::new(view(&[])));
-        let (start, prompts) = (tokio::time::Instant::now(), std::cell::RefCell::new(Vec::new()));
+        let (start, prompts) = (now(), std::cell::RefCell::new(Vec::new()));
         let history = async move {
             for (is_isolated, seconds) in [(true, 1), (false, 9), (true, 90), (false, 100), (true, 5), (false, 99)] {
                 let mut view = view(&[]);
@@ -46,7 +47,7 @@ mod tests {
                 tokio::time::sleep(Duration::from_secs(seconds)).await;
             }
         };
-        tokio::join!(history, release_clients(receiver, || prompts.borrow_mut().push(start.elapsed().as_secs())));
+        tokio::join!(history, release_clients(receiver, || prompts.borrow_mut().push((now() - start).as_secs())));
         assert_eq!(prompts.into_inner(), [12, 25, 55, 202]);
     }
 }
