@@ -52,6 +52,8 @@ keys: {}
 # File with more "key: secret" lines, such as ~/keys.yaml or $FOLDER/keys.yaml; other users must have no access to it
 # (chmod 600).
 key_file: ""
+# API key that signs new links to meetings and recordings; empty = the key of the request, or else the first one.
+link_key: ""
 
 # Id of this node: 1 to 64 letters, digits, '-', '_' and '.'; empty = the one stored in data_dir, or a random one.
 node_id: ""

@@ -87,6 +87,9 @@ pub enum KeyRingError {
 #[serde(transparent)]
 pub struct KeyRing {
     keys: BTreeMap<String, Secret>,
+    /// The key that signs all links; empty = none was chosen.
+    #[serde(skip)]
+    pub link_key: String,
 }
 
 impl std::fmt::Debug for KeyRing {
@@ -99,7 +102,7 @@ impl KeyRing {
     /// A ring with one key.
     #[must_use]
     pub fn single(key: impl Into<String>, secret: impl Into<String>) -> Self {
-        Self { keys: BTreeMap::from([(key.into(), Secret::new(secret))]) }
+        Self { keys: BTreeMap::from([(key.into(), Secret::new(secret))]), ..Self::default() }
     }
 
     /// Parses `key: secret` lines, as in LiveKit's `--keys` and key files. Keys and secrets are the texts as written,
@@ -121,7 +124,7 @@ impl KeyRing {
                 return Err(KeyRingError::Twice { key });
             }
         }
-        let ring = Self { keys };
+        let ring = Self { keys, ..Self::default() };
         ring.validate()?;
         Ok(ring)
     }
@@ -156,6 +159,12 @@ impl KeyRing {
     #[must_use]
     pub fn first(&self) -> Option<(&str, &Secret)> {
         self.keys.iter().next().map(|(key, secret)| (key.as_str(), secret))
+    }
+
+    /// The secret for a new link: that of the chosen key, or else of the request's, or else of the first one.
+    #[must_use]
+    pub fn for_link(&self, request_key: Option<&str>) -> Option<&Secret> {
+        self.secret(&self.link_key).or_else(|| self.secret(request_key?)).or_else(|| Some(self.first()?.1))
     }
 
     /// All keys in alphabetical order.

@@ -5,7 +5,8 @@ use serde_json::{Map, Value};
 use std::collections::BTreeSet;
 
 /// Settings that a reload adopts.
-const ADOPTED: [&str; 6] = ["keys", "key_file", "log_level", "logging.level", "admin.users", "admin.session"];
+const ADOPTED: [&str; 7] =
+    ["link_key", "keys", "key_file", "log_level", "logging.level", "admin.users", "admin.session"];
 /// Sections that a reload adopts.
 const ADOPTED_SECTIONS: [&str; 3] = ["limit.", "scaling.", "webhook."];
 
@@ -27,6 +28,7 @@ pub fn adopt(running: &mut Config, new: &Config) -> ChangedSettings {
     }
     running.keys = new.keys.clone();
     running.key_file.clone_from(&new.key_file);
+    running.link_key.clone_from(&new.link_key);
     running.log_level.clone_from(&new.log_level);
     running.logging.level.clone_from(&new.logging.level);
     running.admin.users.clone_from(&new.admin.users);

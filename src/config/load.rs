@@ -57,6 +57,7 @@ pub fn load(sources: &Sources) -> Loaded {
         });
     }
     add_keys(sources, &mut config, &mut errors);
+    config.keys.link_key.clone_from(&config.link_key);
     errors.extend(read_client_secret(sources, &mut config).err());
     errors.extend(read_eab_key(sources, &mut config).err());
     errors.extend(read_turn_secrets(sources, &mut config).err());

@@ -19,6 +19,7 @@ mod meetings;
 mod presets;
 mod scaling;
 mod section;
+mod shared;
 mod text;
 mod tls;
 mod turn;
@@ -44,6 +45,7 @@ pub use section::{
     Audio, CodecSpec, CongestionControl, Filter, Logging, PlayoutDelay, PortRange, Prometheus, Recording, Report, Room,
     Rtc, Signal, TurnServer, Upload, Video, Webhook, WebhookFilter,
 };
+pub use shared::shared_settings;
 pub use text::read_file;
 pub use tls::Tls;
 pub use turn::Turn;
@@ -90,6 +92,8 @@ pub struct Config {
     pub keys: KeyRing,
     /// File with more `key: secret` lines; other users must have no access to it.
     pub key_file: String,
+    /// API key that signs links to meetings and recordings; empty = the key of the request, or else the first one.
+    pub link_key: String,
     /// Defaults of rooms.
     pub room: Room,
     /// Whether participants may publish data tracks.
@@ -162,6 +166,7 @@ impl Default for Config {
             turn: Turn::default(),
             keys: KeyRing::default(),
             key_file: String::new(),
+            link_key: String::new(),
             room: Room::default(),
             enable_data_tracks: true,
             enable_participant_data_blob: true,
@@ -238,6 +243,8 @@ impl Config {
             (!self.storage.is_empty() && !self.storage.starts_with("s3://"))
                 .then(|| ("storage", quoted(&self.storage), "s3://BUCKET or s3://BUCKET/PREFIX")),
             (!is_path_prefix(&self.path_prefix)).then(|| ("path_prefix", quoted(&self.path_prefix), PATH_PREFIX_RULE)),
+            (!self.link_key.is_empty() && self.keys.secret(&self.link_key).is_none())
+                .then(|| ("link_key", "unknown".into(), "the name of one of the API keys")),
             (self.rtc.workers > 62).then(|| ("rtc.workers", self.rtc.workers.to_string(), "at most 62")),
             self.rtc.node_ips().is_none().then(|| {
                 let rule = "an IP address, or an IPv4 and an IPv6 address with a comma";

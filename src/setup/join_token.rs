@@ -31,6 +31,9 @@ pub(crate) struct JoinToken {
     /// Id and key for external account binding. Without them, the token has the form that older versions read.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     external_account: Option<(String, String)>,
+    /// YAML with the other settings that all nodes have in common. It follows the MessagePack, where older versions do not look.
+    #[serde(skip)]
+    pub(crate) shared_settings: String,
 }
 
 /// Reason why a token cannot be used.
@@ -61,6 +64,7 @@ impl JoinToken {
             acme_url: acme_url.cloned().unwrap_or_default(),
             storage: config.storage.clone(),
             environment,
+            shared_settings: String::new(),
             external_account: (!config.tls.eab_key_id.is_empty())
                 .then(|| (config.tls.eab_key_id.clone(), config.tls.eab_hmac_key.reveal().to_owned())),
         }
@@ -92,6 +96,7 @@ impl JoinToken {
     pub(crate) fn to_text(&self) -> String {
         // Texts, lists and maps are always serializable.
         let mut bytes = rmp_serde::to_vec(self).unwrap_or_default();
+        bytes.extend(self.shared_settings.bytes());
         let hash = Sha256::digest(&bytes);
         bytes.extend(&hash[..CHECK_BYTES]);
         format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode(bytes))
@@ -103,11 +108,12 @@ impl JoinToken {
         let encoded = text.strip_prefix(PREFIX).ok_or(JoinTokenError::Other)?;
         let bytes = URL_SAFE_NO_PAD.decode(encoded).map_err(|_| JoinTokenError::Damaged)?;
         let content = bytes.len().checked_sub(CHECK_BYTES).and_then(|length| bytes.split_at_checked(length));
-        let (content, check) = content.ok_or(JoinTokenError::Damaged)?;
+        let (mut content, check) = content.ok_or(JoinTokenError::Damaged)?;
         if Sha256::digest(content)[..CHECK_BYTES] != *check {
             return Err(JoinTokenError::Damaged);
         }
-        rmp_serde::from_slice(content).map_err(|_| JoinTokenError::Damaged)
+        let token = rmp_serde::from_read(&mut content).map_err(|_| JoinTokenError::Damaged)?;
+        Ok(Self { shared_settings: String::from_utf8(content.into()).map_err(|_| JoinTokenError::Damaged)?, ..token })
     }
 }
 

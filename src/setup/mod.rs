@@ -28,7 +28,7 @@ use firewall::Firewall;
 use flags::{FOLDER, SetupCommand, SetupFlags};
 use join_token::JoinToken;
 use questions::Terminal;
-use starling::config::{Config, Sources, load, read_file};
+use starling::config::{Config, Sources, load, read_file, shared_settings};
 use starling_cluster::key::ClusterKey;
 use std::collections::BTreeMap;
 use std::io::IsTerminal as _;
@@ -60,7 +60,7 @@ pub(crate) fn run(arguments: &Setup) -> Result<(), AnyError> {
     let Configured { config, environment, has_changed } = configure(flags, &file, token)?;
     open_firewall(&config, flags.firewall)?;
     let is_started = !flags.no_start && start(flags, &file, has_changed)?;
-    print_next_machine(&config, environment, flags.firewall);
+    print_next_machine(&config, environment, shared_settings(&read_file(&file)?), flags.firewall);
     if is_started {
         println!();
         test(&file, CERTIFICATE_PATIENCE)?;
@@ -86,10 +86,11 @@ fn configure(flags: &SetupFlags, file: &Path, token: Option<JoinToken>) -> Resul
     let token = if is_new { complete(&mut config, flags, token)? } else { token };
     settings::apply(&mut config, token.as_ref(), flags);
     config.validate()?;
+    let shared = token.as_ref().map(|token| token.shared_settings.clone()).unwrap_or_default();
     let environment = environment(&config, flags, token);
     let mut has_changed = true;
     match existing.filter(|_| !is_new && !flags.force) {
-        None => write(&config, file)?,
+        None => write(&mut config, &shared, file)?,
         Some(existing) => {
             let different = settings::differences(&existing, &config);
             if !different.is_empty() {
@@ -99,7 +100,11 @@ fn configure(flags: &SetupFlags, file: &Path, token: Option<JoinToken>) -> Resul
                 )
                 .into());
             }
-            println!("{} has these settings already.", file.display());
+            if shared.is_empty() || shared == shared_settings(&read_file(file)?) {
+                println!("{} has these settings already.", file.display());
+            } else {
+                println!("{} stays as it is, but the token has other settings: --force takes them.", file.display());
+            }
             has_changed = false;
         }
     }
@@ -129,17 +134,33 @@ fn complete(config: &mut Config, flags: &SetupFlags, token: Option<JoinToken>) -
     Ok(token)
 }
 
-/// Writes the configuration file.
-fn write(config: &Config, file: &Path) -> Result<(), AnyError> {
-    let text = settings::file_text(config, &file.display().to_string());
+/// Writes the configuration file with the `shared` settings of a join token, which `config` gets too.
+fn write(config: &mut Config, shared: &str, file: &Path) -> Result<(), AnyError> {
+    let (mut text, previous) = (settings::file_text(config, &file.display().to_string()), config.clone());
+    if !shared.is_empty() {
+        text += &format!("\n# Settings from the join token, which are the same on all nodes.\n{shared}");
+        *config = check(&text).map_err(|error| format!("the settings of the join token do not work here: {error}"))?;
+    }
     let copy = machine::write_file(file, &text)?;
     println!("{} has the configuration.", file.display());
     if let Some(copy) = copy {
-        let lost = settings::lost(config, &text).join(", ");
+        let lost = settings::lost(&previous, &text).join(", ");
         let lost = if lost.is_empty() { lost } else { format!(", with settings that the new one lacks: {lost}") };
         println!("The previous file is {}{lost}.", copy.display());
     }
     Ok(())
+}
+
+/// Reads a configuration, with the files that it names.
+fn check(text: &str) -> Result<Config, AnyError> {
+    let loaded = load(&Sources { yaml: Some(text.to_owned()), ..Sources::default() });
+    loaded.errors.first().map_or(Ok(()), |error| Err(error.to_string()))?;
+    loaded.config.validate()?;
+    let logo = &loaded.config.meetings.logo;
+    if !logo.is_empty() && !Path::new(logo).exists() {
+        return Err(format!("copy {logo} (meetings.logo) to this machine first").into());
+    }
+    Ok(loaded.config)
 }
 
 /// Variables with which the service reaches the storage.
@@ -193,8 +214,15 @@ fn start(flags: &SetupFlags, file: &Path, has_changed: bool) -> Result<bool, Any
 }
 
 /// Prints the command for the next machine.
-fn print_next_machine(config: &Config, environment: BTreeMap<String, String>, has_firewall: bool) {
-    let token = JoinToken::new(config, machine::seeds(config), environment).to_text();
+fn print_next_machine(
+    config: &Config,
+    environment: BTreeMap<String, String>,
+    shared_settings: String,
+    has_firewall: bool,
+) {
+    let mut token = JoinToken::new(config, machine::seeds(config), environment);
+    token.shared_settings = shared_settings;
+    let token = token.to_text();
     let firewall = if has_firewall { " --firewall" } else { "" };
     println!(
         "\nThis adds the next machine, after `starling` is installed there:\n\n starling setup{firewall} --join {token}\n\n\

@@ -34,6 +34,10 @@ pub(crate) fn lost(config: &Config, text: &str) -> Vec<String> {
     if let (Ok(config), Ok(written)) = (serde_json::to_value(config), serde_json::to_value(written)) {
         add_differences(&config, &written, "", &mut lost);
     }
+    // A setting that had its default is not lost when the text gives it a value.
+    let mut given = Vec::new();
+    add_differences(&serde_json::json!(config), &serde_json::json!(Config::default()), "", &mut given);
+    lost.retain(|setting| given.iter().any(|given| setting.starts_with(given.as_str())));
     lost
 }
 
