@@ -3,6 +3,7 @@
 use crate::config::DeliveryConfig;
 use crate::disk_store::DiskStore;
 use crate::recording::{Composed, ComposedFile};
+use crate::synced_files::sync_with_name;
 use starling_core::file_name::media_ending;
 use starling_core::{FileOutput, Plan, encrypted_tracks_error, file_name};
 use starling_protocol::livekit as lk;
@@ -59,6 +60,7 @@ pub(crate) fn compose_recording(
             video.path
         };
         let extension = path.extension().and_then(|extension| extension.to_str()).unwrap_or("mp4");
+        sync_with_name(&path).map_err(|error| error.to_string())?;
         let size = std::fs::metadata(&path).map_err(|error| error.to_string())?.len();
         composed.files.push(ComposedFile {
             name: file_name::composed(index, &file.filepath, egress, &manifest, extension),

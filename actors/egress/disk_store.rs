@@ -1,6 +1,7 @@
 //! Recordings on this node's disk. Each has a folder with its status, its segments and the composed file.
 
 use crate::recording::Recording;
+use crate::synced_files::{create_folder, replace_file, sync_with_name};
 use crate::tombstones::Tombstones;
 use crate::wire::PART_BYTES_MAX;
 use starling_recording::compose::OUTPUTS_FOLDER;
@@ -11,7 +12,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::MetadataExt;
-use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 /// [`Recording`] as JSON.
@@ -59,12 +59,7 @@ impl DiskStore {
     /// When the file cannot be written.
     pub(crate) fn save(&self, recording: &Recording) -> io::Result<()> {
         let folder = self.folder(&recording.egress.egress_id).ok_or_else(invalid_id)?;
-        std::fs::create_dir_all(&folder)?;
-        let part = folder.join("egress.part");
-        // The request may have the credentials of a bucket.
-        let mut file = OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(&part)?;
-        file.write_all(&serde_json::to_vec_pretty(recording)?)?;
-        std::fs::rename(part, folder.join(RECORDING_FILE))
+        replace_file(&folder.join(RECORDING_FILE), &serde_json::to_vec_pretty(recording)?)
     }
 
     /// Reads the states of all recordings. Unreadable ones are logged and left on the disk.
@@ -83,10 +78,7 @@ impl DiskStore {
     /// # Errors
     /// When the file cannot be written.
     pub(crate) fn save_tombstones(&self, tombstones: &Tombstones) -> io::Result<()> {
-        std::fs::create_dir_all(&self.0)?;
-        let part = self.0.join("discarded.part");
-        std::fs::write(&part, serde_json::to_vec(tombstones)?)?;
-        std::fs::rename(part, self.0.join(TOMBSTONES_FILE))
+        replace_file(&self.0.join(TOMBSTONES_FILE), &serde_json::to_vec(tombstones)?)
     }
 
     /// Reads the tombstones; none if the file is missing or unreadable.
@@ -102,7 +94,8 @@ impl DiskStore {
     pub(crate) fn set_result(&self, id: &str, path: &Path) -> io::Result<()> {
         let link = self.folder(id).ok_or_else(invalid_id)?.join(RESULT);
         ignore_missing(std::fs::remove_file(&link))?;
-        std::fs::hard_link(path, link)
+        std::fs::hard_link(path, &link)?;
+        sync_with_name(&link)
     }
 
     /// The composed file of a recording, if it is on this disk.
@@ -132,12 +125,13 @@ impl DiskStore {
             Err(_) if name == RESULT => folder.join(RESULT),
             Err(_) => return Err(refused("the name is neither a segment's nor the result's")),
         };
-        std::fs::create_dir_all(path.parent().unwrap_or(&folder))?;
-        let mut file = OpenOptions::new().append(true).create(true).open(path)?;
+        create_folder(path.parent().unwrap_or(&folder))?;
+        let mut file = OpenOptions::new().append(true).create(true).open(&path)?;
         if file.metadata()?.len() != from {
             return Err(refused("the bytes do not begin at the end of the file"));
         }
-        file.write_all(bytes)
+        file.write_all(bytes)?;
+        if from == 0 { sync_with_name(&path) } else { file.sync_data() }
     }
 
     /// Deletes the segments of a recording and the intermediate files of its composition.
@@ -202,9 +196,10 @@ pub(crate) fn read_part(path: &Path, from: u64) -> io::Result<(Vec<u8>, u64)> {
 pub(crate) async fn write_segment(segments: &Path, name: &str, bytes: Vec<u8>) -> io::Result<u64> {
     let (segments, name, length) = (segments.to_owned(), name.to_owned(), bytes.len() as u64);
     let written = tokio::task::spawn_blocking(move || {
-        std::fs::create_dir_all(&segments)?;
+        create_folder(&segments)?;
         let fetched = segments.join(format!("{name}.fetched"));
         std::fs::write(&fetched, bytes)?;
+        File::open(&fetched)?.sync_data()?;
         // A shorter version of the segment that a recorder of this node left open.
         let _ = std::fs::remove_file(segments.join(format!("{name}.part")));
         std::fs::rename(fetched, segments.join(name))

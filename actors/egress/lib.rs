@@ -44,6 +44,7 @@ mod shared_store;
 mod shared_store_state;
 mod state;
 mod stored_here;
+mod synced_files;
 #[cfg(test)]
 mod tests;
 mod tombstones;
