@@ -1,11 +1,14 @@
-//! `starling meeting`: links to meetings.
+//! `starling meeting`: stored meetings and their links.
 
+use crate::admin_client::encode_segment;
 use crate::operate_command::{print_answer, run as request};
 use crate::operator_cli::ApiFlags;
-use crate::status_command::text;
+use crate::query_command::get;
+use crate::status_command::{list, table, text};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use starling::config::duration::from_flag;
+use starling_runtime::clock::millis;
 use std::time::Duration;
 
 #[derive(Subcommand)]
@@ -31,6 +34,23 @@ pub(crate) enum MeetingCommand {
         meeting: MeetingRoom,
         /// The link; without it, all links of the room are withdrawn.
         link: Option<String>,
+        #[command(flatten)]
+        flags: ApiFlags,
+    },
+    /// List the stored meetings.
+    List {
+        /// Only those with this text in the title, room or owner, in any case.
+        search: Option<String>,
+        /// Only those that were created longer ago, such as 90d.
+        #[arg(long, value_parser = from_flag)]
+        older_than: Option<Duration>,
+        #[command(flatten)]
+        flags: ApiFlags,
+    },
+    /// Delete a stored meeting and withdraw its links; its participants, reports and recordings stay.
+    Delete {
+        /// Name of the room, exactly as `starling meeting list` prints it.
+        room: String,
         #[command(flatten)]
         flags: ApiFlags,
     },
@@ -101,6 +121,34 @@ pub(crate) fn run(command: &MeetingCommand, now_s: fn() -> i64) -> Result<(), An
             let what = if link.is_some() { "the link" } else { "all links" };
             print_answer(flags, &done, &format!("{what} to {room} can no longer be used"));
         }
+        MeetingCommand::List { search, older_than, flags } => {
+            let before_ms = older_than.map_or(i64::MAX, |age| (now_s() * 1_000).saturating_sub(millis(age)));
+            let filter = format!("search={}&before_ms={before_ms}", encode_segment(search.as_deref().unwrap_or("")));
+            let meetings = all_pages(flags, now_s, &filter)?;
+            let lines = table(&["ROOM", "CREATED", "OWNER", "TITLE"], meetings.iter().map(row).collect());
+            print_answer(flags, &json!({ "meetings": meetings }), lines.trim_end());
+        }
+        MeetingCommand::Delete { room, flags } => {
+            let path = format!("/admin/api/v1/meetings/{}/delete", encode_segment(room));
+            let done = request(flags, now_s, async |client| client.post(&path, &json!({})).await)?;
+            print_answer(flags, &done, &format!("meeting {room} is deleted, and its links can no longer be used"));
+        }
     }
     Ok(())
+}
+
+fn all_pages(flags: &ApiFlags, now_s: fn() -> i64, filter: &str) -> Result<Vec<Value>, AnyError> {
+    let (mut meetings, mut next) = (Vec::new(), Some(String::new()));
+    while let Some(after) = next {
+        let page = get(flags, now_s, &format!("/admin/api/v1/meetings?{filter}&limit=1000&after={after}"))?;
+        meetings.extend_from_slice(list(&page["meetings"]));
+        next = page["next"].as_str().map(encode_segment);
+    }
+    Ok(meetings)
+}
+
+fn row(meeting: &Value) -> Vec<String> {
+    let created = time::OffsetDateTime::from_unix_timestamp(meeting["created_ms"].as_i64().unwrap_or(0) / 1_000);
+    let created = created.map(|at| at.date().to_string()).unwrap_or_default();
+    vec![text(&meeting["room"]), created, text(&meeting["owner"]), text(&meeting["title"])]
 }

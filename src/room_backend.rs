@@ -160,7 +160,8 @@ room_backend! {
         fn recordings(filter: EgressFilter) -> Result<Vec<lk::EgressInfo>, Unavailable> =
             rooms.recordings(&filter).await;
         /// Part of the file of a recording, from an offset on.
-        fn read_recording(id: &'a str, from: u64) -> Option<ObjectPart> = rooms.egress().read_recording(id, from).await;
+        fn read_recording(id: &'a str, size: u64, from: u64) -> Option<ObjectPart> =
+            rooms.egress().read_recording(id, size, from).await;
         /// A playlist or a media file of a live stream.
         fn hls_file(id: &'a str, request: HlsRequest) -> HlsFile = rooms.egress().hls_file(id, request).await;
         /// Stores a chat file for a room.
@@ -177,6 +178,11 @@ room_backend! {
         fn report(sid: &'a str) -> Result<Option<Report>, Unavailable> = rooms.storage().report(sid).await;
         /// Withdraws meeting links on every node.
         fn withdraw_links(links: Revocation) -> Result<(), TooManyLinks> = rooms.revocations().withdraw(links).await;
+        /// Waits until this node knows all withdrawn links.
+        fn complete_revocations() -> Result<(), Unavailable> = rooms.revocations().complete().await;
+        /// Tells every node the date of a new meeting link.
+        fn note_link(room: &'a str, created_at: i64) -> () =
+            rooms.revocations().revoke(vec![Revocation::noting_link(room, created_at)]).await;
         /// Waits until the withdrawn links are stored.
         fn store_withdrawn_links() -> Result<(), Unavailable> = rooms.store_withdrawn_links().await;
         /// Moves the media of a room to another worker.

@@ -129,7 +129,7 @@ pub fn rooms_config(
     (rooms.handover, rooms.takeover) = (config.cluster.handover, config.cluster.takeover);
     let directory = storage_directory(config);
     let location = match (config.storage.as_str(), &directory) {
-        ("", Some(directory)) => StorageLocation::Folder(directory.join("storage")),
+        ("", Some(directory)) => StorageLocation::Folder(directory.join(starling_storage::FOLDER)),
         ("", None) => StorageLocation::None,
         (url, _) => StorageLocation::Bucket(url.to_owned()),
     };
@@ -160,7 +160,8 @@ pub fn rooms_config(
         video_encoder: config.egress.video_encoder,
         is_hls_public: config.egress.public_hls,
     };
-    let storage = StorageConfig { location, uploads, keep_reports: config.report.keep };
+    let data_dir = crate::cluster::data_dir(config);
+    let storage = StorageConfig { location, data_dir, uploads, keep_reports: config.report.keep };
     Ok(NodeConfig { rooms, egress, storage, issuer: None })
 }
 

@@ -63,7 +63,7 @@ const CRATES: [(&str, &str); 31] = [
     ("actors/certificates", "cluster protocol runtime"),
     ("actors/storage", "actor-types certificates cluster placement runtime"),
     ("actors/registry", "cluster runtime storage"),
-    ("actors/revocation", "cluster protocol runtime storage"),
+    ("actors/revocation", "cluster protocol registry runtime storage"),
     ("actors/webhooks", "cluster core media-types runtime"),
     ("actors/trunks", "cluster media runtime"),
     ("actors/rooms", "cluster core media meeting placement protocol runtime storage trunks webhooks"),
@@ -255,7 +255,7 @@ fn no_circle_of_modules_exceeds_five_files() {
 
 #[test]
 fn third_party_crates_stay_in_their_layer() {
-    let fences: [(&str, &[&str]); 7] = [
+    let fences: [(&str, &[&str]); 8] = [
         ("rtc-", &["media", "media/turn", "chaos/client"]),
         ("axum", &["."]),
         ("ractor", &["actors/runtime", "actors/rooms", "actors/egress", "actors/agents", "actors/node", "cluster"]),
@@ -263,6 +263,7 @@ fn third_party_crates_stay_in_their_layer() {
         ("foca", &["cluster"]),
         ("chitchat", &["cluster"]),
         ("object_store", &["actors/storage"]),
+        ("redb", &["actors/storage"]),
     ];
     for (folder, _) in CRATES {
         for name in dependencies(&format!("{folder}/Cargo.toml")) {

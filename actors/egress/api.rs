@@ -188,10 +188,8 @@ impl Egress {
         if status != EgressStatus::EgressFailed {
             return Err(EgressError::Over { status: status.as_str_name(), action: "retried" });
         }
-        match self.first_answer(EgressCall::Retry { id: id.into() }).await? {
-            EgressAnswer::Done => Ok(()),
-            _ => Err(EgressError::Unknown),
-        }
+        let done = self.first_answer(EgressCall::Retry { id: id.into() }, |answer| *answer == EgressAnswer::Done);
+        done.await?.map(drop).ok_or(EgressError::Unknown)
     }
 
     /// Marks the copies of a recording that its room has stopped, so that no node lists it as running after the host's death. A node
@@ -203,10 +201,14 @@ impl Egress {
     }
 
     /// Sends a request to this node, then to one node after the other, until one can answer it.
-    async fn first_answer(&self, call: EgressCall) -> Result<EgressAnswer, Unavailable> {
+    async fn first_answer(
+        &self,
+        call: EgressCall,
+        is_good: impl Fn(&EgressAnswer) -> bool,
+    ) -> Result<Option<EgressAnswer>, Unavailable> {
         let (mut answer, mut silent) = (self.answer_call(&self.shared.me, call.clone()).await, None);
         for member in other_nodes(&*self.shared.cluster) {
-            if answer != EgressAnswer::Nothing {
+            if is_good(&answer) {
                 break;
             }
             match try_call_node(&self.shared, &member, call.clone()).await {
@@ -214,7 +216,7 @@ impl Egress {
                 Err(error) => silent = Some(error),
             }
         }
-        silent.filter(|_| answer == EgressAnswer::Nothing).map_or(Ok(answer), Err)
+        if is_good(&answer) { Ok(Some(answer)) } else { silent.map_or(Ok(None), Err) }
     }
 
     /// Deletes a recording that has ended, on all living nodes. Others receive a tombstone once they return.
@@ -285,13 +287,15 @@ impl Egress {
         Ok(matching)
     }
 
-    /// Reads a part of a composed file, beginning at byte `from`, from the shared store or the node that has it.
-    pub async fn read_recording(&self, id: &str, from: u64) -> Option<ObjectPart> {
-        if let Some(part) = read_result(&self.shared, id, from).await {
+    /// Reads a part of a composed file, beginning at byte `from`, from the shared store or a node. Copies with less than `size` bytes
+    /// are skipped: they are damaged, or still being made.
+    pub async fn read_recording(&self, id: &str, size: u64, from: u64) -> Option<ObjectPart> {
+        if let Some(part) = read_result(&self.shared, id, from).await.filter(|part| part.length >= size) {
             return Some(part);
         }
-        match self.first_answer(EgressCall::ResultFile { id: id.into(), from }).await {
-            Ok(EgressAnswer::Part { bytes, length }) => Some(ObjectPart { bytes: bytes.bytes(), length }),
+        let is_whole = |answer: &EgressAnswer| matches!(answer, EgressAnswer::Part { length, .. } if *length >= size);
+        match self.first_answer(EgressCall::ResultFile { id: id.into(), from }, is_whole).await {
+            Ok(Some(EgressAnswer::Part { bytes, length })) => Some(ObjectPart { bytes: bytes.bytes(), length }),
             _ => None,
         }
     }

@@ -3,6 +3,7 @@
 use crate::error::IngressError;
 use crate::service::Ingress;
 use crate::table::Entry;
+use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::ingress_state::Status;
 use starling_protocol::token::{Claims, VideoGrants};
@@ -65,11 +66,14 @@ impl Ingress {
         self.registry.publish(Entry { state_version: next_version(entry.state_version), state, node, ..entry }).await;
     }
 
-    /// Ends the senders of nodes that have died. The first living node does so for all.
-    pub(crate) async fn end_lost_senders(&self) {
+    /// Ends the senders of nodes that have died. The first living node does so for all. One that `has_just_started` may not have
+    /// met every node yet.
+    pub(crate) async fn end_lost_senders(&self, has_just_started: bool) {
         let view = Arc::clone(&self.rooms.view().borrow());
-        let is_lost =
-            |entry: &&Entry| entry.has_sender() && entry.node.as_ref().is_none_or(|node| view.alive(node).is_none());
+        let is_dead = |node: &MemberId| {
+            view.alive(node).is_none() && (!has_just_started || view.members.contains_key(&node.node_id))
+        };
+        let is_lost = |entry: &&Entry| entry.has_sender() && entry.node.as_ref().is_none_or(is_dead);
         let lost: Vec<lk::IngressInfo> =
             self.registry.table().entries().filter(is_lost).filter_map(Entry::whole).collect();
         if lost.is_empty()

@@ -33,6 +33,8 @@ const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
+/// Time in which a starting node meets all others.
+const JOIN_TIME: Duration = Duration::from_secs(30);
 
 /// The ingresses of the cluster, and the senders and viewers at this node.
 #[derive(Debug)]
@@ -50,7 +52,7 @@ pub struct Ingress {
 impl Ingress {
     /// Starts the service, whose tasks run as long as `tasks`.
     pub fn start(rooms: Rooms, calls: Calls, tasks: &mut JoinSet<()>) -> Arc<Self> {
-        let registry = Registry::new(Arc::clone(&rooms.context().cluster), Arc::clone(&rooms.context().storage));
+        let registry = Registry::new(Arc::clone(&rooms.context().cluster), &rooms.context().storage);
         let this = Arc::new(Self {
             rooms,
             registry,
@@ -88,9 +90,9 @@ impl Ingress {
     }
 
     async fn watch_senders(self: Arc<Self>) {
-        let mut view = self.rooms.view();
+        let (mut view, started) = (self.rooms.view(), starling_runtime::clock::now());
         loop {
-            self.end_lost_senders().await;
+            self.end_lost_senders(starling_runtime::clock::now() < started + JOIN_TIME).await;
             // Views of a large cluster change all the time.
             sleep(SEARCH_INTERVAL / 10).await;
             let _ = timeout(SEARCH_INTERVAL, view.changed()).await;

@@ -5,7 +5,8 @@ use starling_cluster::member::MemberId;
 use starling_cluster::messaging::Topic;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::ingress_state::Status;
-use starling_registry::{Table as _, Version};
+use starling_registry::{Table as _, Version, all_but_latest};
+use std::borrow::Cow;
 use std::collections::BTreeMap;
 use std::hash::Hash;
 
@@ -71,10 +72,11 @@ impl starling_registry::Table for Table {
 
     const NAME: &str = "ingresses";
     const TOPIC: Topic = Topic(0x0800);
-    const KEY: &str = "ingress/ingresses.json";
+    const KEY: &str = "ingresses";
+    const LEGACY_FILE: &str = "ingress/ingresses.json";
 
-    fn id(entry: &Entry) -> &str {
-        &entry.id
+    fn id(entry: &Entry) -> Cow<'_, str> {
+        Cow::from(&entry.id)
     }
 
     fn versions(entry: &Entry) -> impl Hash {
@@ -89,30 +91,30 @@ impl starling_registry::Table for Table {
         self.0.values()
     }
 
-    /// Returns whether any settings have changed.
-    fn merge(&mut self, entries: Vec<Entry>, now_ms: i64) -> bool {
-        let mut is_changed = false;
-        for entry in entries.into_iter().filter(|entry| !Self::has_expired(entry, now_ms)) {
-            let rank = |entry: &Entry| (entry.info.is_none(), entry.version);
-            is_changed |= self.0.get(&entry.id).is_none_or(|known| rank(known) < rank(&entry));
-            let known = self.0.entry(entry.id.clone()).or_insert_with(|| entry.clone());
-            if rank(known) < rank(&entry) {
-                (known.version, known.info) = (entry.version, entry.info);
-            }
-            if known.state_version < entry.state_version {
-                (known.state_version, known.state, known.node) = (entry.state_version, entry.state, entry.node);
-            }
-            if known.info.is_none() {
-                *known = Entry { id: entry.id, version: known.version, ..Entry::default() };
-            }
+    fn entry(&self, id: &str) -> Option<&Entry> {
+        self.get(id)
+    }
+
+    fn merge(&mut self, entry: Entry) {
+        let rank = |entry: &Entry| (entry.info.is_none(), entry.version);
+        let known = self.0.entry(entry.id.clone()).or_insert_with(|| entry.clone());
+        if rank(known) < rank(&entry) {
+            (known.version, known.info) = (entry.version, entry.info);
         }
-        if is_changed {
-            let mut deleted: Vec<i64> = self.entries().filter(|it| it.info.is_none()).map(|it| it.version.0).collect();
-            deleted.sort_unstable();
-            let kept_after = deleted.iter().rev().nth(TOMBSTONES_MAX).copied().unwrap_or(0).max(now_ms - TOMBSTONE_MS);
-            self.0.retain(|_, entry| entry.info.is_some() || entry.version.0 > kept_after);
+        if known.state_version < entry.state_version {
+            (known.state_version, known.state, known.node) = (entry.state_version, entry.state, entry.node);
         }
-        is_changed
+        if known.info.is_none() {
+            *known = Entry { id: entry.id, version: known.version, ..Entry::default() };
+        }
+    }
+
+    fn remove(&mut self, id: &str) {
+        self.0.remove(id);
+    }
+
+    fn excess(&self) -> Vec<String> {
+        all_but_latest(self.entries().filter(|it| it.info.is_none()).map(|it| (it.version.0, &it.id)), TOMBSTONES_MAX)
     }
 }
 
@@ -143,7 +145,7 @@ mod tests {
         for turn in 0..8 {
             changes.swap(turn % 4, (turn + 1 + turn / 4) % 4);
             let mut table = Table::default();
-            assert!(table.merge(changes.to_vec(), 10) && !table.merge(changes.to_vec(), 10));
+            changes.iter().cycle().take(4 + turn).for_each(|change| table.merge(change.clone()));
             let all: Vec<_> =
                 table.entries().filter_map(Entry::whole).map(|it| (it.name, it.state.unwrap().started_at)).collect();
             assert_eq!(all, [("new".to_owned(), 5)]);

@@ -82,7 +82,7 @@ impl Rooms {
         let NodeConfig { rooms: config, egress, storage, issuer } = config;
         let storage = Arc::new(Storage::open(storage, Arc::clone(&cluster))?);
         let actors = RoomActors::start(config, media, events, Arc::clone(&cluster), Arc::clone(&storage)).await?;
-        let revocations = Revocations::start(Arc::clone(&cluster), storage).await;
+        let revocations = Revocations::start(Arc::clone(&cluster), &storage).await;
         let egress = Egress::start(Arc::clone(&actors.context), egress).await?;
         let agents = Agents::start(Arc::clone(&actors.context)).await?;
         let rooms = Self {

@@ -6,7 +6,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::time::{Duration, Instant};
 
 /// Parts of a table. A digest has at most 9 bytes for each.
-const PARTS: u8 = 64;
+pub(crate) const PARTS: u8 = 64;
 /// Time without a batch after which a node accepts the entries of another sender.
 const TRANSFER_IDLE: Duration = Duration::from_secs(2);
 
@@ -23,16 +23,22 @@ fn part_of<T: Table>(entry: &T::Entry) -> u8 {
     (hash(T::id(entry)) % u64::from(PARTS)) as u8
 }
 
-/// Leaves out expired entries, which nodes drop at different times.
-pub(crate) fn digest<T: Table>(table: &T, now_ms: i64) -> Digest {
-    let mut digest = vec![0; PARTS.into()];
-    for entry in table.entries().filter(|entry| !T::has_expired(entry, now_ms)) {
-        digest[usize::from(part_of::<T>(entry))] ^= hash(T::versions(entry));
-    }
-    digest
+/// A number that differs between any two different entries.
+pub(crate) fn fingerprint<T: Table>(entry: &T::Entry) -> u64 {
+    hash(T::versions(entry))
+}
+
+/// Adds an entry to a digest, or takes it out again. Returns its fingerprint.
+pub(crate) fn toggle<T: Table>(digest: &mut [u64], entry: &T::Entry) -> u64 {
+    let fingerprint = fingerprint::<T>(entry);
+    digest[usize::from(part_of::<T>(entry))] ^= fingerprint;
+    fingerprint
 }
 
 pub(crate) fn entries_of<T: Table>(table: &T, parts: &[u8]) -> Vec<T::Entry> {
+    if parts.is_empty() {
+        return Vec::new();
+    }
     table.entries().filter(|entry| parts.contains(&part_of::<T>(entry))).cloned().collect()
 }
 
@@ -66,45 +72,11 @@ impl Transfer {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::replica::Replica;
+    use crate::tests::Versions;
     use starling_cluster::member::BootId;
-    use starling_cluster::messaging::Topic;
-    use std::collections::BTreeMap;
 
     const ENTRIES: usize = 640;
-
-    /// Ids with their versions.
-    #[derive(Default, PartialEq)]
-    struct Versions(BTreeMap<String, (String, i64)>);
-
-    impl Table for Versions {
-        type Entry = (String, i64);
-
-        const NAME: &str = "versions";
-        const TOPIC: Topic = Topic(0);
-        const KEY: &str = "versions.json";
-
-        fn id(entry: &Self::Entry) -> &str {
-            &entry.0
-        }
-
-        fn versions(entry: &Self::Entry) -> impl Hash {
-            entry
-        }
-
-        fn has_expired(_: &Self::Entry, _: i64) -> bool {
-            false
-        }
-
-        fn entries(&self) -> impl Iterator<Item = &Self::Entry> {
-            self.0.values()
-        }
-
-        fn merge(&mut self, mut entries: Vec<Self::Entry>, _: i64) -> bool {
-            entries.retain(|entry| self.0.get(&entry.0) < Some(entry));
-            self.0.extend(entries.iter().map(|entry| (entry.0.clone(), entry.clone())));
-            !entries.is_empty()
-        }
-    }
 
     fn member(number: usize) -> MemberId {
         MemberId {
@@ -114,23 +86,22 @@ mod tests {
     }
 
     /// A table in which the first entry has this version.
-    fn table(version: i64) -> Versions {
-        let mut table = Versions::default();
-        table
-            .merge((0..ENTRIES).map(|number| (number.to_string(), if number == 0 { version } else { 0 })).collect(), 0);
+    fn table(version: i64) -> Replica<Versions> {
+        let mut table = Replica::<Versions>::default();
+        table.merge((0..ENTRIES).map(|number| (number.to_string(), if number == 0 { version } else { 0 })), 0);
         table
     }
 
     /// Syncs all nodes, which in each round compare at the same moment. Returns the number of entries that they send.
-    fn sync(mut tables: Vec<Versions>) -> usize {
+    fn sync(mut tables: Vec<Replica<Versions>>) -> usize {
         let (nodes, now, mut sent) = (tables.len(), starling_runtime::clock::now(), 0);
         let mut transfers: Vec<Transfer> = tables.iter().map(|_| Transfer::default()).collect();
         let mut unsynced: Vec<_> = (0..nodes).flat_map(|from| (0..nodes).map(move |to| (from, to))).collect();
         while !unsynced.is_empty() {
-            let (digests, mut batches) = (Vec::from_iter(tables.iter().map(|table| digest(table, 0))), Vec::new());
+            let (digests, mut batches) = (Vec::from_iter(tables.iter().map(|table| table.digest.clone())), Vec::new());
             unsynced.retain(|&(from, to)| {
                 let parts = transfers[to].request(&member(from), &digests[from], &digests[to], now);
-                batches.extend(parts.as_ref().map(|parts| (from, to, entries_of(&tables[from], parts))));
+                batches.extend(parts.as_ref().map(|parts| (from, to, entries_of(&*tables[from], parts))));
                 parts.is_none()
             });
             for (from, to, entries) in batches {
@@ -139,7 +110,7 @@ mod tests {
                 transfers[to].received(&member(from), true, now);
             }
         }
-        assert!(tables.iter().all(|table| *table == tables[0] && table.entries().count() == ENTRIES));
+        assert!(tables.iter().all(|table| **table == *tables[0] && table.entries().count() == ENTRIES));
         sent
     }
 
@@ -147,7 +118,7 @@ mod tests {
     fn nodes_send_only_the_parts_that_differ_and_a_new_node_gets_them_once() {
         assert_eq!(sync((0..10).map(|_| table(0)).collect()), 0);
         assert_eq!(
-            sync((0..10).map(|node| if node < 7 { table(0) } else { Versions::default() }).collect()),
+            sync((0..10).map(|node| if node < 7 { table(0) } else { Replica::default() }).collect()),
             3 * ENTRIES
         );
         assert!(sync((0..10).map(table).collect()) < 2 * ENTRIES);

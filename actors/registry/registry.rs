@@ -1,6 +1,8 @@
-//! Keeps a table the same on all nodes and in the object storage.
+//! Keeps a table the same on all nodes.
 
-use crate::digest::{Digest, Transfer, digest, entries_of};
+use crate::digest::{Digest, Transfer, entries_of};
+use crate::persistence::Persistence;
+use crate::replica::Replica;
 use crate::table::Table;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
@@ -11,18 +13,14 @@ use starling_runtime::node_calls::{answer, other_nodes};
 use starling_runtime::{clock, encoding};
 use starling_storage::Storage;
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
-/// Entries in one message: at most 0.6 MB.
-const BATCH_MAX: usize = 50;
 const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 const SYNC_INTERVAL: Duration = Duration::from_secs(1);
-const STORAGE_TIMEOUT: Duration = Duration::from_secs(5);
-const STORAGE_RETRY: Duration = Duration::from_secs(5);
 /// Time after its start for which a node waits for the tables of all other nodes. After it, one table suffices.
 const ALL_TABLES_WAIT: Duration = Duration::from_secs(2);
 /// Time for which a request waits until a node that has just started has the table.
@@ -58,30 +56,31 @@ struct Exchange {
 #[derive(Debug)]
 pub struct Registry<T> {
     cluster: Arc<dyn ClusterHandle>,
-    storage: Arc<Storage>,
+    pub(crate) persistence: Persistence,
     started: Instant,
-    table: Mutex<T>,
+    table: Mutex<Replica<T>>,
     exchange: Mutex<Exchange>,
     changes: watch::Sender<()>,
-    is_stored: AtomicBool,
-    /// Folders have no conditional writes.
-    storing: tokio::sync::Mutex<()>,
 }
 
 impl<T: Table> Registry<T> {
     /// An empty table, which [`Self::run`] fills.
-    pub fn new(cluster: Arc<dyn ClusterHandle>, storage: Arc<Storage>) -> Self {
-        let (table, exchange, changes, is_stored, storing) = Default::default();
-        Self { cluster, storage, started: clock::now(), table, exchange, changes, is_stored, storing }
+    pub fn new(cluster: Arc<dyn ClusterHandle>, storage: &Storage) -> Self {
+        Self::with(cluster, Persistence::of(storage))
+    }
+
+    pub(crate) fn with(cluster: Arc<dyn ClusterHandle>, persistence: Persistence) -> Self {
+        let (table, exchange, changes) = Default::default();
+        Self { cluster, persistence, started: clock::now(), table, exchange, changes }
     }
 
     /// Keeps the other nodes and the storage up to date, and never returns.
     pub async fn run(&self) {
-        tokio::join!(self.keep_stored(), self.keep_synced());
+        tokio::join!(self.keep_written(), self.keep_repaired(), self.keep_synced());
     }
 
     /// The table, to read it. Changes go through [`Self::merge`] or [`Self::publish`].
-    pub fn table(&self) -> MutexGuard<'_, T> {
+    pub fn table(&self) -> MutexGuard<'_, Replica<T>> {
         self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -94,10 +93,29 @@ impl<T: Table> Registry<T> {
         self.exchange.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
+    /// Takes the result of reading the storage. Returns whether the storage or another node has provided the whole table.
+    pub(crate) fn record_read(&self, is_whole: bool) -> bool {
+        let mut exchange = self.exchange();
+        exchange.was_read |= is_whole;
+        self.changes.send_replace(());
+        (exchange.was_read || exchange.was_sent) && !self.persistence.lacks_source()
+    }
+
+    /// Waits until the storage has been read.
+    pub async fn read(&self) {
+        let mut changes = self.changes();
+        while !self.exchange().was_read && changes.changed().await.is_ok() {}
+    }
+
+    /// Has the table compared with all other nodes.
+    pub(crate) fn sync_again(&self) {
+        self.exchange().synced.clear();
+    }
+
     /// Whether this node has the whole table, so that an entry which it lacks does not exist.
     pub fn is_complete(&self) -> bool {
         let mut exchange = self.exchange();
-        if !exchange.is_complete {
+        if !exchange.is_complete && !self.persistence.lacks_source() {
             let has_all = other_nodes(&*self.cluster).iter().all(|other| exchange.received.contains(other));
             let is_late = clock::now() > self.started + ALL_TABLES_WAIT;
             exchange.is_complete = exchange.was_read && has_all || exchange.was_sent && (has_all || is_late);
@@ -121,27 +139,45 @@ impl<T: Table> Registry<T> {
 
     /// Applies changes to this node's copy. Returns whether they are new.
     pub fn merge(&self, entries: Vec<T::Entry>) -> bool {
-        let is_changed = self.table().merge(entries, clock::calendar().unix_ms);
-        if is_changed {
-            self.is_stored.store(false, Ordering::Relaxed);
-        }
+        let is_changed = self.table().merge(entries, now_ms());
+        self.persistence.has_work.notify_one();
         self.changes.send_replace(());
+        is_changed
+    }
+
+    /// Like [`Self::merge`], for entries from the storage or from another node.
+    pub(crate) fn merge_found(&self, entries: Vec<T::Entry>) -> bool {
+        let is_changed = self.merge(entries);
+        if let Some(database) = &self.persistence.database {
+            database.has_entries.fetch_or(is_changed, Ordering::Relaxed);
+        }
         is_changed
     }
 
     /// Applies a change here and on the other nodes. Those that do not answer get it with the next sync.
     pub async fn publish(&self, entry: T::Entry) {
-        self.merge(vec![entry.clone()]);
-        let entries = &[entry];
+        self.publish_all(&[entry]).await;
+    }
+
+    /// Like [`Self::publish`], for several changes.
+    pub async fn publish_all(&self, entries: &[T::Entry]) {
+        self.merge(entries.to_vec());
+        self.persistence.request();
         let send = async |to: MemberId| {
             let mut delivery = Delivery { exchange: &self.exchange, to: &to, is_acknowledged: false };
-            delivery.is_acknowledged = self.send(&to, entries, false).await;
+            delivery.is_acknowledged = self.send_all(&to, entries).await;
         };
         join_all(other_nodes(&*self.cluster).into_iter().map(send)).await;
     }
 
     /// Answers the call of another node.
     pub fn serve(&self, IncomingMessage { from, body, reply, .. }: IncomingMessage) {
+        if let Some(entries) = T::read_legacy_call(&body) {
+            self.receive(from, entries, false);
+            // An older node does not store all that it sends.
+            self.persistence.request();
+            return answer(reply, encoding::encode(&true).map_err(|error| Unreadable { why: error.to_string() }));
+        }
         let body = encoding::decode(&body).ok().and_then(|call| match call {
             Call::Merge { entries, is_last } => {
                 self.receive(from, serde_json::from_str(&entries).ok()?, is_last);
@@ -156,7 +192,7 @@ impl<T: Table> Registry<T> {
     }
 
     fn receive(&self, from: MemberId, entries: Vec<T::Entry>, is_last: bool) {
-        let is_changed = self.merge(entries);
+        let is_changed = self.merge_found(entries);
         let mut exchange = self.exchange();
         exchange.transfer.received(&from, is_last, clock::now());
         if is_changed {
@@ -169,7 +205,7 @@ impl<T: Table> Registry<T> {
     }
 
     fn digest(&self) -> Digest {
-        digest(&*self.table(), clock::calendar().unix_ms)
+        self.table().digest.clone()
     }
 
     async fn keep_synced(&self) {
@@ -190,13 +226,14 @@ impl<T: Table> Registry<T> {
         {
             let mut exchange = self.exchange();
             if exchange.writers.iter().any(|writer| !others.contains(writer)) {
+                self.persistence.request();
                 exchange.writers.clear();
                 exchange.synced.clear();
             }
             exchange.synced.retain(|member| others.contains(member));
             exchange.received.retain(|member| others.contains(member));
             others.retain(|member| !exchange.synced.contains(member));
-            if others.is_empty() || !(exchange.was_read || exchange.was_sent) {
+            if others.is_empty() || !(exchange.was_read || exchange.was_sent) || self.persistence.lacks_source() {
                 return;
             }
             // Before the table is compared, so that a change which fails meanwhile causes another round.
@@ -206,12 +243,7 @@ impl<T: Table> Registry<T> {
         let send = async |to: MemberId| {
             let mut delivery = Delivery { exchange: &self.exchange, to: &to, is_acknowledged: false };
             let Some(entries) = self.entries_for(&to, &compare).await else { return };
-            for batch in entries.chunks(BATCH_MAX) {
-                if !self.send(&to, batch, false).await {
-                    return;
-                }
-            }
-            delivery.is_acknowledged = self.send(&to, &[], true).await;
+            delivery.is_acknowledged = self.send_all(&to, &entries).await && self.send(&to, &[], true).await;
         };
         join_all(others.into_iter().map(send)).await;
     }
@@ -221,7 +253,7 @@ impl<T: Table> Registry<T> {
         match self.cluster.call(to, T::TOPIC, encoding::encode(compare).ok()?, CALL_TIMEOUT).await {
             Ok(answer) => {
                 let parts = encoding::decode::<Option<Vec<u8>>>(&answer).ok()??;
-                Some(entries_of(&*self.table(), &parts))
+                Some(entries_of(&**self.table(), &parts))
             }
             // Older versions cannot compare.
             Err(CallError::Unreadable { .. }) => Some(self.table().entries().cloned().collect()),
@@ -230,60 +262,35 @@ impl<T: Table> Registry<T> {
     }
 
     /// Returns whether the node has answered.
+    async fn send_all(&self, to: &MemberId, entries: &[T::Entry]) -> bool {
+        for batch in entries.chunks(T::BATCH_MAX) {
+            if !self.send(to, batch, false).await {
+                return false;
+            }
+        }
+        true
+    }
+
+    /// Returns whether the node has answered.
     async fn send(&self, to: &MemberId, entries: &[T::Entry], is_last: bool) -> bool {
-        let Ok(entries) = serde_json::to_string(entries) else { return false };
-        let Ok(call) = encoding::encode(&Call::Merge { entries, is_last }) else { return false };
+        let Ok(json) = serde_json::to_string(entries) else { return false };
+        let Ok(call) = encoding::encode(&Call::Merge { entries: json, is_last }) else { return false };
         match self.cluster.call(to, T::TOPIC, call, CALL_TIMEOUT).await {
             Ok(_) => true,
-            // Older versions do not have this table.
+            // Older versions do not have this table, or have a call of their own for it.
             Err(CallError::Unreadable { .. }) => {
                 self.exchange().received.insert(to.clone());
-                true
+                let Some(call) = T::legacy_call(entries) else { return true };
+                let answer = self.cluster.call(to, T::TOPIC, call, CALL_TIMEOUT).await;
+                matches!(answer, Ok(_) | Err(CallError::Unreadable { .. }))
             }
             Err(_) => false,
         }
     }
+}
 
-    async fn keep_stored(&self) {
-        let mut changes = self.changes();
-        loop {
-            if !self.store().await {
-                sleep(STORAGE_RETRY).await;
-            } else if changes.changed().await.is_err() {
-                return;
-            }
-        }
-    }
-
-    /// Merges the table with the stored one, if it has changed. Returns whether both are the same; otherwise [`Self::run`] keeps trying.
-    pub async fn store(&self) -> bool {
-        timeout(STORAGE_TIMEOUT, self.merge_stored()).await == Ok(true)
-    }
-
-    async fn merge_stored(&self) -> bool {
-        let _writing = self.storing.lock().await;
-        if self.is_stored.swap(true, Ordering::Relaxed) {
-            return true;
-        }
-        let mut attempt = StorageAttempt { is_stored: &self.is_stored, has_succeeded: false };
-        let mut is_readable = true;
-        let merge = |stored: Option<&[u8]>| {
-            // An object that cannot be read is left for the operator, and not overwritten.
-            let stored = stored.map_or(Ok(Vec::new()), serde_json::from_slice::<Vec<T::Entry>>);
-            let stored = stored
-                .inspect_err(|error| tracing::error!(key = T::KEY, line = error.line(), "stored table cannot be read"));
-            is_readable = stored.is_ok();
-            let stored = stored.ok()?;
-            if self.table().merge(stored.clone(), clock::calendar().unix_ms) {
-                self.exchange().synced.clear();
-            }
-            let all: Vec<T::Entry> = self.table().entries().cloned().collect();
-            (all != stored).then(|| serde_json::to_vec(&all).ok().map(Into::into))?
-        };
-        attempt.has_succeeded = self.storage.merge_object(T::KEY, merge).await && is_readable;
-        self.exchange().was_read |= attempt.has_succeeded;
-        attempt.has_succeeded
-    }
+pub(crate) fn now_ms() -> i64 {
+    clock::calendar().unix_ms
 }
 
 /// Entries on their way to a node. Without an acknowledgement, also if the request is cancelled, the next sync includes the node.
@@ -298,18 +305,6 @@ impl Drop for Delivery<'_> {
         if !self.is_acknowledged {
             self.exchange.lock().unwrap_or_else(PoisonError::into_inner).synced.remove(self.to);
         }
-    }
-}
-
-/// A write of the table. If it fails or is cancelled, the table counts as not stored.
-struct StorageAttempt<'a> {
-    is_stored: &'a AtomicBool,
-    has_succeeded: bool,
-}
-
-impl Drop for StorageAttempt<'_> {
-    fn drop(&mut self) {
-        self.is_stored.fetch_and(self.has_succeeded, Ordering::Relaxed);
     }
 }
 

@@ -1,9 +1,11 @@
 //! The contract of a replicated table, and the versions of its changes.
 
+use bytes::Bytes;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 use starling_cluster::messaging::Topic;
 use starling_runtime::clock;
+use std::borrow::Cow;
 use std::hash::Hash;
 
 /// Time of a change in milliseconds since the epoch, and a random number that decides between changes of the same time.
@@ -18,11 +20,15 @@ pub trait Table: Default + Send + 'static {
     const NAME: &str;
     /// Topic of the calls between nodes.
     const TOPIC: Topic;
-    /// Object with all entries.
+    /// Name of the table in the database and in the bucket.
     const KEY: &str;
+    /// The object in which older versions store all entries.
+    const LEGACY_FILE: &str;
+    /// Entries in one message: at most 0.6 MB.
+    const BATCH_MAX: usize = 50;
 
     /// The key of an entry.
-    fn id(entry: &Self::Entry) -> &str;
+    fn id(entry: &Self::Entry) -> Cow<'_, str>;
 
     /// A value that differs between any two different entries.
     fn versions(entry: &Self::Entry) -> impl Hash;
@@ -33,8 +39,34 @@ pub trait Table: Default + Send + 'static {
     /// All entries, also the deleted ones, in the same order on every node.
     fn entries(&self) -> impl Iterator<Item = &Self::Entry>;
 
-    /// Returns whether anything has changed that must be stored.
-    fn merge(&mut self, entries: Vec<Self::Entry>, now_ms: i64) -> bool;
+    /// The entry with this key, also a deleted one.
+    fn entry(&self, id: &str) -> Option<&Self::Entry>;
+
+    /// Adds an entry, or combines it with the one that has its key.
+    fn merge(&mut self, entry: Self::Entry);
+
+    /// Forgets an entry. Unlike a deletion, that does not reach other nodes.
+    fn remove(&mut self, id: &str);
+
+    /// Keys of the entries that go before they expire, because the table has too many of their kind.
+    fn excess(&self) -> Vec<String>;
+
+    /// The call with these entries for older versions that have a protocol of their own for this table.
+    fn legacy_call(_entries: &[Self::Entry]) -> Option<Bytes> {
+        None
+    }
+
+    /// The entries of such a call.
+    fn read_legacy_call(_body: &[u8]) -> Option<Vec<Self::Entry>> {
+        None
+    }
+}
+
+/// The keys of all entries except the `limit` with the latest times.
+pub fn all_but_latest<'a>(entries: impl Iterator<Item = (i64, &'a String)>, limit: usize) -> Vec<String> {
+    let mut entries: Vec<_> = entries.collect();
+    entries.sort_unstable();
+    entries.into_iter().rev().skip(limit).map(|(_, id)| id.clone()).collect()
 }
 
 /// A version after `before`, also if this node's clock is slow.

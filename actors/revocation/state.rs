@@ -1,24 +1,28 @@
-//! Revocations of tokens and of meeting links, with those that other nodes have not acknowledged.
+//! Revocations of tokens and of meeting links, as a table.
 
+use bytes::Bytes;
 use serde::{Deserialize, Serialize};
-use starling_cluster::member::MemberId;
+use starling_cluster::messaging::Topic;
 use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
 use starling_protocol::token::Claims;
-use std::collections::{BTreeMap, BTreeSet};
+use starling_registry::{Table, all_but_latest};
+use starling_runtime::encoding::{decode, encode};
+use std::borrow::Cow;
+use std::collections::BTreeMap;
+use std::hash::Hash;
 
-/// Revocations of tokens that a node stores, and as many of links, about 500 bytes each. Beyond the limit, the
-/// oldest are dropped and counted.
+/// Revocations of tokens that a node stores, about 500 bytes each. Beyond the limit, the oldest are dropped and counted.
 pub(crate) const REVOCATIONS_MAX: usize = 10_000;
+/// Withdrawals of links: enough to delete every stored meeting. Further ones are refused, and none is ever dropped.
+const WITHDRAWALS_MAX: usize = 250_000;
 /// Links of one room that can be withdrawn one by one, so that the host of a room cannot displace the revocations of
 /// others.
 pub(crate) const WITHDRAWN_LINKS_MAX: usize = 50;
-/// Revocations in one message to another node.
-pub(crate) const REVOCATION_BATCH_MAX: usize = 1_000;
 /// Minimum lifetime of a revocation in seconds. LiveKit's SDKs issue tokens for six hours.
 pub(crate) const REVOCATION_KEPT_MIN_S: i64 = 24 * 3_600;
 
 /// A set of refused tokens, selected by their dates because LiveKit's tokens have no id; or withdrawn meeting links.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Revocation {
     /// Name of the room.
@@ -39,6 +43,8 @@ pub struct Revocation {
     pub links_until: i64,
     /// Refuses tokens whose `nbf` is before this Unix time. Older nodes skip this field, and go by `issued_until`.
     pub valid_from: i64,
+    /// Date of the room's newest meeting link, by the clock of the node that made it. It refuses nothing.
+    pub newest_link: i64,
 }
 
 impl Revocation {
@@ -83,7 +89,16 @@ impl Revocation {
         Self { room: room.into(), links_until: now_s + TOKEN_LEEWAY_SECONDS, ends_at, ..Self::default() }
     }
 
-    /// Whether the revocation has to survive a restart of all nodes: links are valid for longer than tokens.
+    /// Notes the date of a new meeting link for a day, so that a node whose clock is behind can withdraw it.
+    pub fn noting_link(room: &str, created_at: i64) -> Self {
+        Self {
+            room: room.into(),
+            newest_link: created_at,
+            ends_at: created_at + REVOCATION_KEPT_MIN_S,
+            ..Self::default()
+        }
+    }
+
     pub(crate) fn withdraws_links(&self) -> bool {
         !self.link.is_empty() || self.links_until > 0
     }
@@ -99,8 +114,8 @@ impl Revocation {
         }
     }
 
-    fn key(&self) -> Key {
-        (self.room.clone(), self.identity.clone(), self.link.clone())
+    fn key(&self) -> String {
+        key(&self.room, &self.identity, &self.link)
     }
 
     /// Combines two revocations: refuses the tokens and links of both.
@@ -110,6 +125,7 @@ impl Revocation {
         self.ends_at = self.ends_at.max(other.ends_at);
         self.links_until = self.links_until.max(other.links_until);
         self.valid_from = self.valid_from.max(other.valid_from);
+        self.newest_link = self.newest_link.max(other.newest_link);
     }
 }
 
@@ -123,23 +139,28 @@ pub enum TooManyLinks {
     OfRoom,
     /// The cluster has too many withdrawn links.
     #[error(
-        "{REVOCATIONS_MAX} links are withdrawn in this cluster, which is the limit until some of them have expired"
+        "{WITHDRAWALS_MAX} links are withdrawn in this cluster, which is the limit until some of them have expired"
     )]
     OfCluster,
 }
 
-/// Room, identity and link.
-type Key = (String, String, String);
+/// The lengths keep the parts apart, whatever characters they have.
+fn key(room: &str, identity: &str, link: &str) -> String {
+    format!("{}:{room}{}:{identity}{link}", room.len(), identity.len())
+}
 
-/// Revocations to send to one node.
-pub(crate) type Batch = (MemberId, Vec<Revocation>);
+/// The call of older versions: one byte of version, then MessagePack with field names. The answer is a `bool`.
+#[derive(Debug, Serialize, Deserialize)]
+enum LegacyCall {
+    Revoke { revocations: Vec<Revocation> },
+}
 
 /// All revocations on this node.
 #[derive(Debug, Default)]
 pub(crate) struct RevocationState {
-    revocations: BTreeMap<Key, Revocation>,
-    /// Revocations that each other living node has not acknowledged.
-    unacknowledged: BTreeMap<MemberId, BTreeSet<Key>>,
+    revocations: BTreeMap<String, Revocation>,
+    /// Those that withdraw links.
+    withdrawals: usize,
 }
 
 impl RevocationState {
@@ -149,7 +170,7 @@ impl RevocationState {
         let identities = ["", &claims.sub, claims.jti.as_deref().unwrap_or_default()];
         let room = &claims.video.room;
         let refuses = |identity: &str| {
-            let found = self.revocations.get(&(room.clone(), identity.to_owned(), String::new()));
+            let found = self.revocations.get(&key(room, identity, ""));
             found.is_some_and(|revocation| revocation.refuses(claims))
         };
         !self.revocations.is_empty() && identities.into_iter().any(refuses)
@@ -157,103 +178,103 @@ impl RevocationState {
 
     /// Whether this meeting link was withdrawn, alone or with all links of its room.
     pub(crate) fn withdraws(&self, room: &str, link: &str, created_at: i64) -> bool {
-        self.revocations.contains_key(&(room.to_owned(), String::new(), link.to_owned()))
-            || created_at <= self.links_until(room)
+        self.revocations.contains_key(&key(room, "", link)) || created_at <= self.links_until(room)
     }
 
     /// Unix time up to which the links of a room are withdrawn; 0 = none.
     pub(crate) fn links_until(&self, room: &str) -> i64 {
-        self.revocations.get(&(room.to_owned(), String::new(), String::new())).map_or(0, |it| it.links_until)
+        self.revocations.get(&key(room, "", "")).map_or(0, |it| it.links_until)
     }
 
     /// Checks whether further links can be withdrawn without displacing others.
-    pub(crate) fn check_limits(&mut self, links: &Revocation, now_s: i64) -> Result<(), TooManyLinks> {
-        // Deletes those that have expired.
-        self.merge(Vec::new(), now_s);
+    pub(crate) fn check_limits(&self, links: &Revocation, now_s: i64) -> Result<(), TooManyLinks> {
         if self.revocations.get(&links.key()).is_some_and(Revocation::withdraws_links) {
             return Ok(());
         }
-        let withdrawn = self.revocations.values().filter(|it| it.withdraws_links());
-        let of_room = withdrawn.clone().filter(|it| it.room == links.room && !it.link.is_empty());
-        if !links.link.is_empty() && of_room.count() >= WITHDRAWN_LINKS_MAX {
+        let prefix = key(&links.room, "", "");
+        let of_room = self.revocations.range(prefix.clone()..).take_while(|(key, _)| key.starts_with(&prefix));
+        let single = of_room.filter(|(_, it)| !it.link.is_empty() && it.ends_at > now_s);
+        if !links.link.is_empty() && single.count() >= WITHDRAWN_LINKS_MAX {
             return Err(TooManyLinks::OfRoom);
         }
-        if withdrawn.count() >= REVOCATIONS_MAX { Err(TooManyLinks::OfCluster) } else { Ok(()) }
+        if self.withdrawals >= WITHDRAWALS_MAX { Err(TooManyLinks::OfCluster) } else { Ok(()) }
     }
 
-    /// Withdrawn links, in a fixed order.
-    pub(crate) fn withdrawn_links(&self) -> Vec<Revocation> {
-        self.revocations.values().filter(|revocation| revocation.withdraws_links()).cloned().collect()
+    /// Extends a withdrawal of all links of a room to the newest one, whatever this node's clock says.
+    pub(crate) fn covering_newest_link(&self, links: Revocation) -> Revocation {
+        let newest = self.revocations.get(&links.key()).map_or(0, |known| known.newest_link);
+        let ahead = (newest - links.links_until).max(0);
+        Revocation { links_until: links.links_until + ahead, ends_at: links.ends_at + ahead, ..links }
+    }
+}
+
+impl Table for RevocationState {
+    type Entry = Revocation;
+
+    const NAME: &str = "revoked tokens and links";
+    const TOPIC: Topic = crate::REVOCATION;
+    const KEY: &str = "revocations";
+    const LEGACY_FILE: &str = "meetings/withdrawn.json";
+    const BATCH_MAX: usize = 500;
+
+    fn id(revocation: &Revocation) -> Cow<'_, str> {
+        revocation.key().into()
     }
 
-    /// Adds revocations that originate on this node and have to reach all others.
-    pub(crate) fn revoke(&mut self, revocations: Vec<Revocation>, now_s: i64) {
-        for unsent in self.unacknowledged.values_mut() {
-            unsent.extend(revocations.iter().map(Revocation::key));
-        }
-        self.merge(revocations, now_s);
+    fn versions(revocation: &Revocation) -> impl Hash {
+        revocation
     }
 
-    /// Adds revocations. Order and repetition do not matter.
-    pub(crate) fn merge(&mut self, revocations: Vec<Revocation>, now_s: i64) {
-        for revocation in revocations {
-            self.revocations.entry(revocation.key()).and_modify(|known| known.merge(&revocation)).or_insert(revocation);
-        }
-        self.revocations.retain(|_, revocation| revocation.ends_at > now_s);
-        self.drop_excess(false);
-        self.drop_excess(true);
+    fn has_expired(revocation: &Revocation, now_ms: i64) -> bool {
+        revocation.ends_at <= now_ms / 1_000
     }
 
-    /// Drops the revocations of the oldest tokens, or of the links that expire first.
-    fn drop_excess(&mut self, of_links: bool) {
-        let of_kind = self.revocations.iter().filter(|(_, it)| it.withdraws_links() == of_links);
-        let excess = of_kind.clone().count().saturating_sub(REVOCATIONS_MAX);
-        if excess > 0 {
-            let end = |it: &Revocation| if of_links { it.ends_at } else { it.issued_until };
-            let mut by_end: Vec<(i64, Key)> = of_kind.map(|(key, it)| (end(it), key.clone())).collect();
-            by_end.sort_unstable();
-            for (_, key) in by_end.into_iter().take(excess) {
-                self.revocations.remove(&key);
-            }
-            metrics::counter!("starling_rooms_revocations_dropped_total").increment(excess as u64);
-        }
+    fn entries(&self) -> impl Iterator<Item = &Revocation> {
+        self.revocations.values()
     }
 
-    /// Batches to send to the other living nodes. They count as acknowledged unless
-    /// [`RevocationState::not_acknowledged`] is called.
-    pub(crate) fn due(&mut self, others: &BTreeSet<MemberId>) -> Vec<Batch> {
-        self.unacknowledged.retain(|member, _| others.contains(member));
-        for newcomer in others {
-            // A node that has just started or was disconnected may lack all revocations.
-            self.unacknowledged.entry(newcomer.clone()).or_insert_with(|| self.revocations.keys().cloned().collect());
-        }
-        let mut batches = Vec::new();
-        for (member, unsent) in &mut self.unacknowledged {
-            let mut batch = Vec::new();
-            while batch.len() < REVOCATION_BATCH_MAX
-                && let Some(key) = unsent.pop_first()
-            {
-                batch.extend(self.revocations.get(&key).cloned());
-            }
-            if !batch.is_empty() {
-                batches.push((member.clone(), batch));
-            }
-        }
-        batches
+    fn entry(&self, id: &str) -> Option<&Revocation> {
+        self.revocations.get(id)
     }
 
-    /// Marks a batch to be sent again.
-    pub(crate) fn not_acknowledged(&mut self, (member, batch): &Batch) {
-        if let Some(unsent) = self.unacknowledged.get_mut(member) {
-            unsent.extend(batch.iter().map(Revocation::key));
+    fn merge(&mut self, mut revocation: Revocation) {
+        let id = revocation.key();
+        self.entry(&id).inspect(|known| revocation.merge(known));
+        self.remove(&id);
+        self.withdrawals += usize::from(revocation.withdraws_links());
+        self.revocations.insert(id, revocation);
+    }
+
+    fn remove(&mut self, id: &str) {
+        self.withdrawals -= usize::from(self.revocations.remove(id).is_some_and(|it| it.withdraws_links()));
+    }
+
+    /// The revocations of the oldest tokens, and the notes of the oldest links.
+    fn excess(&self) -> Vec<String> {
+        let of_kind = |is_note: bool| {
+            let all = self.revocations.iter().filter(|(_, it)| !it.withdraws_links());
+            let of_kind = all.filter(|(_, it)| (it.issued_until == 0 && it.newest_link > 0) == is_note);
+            all_but_latest(of_kind.map(|(id, it)| (it.issued_until.max(it.newest_link), id)), REVOCATIONS_MAX)
+        };
+        let tokens = of_kind(false);
+        if !tokens.is_empty() {
+            metrics::counter!("starling_rooms_revocations_dropped_total").increment(tokens.len() as u64);
         }
+        [tokens, of_kind(true)].concat()
+    }
+
+    fn legacy_call(revocations: &[Revocation]) -> Option<Bytes> {
+        encode(&LegacyCall::Revoke { revocations: revocations.to_vec() }).ok()
+    }
+
+    fn read_legacy_call(body: &[u8]) -> Option<Vec<Revocation>> {
+        decode(body).ok().map(|LegacyCall::Revoke { revocations }| revocations)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use starling_cluster::member::BootId;
     use starling_protocol::token::VideoGrants;
 
     const NOW: i64 = 1_800_000_000;
@@ -271,12 +292,8 @@ mod tests {
 
     fn removed(claims: &Claims) -> RevocationState {
         let mut state = RevocationState::default();
-        state.revoke(vec![Revocation::of_session("room", "ada", claims, NOW)], NOW);
+        state.merge(Revocation::of_session("room", "ada", claims, NOW));
         state
-    }
-
-    fn member(node_id: &str) -> MemberId {
-        MemberId { node_id: node_id.to_owned().try_into().unwrap(), boot_id: BootId::after(None, 1) }
     }
 
     #[test]
@@ -294,8 +311,8 @@ mod tests {
     #[test]
     fn revocation_with_a_time_refuses_exactly_the_tokens_with_an_earlier_nbf() {
         let mut state = RevocationState::default();
-        state.revoke(vec![Revocation::of_tokens_before("room", "ada", NOW)], NOW);
-        state.merge(Vec::new(), NOW + 400 * REVOCATION_KEPT_MIN_S);
+        state.merge(Revocation::of_tokens_before("room", "ada", NOW));
+        assert!(state.entries().all(|it| !RevocationState::has_expired(it, 2_000 * NOW)));
         assert!(state.refuses(&dated(1)) && state.refuses(&dated(5)) && state.refuses(&undated(0)));
         assert!(!state.refuses(&dated(0)) && !state.refuses(&Claims { sub: "bob".into(), ..dated(5) }));
         assert!(state.refuses(&Claims { iat: Some(NOW), ..dated(5) }));
@@ -337,7 +354,7 @@ mod tests {
     #[test]
     fn closed_room_refuses_older_tokens_of_all_participants() {
         let mut state = RevocationState::default();
-        state.revoke(vec![Revocation::of_all("room", NOW)], NOW);
+        state.merge(Revocation::of_all("room", NOW));
         assert!(state.refuses(&dated(61)) && state.refuses(&Claims { sub: "bob".into(), ..dated(3_600) }));
         assert!(
             !state.refuses(&dated(0)) && !state.refuses(&undated(3_600)),
@@ -350,82 +367,60 @@ mod tests {
         let [early, late] = [dated(3_600), dated(60)].map(|claims| Revocation::of_session("room", "ada", &claims, NOW));
         for order in [[&early, &late], [&late, &early]] {
             let mut state = RevocationState::default();
-            order.into_iter().for_each(|revocation| state.merge(vec![revocation.clone()], NOW));
+            order.into_iter().for_each(|revocation| state.merge(revocation.clone()));
             assert!(state.refuses(&dated(60)));
         }
-    }
-
-    #[test]
-    fn other_nodes_receive_unacknowledged_revocations() {
-        let (mut state, others) = (removed(&dated(600)), BTreeSet::from([member("one"), member("two")]));
-        let all = state.due(&others);
-        assert_eq!(
-            all.iter().map(|(_, batch)| batch.len()).collect::<Vec<_>>(),
-            [1, 1],
-            "new nodes receive all revocations"
-        );
-        assert!(state.due(&others).is_empty());
-        state.not_acknowledged(&all[1]);
-        assert_eq!(state.due(&others), all[1..]);
-        state.merge(vec![Revocation::of_all("learned", NOW)], NOW);
-        assert!(state.due(&others).is_empty(), "only the revoking node informs the others");
-        state.revoke(vec![Revocation::of_all("own", NOW)], NOW);
-        assert_eq!(state.due(&others).len(), 2);
-        assert!(state.due(&BTreeSet::new()).is_empty());
-        assert_eq!(state.due(&others)[0].1.len(), 3, "a returning node receives all revocations again");
     }
 
     #[test]
     fn withdrawn_links_are_refused_until_they_expire() {
         let day = 24 * 3_600;
         let mut state = RevocationState::default();
-        state.revoke(vec![Revocation::of_link("room", "a", NOW + day)], NOW);
+        state.merge(Revocation::of_link("room", "a", NOW + day));
         assert!(state.withdraws("room", "a", NOW - 5) && !state.withdraws("room", "b", NOW - 5));
         assert!(!state.withdraws("other", "a", NOW - 5));
-        state.revoke(vec![Revocation::of_all_links("room", NOW, NOW + 2 * day)], NOW);
+        state.merge(Revocation::of_all_links("room", NOW, NOW + 2 * day));
         assert!(state.withdraws("room", "b", NOW + 60), "the link of a node whose clock is fast");
         assert!(!state.withdraws("room", "b", state.links_until("room") + 1) && !state.withdraws("other", "b", NOW));
         assert!(!state.refuses(&dated(0)) && !state.refuses(&undated(0)), "participants stay");
-        state.merge(vec![Revocation::of_all("room", NOW)], NOW);
+        state.merge(Revocation::of_all("room", NOW));
         assert!(state.refuses(&dated(61)) && state.withdraws("room", "b", NOW));
-        assert_eq!(state.withdrawn_links().len(), 2);
-        state.merge(Vec::new(), NOW + day);
-        assert_eq!(state.withdrawn_links().len(), 1);
-        assert!(state.withdraws("room", "a", NOW), "all links of the room are still withdrawn");
+        assert_eq!(state.withdrawals, 2);
+        assert_eq!(state.entries().filter(|it| RevocationState::has_expired(it, (NOW + day) * 1_000)).count(), 1);
+    }
+
+    #[test]
+    fn a_slow_clock_withdraws_the_links_of_other_nodes() {
+        let mut state = RevocationState::default();
+        state.merge(Revocation::noting_link("room", NOW));
+        assert!(!state.withdraws("room", "a", NOW) && !state.refuses(&dated(99)) && !state.refuses(&undated(99)));
+        state.merge(state.covering_newest_link(Revocation::of_all_links("room", NOW - 180, NOW)));
+        assert!(state.withdraws("room", "a", NOW) && !state.withdraws("room", "b", NOW + 1));
     }
 
     #[test]
     fn withdrawn_links_do_not_displace_others() {
         let mut state = removed(&dated(600));
         let one = |room: &str, number: usize| Revocation::of_link(room, &number.to_string(), NOW + 9);
-        state.merge((0..WITHDRAWN_LINKS_MAX).map(|number| one("room", number)).collect(), NOW);
+        (0..WITHDRAWN_LINKS_MAX).for_each(|number| state.merge(one("room", number)));
         let all = |room| Revocation::of_all_links(room, NOW, NOW + 9);
         assert_eq!(state.check_limits(&one("room", WITHDRAWN_LINKS_MAX), NOW), Err(TooManyLinks::OfRoom));
-        for links in [one("room", 0), all("room"), one("other", 0)] {
+        assert_eq!(state.check_limits(&one("room", WITHDRAWN_LINKS_MAX), NOW + 9), Ok(()));
+        for links in [one("room", 0), all("room"), one("roo", 0)] {
             assert_eq!(state.check_limits(&links, NOW), Ok(()));
         }
-        state.merge((0..=REVOCATIONS_MAX).map(|number| one("busy", number)).collect(), NOW);
-        assert_eq!(state.withdrawn_links().len(), REVOCATIONS_MAX);
+        (0..WITHDRAWALS_MAX).for_each(|number| state.merge(one("busy", number)));
         assert_eq!(state.check_limits(&all("new"), NOW), Err(TooManyLinks::OfCluster));
-        assert_eq!(state.check_limits(&all("new"), NOW + 9), Ok(()));
-        assert!(state.refuses(&dated(600)), "tokens have a limit of their own");
+        assert_eq!(state.excess(), [""; 0]);
     }
 
     #[test]
     fn revocations_expire_and_excess_drops_the_earliest() {
-        let mut state = removed(&dated(0));
-        let ends_at = NOW + REVOCATION_KEPT_MIN_S;
-        state.merge(Vec::new(), ends_at - 1);
-        assert!(state.refuses(&dated(0)));
-        state.merge(Vec::new(), ends_at);
-        assert!(state.revocations.is_empty());
         let of = |number: usize| Revocation::of_all(&format!("room {number}"), NOW + i64::try_from(number).unwrap());
-        state.merge((0..=REVOCATIONS_MAX).map(of).collect(), NOW);
-        assert_eq!(state.revocations.len(), REVOCATIONS_MAX);
-        assert!(!state.revocations.contains_key(&of(0).key()) && state.revocations.contains_key(&of(1).key()));
-        let others = BTreeSet::from([member("one")]);
-        let sizes: Vec<usize> = std::iter::from_fn(|| state.due(&others).pop()).map(|(_, batch)| batch.len()).collect();
-        assert_eq!(sizes.iter().sum::<usize>(), REVOCATIONS_MAX);
-        assert!(sizes.iter().all(|size| *size <= REVOCATION_BATCH_MAX));
+        let ends_ms = (NOW + REVOCATION_KEPT_MIN_S) * 1_000;
+        assert_eq!([ends_ms - 1, ends_ms].map(|at| RevocationState::has_expired(&of(0), at)), [false, true]);
+        let mut state = RevocationState::default();
+        (0..=REVOCATIONS_MAX).map(of).chain([Revocation::noting_link("new", 2 * NOW)]).for_each(|it| state.merge(it));
+        assert_eq!(state.excess(), [of(0).key()]);
     }
 }

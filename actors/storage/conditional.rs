@@ -43,12 +43,8 @@ impl Store {
             let stored = self.read_all(key).await?;
             let Some(merged) = merge(stored.as_ref().map(|(bytes, _)| bytes.as_ref())) else { return Ok(true) };
             // This process is the only writer of a folder.
-            if let Some(folder) = &self.folder {
-                // The object may have secrets.
-                let parent = folder.join(key.rsplit_once('/').map_or("", |(parent, _)| parent));
-                let created = tokio::fs::DirBuilder::new().recursive(true).mode(0o700).create(parent).await;
-                created.map_err(|source| Error::Generic { store: "disk", source: source.into() })?;
-                return self.replace(key, merged).await.map(|()| true);
+            if self.folder.is_some() {
+                return self.replace_private(key, merged).await.map(|()| true);
             }
             let version = stored.map(|(_, version)| version);
             false_conflicts = if version.is_some() && version == previous { false_conflicts + 1 } else { 0 };

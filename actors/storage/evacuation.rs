@@ -53,7 +53,7 @@ impl Storage {
     pub async fn evacuate(&self, last: &mut FolderEvacuation) -> Unsecured {
         let unwritten = self.pending_reports.load(Ordering::Acquire);
         let Some(store) = self.store.as_ref().filter(|_| !self.is_shared) else {
-            return Unsecured { count: unwritten, lacks_target: false };
+            return Unsecured { count: unwritten + self.unmoved_objects().await, lacks_target: false };
         };
         let (view, writes) = (Arc::clone(&self.cluster.view().borrow()), self.writes.load(Ordering::SeqCst));
         let is_valid =

@@ -7,18 +7,22 @@
 //! - `objects`: objects of all nodes. Without a shared store, each object is on two nodes
 //! - `maintenance`: background task for `replicas` with their `replication_progress` and `backlog`, and for `retention` with its queue `expiry`
 //! - `evacuation`: copies the objects of a node that leaves
+//! - `folder_migration`: moves the objects of a node's folder into a bucket that was added later
+//! - `database`: the file with this node's tables
 //! - `probe`: tests whether a shared store creates objects atomically
 //! - `files`, `reports`: the objects' contents
 //! - `report_index`: the reports that ended last; `index_writers` knows whether all nodes keep it
 
 mod backlog;
 mod conditional;
+mod database;
 mod destination;
 mod destination_client;
 mod evacuation;
 mod expiry;
 mod failures;
 mod files;
+mod folder_migration;
 mod index_writers;
 mod maintenance;
 mod objects;
@@ -34,6 +38,7 @@ mod store;
 mod upload;
 mod wire;
 
+pub use database::{Database, RowChange};
 pub use destination::{Content, Destination};
 pub use destination_client::{UploadError, check_host};
 pub use evacuation::{FolderEvacuation, Unsecured, stays};
@@ -57,11 +62,16 @@ use std::sync::atomic::{AtomicBool, AtomicI64, AtomicU64, AtomicUsize, Ordering}
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use std::time::Duration;
 
+/// The folder of objects in a data directory.
+pub const FOLDER: &str = "storage";
+
 /// Settings of a node's storage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct StorageConfig {
     /// Place of stored objects.
     pub location: StorageLocation,
+    /// The directory that only this node uses, for its database.
+    pub data_dir: Option<PathBuf>,
     /// Limits for files that participants upload to the chat.
     pub uploads: UploadLimits,
     /// Retention of room reports; zero = forever.
@@ -103,6 +113,9 @@ pub struct Storage {
     opened_ms: i64,
     store: Option<Store>,
     is_shared: bool,
+    /// The folder that the node used before it got a bucket.
+    former_folder: Option<Store>,
+    database: Option<Database>,
     /// Result of [`probe`] on the shared store; unset until the probe has run.
     has_atomic_create: OnceLock<bool>,
     /// Held while a report is read, merged and written: folders have no conditional writes.
@@ -129,12 +142,13 @@ impl Storage {
     /// # Errors
     /// [`StorageError`] for an invalid URL and an unusable folder.
     pub fn open(config: StorageConfig, cluster: Arc<dyn ClusterHandle>) -> Result<Self, StorageError> {
-        let StorageConfig { location, uploads, keep_reports } = config;
+        let StorageConfig { location, data_dir, uploads, keep_reports } = config;
         let (store, is_shared) = match location {
             StorageLocation::None => (None, false),
             StorageLocation::Folder(folder) => (Some(Store::folder(&folder)?), false),
             StorageLocation::Bucket(url) => (Some(Store::bucket(&url)?), true),
         };
+        let former_folder = data_dir.as_ref().map(|it| it.join(FOLDER)).filter(|it| is_shared && it.exists());
         let me = cluster.view().borrow().me.clone();
         let (has_atomic_create, report_lock, pending_reports, is_closing) = Default::default();
         Ok(Self {
@@ -151,6 +165,8 @@ impl Storage {
             opened_ms: starling_runtime::clock::calendar().unix_ms,
             store,
             is_shared,
+            former_folder: former_folder.as_deref().map(Store::folder).transpose()?,
+            database: data_dir.as_deref().map(Database::new),
             has_atomic_create,
             report_lock,
             pending_reports,
@@ -161,6 +177,16 @@ impl Storage {
     /// The store that all nodes share, if there is one.
     pub fn shared(&self) -> Option<&Store> {
         self.store.as_ref().filter(|_| self.is_shared)
+    }
+
+    /// The store in use, and then the folder that the node used before it got a bucket.
+    pub fn stores(&self) -> impl Iterator<Item = &Store> {
+        self.store.iter().chain(&self.former_folder)
+    }
+
+    /// `None` without a data directory.
+    pub fn database(&self) -> Option<&Database> {
+        self.database.as_ref()
     }
 
     /// The shared store, if the probe has shown that it creates objects atomically.

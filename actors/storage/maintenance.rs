@@ -39,9 +39,14 @@ impl Storage {
                 tokio::time::sleep(interval).await;
             }
         };
+        let migration = async {
+            while self.is_open() && !self.move_folder(store).await {
+                tokio::time::sleep(FOLDER_INTERVAL).await;
+            }
+        };
         // Each has its own pace: after a start or a change of the settings, one round can take minutes.
         if self.is_shared {
-            tokio::join!(retention, index, self.probe_until_answered(store, interval), self.watch_nodes());
+            tokio::join!(retention, index, migration, self.probe_until_answered(store, interval), self.watch_nodes());
         } else {
             tokio::join!(retention, index, self.maintain_folder(store, interval));
         }

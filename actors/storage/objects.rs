@@ -129,19 +129,6 @@ impl Storage {
         }
     }
 
-    /// Merges a small object in this node's store, or in the shared one, as [`Store::merge`]. Without a store there is nothing to do.
-    /// Returns whether it succeeded.
-    pub async fn merge_object(&self, key: &str, merge: impl FnMut(Option<&[u8]>) -> Option<Bytes> + Send) -> bool {
-        let Some(store) = self.store.as_ref() else { return true };
-        match store.merge(key, merge).await {
-            Ok(is_merged) => is_merged,
-            Err(error) => {
-                log_failure("write", key, &error);
-                false
-            }
-        }
-    }
-
     /// The node that stores the replica of an object. Selected like the standby of a room, with the key as the room's name.
     pub(crate) fn replica_node(&self, key: &str) -> Option<MemberId> {
         standby(&self.cluster.view().borrow(), key, &self.me)

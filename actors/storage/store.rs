@@ -86,7 +86,7 @@ impl Store {
             .map_err(|source| StorageError::Unusable { place: place(), source: source.into() })?;
         let store = LocalFileSystem::new_with_prefix(folder);
         let store = store.map_err(|source| StorageError::Unusable { place: place(), source: source.into() })?;
-        Ok(Self { folder: Some(folder.into()), ..Self::of(store.with_automatic_cleanup(true)) })
+        Ok(Self { folder: Some(folder.into()), ..Self::of(store.with_automatic_cleanup(true).with_fsync(true)) })
     }
 
     /// Opens a bucket, or a prefix of it. Access keys, region and endpoint come from environment variables (`AWS_…`). The bucket is part of
@@ -127,6 +127,19 @@ impl Store {
     /// When the store fails.
     pub async fn replace(&self, key: &str, bytes: Bytes) -> Result<(), Error> {
         self.objects.put(&Path::parse(key)?, bytes.into()).await.map(drop)
+    }
+
+    /// Like [`Self::replace`], for an object with secrets: other users of this machine cannot enter a folder that it creates.
+    ///
+    /// # Errors
+    /// When the store fails.
+    pub async fn replace_private(&self, key: &str, bytes: Bytes) -> Result<(), Error> {
+        if let Some(folder) = &self.folder {
+            let parent = folder.join(key.rsplit_once('/').map_or("", |(parent, _)| parent));
+            let created = tokio::fs::DirBuilder::new().recursive(true).mode(0o700).create(parent).await;
+            created.map_err(|source| Error::Generic { store: "disk", source: source.into() })?;
+        }
+        self.replace(key, bytes).await
     }
 
     /// Sets the time of an object's last write, from which its retention runs. Only folders can do that.

@@ -8,6 +8,11 @@ use starling_protocol::keys::KeyRing;
 use starling_protocol::token::{self, Claims};
 use std::collections::BTreeMap;
 
+/// The API key of a request's valid bearer token.
+pub(super) fn request_key(state: &HttpState, headers: &HeaderMap) -> Option<String> {
+    Some(claims(headers, &BTreeMap::new(), &state.keys.get(), super::clock::now_s()).ok()??.iss)
+}
+
 /// Parses the query of a URL; of several equal names the first one counts.
 pub(crate) fn query(uri: &Uri) -> BTreeMap<String, String> {
     let pairs = axum::extract::Query::<Vec<(String, String)>>::try_from_uri(uri);

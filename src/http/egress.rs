@@ -167,7 +167,8 @@ async fn download(
     if grants.is_some_and(|grants| may_record_room(&grants, &info.room_name).is_err()) {
         return Refusal::Unknown("recording").response();
     }
-    let Some(ObjectPart { length, bytes }) = rooms.read_recording(&id, 0).await else {
+    let size = info.file_results.first().map_or(0, |file| file.size.unsigned_abs());
+    let Some(ObjectPart { length, bytes }) = rooms.read_recording(&id, size, 0).await else {
         return match info.status() {
             _ if info.file_results.is_empty() && (!info.stream_results.is_empty() || has_cuts(&info)) => {
                 Refusal::Unknown("recording")
@@ -181,7 +182,7 @@ async fn download(
     let file = Download { name: &name, length, content_type: content_type(&bytes), is_shown: true };
     file.answer(&method, &headers, move |at| {
         let (rooms, id) = (Arc::clone(&rooms), id.clone());
-        async move { rooms.read_recording(&id, at).await }
+        async move { rooms.read_recording(&id, length, at).await }
     })
 }
 

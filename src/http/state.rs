@@ -10,6 +10,7 @@ use super::rtc::connected_participants::{ConnectedParticipants, Registration};
 use super::rtc::websocket_handoff::HandoffQueue;
 use super::start_wait::StartWait;
 use crate::config::{Config, Upload};
+use crate::derived_keys::derive;
 use crate::room_backend::RoomBackend;
 use crate::stored_meetings::StoredMeetings;
 use metrics_exporter_prometheus::PrometheusHandle;
@@ -135,19 +136,27 @@ impl HttpState {
         storage: &Arc<Storage>,
         calls: Calls,
     ) -> JoinSet<()> {
-        let stored = self.meetings.stored.get_or_init(|| StoredMeetings::new(Arc::clone(cluster), Arc::clone(storage)));
+        let stored = self.meetings.stored.get_or_init(|| StoredMeetings::new(Arc::clone(cluster), storage));
         JoinSet::from_iter([Arc::clone(stored).run(calls)])
     }
 
-    /// The stored meetings, once this node has all of them.
+    /// The stored meetings, once this node has all of them and all withdrawn links.
     ///
     /// # Errors
     /// [`Refusal`] while the node starts or stops, and if neither the storage nor another node provides them.
     pub(super) async fn stored_meetings(&self) -> Result<&StoredMeetings, Refusal> {
-        self.services()?;
+        let rooms = &self.services()?.rooms;
         let stored = self.meetings.stored.get().ok_or(Refusal::Starting)?;
-        stored.complete().await?;
+        tokio::try_join!(stored.complete(), rooms.complete_revocations())?;
         Ok(stored)
+    }
+
+    /// The secret that signs a new link for a purpose. A link lasts as long as its key, so the request's own key is preferred.
+    ///
+    /// # Errors
+    /// [`Refusal`] without keys.
+    pub(super) fn link_secret(&self, request_key: Option<&str>, purpose: &str) -> Result<Secret, Refusal> {
+        Ok(derive(self.keys.get().for_link(request_key).ok_or(Refusal::Starting)?.reveal(), purpose))
     }
 
     /// Refuses new sessions from now on.

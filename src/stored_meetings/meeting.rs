@@ -54,6 +54,10 @@ impl StoredMeeting {
         self.origin.as_ref()?.owner.as_deref()
     }
 
+    pub(crate) fn title(&self) -> Option<&str> {
+        self.title.1.as_deref()
+    }
+
     pub(crate) fn created_ms(&self) -> i64 {
         self.origin.as_ref().map_or(0, |origin| origin.created_ms)
     }

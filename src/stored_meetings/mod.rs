@@ -26,7 +26,7 @@ pub(crate) fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHan
 pub(crate) struct StoredMeetings(Registry<MeetingTable>);
 
 impl StoredMeetings {
-    pub(crate) fn new(cluster: Arc<dyn ClusterHandle>, storage: Arc<Storage>) -> Arc<Self> {
+    pub(crate) fn new(cluster: Arc<dyn ClusterHandle>, storage: &Storage) -> Arc<Self> {
         Arc::new(Self(Registry::new(cluster, storage)))
     }
 
@@ -51,9 +51,19 @@ impl StoredMeetings {
 
     /// The meetings of a user, the newest first.
     pub(crate) fn of_owner(&self, owner: &str) -> Vec<StoredMeeting> {
-        let mut own: Vec<_> = self.0.table().meetings().filter(|it| it.owner() == Some(owner)).cloned().collect();
+        let mut own: Vec<_> = self.0.table().of_owner(owner).cloned().collect();
         own.sort_by_key(|meeting| std::cmp::Reverse(meeting.created_ms()));
         own
+    }
+
+    /// Up to `limit` wanted meetings whose rooms come after this name, in the order of the names.
+    pub(crate) fn page(
+        &self,
+        after: &str,
+        limit: usize,
+        is_wanted: impl Fn(&StoredMeeting) -> bool,
+    ) -> Vec<StoredMeeting> {
+        self.0.table().after(after).filter(|meeting| is_wanted(meeting)).take(limit).cloned().collect()
     }
 
     /// Changes a meeting on every node. If the room has none, it gets one with this origin.

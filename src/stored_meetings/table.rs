@@ -3,14 +3,16 @@
 use super::meeting::{Origin, StoredMeeting};
 use super::settings::Change;
 use starling_cluster::messaging::Topic;
-use starling_registry::{Table, Version};
-use std::collections::BTreeMap;
+use starling_registry::{Table, Version, all_but_latest};
+use std::borrow::Cow;
+use std::collections::{BTreeMap, BTreeSet};
 use std::hash::Hash;
+use std::ops::Bound;
 
 const DAY_MS: i64 = 24 * 3_600_000;
-const MEETINGS_MAX: usize = 10_000;
+const MEETINGS_MAX: usize = 200_000;
 /// So that people without a login cannot use up the meetings of users.
-const WITHOUT_OWNER_MAX: usize = 5_000;
+const WITHOUT_OWNER_MAX: usize = 120_000;
 const OF_ONE_OWNER_MAX: usize = 500;
 /// Interval at which the use of a meeting is recorded.
 pub(super) const USE_INTERVAL_MS: i64 = 30 * DAY_MS;
@@ -19,7 +21,7 @@ const UNUSED_MS: i64 = 400 * DAY_MS;
 /// Time for which a deletion is kept. A node that was down for longer brings the meeting back.
 const DELETION_MS: i64 = 90 * DAY_MS;
 /// Deletions that are kept; beyond them the oldest goes.
-const DELETIONS_MAX: usize = 10_000;
+const DELETIONS_MAX: usize = MEETINGS_MAX;
 
 /// Reason why a further meeting is not stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
@@ -34,15 +36,38 @@ pub(crate) enum TooManyMeetings {
 
 /// Meetings and deletions by room.
 #[derive(Debug, Default, PartialEq)]
-pub(crate) struct MeetingTable(BTreeMap<String, StoredMeeting>);
+pub(crate) struct MeetingTable {
+    entries: BTreeMap<String, Box<StoredMeeting>>,
+    /// The rooms of each owner's meetings.
+    by_owner: BTreeMap<Option<String>, BTreeSet<String>>,
+    /// Meetings, without the deletions.
+    count: usize,
+}
 
 impl MeetingTable {
     pub(super) fn get(&self, room: &str) -> Option<&StoredMeeting> {
-        self.0.get(room).filter(|meeting| meeting.origin.is_some())
+        self.entry(room).filter(|meeting| meeting.origin.is_some())
     }
 
-    pub(super) fn meetings(&self) -> impl Iterator<Item = &StoredMeeting> {
-        self.0.values().filter(|meeting| meeting.origin.is_some())
+    /// The meetings whose rooms come after this name, in the order of the names.
+    pub(super) fn after<'a>(&'a self, room: &str) -> impl Iterator<Item = &'a StoredMeeting> + use<'a> {
+        let entries = self.entries.range::<str, _>((Bound::Excluded(room), Bound::Unbounded));
+        entries.map(|(_, meeting)| &**meeting).filter(|meeting| meeting.origin.is_some())
+    }
+
+    pub(super) fn of_owner(&self, owner: &str) -> impl Iterator<Item = &StoredMeeting> {
+        self.by_owner.get(&Some(owner.to_owned())).into_iter().flatten().filter_map(|room| self.get(room))
+    }
+
+    fn take(&mut self, room: &str) -> Option<Box<StoredMeeting>> {
+        let meeting = self.entries.remove(room)?;
+        if let Some(Origin { owner, .. }) = &meeting.origin {
+            self.count -= 1;
+            if self.by_owner.get_mut(owner).is_some_and(|rooms| rooms.remove(room) && rooms.is_empty()) {
+                self.by_owner.remove(owner);
+            }
+        }
+        Some(meeting)
     }
 
     /// The meeting after a change. If the room has none, a new one with this origin.
@@ -57,7 +82,7 @@ impl MeetingTable {
             Some(meeting) => meeting.clone(),
             None => {
                 self.check_limits(origin.owner.as_deref())?;
-                StoredMeeting::new(room, self.0.get(room).map_or(0, |deleted| deleted.deleted_ms), Some(origin))
+                StoredMeeting::new(room, self.entry(room).map_or(0, |deleted| deleted.deleted_ms), Some(origin))
             }
         };
         meeting.apply(change, now);
@@ -66,15 +91,15 @@ impl MeetingTable {
 
     /// The entry that deletes the meeting of a room.
     pub(super) fn deletion(&self, room: &str, now_ms: i64) -> StoredMeeting {
-        StoredMeeting::new(room, self.0.get(room).map_or(now_ms, |known| now_ms.max(known.deleted_ms + 1)), None)
+        StoredMeeting::new(room, self.entry(room).map_or(now_ms, |known| now_ms.max(known.deleted_ms + 1)), None)
     }
 
     fn check_limits(&self, owner: Option<&str>) -> Result<(), TooManyMeetings> {
-        let of_owner = self.meetings().filter(|meeting| meeting.owner() == owner).count();
+        let of_owner = self.by_owner.get(&owner.map(str::to_owned)).map_or(0, BTreeSet::len);
         match owner {
             Some(_) if of_owner >= OF_ONE_OWNER_MAX => Err(TooManyMeetings::OfOwner),
             None if of_owner >= WITHOUT_OWNER_MAX => Err(TooManyMeetings::WithoutOwner),
-            _ if self.meetings().count() >= MEETINGS_MAX => Err(TooManyMeetings::OfCluster),
+            _ if self.count >= MEETINGS_MAX => Err(TooManyMeetings::OfCluster),
             _ => Ok(()),
         }
     }
@@ -85,10 +110,11 @@ impl Table for MeetingTable {
 
     const NAME: &str = "stored meetings";
     const TOPIC: Topic = Topic(0x0a00);
-    const KEY: &str = "meetings/meetings.json";
+    const KEY: &str = "meetings";
+    const LEGACY_FILE: &str = "meetings/meetings.json";
 
-    fn id(meeting: &StoredMeeting) -> &str {
-        &meeting.room
+    fn id(meeting: &StoredMeeting) -> Cow<'_, str> {
+        Cow::from(&meeting.room)
     }
 
     fn versions(meeting: &StoredMeeting) -> impl Hash {
@@ -103,26 +129,32 @@ impl Table for MeetingTable {
     }
 
     fn entries(&self) -> impl Iterator<Item = &StoredMeeting> {
-        self.0.values()
+        self.entries.values().map(Box::as_ref)
     }
 
-    fn merge(&mut self, entries: Vec<StoredMeeting>, now_ms: i64) -> bool {
-        let mut is_changed = false;
-        for entry in entries.into_iter().filter(|entry| !Self::has_expired(entry, now_ms)) {
-            let before = self.0.get(&entry.room).cloned();
-            let known = self.0.entry(entry.room.clone()).or_insert_with(|| entry.clone());
-            known.merge(entry);
-            is_changed |= before.as_ref() != Some(known);
+    fn entry(&self, room: &str) -> Option<&StoredMeeting> {
+        self.entries.get(room).map(Box::as_ref)
+    }
+
+    fn merge(&mut self, entry: StoredMeeting) {
+        let mut meeting = self.take(&entry.room).unwrap_or_else(|| Box::new(entry.clone()));
+        meeting.merge(entry);
+        if let Some(Origin { owner, .. }) = &meeting.origin {
+            self.count += 1;
+            self.by_owner.entry(owner.clone()).or_default().insert(meeting.room.clone());
         }
-        if is_changed {
-            let deletions = self.entries().filter(|entry| entry.origin.is_none());
-            let mut deleted_ms: Vec<i64> = deletions.map(|entry| entry.deleted_ms).collect();
-            deleted_ms.sort_unstable();
-            let kept_after = deleted_ms.iter().rev().nth(DELETIONS_MAX).copied().unwrap_or(0);
-            self.0
-                .retain(|_, it| !Self::has_expired(it, now_ms) && (it.origin.is_some() || it.deleted_ms > kept_after));
-        }
-        is_changed
+        self.entries.insert(meeting.room.clone(), meeting);
+    }
+
+    fn remove(&mut self, room: &str) {
+        self.take(room);
+    }
+
+    fn excess(&self) -> Vec<String> {
+        all_but_latest(
+            self.entries().filter(|it| it.origin.is_none()).map(|it| (it.deleted_ms, &it.room)),
+            DELETIONS_MAX,
+        )
     }
 }
 
@@ -139,7 +171,7 @@ mod tests {
 
     fn table(entries: impl IntoIterator<Item = StoredMeeting>) -> MeetingTable {
         let mut table = MeetingTable::default();
-        table.merge(entries.into_iter().collect(), 10);
+        entries.into_iter().for_each(|entry| table.merge(entry));
         table
     }
 
@@ -160,8 +192,9 @@ mod tests {
         let expected = Settings { title: Some("New".into()), has_waiting_room: true, waits_for_host: false, locks };
         for turn in 0..6 {
             changes.swap(turn % 2, turn % 2 + 1);
-            let mut merged = table(changes.clone());
-            assert!(!merged.merge(changes.to_vec(), 10));
+            let merged = table(changes.clone());
+            assert_eq!(merged, table(changes.iter().chain(&changes).cloned()));
+            assert_eq!((merged.count, merged.of_owner("ada").count(), merged.by_owner.len()), (1, 1, 1));
             let meeting = merged.get("a").unwrap();
             assert_eq!((meeting.owner(), &meeting.settings()), (Some("ada"), &expected));
         }
@@ -172,7 +205,7 @@ mod tests {
         let old = created("a", Some("ada"), 9, &Change { waits_for_host: Some(true), ..Change::default() });
         let deletion = table([old.clone()]).deletion("a", 5);
         let deleted = table([deletion.clone(), old.clone()]);
-        assert_eq!(deleted.get("a"), None);
+        assert_eq!((deleted.get("a"), deleted.count, deleted.by_owner.len()), (None, 0, 0));
         let new = deleted.changed("a", origin(Some("bob"), 6), &Change::default(), (6, 0)).unwrap();
         let merged = table([old.clone(), new, deletion, old]);
         assert_eq!(merged.get("a").map(|it| (it.owner(), it.settings())), Some((Some("bob"), Settings::default())));
@@ -200,9 +233,11 @@ mod tests {
     fn unused_meetings_without_an_owner_and_old_rooms_go() {
         let mut owned = created("owned", Some("ada"), 1, &Change::default());
         owned.rooms = (0..=ROOMS_MAX).map(|at| (format!("RM_{at}"), (at as i64, 0))).collect();
-        let mut table = table([owned, created("unused", None, 1, &Change::default())]);
-        table.merge(vec![created("used", None, UNUSED_MS, &Change::default())], UNUSED_MS + 1);
-        assert_eq!(table.meetings().map(|it| it.room.as_str()).collect::<Vec<_>>(), ["owned", "used"]);
+        let [unused, used] =
+            [("unused", 1), ("used", UNUSED_MS)].map(|(room, at)| created(room, None, at, &Change::default()));
+        let table = table([owned, unused, used]);
+        let kept = table.after("").filter(|meeting| !MeetingTable::has_expired(meeting, UNUSED_MS + 1));
+        assert_eq!(kept.map(|it| it.room.as_str()).collect::<Vec<_>>(), ["owned", "used"]);
         let rooms = &table.get("owned").unwrap().rooms;
         assert!(rooms.len() == ROOMS_MAX && !rooms.contains_key("RM_0"));
     }

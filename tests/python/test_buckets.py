@@ -55,6 +55,11 @@ def reported_rooms(node) -> list[str]:
     return [report["room"] for report in admin(node, "reports")["reports"]]
 
 
+def withdrawn_rooms(store) -> list[str]:
+    rows = [row for key in store.objects("live/tables/revocations/") for row in json.loads(store.read(key))]
+    return sorted({row["room"] for row in rows if row["link"] or row["links_until"]})
+
+
 def put_recording(store, recording: str) -> None:
     """Writes a finished recording, as a node that is gone has left it."""
     egress = {"egressId": recording, "roomName": "old", "status": "EGRESS_COMPLETE", "updatedAt": str(time.time_ns())}
@@ -87,7 +92,7 @@ def test_service_stores_serves_and_deletes_everything(store, room_name):
         links = [new_link(node, room) for room in ("first", "second", "kept")]
         for room, link in (("first", links[0]), ("second", links[1])):
             assert command(node, "meeting", "withdraw", room, link).returncode == 0
-            assert room.encode() in store.read("live/meetings/withdrawn.json")
+            assert room in withdrawn_rooms(store)
         with Session(node, token(room_name, "ada")):
             status, body, _ = ask(node, "/files?name=%C3%9Cbung%20%2B%201.bin", token(room_name, "ada"), LARGE)
             assert status == 201, body
@@ -101,7 +106,7 @@ def test_service_stores_serves_and_deletes_everything(store, room_name):
         assert ask(node, f"/files/{json.loads(body)['id']}", token(room_name, "bob"))[1] == LARGE
         until("the probe has deleted its objects", lambda: "which node composes" in node.tail(), LONG_S)
     with node_with(*store.args, *(word for name in ("upload", "report", "recording") for word in ("--set", f"{name}.keep=2s"))) as node:
-        lasting = {"live/meetings/withdrawn.json", "live/index/reports/scanned"}
+        lasting = {*store.objects("live/tables/revocations/"), "live/index/reports/scanned"}
         until("all expired objects are deleted", lambda: set(store.objects("live/")) == lasting, LONG_S)
         assert metric(node, "starling_storage_failures_total") == 0, node.tail()
 
@@ -112,7 +117,7 @@ def test_links_that_nodes_withdraw_at_the_same_time_are_all_stored(store):
         nodes, names = list(cluster.nodes.values()), [f"room-{number:02}" for number in range(12)]
         done = pool.map(lambda number: command(nodes[number % 3], "meeting", "withdraw", names[number]), range(12))
         assert [each.stderr for each in done if each.returncode] == []
-        until("all are stored", lambda: [each["room"] for each in json.loads(store.read("live/meetings/withdrawn.json"))] == names)
+        assert withdrawn_rooms(store) == names
 
 
 @pytest.mark.parametrize(("store", "verdict"), [("minio", "storage decides"), ("garage", "storage cannot decide")], indirect=["store"])
@@ -135,7 +140,7 @@ def test_withdrawal_is_acknowledged_only_when_it_is_stored(store):
         assert join(node, link)[0] == 410, "running nodes refuse the link anyway"
         store.server.refuses = lambda _: False
         assert command(node, "meeting", "withdraw", "board", link).returncode == 0
-        assert b"board" in store.read("live/meetings/withdrawn.json")
+        assert withdrawn_rooms(store) == ["board"]
 
 
 def test_settings_of_a_meeting_are_acknowledged_only_when_they_are_stored(store):

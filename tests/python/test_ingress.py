@@ -136,7 +136,7 @@ async def test_ten_bits_are_transcoded_the_audit_agrees_and_a_withdrawn_permissi
     with Cluster(ROOMY) as cluster:
         node = cluster.start("a")
         info = await create(node, room_name, "obs")
-        assert os.stat(f"{cluster.directory.name}/a/storage/ingress").st_mode & 0o77 == 0
+        assert os.stat(f"{cluster.directory.name}/a/tables.redb").st_mode & 0o77 == 0
         async with participants(node, room_name, True, "ada") as (ada,):
             with sender(f"{PLAIN} -pix_fmt yuv420p10le", f"{info.url}/{info.stream_key}/") as process:
                 # A difference is reported once two audits have found it.

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import time
 from pathlib import Path
 
 import pytest
@@ -116,3 +117,19 @@ async def test_a_running_recording_moves_off_a_recorder_node_that_stops(say, roo
         missing_s = sum(gap["to_us"] - gap["from_us"] for gap in manifest["gaps"]) / 1e6
         say(f"{manifest['duration_us'] / 1e6:.1f} s recorded, {missing_s:.2f} s missing")
         assert manifest["duration_us"] > 6e6 and missing_s < 1, manifest["gaps"]
+
+
+@pytest.mark.gate
+def test_a_cut_copy_of_a_recording_is_never_served():
+    video, bearer = bytes(range(251)) * 10_000, token("", "ops", {"roomJoin": False, "roomRecord": True})
+    egress = {"egressId": "EG_aaaaaaaaaaaa", "status": "EGRESS_COMPLETE", "updatedAt": str(time.time_ns()), "fileResults": [{"size": len(video)}]}
+    with cluster_of() as cluster:
+        for name, content in (("cut", video[: len(video) // 2]), ("whole", video)):
+            folder = Path(cluster.directory.name) / name / "recordings/EG_aaaaaaaaaaaa"
+            folder.mkdir(parents=True)
+            (folder / "egress.json").write_text(json.dumps({"stage": "copy", "egress": egress}))
+            (folder / "result").write_bytes(content)
+        assert ask(cluster.start("cut"), "/recordings/EG_aaaaaaaaaaaa", bearer)[0] == 503
+        cluster.start("whole")
+        cluster.await_all()
+        assert all(ask(node, "/recordings/EG_aaaaaaaaaaaa", bearer)[:2] == (200, video) for node in cluster.nodes.values())

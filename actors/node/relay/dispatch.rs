@@ -99,7 +99,7 @@ fn dispatch(rooms: &Rooms, dispatcher: &Dispatcher, inbound: IncomingMessage) {
         IncomingMessage { from, topic: wire::RELAY, body, reply: Some(reply) } => {
             dispatch_call(rooms, dispatcher, from, &body, reply);
         }
-        IncomingMessage { topic: REVOCATION, body, reply, .. } => answer(reply, rooms.revocations().serve(&body)),
+        IncomingMessage { topic: REVOCATION, .. } => rooms.revocations().serve(inbound),
         inbound => dispatcher.dispatch(inbound),
     }
 }

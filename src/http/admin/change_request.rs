@@ -4,6 +4,7 @@
 use super::authentication::{Administrator, Operator};
 use super::body::{DrainBody, read};
 use super::queries::drain_of;
+use crate::http::access::request_key;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use axum::body::Bytes;
@@ -21,6 +22,8 @@ pub(super) struct ChangeRequest<Body, Names = String> {
     pub(super) state: Arc<HttpState>,
     pub(super) target: Names,
     pub(super) body: Body,
+    /// The API key of its token; `None` for a login.
+    pub(super) key: Option<String>,
     administrator: Administrator,
 }
 
@@ -40,7 +43,7 @@ where
         let bytes = Bytes::from_request(Request::from_parts(parts, body), state).await;
         let bytes = bytes.map_err(IntoResponse::into_response)?;
         let body = read(&headers, &bytes).map_err(|refusal| refusal.response())?;
-        Ok(Self { state: Arc::clone(state), target, body, administrator })
+        Ok(Self { state: Arc::clone(state), target, body, key: request_key(state, &headers), administrator })
     }
 }
 

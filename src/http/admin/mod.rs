@@ -9,6 +9,7 @@ mod changes;
 pub(crate) mod live;
 mod live_feed;
 mod login;
+mod meetings;
 mod queries;
 pub(super) mod state;
 mod stream;
@@ -74,6 +75,8 @@ fn api() -> OpenApiRouter<Arc<HttpState>> {
         .routes(routes!(queries::recordings))
         .routes(routes!(queries::reports))
         .routes(routes!(queries::report))
+        .routes(routes!(meetings::meetings))
+        .routes(routes!(meetings::delete_meeting))
         .routes(routes!(changes::record))
         .routes(routes!(stream::stream))
         .routes(routes!(stream::link))

@@ -3,11 +3,9 @@
 use super::answer::{COMMON, answer};
 use super::body::{Empty, RecordingBody};
 use super::change_request::ChangeRequest;
-use crate::derived_keys::derive_all;
 use crate::http::clock;
 use crate::http::recording_link::{self, RECORDING_LINKS};
 use crate::http::refusal::Refusal;
-use crate::http::state::HttpState;
 use crate::http::watch::{find, is_served};
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
@@ -72,7 +70,7 @@ pub(super) async fn stream(change: ChangeRequest<StreamRequest>) -> Response {
         let request = change.body.egress_request(&change.target)?;
         let info = change.state.services()?.rooms.record_once(request).await?;
         change.record("stream", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
-        let watch_path = change.body.hls.then(|| watch_path(&change.state, &info.egress_id)).flatten();
+        let watch_path = change.body.hls.then(|| watch_path(&change, &info.egress_id)).flatten();
         Ok(StreamBody { stream: RecordingBody::of(info), watch_path })
     };
     answer(result.await)
@@ -86,14 +84,13 @@ pub(super) async fn link(change: ChangeRequest<Empty>) -> Response {
     let result = async {
         let info = find(&*change.state.services()?.rooms, &change.target).await?;
         info.filter(is_served).ok_or(Refusal::Unknown("stream"))?;
-        Ok(LinkBody { watch_path: watch_path(&change.state, &change.target).ok_or(Refusal::Starting)? })
+        Ok(LinkBody { watch_path: watch_path(&change, &change.target).ok_or(Refusal::Starting)? })
     };
     answer(result.await)
 }
 
-fn watch_path(state: &HttpState, id: &str) -> Option<String> {
+fn watch_path<Body>(change: &ChangeRequest<Body>, id: &str) -> Option<String> {
     let expires_at = u32::try_from(clock::now_s() + LINK_VALIDITY_S).unwrap_or(u32::MAX);
-    let keys = derive_all(&state.keys.get(), RECORDING_LINKS);
-    let (_, secret) = keys.first()?;
+    let secret = &change.state.link_secret(change.key.as_deref(), RECORDING_LINKS).ok()?;
     Some(format!("/w/{id}/{}", recording_link::encode(id, expires_at, secret)))
 }

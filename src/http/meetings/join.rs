@@ -71,6 +71,8 @@ pub(super) async fn join(
     let keys = state.keys.get();
     let (key, secret) = keys.first().ok_or(Refusal::Starting)?;
     let stored = state.stored_meetings().await?;
+    // A node that has just started may have learnt of a withdrawal only now.
+    let entitlement = self::entitlement(&state, &headers, &request.room, request.link.as_deref(), now)?;
     let meeting = stored.get(&request.room);
     let as_host = browser.map(|browser| browser.identity(Role::Host, secret));
     let role = role(&state, &request.room, &entitlement, meeting.as_ref(), as_host).await?;

@@ -3,11 +3,11 @@
 use super::join::check_link;
 use super::link::{MeetingLink, VALIDITY_MAX_S};
 use super::refusal::MeetingRefusal;
+use super::removal::withdraw_all;
 use super::role::Role;
 use super::settings::{self, Entry, SettingsRequest};
 use super::state::LINKS;
 use crate::config::MeetingAccess;
-use crate::derived_keys::derive_all;
 use crate::http::access::public_url;
 use crate::http::admin::{may_operate, read_json};
 use crate::http::refusal::Refusal;
@@ -80,7 +80,8 @@ pub(super) async fn create(
     // A link that is created right after all links of the room were withdrawn is valid.
     let created_at = clock::now_s().max(state.services()?.rooms.links_withdrawn_until(&room) + 1);
     let link = MeetingLink { created_at, validity_s, role, number: rand::rng().random_range(0..32) };
-    let path = link_path(&state, &room, &link)?;
+    let path = link_path(&state, &room, &link, access::request_key(&state, &headers).as_deref())?;
+    state.services()?.rooms.note_link(&room, created_at).await;
     tracing::info!(who, room, ?role, validity_s, "meeting link created");
     let url = format!("{}{path}", public_url(&state, &headers));
     let answer = json!({ "url": url, "path": path, "role": role, "expires_at": link.expires_at() });
@@ -93,10 +94,13 @@ pub(super) fn room_path(room: &str) -> String {
 }
 
 /// `/m/ROOM/LINK`.
-pub(super) fn link_path(state: &HttpState, room: &str, link: &MeetingLink) -> Result<String, Refusal> {
-    let keys = derive_all(&state.keys.get(), LINKS);
-    let (_, secret) = keys.first().ok_or(Refusal::Starting)?;
-    Ok(format!("{}/{}", room_path(room), link.encode(room, secret)))
+pub(super) fn link_path(
+    state: &HttpState,
+    room: &str,
+    link: &MeetingLink,
+    request_key: Option<&str>,
+) -> Result<String, Refusal> {
+    Ok(format!("{}/{}", room_path(room), link.encode(room, &state.link_secret(request_key, LINKS)?)))
 }
 
 /// `POST /meet/links/withdraw`: every node refuses the links from now on. Participants who are in the meeting stay.
@@ -130,14 +134,6 @@ async fn withdraw_one(state: &HttpState, room: &str, link: &str) -> Result<(), M
         Err(refusal) => return Err(refusal),
     }
     Ok(rooms.store_withdrawn_links().await.map_err(Refusal::from)?)
-}
-
-pub(super) async fn withdraw_all(state: &HttpState, room: &str) -> Result<(), Refusal> {
-    let rooms = &state.services()?.rooms;
-    // Links that were created in the second of the previous withdrawal are dated one second later.
-    let until = clock::now_s().max(rooms.links_withdrawn_until(room) + 1);
-    rooms.withdraw_links(Revocation::of_all_links(room, until, until + VALIDITY_MAX_S)).await?;
-    Ok(rooms.store_withdrawn_links().await?)
 }
 
 /// Checks that a request may manage the links of a room; returns the name of its sender. Hosts and applications send an

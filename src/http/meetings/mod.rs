@@ -15,6 +15,7 @@ mod openid;
 mod own_meetings;
 mod own_recordings;
 mod refusal;
+pub(super) mod removal;
 mod role;
 mod room;
 pub(super) mod running;

@@ -1,9 +1,10 @@
 //! `/meet/meetings`: the meetings of the user who has logged in.
 
 use super::link::{MeetingLink, VALIDITY_MAX_S};
-use super::links::{link_path, room_path, withdraw_all};
+use super::links::{link_path, room_path};
 use super::login::owner;
 use super::refusal::MeetingRefusal;
+use super::removal::delete_stored;
 use super::role::Role;
 use super::settings::{self, Entry, SettingsRequest, origin};
 use crate::config::MeetingAccess;
@@ -76,21 +77,9 @@ pub(super) async fn delete(
     headers: HeaderMap,
 ) -> Result<Response, MeetingRefusal> {
     let owner = owner(&state, &headers)?;
-    let stored = state.stored_meetings().await?;
-    let is_own = stored.get(&room).is_some_and(|meeting| meeting.owner() == Some(&owner));
-    if is_own {
-        // The links go first: without the meeting, they would lead past its waiting room.
-        withdraw_all(&state, &room).await?;
-        stored.delete(&room).await;
-        tracing::info!(owner, room, "meeting deleted");
-    }
-    // Also without a meeting: this may repeat a request that the storage failed.
-    stored.store().await.map_err(Refusal::from)?;
-    if is_own {
-        Ok(json(StatusCode::OK, &json!({ "done": "deleted" })))
-    } else {
-        Err(Refusal::Unknown("meeting").into())
-    }
+    delete_stored(&state, &room, |meeting| meeting.owner() == Some(&owner)).await?;
+    tracing::info!(owner, room, "meeting deleted");
+    Ok(json(StatusCode::OK, &json!({ "done": "deleted" })))
 }
 
 /// The meeting of a room, if it belongs to the user who has logged in.
@@ -144,5 +133,5 @@ fn guest_path(state: &HttpState, meeting: &StoredMeeting) -> Result<String, Refu
     };
     // Fewer links than these can be withdrawn one by one.
     let valid = (0..=u8::MAX).map(link).find(|link| !rooms.is_link_withdrawn(room, &link.id(), link.created_at));
-    link_path(state, room, &valid.ok_or(Refusal::Unknown("link that is not withdrawn"))?)
+    link_path(state, room, &valid.ok_or(Refusal::Unknown("link that is not withdrawn"))?, None)
 }

@@ -363,7 +363,7 @@ impl RoomBackend for FakeRooms {
         false
     }
 
-    fn read_recording<'a>(&'a self, id: &'a str, from: u64) -> BoxFuture<'a, Option<ObjectPart>> {
+    fn read_recording<'a>(&'a self, id: &'a str, _: u64, from: u64) -> BoxFuture<'a, Option<ObjectPart>> {
         let rest = usize::try_from(from).ok().and_then(|from| FILE.get(from..)).unwrap_or_default();
         // Like a disk that returns few bytes at a time.
         let bytes = rest[..rest.len().min(4)].into();
@@ -385,7 +385,7 @@ impl RoomBackend for FakeRooms {
     }
 
     fn read_file<'a>(&'a self, _: &'a ChatFile, from: u64) -> BoxFuture<'a, Option<ObjectPart>> {
-        self.read_recording("EG_old", from)
+        self.read_recording("EG_old", 0, from)
     }
 
     fn reports(&self) -> BoxFuture<'_, Result<Vec<Report>, Unavailable>> {
@@ -411,6 +411,14 @@ impl RoomBackend for FakeRooms {
     fn withdraw_links(&self, links: Revocation) -> BoxFuture<'_, Result<(), TooManyLinks>> {
         self.withdrawn.lock().expect("links").push(links);
         Box::pin(async { Ok(()) })
+    }
+
+    fn complete_revocations(&self) -> BoxFuture<'_, Result<(), Unavailable>> {
+        Box::pin(async { Ok(()) })
+    }
+
+    fn note_link<'a>(&'a self, _: &'a str, _: i64) -> BoxFuture<'a, ()> {
+        Box::pin(async {})
     }
 
     fn store_withdrawn_links(&self) -> BoxFuture<'_, Result<(), Unavailable>> {

@@ -64,16 +64,15 @@ fn is_link(state: &HttpState, link: &str, id: &str) -> bool {
 }
 
 /// The last part of a new link, and its expiry.
-fn new_link(state: &HttpState, id: &str, validity_s: i64) -> Result<(String, u32), Refusal> {
+fn new_link(state: &HttpState, id: &str, validity_s: i64, request_key: Option<&str>) -> Result<(String, u32), Refusal> {
     let expires_at = u32::try_from(clock::now_s() + validity_s).unwrap_or(u32::MAX);
-    let keys = derive_all(&state.keys.get(), RECORDING_LINKS);
-    let (_, secret) = keys.first().ok_or(Refusal::Starting)?;
+    let secret = &state.link_secret(request_key, RECORDING_LINKS)?;
     Ok((recording_link::encode(id, expires_at, secret), expires_at))
 }
 
 /// The path of the player of a recording, with a new link.
 pub(super) fn recording_path(state: &HttpState, id: &str) -> Result<String, Refusal> {
-    Ok(format!("/r/{id}/{}", new_link(state, id, VALIDITY_S)?.0))
+    Ok(format!("/r/{id}/{}", new_link(state, id, VALIDITY_S, None)?.0))
 }
 
 /// `POST /recordings/{id}/links`: `{"url": "https://…/r/ID/LINK", "path": "/r/ID/LINK", "expires_at": 1800000000}`, for a token that may
@@ -89,7 +88,7 @@ async fn create(
     let refused = |refusal: Refusal| refusal.response();
     let LinkRequest { expires_s } = read_json(&headers, &body).map_err(refused)?;
     let claims = access::claims(&headers, &query(&uri), &state.keys.get(), clock::now_s()).map_err(refused)?;
-    let grants = claims.ok_or_else(|| refused(Refusal::Permission))?.video;
+    let (grants, key) = claims.map(|it| (it.video, it.iss)).ok_or_else(|| refused(Refusal::Permission))?;
     if !grants.room_record {
         return Err(refused(Refusal::Grant { grant: "roomRecord" }));
     }
@@ -102,7 +101,7 @@ async fn create(
         let error = format!("expires_s is {validity_s}, but must be from 1 to {VALIDITY_MAX_S} (366 days)");
         return Err(refused(Refusal::Body(error)));
     }
-    let (link, expires_at) = new_link(&state, &id, validity_s).map_err(refused)?;
+    let (link, expires_at) = new_link(&state, &id, validity_s, Some(&key)).map_err(refused)?;
     let is_live = is_served(&recording);
     let path = format!("/{}/{id}/{link}", if is_live { "w" } else { "r" });
     tracing::info!(recording = id, room = recording.room_name, validity_s, "link to a recording created");

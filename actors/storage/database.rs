@@ -1,0 +1,247 @@
+//! The node's embedded database: tables of small rows in one file. A write returns once it is synced.
+
+use crate::failures::failure;
+use redb::backends::{FileBackend, InMemoryBackend};
+use redb::{Builder, Error, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition, TableError};
+use starling_runtime::calls::Unavailable;
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::os::unix::fs::OpenOptionsExt;
+use std::path::{Path, PathBuf};
+use std::sync::atomic::AtomicBool;
+use std::sync::{Arc, Mutex, PoisonError};
+
+const FILE: &str = "tables.redb";
+/// The file until it is a valid database.
+const NEW_FILE: &str = "tables.redb.new";
+/// An empty file by which a missing database differs from one that was never written.
+const MARKER_FILE: &str = "tables.created";
+/// A file that has failed its check. While it exists, tables are incomplete until they are restored.
+const DAMAGED_FILE: &str = "tables.redb.damaged";
+/// Names of the tables that have been restored since the damage.
+const RESTORED: &str = "restored";
+/// The owners of the tables keep them in memory, so the cache serves only writes.
+const CACHE_BYTES: usize = 4 << 20;
+
+/// A key, and its new value or `None` to delete it.
+pub type RowChange = (String, Option<Vec<u8>>);
+
+/// The database in a data directory. Cheap to clone.
+#[derive(Clone, Debug)]
+pub struct Database {
+    file: Arc<Mutex<DatabaseFile>>,
+    /// Whether this process has found an entry of any table anywhere. A source without any cannot replace a lost file.
+    pub has_entries: Arc<AtomicBool>,
+}
+
+#[derive(Debug)]
+struct DatabaseFile {
+    folder: PathBuf,
+    /// Closed after each failure, because redb then refuses all further use.
+    open: Option<redb::Database>,
+}
+
+impl Database {
+    /// The first write creates the file.
+    #[must_use]
+    pub fn new(folder: &Path) -> Self {
+        let file = Arc::new(Mutex::new(DatabaseFile { folder: folder.to_owned(), open: None }));
+        Self { file, has_entries: Arc::default() }
+    }
+
+    /// The values of a table, in the order of their keys.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    pub async fn read(&self, table: &'static str) -> Result<Vec<Vec<u8>>, Unavailable> {
+        self.run("read", move |file| file.read(table)).await
+    }
+
+    /// Applies all changes or none. Dropping the future does not cancel the write, so each table needs a single writer.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    pub async fn write(&self, table: &'static str, rows: Vec<RowChange>) -> Result<(), Unavailable> {
+        if rows.is_empty() { Ok(()) } else { self.run("write", move |file| file.write(table, &rows)).await }
+    }
+
+    /// Whether a table has lost its rows with a damaged or missing file.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    pub async fn has_lost(&self, table: &'static str) -> Result<bool, Unavailable> {
+        self.run("read", move |file| {
+            let is_restored = file.read(RESTORED)?.iter().any(|name| name == table.as_bytes());
+            Ok(!is_restored && file.folder.join(DAMAGED_FILE).try_exists()?)
+        })
+        .await
+    }
+
+    /// Records that a table has its rows again.
+    ///
+    /// # Errors
+    /// When the disk fails.
+    pub async fn set_restored(&self, table: &str) -> Result<(), Unavailable> {
+        self.write(RESTORED, vec![(table.into(), Some(table.into()))]).await
+    }
+
+    async fn run<T: Send + 'static>(
+        &self,
+        operation: &'static str,
+        work: impl FnOnce(&mut DatabaseFile) -> Result<T, Error> + Send + 'static,
+    ) -> Result<T, Unavailable> {
+        let file = Arc::clone(&self.file);
+        let done =
+            tokio::task::spawn_blocking(move || work(&mut file.lock().unwrap_or_else(PoisonError::into_inner))).await;
+        done.unwrap_or_else(|error| Err(io::Error::other(error).into()))
+            .map_err(|error| failure(operation, FILE, &error))
+    }
+}
+
+impl DatabaseFile {
+    fn read(&mut self, table: &str) -> Result<Vec<Vec<u8>>, Error> {
+        match self.take() {
+            Ok(None) => Ok(Vec::new()),
+            Ok(Some(database)) => values(&database, table).inspect(|_| self.open = Some(database)),
+            // Opening writes to the file, which a full or read-only disk refuses.
+            Err(Error::Io(_)) => values(&copy_in_memory(&self.folder.join(FILE))?, table),
+            Err(error) => Err(error),
+        }
+    }
+
+    fn write(&mut self, table: &str, rows: &[RowChange]) -> Result<(), Error> {
+        let database = self.take()?.map_or_else(|| self.create(), Ok)?;
+        commit(&database, table, rows).map(|()| self.open = Some(database))
+    }
+
+    /// The open database; `None` without a file. A damaged file is set aside.
+    fn take(&mut self) -> Result<Option<redb::Database>, Error> {
+        if self.open.is_some() {
+            return Ok(self.open.take());
+        }
+        let [path, aside, marker] = [FILE, DAMAGED_FILE, MARKER_FILE].map(|name| self.folder.join(name));
+        if path.try_exists()? {
+            match builder().open(&path).map_err(Error::from) {
+                Err(error) if is_damage(&error) => {
+                    fs::rename(&path, &aside)?;
+                    report_loss(&aside, &error.to_string());
+                }
+                opened => return opened.map(Some),
+            }
+        }
+        if marker.try_exists()? {
+            if aside.try_exists()? {
+                fs::remove_file(marker)?;
+            } else {
+                fs::rename(marker, &aside)?;
+                report_loss(&aside, "its file is missing");
+            }
+        }
+        Ok(None)
+    }
+
+    fn create(&self) -> Result<redb::Database, Error> {
+        let new = self.folder.join(NEW_FILE);
+        // Rows have secrets, such as stream keys.
+        let file = File::options().read(true).write(true).create(true).truncate(true).mode(0o600).open(&new)?;
+        let database = builder().create_with_backend(FileBackend::new(file))?;
+        fs::rename(new, self.folder.join(FILE))?;
+        File::open(&self.folder)?.sync_all()?;
+        File::create(self.folder.join(MARKER_FILE))?;
+        Ok(database)
+    }
+}
+
+fn report_loss(aside: &Path, error: &str) {
+    metrics::counter!("starling_storage_failures_total", "operation" => "read").increment(1);
+    tracing::error!(
+        file = %aside.display(),
+        error,
+        "the database is damaged. Other nodes or the bucket restore its tables. Without them, restore {FILE} from a backup or \
+         accept the loss, and then delete this file"
+    );
+}
+
+fn builder() -> Builder {
+    let mut builder = Builder::new();
+    builder.set_cache_size(CACHE_BYTES).set_check_integrity_on_open(true);
+    builder
+}
+
+fn is_damage(error: &Error) -> bool {
+    match error {
+        Error::Io(error) => matches!(error.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof),
+        other => matches!(other, Error::Corrupted(_) | Error::UpgradeRequired(_)),
+    }
+}
+
+fn copy_in_memory(path: &Path) -> Result<redb::Database, Error> {
+    let (bytes, memory) = (fs::read(path)?, InMemoryBackend::new());
+    if bytes.is_empty() {
+        return Err(Error::Corrupted("the file is empty".into()));
+    }
+    memory.set_len(bytes.len() as u64).and_then(|()| memory.write(0, &bytes)).map_err(io::Error::other)?;
+    Ok(builder().create_with_backend(memory)?)
+}
+
+fn definition(table: &str) -> TableDefinition<'_, &'static str, &'static [u8]> {
+    TableDefinition::new(table)
+}
+
+fn values(database: &redb::Database, table: &str) -> Result<Vec<Vec<u8>>, Error> {
+    match database.begin_read()?.open_table(definition(table)) {
+        Err(TableError::TableDoesNotExist(_)) => Ok(Vec::new()),
+        opened => opened?.iter()?.map(|row| Ok(row?.1.value().to_vec())).collect(),
+    }
+}
+
+fn commit(database: &redb::Database, table: &str, rows: &[RowChange]) -> Result<(), Error> {
+    let mut transaction = database.begin_write()?;
+    // With one phase, damage to the last commit would pass for an unfinished one, and be rolled back without a word.
+    transaction.set_two_phase_commit(true);
+    let mut table = transaction.open_table(definition(table))?;
+    for (key, value) in rows {
+        match value {
+            Some(value) => table.insert(key.as_str(), value.as_slice())?,
+            None => table.remove(key.as_str())?,
+        };
+    }
+    drop(table);
+    Ok(transaction.commit()?)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn a_damaged_file_gives_all_rows_or_reports_their_loss() {
+        let folder = std::env::temp_dir().join(format!("starling-database-{}", std::process::id()));
+        fs::create_dir_all(&folder).unwrap();
+        let (database, rows) = (Database::new(&folder), [1, 2, 3].map(|byte| vec![byte; 3_000]));
+        for row in &rows {
+            database.write("rows", vec![(row[0].to_string(), Some(row.clone()))]).await.unwrap();
+        }
+        // The file as a power loss leaves it.
+        let whole = fs::read(folder.join(FILE)).unwrap();
+        drop(database);
+        let used = (0..whole.len()).step_by(4_096).filter(|page| whole[*page] != 0);
+        let places = used.flat_map(|page| [page, page + 100]);
+        let flipped = places.map(|at| [&whole[..at], &[!whole[at]], &whole[at + 1..]].concat());
+        let cut = [0, 100, 4_096, whole.len() / 2, whole.len()].map(|length| whole[..length].to_vec());
+        let mut losses = 0;
+        for bytes in flipped.chain(cut) {
+            let _ = fs::remove_file(folder.join(DAMAGED_FILE));
+            fs::write(folder.join(FILE), &bytes).unwrap();
+            let read = Database::new(&folder).read("rows").await.unwrap();
+            let restarted = Database::new(&folder);
+            assert_eq!(restarted.has_lost("rows").await.unwrap(), read != rows);
+            assert!(read == rows || read.is_empty() && bytes != whole);
+            losses += usize::from(read.is_empty());
+            restarted.set_restored("rows").await.unwrap();
+            assert!(!restarted.has_lost("rows").await.unwrap());
+        }
+        assert!(losses >= 6, "{losses}");
+        fs::remove_dir_all(folder).unwrap();
+    }
+}

@@ -1,0 +1,37 @@
+//! Withdrawal of all links to a meeting, and its deletion by its owner or an operator.
+
+use super::link::VALIDITY_MAX_S;
+use crate::http::clock;
+use crate::http::refusal::Refusal;
+use crate::http::state::HttpState;
+use crate::stored_meetings::StoredMeeting;
+use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
+use starling_revocation::Revocation;
+
+pub(super) async fn withdraw_all(state: &HttpState, room: &str) -> Result<(), Refusal> {
+    let rooms = &state.services()?.rooms;
+    // Links that were created in the second of the previous withdrawal are dated one second later.
+    let until = clock::now_s().max(rooms.links_withdrawn_until(room) + 1);
+    // The link of a stored meeting has the date of its creation, by the clock of another node.
+    let until = until.max(state.stored_meetings().await?.get(room).map_or(0, |meeting| meeting.created_ms() / 1_000));
+    rooms.withdraw_links(Revocation::of_all_links(room, until, until + TOKEN_LEEWAY_SECONDS + VALIDITY_MAX_S)).await?;
+    Ok(rooms.store_withdrawn_links().await?)
+}
+
+/// Deletes a meeting with its links. One that the caller may not delete counts as unknown.
+pub(crate) async fn delete_stored(
+    state: &HttpState,
+    room: &str,
+    may_delete: impl Fn(&StoredMeeting) -> bool,
+) -> Result<(), Refusal> {
+    let stored = state.stored_meetings().await?;
+    let meeting = stored.get(room).filter(may_delete);
+    if meeting.is_some() {
+        // The links go first: without the meeting, they would lead past its waiting room.
+        withdraw_all(state, room).await?;
+        stored.delete(room).await;
+    }
+    // Also without a meeting: this may repeat a request that the storage failed.
+    stored.store().await?;
+    meeting.map(drop).ok_or(Refusal::Unknown("meeting"))
+}
