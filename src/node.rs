@@ -327,6 +327,9 @@ impl Node {
         if sends_last_webhooks && timeout(WEBHOOKS_STOP_TIMEOUT, self.webhook.flush()).await.is_err() {
             tracing::warn!(limit = ?WEBHOOKS_STOP_TIMEOUT, "webhooks were not delivered in time");
         }
+        if timeout(WEBHOOKS_STOP_TIMEOUT, self.webhook.store_events()).await.is_err() {
+            tracing::warn!(limit = ?WEBHOOKS_STOP_TIMEOUT, "undelivered webhooks were not stored in time");
+        }
         self.tasks.iter().for_each(JoinHandle::abort);
         self.cluster.leave().await;
         self.http_servers.stop().await;

@@ -2,10 +2,12 @@
 //! URL, so that a URL receives the events of a room in their order, and a slow one delays only itself.
 
 mod delivery;
+mod outbox;
 mod queue;
 mod receiver;
 mod send_queue;
 mod signature;
+mod stored_events;
 
 pub(crate) use receiver::{WebhookError, check_webhooks, is_https, url_problem};
 
@@ -24,6 +26,7 @@ use starling_webhooks::{EarlierEvents, OrderQuery, WebhookMessage};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
+use stored_events::StoredEvents;
 
 /// Interval at which a stopping node checks whether its events are sent.
 const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -46,16 +49,28 @@ pub(crate) struct WebhookSender {
     context: Arc<NodeContext>,
     /// Each queue has a task, which removes it once it is empty.
     queues: Mutex<BTreeMap<QueueKey, Queue>>,
+    stored: StoredEvents,
+    /// Start of this process, seconds since the epoch.
+    started_s: i64,
 }
 
 /// Sends events until the node stops.
 pub(crate) fn start(config: Webhook, keys: LiveSetting<KeyRing>, context: Arc<NodeContext>) -> Arc<WebhookSender> {
     let (config, messages) = (LiveSetting::new(config), context.webhooks.queue.take_receiver());
     let client = DeliveryClient::new(config.clone(), keys.clone());
-    let sender = Arc::new(WebhookSender { client, config, keys, context, queues: Mutex::default() });
+    let sender = Arc::new(WebhookSender {
+        client,
+        config,
+        keys,
+        context,
+        queues: Mutex::default(),
+        stored: StoredEvents::default(),
+        started_s: delivery::now_s(),
+    });
     if let Some(mut messages) = messages {
         let sender = Arc::clone(&sender);
         tokio::spawn(async move {
+            sender.restore_events().await;
             while let Some(message) = messages.recv().await {
                 sender.handle(message);
             }
@@ -79,6 +94,7 @@ impl WebhookSender {
         match message {
             WebhookMessage::Send { room, event } => self.add_event(room, &event),
             WebhookMessage::Stop { room_name, ids } => {
+                self.stored.change(|outbox| ids.iter().for_each(|id| outbox.remove(id)));
                 let mut queues = self.queues();
                 let of_room = queues.iter_mut().filter(|(key, _)| key.room_name == room_name);
                 of_room.for_each(|(_, queue)| queue.remove(&ids));
@@ -139,6 +155,7 @@ impl WebhookSender {
         let unwanted = all_urls.filter(|url| receivers.iter().all(|receiver| receiver.url != **url));
         unwanted.for_each(|url| self.context.webhook_delivered(room, &pending.id, url));
         for receiver in receivers.into_iter().filter(|receiver| !pending.delivered.contains(&receiver.url)) {
+            self.stored.change(|outbox| outbox.add(pending, &receiver.url));
             self.add(&QueueKey { room_name: room_name.clone(), receiver, is_aside: false }, entry.clone());
         }
     }
@@ -161,6 +178,7 @@ impl WebhookSender {
     /// Reports that an event needs no further attempt for a URL. URLs that a reload has added since do not get it, and must
     /// not keep it waiting.
     fn report_done(&self, Entry { room, event, .. }: &Entry, url: &str) {
+        self.stored.change(|outbox| outbox.done(&event.id, url));
         self.context.webhook_delivered(*room, &event.id, url);
         let config = self.config.get();
         for added in config.urls.iter().filter(|other| *other != url && !event.urls.contains(*other)) {

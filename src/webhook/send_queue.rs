@@ -52,7 +52,7 @@ impl WebhookSender {
         let (room_name, url) = (key.room_name.clone(), key.receiver.url.clone());
         let (created_ms, stage) = entry.event.rank();
         let query = OrderQuery { room_name, url, created_ms, stage };
-        let earlier = match is_expired(entry) {
+        let earlier = match self.is_expired(entry) {
             true => EarlierEvents::None,
             false => self.context.webhooks.earlier_events(&query, awaited_nodes).await,
         };
@@ -76,7 +76,7 @@ impl WebhookSender {
                     count("refused");
                     self.change(key, |queue| queue.taken(id))
                 }
-                Attempt::Failed(_, reason) if is_expired(entry) => {
+                Attempt::Failed(_, reason) if self.is_expired(entry) => {
                     tracing::warn!(reason, "a webhook was not delivered within an hour");
                     count("expired");
                     self.change(key, |queue| queue.discard(id))
@@ -103,10 +103,11 @@ impl WebhookSender {
         }
         self.add(&QueueKey { is_aside: true, ..key.clone() }, aside);
     }
-}
 
-fn is_expired(entry: &Entry) -> bool {
-    now_s() - entry.event.created_at > AGE_MAX_S
+    /// After a long power cut, the receiver may start later than this node.
+    fn is_expired(&self, entry: &Entry) -> bool {
+        now_s() - entry.event.created_at.max(self.started_s) > AGE_MAX_S
+    }
 }
 
 fn count(result: &'static str) {

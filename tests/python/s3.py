@@ -119,7 +119,10 @@ class Store:
         return self.client.get_object(Bucket=self.bucket, Key=key)["Body"].read()
 
     def unfinished_uploads(self) -> list[str]:
-        return [upload["Key"] for upload in self.client.list_multipart_uploads(Bucket=self.bucket).get("Uploads", [])]
+        try:
+            return [upload["Key"] for upload in self.client.list_multipart_uploads(Bucket=self.bucket).get("Uploads", [])]
+        except self.client.exceptions.NoSuchUpload:  # rclone's answer before its first upload
+            return []
 
 
 class Mock(Store):

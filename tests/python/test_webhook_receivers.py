@@ -66,10 +66,11 @@ def test_room_with_the_same_name_follows_its_predecessor(room_name, case):
         entry = cluster.nodes["one"]
 
         def create_on(host: str) -> str:
-            sid = call(entry, "CreateRoom", room_name)["sid"]
+            created = call(entry, "CreateRoom", room_name)
+            assert "sid" in created, created
             if rooms(entry)[room_name]["host"] != host:
                 move(entry, room_name, host)
-            return sid
+            return created["sid"]
 
         old = create_on("two")
         until("the room has started", lambda: webhooks.events)
