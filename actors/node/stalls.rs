@@ -12,7 +12,7 @@ const GAP_MAX: Duration = Duration::from_millis(250);
 /// Time after a stall in which links return and placement retires the replaced rooms.
 const DOUBT: Duration = Duration::from_secs(10);
 
-/// What the gaps between the beats have shown.
+/// The stalls and the timer lag of this process, measured by its beats.
 #[derive(Debug, Default)]
 pub(crate) struct Stalls {
     /// The latest beat and the end of the latest stall.

@@ -159,7 +159,7 @@ enum LegacyCall {
 #[derive(Debug, Default)]
 pub(crate) struct RevocationState {
     revocations: BTreeMap<String, Revocation>,
-    /// Those that withdraw links.
+    /// Number of revocations that withdraw links.
     withdrawals: usize,
 }
 
