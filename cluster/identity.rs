@@ -105,8 +105,15 @@ impl Identity {
         let path = folder.join(NODE_FILE);
         let saved = saved_node(&path, wanted.as_ref())?;
         let boot_id = BootId::after(saved.as_ref().map(|saved| saved.boot_id), now_ms);
+        // A known node also starts on a full or read-only disk, as long as its clock gives it a new boot id.
+        let is_known = saved.as_ref().is_some_and(|saved| saved.boot_id.number() < now_ms);
         let node_id = saved.map_or_else(|| wanted_or_random(wanted), |saved| saved.node_id);
-        write(&path, &NodeState { version: FILE_VERSION, node_id: node_id.clone(), boot_id })?;
+        match write(&path, &NodeState { version: FILE_VERSION, node_id: node_id.clone(), boot_id }) {
+            Err(IdentityError::Io { error, .. }) if is_known && is_disk_fault(&error) => {
+                tracing::error!(%error, "the data directory cannot be written")
+            }
+            written => written?,
+        }
         Ok(Self { node_id, boot_id, _lock: Some(lock) })
     }
 
@@ -125,6 +132,10 @@ impl Identity {
     pub fn member(&self) -> MemberId {
         MemberId { node_id: self.node_id.clone(), boot_id: self.boot_id }
     }
+}
+
+fn is_disk_fault(error: &std::io::Error) -> bool {
+    matches!(error.kind(), ErrorKind::StorageFull | ErrorKind::QuotaExceeded | ErrorKind::ReadOnlyFilesystem)
 }
 
 fn wanted_or_random(wanted: Option<NodeId>) -> NodeId {
@@ -154,7 +165,10 @@ fn check_node(state: NodeState, path: &Path) -> Result<NodeState, IdentityError>
 fn lock(folder: &Path) -> Result<File, IdentityError> {
     let path = folder.join(LOCK_FILE);
     let mut options = OpenOptions::new();
-    let file = options.create(true).truncate(false).write(true).open(&path).map_err(io(&path, "opened"))?;
+    let file = options.create(true).truncate(false).write(true).open(&path);
+    let file = file
+        .or_else(|error| if is_disk_fault(&error) { File::open(&path).or(Err(error)) } else { Err(error) })
+        .map_err(io(&path, "opened"))?;
     match file.try_lock() {
         Ok(()) => Ok(file),
         Err(TryLockError::WouldBlock) => Err(IdentityError::InUse { path: folder.to_owned() }),

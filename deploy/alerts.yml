@@ -125,6 +125,20 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} cannot {{ $labels.operation }} objects in its bucket or storage folder"
           description: "New recordings may be on its disk only. The log of the node has the cause"
+      - alert: StarlingTooFewCopies
+        expr: max without (instance, pod) (starling_storage_objects_at_risk{copies="1"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $value }} recordings, chat files or reports would be lost with one more disk"
+          description: "Add a node or free some space. `starling status` names them"
+      - alert: StarlingObjectsUnavailable
+        expr: max without (instance, pod) (starling_storage_objects_at_risk{copies="0"}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $value }} recordings, chat files or reports have no good copy"
+          description: "Start their nodes or restore a backup. `starling status` names them"
       # The autoscaler of Kubernetes ignores a difference of up to a tenth.
       - alert: StarlingNodesMissing
         expr: max by (pool) (starling_nodes_wanted) - max by (pool) (starling_nodes_running) > max by (pool) (starling_nodes_running) / 10

@@ -7,8 +7,8 @@ mod snapshot;
 pub use event::{MediaEvent, PeerEnd};
 pub use shedding::{Pressure, Shedding, VideoLimit};
 pub use snapshot::{
-    FeedbackCounts, KindCounts, LayerSnapshot, PeerActivity, PeerSnapshot, SubscriptionSnapshot, WorkerLoad,
-    WorkerSnapshot,
+    FeedbackCounts, KindCounts, LayerSnapshot, LinkSample, PeerActivity, PeerSnapshot, SubscriptionSnapshot,
+    WorkerLoad, WorkerSnapshot,
 };
 pub use starling_media_types::credit::Credit;
 pub(crate) use starling_media_types::credit::SenderWindow;
@@ -246,6 +246,11 @@ pub enum MediaCommand {
     },
     /// Sets how far video is reduced. It applies from each subscriber's next allocation on, and not to recorders or trunks.
     Shed(Shedding),
+    /// Replies with the last sample of each connected peer.
+    LinkSamples {
+        /// Receives them.
+        reply: oneshot::Sender<Vec<(PeerId, LinkSample)>>,
+    },
     /// Replies with the worker's counters and the state of every peer.
     Inspect {
         /// Receives the snapshot.

@@ -3,7 +3,7 @@
 use crate::key_flags::NoKey;
 use crate::operator_cli::Access;
 use crate::tls_client::{self, TlsError};
-use axum::body::{Body, to_bytes};
+use axum::body::{Body, HttpBody, to_bytes};
 use axum::http::{Method, Request, Uri, header};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
@@ -20,6 +20,7 @@ use tokio::time::timeout;
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 /// Longest accepted answer, bytes; that of a hundred nodes with ten thousand rooms is shorter.
 const ANSWER_BYTES_MAX: usize = 64 * 1024 * 1024;
+const JSON: &str = "application/json";
 /// Validity of the token of one request, seconds.
 const TOKEN_SECONDS: i64 = 60;
 
@@ -87,10 +88,25 @@ impl AdminClient {
         self.request(path, Some(body.to_string())).await
     }
 
+    /// Like [`Self::post`], without a time limit.
+    pub(crate) async fn post_patiently(&self, path: &str, body: &Value) -> Result<Value, AdminError> {
+        self.read_json(self.open(path, Some((JSON, body.to_string().into()))).await?).await
+    }
+
     async fn request(&self, path: &str, body: Option<String>) -> Result<Value, AdminError> {
-        let token = self.signer.as_ref().map(RequestSigner::token).transpose()?;
-        let answer = answer(&self.url, path, token.as_deref(), body);
+        let answer = async { self.read_json(self.open(path, body.map(|body| (JSON, body.into()))).await?).await };
         timeout(REQUEST_TIMEOUT, answer).await.map_err(|_| AdminError::Timeout { url: self.url.clone() })?
+    }
+
+    /// Sends a request, a `POST` if it has a content type and a body. Returns the body of a successful response.
+    pub(crate) async fn open(&self, path: &str, body: Option<(&str, Body)>) -> Result<Body, AdminError> {
+        let token = self.signer.as_ref().map(RequestSigner::token).transpose()?;
+        answer(&self.url, path, token.as_deref(), body).await
+    }
+
+    pub(crate) async fn read_json(&self, body: Body) -> Result<Value, AdminError> {
+        let body = to_bytes(body, ANSWER_BYTES_MAX).await.map_err(|_| AdminError::Body { url: self.url.clone() })?;
+        serde_json::from_slice(&body).map_err(|source| AdminError::Json { url: self.url.clone(), source })
     }
 }
 
@@ -117,7 +133,7 @@ impl RequestSigner {
     }
 }
 
-async fn answer(url: &str, path: &str, token: Option<&str>, body: Option<String>) -> Result<Value, AdminError> {
+async fn answer(url: &str, path: &str, token: Option<&str>, body: Option<(&str, Body)>) -> Result<Body, AdminError> {
     let wrong_url = || AdminError::Url(url.to_owned());
     let uri: Uri = url.parse().map_err(|_| wrong_url())?;
     let default_port = match uri.scheme_str() {
@@ -145,21 +161,22 @@ async fn answer(url: &str, path: &str, token: Option<&str>, body: Option<String>
     if let Some(token) = token {
         request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
     }
-    if let Some(body) = &body {
+    if let Some((content_type, body)) = &body {
+        request = request.header(header::CONTENT_TYPE, *content_type);
         // hyper's client adds no Content-Length.
-        let length = body.len();
-        request = request.header(header::CONTENT_TYPE, "application/json").header(header::CONTENT_LENGTH, length);
+        request = match body.size_hint().exact() {
+            Some(length) => request.header(header::CONTENT_LENGTH, length),
+            None => request.header(header::TRANSFER_ENCODING, "chunked"),
+        };
     }
-    let request = request.body(Body::from(body.unwrap_or_default())).map_err(|_| wrong_url())?;
+    let request = request.body(body.unwrap_or_default().1).map_err(|_| wrong_url())?;
     let response = sender.send_request(request).await.map_err(failed)?;
-    let status = response.status();
-    let body = to_bytes(Body::new(response.into_body()), ANSWER_BYTES_MAX).await;
-    let body = body.map_err(|_| AdminError::Body { url: url.to_owned() })?;
-    if !status.is_success() {
-        let text = String::from_utf8_lossy(&body).into_owned();
-        return Err(AdminError::Status { url: url.to_owned(), status: status.as_u16(), text });
+    let (status, body) = (response.status(), Body::new(response.into_body()));
+    if status.is_success() {
+        return Ok(body);
     }
-    serde_json::from_slice(&body).map_err(|source| AdminError::Json { url: url.to_owned(), source })
+    let text = String::from_utf8_lossy(&to_bytes(body, ANSWER_BYTES_MAX).await.unwrap_or_default()).into_owned();
+    Err(AdminError::Status { url: url.to_owned(), status: status.as_u16(), text })
 }
 
 /// Starts an HTTP client on a connection, which closes when the returned sender is dropped.

@@ -2,9 +2,11 @@
 //! because flags may contain secrets.
 
 use crate::autoscale::Autoscale;
+use crate::backup_command::BackupFile;
 use crate::key_flags::KeyFlags;
 use crate::load_test_command::LoadTest;
 use crate::meeting_command::MeetingCommand;
+use crate::object_commands::{EraseCommand, FileCommand, ReportCommand};
 use crate::operator_cli::{ApiFlags, Events, NodeCommand, ParticipantCommand, RoomCommand};
 use crate::recording_command::RecordingCommand;
 use crate::setup::Setup;
@@ -70,6 +72,25 @@ pub(crate) enum Command {
         #[command(subcommand)]
         command: RecordingCommand,
     },
+    /// List, show and delete the reports of past meetings.
+    Report {
+        #[command(subcommand)]
+        command: ReportCommand,
+    },
+    /// List and delete chat files.
+    File {
+        #[command(subcommand)]
+        command: FileCommand,
+    },
+    /// Erase a meeting or a person from every copy, and name what remains.
+    Erase {
+        #[command(subcommand)]
+        command: EraseCommand,
+    },
+    /// Write one archive with everything that a running cluster has stored.
+    Backup(BackupFile),
+    /// Merge such an archive into a running cluster of any size.
+    Restore(BackupFile),
     /// Start, list and stop live streams.
     Stream {
         #[command(subcommand)]

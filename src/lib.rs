@@ -4,6 +4,7 @@
 //! Start at [`Node`], which the binary and the tests run.
 
 mod audit;
+pub mod backup;
 mod capacity;
 mod cgroup;
 mod cluster;

@@ -2,13 +2,16 @@
 
 mod admin_client;
 mod autoscale;
+mod backup_command;
 mod cli;
 mod config_command;
 mod key_flags;
 mod large_room_tables;
+mod list_flags;
 mod livekit_flags;
 mod load_test_command;
 mod meeting_command;
+mod object_commands;
 mod open_files;
 mod operate_command;
 mod operator_cli;
@@ -20,6 +23,7 @@ mod recording_command;
 mod reload_command;
 mod setup;
 mod status_command;
+mod storage_status;
 mod stream_command;
 mod tls_client;
 mod token_command;
@@ -91,6 +95,11 @@ fn run(cli: Cli) -> Result<(), AnyError> {
         Command::Meeting { command } => meeting_command::run(&command, now_s),
         Command::Events(arguments) => query_command::events(&arguments, now_s),
         Command::Recording { command } => recording_command::run(&command, now_s),
+        Command::Report { command } => object_commands::report(&command, now_s),
+        Command::File { command } => object_commands::file(&command, now_s),
+        Command::Erase { command } => object_commands::erase(&command, now_s),
+        Command::Backup(arguments) => backup_command::backup(&arguments, now_s),
+        Command::Restore(arguments) => backup_command::restore(&arguments, now_s),
         Command::Stream { command } => stream_command::run(&command, now_s),
         Command::LoadTest(arguments) => load_test_command::run(&arguments),
         Command::PasswordHash => print_password_hash(),

@@ -1,10 +1,10 @@
 //! `starling meeting`: stored meetings and their links.
 
 use crate::admin_client::encode_segment;
+use crate::list_flags::all_pages;
 use crate::operate_command::{print_answer, run as request};
 use crate::operator_cli::ApiFlags;
-use crate::query_command::get;
-use crate::status_command::{list, table, text};
+use crate::status_command::{table, text};
 use clap::{Args, Subcommand};
 use serde_json::{Value, json};
 use starling::config::duration::from_flag;
@@ -123,8 +123,8 @@ pub(crate) fn run(command: &MeetingCommand, now_s: fn() -> i64) -> Result<(), An
         }
         MeetingCommand::List { search, older_than, flags } => {
             let before_ms = older_than.map_or(i64::MAX, |age| (now_s() * 1_000).saturating_sub(millis(age)));
-            let filter = format!("search={}&before_ms={before_ms}", encode_segment(search.as_deref().unwrap_or("")));
-            let meetings = all_pages(flags, now_s, &filter)?;
+            let filter = format!("&search={}&before_ms={before_ms}", encode_segment(search.as_deref().unwrap_or("")));
+            let meetings = all_pages(flags, now_s, "meetings", &filter, usize::MAX)?;
             let lines = table(&["ROOM", "CREATED", "OWNER", "TITLE"], meetings.iter().map(row).collect());
             print_answer(flags, &json!({ "meetings": meetings }), lines.trim_end());
         }
@@ -135,16 +135,6 @@ pub(crate) fn run(command: &MeetingCommand, now_s: fn() -> i64) -> Result<(), An
         }
     }
     Ok(())
-}
-
-fn all_pages(flags: &ApiFlags, now_s: fn() -> i64, filter: &str) -> Result<Vec<Value>, AnyError> {
-    let (mut meetings, mut next) = (Vec::new(), Some(String::new()));
-    while let Some(after) = next {
-        let page = get(flags, now_s, &format!("/admin/api/v1/meetings?{filter}&limit=1000&after={after}"))?;
-        meetings.extend_from_slice(list(&page["meetings"]));
-        next = page["next"].as_str().map(encode_segment);
-    }
-    Ok(meetings)
 }
 
 fn row(meeting: &Value) -> Vec<String> {

@@ -3,6 +3,7 @@
 
 use crate::capacity::{capacity, cores};
 use crate::cluster::{self, AdvertiseError, ClusterAddresses};
+use crate::config::fingerprints::fingerprints;
 use crate::config::{Config, ConfigError};
 use crate::fd_store::{FdStore, Inherited};
 use crate::http::HttpState;
@@ -178,6 +179,7 @@ impl Node {
             turn.serve(&cluster, &media.plane, urls_by_name(&config, certificates, https), &mut rooms_config)
         });
         let rooms = Rooms::start(rooms_config, media.plane.clone(), media.events, connection).await?;
+        rooms.settings.send_replace(fingerprints(&config));
         let webhook = webhook::start(config.webhook.clone(), state.keys.clone(), Arc::clone(rooms.context()));
         let ingress = RunningIngress::start(&state, rooms.clone(), calls.ingress, rtmp);
         let meeting_tasks = state.start_meetings(&rooms.context().cluster, &rooms.context().storage, calls.meetings);
@@ -269,6 +271,7 @@ impl Node {
     /// Adopts the changed settings that need no restart. `running` is the configuration of this node.
     pub fn reload(&self, running: &mut Config, new: &Config) -> ChangedSettings {
         let changed = adopt(running, new);
+        self.rooms.settings.send_replace(fingerprints(running));
         self.state.keys.set(running.keys.clone());
         self.state.admin.config.set(running.admin.clone());
         self.state.limits.set(running.limit.clone());

@@ -7,7 +7,6 @@ use crate::output::{print, println};
 use crate::status_command::{list, members_table, rooms_table, table, text};
 use serde_json::{Value, json};
 use starling::config::AdminRole;
-use starling_egress::PAUSED;
 use std::collections::BTreeSet;
 use std::time::Duration;
 
@@ -42,21 +41,6 @@ pub(crate) fn actors(
 
 pub(crate) fn rooms(flags: &ApiFlags, now_s: fn() -> i64) -> Result<(), AnyError> {
     print(flags, now_s, "/admin/api/v1/rooms", rooms_table)
-}
-
-pub(crate) fn recordings(flags: &ApiFlags, now_s: fn() -> i64) -> Result<(), AnyError> {
-    print(flags, now_s, "/admin/api/v1/recordings", |answer| {
-        let rows = list(&answer["recordings"]).iter().map(|one| {
-            let seconds = one["file"]["duration_ms"].as_i64().map_or(Value::Null, |ms| json!(ms / 1_000));
-            let state = if one["details"] == PAUSED { &one["details"] } else { &one["status"] };
-            let destination = |stream: &Value| format!("{} ({})", text(&stream["url"]), text(&stream["state"]));
-            let streams = json!(list(&one["streams"]).iter().map(destination).collect::<Vec<_>>().join(", "));
-            let output = if one["file"].is_null() && streams != "" { &streams } else { &one["file"]["name"] };
-            let cells = [&one["id"], &one["room"], state, &seconds, &one["file"]["bytes"], output];
-            cells.map(text).to_vec()
-        });
-        table(&["ID", "ROOM", "STATE", "SECONDS", "BYTES", "FILE"], rows.collect())
-    })
 }
 
 /// Prints one room and its participants.

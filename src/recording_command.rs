@@ -2,13 +2,14 @@
 //! machine.
 
 use crate::admin_client::encode_segment;
+use crate::list_flags::ListFlags;
 use crate::operate_command::post;
 use crate::operator_cli::ApiFlags;
 use crate::output::println;
-use crate::query_command;
-use crate::status_command::text;
+use crate::status_command::{list, text};
 use clap::{Args, Subcommand};
-use serde_json::Value;
+use serde_json::{Value, json};
+use starling_egress::PAUSED;
 use starling_recording::compose::{Canvas, Composition, Layout, compose};
 use starling_recording::remux::remux;
 use std::path::{Path, PathBuf};
@@ -16,7 +17,7 @@ use std::path::{Path, PathBuf};
 #[derive(Subcommand)]
 pub(crate) enum RecordingCommand {
     /// List the recordings of the cluster.
-    List(ApiFlags),
+    List(ListFlags),
     /// Start to record a room.
     Start {
         /// Name of the room.
@@ -66,7 +67,9 @@ pub(crate) fn run(command: &RecordingCommand, now_s: fn() -> i64) -> Result<(), 
         order(flags, &format!("recordings/{}/{what}", encode_segment(id)), &|_| format!("{id} {result}"))
     };
     match command {
-        RecordingCommand::List(flags) => query_command::recordings(flags, now_s),
+        RecordingCommand::List(flags) => {
+            flags.print(now_s, "recordings", &["ID", "ROOM", "STATE", "SECONDS", "BYTES", "FILE"], row)
+        }
         RecordingCommand::Start { room, flags } => {
             let words = |begun: &Value| format!("{room} is recorded as {}", text(&begun["id"]));
             order(flags, &format!("rooms/{}/record", encode_segment(room)), &words)
@@ -97,4 +100,14 @@ fn compose_here(folder: &Path, layout: Layout, size: Canvas) -> Result<(), AnyEr
     }
     println!("{}", video.path.display());
     Ok(())
+}
+
+fn row(one: &Value) -> Vec<String> {
+    let seconds = one["file"]["duration_ms"].as_i64().map_or(Value::Null, |ms| json!(ms / 1_000));
+    let state = if one["details"] == PAUSED { &one["details"] } else { &one["status"] };
+    let destination = |stream: &Value| format!("{} ({})", text(&stream["url"]), text(&stream["state"]));
+    let streams = json!(list(&one["streams"]).iter().map(destination).collect::<Vec<_>>().join(", "));
+    let output = if one["file"].is_null() && streams != "" { &streams } else { &one["file"]["name"] };
+    let cells = [&one["id"], &one["room"], state, &seconds, &one["file"]["bytes"], output];
+    cells.map(text).to_vec()
 }

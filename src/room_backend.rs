@@ -8,12 +8,13 @@ use starling_node::{
     MovedRoom, NodeAnswer, NodeCall, OperatorError, ParticipantQuality, RoomAnswer, RoomCall, Rooms, Transfer,
     TransferError, Unavailable,
 };
+use starling_objects::{ChatFile, FileBody, FileError, NewFile, Report};
 use starling_protocol::livekit as lk;
 use starling_protocol::response::EncodedResponse;
 use starling_revocation::{Revocation, TooManyLinks};
 use starling_rooms::{RelocateError, Session, SessionError, SessionInput, SessionOutput, Successor};
 use starling_runtime::journal::{EventFacts, EventKind};
-use starling_storage::{ChatFile, FileBody, FileError, NewFile, ObjectPart, Report};
+use starling_storage::ObjectPart;
 use std::collections::BTreeMap;
 use std::pin::Pin;
 use tokio::sync::mpsc;
@@ -169,13 +170,11 @@ room_backend! {
             rooms.store_file(new, body).await;
         /// Finds a chat file of a room.
         fn find_file(room: &'a str, id: &'a str) -> Result<Option<ChatFile>, Unavailable> =
-            rooms.storage().find_file(room, id).await;
+            rooms.objects().find_file(room, id).await;
         /// Part of a chat file, from an offset on.
-        fn read_file(file: &'a ChatFile, from: u64) -> Option<ObjectPart> = rooms.storage().read_file(file, from).await;
-        /// Reports of the rooms that ended last.
-        fn reports() -> Result<Vec<Report>, Unavailable> = rooms.storage().reports().await;
+        fn read_file(file: &'a ChatFile, from: u64) -> Option<ObjectPart> = rooms.objects().read_file(file, from).await;
         /// Report of one room.
-        fn report(sid: &'a str) -> Result<Option<Report>, Unavailable> = rooms.storage().report(sid).await;
+        fn report(sid: &'a str) -> Result<Option<Report>, Unavailable> = rooms.objects().report(sid).await;
         /// Withdraws meeting links on every node.
         fn withdraw_links(links: Revocation) -> Result<(), TooManyLinks> = rooms.revocations().withdraw(links).await;
         /// Waits until this node knows all withdrawn links.
@@ -191,6 +190,8 @@ room_backend! {
     }
     /// Whether viewers of HLS need no link.
     fn is_hls_public() -> bool = rooms.egress().is_hls_public();
+    /// All services of this node, for its stored data.
+    fn node() -> Option<&Rooms> = Some(rooms);
     /// The agent service of this node.
     fn agents() -> Option<Agents> = Some(rooms.agents().clone());
     /// Whether a meeting link was withdrawn: this one, or those of its room that were created by that time.

@@ -10,11 +10,12 @@ use starling_core::{
 use starling_egress::{CaptureLimits, EgressConfig, Retention};
 use starling_media::codec::PlayoutDelay;
 use starling_node::NodeConfig;
+use starling_objects::{ObjectsConfig, UploadLimits};
 use starling_protocol::keys::KeyRing;
 use starling_protocol::livekit as lk;
 use starling_protocol::token::{Claims, sign};
 use starling_runtime::live_setting::LiveSetting;
-use starling_storage::{StorageConfig, StorageLocation, UploadLimits};
+use starling_storage::StorageConfig;
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -128,12 +129,7 @@ pub fn rooms_config(
     rooms.rebalance_percent = config.cluster.rebalance_percent;
     (rooms.handover, rooms.takeover) = (config.cluster.handover, config.cluster.takeover);
     let directory = storage_directory(config);
-    let location = match (config.storage.as_str(), &directory) {
-        ("", Some(directory)) => StorageLocation::Folder(directory.join(starling_storage::FOLDER)),
-        ("", None) => StorageLocation::None,
-        (url, _) => StorageLocation::Bucket(url.to_owned()),
-    };
-    let folder = directory.map(|directory| directory.join("recordings"));
+    let folder = directory.as_ref().map(|directory| directory.join("recordings"));
     let capture = CaptureLimits {
         recordings: config.recording.max_captures as usize,
         free_bytes: u64::from(config.recording.min_free_mb) * 1_000_000,
@@ -161,8 +157,10 @@ pub fn rooms_config(
         is_hls_public: config.egress.public_hls,
     };
     let data_dir = crate::cluster::data_dir(config);
-    let storage = StorageConfig { location, data_dir, uploads, keep_reports: config.report.keep };
-    Ok(NodeConfig { rooms, egress, storage, issuer: None })
+    let storage =
+        StorageConfig { bucket: Some(config.storage.clone()).filter(|url| !url.is_empty()), data_dir, directory };
+    let objects = ObjectsConfig { uploads, keep_reports: config.report.keep, keep_recordings: config.recording.keep };
+    Ok(NodeConfig { rooms, egress, storage, objects, issuer: None })
 }
 
 /// Directory for recordings and objects: the data directory, or a temporary one in development mode.

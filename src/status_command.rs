@@ -4,6 +4,7 @@ use crate::admin_client::{AdminClient, AdminError};
 use crate::large_room_tables::{large_rooms, nodes_and_trunks};
 use crate::operator_cli::ApiFlags;
 use crate::output::{print, println};
+use crate::storage_status;
 use serde_json::Value;
 use starling::config::AdminRole;
 
@@ -23,15 +24,20 @@ pub(crate) fn run(arguments: &ApiFlags, now_s: fn() -> i64) -> Result<(), Box<dy
         let trunks = if has_large_rooms { client.get("/admin/api/v1/trunks").await? } else { Value::Null };
         Ok::<_, AdminError>((cluster, rooms, scaling, trunks))
     })?;
+    let request = |path| storage_status::request(&client, path);
+    let (storage, settings) =
+        runtime.block_on(async { tokio::join!(request("/admin/api/v1/storage"), request("/admin/api/v1/settings")) });
     if arguments.json {
         let mut all = serde_json::json!({ "cluster": cluster, "rooms": rooms, "scaling": scaling });
-        if !trunks.is_null() {
-            all["trunks"] = trunks;
+        for (name, part) in [("trunks", trunks), ("storage", storage), ("settings", settings)] {
+            if !part.is_null() {
+                all[name] = part;
+            }
         }
         println!("{all}");
     } else {
         print!("{}\n{}{}", members_table(&cluster), pools_table(&scaling), rooms_table(&rooms));
-        print!("{}", nodes_and_trunks(&rooms, &trunks));
+        print!("{}{}", nodes_and_trunks(&rooms, &trunks), storage_status::lines(&storage, &settings));
     }
     Ok(())
 }

@@ -43,7 +43,7 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it.
-const CRATES: [(&str, &str); 31] = [
+const CRATES: [(&str, &str); 32] = [
     ("protocol", ""),
     ("cluster/types", "protocol"),
     ("cluster/heartbeats", "cluster-types"),
@@ -61,18 +61,19 @@ const CRATES: [(&str, &str); 31] = [
     ("actors/core", "actor-types cluster-types media-types meeting placement protocol recording"),
     ("actors/runtime", "actor-types cluster protocol"),
     ("actors/certificates", "cluster protocol runtime"),
-    ("actors/storage", "actor-types certificates cluster placement runtime"),
+    ("actors/storage", "actor-types certificates runtime"),
     ("actors/registry", "cluster runtime storage"),
+    ("actors/objects", "actor-types cluster placement protocol registry runtime storage"),
     ("actors/revocation", "cluster protocol registry runtime storage"),
     ("actors/webhooks", "cluster core media-types runtime"),
     ("actors/trunks", "cluster media runtime"),
-    ("actors/rooms", "cluster core media meeting placement protocol runtime storage trunks webhooks"),
+    ("actors/rooms", "cluster core media meeting objects placement protocol runtime storage trunks webhooks"),
     ("actors/streams", "certificates live recording runtime"),
-    ("actors/egress", "cluster core live media placement protocol recording rooms runtime storage streams"),
+    ("actors/egress", "cluster core live media objects placement protocol recording rooms runtime storage streams"),
     ("actors/agents", "cluster core media protocol rooms runtime"),
     (
         "actors/node",
-        "agents certificates cluster core egress media meeting placement protocol revocation rooms runtime storage trunks",
+        "agents certificates cluster core egress media meeting objects placement protocol revocation rooms runtime storage trunks",
     ),
     ("chaos/client", "media protocol"),
     ("chaos/load", "certificates client protocol"),
@@ -109,7 +110,7 @@ const STATE_MACHINES: [&str; 11] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 56] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 58] = [
     ("protocol", &["starling_"]),
     ("cluster/types", EFFECTS),
     ("cluster/heartbeats", EFFECTS),
@@ -118,6 +119,7 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 56] = [
     ("actors/core", EFFECTS),
     ("actors/scaling", EFFECTS),
     ("actors/registry", &["axum", "starling_rooms::"]),
+    ("actors/objects", &["axum", "starling_rooms::"]),
     ("actors/revocation", &["axum", "starling_rooms::"]),
     ("actors/webhooks", &["axum", "starling_rooms::"]),
     ("actors/trunks", &["starling_media::packet", "starling_rooms::"]),
@@ -165,6 +167,7 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 56] = [
     ("chaos/invariant", &["std::process", "tokio::process"]),
     ("chaos/report", &["std::process", "tokio::process"]),
     ("chaos/sim", &[]),
+    ("chaos/disks", &[]),
     ("chaos/bench", &[]),
     ("deploy", &[]),
 ];
@@ -233,7 +236,8 @@ fn the_room_core_cannot_reach_a_runtime() {
 
 #[test]
 fn no_circle_of_modules_exceeds_five_files() {
-    let manifests = ["Cargo.toml", "chaos/Cargo.toml", "chaos/sim/Cargo.toml", "chaos/bench/Cargo.toml"];
+    let manifests =
+        ["Cargo.toml", "chaos/Cargo.toml", "chaos/sim/Cargo.toml", "chaos/disks/Cargo.toml", "chaos/bench/Cargo.toml"];
     let others = CRATES.iter().filter(|(folder, _)| *folder != ".").map(|(folder, _)| format!("{folder}/Cargo.toml"));
     let crates: Vec<PathBuf> =
         manifests.into_iter().map(str::to_owned).chain(others).map(|path| root().join(path)).collect();

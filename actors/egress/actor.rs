@@ -1,11 +1,13 @@
 //! The actor of the egress service: passes messages to [`EgressState`], and carries out the effects that it returns.
 
+use crate::archive;
 use crate::config::EgressConfig;
 use crate::disk_store::DiskStore;
 use crate::live::Composer;
 use crate::message::{EgressEvent, EgressMessage, EgressQuery, EgressRequest};
 use crate::progress::RecordingWork;
 use crate::recorder::RecorderMessage;
+use crate::recorder::log::LogError;
 use crate::recording::Recording;
 use crate::service::{EgressService, Recorder, now_ns};
 use crate::shared_store::FirstScan;
@@ -36,6 +38,7 @@ pub(crate) struct EgressActor;
 pub(crate) struct EgressArguments {
     pub shared: Arc<NodeContext>,
     pub config: EgressConfig,
+    pub disk_store: Option<DiskStore>,
     pub composer: Arc<Composer>,
     pub first_scan: watch::Sender<FirstScan>,
 }
@@ -52,16 +55,14 @@ impl Actor for EgressActor {
     ) -> Result<EgressService, ActorProcessingErr> {
         let EgressArguments {
             shared,
-            config: EgressConfig { folder, capture, retention, delivery, .. },
+            config: EgressConfig { capture, retention, delivery, .. },
             composer,
             first_scan,
+            disk_store,
         } = arguments;
-        let disk_store = folder.map(DiskStore::new);
         let mut state = EgressState::default();
         if let Some(disk_store) = disk_store.clone() {
-            let (recordings, tombstones) =
-                tokio::task::spawn_blocking(move || (disk_store.load(), disk_store.load_tombstones())).await?;
-            state.load(recordings, tombstones, now_ns());
+            state.load(archive::load(Arc::clone(&shared.objects), disk_store, myself.clone()).await?, now_ns());
         }
         myself.send_interval(TICK_INTERVAL, || EgressMessage::Tick);
         myself.send_interval(ROUND_TRIPS_INTERVAL, || EgressMessage::MeasureRoundTrips);
@@ -80,6 +81,7 @@ impl Actor for EgressActor {
             state,
             recorders: BTreeMap::new(),
             is_replicating: false,
+            is_archiving: false,
             shutdown_reply: None,
         })
     }
@@ -103,6 +105,9 @@ impl Actor for EgressActor {
         service: &mut EgressService,
     ) -> Result<(), ActorProcessingErr> {
         if let SupervisionEvent::ActorFailed(cell, error) = event {
+            if let (Some(LogError::Disk(_)), Some(disk_store)) = (error.downcast_ref(), &service.disk_store) {
+                disk_store.write_failed();
+            }
             service.recorder_failed(cell.get_id(), &error.to_string());
             service.perform_effects(&myself).await;
         }
@@ -115,7 +120,13 @@ impl EgressService {
         let now_ns = now_ns();
         match message {
             EgressMessage::Room(command) => self.handle_command(command, now_ns),
-            EgressMessage::Event(event) => self.handle_event(event, now_ns),
+            EgressMessage::Event(event) => {
+                let has_file = matches!(event, EgressEvent::Composed { .. } | EgressEvent::Delivered { .. });
+                self.handle_event(event, now_ns);
+                if has_file {
+                    self.archive(myself);
+                }
+            }
             EgressMessage::Request { request, reply } => respond(reply, self.handle_request(request, now_ns)),
             EgressMessage::Query(query) => self.answer_query(query),
             EgressMessage::Tick => self.tick(now_ns, myself),
@@ -181,7 +192,9 @@ impl EgressService {
                 if let Err(error) = &result {
                     tracing::warn!(recording = id, %error, "recording not composed");
                 }
-                state.composed(&id, result, now_ns);
+                // After a disk has filled up, the next attempt is on another node.
+                self.state.slots = self.slots();
+                self.state.composed(&id, result, now_ns);
             }
             EgressEvent::StreamUpdated { id, update } => state.stream_updated(&id, update, now_ns),
             EgressEvent::Delivered { id, result } => state.delivered(&id, result, now_ns),
@@ -190,14 +203,19 @@ impl EgressService {
             EgressEvent::ResultDelivered { id } => state.result_delivered(&id),
             EgressEvent::SearchFinished { id, is_elsewhere } => state.search_finished(&id, is_elsewhere, now_ns),
             EgressEvent::StatusReceived { id, egress } => state.status_received(&id, egress.map(|egress| *egress)),
-            EgressEvent::CaptureNotDeleted { id } => state.capture_not_deleted(&id),
-            EgressEvent::TombstonesNotSent { member } => state.tombstones.not_sent(&member),
+            EgressEvent::CaptureDeleted { id, is_done } => state.capture_deleted(&id, is_done),
+            EgressEvent::ArchivedLoaded { recordings } => state.load_archived(recordings),
+            EgressEvent::Archived { versions } => {
+                self.is_archiving = false;
+                versions.iter().for_each(|(id, updated_at)| state.archived(id, *updated_at));
+            }
             EgressEvent::Replicated { complete } => {
                 self.is_replicating = false;
                 complete.into_iter().for_each(|(id, updated_at, node)| state.replicated(&id, updated_at, node));
             }
             EgressEvent::DiskUsageMeasured { disk_usage } => {
-                state.apply_retention(&self.retention, &disk_usage, now_ns);
+                let excess = state.apply_retention(&self.retention, &disk_usage, now_ns);
+                self.free_space(excess, &disk_usage);
             }
             EgressEvent::SharedStoreScanned { found, is_leader } => {
                 state.merge_shared_store(found, is_leader, now_ns);
@@ -218,22 +236,13 @@ impl EgressService {
             EgressRequest::CompositionResult { egress } => state.composition_result(*egress, now_ns),
             EgressRequest::Stopped { id } => state.stop_copy(&id, now_ns),
             EgressRequest::Retry { id } => state.retry(&id, now_ns),
-            EgressRequest::Delete { id } => state.delete(&id, now_ns),
-            EgressRequest::DeleteAll { ids } => {
-                for id in ids {
-                    state.delete(&id, now_ns);
-                }
-                true
-            }
         }
     }
 
     fn answer_query(&self, query: EgressQuery) {
         let recordings = self.state.recordings();
         match query {
-            EgressQuery::List { reply } => {
-                respond(reply, recordings.values().map(|recording| recording.egress.clone()).collect())
-            }
+            EgressQuery::List { reply } => respond(reply, self.state.listed(now_ns())),
             EgressQuery::Work { reply } => {
                 // Released nodes know no other kind of work.
                 let streams = self.composer.streams.reservations().into_iter();
@@ -262,7 +271,7 @@ impl EgressService {
         self.composer.expire();
         let (living, composing) = self.members();
         self.state.update_members(&living, now_ns);
-        self.state.send_tombstones(&living.into_iter().filter(|member| *member != self.shared.me).collect());
+        self.follow_catalog();
         self.state.offer_compositions(&composing);
         self.state.leave_log_nodes(&self.replaceable_log_nodes());
         let capture_slots = u32::try_from(self.capture.recordings).unwrap_or(u32::MAX);
@@ -274,6 +283,7 @@ impl EgressService {
         });
         self.replicate(myself);
         self.upload_to_shared_store();
+        self.archive(myself);
     }
 
     /// All living nodes, and the other nodes that compose.
@@ -288,9 +298,9 @@ impl EgressService {
         (view.living().map(|member| member.id.clone()).collect(), composing)
     }
 
-    /// Compositions that may run at the same time: one, if this node has the role `transcode` and a disk store.
+    /// Compositions that may run at the same time: one, if this node has the role `transcode` and a disk with space.
     fn slots(&self) -> usize {
-        usize::from(self.disk_store.is_some() && self.has_role(Role::Transcode))
+        usize::from(self.has_role(Role::Transcode) && self.disk_store.as_ref().is_some_and(DiskStore::is_writable))
     }
 
     /// Sends a message to all recorders of a room.

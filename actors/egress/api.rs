@@ -6,30 +6,29 @@ use crate::disk_store::DiskStore;
 use crate::hls::Followed;
 use crate::live::Composer;
 use crate::message::{EgressMessage, EgressQuery};
-use crate::node_calls::{call_living_node, call_node, list_recordings, try_call_node};
+use crate::node_calls::is_older;
+use crate::node_calls::{call_living_node, call_node, try_call_node};
 use crate::progress::RecordingWork;
 use crate::recorder::RecorderMessage;
-use crate::shared_store::{FirstScan, delete_objects, read_result};
+use crate::replication::replicate_to;
+use crate::shared_store::{FirstScan, read_result};
 use crate::wire::{EgressAnswer, EgressCall};
-use futures_util::future::{join_all, try_join_all};
+use futures_util::future::join_all;
 use ractor::{Actor, ActorRef, SpawnErr};
+use starling_cluster::member::MemberId;
 use starling_core::{CallRefusal, Plan, PlanError};
-use starling_protocol::livekit as lk;
+use starling_objects::Entry;
 use starling_protocol::livekit::EgressStatus;
 use starling_rooms::NodeContext;
 use starling_runtime::address::AddressRefused;
 use starling_runtime::calls::{Unavailable, ask, ask_within};
 use starling_runtime::inspection::{ACTOR_ANSWER_TIMEOUT, InspectedActor};
 use starling_runtime::node_calls::other_nodes;
-use starling_storage::{ObjectPart, check_host, failure};
+use starling_storage::{ObjectPart, check_host};
 use starling_streams::{Streams, StreamsConfig};
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::watch;
-
-/// Time for which a list waits for the first scan of the shared store.
-const FIRST_SCAN_WAIT: Duration = Duration::from_secs(3);
 
 /// Filter of a list; a recording must match all fields.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -40,6 +39,8 @@ pub struct EgressFilter {
     pub id: String,
     /// Only recordings that have not ended.
     pub active: bool,
+    /// Only recordings that the catalog of objects may lack.
+    pub skips_archive: bool,
 }
 
 /// Reasons for which a request is refused.
@@ -97,7 +98,7 @@ pub struct Egress {
     pub(crate) followed: Arc<Followed>,
     is_hls_public: bool,
     delivery: Arc<DeliveryConfig>,
-    first_scan: watch::Receiver<FirstScan>,
+    pub(crate) first_scan: watch::Receiver<FirstScan>,
 }
 
 impl Egress {
@@ -119,9 +120,18 @@ impl Egress {
             config,
             composer: Arc::clone(&composer),
             first_scan: sender,
+            disk_store: disk_store.clone(),
         };
         let (service, _) = Actor::spawn(None, EgressActor, arguments).await?;
-        // The cell is empty: it is set only here.
+        // The cells are empty: they are set only here.
+        let (context, disk) = (Arc::downgrade(&shared), disk_store.clone());
+        let _ = shared.objects.send_to_older_node.set(Box::new(move |info, node: MemberId| {
+            let parts = context.upgrade().zip(disk.clone());
+            Box::pin(async move {
+                let Some((shared, disk)) = parts else { return false };
+                replicate_to(&shared, &disk, &info, &node, usize::MAX).await == Some(true)
+            })
+        }));
         let _ = shared.egress.set(service.get_derived());
         Ok(Self {
             shared,
@@ -222,74 +232,34 @@ impl Egress {
     /// Deletes a recording that has ended, on all living nodes. Others receive a tombstone once they return.
     ///
     /// # Errors
-    /// [`EgressError`] for an unknown recording and one that has not ended, and if the bucket or a living node has not deleted it. It
-    /// is still listed then.
+    /// [`EgressError`] for an unknown recording and one that has not ended, and if the bucket or a living node has not deleted it.
     pub async fn delete_recording(&self, id: &str) -> Result<(), EgressError> {
         let filter = EgressFilter { id: id.into(), ..EgressFilter::default() };
         let info = self.recordings(&filter).await?.pop().ok_or(EgressError::Unknown)?;
         if info.status() < EgressStatus::EgressComplete {
             return Err(EgressError::Running(info.status().as_str_name()));
         }
-        if let Some(store) = self.shared.storage.shared() {
-            delete_objects(store, id).await.map_err(|error| failure("delete", id, &error))?;
-        }
-        let (me, call) = (&self.shared.me, EgressCall::Delete { id: id.into() });
-        let own = self.answer_call(me, call.clone()).await;
-        let others = other_nodes(&*self.shared.cluster);
-        let answers = join_all(others.iter().map(|member| call_living_node(&self.shared, member, call.clone()))).await;
-        for (member, answer) in others.iter().zip(answers).chain([(me, Ok(own))]) {
-            if answer? == EgressAnswer::Failed {
+        self.shared.objects.delete(vec![Entry::of_recording(&info)]).await?;
+        for member in other_nodes(&*self.shared.cluster) {
+            if is_older(&self.shared, &member)
+                && call_living_node(&self.shared, &member, EgressCall::Delete { id: id.into() }).await?
+                    == EgressAnswer::Failed
+            {
                 return Err(Unavailable::new(format!("node {} cannot delete the files", member.node_id)).into());
             }
         }
         Ok(())
     }
 
-    /// Recordings of the whole cluster, the newest first. If several nodes have a recording, the latest status is returned.
-    ///
-    /// # Errors
-    /// [`Unavailable`] if a living node does not answer, or if the answer depends on a bucket that this node has not read yet.
-    pub async fn recordings(&self, filter: &EgressFilter) -> Result<Vec<lk::EgressInfo>, Unavailable> {
-        let mut first_scan = self.first_scan.clone();
-        let was_scanned = *first_scan.borrow() == FirstScan::Complete;
-        let found = self.recordings_of_nodes(filter).await?;
-        if was_scanned || filter.active || !filter.id.is_empty() && !found.is_empty() {
-            return Ok(found);
-        }
-        let _ = tokio::time::timeout(FIRST_SCAN_WAIT, first_scan.wait_for(|scan| *scan != FirstScan::Running)).await;
-        let scan = *first_scan.borrow();
-        match scan {
-            FirstScan::Complete => self.recordings_of_nodes(filter).await,
-            // The scan of a large bucket takes minutes after a restart. Meanwhile the other nodes know its recordings.
-            FirstScan::Running if !other_nodes(&*self.shared.cluster).is_empty() => Ok(found),
-            _ => Err(Unavailable::new("the recordings in the bucket have not been read yet")),
-        }
-    }
-
-    async fn recordings_of_nodes(&self, filter: &EgressFilter) -> Result<Vec<lk::EgressInfo>, Unavailable> {
-        let mut found = self.local_recordings().await;
-        let others = other_nodes(&*self.shared.cluster);
-        found.extend(
-            try_join_all(others.iter().map(|member| list_recordings(&self.shared, member)))
-                .await?
-                .into_iter()
-                .flatten(),
-        );
-        let mut latest: BTreeMap<String, lk::EgressInfo> = BTreeMap::new();
-        for info in found {
-            let previous = latest.get(&info.egress_id);
-            if previous.is_none_or(|previous| (previous.updated_at, previous.status) < (info.updated_at, info.status)) {
-                latest.insert(info.egress_id.clone(), info);
-            }
-        }
-        let mut matching: Vec<_> = latest.into_values().filter(|info| filter.matches(info)).collect();
-        matching.sort_by_key(|info| std::cmp::Reverse(info.started_at));
-        Ok(matching)
-    }
-
     /// Reads a part of a composed file, beginning at byte `from`, from the shared store or a node. Copies with less than `size` bytes
     /// are skipped: they are damaged, or still being made.
     pub async fn read_recording(&self, id: &str, size: u64, from: u64) -> Option<ObjectPart> {
+        if let Some(entry) = self.shared.objects.entry(id).filter(|entry| entry.bytes() == size && size > 0)
+            && let Ok(part) = self.shared.objects.read(&entry, from).await
+        {
+            return Some(part);
+        }
+        // The file has just been composed, or only older nodes have it.
         if let Some(part) = read_result(&self.shared, id, from).await.filter(|part| part.length >= size) {
             return Some(part);
         }
@@ -314,14 +284,5 @@ impl Egress {
             }
         }
         by_recording
-    }
-}
-
-impl EgressFilter {
-    fn matches(&self, info: &lk::EgressInfo) -> bool {
-        let is_active = || info.status < EgressStatus::EgressComplete as i32;
-        (self.room.is_empty() || info.room_name == self.room)
-            && (self.id.is_empty() || info.egress_id == self.id)
-            && (!self.active || is_active())
     }
 }

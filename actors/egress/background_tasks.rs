@@ -7,11 +7,10 @@ use crate::delivery_state::{Delivered, DeliveryFailure};
 use crate::disk_store::DiskStore;
 use crate::fetch_segments::fetch_missing_segments;
 use crate::message::{EgressEvent, EgressMessage};
-use crate::node_calls::{call_node, latest_status};
+use crate::node_calls::{call_living_node, call_node, latest_status};
 use crate::node_selection::replica_nodes;
 use crate::recording::{Recording, Stage};
 use crate::service::EgressService;
-use crate::service::now_ns;
 use crate::shared_store::FirstScan;
 use crate::wire::{EgressAnswer, EgressCall};
 use crate::{replication, shared_store};
@@ -42,8 +41,12 @@ impl EgressService {
                 let _ = myself.cast(EgressMessage::Event(EgressEvent::CompositionClaimed { id, by }));
                 return;
             }
-            if let Some(folder) = disk_store.folder(&id) {
-                fetch_missing_segments(&shared, &id, &folder).await;
+            if let Some(folder) = disk_store.folder(&id)
+                && let Err(error) = fetch_missing_segments(&shared, &id, &folder).await
+            {
+                let result = Err(format!("a segment could not be fetched: {error}"));
+                let _ = myself.cast(EgressMessage::Event(EgressEvent::Composed { id, result }));
+                return;
             }
             let (service, recording_id) = (myself.clone(), id.clone());
             let progress = move |Progress { share, is_reused, .. }: Progress<'_>| {
@@ -84,7 +87,7 @@ impl EgressService {
             return;
         }
         let has_others = !replica_nodes(&self.shared.cluster.view().borrow(), "", &self.shared.me).is_empty();
-        let unreplicated = if has_others { self.state.unreplicated(now_ns()) } else { Vec::new() };
+        let unreplicated = if has_others { self.state.unreplicated() } else { Vec::new() };
         let disk_store = self.disk_store.clone().filter(|_| !unreplicated.is_empty() && !self.is_replicating);
         let Some(disk_store) = disk_store else { return };
         self.is_replicating = true;
@@ -137,6 +140,7 @@ impl EgressService {
         let ended: BTreeSet<String> = ended.map(|(id, _)| id.clone()).collect();
         let (shared, uploads, first_scan) = (Arc::clone(&self.shared), Arc::clone(uploads), self.first_scan.clone());
         tokio::spawn(async move {
+            shared.objects.loaded().await;
             let mut found = shared_store::find_recordings(&shared, &ended).await;
             while found.is_none() && *first_scan.borrow() != FirstScan::Complete && !first_scan.is_closed() {
                 first_scan.send_replace(FirstScan::Failed);
@@ -196,8 +200,9 @@ impl EgressService {
                 Ok(Err(error)) => tracing::warn!(recording = id, %error, "recording not deleted"),
                 Err(error) => tracing::error!(recording = id, %error, "recording not deleted"),
             }
-            if !shared_store::delete(&shared, &uploads, &disk_store, &id, is_capture_only).await && is_capture_only {
-                let _ = myself.cast(EgressMessage::Event(EgressEvent::CaptureNotDeleted { id }));
+            let is_done = shared_store::delete(&shared, &uploads, &disk_store, &id, is_capture_only).await;
+            if is_capture_only {
+                let _ = myself.cast(EgressMessage::Event(EgressEvent::CaptureDeleted { id, is_done }));
             }
         });
     }
@@ -230,29 +235,9 @@ impl EgressService {
             let mut is_elsewhere = false;
             for member in other_nodes(&*shared.cluster) {
                 let has = EgressCall::Has { id: id.clone() };
-                is_elsewhere |= call_node(&shared, &member, has).await == EgressAnswer::Done;
+                is_elsewhere |= call_living_node(&shared, &member, has).await != Ok(EgressAnswer::Nothing);
             }
             let _ = myself.cast(EgressMessage::Event(EgressEvent::SearchFinished { id, is_elsewhere }));
-        });
-    }
-
-    /// Writes the tombstones to the disk.
-    pub(crate) async fn save_tombstones(&self) {
-        let Some(disk_store) = self.disk_store.clone() else { return };
-        let tombstones = self.state.tombstones.clone();
-        let saved = tokio::task::spawn_blocking(move || disk_store.save_tombstones(&tombstones)).await;
-        if let Ok(Err(error)) = saved {
-            tracing::warn!(%error, "list of deleted recordings not saved");
-        }
-    }
-
-    /// Sends the tombstones to another node.
-    pub(crate) fn send_tombstones(&self, to: MemberId, myself: ActorRef<EgressMessage>) {
-        let (shared, ids) = (Arc::clone(&self.shared), self.state.tombstones.ids());
-        tokio::spawn(async move {
-            if call_node(&shared, &to, EgressCall::DeleteAll { ids }).await != EgressAnswer::Done {
-                let _ = myself.cast(EgressMessage::Event(EgressEvent::TombstonesNotSent { member: to }));
-            }
         });
     }
 }

@@ -2,8 +2,9 @@
 
 use crate::config::DeliveryConfig;
 use crate::disk_store::DiskStore;
+use crate::gaps::{described, outer_gaps};
 use crate::recording::{Composed, ComposedFile};
-use crate::synced_files::sync_with_name;
+use crate::synced_files::{replace_file, sync_with_name};
 use starling_core::file_name::media_ending;
 use starling_core::{FileOutput, Plan, encrypted_tracks_error, file_name};
 use starling_protocol::livekit as lk;
@@ -11,7 +12,7 @@ use starling_protocol::livekit::egress_info::Request;
 use starling_recording::Codec;
 use starling_recording::compose::{Composed as Video, Container, Progress, compose, copy_track};
 use starling_recording::manifest::{Manifest, Track};
-use starling_recording::remux::{TRACKS_FOLDER, join_pieces, remux};
+use starling_recording::remux::{MANIFEST_FILE, TRACKS_FOLDER, join_pieces, remux};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
@@ -27,7 +28,7 @@ pub(crate) fn compose_recording(
 ) -> Result<Composed, String> {
     let plan = Plan::of_request(egress.request.as_ref()).map_err(|error| error.to_string())?;
     let folder = disk_store.folder(&egress.egress_id).ok_or("not an egress id")?;
-    let manifest = remux(&folder).map_err(|error| error.to_string())?;
+    let mut manifest = remux(&folder).map_err(|error| error.to_string())?;
     if manifest.tracks.is_empty()
         && manifest.encrypted_tracks.is_empty()
         && matches!(egress.request, Some(Request::TrackComposite(_)))
@@ -37,11 +38,18 @@ pub(crate) fn compose_recording(
     if manifest.tracks.is_empty() && !manifest.encrypted_tracks.is_empty() {
         return Err(encrypted_tracks_error(manifest.described_encrypted_tracks().iter().map(String::as_str)));
     }
+    manifest.gaps.extend(outer_gaps(&manifest, egress));
+    manifest.gaps.sort_by_key(|gap| gap.span.from_us);
+    replace_file(&folder.join(MANIFEST_FILE), &manifest.to_json()).map_err(|error| error.to_string())?;
     for gap in &manifest.gaps {
         tracing::warn!(folder = %folder.display(), from_us = gap.span.from_us, to_us = gap.span.to_us, reason = %gap.reason, "part of a recording is missing");
     }
     delivery.check(&plan).map_err(|error| error.to_string())?;
-    let mut composed = Composed { encrypted_tracks: manifest.described_encrypted_tracks(), ..Composed::default() };
+    let mut composed = Composed {
+        encrypted_tracks: manifest.described_encrypted_tracks(),
+        gaps: described(&manifest.gaps),
+        ..Composed::default()
+    };
     let mut paths: Vec<PathBuf> = Vec::new();
     for (index, file) in plan.files.iter().enumerate() {
         let is_same = |other: &FileOutput| plan.composition.is_some() && other.file_type == file.file_type;
@@ -99,11 +107,11 @@ fn compose_file(
     Ok((video, manifest.duration_us))
 }
 
-/// The file of a track. H.264 is in MP4 unless Matroska is requested: more players open it.
+/// The file of a track. H.264 and H.265 are in MP4 unless Matroska is requested: more players open it.
 fn track_file(folder: &Path, track: &Track, file: &FileOutput) -> PathBuf {
     let container = match (track.codec, &*media_ending(&file.filepath)) {
-        (Codec::H264, "mkv") => None,
-        (Codec::H264, _) => Some(Container::Mp4),
+        (Codec::H264 | Codec::H265, "mkv") => None,
+        (Codec::H264 | Codec::H265, _) => Some(Container::Mp4),
         (Codec::Opus, ending) if file_name::is_ogg_copy(file, ending) => Some(Container::Ogg),
         _ => None,
     };

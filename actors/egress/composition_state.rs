@@ -63,7 +63,7 @@ impl EgressState {
                 return true;
             }
             Some(existing) if !matches!(existing.stage, Stage::Replica | Stage::MovedAway) => return false,
-            _ if self.composing.len() >= self.slots || self.tombstones.contains(&id) => return false,
+            _ if self.composing.len() >= self.slots => return false,
             _ => {}
         }
         let recording = Recording { requested_by: Some(requested_by), ..Recording::new(Stage::Captured, egress) };

@@ -156,7 +156,7 @@ mod tests {
     use crate::config::Retention;
     use crate::recording::{Composed, ComposedFile};
     use crate::tests::{ROOM, S, drive, info, status};
-    use crate::tombstones::Tombstones;
+
     use std::collections::BTreeMap;
     use std::time::Duration;
 
@@ -235,7 +235,7 @@ mod tests {
         let stored = serde_json::to_vec(&state.recordings()["a"]).unwrap();
         let mut state = EgressState::default();
         state.set_slots(1);
-        state.load(vec![serde_json::from_slice(&stored).unwrap()], Tombstones::default(), 20 * S);
+        state.load(vec![serde_json::from_slice(&stored).unwrap()], 20 * S);
         state.tick(20 * S);
         assert_eq!(drive(&mut state, 20 * S), ["deliver a"]);
         assert_eq!(state.recordings()["a"].egress.file_results[1].location, "there");

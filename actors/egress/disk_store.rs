@@ -2,23 +2,31 @@
 
 use crate::recording::Recording;
 use crate::synced_files::{create_folder, replace_file, sync_with_name};
-use crate::tombstones::Tombstones;
 use crate::wire::PART_BYTES_MAX;
+use rustix::fs::{Access, access};
 use starling_recording::compose::OUTPUTS_FOLDER;
 use starling_recording::log::{SegmentName, segment_files};
-use starling_recording::remux::{SEGMENTS_FOLDER, TRACKS_FOLDER};
+use starling_recording::manifest::Manifest;
+use starling_recording::remux::{MANIFEST_FILE, SEGMENTS_FOLDER, TRACKS_FOLDER};
+use starling_runtime::clock;
 use starling_runtime::ids;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
 
 /// [`Recording`] as JSON.
 const RECORDING_FILE: &str = "egress.json";
 /// Hard link to the composed file, whose own name depends on the request.
 pub(crate) const RESULT: &str = "result";
-/// [`Tombstones`] as JSON, beside the folders of recordings.
+/// Free space below which a disk counts as full.
+const FULL_BYTES: u64 = 1 << 20;
+/// Time after a failed write for which recordings go to other nodes.
+const FAILED_FOR: Duration = Duration::from_secs(10);
+/// The recordings that an older version has deleted, beside the folders of recordings.
 const TOMBSTONES_FILE: &str = "discarded.json";
 
 /// A file of a recording that is replicated to other nodes.
@@ -41,16 +49,19 @@ pub struct DiskUsage {
 
 /// The folder that has a folder for each recording.
 #[derive(Clone, Debug)]
-pub(crate) struct DiskStore(PathBuf);
+pub(crate) struct DiskStore {
+    root: PathBuf,
+    failed_at: Arc<Mutex<Option<Instant>>>,
+}
 
 impl DiskStore {
     pub(crate) fn new(folder: PathBuf) -> Self {
-        Self(folder)
+        Self { root: folder, failed_at: Arc::default() }
     }
 
     /// The folder of a recording; `None` if `id` is not an egress id, which could lead out of the store.
     pub(crate) fn folder(&self, id: &str) -> Option<PathBuf> {
-        ids::is_sid(id, "EG_").then(|| self.0.join(id))
+        ids::is_sid(id, "EG_").then(|| self.root.join(id))
     }
 
     /// Writes the state of a recording atomically.
@@ -62,29 +73,45 @@ impl DiskStore {
         replace_file(&folder.join(RECORDING_FILE), &serde_json::to_vec_pretty(recording)?)
     }
 
-    /// Reads the states of all recordings. Unreadable ones are logged and left on the disk.
-    pub(crate) fn load(&self) -> Vec<Recording> {
-        let Ok(folders) = std::fs::read_dir(&self.0) else { return Vec::new() };
-        let read = |path: &Path| -> Option<Recording> {
-            let bytes = std::fs::read(path).ok()?;
-            let recording = serde_json::from_slice(&bytes);
-            recording.inspect_err(|error| tracing::warn!(path = %path.display(), %error, "recording unreadable")).ok()
-        };
-        folders.filter_map(|folder| read(&folder.ok()?.path().join(RECORDING_FILE))).collect()
+    pub(crate) fn ids(&self) -> Vec<String> {
+        let folders = std::fs::read_dir(&self.root).into_iter().flatten();
+        folders.filter_map(|folder| folder.ok()?.file_name().into_string().ok()).collect()
     }
 
-    /// Writes the tombstones atomically.
-    ///
-    /// # Errors
-    /// When the file cannot be written.
-    pub(crate) fn save_tombstones(&self, tombstones: &Tombstones) -> io::Result<()> {
-        replace_file(&self.0.join(TOMBSTONES_FILE), &serde_json::to_vec(tombstones)?)
+    /// Reads the state of a recording. An unreadable one is logged and left on the disk.
+    pub(crate) fn load(&self, id: &str) -> Option<Recording> {
+        let path = self.folder(id)?.join(RECORDING_FILE);
+        let recording = serde_json::from_slice(&std::fs::read(&path).ok()?);
+        recording.inspect_err(|error| tracing::warn!(path = %path.display(), %error, "recording unreadable")).ok()
     }
 
-    /// Reads the tombstones; none if the file is missing or unreadable.
-    pub(crate) fn load_tombstones(&self) -> Tombstones {
-        let bytes = std::fs::read(self.0.join(TOMBSTONES_FILE)).unwrap_or_default();
-        serde_json::from_slice(&bytes).unwrap_or_default()
+    pub(crate) fn has_capture(&self, id: &str) -> bool {
+        self.folder(id).is_some_and(|folder| folder.join(SEGMENTS_FOLDER).exists())
+    }
+
+    pub(crate) fn manifest(&self, id: &str) -> Option<Manifest> {
+        serde_json::from_slice(&std::fs::read(self.folder(id)?.join(MANIFEST_FILE)).ok()?).ok()
+    }
+
+    pub(crate) fn write_failed(&self) {
+        if let Ok(mut failed_at) = self.failed_at.lock() {
+            *failed_at = Some(clock::now());
+        }
+    }
+
+    /// Whether the disk is neither full nor read-only, and has not just failed.
+    pub(crate) fn is_writable(&self) -> bool {
+        let has_failed = self.failed_at.lock().is_ok_and(|at| at.is_some_and(|at| clock::now() < at + FAILED_FOR));
+        let may_write =
+            self.root.ancestors().find(|it| it.exists()).is_none_or(|it| access(it, Access::WRITE_OK).is_ok());
+        !has_failed && may_write && self.free_bytes() >= FULL_BYTES
+    }
+
+    /// Ids, each with the time of its deletion in milliseconds since the epoch.
+    pub(crate) fn deleted_by_older_version(&self) -> Vec<(String, i64)> {
+        let bytes = std::fs::read(self.root.join(TOMBSTONES_FILE)).unwrap_or_default();
+        let file: BTreeMap<String, BTreeMap<String, i64>> = serde_json::from_slice(&bytes).unwrap_or_default();
+        file.into_values().flatten().map(|(id, at_ns)| (id, at_ns / 1_000_000)).collect()
     }
 
     /// Links the composed file as [`RESULT`].
@@ -164,21 +191,21 @@ impl DiskStore {
     /// Bytes that the disk has left for this process; `u64::MAX` if the file system does not report them.
     pub(crate) fn free_bytes(&self) -> u64 {
         // The folder may not exist yet: the first ancestor that does is on the same disk.
-        let reported = self.0.ancestors().find_map(|folder| rustix::fs::statvfs(folder).ok());
+        let reported = self.root.ancestors().find_map(|folder| rustix::fs::statvfs(folder).ok());
         reported.map_or(u64::MAX, |reported| reported.f_bavail.saturating_mul(reported.f_frsize))
     }
 
     /// Disk usage of each recording.
     pub(crate) fn disk_usage(&self) -> BTreeMap<String, DiskUsage> {
-        let Ok(folders) = std::fs::read_dir(&self.0) else { return BTreeMap::new() };
-        let ids = folders.filter_map(|folder| folder.ok()?.file_name().into_string().ok());
-        ids.filter_map(|id| {
-            let folder = self.folder(&id)?;
-            let mut counted = BTreeSet::new();
-            let capture = capture_folders(&folder).iter().map(|part| folder_bytes(part, &mut counted)).sum();
-            Some((id, DiskUsage { capture, result: folder_bytes(&folder, &mut counted) }))
-        })
-        .collect()
+        self.ids()
+            .into_iter()
+            .filter_map(|id| {
+                let folder = self.folder(&id)?;
+                let mut counted = BTreeSet::new();
+                let capture = capture_folders(&folder).iter().map(|part| folder_bytes(part, &mut counted)).sum();
+                Some((id, DiskUsage { capture, result: folder_bytes(&folder, &mut counted) }))
+            })
+            .collect()
     }
 }
 

@@ -50,10 +50,6 @@ pub(crate) enum EgressEffect {
     DeleteCapture { id: String },
     /// Delete the recording with all its files.
     DeleteRecording { id: String },
-    /// Write the tombstones to the disk.
-    SaveTombstones,
-    /// Send the tombstones to another node.
-    SendTombstones { to: MemberId },
     /// Send the recording's status to its room, with the number of the room's updates that it includes, and its epoch.
     UpdateRoom { room: RoomKey, info: Box<lk::EgressInfo>, updates: u32, epoch: u32 },
 }

@@ -1,5 +1,5 @@
-//! Evacuation of recordings: before this node leaves, each must be in the bucket or on a node that stays. That node composes a
-//! recording that is not finished yet, as it would after a crash. `actors/storage/evacuation.rs` explains why several nodes can leave at once.
+//! Evacuation of segments: before this node leaves, each must be in the bucket or on a node that stays. That node composes a
+//! recording that is not finished yet, as it would after a crash. `actors/objects/evacuation.rs` explains why several nodes can leave at once.
 
 use crate::api::Egress;
 use crate::message::{EgressMessage, EgressQuery};
@@ -9,10 +9,10 @@ use crate::replication::replicate_to;
 use crate::stored_here::StoredHere;
 use crate::wire::{EgressAnswer, EgressCall};
 use starling_cluster::member::{MemberId, Role};
+use starling_objects::Unsecured;
 use starling_protocol::livekit as lk;
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::ask;
-use starling_storage::Unsecured;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -30,10 +30,10 @@ impl Egress {
 
     /// Copies the recordings that no staying node has, and returns the rest. With a bucket, it only counts those that are not uploaded.
     pub async fn evacuate(&self, done: &mut RecordingEvacuation) -> Unsecured {
-        let mut left = Unsecured { count: self.streams_to_hand_on(), lacks_target: false };
+        let mut left = Unsecured { recordings: self.streams_to_hand_on(), ..Unsecured::default() };
         let Some(disk_store) = &self.disk_store else { return left };
         let Some(stored) = ask(&self.service, |reply| EgressMessage::Query(EgressQuery::Stored { reply })).await else {
-            return Unsecured { count: 1, lacks_target: false };
+            return Unsecured { recordings: 1, ..left };
         };
         let shared = &self.shared;
         for StoredHere { egress, is_growing, holder } in stored {
@@ -48,15 +48,15 @@ impl Egress {
             // A bucket gets everything but the open segment of a remote log by the service's uploads.
             let is_uploading = shared.storage.shared().is_some() && egress.status() >= lk::EgressStatus::EgressEnding;
             left.lacks_target |= nodes.is_empty() && !is_growing && shared.storage.shared().is_none();
-            left.count += 1;
+            left.recordings += 1;
             for node in nodes.into_iter().filter(|_| !is_growing && !is_uploading) {
                 // The status goes again after the files: the node refuses it if it has begun to leave meanwhile.
                 let status = EgressCall::StoreReplica { egress: Blob::of(&egress) };
-                if replicate_to(shared, disk_store, &egress, &node, usize::MAX).await
+                if replicate_to(shared, disk_store, &egress, &node, usize::MAX).await == Some(true)
                     && call_node(shared, &node, status).await == EgressAnswer::Done
                 {
                     done.0.insert(egress.egress_id.clone(), (egress.updated_at, node));
-                    left.count -= 1;
+                    left.recordings -= 1;
                     break;
                 }
             }

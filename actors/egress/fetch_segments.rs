@@ -18,7 +18,7 @@ const FETCHED_BYTES_MAX: u64 = 2 * SEGMENT_BYTES_MAX as u64;
 
 /// Fetches every segment that is longer on another node or in the shared store than in `folder`. Segments of a node that does not
 /// answer are missing from the video; the manifest lists them as gaps.
-pub(crate) async fn fetch_missing_segments(shared: &NodeContext, id: &str, folder: &Path) {
+pub(crate) async fn fetch_missing_segments(shared: &NodeContext, id: &str, folder: &Path) -> io::Result<()> {
     let segments = folder.join(SEGMENTS_FOLDER);
     let mut lengths: BTreeMap<SegmentName, u64> = BTreeMap::new();
     for file in segment_files(&segments).unwrap_or_default() {
@@ -35,15 +35,10 @@ pub(crate) async fn fetch_missing_segments(shared: &NodeContext, id: &str, folde
             if lengths.get(&segment).is_some_and(|ours| *ours >= length) || length > FETCHED_BYTES_MAX {
                 continue;
             }
-            match fetch_segment(shared, &member, id, &name, &segments).await {
-                Ok(length) => drop(lengths.insert(segment, length)),
-                Err(error) => {
-                    tracing::warn!(recording = id, %member, segment = name, %error, "segment of a recording not fetched");
-                }
-            }
+            lengths.insert(segment, fetch_segment(shared, &member, id, &name, &segments).await?);
         }
     }
-    shared_store::fetch_missing_segments(shared, id, &segments, &lengths).await;
+    shared_store::fetch_missing_segments(shared, id, &segments, &lengths).await
 }
 
 async fn fetch_segment(

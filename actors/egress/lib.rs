@@ -5,14 +5,17 @@
 //! - `recorder`: captures one room
 //! - `live`: feeds a stream to the node that composes it, and follows its destinations
 //! - `cuts`, `hls`: cut segments and images from a stream, and serve it as HLS on every node
-//! - `compose`, `delivery`: make the files of a recording, and upload them to the application's bucket
+//! - `compose`, `gaps`, `delivery`: make the files of a recording, and upload them to the application's bucket
 //! - `disk_store`, `shared_store`: recordings on this node's disk, and in the store that all nodes share
-//! - `replication`, `evacuation`, `fetch_segments`, `node_calls`, `node_answers`: recordings on other nodes
+//! - `replication`, `evacuation`, `fetch_segments`, `node_calls`, `node_answers`: segments and statuses on other nodes
+//! - `archive`, `archive_state`: hand recordings that have ended over to the catalog of objects
 //! - `report`: fields of `EgressInfo` that follow from the stored ones
-//! - `api`: recordings of all nodes, for the server API and operators
+//! - `api`, `lists`: recordings of all nodes, for the server API and operators
 
 mod actor;
 mod api;
+mod archive;
+mod archive_state;
 mod background_tasks;
 mod compose;
 mod composition_state;
@@ -25,7 +28,9 @@ mod disk_store;
 mod effect;
 mod evacuation;
 mod fetch_segments;
+mod gaps;
 mod hls;
+mod lists;
 mod live;
 mod message;
 mod node_answers;
@@ -47,7 +52,7 @@ mod stored_here;
 mod synced_files;
 #[cfg(test)]
 mod tests;
-mod tombstones;
+
 mod webhooks;
 mod wire;
 

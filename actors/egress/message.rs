@@ -5,7 +5,7 @@ use crate::disk_store::DiskUsage;
 use crate::live::StreamUpdate;
 use crate::progress::RecordingWork;
 use crate::recorder::RecorderMessage;
-use crate::recording::Composed;
+use crate::recording::{Composed, Recording};
 use crate::shared_store::StoredRecording;
 use crate::stored_here::StoredHere;
 use ractor::{ActorRef, RpcReplyPort};
@@ -66,10 +66,12 @@ pub enum EgressEvent {
     SearchFinished { id: String, is_elsewhere: bool },
     /// Latest status of a recording on the other nodes; `None` if none of them has it.
     StatusReceived { id: String, egress: Option<Box<lk::EgressInfo>> },
-    /// Segments of a recording are still in the shared store.
-    CaptureNotDeleted { id: String },
-    /// A list of deleted recordings did not reach another node.
-    TombstonesNotSent { member: MemberId },
+    /// An attempt to delete the segments of a recording has ended.
+    CaptureDeleted { id: String, is_done: bool },
+    /// The catalog has these recordings, each as of this `updated_at`.
+    Archived { versions: Vec<(String, i64)> },
+    /// Archived recordings whose segments are still on the disk.
+    ArchivedLoaded { recordings: Vec<Recording> },
     /// A round of replication is over. `complete`: recordings that the other node has completely, with their `updated_at` and that node.
     Replicated { complete: Vec<(String, i64, MemberId)> },
     /// Disk usage of each recording; empty if `Retention::bytes` is not set.
@@ -97,16 +99,12 @@ pub enum EgressRequest {
     Retry { id: String },
     /// Mark this node's copy of a recording as stopped.
     Stopped { id: String },
-    /// Delete a recording that has ended.
-    Delete { id: String },
-    /// Delete recordings that were deleted while this node was down.
-    DeleteAll { ids: Vec<String> },
 }
 
 /// Questions about the service's state.
 #[derive(Debug)]
 pub enum EgressQuery {
-    /// List all recordings of this node.
+    /// List the recordings of this node that the catalog may lack.
     List { reply: RpcReplyPort<Vec<lk::EgressInfo>> },
     /// List the recordings that this node captures or composes.
     Work { reply: RpcReplyPort<Vec<(String, RecordingWork)>> },

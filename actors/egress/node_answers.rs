@@ -1,14 +1,19 @@
 //! Answers to requests of other nodes' egress services.
 
 use crate::api::Egress;
+use crate::archive::final_status;
 use crate::disk_store::{DiskStore, read_part};
 use crate::message::{EgressMessage, EgressQuery, EgressRequest};
+use crate::node_calls::is_older;
 use crate::wire::{EgressAnswer, EgressCall};
 use starling_cluster::limits::BODY_BYTES_MAX;
 use starling_cluster::member::MemberId;
+use starling_objects::Entry;
 use starling_protocol::livekit as lk;
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::ask;
+use starling_runtime::clock;
+use std::collections::BTreeMap;
 use std::io;
 use std::path::{Path, PathBuf};
 
@@ -16,7 +21,7 @@ use std::path::{Path, PathBuf};
 const PAGE_BYTES_MAX: usize = BODY_BYTES_MAX / 16 * 15;
 
 impl Egress {
-    /// All recordings of this node, replicas too.
+    /// The recordings of this node that the catalog may lack, replicas too.
     pub async fn local_recordings(&self) -> Vec<lk::EgressInfo> {
         ask(&self.service, |reply| EgressMessage::Query(EgressQuery::List { reply })).await.unwrap_or_default()
     }
@@ -25,10 +30,13 @@ impl Egress {
     pub async fn answer_call(&self, from: &MemberId, call: EgressCall) -> EgressAnswer {
         match (call, self.disk_store.clone()) {
             // A node without a disk store lists its recordings too: those that it captures for a log node, and those that failed.
-            (EgressCall::List, _) => self.list_after("").await,
-            (EgressCall::ListAfter { id }, _) => self.list_after(&id).await,
-            (EgressCall::Delete { id }, disk_store) => self.delete_here(id, disk_store).await,
-            (EgressCall::DeleteAll { ids }, _) => self.request(EgressRequest::DeleteAll { ids }).await,
+            (EgressCall::List, _) => self.list_after(from, "").await,
+            (EgressCall::ListAfter { id }, _) => self.list_after(from, &id).await,
+            (EgressCall::Delete { id }, _) => self.add_tombstones(vec![id]).await,
+            (EgressCall::DeleteAll { ids }, _) => self.add_tombstones(ids).await,
+            (EgressCall::Has { id }, _) if final_status(&self.shared.objects, &id).is_some() => EgressAnswer::Done,
+            (EgressCall::ResultFile { id, from }, _) if self.has_checksum(&id) => self.read_verified(&id, from).await,
+            (EgressCall::Has { id }, _) => self.request(EgressRequest::Has { id }).await,
             (EgressCall::Stopped { id }, _) => self.request(EgressRequest::Stopped { id }).await,
             (EgressCall::Work, _) => {
                 let work = ask(&self.service, |reply| EgressMessage::Query(EgressQuery::Work { reply })).await;
@@ -43,9 +51,14 @@ impl Egress {
     }
 
     async fn answer_with_disk_store(&self, from: MemberId, call: EgressCall, disk_store: DiskStore) -> EgressAnswer {
-        let read = |egress: Blob| egress.read::<lk::EgressInfo>().ok().map(Box::new);
+        let read = |egress: Blob| {
+            egress
+                .read::<lk::EgressInfo>()
+                .ok()
+                .filter(|it| !self.shared.objects.catalog().is_deleted(&it.egress_id))
+                .map(Box::new)
+        };
         let request = match call {
-            EgressCall::Has { id } => Some(EgressRequest::Has { id }),
             EgressCall::Retry { id } => Some(EgressRequest::Retry { id }),
             EgressCall::StoreReplica { egress } => {
                 read(egress).map(|egress| EgressRequest::StoreReplica { egress, origin: from })
@@ -62,11 +75,14 @@ impl Egress {
             }
             EgressCall::Status { id } => {
                 let found = self.local_recordings().await.into_iter().find(|egress| egress.egress_id == id);
+                let found = found.or_else(|| self.shared.objects.entry(&id)?.egress());
                 return EgressAnswer::List(found.iter().map(Blob::of).collect());
             }
             // Disk I/O may block for long.
             call => {
+                let changed = if let EgressCall::AppendFile { id, .. } = &call { id.clone() } else { String::new() };
                 let answer = tokio::task::spawn_blocking(move || answer_from_disk(&disk_store, call)).await;
+                self.shared.objects.file_changed(&changed);
                 return answer.unwrap_or(EgressAnswer::Nothing);
             }
         };
@@ -74,7 +90,7 @@ impl Egress {
             Some(request @ EgressRequest::StoreReplica { .. }) => {
                 let answer = self.request(request).await;
                 // The sender must not rely on a node that leaves.
-                if self.shared.storage.is_leaving() { EgressAnswer::Nothing } else { answer }
+                if self.shared.objects.is_leaving() { EgressAnswer::Nothing } else { answer }
             }
             Some(request) => self.request(request).await,
             None => EgressAnswer::Nothing,
@@ -82,9 +98,16 @@ impl Egress {
     }
 
     /// The recordings of this node whose ids come after `id`, as many as fit into a message.
-    async fn list_after(&self, id: &str) -> EgressAnswer {
+    async fn list_after(&self, caller: &MemberId, id: &str) -> EgressAnswer {
+        let mut all = self.local_recordings().await;
+        if is_older(&self.shared, caller) {
+            all.extend(self.shared.objects.select(Entry::egress).await);
+        }
+        all.retain(|it| !self.shared.objects.catalog().is_deleted(&it.egress_id));
+        all.sort_by_key(|it| it.updated_at);
+        let all: BTreeMap<_, _> = all.iter().map(|it| (&it.egress_id, it)).collect();
         let (mut page, mut bytes) = (Vec::new(), 0);
-        for recording in self.local_recordings().await.iter().filter(|it| it.egress_id.as_str() > id) {
+        for recording in all.into_values().filter(|it| it.egress_id.as_str() > id) {
             let encoded = Blob::of(recording);
             bytes += encoded.len();
             if bytes > PAGE_BYTES_MAX && !page.is_empty() {
@@ -95,20 +118,20 @@ impl Egress {
         EgressAnswer::List(page)
     }
 
-    /// Deletes a recording on this node. The files of one that has ended go first, so that it stays listed if the disk refuses.
-    async fn delete_here(&self, id: String, disk_store: Option<DiskStore>) -> EgressAnswer {
-        let is_over = |it: &lk::EgressInfo| it.egress_id == id && it.status() >= lk::EgressStatus::EgressComplete;
-        if let Some(disk_store) = disk_store
-            && self.local_recordings().await.iter().any(is_over)
-        {
-            let folder_id = id.clone();
-            let deleted = tokio::task::spawn_blocking(move || disk_store.delete(&folder_id)).await;
-            if let Err(error) = deleted.unwrap_or_else(|error| Err(error.into())) {
-                tracing::warn!(recording = id, %error, "recording not deleted");
-                return EgressAnswer::Failed;
-            }
-        }
-        self.request(EgressRequest::Delete { id }).await
+    /// Takes deletions from an older node.
+    async fn add_tombstones(&self, ids: Vec<String>) -> EgressAnswer {
+        let (objects, now_ms) = (&self.shared.objects, clock::calendar().unix_ms);
+        objects.add_deleted_recordings(ids.into_iter().map(|id| (id, now_ms)).collect()).await;
+        objects.store_catalog().await.map_or(EgressAnswer::Failed, |()| EgressAnswer::Done)
+    }
+
+    fn has_checksum(&self, id: &str) -> bool {
+        self.shared.objects.catalog().get(id).and_then(|entry| entry.content?.checksum).is_some()
+    }
+
+    async fn read_verified(&self, id: &str, from: u64) -> EgressAnswer {
+        let part = self.shared.objects.read(&self.shared.objects.entry(id).unwrap_or_default(), from).await;
+        part.map_or(EgressAnswer::Nothing, |part| EgressAnswer::Part { bytes: part.bytes.into(), length: part.length })
     }
 
     /// Passes a request to the service. [`EgressAnswer::Nothing`] if it refuses or does not reply.
@@ -133,6 +156,9 @@ fn answer_from_disk(disk_store: &DiskStore, call: EgressCall) -> EgressAnswer {
         EgressCall::AppendFile { id, name, from, bytes } => match disk_store.append(&id, &name, from, &bytes.bytes()) {
             Ok(()) => EgressAnswer::Done,
             Err(error) => {
+                if error.kind() != io::ErrorKind::InvalidInput {
+                    disk_store.write_failed();
+                }
                 tracing::warn!(recording = id, file = name, %error, "file of another node's recording not stored");
                 EgressAnswer::Nothing
             }

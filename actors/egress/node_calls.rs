@@ -1,12 +1,12 @@
 //! Requests to the egress services of other nodes.
 
 use crate::wire::{EgressAnswer, EgressCall, NodeCall};
-use starling_cluster::member::MemberId;
+use starling_cluster::member::{Member, MemberId};
+use starling_objects::NODE_CALL_TIMEOUT;
 use starling_protocol::livekit as lk;
 use starling_rooms::NodeContext;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::node_calls::{self, other_nodes};
-use starling_storage::NODE_CALL_TIMEOUT;
 
 /// Sends a request to another node; [`EgressAnswer::Nothing`] if it does not answer in time.
 pub(crate) async fn call_node(shared: &NodeContext, member: &MemberId, call: EgressCall) -> EgressAnswer {
@@ -62,4 +62,9 @@ pub(crate) async fn latest_status(shared: &NodeContext, id: &str) -> Option<lk::
         latest = latest.into_iter().chain(found).max_by_key(|egress| (egress.updated_at, egress.status));
     }
     latest
+}
+
+/// Whether a node has a version without the catalog of objects.
+pub(crate) fn is_older(shared: &NodeContext, node: &MemberId) -> bool {
+    shared.cluster.view().borrow().alive(node).is_some_and(Member::predates_catalog)
 }

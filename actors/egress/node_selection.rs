@@ -52,9 +52,12 @@ impl EgressService {
         draining.map(|member| member.id.clone()).collect()
     }
 
-    /// The folder for a recording's log; `None` if this node does not store any.
+    /// The folder for a recording's log; `None` if this node does not store any, or its disk fails.
     pub(crate) fn capture_folder(&self, id: &str) -> Option<PathBuf> {
-        self.disk_store.as_ref().filter(|_| self.has_role(Role::Record)).and_then(|disk_store| disk_store.folder(id))
+        self.disk_store
+            .as_ref()
+            .filter(|disk| self.has_role(Role::Record) && disk.is_writable())
+            .and_then(|disk_store| disk_store.folder(id))
     }
 
     /// The folder for the log of one more recording; `None` beyond the capture limits.

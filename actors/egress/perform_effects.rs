@@ -13,6 +13,7 @@ use starling_core::{Plan, PlanError, RoomInput};
 use starling_media::id::RoomKey;
 use starling_recording::remux::SEGMENTS_FOLDER;
 use starling_rooms::RoomMessage;
+use starling_storage::log_failure;
 use std::sync::Arc;
 use tokio::sync::watch;
 
@@ -62,8 +63,6 @@ impl EgressService {
                     |egress| EgressCall::CompositionResult { egress },
                     |id, _, is_done| is_done.then_some(EgressEvent::ResultDelivered { id }),
                 ),
-                EgressEffect::SaveTombstones => self.save_tombstones().await,
-                EgressEffect::SendTombstones { to } => self.send_tombstones(to, myself.clone()),
                 EgressEffect::UpdateRoom { room, info, updates, epoch } => {
                     if let Some(entry) = self.shared.rooms.get(&room) {
                         let _ = entry.actor.cast(RoomMessage::Input(RoomInput::Recording { info, updates, epoch }));
@@ -82,7 +81,11 @@ impl EgressService {
         log_node: Option<MemberId>,
         myself: &ActorRef<EgressMessage>,
     ) {
-        let local = || self.new_capture_folder(&id).map(|folder| LogTarget::Local(folder.join(SEGMENTS_FOLDER)));
+        let local = || {
+            let folder = self.new_capture_folder(&id)?.join(SEGMENTS_FOLDER);
+            let created = std::fs::create_dir_all(&folder).inspect_err(|error| log_failure("write", &id, error));
+            created.ok().map(|()| LogTarget::Local(folder))
+        };
         let is_stream_only = self.state.recordings().get(&id).is_some_and(Recording::is_stream_only);
         let target = if is_stream_only { None } else { log_node.map(LogTarget::Remote).or_else(local) };
         if target.is_none() && !is_stream_only {

@@ -1,6 +1,7 @@
 //! State of one recording on this node.
 
 use crate::delivery_state::Delivery;
+use crate::live::is_stream_only;
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 use starling_cluster::member::MemberId;
@@ -53,10 +54,12 @@ pub struct Composed {
     pub undecodable_tracks: BTreeSet<String>,
     /// Sids of tracks that are left out, because they are encrypted end to end, each with the name of its participant.
     pub encrypted_tracks: BTreeSet<String>,
+    /// Descriptions of the times that are missing.
+    pub gaps: Vec<String>,
 }
 
 impl Composed {
-    /// Text for `EgressInfo.details`: the tracks that are missing from the file, each with the reason.
+    /// Text for `EgressInfo.details`: the tracks and times that are missing from the file, each with the reason.
     fn left_out(&self) -> String {
         let list = |sids: &BTreeSet<String>| sids.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
         let reasons = [
@@ -64,7 +67,11 @@ impl Composed {
             (&self.encrypted_tracks, "", " left out because of end-to-end encryption"),
         ];
         let reasons = reasons.into_iter().filter(|(sids, ..)| !sids.is_empty());
-        reasons.map(|(sids, before, after)| format!("{before}{}{after}", list(sids))).collect::<Vec<_>>().join("; ")
+        reasons
+            .map(|(sids, before, after)| format!("{before}{}{after}", list(sids)))
+            .chain(self.gaps.clone())
+            .collect::<Vec<_>>()
+            .join("; ")
     }
 }
 
@@ -79,8 +86,8 @@ pub(crate) type AnnouncedState = (EgressStatus, bool);
 
 /// State of a recording. The fields without `skip` are stored as `egress.json` beside its segments.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(crate) struct Recording {
-    pub stage: Stage,
+pub struct Recording {
+    pub(crate) stage: Stage,
     /// Failed attempts to compose it.
     #[serde(default)]
     pub attempts: u32,
@@ -89,7 +96,7 @@ pub(crate) struct Recording {
     pub egress: lk::EgressInfo,
     /// The uploads of the composed files, until all have succeeded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub delivery: Option<Delivery>,
+    pub(crate) delivery: Option<Delivery>,
     /// The node whose recording this replica is, or whose recorder writes the log that is stored here.
     #[serde(default, rename = "keeper", skip_serializing_if = "Option::is_none")]
     pub origin: Option<MemberId>,
@@ -105,9 +112,12 @@ pub(crate) struct Recording {
     /// `updated_at` of the version that was replicated completely, and the node that has it.
     #[serde(skip)]
     pub replicated: Option<(i64, MemberId)>,
-    /// Since when the other node with this recording has been missing, nanoseconds since the epoch.
+    /// `updated_at` of the version that the catalog has.
     #[serde(skip)]
-    pub single_copy_since: Option<i64>,
+    pub archived_at: Option<i64>,
+    /// This process has composed the file, and the catalog does not have it yet.
+    #[serde(skip)]
+    pub has_new_file: bool,
     /// The room to record, and its media worker; `None` once the recording has ended or moved.
     #[serde(skip)]
     pub room: Option<(RoomKey, usize)>,
@@ -116,7 +126,7 @@ pub(crate) struct Recording {
     pub has_recorder: bool,
     /// The stage that follows once the recorder has written its log.
     #[serde(skip)]
-    pub next_stage: Option<Stage>,
+    pub(crate) next_stage: Option<Stage>,
     /// Recorders that failed in a row.
     #[serde(skip)]
     pub recorder_failures: u32,
@@ -195,7 +205,8 @@ impl Recording {
             composing_node: None,
             requested_by: None,
             replicated: None,
-            single_copy_since: None,
+            archived_at: None,
+            has_new_file: false,
             room: None,
             webhook_room: None,
             has_recorder: false,
@@ -217,6 +228,11 @@ impl Recording {
     /// Whether this node stores the log of another node's recorder.
     pub(crate) fn has_remote_recorder(&self) -> bool {
         self.stage == Stage::Capturing && self.origin.is_some()
+    }
+
+    /// Whether it has moved to another node, and is not known to have ended.
+    pub(crate) fn is_open_elsewhere(&self) -> bool {
+        self.stage == Stage::MovedAway && self.egress.status() < EgressStatus::EgressComplete
     }
 
     /// Whether it is being captured, and this node stores the log.
@@ -285,6 +301,7 @@ impl Recording {
             location: if file.upload.is_some() { String::new() } else { download_path(&self.egress.egress_id) },
         };
         self.egress.file_results = files.iter().map(describe).collect();
+        self.has_new_file = true;
         if files.iter().all(|file| file.upload.is_none()) {
             return self.complete(left_out);
         }
@@ -299,6 +316,12 @@ impl Recording {
         self.egress.details = left_out;
         hide_secrets(&mut self.egress);
     }
+}
+
+/// Whether a recording has ended, and cannot be retried.
+pub(crate) fn is_final(info: &lk::EgressInfo) -> bool {
+    info.status() >= EgressStatus::EgressComplete
+        && (info.status() != EgressStatus::EgressFailed || is_stream_only(info))
 }
 
 #[cfg(test)]

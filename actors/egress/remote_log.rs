@@ -28,7 +28,7 @@ impl EgressState {
         let existing = self.recordings.get(&id);
         let is_own = existing
             .is_some_and(|existing| existing.room.is_some() || matches!(existing.stage, Stage::Captured | Stage::Done));
-        if is_own || self.tombstones.contains(&id) {
+        if is_own {
             return false;
         }
         let egress = keep_stopped(existing, egress);
@@ -173,7 +173,7 @@ mod tests {
         assert_eq!(drive(&mut host, 101 * S), ["log a at ND_log"]);
         assert_eq!((host.workload().capturing, log_node.workload().capturing), (0, 1));
         assert!(
-            host.unreplicated(101 * S).is_empty() && log_node.unreplicated(101 * S).len() == 1,
+            host.unreplicated().is_empty() && log_node.unreplicated().len() == 1,
             "the log node replicates the recording"
         );
         host.stop("a", 110 * S);

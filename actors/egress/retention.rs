@@ -1,32 +1,26 @@
-//! Retention: deletes the segments of old recordings first, then the recordings. Each node decides for its own disk.
+//! Retention: deletes the segments of old recordings. The catalog of objects deletes the recordings themselves.
 
 use crate::config::Retention;
 use crate::disk_store::DiskUsage;
 use crate::effect::EgressEffect;
-use crate::recording::{Recording, Stage};
+use crate::recording::{Recording, Stage, is_final};
 use crate::state::EgressState;
-use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 /// Recordings whose status is requested from other nodes in one round.
 const STATUS_REQUESTS_MAX: usize = 8;
 
 impl EgressState {
-    /// Deletes recordings that are too old, or that exceed the limit of the disk.
+    /// Deletes segments that are too old, or that exceed the limit of the disk. Returns the bytes that still exceed it.
     pub(crate) fn apply_retention(
         &mut self,
         retention: &Retention,
         disk_usage: &BTreeMap<String, DiskUsage>,
         now_ns: i64,
-    ) {
-        // Recordings that were still in use when an operator deleted them.
-        let deleted: Vec<String> = self.recordings.keys().filter(|id| self.tombstones.contains(id)).cloned().collect();
-        for id in deleted {
-            self.delete_idle(&id);
-        }
+    ) -> u64 {
         let idle =
             self.recordings.iter().filter(|(id, recording)| recording.is_idle() && !self.composing.contains_key(*id));
         let mut oldest: Vec<(i64, String)> =
@@ -37,10 +31,9 @@ impl EgressState {
         let mut excess = if retention.bytes == 0 { 0 } else { total.saturating_sub(retention.bytes) };
         for (updated_at, id) in &oldest {
             let is_due = is_due(*updated_at, retention.capture, now_ns) || excess > 0;
-            let composed = self
-                .recordings
-                .get_mut(id)
-                .filter(|recording| recording.is_composed() && !recording.is_capture_deleted);
+            let composed = self.recordings.get_mut(id).filter(|recording| {
+                is_final(&recording.egress) && recording.is_archived() && !recording.is_capture_deleted
+            });
             if let Some(recording) = composed.filter(|_| is_due) {
                 recording.is_capture_deleted = true;
                 excess = excess.saturating_sub(usage(id).capture);
@@ -51,22 +44,14 @@ impl EgressState {
             let Some(recording) = self.recordings.get(id) else { continue };
             let is_due = is_due(*updated_at, retention.recording, now_ns);
             // A recording that has not ended is kept for another node; without such a node it is deleted by age too.
-            if recording.is_over() && (is_due || excess > 0)
-                || recording.is_unknown_elsewhere && is_due && !recording.is_undelivered()
-            {
+            if recording.is_unknown_elsewhere && is_due && !recording.is_undelivered() {
                 excess = excess.saturating_sub(usage(id).result);
                 self.recordings.remove(id);
                 self.effects.push_back(EgressEffect::DeleteRecording { id: id.clone() });
             }
         }
         self.request_statuses(retention, now_ns);
-    }
-
-    /// [`EgressEffect::DeleteCapture`] has failed: the next round repeats it.
-    pub(crate) fn capture_not_deleted(&mut self, id: &str) {
-        if let Some(recording) = self.recordings.get_mut(id) {
-            recording.is_capture_deleted = false;
-        }
+        excess
     }
 
     /// Requests the status of replicas and moved recordings from other nodes: this node does not see when they end.
@@ -89,34 +74,10 @@ impl EgressState {
         }
     }
 
-    /// Deletes a recording and leaves a tombstone. Returns false if it is not here, or is still in use; then it is deleted later.
-    pub(crate) fn delete(&mut self, id: &str, now_ns: i64) -> bool {
-        if self.tombstones.add(id, now_ns) {
-            self.effects.push_back(EgressEffect::SaveTombstones);
-        }
-        self.delete_idle(id)
-    }
-
-    /// Sends the tombstones to nodes that have joined: they may still have recordings that were deleted meanwhile.
-    pub(crate) fn send_tombstones(&mut self, others: &BTreeSet<MemberId>) {
-        let receivers = self.tombstones.take_receivers(others).into_iter();
-        self.effects.extend(receivers.map(|to| EgressEffect::SendTombstones { to }));
-    }
-
-    /// Deletes a recording unless it is in use. Returns whether it did.
-    fn delete_idle(&mut self, id: &str) -> bool {
-        let is_idle = self.recordings.get(id).is_some_and(Recording::is_idle) && !self.composing.contains_key(id);
-        if is_idle {
-            self.recordings.remove(id);
-            self.effects.push_back(EgressEffect::DeleteRecording { id: id.into() });
-        }
-        is_idle
-    }
-
     /// Result of [`EgressEffect::RequestStatus`]; `None` if no other node has the recording.
     pub(crate) fn status_received(&mut self, id: &str, egress: Option<lk::EgressInfo>) {
         let Some(recording) =
-            self.recordings.get_mut(id).filter(|recording| recording.is_idle() && !recording.is_over())
+            self.recordings.get_mut(id).filter(|recording| recording.is_idle() && !is_final(&recording.egress))
         else {
             return;
         };
@@ -139,7 +100,7 @@ fn is_due(since_ns: i64, keep: Duration, now_ns: i64) -> bool {
 
 impl Recording {
     /// Whether no node captures it, composes it or waits for its result.
-    fn is_idle(&self) -> bool {
+    pub(crate) fn is_idle(&self) -> bool {
         let is_settled = matches!(self.stage, Stage::Done | Stage::Replica | Stage::MovedAway);
         is_settled
             && !self.has_recorder
@@ -149,11 +110,7 @@ impl Recording {
     }
 
     /// An undelivered recording may yet be retried on another node.
-    fn is_over(&self) -> bool {
+    pub(crate) fn is_over(&self) -> bool {
         self.egress.status() >= EgressStatus::EgressComplete && !self.is_undelivered()
-    }
-
-    fn is_composed(&self) -> bool {
-        self.egress.status() == EgressStatus::EgressComplete
     }
 }

@@ -41,6 +41,7 @@ pub(crate) struct EgressService {
     /// By the recording's id.
     pub recorders: BTreeMap<String, Recorder>,
     pub is_replicating: bool,
+    pub is_archiving: bool,
     /// Receives the answer to `EgressMessage::Shutdown` once the last recorder has ended.
     pub shutdown_reply: Option<RpcReplyPort<()>>,
 }

@@ -8,6 +8,7 @@ use crate::wire::PART_BYTES_MAX;
 use futures_util::{StreamExt, stream};
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
+use starling_objects::Entry;
 use starling_protocol::livekit as lk;
 use starling_recording::log::SegmentName;
 use starling_rooms::NodeContext;
@@ -157,7 +158,8 @@ fn status_key(id: &str) -> String {
 pub(crate) async fn find_recordings(shared: &NodeContext, ended: &BTreeSet<String>) -> Option<Vec<StoredRecording>> {
     let Some(store) = shared.storage.shared() else { return Some(Vec::new()) };
     let ids = store.list_folders(RECORDINGS).await.inspect_err(|error| log_failure("list", RECORDINGS, error)).ok()?;
-    let read = ids.into_iter().filter(|id| !ended.contains(id)).map(|id| async move {
+    let is_settled = |id: &str| shared.objects.catalog().get(id).is_some_and(|entry| entry.is_settled);
+    let read = ids.into_iter().filter(|id| !ended.contains(id) && !is_settled(id)).map(|id| async move {
         let found = store.read_all(&status_key(&id)).await.inspect_err(|error| log_failure("read", &id, error))?;
         let stored = found.and_then(|(bytes, _)| serde_json::from_slice::<StoredRecording>(&bytes).ok());
         Ok::<_, ObjectError>(stored.filter(|it| it.egress.egress_id == id))
@@ -180,8 +182,8 @@ pub(crate) async fn fetch_missing_segments(
     id: &str,
     segments: &Path,
     lengths: &BTreeMap<SegmentName, u64>,
-) {
-    let Some(store) = shared.storage.shared() else { return };
+) -> std::io::Result<()> {
+    let Some(store) = shared.storage.shared() else { return Ok(()) };
     let stored = stored_files(store, id).await;
     let stored = stored.inspect_err(|error| log_failure("list", id, error)).unwrap_or_default();
     for (name, length) in stored {
@@ -189,24 +191,11 @@ pub(crate) async fn fetch_missing_segments(
         if lengths.get(&segment).is_some_and(|ours| *ours >= length) {
             continue;
         }
-        match store.read_all(&file_key(id, &name)).await {
-            Ok(Some((bytes, _))) => {
-                if let Err(error) = write_segment(segments, &name, bytes.into()).await {
-                    tracing::warn!(recording = id, segment = name, %error, "segment of a recording not written");
-                }
-            }
-            Ok(None) => {}
-            Err(error) => log_failure("read", &name, &error),
+        if let Some((bytes, _)) = store.read_all(&file_key(id, &name)).await? {
+            write_segment(segments, &name, bytes.into()).await?;
         }
     }
-}
-
-/// Deletes all objects of a recording. Its status goes last: as long as that is there, a scan finds what a failure has left.
-pub(crate) async fn delete_objects(store: &Store, id: &str) -> Result<(), ObjectError> {
-    let mut objects = store.list(&format!("{RECORDINGS}/{id}")).await?;
-    let status = objects.extract_if(.., |object| object.key == status_key(id)).collect();
-    store.delete_all(objects).await?;
-    store.delete_all(status).await
+    Ok(())
 }
 
 /// Deletes a recording from the shared store, or only its segments. Returns whether they are gone.
@@ -218,13 +207,17 @@ pub(crate) async fn delete(
     is_capture_only: bool,
 ) -> bool {
     let Some(store) = shared.storage.shared() else { return true };
-    let deleted = match is_capture_only {
-        true => store.delete_folder(&format!("{RECORDINGS}/{id}/raw")).await,
-        false => delete_objects(store, id).await,
-    };
     if !is_capture_only {
         uploads.set(id, None);
-    } else if matches!(store.length(&file_key(id, RESULT)).await, Ok(Some(_))) {
+        let entry = Entry::of_recording(&lk::EgressInfo { egress_id: id.into(), ..Default::default() });
+        return shared.objects.remove_from_bucket(&entry).await.is_ok();
+    }
+    let deleted = store.delete_folder(&format!("{RECORDINGS}/{id}/raw")).await;
+    if deleted.is_ok() {
+        shared.objects.settle(id).await;
+        uploads.set(id, None);
+    }
+    if matches!(store.length(&file_key(id, RESULT)).await, Ok(Some(_))) {
         // All nodes read the composed file from the store, so the disk does not need it.
         let (disk_store, id) = (disk_store.clone(), id.to_owned());
         let _ = tokio::task::spawn_blocking(move || disk_store.delete_result(&id)).await;

@@ -1,6 +1,5 @@
 //! Decisions about recordings that were found in the shared store.
 
-use crate::effect::EgressEffect;
 use crate::recording::{Recording, Stage};
 use crate::shared_store::StoredRecording;
 use crate::state::EgressState;
@@ -14,10 +13,6 @@ impl EgressState {
         for StoredRecording { egress, origin } in found {
             let id = egress.egress_id.clone();
             let is_over = egress.status() >= EgressStatus::EgressComplete;
-            if self.tombstones.contains(&id) {
-                self.effects.push_back(EgressEffect::DeleteRecording { id });
-                continue;
-            }
             match self.recordings.get(&id).map(|recording| recording.stage) {
                 None if is_over || is_leader => {
                     self.evict_oldest();

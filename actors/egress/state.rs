@@ -2,8 +2,7 @@
 
 use crate::effect::EgressEffect;
 use crate::progress::CompositionProgress;
-use crate::recording::{Recording, Stage, keep_stopped, mark_ending};
-use crate::tombstones::Tombstones;
+use crate::recording::{Recording, Stage, is_final, keep_stopped, mark_ending};
 use starling_cluster::member::{MemberId, RecordingLoad};
 use starling_core::cuts::has_cuts;
 use starling_core::streams::stream_urls;
@@ -12,7 +11,7 @@ use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-/// Recorders of one recording that may fail in a row. After one more failure the recording ends, and the captured part is composed.
+/// Recorders of one recording that are replaced at once when they fail in a row. Further ones start with the next tick.
 const RECORDER_FAILURES_MAX: u32 = 5;
 /// The count of failures in a row starts again if the failed recorder had run for longer than this, seconds.
 const FAILURE_STREAK_GAP_S: u32 = 60;
@@ -21,8 +20,8 @@ const RECORDINGS_MAX: usize = 10_000;
 /// Time after which the other nodes are asked for a recording whose node is missing, or that this node's previous process was capturing.
 pub(crate) const NODE_LOST_AFTER_NS: i64 = 30_000_000_000;
 
-/// Time after which a recording gets a new second copy if the other node with it is missing: longer than a reboot takes.
-pub(crate) const SECOND_COPY_AFTER_NS: i64 = 300_000_000_000;
+/// Interval at which the former host of a moved recording checks that it still has a node. A replica, which has more, takes over first.
+const MOVED_CHECK_NS: i64 = 50_000_000_000;
 
 /// State of all recordings of a node.
 #[derive(Debug, Default)]
@@ -37,7 +36,6 @@ pub(crate) struct EgressState {
     orphans: Vec<(i64, String)>,
     /// With a disk store, only deletion removes a recording: its files would otherwise be neither listed nor deleted in time.
     has_disk_store: bool,
-    pub tombstones: Tombstones,
     pub effects: VecDeque<EgressEffect>,
 }
 
@@ -67,8 +65,8 @@ impl EgressState {
     }
 
     /// Restores the recordings of the node's previous process.
-    pub(crate) fn load(&mut self, recordings: Vec<Recording>, tombstones: Tombstones, now_ns: i64) {
-        (self.tombstones, self.has_disk_store) = (tombstones, true);
+    pub(crate) fn load(&mut self, recordings: Vec<Recording>, now_ns: i64) {
+        self.has_disk_store = true;
         for mut recording in recordings {
             let id = recording.egress.egress_id.clone();
             recording.announced = Some((recording.egress.status(), false));
@@ -97,13 +95,10 @@ impl EgressState {
         self.start_deliveries(now_ns);
     }
 
-    /// Stores the status of another node's recording as a replica. Returns false if the recording is deleted. A recording that this node
-    /// has itself stays as it is.
+    /// Stores the status of another node's recording as a replica. A recording that this node has itself stays as it is.
     pub(crate) fn store_replica(&mut self, egress: lk::EgressInfo, origin: MemberId) -> bool {
         let id = egress.egress_id.clone();
-        if self.tombstones.contains(&id) {
-            return false;
-        }
+
         let existing = self.recordings.get(&id);
         if existing.is_some_and(|existing| !matches!(existing.stage, Stage::Replica | Stage::MovedAway)) {
             return true;
@@ -137,14 +132,14 @@ impl EgressState {
     }
 
     /// Recordings whose replica is not complete. Those that are being captured are always among them, and first.
-    pub(crate) fn unreplicated(&self, now_ns: i64) -> Vec<lk::EgressInfo> {
+    pub(crate) fn unreplicated(&self) -> Vec<lk::EgressInfo> {
         let is_due = |recording: &&Recording| {
             let is_changed =
                 recording.replicated.as_ref().is_none_or(|(version, _)| *version != recording.egress.updated_at);
-            // A replica that has not ended is taken over instead.
-            let is_single = recording.single_copy_since.is_some_and(|since| now_ns - since >= SECOND_COPY_AFTER_NS)
-                && (recording.stage != Stage::Replica || recording.egress.status() >= EgressStatus::EgressComplete);
-            recording.log_node.is_none() && (is_single || recording.stage != Stage::Replica && is_changed)
+            // A replica that has not ended is taken over instead. That of a failed recording keeps its segments for a retry.
+            let is_sender = recording.stage != Stage::Replica || recording.origin.is_none();
+            let is_kept_by_catalog = recording.is_archived() && is_final(&recording.egress);
+            recording.log_node.is_none() && is_sender && is_changed && !is_kept_by_catalog
         };
         let (running, rest): (Vec<&Recording>, Vec<&Recording>) =
             self.recordings.values().filter(is_due).partition(|recording| recording.is_captured_here());
@@ -154,18 +149,17 @@ impl EgressState {
     /// The replica node has all files of this version of a recording.
     pub(crate) fn replicated(&mut self, id: &str, updated_at: i64, node: MemberId) {
         if let Some(recording) = self.recordings.get_mut(id).filter(|recording| !recording.is_captured_here()) {
-            (recording.replicated, recording.single_copy_since) = (Some((updated_at, node)), None);
+            recording.replicated = Some((updated_at, node));
         }
     }
 
     /// Takes the living members of the cluster. If a recording's node stays missing, the other nodes are asked for the recording.
     pub(crate) fn update_members(&mut self, living: &BTreeSet<MemberId>, now_ns: i64) {
-        let nodes: BTreeSet<_> = living.iter().map(|member| &member.node_id).collect();
         for recording in self.recordings.values_mut() {
-            // A node that has restarted still has its disk.
-            let other = recording.replicated.as_ref().map(|(_, node)| node).or(recording.origin.as_ref());
-            let is_single = other.is_some_and(|other| !nodes.contains(&other.node_id));
-            recording.single_copy_since = is_single.then(|| recording.single_copy_since.unwrap_or(now_ns));
+            // A node that has restarted may have an empty disk.
+            recording.replicated.take_if(|(_, node)| !living.contains(node));
+            let has_failed = recording.egress.status() == EgressStatus::EgressFailed;
+            recording.origin.take_if(|origin| has_failed && !living.contains(origin));
             // Without the lost node, the recording waits for a composer again.
             recording.composing_node.take_if(|to| !living.contains(to));
             recording.log_node.take_if(|to| !living.contains(to) && !recording.has_recorder);
@@ -176,6 +170,7 @@ impl EgressState {
             }
         }
         self.announce_for_lost_nodes(living, now_ns);
+        self.check_moved(now_ns);
         for (id, recording) in self
             .recordings
             .iter_mut()
@@ -193,11 +188,23 @@ impl EgressState {
         }
     }
 
+    /// The next host of a moved recording may have died before any other node knew that it had it, or may never have got it.
+    fn check_moved(&mut self, now_ns: i64) {
+        for (id, recording) in self.recordings.iter_mut().filter(|(_, it)| it.is_open_elsewhere()) {
+            if now_ns - *recording.node_lost_at.get_or_insert(now_ns) >= MOVED_CHECK_NS {
+                recording.node_lost_at = Some(now_ns);
+                self.effects.push_back(EgressEffect::SearchNodes { id: id.clone() });
+            }
+        }
+    }
+
     /// Result of [`EgressEffect::SearchNodes`].
     pub(crate) fn search_finished(&mut self, id: &str, is_elsewhere: bool, now_ns: i64) {
         let Some(recording) = self.recordings.get_mut(id) else { return };
         // While another node has the recording, a replica remains a replica, as its own node may return.
-        let is_orphaned = recording.stage == Stage::Capturing || recording.stage == Stage::Replica && !is_elsewhere;
+        let is_copy =
+            recording.stage == Stage::Replica && !is_final(&recording.egress) || recording.is_open_elsewhere();
+        let is_orphaned = recording.stage == Stage::Capturing || is_copy && !is_elsewhere;
         if recording.room.is_none() && is_orphaned {
             if !is_elsewhere && recording.is_stream_only() && recording.egress.status() < EgressStatus::EgressEnding {
                 recording.egress.error = "the stream was lost with the host of its room".into();
@@ -292,11 +299,10 @@ impl EgressState {
         } else {
             recording.recorder_failures + 1
         };
-        if recording.room.is_some() && recording.recorder_failures <= RECORDER_FAILURES_MAX {
-            self.start_recorder(id, now_ns);
-        } else {
-            recording.room = None;
+        if recording.room.is_none() {
             self.recorder_finished(id, now_ns);
+        } else if recording.recorder_failures <= RECORDER_FAILURES_MAX {
+            self.start_recorder(id, now_ns);
         }
     }
 

@@ -1,6 +1,6 @@
 //! The recordings on this node's disk, as its evacuation needs to know them.
 
-use crate::recording::{Recording, Stage};
+use crate::recording::{Recording, Stage, is_final};
 use crate::state::EgressState;
 use starling_cluster::member::MemberId;
 use starling_protocol::livekit as lk;
@@ -12,7 +12,7 @@ const REMOTE_LOG_QUIET_NS: i64 = 3_000_000_000;
 #[derive(Debug)]
 pub struct StoredHere {
     pub(crate) egress: lk::EgressInfo,
-    /// Its log still grows.
+    /// Its log still grows, or its file is on its way into the catalog.
     pub(crate) is_growing: bool,
     /// A node that probably has it.
     pub(crate) holder: Option<MemberId>,
@@ -25,11 +25,17 @@ impl EgressState {
             let is_renewed = recording.node_lost_at.is_none_or(|at| now_ns - at < REMOTE_LOG_QUIET_NS);
             StoredHere {
                 egress: recording.egress.clone(),
-                is_growing: recording.has_recorder || recording.has_remote_recorder() && is_renewed,
+                is_growing: recording.has_recorder
+                    || recording.has_remote_recorder() && is_renewed
+                    || recording.awaits_archive(),
                 holder: recording.replicated.clone().map(|(_, node)| node).or_else(|| recording.origin.clone()),
             }
         };
-        self.recordings.values().filter(|recording| is_wanted(recording)).map(stored).collect()
+        self.recordings
+            .values()
+            .filter(|it| it.awaits_archive() || !is_final(&it.egress) && is_wanted(it))
+            .map(stored)
+            .collect()
     }
 }
 

@@ -5,7 +5,6 @@ use crate::disk_store::DiskUsage;
 use crate::effect::EgressEffect;
 use crate::recording::{Composed, ComposedFile, Stage};
 use crate::state::EgressState;
-use crate::tombstones::Tombstones;
 use starling_cluster::member::{BootId, MemberId};
 use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
@@ -43,11 +42,9 @@ pub(crate) fn drive(state: &mut EgressState, now_ns: i64) -> Vec<String> {
             EgressEffect::DeleteCapture { id } => seen.push(format!("delete capture {id}")),
             EgressEffect::DeleteRecording { id } => seen.push(format!("delete {id}")),
             EgressEffect::SearchNodes { id } => seen.push(format!("search {id}")),
-            EgressEffect::SendTombstones { to } => seen.push(format!("tombstones to {}", to.node_id)),
             EgressEffect::RefreshRemoteLog { id, to } => seen.push(format!("log {id} at {}", to.node_id)),
             EgressEffect::TransferRecording { id, to } => seen.push(format!("transfer {id} to {}", to.node_id)),
             EgressEffect::Save { .. }
-            | EgressEffect::SaveTombstones
             | EgressEffect::UpdateRoom { .. }
             | EgressEffect::UpdateLink { .. }
             | EgressEffect::StopStream { .. }
@@ -105,7 +102,7 @@ fn room_receives_the_error_of_a_recording_that_cannot_start() {
 }
 
 #[test]
-fn failed_recorder_is_replaced_five_times() {
+fn failed_recorder_is_replaced_at_once_five_times_and_then_each_second() {
     let mut state = EgressState::default();
     state.record(ROOM, 0, info("a"), false, 0, 100 * S);
     drive(&mut state, 100 * S);
@@ -115,7 +112,8 @@ fn failed_recorder_is_replaced_five_times() {
     }
     state.recorder_failed("a", 100 * S);
     assert_eq!(drive(&mut state, 100 * S), Vec::<String>::new());
-    assert_eq!(state.recordings()["a"].stage, Stage::Captured, "the captured part is composed");
+    state.tick(101 * S);
+    assert_eq!(drive(&mut state, 101 * S), ["start 106"]);
 }
 
 #[test]
@@ -198,7 +196,7 @@ fn restarted_node_composes_recordings_that_no_other_node_continued() {
         .collect();
     let mut state = EgressState::default();
     state.set_slots(1);
-    state.load(saved, Tombstones::default(), 10 * S);
+    state.load(saved, 10 * S);
     state.tick(20 * S);
     assert_eq!(drive(&mut state, 20 * S), Vec::<String>::new());
     state.tick(40 * S);
@@ -291,16 +289,32 @@ fn replica_is_composed_once_no_other_node_has_the_recording() {
 }
 
 #[test]
-fn a_recording_gets_a_new_copy_when_the_other_node_with_it_stays_away() {
-    let (gone, later) = (member("ND_gone"), 100 * S + crate::state::SECOND_COPY_AFTER_NS);
-    let mut state = finished(&[("own", 1)]);
-    let own = state.recordings()["own"].egress.clone();
-    state.replicated("own", own.updated_at, gone.clone());
-    state.store_replica(lk::EgressInfo { egress_id: "replica".into(), ..own }, gone.clone());
-    state.update_members(&BTreeSet::new(), 100 * S);
-    assert_eq!((state.unreplicated(later - S).len(), state.unreplicated(later).len()), (0, 2));
-    state.update_members(&BTreeSet::from([gone]), later);
-    assert!(state.unreplicated(later).is_empty(), "the node has returned");
+fn segments_are_sent_again_to_a_node_that_has_restarted() {
+    let (mut state, before) = (EgressState::default(), member("ND_other"));
+    state.record(ROOM, 0, info("a"), false, 0, S);
+    drive(&mut state, S);
+    state.stop("a", S);
+    drive(&mut state, S);
+    state.replicated("a", S, before.clone());
+    assert_eq!(state.unreplicated(), []);
+    state.update_members(&BTreeSet::from([MemberId { boot_id: BootId::after(None, 2), ..before }]), 2 * S);
+    assert_eq!(state.unreplicated().len(), 1);
+}
+
+#[test]
+fn moved_recording_that_no_node_has_is_composed_by_its_former_host() {
+    let mut state = EgressState::default();
+    state.set_slots(1);
+    state.record(ROOM, 0, info("a"), false, 0, S);
+    drive(&mut state, S);
+    state.room_closed(ROOM, true, S);
+    drive(&mut state, S);
+    state.update_members(&BTreeSet::new(), S);
+    for (at, is_elsewhere, expected) in [(51, true, &["search a"][..]), (101, false, &["search a", "compose a"])] {
+        state.update_members(&BTreeSet::new(), at * S);
+        state.search_finished("a", is_elsewhere, at * S);
+        assert_eq!(drive(&mut state, at * S), expected);
+    }
 }
 
 /// Recordings that were composed at these times.
@@ -313,13 +327,14 @@ fn finished(at: &[(&str, i64)]) -> EgressState {
         state.stop(id, at * S);
         drive(&mut state, at * S);
         state.composed(id, Ok(composed()), at * S);
+        state.archived(id, at * S);
         drive(&mut state, at * S);
     }
     state
 }
 
 #[test]
-fn segments_and_recordings_are_deleted_after_their_retention() {
+fn recording_leaves_the_service_with_its_segments() {
     let mut state = finished(&[("a", 100), ("b", 150)]);
     let retention = Retention { capture: Duration::from_secs(10), recording: Duration::from_secs(60), bytes: 0 };
     let mut at = |at: i64| {
@@ -329,40 +344,21 @@ fn segments_and_recordings_are_deleted_after_their_retention() {
     assert_eq!(at(109), Vec::<String>::new());
     assert_eq!(at(110), ["delete capture a"]);
     assert_eq!(at(159), Vec::<String>::new());
-    assert_eq!(at(160), ["delete capture b", "delete a"]);
-    assert_eq!(at(210), ["delete b"]);
-    let mut state = finished(&[("a", 100)]);
-    state.apply_retention(&Retention::default(), &BTreeMap::new(), 1_000_000 * S);
-    assert_eq!(drive(&mut state, S), ["delete capture a"], "recordings are kept forever by default");
+    assert_eq!(at(160), ["delete capture b"]);
+    state.capture_deleted("a", true);
+    state.capture_deleted("b", false);
+    assert!(state.recordings().keys().eq(["b"]));
 }
 
 #[test]
-fn returning_node_receives_tombstones() {
-    let (one, two) = (member("ND_one"), member("ND_two"));
-    let both = BTreeSet::from([one.clone(), two.clone()]);
-    let mut state = finished(&[("a", 100)]);
-    state.send_tombstones(&BTreeSet::from([one.clone()]));
-    assert!(state.delete("a", 200 * S) && !state.delete("a", 200 * S));
-    assert_eq!(drive(&mut state, 200 * S), ["delete a"], "living nodes receive the deletion from the server API");
-    state.send_tombstones(&both);
-    assert_eq!(drive(&mut state, 201 * S), ["tombstones to ND_two"]);
-    state.send_tombstones(&both);
-    assert_eq!(drive(&mut state, 202 * S), Vec::<String>::new());
-    state.tombstones.not_sent(&two);
-    state.send_tombstones(&both);
-    assert_eq!(drive(&mut state, 203 * S), ["tombstones to ND_two"]);
-    assert!(!state.store_replica(info("a"), two), "a deleted recording is not replicated again");
-
-    // A recording that is deleted while it is composed is removed afterwards.
+fn recording_is_not_deleted_while_it_is_composed() {
     let mut busy = EgressState::default();
     busy.set_slots(1);
-    assert!(busy.accept_composition(info("b"), one));
-    assert!(!busy.delete("b", 200 * S));
-    busy.composed("b", Ok(composed()), 201 * S);
+    assert!(busy.accept_composition(info("b"), member("ND_one")) && !busy.delete("b"));
+    busy.composed("b", Ok(composed()), S);
     busy.result_delivered("b");
-    drive(&mut busy, 201 * S);
-    busy.apply_retention(&Retention::default(), &BTreeMap::new(), 202 * S);
-    assert_eq!(drive(&mut busy, 202 * S), ["delete b"]);
+    assert!(busy.delete("b"));
+    assert_eq!(drive(&mut busy, S), ["compose b", "delete b"]);
 }
 
 #[test]
@@ -371,12 +367,12 @@ fn disk_limit_deletes_segments_before_the_oldest_recording() {
     let cleaned = |bytes| {
         let mut state = finished(&[("b", 100), ("a", 150)]);
         let retention = Retention { bytes, ..Retention::default() };
-        state.apply_retention(&retention, &BTreeMap::from(disk_usage.clone()), 200 * S);
-        drive(&mut state, 200 * S)
+        let excess = state.apply_retention(&retention, &BTreeMap::from(disk_usage.clone()), 200 * S);
+        (drive(&mut state, 200 * S).join(", "), excess)
     };
-    assert_eq!(cleaned(26), Vec::<String>::new());
-    assert_eq!(cleaned(16), ["delete capture b"]);
-    assert_eq!(cleaned(5), ["delete capture b", "delete capture a", "delete b"]);
+    assert_eq!(cleaned(26), (String::new(), 0));
+    assert_eq!(cleaned(16), ("delete capture b".into(), 0));
+    assert_eq!(cleaned(5), ("delete capture b, delete capture a".into(), 1));
 }
 
 #[test]
@@ -400,9 +396,8 @@ fn running_and_moved_recordings_are_kept_until_they_end() {
     assert_eq!(at(&mut state, 1_200), ["status a"], "the recording still runs on the other node");
     let complete = lk::EgressInfo { status: EgressStatus::EgressComplete as i32, updated_at: 1_200 * S, ..running };
     state.status_received("a", Some(complete));
+    state.archived("a", 1_200 * S);
     assert_eq!(at(&mut state, 1_205), ["delete capture a"], "the disk limit is exceeded");
-    assert_eq!(at(&mut state, 1_260), ["delete a"]);
-    assert!(state.recordings().is_empty());
 }
 
 #[test]

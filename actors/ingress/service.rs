@@ -11,6 +11,7 @@ use starling_core::PendingWebhook;
 use starling_node::{ParticipantKey, Rooms};
 use starling_protocol::limits::Limits;
 use starling_protocol::livekit as lk;
+use starling_registry::ExportedTable;
 use starling_registry::{Calls, Registry, Table as _, next_version};
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::Unavailable;
@@ -50,6 +51,11 @@ pub struct Ingress {
 }
 
 impl Ingress {
+    /// The table, for backups.
+    pub fn table(&self) -> &dyn ExportedTable {
+        &self.registry
+    }
+
     /// Starts the service, whose tasks run as long as `tasks`.
     pub fn start(rooms: Rooms, calls: Calls, tasks: &mut JoinSet<()>) -> Arc<Self> {
         let registry = Registry::new(Arc::clone(&rooms.context().cluster), &rooms.context().storage);

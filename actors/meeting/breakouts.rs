@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// Breakout rooms of one meeting.
-const ROOMS_MAX: usize = 50;
+pub const ROOMS_MAX: usize = 50;
 /// Participants with a place in a breakout room.
 const PLACES_MAX: usize = 2_000;
 const ROOM_NAME_BYTES_MAX: usize = 100;

@@ -3,6 +3,7 @@
 use starling_certificates::Issuer;
 use starling_core::RoomsConfig;
 use starling_egress::EgressConfig;
+use starling_objects::ObjectsConfig;
 use starling_storage::StorageConfig;
 
 /// Configuration of [`crate::Rooms`].
@@ -14,6 +15,8 @@ pub struct NodeConfig {
     pub egress: EgressConfig,
     /// Settings of the object storage.
     pub storage: StorageConfig,
+    /// Limits and retention of recordings, chat files and reports.
+    pub objects: ObjectsConfig,
     /// Orders the certificate of the HTTPS port; `None` if the node does not.
     pub issuer: Option<Issuer>,
 }
@@ -21,6 +24,12 @@ pub struct NodeConfig {
 impl From<RoomsConfig> for NodeConfig {
     /// A node that stores neither objects nor recordings.
     fn from(rooms: RoomsConfig) -> Self {
-        Self { rooms, egress: EgressConfig::default(), storage: StorageConfig::default(), issuer: None }
+        Self {
+            rooms,
+            egress: EgressConfig::default(),
+            storage: StorageConfig::default(),
+            objects: ObjectsConfig::default(),
+            issuer: None,
+        }
     }
 }

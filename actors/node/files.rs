@@ -2,13 +2,14 @@
 
 use crate::rooms::Rooms;
 use starling_core::RoomCall;
-use starling_storage::{ChatFile, FileBody, FileError, NewFile, Storage};
+use starling_objects::{ChatFile, FileBody, FileError, NewFile, Objects};
+use std::sync::Arc;
 
 impl Rooms {
-    /// Object storage of this node, which also reads the objects of other nodes.
+    /// Recordings, chat files and reports of the cluster.
     #[must_use]
-    pub fn storage(&self) -> &Storage {
-        &self.context().storage
+    pub fn objects(&self) -> &Arc<Objects> {
+        &self.context().objects
     }
 
     /// Stores a file in the chat of a room, on any node.
@@ -18,6 +19,6 @@ impl Rooms {
     pub async fn store_file(&self, new: NewFile, body: &mut FileBody) -> Result<ChatFile, FileError> {
         let (room, identity) = (new.room.clone(), new.identity.clone());
         let is_permitted = async { Ok(self.call(&room, RoomCall::MayWrite { identity }).await?.is_done()) };
-        self.storage().store_file(new, body, is_permitted).await
+        self.objects().store_file(new, body, is_permitted).await
     }
 }

@@ -24,6 +24,7 @@ mod recordings;
 mod relay;
 mod room_calls;
 mod room_lists;
+mod room_logs;
 mod rooms;
 mod server_api;
 mod session_reattach;

@@ -74,6 +74,7 @@ impl Rooms {
             }
             NodeCall::Actors { search } => return self.list_actors(&search).await,
             NodeCall::Actor { id } => return NodeAnswer::Actor(self.actor_state(&id).await),
+            NodeCall::Settings => return NodeAnswer::Settings(self.settings.borrow().clone()),
             NodeCall::LoadHistory => return NodeAnswer::LoadHistory(self.load_history.minutes()),
             NodeCall::Roles(roles) => {
                 tracing::info!(?roles, "an operator changed the roles of this node");

@@ -6,6 +6,7 @@ use crate::inbox::ClusterConnection;
 use crate::load_history::LoadHistory;
 use crate::overload::Overload;
 use crate::relay::{Relay, RetryReason};
+use crate::room_logs::{self, RoomLogs};
 use crate::stalls::Stalls;
 use crate::{breakouts, colocation, relay, stalls};
 use futures_util::future::BoxFuture;
@@ -18,6 +19,7 @@ use starling_core::{JoinError, RoomSettings, RoomsSnapshot};
 use starling_egress::Egress;
 use starling_media::command::MediaEvent;
 use starling_media::worker::{MediaPlane, Relocation};
+use starling_objects::{Objects, RunningRooms};
 use starling_placement::{AttachRefusal, Epoch, Input, LocateError, Located, RoomHints};
 use starling_protocol::id::NodeId;
 use starling_revocation::Revocations;
@@ -27,12 +29,13 @@ use starling_rooms::{
 };
 use starling_runtime::calls::{ask, ask_within};
 use starling_runtime::journal::Journal;
-use starling_storage::{RunningRooms, Storage};
+use starling_storage::Storage;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
-use tokio::sync::{mpsc, watch};
+use tokio::sync::{SetOnce, mpsc, watch};
+use tokio::task::AbortHandle;
 
 /// Number of times that [`Rooms::shutdown`] checks for remaining sessions: it waits 2 s at most.
 const SHUTDOWN_CHECKS_MAX: u32 = 100;
@@ -46,6 +49,10 @@ pub struct Rooms {
     egress: Egress,
     agents: Agents,
     revocations: Arc<Revocations>,
+    storage_task: AbortHandle,
+    pub(crate) logs: Arc<RoomLogs>,
+    /// Hashes of the settings that must be the same on all nodes, by name.
+    pub settings: watch::Sender<BTreeMap<String, String>>,
     pub(crate) issuer: Option<Issuer>,
     pub(crate) relay: Arc<Relay>,
     pub(crate) drain_controller: Arc<DrainController>,
@@ -79,9 +86,13 @@ impl Rooms {
             return Err(StartError::NoWorkers);
         }
         let ClusterConnection { cluster, inbox } = cluster;
-        let NodeConfig { rooms: config, egress, storage, issuer } = config;
-        let storage = Arc::new(Storage::open(storage, Arc::clone(&cluster))?);
-        let actors = RoomActors::start(config, media, events, Arc::clone(&cluster), Arc::clone(&storage)).await?;
+        let NodeConfig { rooms: config, egress, storage, objects, issuer } = config;
+        let storage = Arc::new(Storage::open(storage)?);
+        let objects = Objects::new(objects, Arc::clone(&storage), Arc::clone(&cluster));
+        let (started, node) = (Arc::new(SetOnce::new()), cluster.view().borrow().me.node_id.clone());
+        let storage_task =
+            tokio::spawn(maintain_storage(Arc::clone(&objects), node, Arc::clone(&started))).abort_handle();
+        let actors = RoomActors::start(config, media, events, Arc::clone(&cluster), objects).await?;
         let revocations = Revocations::start(Arc::clone(&cluster), &storage).await;
         let egress = Egress::start(Arc::clone(&actors.context), egress).await?;
         let agents = Agents::start(Arc::clone(&actors.context)).await?;
@@ -91,17 +102,21 @@ impl Rooms {
             agents,
             revocations,
             issuer,
+            storage_task,
             relay: Arc::new(Relay::new(cluster)),
             drain_controller: Arc::default(),
             load_history: Arc::default(),
             overload: Arc::default(),
             stalls: Arc::default(),
+            logs: Arc::default(),
+            settings: watch::Sender::default(),
         };
         tokio::spawn(relay::dispatch::run(rooms.clone(), inbox));
         tokio::spawn(stalls::watch(Arc::downgrade(&rooms.stalls)));
         tokio::spawn(colocation::run(rooms.clone()));
         tokio::spawn(breakouts::run(rooms.clone()));
-        tokio::spawn(maintain_storage(rooms.clone()));
+        // The cell is empty: it is set only here.
+        let _ = started.set(rooms.clone());
         Ok(rooms)
     }
 
@@ -128,21 +143,23 @@ impl Rooms {
     pub async fn shutdown(&self) {
         self.actors.context.closing.store(true, Ordering::Release);
         self.revocations.stop();
-        self.actors.context.storage.close();
+
         self.relay.redirect_clients();
         ask(&self.actors.supervisor, |reply| SupervisorMessage::Shutdown { reply }).await;
         let storage = &self.actors.context.storage;
         let sessions_and_recorders = async {
             for _ in 0..SHUTDOWN_CHECKS_MAX {
-                if !self.actors.context.has_sessions() && storage.is_idle() {
+                if !self.actors.context.has_sessions() && self.objects().is_idle() {
                     break;
                 }
                 tokio::time::sleep(SHUTDOWN_CHECK_INTERVAL).await;
             }
             self.egress.shutdown().await;
+            self.logs.finish(self.context()).await;
         };
         tokio::join!(sessions_and_recorders, storage.abort_uploads());
-        if !storage.is_idle() {
+        self.storage_task.abort();
+        if !self.objects().is_idle() {
             tracing::error!("reports of rooms lost: the storage has not accepted them before the node stops");
         }
     }
@@ -315,16 +332,21 @@ impl Rooms {
     }
 }
 
-async fn maintain_storage(rooms: Rooms) {
-    let storage = Arc::clone(&rooms.actors.context.storage);
+async fn maintain_storage(objects: Arc<Objects>, node: NodeId, rooms: Arc<SetOnce<Rooms>>) {
+    let started = Arc::clone(&rooms);
+    let logs = async {
+        let rooms = started.wait().await;
+        let recovery = room_logs::recover(rooms.context(), |name| rooms.list_rooms(vec![name])).await;
+        tokio::join!(recovery, rooms.logs.run(rooms.context()));
+    };
     let running_rooms: RunningRooms = Box::new(move || {
         let rooms = rooms.clone();
         Box::pin(async move {
-            let overview = rooms.complete_rooms().await.ok()?;
+            let overview = rooms.wait().await.complete_rooms().await.ok()?;
             overview.missing.is_empty().then(|| overview.rooms.into_iter().map(|room| room.name).collect())
         })
     });
-    storage.maintain(running_rooms).await;
+    tokio::join!(objects.storage.prepare(node.as_str()), objects.run(running_rooms), logs);
 }
 
 pub(crate) fn closing() -> JoinError {

@@ -6,11 +6,13 @@
 //! - `persistence`: keeps that copy in the node's database and in the bucket
 //! - `object_log`: the form of a table in a bucket
 //! - `legacy_file`: the form in which older versions store a table
+//! - `export`: a table as JSON, for backups
 //! - `digest`: finds the parts in which two copies differ
 //! - `calls`: takes the calls about a table out of the messages of other nodes
 
 mod calls;
 mod digest;
+mod export;
 mod legacy_file;
 mod object_log;
 mod persistence;
@@ -21,6 +23,7 @@ mod table;
 mod tests;
 
 pub use calls::{Calls, divert_calls};
+pub use export::ExportedTable;
 pub use registry::Registry;
 pub use replica::Replica;
 pub use table::{Table, Version, all_but_latest, next_version, version_after};

@@ -77,6 +77,12 @@ impl<T: Table> Registry<T> {
         timeout(WRITE_TIMEOUT, self.flush()).await == Ok(true)
     }
 
+    /// Waits until the rows of the database have been read, or that has failed once.
+    pub async fn loaded(&self) {
+        // The sender lives as long as `self`.
+        let _ = self.persistence.is_loaded.subscribe().wait_for(Option::is_some).await;
+    }
+
     async fn flush(&self) -> bool {
         let (request, mut attempted) = (self.persistence.request(), self.persistence.attempted.subscribe());
         attempted.wait_for(|(number, _)| *number >= request).await.is_ok_and(|attempt| attempt.1)
@@ -173,7 +179,7 @@ impl<T: Table> Registry<T> {
     /// Reads all places, and gives each what it lacks. Returns whether this node has the whole table; `None` after a failure.
     async fn repair(&self, compacts: bool) -> Option<bool> {
         let Persistence { database, shared, is_loaded, .. } = &self.persistence;
-        is_loaded.subscribe().wait_for(Option::is_some).await.ok()?;
+        self.loaded().await;
         self.table().prune(now_ms());
         let lost = match database {
             Some(database) if database.has_lost(T::KEY).await.unwrap_or(true) => Some(database),
@@ -207,6 +213,9 @@ impl<T: Table> Registry<T> {
     /// Returns the files to import, and whether all could be read.
     async fn read_legacy_files(&self) -> Result<(Vec<LegacyFile<'_>>, bool), Unavailable> {
         let (mut files, mut are_whole) = (Vec::new(), true);
+        if T::LEGACY_FILE.is_empty() {
+            return Ok((files, true));
+        }
         for store in &self.persistence.legacy {
             let found = LegacyFile::find(store, T::LEGACY_FILE, now_ms()).await;
             let Some(file) = found.map_err(|error| failure("read", T::LEGACY_FILE, &error))? else { continue };
@@ -254,7 +263,7 @@ impl<T: Table> Registry<T> {
 
 /// Runs work whose time grows with the table on another thread.
 pub(crate) async fn blocking<R: Send + 'static>(work: impl FnOnce() -> R + Send + 'static) -> Result<R, Unavailable> {
-    tokio::task::spawn_blocking(work).await.map_err(|error| Unavailable::new(error.to_string()))
+    starling_runtime::simulation::blocking(work).await.map_err(|error| Unavailable::new(error.to_string()))
 }
 
 pub(crate) fn to_json(value: &impl Serialize) -> Result<Vec<u8>, Unavailable> {

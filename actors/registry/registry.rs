@@ -20,6 +20,8 @@ use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
 
 const CALL_TIMEOUT: Duration = Duration::from_secs(1);
+/// Bytes of the entries in one call, so that it is answered in time.
+const BATCH_BYTES_MAX: usize = 600_000;
 const SYNC_INTERVAL: Duration = Duration::from_secs(1);
 /// Time after its start for which a node waits for the tables of all other nodes. After it, one table suffices.
 const ALL_TABLES_WAIT: Duration = Duration::from_secs(2);
@@ -133,7 +135,14 @@ impl<T: Table> Registry<T> {
                 sleep(Duration::from_millis(20)).await;
             }
         };
-        let error = |_| Unavailable::new(format!("this node has not read the {} yet", T::NAME));
+        let error = |_| {
+            let hint = " (if its data_dir has tables.redb.damaged, delete that and restore a backup)";
+            Unavailable::new(format!(
+                "this node has not read the {} yet{}",
+                T::NAME,
+                if self.persistence.lacks_source() { hint } else { "" }
+            ))
+        };
         timeout(START_WAIT, waiting).await.map_err(error)
     }
 
@@ -147,9 +156,11 @@ impl<T: Table> Registry<T> {
 
     /// Like [`Self::merge`], for entries from the storage or from another node.
     pub(crate) fn merge_found(&self, entries: Vec<T::Entry>) -> bool {
+        // An empty node may return a change that this one has sent.
+        let before = self.table().len;
         let is_changed = self.merge(entries);
         if let Some(database) = &self.persistence.database {
-            database.has_entries.fetch_or(is_changed, Ordering::Relaxed);
+            database.has_entries.fetch_or(self.table().len > before, Ordering::Relaxed);
         }
         is_changed
     }
@@ -243,7 +254,8 @@ impl<T: Table> Registry<T> {
         let send = async |to: MemberId| {
             let mut delivery = Delivery { exchange: &self.exchange, to: &to, is_acknowledged: false };
             let Some(entries) = self.entries_for(&to, &compare).await else { return };
-            delivery.is_acknowledged = self.send_all(&to, &entries).await && self.send(&to, &[], true).await;
+            delivery.is_acknowledged =
+                self.send_all(&to, &entries).await && self.send(&to, &[], "[]".into(), true).await;
         };
         join_all(others.into_iter().map(send)).await;
     }
@@ -263,8 +275,12 @@ impl<T: Table> Registry<T> {
 
     /// Returns whether the node has answered.
     async fn send_all(&self, to: &MemberId, entries: &[T::Entry]) -> bool {
-        for batch in entries.chunks(T::BATCH_MAX) {
-            if !self.send(to, batch, false).await {
+        let mut batches: Vec<_> = entries.chunks(T::BATCH_MAX).collect();
+        while let Some(batch) = batches.pop() {
+            let Ok(json) = serde_json::to_string(batch) else { return false };
+            if json.len() > BATCH_BYTES_MAX && batch.len() > 1 {
+                batches.extend(batch.chunks(batch.len() / 2));
+            } else if !self.send(to, batch, json, false).await {
                 return false;
             }
         }
@@ -272,8 +288,7 @@ impl<T: Table> Registry<T> {
     }
 
     /// Returns whether the node has answered.
-    async fn send(&self, to: &MemberId, entries: &[T::Entry], is_last: bool) -> bool {
-        let Ok(json) = serde_json::to_string(entries) else { return false };
+    async fn send(&self, to: &MemberId, entries: &[T::Entry], json: String, is_last: bool) -> bool {
         let Ok(call) = encoding::encode(&Call::Merge { entries: json, is_last }) else { return false };
         match self.cluster.call(to, T::TOPIC, call, CALL_TIMEOUT).await {
             Ok(_) => true,

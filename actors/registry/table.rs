@@ -13,7 +13,7 @@ pub type Version = (i64, u32);
 
 /// A table whose copies become equal when they merge the same entries, in any order and any number of times.
 pub trait Table: Default + Send + 'static {
-    /// A row, as nodes exchange and store it: JSON of up to 12 kB.
+    /// A row, as nodes exchange and store it: JSON of up to 1 MB.
     type Entry: Clone + PartialEq + Serialize + DeserializeOwned + Send + Sync;
 
     /// Plural noun for the entries, in errors.
@@ -22,9 +22,9 @@ pub trait Table: Default + Send + 'static {
     const TOPIC: Topic;
     /// Name of the table in the database and in the bucket.
     const KEY: &str;
-    /// The object in which older versions store all entries.
-    const LEGACY_FILE: &str;
-    /// Entries in one message: at most 0.6 MB.
+    /// The object in which older versions store all entries; empty if they lack the table.
+    const LEGACY_FILE: &str = "";
+    /// Entries in one message, unless they are large.
     const BATCH_MAX: usize = 50;
 
     /// The key of an entry.

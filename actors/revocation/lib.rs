@@ -11,7 +11,7 @@ pub use state::{Revocation, TooManyLinks};
 use crate::state::RevocationState;
 use starling_cluster::messaging::{ClusterHandle, IncomingMessage, Topic};
 use starling_protocol::token::Claims;
-use starling_registry::Registry;
+use starling_registry::{ExportedTable, Registry};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_storage::Storage;
@@ -43,6 +43,11 @@ impl Revocations {
         let task = tokio::spawn(async move { running.run().await });
         let _ = timeout(START_WAIT, registry.read()).await;
         Arc::new(Self { registry, task })
+    }
+
+    /// The table, for backups.
+    pub fn table(&self) -> &dyn ExportedTable {
+        &*self.registry
     }
 
     /// Ends the task.

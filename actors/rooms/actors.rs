@@ -6,6 +6,7 @@ use crate::continuity::migration::datagram_relay::DatagramRelays;
 use crate::continuity::replication::message::ReplicaStoreMessage;
 use crate::continuity::replication::replica_store::{ReplicaStoreActor, ReplicaStoreArguments};
 use crate::error::StartError;
+use crate::join_notes::JoinNotes;
 use crate::media_event_router;
 use crate::node_context::{Failures, NodeContext};
 use crate::participant::message::ParticipantMessage;
@@ -25,13 +26,13 @@ use starling_cluster::messaging::ClusterHandle;
 use starling_core::{HeldRoom, RoomsConfig};
 use starling_media::command::MediaEvent;
 use starling_media::worker::MediaPlane;
+use starling_objects::Objects;
 use starling_placement::Input;
 use starling_placement::PlacementSettings;
 use starling_runtime::calls::ask;
 use starling_runtime::ids::{Ids, Numbers};
 use starling_runtime::inspection::InspectedActor;
 use starling_runtime::journal::Journal;
-use starling_storage::Storage;
 use starling_trunks::Trunks;
 use starling_webhooks::Webhooks;
 use std::collections::BTreeMap;
@@ -81,10 +82,10 @@ impl RoomActors {
         media: MediaPlane,
         events: mpsc::Receiver<MediaEvent>,
         cluster: Arc<dyn ClusterHandle>,
-        storage: Arc<Storage>,
+        objects: Arc<Objects>,
     ) -> BoxFuture<'static, Result<Self, StartError>> {
         // Boxed, so that the actors are compiled in this crate only, and not again in every crate that starts them.
-        Box::pin(Self::start_actors(config, media, events, cluster, storage))
+        Box::pin(Self::start_actors(config, media, events, cluster, objects))
     }
 
     async fn start_actors(
@@ -92,7 +93,7 @@ impl RoomActors {
         media: MediaPlane,
         events: mpsc::Receiver<MediaEvent>,
         cluster: Arc<dyn ClusterHandle>,
-        storage: Arc<Storage>,
+        objects: Arc<Objects>,
     ) -> Result<Self, StartError> {
         let settings =
             PlacementSettings { rooms_max: config.limits.get().rooms, rebalance_percent: config.rebalance_percent };
@@ -113,11 +114,13 @@ impl RoomActors {
             wanted_rooms: broadcast::Sender::new(WANTED_ROOMS_MAX),
             departures: broadcast::Sender::new(DEPARTURES_MAX),
             breakout_commands: broadcast::Sender::new(BREAKOUT_COMMANDS_MAX),
-            storage,
+            storage: Arc::clone(&objects.storage),
+            objects,
             recordings: watch::Sender::default(),
             closing: AtomicBool::new(false),
             numbers,
             peers: Peers::default(),
+            join_notes: JoinNotes::default(),
             rooms: DashMap::new(),
             served: DashMap::new(),
             subroom_messages: Arc::default(),

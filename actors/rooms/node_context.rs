@@ -4,6 +4,7 @@
 
 use crate::continuity::checkpoint::checkpoints::Checkpoints;
 use crate::continuity::migration::datagram_relay::DatagramRelays;
+use crate::join_notes::JoinNotes;
 use crate::participant::message::ParticipantMessage;
 use crate::peers::Peers;
 use crate::room::message::RoomMessage;
@@ -12,10 +13,11 @@ use ractor::{ActorId, ActorRef, DerivedActorRef};
 use starling_cluster::member::{MemberId, RecordingLoad};
 use starling_cluster::messaging::ClusterHandle;
 use starling_core::{AgentCommand, AgentKind, EgressCommand, JoinError, PendingWebhook, RoomInput, RoomsConfig};
-use starling_media::command::{MediaCommand, PeerSnapshot};
+use starling_media::command::{LinkSample, MediaCommand, PeerSnapshot};
 use starling_media::id::{PeerId, RoomKey};
 use starling_media::worker::{MediaPlane, SendCommandError};
 use starling_meeting::BreakoutEffect;
+use starling_objects::Objects;
 use starling_protocol::livekit as lk;
 use starling_protocol::subroom::public_name;
 use starling_runtime::blob::Blob;
@@ -72,8 +74,10 @@ pub struct NodeContext {
     pub departures: broadcast::Sender<(String, String)>,
     /// Actions of meetings in their breakout rooms.
     pub breakout_commands: broadcast::Sender<BreakoutCommand>,
-    /// Object storage.
+    /// Database, folders and bucket.
     pub storage: Arc<Storage>,
+    /// Recordings, chat files and reports.
+    pub objects: Arc<Objects>,
     /// Recording load of this node, as last reported by its egress actor.
     pub recordings: watch::Sender<RecordingLoad>,
     /// Whether the node is shutting down. It accepts no joins then.
@@ -82,6 +86,8 @@ pub struct NodeContext {
     pub numbers: Numbers,
     /// Peers of the media workers.
     pub peers: Peers,
+    /// Recent joins and resumes.
+    pub join_notes: JoinNotes,
     /// Rooms with an actor, also those that have moved away.
     pub rooms: DashMap<RoomKey, RoomEntry>,
     /// Rooms that this node serves, by name. Rooms that moved to another node remain only in `rooms`.
@@ -210,16 +216,29 @@ impl NodeContext {
 
     /// State of the peers of all media workers that answer in time.
     pub async fn peer_snapshots(&self) -> Vec<PeerSnapshot> {
-        let mut peers = Vec::new();
+        self.ask_workers(|reply| MediaCommand::Inspect { reply })
+            .await
+            .into_iter()
+            .flat_map(|worker| worker.peer_details)
+            .collect()
+    }
+
+    /// The last sample of each connected peer.
+    pub async fn link_samples(&self) -> BTreeMap<PeerId, LinkSample> {
+        self.ask_workers(|reply| MediaCommand::LinkSamples { reply }).await.into_iter().flatten().collect()
+    }
+
+    async fn ask_workers<T>(&self, command: fn(oneshot::Sender<T>) -> MediaCommand) -> Vec<T> {
+        let mut answers = Vec::new();
         for worker in 0..self.media.worker_count() {
-            let (reply, snapshot) = oneshot::channel();
-            if self.media.send(worker, MediaCommand::Inspect { reply }).is_ok()
-                && let Ok(Ok(snapshot)) = timeout(PEERS_TIMEOUT, snapshot).await
+            let (reply, answer) = oneshot::channel();
+            if self.media.send(worker, command(reply)).is_ok()
+                && let Ok(Ok(answer)) = timeout(PEERS_TIMEOUT, answer).await
             {
-                peers.extend(snapshot.peer_details);
+                answers.push(answer);
             }
         }
-        peers
+        answers
     }
 
     /// Measured round-trip times of this node's participants, by sid.

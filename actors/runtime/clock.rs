@@ -11,6 +11,9 @@ pub fn now() -> Instant {
 
 /// The time of day at this moment.
 pub fn calendar() -> Calendar {
+    if let Some((start, unix_ms)) = crate::simulation::START.get() {
+        return Calendar { at: now(), unix_ms: unix_ms + millis(now() - start) };
+    }
     let unix = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     Calendar { at: now(), unix_ms: millis(unix) }
 }

@@ -11,6 +11,7 @@ pub mod inspection;
 pub mod journal;
 pub mod mailbox;
 pub mod node_calls;
+pub mod simulation;
 pub mod span;
 
 pub use starling_actor_types::{address, blob, bucket, encoding, ids, live_setting, stream_url};

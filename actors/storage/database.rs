@@ -1,13 +1,13 @@
 //! The node's embedded database: tables of small rows in one file. A write returns once it is synced.
 
+use crate::directory::Directory;
 use crate::failures::failure;
-use redb::backends::{FileBackend, InMemoryBackend};
+use redb::backends::InMemoryBackend;
 use redb::{Builder, Error, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition, TableError};
 use starling_runtime::calls::Unavailable;
-use std::fs::{self, File};
+use starling_runtime::simulation::blocking;
 use std::io::{self, ErrorKind};
-use std::os::unix::fs::OpenOptionsExt;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, PoisonError};
 
@@ -36,7 +36,7 @@ pub struct Database {
 
 #[derive(Debug)]
 struct DatabaseFile {
-    folder: PathBuf,
+    folder: Box<dyn Directory>,
     /// Closed after each failure, because redb then refuses all further use.
     open: Option<redb::Database>,
 }
@@ -45,7 +45,12 @@ impl Database {
     /// The first write creates the file.
     #[must_use]
     pub fn new(folder: &Path) -> Self {
-        let file = Arc::new(Mutex::new(DatabaseFile { folder: folder.to_owned(), open: None }));
+        Self::in_directory(folder.to_owned())
+    }
+
+    /// The same on any disk.
+    pub fn in_directory(folder: impl Directory + 'static) -> Self {
+        let file = Arc::new(Mutex::new(DatabaseFile { folder: Box::new(folder), open: None }));
         Self { file, has_entries: Arc::default() }
     }
 
@@ -72,7 +77,7 @@ impl Database {
     pub async fn has_lost(&self, table: &'static str) -> Result<bool, Unavailable> {
         self.run("read", move |file| {
             let is_restored = file.read(RESTORED)?.iter().any(|name| name == table.as_bytes());
-            Ok(!is_restored && file.folder.join(DAMAGED_FILE).try_exists()?)
+            Ok(!is_restored && file.folder.has(DAMAGED_FILE)?)
         })
         .await
     }
@@ -91,8 +96,7 @@ impl Database {
         work: impl FnOnce(&mut DatabaseFile) -> Result<T, Error> + Send + 'static,
     ) -> Result<T, Unavailable> {
         let file = Arc::clone(&self.file);
-        let done =
-            tokio::task::spawn_blocking(move || work(&mut file.lock().unwrap_or_else(PoisonError::into_inner))).await;
+        let done = blocking(move || work(&mut file.lock().unwrap_or_else(PoisonError::into_inner))).await;
         done.unwrap_or_else(|error| Err(io::Error::other(error).into()))
             .map_err(|error| failure(operation, FILE, &error))
     }
@@ -104,7 +108,7 @@ impl DatabaseFile {
             Ok(None) => Ok(Vec::new()),
             Ok(Some(database)) => values(&database, table).inspect(|_| self.open = Some(database)),
             // Opening writes to the file, which a full or read-only disk refuses.
-            Err(Error::Io(_)) => values(&copy_in_memory(&self.folder.join(FILE))?, table),
+            Err(Error::Io(_)) => values(&copy_in_memory(&self.folder.read(FILE)?)?, table),
             Err(error) => Err(error),
         }
     }
@@ -119,46 +123,43 @@ impl DatabaseFile {
         if self.open.is_some() {
             return Ok(self.open.take());
         }
-        let [path, aside, marker] = [FILE, DAMAGED_FILE, MARKER_FILE].map(|name| self.folder.join(name));
-        if path.try_exists()? {
-            match builder().open(&path).map_err(Error::from) {
+        let folder = &*self.folder;
+        if folder.has(FILE)? {
+            match folder.open(FILE, &builder()) {
                 Err(error) if is_damage(&error) => {
-                    fs::rename(&path, &aside)?;
-                    report_loss(&aside, &error.to_string());
+                    folder.rename(FILE, DAMAGED_FILE)?;
+                    report_loss(folder, &error.to_string());
                 }
                 opened => return opened.map(Some),
             }
         }
-        if marker.try_exists()? {
-            if aside.try_exists()? {
-                fs::remove_file(marker)?;
+        if folder.has(MARKER_FILE)? {
+            if folder.has(DAMAGED_FILE)? {
+                folder.remove(MARKER_FILE)?;
             } else {
-                fs::rename(marker, &aside)?;
-                report_loss(&aside, "its file is missing");
+                folder.rename(MARKER_FILE, DAMAGED_FILE)?;
+                report_loss(folder, "its file is missing");
             }
         }
         Ok(None)
     }
 
     fn create(&self) -> Result<redb::Database, Error> {
-        let new = self.folder.join(NEW_FILE);
-        // Rows have secrets, such as stream keys.
-        let file = File::options().read(true).write(true).create(true).truncate(true).mode(0o600).open(&new)?;
-        let database = builder().create_with_backend(FileBackend::new(file))?;
-        fs::rename(new, self.folder.join(FILE))?;
-        File::open(&self.folder)?.sync_all()?;
-        File::create(self.folder.join(MARKER_FILE))?;
+        let database = self.folder.create(NEW_FILE, &builder())?;
+        self.folder.rename(NEW_FILE, FILE)?;
+        self.folder.touch(MARKER_FILE)?;
         Ok(database)
     }
 }
 
-fn report_loss(aside: &Path, error: &str) {
+fn report_loss(folder: &dyn Directory, error: &str) {
     metrics::counter!("starling_storage_failures_total", "operation" => "read").increment(1);
     tracing::error!(
-        file = %aside.display(),
+        ?folder,
+        file = DAMAGED_FILE,
         error,
-        "the database is damaged. Other nodes or the bucket restore its tables. Without them, restore {FILE} from a backup or \
-         accept the loss, and then delete this file"
+        "the database is damaged. Other nodes or the bucket restore its tables. Without them, delete this file and \
+         run `starling restore`"
     );
 }
 
@@ -175,12 +176,12 @@ fn is_damage(error: &Error) -> bool {
     }
 }
 
-fn copy_in_memory(path: &Path) -> Result<redb::Database, Error> {
-    let (bytes, memory) = (fs::read(path)?, InMemoryBackend::new());
+fn copy_in_memory(bytes: &[u8]) -> Result<redb::Database, Error> {
+    let memory = InMemoryBackend::new();
     if bytes.is_empty() {
         return Err(Error::Corrupted("the file is empty".into()));
     }
-    memory.set_len(bytes.len() as u64).and_then(|()| memory.write(0, &bytes)).map_err(io::Error::other)?;
+    memory.set_len(bytes.len() as u64).and_then(|()| memory.write(0, bytes)).map_err(io::Error::other)?;
     Ok(builder().create_with_backend(memory)?)
 }
 
@@ -213,6 +214,7 @@ fn commit(database: &redb::Database, table: &str, rows: &[RowChange]) -> Result<
 #[cfg(test)]
 mod tests {
     use super::*;
+    use std::fs;
 
     #[tokio::test]
     async fn a_damaged_file_gives_all_rows_or_reports_their_loss() {

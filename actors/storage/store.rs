@@ -1,5 +1,5 @@
 //! An object store: a folder of this node, or a bucket that all nodes share. Keys are paths, so callers must not build them from user
-//! input, except from names that [`super::files`] has sanitized.
+//! input, except from names that they have sanitized.
 
 use bytes::Bytes;
 use futures_util::stream::{self, BoxStream};
@@ -116,7 +116,8 @@ impl Store {
         Self::of(InMemory::new())
     }
 
-    pub(crate) fn of(store: impl ObjectStore) -> Self {
+    /// Any other store, such as a simulated disk.
+    pub fn of(store: impl ObjectStore) -> Self {
         let is_stopping = watch::Sender::new(false);
         Self { objects: Arc::new(store), folder: None, uses_plain_puts: Arc::default(), is_stopping }
     }
@@ -143,7 +144,7 @@ impl Store {
     }
 
     /// Sets the time of an object's last write, from which its retention runs. Only folders can do that.
-    pub(crate) async fn backdate(&self, key: &str, written_ms: u64) -> std::io::Result<()> {
+    pub async fn backdate(&self, key: &str, written_ms: u64) -> std::io::Result<()> {
         let Some(path) = self.folder.as_ref().map(|folder| folder.join(key)) else { return Ok(()) };
         let time = SystemTime::UNIX_EPOCH + Duration::from_millis(written_ms);
         tokio::task::spawn_blocking(move || std::fs::File::open(path)?.set_modified(time)).await?
@@ -186,8 +187,22 @@ impl Store {
     /// # Errors
     /// When the store fails.
     pub async fn length(&self, key: &str) -> Result<Option<u64>, Error> {
+        Ok(self.info(key).await?.map(|found| found.bytes))
+    }
+
+    /// Bytes that a folder's disk has left for this process; `u64::MAX` if there is no known limit.
+    pub fn free_bytes(&self) -> u64 {
+        let reported = self.folder.as_deref().and_then(|folder| rustix::fs::statvfs(folder).ok());
+        reported.map_or(u64::MAX, |reported| reported.f_bavail.saturating_mul(reported.f_frsize))
+    }
+
+    /// Length and time of an object; `None` if it does not exist.
+    ///
+    /// # Errors
+    /// When the store fails.
+    pub async fn info(&self, key: &str) -> Result<Option<ObjectInfo>, Error> {
         match self.objects.head(&Path::parse(key)?).await {
-            Ok(found) => Ok(Some(found.size)),
+            Ok(found) => Ok(Some(info(found))),
             Err(Error::NotFound { .. }) => Ok(None),
             Err(error) => Err(error),
         }
@@ -202,15 +217,10 @@ impl Store {
     }
 
     /// The objects in a folder of any size and in its subfolders, in no particular order.
-    pub(crate) fn scan(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, Error>> {
+    pub fn scan(&self, folder: &str) -> BoxStream<'static, Result<ObjectInfo, Error>> {
         let found = match Path::parse(folder) {
             Ok(folder) => self.objects.list(Some(&folder)),
             Err(error) => stream::iter([Err(error.into())]).boxed(),
-        };
-        let info = |found: ObjectMeta| ObjectInfo {
-            key: found.location.to_string(),
-            bytes: found.size,
-            written_ms: found.last_modified.timestamp_millis(),
         };
         found.map_ok(info).boxed()
     }
@@ -237,7 +247,18 @@ impl Store {
     /// # Errors
     /// When the store fails.
     pub async fn delete_folder(&self, folder: &str) -> Result<(), Error> {
-        self.delete_all(self.list(folder).await?).await
+        let Some(root) = &self.folder else { return self.delete_all(self.list(folder).await?).await };
+        // A listing leaves out empty folders and unfinished uploads.
+        let path = root.join(Path::parse(folder)?.as_ref());
+        match tokio::fs::remove_dir_all(&path).await {
+            // The folder of a room's chat files goes with the last one.
+            Ok(()) if folder.matches('/').count() > 1 => drop(tokio::fs::remove_dir(path.with_file_name("")).await),
+            Err(source) if source.kind() != std::io::ErrorKind::NotFound => {
+                return Err(Error::Generic { store: "disk", source: source.into() });
+            }
+            _ => {}
+        }
+        Ok(())
     }
 
     /// Deletes objects, several at the same time.
@@ -251,6 +272,14 @@ impl Store {
             ignore_missing(result.map(drop))?;
         }
         Ok(())
+    }
+}
+
+fn info(found: ObjectMeta) -> ObjectInfo {
+    ObjectInfo {
+        key: found.location.to_string(),
+        bytes: found.size,
+        written_ms: found.last_modified.timestamp_millis(),
     }
 }
 

@@ -4,6 +4,7 @@ pub mod address;
 pub mod blob;
 pub mod bucket;
 pub mod calendar;
+pub mod connection_log;
 pub mod encoding;
 pub mod ids;
 pub mod live_setting;

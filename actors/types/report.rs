@@ -1,5 +1,6 @@
 //! Report of an ended room: participants, their duration, speaking time and connection quality.
 
+use crate::connection_log::ConnectionLog;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -17,6 +18,9 @@ pub struct Report {
     pub ended_ms: i64,
     /// Participants, ordered by identity.
     pub participants: Vec<Attendance>,
+    /// Only in the parts of a report that single hosts write, ordered by sid.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub connections: Vec<ConnectionLog>,
 }
 
 /// Attendance of one participant, summed over all of its sessions.
@@ -65,7 +69,11 @@ impl Report {
     pub fn join(self, other: Self) -> Self {
         let mut attendances: BTreeMap<String, Attendance> = by_identity(self.participants);
         merge_attendances(&mut attendances, by_identity(other.participants));
+        let mut connections = [self.connections, other.connections].concat();
+        connections.sort_by(|one, other| (&one.sid, other.ended_ms()).cmp(&(&other.sid, one.ended_ms())));
+        connections.dedup_by(|shorter, longer| shorter.sid == longer.sid);
         Self {
+            connections,
             started_ms: self.started_ms.min(other.started_ms),
             ended_ms: self.ended_ms.max(other.ended_ms),
             participants: attendances.into_values().collect(),

@@ -78,6 +78,15 @@ impl BackupState {
         Some((kept.backup.clone()?, kept.events.clone()))
     }
 
+    /// The rooms of whose events no living node has a copy.
+    pub(crate) fn without_copy(&self, living: &BTreeSet<&MemberId>) -> Vec<RoomKey> {
+        self.kept
+            .iter()
+            .filter(|(_, kept)| kept.backup.as_ref().is_none_or(|backup| !living.contains(backup)))
+            .map(|(room, _)| *room)
+            .collect()
+    }
+
     /// Marks an event as delivered. Returns the node with the room's copy once that is not needed any more.
     pub(crate) fn delivered(&mut self, room: RoomKey, id: &str, url: &str, urls: &[String]) -> Option<MemberId> {
         let kept = self.kept.get_mut(&room)?;
@@ -127,6 +136,14 @@ mod tests {
 
     fn member(node_id: &str) -> MemberId {
         MemberId { node_id: node_id.to_owned().try_into().unwrap(), boot_id: BootId::after(None, 1) }
+    }
+
+    #[test]
+    fn events_need_a_new_copy_when_the_node_with_theirs_is_gone() {
+        let (mut state, backup) = (BackupState::default(), member("ND_b"));
+        state.closed(RoomKey(1), vec![pending("a")]);
+        state.copy(RoomKey(1), &[&backup]);
+        assert_eq!((state.without_copy(&[&backup].into()), state.without_copy(&[].into())), (vec![], vec![RoomKey(1)]));
     }
 
     #[test]

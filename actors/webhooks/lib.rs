@@ -12,7 +12,7 @@ pub use queue::{EarlierEvents, OrderQuery, RoomStage, WebhookMessage, WebhookQue
 use crate::backup::WebhookBackups;
 use backup::{BackupMessage, BackupState};
 use starling_cluster::View;
-use starling_cluster::member::MemberId;
+use starling_cluster::member::{LinkState, MemberId};
 use starling_cluster::messaging::{ClusterHandle, Topic, Urgency};
 use starling_core::PendingWebhook;
 use starling_media_types::id::RoomKey;
@@ -63,6 +63,13 @@ impl Webhooks {
         self.queue.push(WebhookMessage::Send { room, event: Arc::new(event) });
     }
 
+    /// Sends an event of a room that has ended with an earlier process.
+    pub fn send_for_lost_room(&self, event: PendingWebhook) {
+        let room = self.numbers.room();
+        self.keep(room, vec![event.clone()]);
+        self.queue.push(WebhookMessage::Send { room, event: Arc::new(event) });
+    }
+
     /// Keeps the undelivered events of a closed room. The webhook sender has them already.
     pub fn keep(&self, room: RoomKey, events: Vec<PendingWebhook>) {
         if events.is_empty() {
@@ -77,7 +84,11 @@ impl Webhooks {
     fn back_up(&self, state: &mut BackupState, room: RoomKey) {
         let view = self.cluster.view();
         let view = view.borrow();
-        let others: Vec<&MemberId> = view.living().map(|member| &member.id).filter(|id| **id != self.me).collect();
+        let others: Vec<&MemberId> = view
+            .living()
+            .filter(|member| matches!(member.link, LinkState::Up | LinkState::Silent))
+            .map(|member| &member.id)
+            .collect();
         if let Some((backup, events)) = state.copy(room, &others) {
             self.send(&backup, &BackupMessage::Keep { room: room.0, events });
         }
@@ -115,7 +126,7 @@ impl Webhooks {
                 self.queue.push(WebhookMessage::Send { room: *room, event: Arc::new(event.clone()) });
             }
         }
-        lost.iter().for_each(|(room, _)| self.back_up(&mut state, *room));
+        state.without_copy(&living).into_iter().for_each(|room| self.back_up(&mut state, room));
     }
 
     fn send(&self, to: &MemberId, message: &BackupMessage) {

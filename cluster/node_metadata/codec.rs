@@ -18,6 +18,7 @@ pub(super) const LOAD: &str = "load";
 const DRAINING: &str = "drain";
 const SUBROOMS: &str = "sub";
 const HEARTBEATS: &str = "beat";
+const CATALOG: &str = "cat";
 const HEALTH: &str = "health";
 /// Written last and therefore received last: metadata counts as complete once this key is there.
 const READY: &str = "ready";
@@ -51,6 +52,7 @@ pub fn encode(metadata: &NodeMetadata) -> Result<Vec<(&'static str, String)>, Me
         (DRAINING, format_flag(metadata.draining).to_owned()),
         (SUBROOMS, format_flag(metadata.runs_subrooms).to_owned()),
         (HEARTBEATS, format_flag(metadata.has_heartbeats).to_owned()),
+        (CATALOG, format_flag(metadata.has_catalog).to_owned()),
         (READY, format_flag(metadata.ready).to_owned()),
     ];
     match pairs.iter().find(|(_, value)| value.len() > METADATA_VALUE_BYTES_MAX) {
@@ -70,6 +72,7 @@ pub fn decode<'a>(
         roles: BTreeSet::new(),
         runs_subrooms: false,
         has_heartbeats: false,
+        has_catalog: false,
         ready: false,
         ..NodeMetadata::new(member.clone())
     };
@@ -86,6 +89,7 @@ pub fn decode<'a>(
             HEALTH => assign(&mut metadata.health, health(value)),
             DRAINING => assign(&mut metadata.draining, parse_flag(value)),
             SUBROOMS => assign(&mut metadata.runs_subrooms, parse_flag(value)),
+            CATALOG => assign(&mut metadata.has_catalog, parse_flag(value)),
             HEARTBEATS => assign(&mut metadata.has_heartbeats, parse_flag(value)),
             READY => {
                 complete = true;

@@ -51,6 +51,7 @@ fn metadata(member: &MemberId) -> NodeMetadata {
         ),
         runs_subrooms: true,
         has_heartbeats: true,
+        has_catalog: true,
         health: Health { fault: Some(Fault::PacketLoss), is_out_of_service: true },
         ready: true,
         draining: false,

@@ -194,6 +194,9 @@ pub struct NodeMetadata {
     /// The node sends and watches heartbeats. False from nodes of earlier versions.
     #[serde(default)]
     pub has_heartbeats: bool,
+    /// The node has the catalog of objects. False from nodes of earlier versions.
+    #[serde(default)]
+    pub has_catalog: bool,
     /// The node accepts rooms. False until it has joined the cluster.
     pub ready: bool,
     /// The node accepts no new rooms and migrates those that it hosts.
@@ -218,6 +221,7 @@ impl NodeMetadata {
             media: Vec::new(),
             runs_subrooms: true,
             has_heartbeats: true,
+            has_catalog: true,
             ready: true,
             draining: false,
             health: Health::default(),
@@ -326,6 +330,12 @@ impl Member {
     #[must_use]
     pub fn predates_subrooms(&self) -> bool {
         self.metadata.as_ref().is_some_and(|metadata| !metadata.runs_subrooms)
+    }
+
+    /// True if the member's metadata has arrived and shows a version without the catalog of objects.
+    #[must_use]
+    pub fn predates_catalog(&self) -> bool {
+        self.metadata.as_ref().is_some_and(|metadata| !metadata.has_catalog)
     }
 
     /// True while the member is listed for operators.

@@ -166,3 +166,20 @@ pub struct SubscriptionSnapshot {
     /// NACKed sequence numbers received.
     pub nacks: u64,
 }
+
+/// The network path of a peer during its last evaluation of quality. Pairs have the way from the client first.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct LinkSample {
+    /// Packets that were sent.
+    pub packets: [u64; 2],
+    /// Those of them that were lost, even if a retransmission has arrived.
+    pub lost: [u64; 2],
+    /// Bits per second.
+    pub bps: [u64; 2],
+    /// Round-trip time, once measured.
+    pub rtt: Option<std::time::Duration>,
+    /// Whether the path is ICE-TCP.
+    pub is_tcp: bool,
+    /// The address from which the packets come.
+    pub remote: std::net::IpAddr,
+}

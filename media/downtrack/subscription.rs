@@ -348,6 +348,12 @@ impl Subscription {
         }
     }
 
+    /// Returns the bytes of all payloads so far.
+    #[must_use]
+    pub const fn octets(&self) -> u64 {
+        self.counters.octets
+    }
+
     /// Returns the layer being sent, its timestamp offset, and the newest timestamp with its time; `None` before the
     /// first packet.
     pub(super) fn clock_state(&self) -> Option<(u8, u32, (u32, Instant))> {

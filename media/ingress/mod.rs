@@ -79,6 +79,8 @@ pub struct TrackStats {
     pub expected: u64,
     /// Expected packets that never arrived, not even as a retransmission.
     pub lost: u64,
+    /// Packets that arrived only as a retransmission.
+    pub recovered: u64,
     /// Interarrival jitter in milliseconds.
     pub jitter_ms: f32,
     /// Round-trip time in milliseconds, once measured.
@@ -335,6 +337,7 @@ impl Ingress {
                 layer: stream.layer,
                 expected: interval.expected,
                 lost: interval.lost,
+                recovered: interval.recovered,
                 jitter_ms: stream.reception.jitter() as f32 * 1000.0 / clock as f32,
                 rtt_ms,
                 bitrate_bps: interval.bitrate_bps,

@@ -27,6 +27,7 @@ struct PacketCounts {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Interval {
     pub(super) expected: u64,
+    pub(super) recovered: u64,
     pub(super) lost: u64,
     pub(super) bitrate_bps: u64,
 }
@@ -41,6 +42,8 @@ pub(super) struct Reception {
     packets_before: u64,
     missing_before: u64,
     recovered_before: u64,
+    /// Recovered packets at the end of the last interval.
+    recovered_mark: u64,
     /// Sequence numbers requested by NACK.
     pub(super) nacked: u64,
     bytes: u64,
@@ -153,7 +156,9 @@ impl Reception {
         let before = std::mem::replace(&mut self.last_statistics, mark);
         let expected = mark.expected.saturating_sub(before.expected);
         let lost = expected.saturating_sub(mark.arrived.saturating_sub(before.arrived));
-        Interval { expected, lost, bitrate_bps: bitrate(mark.bytes - before.bytes, at_us - before.at_us) }
+        let total = self.recovered();
+        let recovered = total.saturating_sub(std::mem::replace(&mut self.recovered_mark, total));
+        Interval { expected, lost, recovered, bitrate_bps: bitrate(mark.bytes - before.bytes, at_us - before.at_us) }
     }
 
     /// Sets the start of all intervals.

@@ -2,7 +2,7 @@
 
 use crate::picture::Size;
 use starling_recording::Codec;
-use starling_recording::depacketize::{Frame, opus_ticks};
+use starling_recording::depacketize::{Frame, audio_us};
 use starling_recording::matroska::pipe::{FIRST_TRACK, frame_header};
 use std::collections::VecDeque;
 
@@ -38,8 +38,7 @@ impl Decoding {
         let mut bytes = frame_header(FIRST_TRACK, self.next_us.unsigned_abs() / 1_000, frame.key, frame.data.len());
         bytes.extend_from_slice(&frame.data);
         self.pending.push_back((self.next_us, due_us));
-        self.next_us +=
-            if self.codec.is_video() { PICTURE_US } else { (opus_ticks(&frame.data) * 1_000 / 48).max(2_500) };
+        self.next_us += if self.codec.is_video() { PICTURE_US } else { audio_us(self.codec, &frame.data).max(2_500) };
         bytes
     }
 

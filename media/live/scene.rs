@@ -125,7 +125,7 @@ impl Room {
                 self.loudest = participants.into_iter().next();
             }
             Event::LayoutChanged { layout } => self.layout = layout,
-            Event::RoundTrip { .. } | Event::Paused | Event::RecordsLost { .. } => {}
+            Event::RoundTrip { .. } | Event::Paused | Event::Closed | Event::RecordsLost { .. } => {}
         }
     }
 

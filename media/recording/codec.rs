@@ -18,22 +18,39 @@ pub enum Codec {
     H264,
     /// AV1.
     Av1,
+    /// H.265.
+    H265,
+    /// G.711 with μ-law.
+    Pcmu,
+    /// G.711 with A-law.
+    Pcma,
 }
 
 impl Codec {
     /// All codecs that can be recorded.
-    pub const ALL: [Self; 6] = [Self::Opus, Self::Red, Self::Vp8, Self::Vp9, Self::H264, Self::Av1];
+    pub const ALL: [Self; 9] =
+        [Self::Opus, Self::Red, Self::Vp8, Self::Vp9, Self::H264, Self::Av1, Self::H265, Self::Pcmu, Self::Pcma];
 
     /// Ticks of the RTP clock per second.
     #[must_use]
     pub const fn clock_rate(self) -> u32 {
-        if self.is_video() { 90_000 } else { 48_000 }
+        match self {
+            Self::Opus | Self::Red => 48_000,
+            Self::Pcmu | Self::Pcma => 8_000,
+            _ => 90_000,
+        }
     }
 
     /// Whether this is a video codec.
     #[must_use]
     pub const fn is_video(self) -> bool {
-        !matches!(self, Self::Opus | Self::Red)
+        !matches!(self, Self::Opus | Self::Red | Self::Pcmu | Self::Pcma)
+    }
+
+    /// Whether WebM allows it. The others need Matroska.
+    #[must_use]
+    pub const fn fits_webm(self) -> bool {
+        !matches!(self, Self::H264 | Self::H265 | Self::Pcmu | Self::Pcma)
     }
 }
 

@@ -28,6 +28,9 @@ pub struct Manifest {
     pub started_unix_us: u64,
     /// Length of the recording in microseconds, without pauses.
     pub duration_us: i64,
+    /// Time up to which a recorder was running, with or without media; `None` if the log ends with a pause.
+    #[serde(skip)]
+    pub logged_until_us: Option<i64>,
     /// Segments of the log.
     pub segments: Vec<Segment>,
     /// Intervals with missing data.
@@ -97,6 +100,8 @@ pub enum GapReason {
     Damaged,
     /// A segment is missing.
     Lost,
+    /// The log begins after the recording, or ends before it.
+    NotStored,
 }
 
 impl fmt::Display for GapReason {
@@ -105,6 +110,7 @@ impl fmt::Display for GapReason {
             Self::NoRecorder => "no recorder was running",
             Self::NotWritten => "the recorder could not write to its disk",
             Self::Damaged => "a segment is damaged",
+            Self::NotStored => "no node has stored this part",
             Self::Lost => "a segment is missing",
         })
     }
@@ -172,7 +178,7 @@ impl Track {
     /// Name of the track's file in the folder `tracks`.
     #[must_use]
     pub fn file_name(&self) -> String {
-        let extension = if self.codec == Codec::H264 { "mkv" } else { "webm" };
+        let extension = if self.codec.fits_webm() { "webm" } else { "mkv" };
         format!("track-{}-{}.{extension}", self.epoch, self.number)
     }
 }
@@ -216,6 +222,7 @@ impl Manifest {
             version: VERSION,
             started_unix_us,
             duration_us: 0,
+            logged_until_us: None,
             segments: Vec::new(),
             gaps: Vec::new(),
             pauses: Vec::new(),

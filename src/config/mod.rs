@@ -10,6 +10,7 @@ mod egress;
 mod error;
 #[cfg(test)]
 mod example_tests;
+pub(crate) mod fingerprints;
 mod ingress;
 mod key;
 mod listen;

@@ -92,7 +92,7 @@ pub(super) async fn serve(
         "ListEgress" => {
             let lk::ListEgressRequest { room_name: room, egress_id: id, active, .. } = call.read()?;
             may_record_room(&claims.video, &room)?;
-            let items = rooms.recordings(EgressFilter { room, id, active }).await?;
+            let items = rooms.recordings(EgressFilter { room, id, active, skips_archive: false }).await?;
             let items = items.into_iter().map(reported).collect();
             return Ok(call.answer(&lk::ListEgressResponse { items, next_page_token: None }));
         }

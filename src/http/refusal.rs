@@ -7,12 +7,12 @@ use starling_core::JoinError;
 use starling_egress::EgressError;
 use starling_meeting::Reply;
 use starling_node::{OperatorError, Unavailable};
+use starling_objects::FileError;
 use starling_placement::MoveRefusal;
 use starling_protocol::join::JoinParseError;
 use starling_protocol::limits::LimitError;
 use starling_protocol::token::TokenError;
 use starling_revocation::TooManyLinks;
-use starling_storage::FileError;
 
 /// Time after which a client may retry a refused request: as long as a join or a placement takes.
 const RETRY_AFTER_SECONDS: &str = "1";
@@ -77,6 +77,12 @@ pub(crate) enum Refusal {
     /// The body of the request is invalid.
     #[error("invalid body: {0}")]
     Body(String),
+    /// A parameter of the query is invalid.
+    #[error("invalid query: {0}")]
+    Query(String),
+    /// Something has to end first.
+    #[error("{0}")]
+    InUse(String),
     /// A viewer requested a change.
     #[error("permissions denied: viewers may not change anything")]
     ReadOnly,
@@ -126,7 +132,7 @@ impl Refusal {
             // HAProxy's `http-check disable-on-404` takes this as "no new connections", and keeps the existing ones.
             Self::Draining => StatusCode::NOT_FOUND,
             Self::ContentType => StatusCode::UNSUPPORTED_MEDIA_TYPE,
-            Self::Body(_) => StatusCode::BAD_REQUEST,
+            Self::Body(_) | Self::Query(_) => StatusCode::BAD_REQUEST,
             Self::Egress(EgressError::Plan(_) | EgressError::Address { .. }) => StatusCode::BAD_REQUEST,
             Self::Egress(EgressError::NoRoom | EgressError::Unknown) => StatusCode::NOT_FOUND,
             Self::Meeting(reply) => StatusCode::from_u16(reply.status).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
@@ -137,7 +143,7 @@ impl Refusal {
                 | EgressError::Refused(_),
             ) => StatusCode::CONFLICT,
             Self::File(error) => file_status(error),
-            Self::Links(_) => StatusCode::CONFLICT,
+            Self::Links(_) | Self::InUse(_) => StatusCode::CONFLICT,
             Self::Operator(error) => operator_status(error),
         }
     }

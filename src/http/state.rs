@@ -18,7 +18,7 @@ use starling_cluster::View;
 use starling_cluster::member::Fault;
 use starling_cluster::messaging::ClusterHandle;
 use starling_media::worker::MediaPlane;
-use starling_node::{ParticipantKey, PendingRejoins, is_rejoin_request};
+use starling_node::{ParticipantKey, PendingRejoins, Rooms, is_rejoin_request};
 use starling_protocol::keys::{KeyRing, Secret};
 use starling_protocol::limits::Limits;
 use starling_protocol::response::EncodedResponse;
@@ -201,6 +201,11 @@ impl HttpState {
             return Err(Refusal::ShuttingDown);
         }
         self.services.get().ok_or(Refusal::Starting)
+    }
+
+    /// The services of this node that keep stored data.
+    pub(super) fn node(&self) -> Result<&Rooms, Refusal> {
+        self.services()?.rooms.node().ok_or(Refusal::Starting)
     }
 
     /// Whether this participant recently received the request to rejoin. Returns true only once.

@@ -77,7 +77,7 @@ async fn server(change: impl FnOnce(&mut Config)) -> Server {
 async fn serve(state: Arc<HttpState>, rooms: Arc<FakeRooms>) -> Server {
     let cluster: Arc<dyn ClusterHandle> = Arc::new(alone());
     let config = StorageConfig::default();
-    let storage = Arc::new(Storage::open(config, Arc::clone(&cluster)).expect("storage"));
+    let storage = Arc::new(Storage::open(config).expect("storage"));
     let meetings = state.start_meetings(&cluster, &storage, tokio::sync::mpsc::channel(1).1);
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
     let address = listener.local_addr().expect("address");

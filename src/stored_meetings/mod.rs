@@ -9,7 +9,7 @@ pub(crate) use settings::{Change, Settings, TITLE_CHARS_MAX};
 pub(crate) use table::TooManyMeetings;
 
 use starling_cluster::messaging::{ClusterHandle, MessageHandler};
-use starling_registry::{Calls, Registry, Table, next_version};
+use starling_registry::{Calls, ExportedTable, Registry, Table, next_version};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_storage::Storage;
@@ -47,6 +47,16 @@ impl StoredMeetings {
 
     pub(crate) fn get(&self, room: &str) -> Option<StoredMeeting> {
         self.0.table().get(room).cloned()
+    }
+
+    /// The table, for backups.
+    pub(crate) fn table(&self) -> &dyn ExportedTable {
+        &self.0
+    }
+
+    /// The title of a room's meeting, unless that was created after this time.
+    pub(crate) fn title_at(&self, room: &str, time_ms: i64) -> Option<String> {
+        self.0.table().get(room).filter(|meeting| meeting.created_ms() <= time_ms)?.title().map(str::to_owned)
     }
 
     /// The meetings of a user, the newest first.

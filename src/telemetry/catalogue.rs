@@ -431,6 +431,7 @@ pub const METRICS: &[Metric] = &[
         &[],
         "Sessions whose connections continued on this node after their host was lost",
     ),
+    ("starling_storage_bad_copies_total", Counter, &[], "Copies on this node that were found missing or damaged"),
     (
         "starling_storage_copied_bytes_total",
         Counter,
@@ -442,6 +443,12 @@ pub const METRICS: &[Metric] = &[
         Counter,
         &["operation"],
         "Failed storage operations, which are retried: read, write, list, copy, delete",
+    ),
+    (
+        "starling_storage_objects_at_risk",
+        Gauge,
+        &["copies"],
+        "Recordings, chat files and reports of the cluster that have too few copies: 0, 1",
     ),
     (
         "starling_tls_certificate_expiry_seconds",

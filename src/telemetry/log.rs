@@ -12,7 +12,7 @@ use tracing_subscriber::reload::Handle;
 const LIVEKIT_LEVELS: [(&str, &str); 4] =
     [("warning", "warn"), ("dpanic", "error"), ("panic", "error"), ("fatal", "error")];
 /// Crates of a node that write log lines.
-const CRATES: [&str; 19] = [
+const CRATES: [&str; 20] = [
     "starling",
     "starling_agents",
     "starling_certificates",
@@ -31,6 +31,7 @@ const CRATES: [&str; 19] = [
     "starling_runtime",
     "starling_scaling",
     "starling_storage",
+    "starling_objects",
     "starling_turn",
 ];
 /// Crates that a filter for `starling_rooms` covers too, unless it names them.

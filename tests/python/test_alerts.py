@@ -76,3 +76,9 @@ def test_certificate_of_two_days_has_an_alert_only_near_its_end(series, tmp_path
         known = {"expiry": hours_left * 3600, "lifetime": lifetime}
         inputs = [(f"starling_tls_certificate_{name}_seconds", {}, f"{value}x70") for name, value in known.items()]
         firing(tmp_path, inputs, "StarlingCertificateExpires", {"65m": count})
+
+
+def test_objects_with_too_few_copies_fire_one_alert_for_all_nodes(tmp_path):
+    for alert, copies in (("StarlingTooFewCopies", "1"), ("StarlingObjectsUnavailable", "0")):
+        inputs = [("starling_storage_objects_at_risk", {"copies": copies, "instance": node}, "3x20 0x5") for node in "ab"]
+        firing(tmp_path, inputs, alert, {"4m": 0, "18m": 1, "24m": 0})

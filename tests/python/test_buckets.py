@@ -106,8 +106,7 @@ def test_service_stores_serves_and_deletes_everything(store, room_name):
         assert ask(node, f"/files/{json.loads(body)['id']}", token(room_name, "bob"))[1] == LARGE
         until("the probe has deleted its objects", lambda: "which node composes" in node.tail(), LONG_S)
     with node_with(*store.args, *(word for name in ("upload", "report", "recording") for word in ("--set", f"{name}.keep=2s"))) as node:
-        lasting = {*store.objects("live/tables/revocations/"), "live/index/reports/scanned"}
-        until("all expired objects are deleted", lambda: set(store.objects("live/")) == lasting, LONG_S)
+        until("all expired objects are deleted", lambda: all(key.startswith("live/tables/") for key in store.objects("live/")), LONG_S)
         assert metric(node, "starling_storage_failures_total") == 0, node.tail()
 
 
@@ -210,7 +209,7 @@ def test_report_that_cannot_be_read_is_neither_missing_nor_left_out(store, room_
         end_room(node, room_name)
         (report,) = until("the room has a report", lambda: admin(node, "reports")["reports"])
         store.server.refuses = lambda request: "/reports/RM_" in request.path
-        assert [get(node, f"/admin/api/v1/{path}", admin_token())[0] for path in ("reports", f"reports/{report['sid']}")] == [503, 503]
+        assert (reported_rooms(node), get(node, f"/admin/api/v1/reports/{report['sid']}", admin_token())[0]) == ([room_name], 503)
 
 
 @pytest.mark.gate

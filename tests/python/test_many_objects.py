@@ -73,23 +73,14 @@ def test_reports_in_a_bucket_cost_the_same_at_any_count(store, count, say):  # n
         assert until("the reports are listed", lambda: listed(node), LONG_S) == newest()
         until("expired reports are deleted", lambda: not any(store.has(f"live/{key}") for key, _, _ in expired), LONG_S)
 
-        def quiet_rounds() -> list[str] | None:
-            requests.clear()
-            until("three rounds", lambda: requests.count("LIST live/index/reports/") >= 3, LONG_S)
-            return None if "LIST live/reports/" in requests else list(requests)
-
         first = len(requests)
-        rounds = until("the scans are over", quiet_rounds, LONG_S)
-        assert {line for line in rounds if "reports" in line} == {"LIST live/index/reports/"}
         end_room(node, "new")
         until("the new report is first", lambda: listed(node) == newest("new"), LONG_S)
         requests.clear()
         assert reported_rooms(node) == newest("new")
         assert get(node, "/admin/api/v1/reports/RM_unknownunknown", admin_token())[0] == 404
-        reads = sum(line.startswith("GET") for line in requests) - 1
-        assert reads <= 112 and "LIST live/reports/" not in requests
-        until("the index is trimmed", lambda: len(store.objects("live/index/")) == 201, LONG_S)
-    say(f"{count} reports: {first} requests at the first start; a list reads the index and {reads} reports")
+        assert [line for line in requests if "reports" in line] == ["GET /meetings/live/reports/RM_unknownunknown.json"]
+    say(f"{count} reports: {first} requests at the first start, and none for a list")
 
 
 @pytest.mark.gate("3000")

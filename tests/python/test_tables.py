@@ -199,7 +199,8 @@ def test_everything_moves_into_a_bucket_that_is_added_later(store, tmp_path):  #
         until("the room has a report", lambda: reported_rooms(node) == ["talk"])
     with Node((*flags, *store.args)) as node:
         assert_whole(node, links)
-        until("all has moved", lambda: "in the bucket now" in node.tail() and all(store.objects(f"live/tables/{it}/") for it in TABLES))
+        folders = ["reports", "uploads", *(f"tables/{it}" for it in TABLES)]
+        until("all has moved", lambda: all(store.objects(f"live/{it}/") for it in folders))
     with Node((*LINKS, *store.args)) as node:
         assert_whole(node, links)
         assert (reported_rooms(node), ask(node, f"/files/{file}", token("talk", "bob"))[1]) == (["talk"], b"notes")

@@ -6,9 +6,11 @@ from .result import Result, Status
 from .shell import TIME_IS_UP, stream, time_is_up
 from .stories import Choice
 
+CLUSTERS = ["--release", "-p", "starling-sim", "--", "--from", "random"]
 CAMPAIGNS = {
-    "10000 simulated clusters": ["--seeds", "10000"],
-    "20000 simulated clusters with subrooms": ["--seeds", "20000", "--subrooms", "--twice-one-in", "100"],
+    "20000 simulated clusters with failing disks": ["--profile", "dist", "-p", "starling-disk-sim", "--", "--seeds", "20000"],
+    "10000 simulated clusters": [*CLUSTERS, "--seeds", "10000"],
+    "20000 simulated clusters with subrooms": [*CLUSTERS, "--seeds", "20000", "--subrooms", "--twice-one-in", "100"],
 }
 
 
@@ -21,7 +23,7 @@ def run_campaign(title: str, arguments: list[str]) -> list[Result]:
     """Runs one kind of cluster from a random first seed."""
     if time_is_up():
         return [Result(title, Status.SKIPPED, TIME_IS_UP)]
-    code, lines = stream(["cargo", "run", "--release", "-p", "starling-sim", "--", *arguments, "--from", "random"])
+    code, lines = stream(["cargo", "run", *arguments])
     matches = [match for line in lines if (match := re.match(r"(seed \d+): (.*)", line))]
     failed = [Result(f"{match[1]} of {title}", Status.FAILED, match[2]) for match in matches]
     if code == 0:

@@ -41,8 +41,8 @@ pub(crate) fn planned(egress: &lk::EgressInfo, roster: &[RosterParticipant]) -> 
     let name = |file: &FileOutput| {
         let ending = match (codec.filter(|_| plan.composition.is_none()), &*media_ending(&file.filepath)) {
             (None, _) => file.file_type.ending(),
-            (Some(Codec::H264), "mkv") => "mkv",
-            (Some(Codec::H264), _) => "mp4",
+            (Some(Codec::H264 | Codec::H265), "mkv") | (Some(Codec::Pcmu | Codec::Pcma), _) => "mkv",
+            (Some(Codec::H264 | Codec::H265), _) => "mp4",
             (Some(Codec::Opus | Codec::Red), ending) if is_ogg_copy(file, ending) => "ogg",
             (Some(_), _) => "webm",
         };

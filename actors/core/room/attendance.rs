@@ -5,6 +5,8 @@ use crate::room::RoomState;
 use serde_json::json;
 use starling_actor_types::report::Report;
 use starling_meeting::Reply;
+use starling_protocol::livekit as lk;
+use starling_protocol::subroom::public_name;
 use std::time::Instant;
 
 /// Path of the request with which a host reads the attendance of a running room.
@@ -21,15 +23,25 @@ impl RoomState {
     /// The report of an ended room; `None` if nobody joined.
     pub(crate) fn report(&mut self, now: Instant) -> Option<Report> {
         self.record_attendances(now, true);
-        let participants = self.attendances.participants();
-        let ended_ms = participants.values().map(|attendance| attendance.left_ms).max()?;
-        Some(Report {
+        Some(self.recorded_report()).filter(|report| !report.participants.is_empty())
+    }
+
+    /// The room, unless it is a subroom, and its report as last recorded.
+    #[must_use]
+    pub fn report_so_far(&self) -> (Option<lk::Room>, Report) {
+        (self.subroom.is_none().then(|| self.info()), self.recorded_report())
+    }
+
+    fn recorded_report(&self) -> Report {
+        let (participants, started_ms) = (self.attendances.participants(), self.room.creation_time_ms);
+        Report {
             sid: self.room.sid.clone(),
-            room: self.room.name.clone(),
-            started_ms: self.room.creation_time_ms,
-            ended_ms,
+            room: public_name(&self.room.name).into(),
+            started_ms,
+            ended_ms: participants.values().map(|attendance| attendance.left_ms).max().unwrap_or(started_ms),
             participants: participants.values().cloned().collect(),
-        })
+            connections: Vec::new(),
+        }
     }
 
     /// Counts the time of the participants that may have changed or are due; with `all`, of everybody.

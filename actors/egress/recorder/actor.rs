@@ -2,11 +2,12 @@
 
 use crate::live::{Link, RunningLink};
 use crate::message::{EgressEvent, EgressMessage};
-use crate::recorder::log::{Log, LogTarget, RemoteLogError};
+use crate::recorder::log::{Log, LogError, LogTarget};
 use crate::recorder::message::RecorderMessage;
 use crate::recorder::state::{Changes, RecorderState};
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use serde_json::json;
+use starling_cluster::member::Role;
 use starling_core::Selection;
 use starling_live::Record;
 use starling_media::codec::ExtensionIds;
@@ -137,6 +138,8 @@ impl Actor for RecorderActor {
                 recorder.drain_capture();
                 if is_paused {
                     recorder.log_event(&Event::Paused);
+                } else {
+                    recorder.write_event(&Event::Closed);
                 }
                 recorder.write_log(true).await?;
                 // The egress service runs as long as the node.
@@ -179,12 +182,23 @@ impl RunningRecorder {
 
     fn log_event(&mut self, event: &Event) {
         self.link.iter().for_each(|link| link.push(Record::Event(event.clone())));
+        self.write_event(event);
+    }
+
+    fn write_event(&mut self, event: &Event) {
         let now = clock::now().saturating_duration_since(self.started);
         if let Some(log) = &mut self.log
             && let Err(error) = log.writer().event(event, now)
         {
             tracing::warn!(recording = self.id, %error, "event not recorded");
         }
+    }
+
+    fn has_other_log_node(&self) -> bool {
+        let view = Arc::clone(&self.peer.shared.cluster.view().borrow());
+        let mut others =
+            view.living().filter(|member| member.id != view.me).filter_map(|member| member.metadata.as_ref());
+        others.any(|metadata| !metadata.draining && metadata.roles.contains(&Role::Record))
     }
 
     /// Moves captured packets to the log.
@@ -228,8 +242,8 @@ impl RunningRecorder {
     /// Requests key frames and writes buffered records that are due, in a blocking task because disk I/O may be slow.
     ///
     /// # Errors
-    /// When the log node does not store them. The recorder fails, and the next one selects another log node.
-    async fn write_log(&mut self, is_over: bool) -> Result<(), RemoteLogError> {
+    /// When the log node or the disk does not store them. The recorder fails, and the next one selects another log node.
+    async fn write_log(&mut self, is_over: bool) -> Result<(), LogError> {
         let now = clock::now().saturating_duration_since(self.started);
         for ssrc in self.state.take_key_frame_requests(now) {
             let _ = self.peer.shared.send(self.peer.worker, MediaCommand::RequestKeyFrame { peer: self.peer.id, ssrc });
@@ -259,6 +273,10 @@ impl RunningRecorder {
         if let Err(error) = written {
             metrics::counter!("starling_recorder_write_failures_total").increment(1);
             tracing::warn!(recording = self.id, %error, "log of a recording not written");
+            // Otherwise the log keeps trying, and a live stream of the same egress is not interrupted.
+            if self.has_other_log_node() {
+                return Err(LogError::Disk(error));
+            }
         }
         Ok(())
     }

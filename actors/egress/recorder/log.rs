@@ -38,10 +38,14 @@ pub(crate) struct RemoteLog {
     segment: Option<(SegmentName, u64)>,
 }
 
-/// The other node has refused a part of the log, or has not answered in time.
+/// Reasons for which a log has to continue on another node.
 #[derive(Debug, thiserror::Error)]
-#[error("node {0} does not store the recording's log")]
-pub(crate) struct RemoteLogError(MemberId);
+pub(crate) enum LogError {
+    #[error("node {0} does not store the recording's log")]
+    Refused(MemberId),
+    #[error("the disk does not store the recording's log: {0}")]
+    Disk(io::Error),
+}
 
 impl Log {
     /// Opens the log of one recorder.
@@ -76,7 +80,7 @@ impl RemoteLog {
     ///
     /// # Errors
     /// When the other node does not store them. They are lost, and the next recorder needs another log node.
-    pub(crate) async fn write(&mut self, now: Duration) -> Result<(), RemoteLogError> {
+    pub(crate) async fn write(&mut self, now: Duration) -> Result<(), LogError> {
         while let Some(step) = self.writer.next_step(now) {
             match (step, &mut self.segment) {
                 (Step::Open(name), segment) => *segment = Some((name, 0)),
@@ -85,7 +89,7 @@ impl RemoteLog {
                         let (id, name, from) = (self.id.clone(), name.to_string(), *length);
                         let append = EgressCall::AppendFile { id, name, from, bytes: part.to_vec().into() };
                         if call_node(&self.shared, &self.to, append).await != EgressAnswer::Done {
-                            return Err(RemoteLogError(self.to.clone()));
+                            return Err(LogError::Refused(self.to.clone()));
                         }
                         *length += part.len() as u64;
                     }

@@ -13,12 +13,15 @@ use std::time::Duration;
 
 /// Codecs that can be recorded, with the payload types of the recorder's subscriptions. RED is not among them: lost packets are
 /// retransmitted, so that its redundancy has no use.
-const PAYLOADS: [(u8, Codec, LogCodec); 5] = [
+const PAYLOADS: [(u8, Codec, LogCodec); 8] = [
     (111, Codec::Opus, LogCodec::Opus),
     (96, Codec::Vp8, LogCodec::Vp8),
     (98, Codec::Vp9, LogCodec::Vp9),
     (102, Codec::H264, LogCodec::H264),
     (104, Codec::Av1, LogCodec::Av1),
+    (116, Codec::H265, LogCodec::H265),
+    (0, Codec::Pcmu, LogCodec::Pcmu),
+    (8, Codec::Pcma, LogCodec::Pcma),
 ];
 /// Distance from a track's SSRC to that of its retransmissions. The recorder never requests any, but a subscription needs the SSRC.
 const RTX_SSRC: u32 = 1 << 31;
@@ -103,7 +106,7 @@ impl RecorderState {
         let wanted: BTreeMap<&str, (&str, &TrackFacts)> = present
             .iter()
             .flat_map(|participant| participant.tracks.iter().map(|track| (*participant, track)))
-            .filter(|(participant, track)| self.selection.includes_track(participant, track) && is_recordable(track))
+            .filter(|(participant, track)| self.selection.includes_track(participant, track) && !track.is_encrypted())
             .map(|(participant, track)| (track.info.sid.as_str(), (participant.sid.as_str(), track)))
             .collect();
         // The same sid with another key is a track that was published again.
@@ -281,13 +284,6 @@ impl Track {
             strips_trailers: false,
         }
     }
-}
-
-/// Whether the track is not encrypted, and one of its codecs can be recorded. A track without a list of codecs is tried.
-fn is_recordable(track: &TrackFacts) -> bool {
-    let is_supported = |codec: Codec| codec == Codec::Red || PAYLOADS.iter().any(|payload| payload.1 == codec);
-    let has_codec = track.codecs.is_empty() || track.codecs.iter().any(|(codec, _)| is_supported(*codec));
-    has_codec && !track.is_encrypted()
 }
 
 fn source(source: TrackSource) -> Source {

@@ -70,7 +70,7 @@ impl Rooms {
         metrics::counter!("starling_drain_started_total").increment(1);
         let why = Some(format!("deadline {} s", plan.deadline.as_secs()));
         self.record_event(EventKind::DrainStarted, why, None);
-        self.storage().set_leaving(true);
+        self.objects().set_leaving(true);
         self.context().cluster.set_draining(true);
         self.drain_controller.stage.send_replace(DrainStage::Moving);
         let rooms = self.clone();
@@ -85,7 +85,7 @@ impl Rooms {
         tracing::info!("the drain is cancelled");
         metrics::counter!("starling_drain_ended_total", "result" => "cancelled").increment(1);
         self.record_event(EventKind::DrainCancelled, None, None);
-        self.storage().set_leaving(false);
+        self.objects().set_leaving(false);
         self.context().cluster.set_draining(false);
         self.drain_controller.stage.send_replace(DrainStage::Serving);
     }
@@ -131,7 +131,7 @@ impl Rooms {
         if self.view().borrow().members.len() < 2 {
             return;
         }
-        let pass = async { self.drain_controller.evacuation.lock().await.pass(self.storage(), self.egress()).await };
+        let pass = async { self.drain_controller.evacuation.lock().await.pass(self.objects(), self.egress()).await };
         match tokio::time::timeout(LAST_COPIES_TIMEOUT, pass).await {
             Ok(data) if data.is_empty() => {}
             Ok(data) => tracing::warn!("keep the data directory: {data}"),
@@ -147,7 +147,8 @@ impl Rooms {
         loop {
             // Rooms add reports and recordings until they have left.
             let has_rooms = !self.placement_snapshot().await.rooms.is_empty();
-            let data = self.drain_controller.evacuation.lock().await.pass(self.storage(), self.egress()).await;
+            self.logs.finish(self.context()).await;
+            let data = self.drain_controller.evacuation.lock().await.pass(self.objects(), self.egress()).await;
             match self.drain_controller.running().as_mut() {
                 Some(running) => running.drain.data = Some(data).filter(|data| !has_rooms || !data.is_empty()),
                 None => return,

@@ -2,7 +2,7 @@
 
 use serde::{Deserialize, Serialize};
 use starling_egress::{Egress, RecordingEvacuation};
-use starling_storage::{FolderEvacuation, Storage};
+use starling_objects::Objects;
 use std::fmt;
 
 /// Data that would be lost with this node's disk.
@@ -42,18 +42,19 @@ impl fmt::Display for DataLeft {
 /// What earlier passes have secured.
 #[derive(Debug, Default)]
 pub(crate) struct Evacuation {
-    folder: FolderEvacuation,
+    objects: starling_objects::Evacuation,
     recordings: RecordingEvacuation,
 }
 
 impl Evacuation {
     /// Copies what no staying node has, and returns the rest.
-    pub(crate) async fn pass(&mut self, storage: &Storage, egress: &Egress) -> DataLeft {
-        let (objects, recordings) =
-            tokio::join!(storage.evacuate(&mut self.folder), egress.evacuate(&mut self.recordings));
+    pub(crate) async fn pass(&mut self, objects: &Objects, egress: &Egress) -> DataLeft {
+        // In this order, a recording that moves into the catalog meanwhile is not missed.
+        let recordings = egress.evacuate(&mut self.recordings).await;
+        let objects = objects.evacuate(&mut self.objects).await;
         DataLeft {
-            objects: objects.count,
-            recordings: recordings.count,
+            objects: objects.objects,
+            recordings: recordings.recordings + objects.recordings,
             lacks_target: objects.lacks_target || recordings.lacks_target,
         }
     }

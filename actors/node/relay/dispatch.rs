@@ -11,6 +11,7 @@ use serde::Serialize;
 use starling_certificates::CertificateAnswer;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{IncomingMessage, Unreadable};
+use starling_objects::CATALOG;
 use starling_revocation::REVOCATION;
 use starling_rooms::Dispatcher;
 use starling_rooms::SessionOutput;
@@ -44,7 +45,7 @@ pub(crate) async fn run(rooms: Rooms, mut inbox: InboxReceiver) {
                 report_silent_hosts(&rooms, silent_hosts.due(clock::now()));
             }
             Ok(()) = view.changed() => {
-                let view = view.borrow_and_update();
+                let view = view.borrow_and_update().clone();
                 silent_hosts.update(&view, clock::now());
                 rooms.actors.view_changed(&view);
                 rooms.agents().view_changed(&view);
@@ -100,6 +101,7 @@ fn dispatch(rooms: &Rooms, dispatcher: &Dispatcher, inbound: IncomingMessage) {
             dispatch_call(rooms, dispatcher, from, &body, reply);
         }
         IncomingMessage { topic: REVOCATION, .. } => rooms.revocations().serve(inbound),
+        IncomingMessage { topic: CATALOG, .. } => rooms.objects().serve(inbound),
         inbound => dispatcher.dispatch(inbound),
     }
 }
@@ -156,7 +158,7 @@ async fn serve(rooms: &Rooms, from: MemberId, call: Call, reply: Reply) {
             let answer = rooms.issuer.as_ref().map(|issuer| issuer.answer_call(&from, call));
             respond(reply, &answer.unwrap_or(CertificateAnswer::Unused));
         }
-        Call::Storage { call } => respond(reply, &rooms.storage().answer_storage_call(&from, call).await),
+        Call::Storage { call } => respond(reply, &rooms.objects().answer(&from, call).await),
         Call::Node { call } => respond(reply, &rooms.handle_node_call(call).await),
     }
 }

@@ -59,6 +59,8 @@ pub enum NodeCall {
     },
     /// Report the node's trunks. Only nodes that run subrooms can read this request.
     Trunks,
+    /// Return hashes of the settings that must be the same on all nodes.
+    Settings,
 }
 
 /// Result of [`NodeCall::Forget`].
@@ -98,6 +100,8 @@ pub enum NodeAnswer {
     Forgotten(ForgetOutcome),
     /// The node's trunks with each other node.
     Trunks(Vec<TrunkReport>),
+    /// A hash for the name of each setting.
+    Settings(std::collections::BTreeMap<String, String>),
 }
 
 /// Failure of an operator's request.

@@ -10,8 +10,8 @@ use crate::relay::wire::{Call, Cast, OpenAnswer, RoomsPage};
 use comparison::{Check, assert_read_and_written_whole, lost};
 use starling_core::RoomAnswer;
 use starling_egress::EgressAnswer;
+use starling_objects::StorageAnswer;
 use starling_rooms::SuccessorAnswer;
-use starling_storage::StorageAnswer;
 use std::collections::BTreeMap;
 
 #[test]

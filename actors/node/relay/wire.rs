@@ -11,10 +11,10 @@ use starling_certificates::CertificateCall;
 use starling_cluster::member::MemberId;
 use starling_core::{Attempt, HeldRoom, JoinError, RoomCall, RoomSnapshot, Routing, Ticket};
 use starling_egress::EgressCall;
+use starling_objects::StorageCall;
 use starling_placement::Epoch;
 use starling_rooms::Successor;
 use starling_runtime::blob::Blob;
-use starling_storage::StorageCall;
 
 /// Message without an answer. The signal node chooses `session`; each direction of a session numbers its frames from 0.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -91,7 +91,7 @@ pub(crate) enum Call {
     /// Call of a node that shares its HTTPS certificate; answered by
     /// [`CertificateAnswer`](starling_certificates::CertificateAnswer).
     Certificates { call: CertificateCall },
-    /// Call of another node's object storage; answered by [`StorageAnswer`](starling_storage::StorageAnswer).
+    /// Call of another node's object storage; answered by [`StorageAnswer`](starling_objects::StorageAnswer).
     Storage { call: StorageCall },
     /// Request of an operator; answered by [`NodeAnswer`](crate::relay::operator_call::NodeAnswer).
     Node { call: NodeCall },

@@ -188,6 +188,7 @@ impl RunningRoom {
             }
             RoomMessage::Input(input) | RoomMessage::Admitted(input, _) => self.input(input),
             RoomMessage::Join { join, signal_node, reply } => {
+                self.context.join_notes.add(self.key(), &join);
                 if self.postponed.len() < POSTPONED_MAX && self.claim_for(&join) {
                     return self.postponed.push_back(RoomMessage::Join { join, signal_node, reply });
                 }
@@ -228,6 +229,7 @@ impl RunningRoom {
             }
             RoomMessage::Checkpoint(step) => self.checkpoint_step(step).await,
             RoomMessage::Inspect { reply } => respond(reply, self.core.snapshot(self.worker)),
+            RoomMessage::ReportSoFar { reply } => respond(reply, self.core.room().report_so_far()),
             RoomMessage::Describe { reply } => respond(reply, self.core.describe(self.worker, clock::now())),
             RoomMessage::Wake => {
                 self.alarm.clear();

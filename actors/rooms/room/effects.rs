@@ -15,11 +15,11 @@ use starling_core::{
     AgentCommand, Document, EgressCommand, ForwardMessage, ForwardedParticipant, HostReply, PendingWebhook, RequestId,
     RoomAnswer, RoomEffect, RoomInput, RoomReply, ToEndpoint,
 };
+use starling_objects::Report;
 use starling_placement::Epoch;
 use starling_placement::Input;
 use starling_protocol::subroom::public_name;
 use starling_runtime::calls::{ask, respond};
-use starling_storage::Report;
 use starling_webhooks::WebhookMessage;
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -174,7 +174,7 @@ impl RunningRoom {
         context.webhooks.keep(room, webhooks);
         context.rooms.remove(&room);
         if let Some(report) = report {
-            context.storage.write_report(report);
+            context.objects.write_report(report);
         }
         context.send_to_egress(EgressCommand::RoomClosed { room, is_elsewhere });
         context.send_to_agents(AgentCommand::RoomClosed { room });

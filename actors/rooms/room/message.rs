@@ -13,6 +13,7 @@ use starling_core::{
 };
 use starling_media::id::PeerId;
 use starling_media::worker::Relocation;
+use starling_objects::Report;
 use starling_placement::Epoch;
 use starling_protocol::id::NodeId;
 use starling_protocol::token::Claims;
@@ -59,6 +60,8 @@ pub enum RoomMessage {
     Checkpoint(CheckpointStep),
     /// Returns a summary of the room.
     Inspect { reply: RpcReplyPort<RoomSnapshot> },
+    /// Returns the room, unless it is a subroom, and its report so far.
+    ReportSoFar { reply: RpcReplyPort<(Option<starling_protocol::livekit::Room>, Report)> },
     /// Returns the complete state for operators.
     Describe { reply: RpcReplyPort<serde_json::Value> },
     /// A deadline may have passed.

@@ -275,7 +275,7 @@ fn encoding_options_apply_to_the_video() {
 
 #[test]
 fn track_files_of_every_codec_decode_without_warnings() {
-    for codec in [Codec::Vp8, Codec::Vp9, Codec::H264, Codec::Av1] {
+    for codec in [Codec::Vp8, Codec::Vp9, Codec::H264, Codec::Av1, Codec::H265] {
         let folder = TemporaryFolder::new();
         let frames = encode(codec, "testsrc=s=160x120:r=30:d=1");
         let mut meeting = Meeting::default();
@@ -293,9 +293,25 @@ fn track_files_of_every_codec_decode_without_warnings() {
 }
 
 #[test]
+fn g711_keeps_its_samples_and_has_silence_for_a_lost_packet() {
+    for (codec, format, silence) in [(Codec::Pcmu, "mulaw", 0xff), (Codec::Pcma, "alaw", 0xd5)] {
+        let (folder, mut meeting) = (TemporaryFolder::new(), Meeting::default());
+        let mut frames = encode(codec, "sine=frequency=440:duration=1");
+        meeting.join(0, "ada", Network::default().delay_us);
+        meeting.publish(0, "ada", 1, codec, &frames, Network { loses: |number| number == 20, ..Network::default() });
+        meeting.record(folder.path(), 1, 0, S + S / 2);
+        let track = folder.path().join(TRACKS_FOLDER).join(remux(folder.path()).unwrap().tracks[0].file_name());
+        frames[20].data.fill(silence);
+        let samples = ffmpeg(&format!("-i {} -ar 8000 -f {format} -", track.display()));
+        assert!(samples.chunks(160).eq(frames.iter().map(|frame| &frame.data)), "{codec:?}");
+    }
+}
+
+#[test]
 fn track_is_copied_into_another_container_completely() {
     for (codec, source, container) in [
         (Codec::H264, "testsrc=s=160x120:r=30:d=1", Container::Mp4),
+        (Codec::H265, "testsrc=s=160x120:r=30:d=1", Container::Mp4),
         (Codec::Opus, "sine=frequency=440:sample_rate=48000:duration=1", Container::Ogg),
     ] {
         let folder = TemporaryFolder::new();

@@ -20,56 +20,14 @@ pub(super) fn append(payload: &[u8], assembly: &mut FrameAssembly) -> Result<(),
     if !assembly.is_intact {
         return Ok(());
     }
+    let is_key = |unit: &[u8]| unit.first().is_some_and(|header| header & 0x1f == IDR);
     match first & 0x1f {
-        1..STAP_A => {
-            no_fragment(assembly)?;
-            append_unit(payload, assembly)
+        1..STAP_A => assembly.append_unit(payload, is_key),
+        STAP_A => assembly.append_units(&payload[1..], is_key),
+        FU_A => {
+            let &fragment = payload.get(1).ok_or(PayloadError::Truncated)?;
+            assembly.append_fragment(&[first & 0xe0 | fragment & 0x1f], &payload[1..], is_key)
         }
-        STAP_A => {
-            no_fragment(assembly)?;
-            let mut rest = &payload[1..];
-            while !rest.is_empty() {
-                let (length, units) = rest.split_first_chunk::<2>().ok_or(PayloadError::Truncated)?;
-                let length = usize::from(u16::from_be_bytes(*length));
-                let (unit, units) = units.split_at_checked(length).ok_or(PayloadError::Truncated)?;
-                append_unit(unit, assembly)?;
-                rest = units;
-            }
-            Ok(())
-        }
-        FU_A => append_fragment(first, &payload[1..], assembly),
         _ => Err(PayloadError::Malformed("H.264 NAL unit type that WebRTC does not use")),
     }
-}
-
-fn append_unit(unit: &[u8], assembly: &mut FrameAssembly) -> Result<(), PayloadError> {
-    let &header = unit.first().ok_or(PayloadError::Truncated)?;
-    assembly.key |= header & 0x1f == IDR;
-    assembly.append(&(unit.len() as u32).to_be_bytes())?;
-    assembly.append(unit)
-}
-
-fn append_fragment(indicator: u8, fragment: &[u8], assembly: &mut FrameAssembly) -> Result<(), PayloadError> {
-    let (&header, data) = fragment.split_first().ok_or(PayloadError::Truncated)?;
-    if header & 0x80 != 0 {
-        no_fragment(assembly)?;
-        let begin = assembly.data.len();
-        append_unit(&[indicator & 0xe0 | header & 0x1f], assembly)?;
-        assembly.open_unit = Some(begin);
-    }
-    let begin = assembly.open_unit.ok_or(PayloadError::Malformed("H.264 fragment without the first one"))?;
-    assembly.append(data)?;
-    if header & 0x40 != 0 {
-        let length = (assembly.data.len() - begin - 4) as u32;
-        assembly.data[begin..begin + 4].copy_from_slice(&length.to_be_bytes());
-        assembly.open_unit = None;
-    }
-    Ok(())
-}
-
-const fn no_fragment(assembly: &FrameAssembly) -> Result<(), PayloadError> {
-    if assembly.open_unit.is_some() {
-        return Err(PayloadError::Malformed("H.264 NAL unit without its last fragment"));
-    }
-    Ok(())
 }

@@ -7,6 +7,8 @@ mod av1;
 mod bit_reader;
 mod frame;
 mod h264;
+mod h265;
+mod nal_units;
 mod red;
 mod video_parameters;
 mod vp8;
@@ -51,13 +53,13 @@ impl Depacketizer {
         frames: &mut Vec<Frame>,
     ) -> Result<(), PayloadError> {
         match self.codec {
-            Codec::Opus => self.audio(timestamp, payload, frames),
+            Codec::Opus | Codec::Pcmu | Codec::Pcma => self.audio(timestamp, payload, frames),
             Codec::Red => {
                 for block in red::blocks(payload)? {
                     self.audio(timestamp - i64::from(block.age), block.payload, frames);
                 }
             }
-            Codec::Vp8 | Codec::Vp9 | Codec::H264 | Codec::Av1 => {
+            Codec::Vp8 | Codec::Vp9 | Codec::H264 | Codec::Av1 | Codec::H265 => {
                 let is_after_loss = std::mem::take(&mut self.is_after_loss);
                 if self.timestamp != Some(timestamp) {
                     // Some senders omit the marker bit, so a new timestamp also ends the previous frame.
@@ -96,7 +98,8 @@ impl Depacketizer {
             Codec::Vp9 => vp9::append(payload, &mut self.assembly),
             Codec::H264 => h264::append(payload, &mut self.assembly),
             Codec::Av1 => av1::append(payload, &mut self.assembly),
-            Codec::Opus | Codec::Red => Ok(()),
+            Codec::H265 => h265::append(payload, &mut self.assembly),
+            Codec::Opus | Codec::Red | Codec::Pcmu | Codec::Pcma => Ok(()),
         }
     }
 
@@ -105,13 +108,20 @@ impl Depacketizer {
         self.assembly.finish(self.timestamp?)
     }
 
-    /// Returns an Opus packet as a frame, unless it repeats audio that has been returned.
+    /// Returns an audio packet as a frame, unless it repeats audio that has been returned.
     fn audio(&mut self, timestamp: i64, payload: &[u8], frames: &mut Vec<Frame>) {
         if timestamp >= self.audio_until && !payload.is_empty() {
-            self.audio_until = timestamp + opus_ticks(payload);
+            self.audio_until =
+                timestamp + audio_us(self.codec, payload) * i64::from(self.codec.clock_rate()) / 1_000_000;
             frames.push(Frame { timestamp, key: true, data: payload.to_vec() });
         }
     }
+}
+
+/// Duration of an audio frame in microseconds.
+#[must_use]
+pub fn audio_us(codec: Codec, frame: &[u8]) -> i64 {
+    if matches!(codec, Codec::Pcmu | Codec::Pcma) { frame.len() as i64 * 125 } else { opus_ticks(frame) * 1_000 / 48 }
 }
 
 /// Duration of an Opus packet in ticks of 1/48000 s (RFC 6716 §3.1).

@@ -4,7 +4,7 @@ use super::*;
 use crate::testing::packetize;
 use proptest::prelude::*;
 
-const VIDEO: [Codec; 4] = [Codec::Vp8, Codec::Vp9, Codec::H264, Codec::Av1];
+const VIDEO: [Codec; 5] = [Codec::H265, Codec::Vp8, Codec::Vp9, Codec::H264, Codec::Av1];
 
 /// A frame with valid outer structure of the codec around arbitrary `bytes`.
 fn frame(codec: Codec, is_key: bool, bytes: &[u8]) -> Vec<u8> {
@@ -23,7 +23,11 @@ fn frame(codec: Codec, is_key: bool, bytes: &[u8]) -> Vec<u8> {
             );
             [&out, bytes].concat()
         }
-        Codec::Vp9 | Codec::Opus | Codec::Red => bytes.to_vec(),
+        Codec::H265 => {
+            let parameters: &[u8] = if is_key { &[0, 0, 0, 3, 0x40, 1, 1] } else { &[] };
+            [parameters, &(bytes.len() as u32 + 2).to_be_bytes(), &[if is_key { 0x26 } else { 2 }, 1], bytes].concat()
+        }
+        Codec::Vp9 | Codec::Opus | Codec::Red | Codec::Pcmu | Codec::Pcma => bytes.to_vec(),
     }
 }
 

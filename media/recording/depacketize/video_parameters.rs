@@ -2,6 +2,8 @@
 
 use super::av1::leb128;
 use super::bit_reader::BitReader;
+use super::h265::{VIDEO_PARAMETERS, unit_type};
+use super::nal_units::{find_unit, unescaped};
 use crate::codec::Codec;
 use crate::rtp::PayloadError;
 
@@ -12,7 +14,7 @@ pub struct VideoParameters {
     pub width: u32,
     /// Height in pixels.
     pub height: u32,
-    /// Matroska's `CodecPrivate` element: `avcC` for H.264, `av1C` for AV1, otherwise empty.
+    /// Matroska's `CodecPrivate` element: `avcC` for H.264, `hvcC` for H.265, `av1C` for AV1, otherwise empty.
     pub codec_private: Vec<u8>,
 }
 
@@ -26,7 +28,10 @@ pub fn video_parameters(codec: Codec, frame: &[u8]) -> Result<VideoParameters, P
         Codec::Vp9 => vp9(frame),
         Codec::H264 => h264(frame),
         Codec::Av1 => av1(frame),
-        Codec::Opus | Codec::Red => Err(PayloadError::Malformed("audio has no video parameters")),
+        Codec::H265 => h265(frame),
+        Codec::Opus | Codec::Red | Codec::Pcmu | Codec::Pcma => {
+            Err(PayloadError::Malformed("audio has no video parameters"))
+        }
     }
 }
 
@@ -65,20 +70,8 @@ fn vp9(frame: &[u8]) -> Result<VideoParameters, PayloadError> {
 
 /// H.264 sequence and picture parameter sets, from which `avcC` is built (ISO/IEC 14496-15 §5.3.3).
 fn h264(frame: &[u8]) -> Result<VideoParameters, PayloadError> {
-    let (mut rest, mut sequence, mut picture) = (frame, None, None);
-    while let Some((length, units)) = rest.split_first_chunk::<4>() {
-        let length = u32::from_be_bytes(*length) as usize;
-        let (unit, after) = units.split_at_checked(length).ok_or(PayloadError::Truncated)?;
-        match unit.first().map_or(0, |header| header & 0x1f) {
-            7 => sequence = sequence.or(Some(unit)),
-            8 => picture = picture.or(Some(unit)),
-            _ => {}
-        }
-        rest = after;
-    }
-    let (Some(sequence), Some(picture)) = (sequence, picture) else {
-        return Err(PayloadError::Malformed("H.264 key frame has no parameter sets"));
-    };
+    let of_type = |wanted| find_unit(frame, |unit| unit.first().is_some_and(|header| header & 0x1f == wanted));
+    let (sequence, picture) = (of_type(7)?, of_type(8)?);
     let &[_, profile, constraints, level, ..] = sequence else { return Err(PayloadError::Truncated) };
     let (width, height) = h264_size(sequence)?;
     let mut codec_private = vec![1, profile, constraints, level, 0xff, 0xe1];
@@ -92,13 +85,7 @@ fn h264(frame: &[u8]) -> Result<VideoParameters, PayloadError> {
 
 /// Width and height in a sequence parameter set (ITU-T H.264 §7.3.2.1.1).
 fn h264_size(sequence: &[u8]) -> Result<(u32, u32), PayloadError> {
-    let mut plain = Vec::with_capacity(sequence.len());
-    for &byte in sequence {
-        // Remove emulation prevention bytes: 00 00 03 encodes 00 00.
-        if byte != 3 || !plain.ends_with(&[0, 0]) {
-            plain.push(byte);
-        }
-    }
+    let plain = unescaped(sequence);
     let profile = plain.get(1).copied().unwrap_or_default();
     let mut reader = BitReader::new(plain.get(4..).ok_or(PayloadError::Truncated)?);
     reader.exp_golomb()?;
@@ -141,6 +128,38 @@ fn h264_size(sequence: &[u8]) -> Result<(u32, u32), PayloadError> {
     let width = (16 * columns).checked_sub(unit_x * (crop[0] + crop[1]));
     let height = (16 * rows * fields).checked_sub(unit_y * (crop[2] + crop[3]));
     width.zip(height).ok_or(PayloadError::Malformed("H.264 cropping exceeds the picture"))
+}
+
+/// H.265 parameter sets (ITU-T H.265 §7.3.2.2), from which `hvcC` is built (ISO/IEC 14496-15 §8.3.3).
+fn h265(frame: &[u8]) -> Result<VideoParameters, PayloadError> {
+    let sets = [0, 1, 2].map(|offset| find_unit(frame, |unit| unit_type(unit) == VIDEO_PARAMETERS + offset));
+    let plain = unescaped(sets[1]?);
+    let ([_, _, layers, profile @ ..], rest) = plain.split_first_chunk::<15>().ok_or(PayloadError::Truncated)?;
+    let (mut reader, sub_layers) = (BitReader::new(rest), layers >> 1 & 7);
+    let present = if sub_layers > 0 { reader.read(16)? } else { 0 };
+    // Each sub-layer may have a profile of eleven bytes, and a level of one.
+    for _ in 0..(present & 0xaaaa).count_ones() * 11 + (present & 0x5555).count_ones() {
+        reader.read(8)?;
+    }
+    let [_id, chroma] = [reader.exp_golomb()?, reader.exp_golomb()?];
+    reader.read(u32::from(chroma == 3))?;
+    let mut size = [reader.exp_golomb()?, reader.exp_golomb()?];
+    if reader.flag()? {
+        for (length, is_subsampled) in size.iter_mut().zip([matches!(chroma, 1 | 2), chroma == 1]) {
+            *length = length.saturating_sub((reader.exp_golomb()? + reader.exp_golomb()?) << u32::from(is_subsampled));
+        }
+    }
+    let [luma_depth, chroma_depth] =
+        [reader.exp_golomb()?, reader.exp_golomb()?].map(|extra_bits| 0xf8 | extra_bits as u8);
+    let format = [0xf0, 0, 0xfc, 0xfc | chroma as u8, luma_depth, chroma_depth, 0, 0, 3, 3];
+    let mut codec_private = [&[1], &profile[..], &format].concat();
+    for unit in sets {
+        let unit = unit?;
+        codec_private.extend([unit_type(unit), 0, 1]);
+        codec_private.extend(u16::try_from(unit.len()).map_err(|_| PayloadError::Truncated)?.to_be_bytes());
+        codec_private.extend(unit);
+    }
+    Ok(VideoParameters { width: size[0], height: size[1], codec_private })
 }
 
 /// AV1 sequence header, from which `av1C` is built (AV1 bitstream specification §5.5.1, AV1 in ISO-BMFF §2.3).

@@ -84,6 +84,8 @@ pub enum Event {
     },
     /// The recording was paused. It continues in the next epoch, and the time between is not part of it.
     Paused,
+    /// The recorder has ended in order. Without it, a silent end could not be told from a lost one.
+    Closed,
     /// The recorder could not write some records to its disk.
     #[serde(rename = "lost")]
     RecordsLost {

@@ -57,7 +57,7 @@ impl RoomState {
                     present.round_trip = Some(event.clone());
                 }
             }
-            Event::Encrypted { .. } | Event::Paused | Event::RecordsLost { .. } => {}
+            Event::Encrypted { .. } | Event::Paused | Event::Closed | Event::RecordsLost { .. } => {}
         }
     }
 

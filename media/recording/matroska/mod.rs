@@ -166,7 +166,7 @@ fn ebml_header(codec: Codec) -> Vec<u8> {
     for (id, value) in [(0x4286, 1), (0x42f7, 1), (0x42f2, 4), (0x42f3, 8)] {
         unsigned(&mut body, id, value);
     }
-    let kind: &[u8] = if codec == Codec::H264 { b"matroska" } else { b"webm" };
+    let kind: &[u8] = if codec.fits_webm() { b"webm" } else { b"matroska" };
     element(&mut body, 0x4282, kind);
     unsigned(&mut body, 0x4287, 4);
     unsigned(&mut body, 0x4285, 2);
@@ -211,6 +211,8 @@ fn tracks(codec: Codec, parameters: Option<&VideoParameters>) -> Vec<u8> {
         Codec::Vp9 => "V_VP9",
         Codec::H264 => "V_MPEG4/ISO/AVC",
         Codec::Av1 => "V_AV1",
+        Codec::H265 => "V_MPEGH/ISO/HEVC",
+        Codec::Pcmu | Codec::Pcma => "A_MS/ACM",
     };
     element(&mut track, 0x86, name.as_bytes());
     if let Some(parameters) = parameters {
@@ -221,6 +223,13 @@ fn tracks(codec: Codec, parameters: Option<&VideoParameters>) -> Vec<u8> {
         unsigned(&mut video, 0xb0, u64::from(parameters.width));
         unsigned(&mut video, 0xba, u64::from(parameters.height));
         element(&mut track, 0xe0, &video);
+    } else if matches!(codec, Codec::Pcmu | Codec::Pcma) {
+        // WAVEFORMATEX: the format's tag, one channel, and 8,000 samples of one byte per second.
+        let format: [u16; 9] = [if codec == Codec::Pcmu { 7 } else { 6 }, 1, 8_000, 0, 8_000, 0, 1, 8, 0];
+        element(&mut track, 0x63a2, format.map(u16::to_le_bytes).as_flattened());
+        let mut audio = Vec::new();
+        element(&mut audio, 0xb5, &8_000f64.to_be_bytes());
+        element(&mut track, 0xe1, &audio);
     } else {
         element(&mut track, 0x63a2, &OPUS_HEAD);
         // Decoders need 80 ms of audio before a seek target (RFC 7845 §4.6).

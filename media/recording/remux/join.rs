@@ -2,6 +2,7 @@
 
 use super::track_writer::TrackWriter;
 use super::{RemuxError, TRACKS_FOLDER, TrackOutput, at, read, scan_log, write_tracks};
+use crate::codec::Codec;
 use crate::manifest::Track;
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -14,13 +15,16 @@ const JOINED_NUMBER: u16 = u16::MAX;
 /// silent and the picture stands still.
 ///
 /// # Errors
-/// When a file cannot be read or written, or the pieces have different video codecs.
+/// When a file cannot be read or written, or the pieces have different codecs.
 pub fn join_pieces(folder: &Path, pieces: &[Track]) -> Result<Option<Track>, RemuxError> {
     let mut pieces = pieces.to_vec();
     // During a partition, two recorders cover the same time.
     pieces.dedup_by(|later, earlier| later.span.to_us <= earlier.span.to_us);
     let [first, _, ..] = &pieces[..] else { return Ok(pieces.pop()) };
-    let differs = |other: &&Track| other.codec != first.codec && (other.codec.is_video() || first.codec.is_video());
+    let differs = |other: &&Track| {
+        other.codec != first.codec
+            && ![other.codec, first.codec].iter().all(|it| matches!(it, Codec::Opus | Codec::Red))
+    };
     if let Some(other) = pieces.iter().find(differs) {
         return Err(RemuxError::CodecChanged(first.codec, other.codec));
     }

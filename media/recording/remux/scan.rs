@@ -20,6 +20,8 @@ pub(crate) struct LogScan {
     segment_us: i64,
     /// Time of the last record.
     last_us: i64,
+    /// Time at which the last recorder ended in order.
+    closed_us: i64,
     /// Whether a damaged range follows the last record.
     is_damaged: bool,
     /// Whether the last record says that the recording was paused.
@@ -95,7 +97,7 @@ impl LogScan {
             None if number > 0 => Some(GapReason::Lost),
             _ => None,
         };
-        let span = Span { from_us: self.last_us, to_us: self.segment_us };
+        let span = Span { from_us: self.last_us.max(self.closed_us), to_us: self.segment_us };
         // After a move, the former host may have recorded until after the start of this segment.
         let reason = reason.filter(|reason| *reason != GapReason::NoRecorder || span.from_us <= span.to_us);
         manifest.gaps.extend(reason.map(|reason| Gap { span, reason }));
@@ -130,6 +132,10 @@ impl LogScan {
                 }
             }
             Content::SenderReport { ntp, timestamp } => self.sender_report(record.track, *ntp, *timestamp, now_us),
+            Content::Event(Event::Closed) => {
+                self.closed_us = now_us;
+                return;
+            }
             Content::Event(event) => self.event(event, now_us),
         }
         self.last_us = self.last_us.max(now_us);
@@ -140,6 +146,7 @@ impl LogScan {
         let Self { manifest, last_us, epoch, present, mut tracks, clocks, pauses, .. } = self;
         let mut manifest = manifest?;
         manifest.duration_us = last_us;
+        manifest.logged_until_us = (!self.is_paused).then_some(last_us.max(self.closed_us));
         for participant in present.into_values() {
             // A participant who is absent from the last epoch left between the epochs.
             let to_us = if participant.epoch == epoch { last_us } else { participant.until_us };
@@ -246,6 +253,7 @@ impl LogScan {
                 self.is_paused = true;
                 add_speaker_change(manifest, &[], now_us);
             }
+            Event::Closed => {}
             Event::RecordsLost { .. } => self.gap(now_us, GapReason::NotWritten),
         }
     }

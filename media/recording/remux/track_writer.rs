@@ -2,7 +2,7 @@
 
 use crate::clock::TrackClock;
 use crate::codec::Codec;
-use crate::depacketize::{Depacketizer, Frame, opus_ticks, video_parameters};
+use crate::depacketize::{Depacketizer, Frame, audio_us, video_parameters};
 use crate::manifest::Span;
 use crate::matroska::{Muxer, Patch};
 use crate::reorder_buffer::{BufferOutput, ReorderBuffer};
@@ -151,8 +151,8 @@ impl TrackWriter {
         if self.codec.is_video() {
             file.append(from_start_us, from_start_us + LAST_FRAME_US, frame);
         } else {
-            file.append_silence(from_start_us);
-            file.append(from_start_us, from_start_us + opus_ticks(&frame.data) * 1000 / 48, frame);
+            file.append_silence(self.codec, from_start_us);
+            file.append(from_start_us, from_start_us + audio_us(self.codec, &frame.data), frame);
         }
     }
 }
@@ -165,9 +165,14 @@ impl TrackFile {
     }
 
     /// Appends silence up to the next packet, rounded to 20 ms.
-    fn append_silence(&mut self, until_us: i64) {
+    fn append_silence(&mut self, codec: Codec, until_us: i64) {
+        let data: &[u8] = match codec {
+            Codec::Pcmu => &[0xff; 160],
+            Codec::Pcma => &[0xd5; 160],
+            _ => &SILENCE,
+        };
         while until_us - self.end_us > SILENCE_US / 2 {
-            let silence = Frame { timestamp: 0, key: true, data: SILENCE.to_vec() };
+            let silence = Frame { timestamp: 0, key: true, data: data.to_vec() };
             self.append(self.end_us, self.end_us + SILENCE_US, &silence);
         }
     }

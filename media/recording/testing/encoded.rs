@@ -34,6 +34,9 @@ pub(crate) fn encode(codec: Codec, source: &str) -> Vec<Encoded> {
         Codec::Vp8 => ("libvpx -deadline realtime -cpu-used 8 -auto-alt-ref 0 -g 45 -threads 1", "ivf"),
         Codec::Vp9 => ("libvpx-vp9 -deadline realtime -cpu-used 8 -lag-in-frames 0 -g 45 -threads 1", "ivf"),
         Codec::H264 => ("libx264 -preset ultrafast -tune zerolatency -pix_fmt yuv420p -g 45 -threads 1", "h264"),
+        Codec::H265 => ("libx265 -tune zerolatency -pix_fmt yuv420p -x265-params log-level=0", "hevc"),
+        Codec::Pcmu => ("pcm_mulaw -ar 8000", "mulaw"),
+        Codec::Pcma => ("pcm_alaw -ar 8000", "alaw"),
         Codec::Av1 => ("libaom-av1 -usage realtime -cpu-used 8 -lag-in-frames 0 -g 45 -threads 1", "ivf"),
     };
     let folder = TemporaryFolder::new();
@@ -50,7 +53,11 @@ pub(crate) fn encode(codec: Codec, source: &str) -> Vec<Encoded> {
     let bytes = std::fs::read(path).unwrap();
     match codec {
         Codec::Opus | Codec::Red => ogg(&bytes),
-        Codec::H264 => annex_b(&bytes),
+        Codec::H264 | Codec::H265 => annex_b(codec, &bytes),
+        Codec::Pcmu | Codec::Pcma => (0..)
+            .zip(bytes.chunks(160))
+            .map(|(index, data)| Encoded { at_us: index * 20_000, is_key: true, data: data.into() })
+            .collect(),
         Codec::Vp8 | Codec::Vp9 | Codec::Av1 => ivf(codec, &bytes),
     }
 }
@@ -73,7 +80,7 @@ fn ivf(codec: Codec, bytes: &[u8]) -> Vec<Encoded> {
 }
 
 /// Splits an Annex B stream into frames; the encoder writes one slice per frame.
-fn annex_b(bytes: &[u8]) -> Vec<Encoded> {
+fn annex_b(codec: Codec, bytes: &[u8]) -> Vec<Encoded> {
     let starts: Vec<usize> = (3..bytes.len()).filter(|&at| bytes[at - 3..at] == [0, 0, 1]).collect();
     let ends = starts.iter().skip(1).map(|next| next - 3).chain([bytes.len()]);
     let (mut frames, mut data) = (Vec::new(), Vec::new());
@@ -84,9 +91,14 @@ fn annex_b(bytes: &[u8]) -> Vec<Encoded> {
         }
         data.extend((unit.len() as u32).to_be_bytes());
         data.extend(unit);
-        if matches!(unit[0] & 31, 1 | 5) {
+        let (is_picture, is_key) = if codec == Codec::H264 {
+            (matches!(unit[0] & 31, 1 | 5), unit[0] & 31 == 5)
+        } else {
+            (unit[0] >> 1 < 32, unit[0] >> 1 >= 16)
+        };
+        if is_picture {
             let at_us = frames.len() as i64 * 1_000_000 / 30;
-            frames.push(Encoded { at_us, is_key: unit[0] & 31 == 5, data: std::mem::take(&mut data) });
+            frames.push(Encoded { at_us, is_key, data: std::mem::take(&mut data) });
         }
     }
     frames

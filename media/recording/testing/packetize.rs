@@ -5,14 +5,15 @@ use crate::codec::Codec;
 /// The payloads of a frame in the form that `Depacketizer` returns, each with about `size` bytes at most.
 pub(crate) fn packetize(codec: Codec, frame: &[u8], is_key: bool, size: usize) -> Vec<Vec<u8>> {
     match codec {
-        Codec::Opus => vec![frame.to_vec()],
+        Codec::Opus | Codec::Pcmu | Codec::Pcma => vec![frame.to_vec()],
         // A block header with the payload type, then the block.
         Codec::Red => vec![[&[111], frame].concat()],
         Codec::Vp8 => described(frame, size, |is_first, _| if is_first { 0x10 } else { 0 }),
         Codec::Vp9 => described(frame, size, |is_first, is_last| {
             u8::from(!is_key) << 6 | u8::from(is_first) << 3 | u8::from(is_last) << 2
         }),
-        Codec::H264 => h264(frame, size),
+        Codec::H264 => nal_units(frame, size, &[24]),
+        Codec::H265 => nal_units(frame, size, &[48 << 1, 1]),
         Codec::Av1 => av1(frame, size),
     }
 }
@@ -24,8 +25,8 @@ fn described(frame: &[u8], size: usize, descriptor: impl Fn(bool, bool) -> u8) -
 }
 
 /// Short NAL units before the first long one share an aggregation packet.
-fn h264(frame: &[u8], size: usize) -> Vec<Vec<u8>> {
-    let (mut rest, mut short, mut payloads) = (frame, vec![24], Vec::new());
+fn nal_units(frame: &[u8], size: usize, aggregation: &[u8]) -> Vec<Vec<u8>> {
+    let (mut rest, mut short, mut payloads) = (frame, aggregation.to_vec(), Vec::new());
     while let Some((length, units)) = rest.split_first_chunk::<4>() {
         let (unit, after) = units.split_at(u32::from_be_bytes(*length) as usize);
         rest = after;
@@ -34,20 +35,24 @@ fn h264(frame: &[u8], size: usize) -> Vec<Vec<u8>> {
             short.extend(unit);
             continue;
         }
-        if short.len() > 1 {
-            payloads.push(std::mem::replace(&mut short, vec![24]));
+        if short.len() > aggregation.len() {
+            payloads.push(std::mem::replace(&mut short, aggregation.to_vec()));
         }
         if unit.len() <= size {
             payloads.push(unit.to_vec());
             continue;
         }
-        let count = (unit.len() - 1).div_ceil(size);
-        for (index, part) in unit[1..].chunks(size).enumerate() {
+        let count = (unit.len() - aggregation.len()).div_ceil(size);
+        for (index, part) in unit[aggregation.len()..].chunks(size).enumerate() {
             let edges = u8::from(index == 0) << 7 | u8::from(index + 1 == count) << 6;
-            payloads.push([&[unit[0] & 0xe0 | 28, edges | unit[0] & 0x1f], part].concat());
+            let header: &[u8] = match aggregation.len() {
+                1 => &[unit[0] & 0xe0 | 28, edges | unit[0] & 0x1f],
+                _ => &[49 << 1, unit[1], edges | unit[0] >> 1],
+            };
+            payloads.push([header, part].concat());
         }
     }
-    if short.len() > 1 {
+    if short.len() > aggregation.len() {
         payloads.push(short);
     }
     payloads

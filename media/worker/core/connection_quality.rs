@@ -2,16 +2,19 @@
 
 use super::peer::PeerSender;
 use super::state::WorkerCore;
-use crate::command::MediaEvent;
-use crate::forward::quality::StreamStats;
-use crate::id::TrackKey;
+use crate::command::{LinkSample, MediaEvent};
+use crate::forward::quality::{QUALITY_INTERVAL, StreamStats};
+use crate::id::{Path, PeerId, TrackKey};
+use crate::ingress::TrackStats;
 use std::time::{Duration, Instant};
 
 impl WorkerCore {
     /// Evaluates the connection quality of a peer, in both directions.
     pub(super) fn evaluate_quality(&mut self, now: Instant, index: usize) {
-        let mut windows = self.published_stats(now, index);
-        windows.extend(self.received_stats(index));
+        let (sent, received) = (self.peers[index].ingress.track_stats(now), self.received_stats(index));
+        let mut windows = self.published_stats(&sent);
+        windows.extend(received);
+        self.peers[index].link_sample = self.sample_link(index, &sent, received);
         let peer = &mut self.peers[index];
         if let Some((quality, score)) = peer.quality.poll(now, windows) {
             let peer = peer.id;
@@ -19,9 +22,33 @@ impl WorkerCore {
         }
     }
 
-    fn published_stats(&mut self, now: Instant, index: usize) -> Vec<StreamStats> {
-        let stats = self.peers[index].ingress.track_stats(now);
-        let window = |stats: &crate::ingress::TrackStats| {
+    pub(super) fn link_samples(&self) -> Vec<(PeerId, LinkSample)> {
+        self.peers.iter().filter_map(|(_, peer)| Some((peer.id, peer.link_sample?))).collect()
+    }
+
+    fn sample_link(&mut self, index: usize, up: &[TrackStats], down: Option<StreamStats>) -> Option<LinkSample> {
+        let (peer, mut octets) = (&self.peers[index], 0);
+        for reference in &peer.subscriptions {
+            if let Some(subscriber) =
+                self.tracks.get_mut(reference.track).and_then(|it| it.subscriber_mut(index, reference.ssrc))
+            {
+                let total = subscriber.subscription.octets();
+                octets += total.saturating_sub(std::mem::replace(&mut subscriber.evaluated_octets, total));
+            }
+        }
+        let path = peer.transport.selected_path().filter(|_| peer.transport.is_connected())?;
+        Some(LinkSample {
+            packets: [up.iter().map(|it| it.expected).sum(), down.map_or(0, |it| it.expected)],
+            lost: [up.iter().map(|it| it.lost + it.recovered).sum(), down.map_or(0, |it| it.lost)],
+            bps: [up.iter().map(|it| it.bitrate_bps).sum(), octets * 8 / QUALITY_INTERVAL.as_secs()],
+            rtt: self.peer_senders[index].as_ref().and_then(PeerSender::rtt).or_else(|| peer.ingress.rtt()),
+            is_tcp: matches!(path, Path::Tcp { .. }),
+            remote: path.remote().ip().to_canonical(),
+        })
+    }
+
+    fn published_stats(&self, stats: &[TrackStats]) -> Vec<StreamStats> {
+        let window = |stats: &TrackStats| {
             let track = self.tracks.get(*self.track_by_key.get(&stats.track)?)?;
             let source = track.sources.iter().find(|source| source.layer == stats.layer)?;
             Some(StreamStats {
@@ -36,7 +63,7 @@ impl WorkerCore {
         };
         // A silent layer is paused: by dynacast if nobody requests it, or by the publisher's congestion control. Only a
         // track of which no layer arrives, although somebody wants it, is lost.
-        let is_paused = |stream: &&crate::ingress::TrackStats| {
+        let is_paused = |stream: &&TrackStats| {
             let has_other_layer = stats.iter().any(|other| other.track == stream.track && other.expected > 0);
             stream.expected == 0 && (has_other_layer || !self.is_wanted(stream.track))
         };

@@ -346,6 +346,7 @@ impl WorkerCore {
                         imported.resume();
                     }
                     subscriber.evaluated_packets = imported.snapshot().packets;
+                    subscriber.evaluated_octets = imported.octets();
                     // The client may show the video as paused, also since a checkpoint. The next allocation corrects that.
                     let may_be_paused = imported.target().is_none() || !age.is_zero();
                     subscriber.congested |= is_video && may_be_paused && subscriber.preference.enabled;

@@ -2,6 +2,7 @@
 
 use super::reliable_queue::ReliableQueue;
 use crate::codec::{ExtensionIds, SendSection};
+use crate::command::LinkSample;
 use crate::command::{Preference, SenderWindow};
 use crate::downtrack::PeerSenderState;
 use crate::forward::quality::QualityMonitor;
@@ -111,6 +112,7 @@ pub(super) struct Peer {
     /// Time of the next attempt to redirect a migrated client that still uses its old address.
     pub(super) next_redirect: Instant,
     pub(super) quality: QualityMonitor,
+    pub(super) link_sample: Option<LinkSample>,
 }
 
 impl Peer {
@@ -147,6 +149,7 @@ impl Peer {
             next_quality: now,
             next_redirect: now,
             quality: QualityMonitor::new(now),
+            link_sample: None,
         }
     }
 

@@ -70,6 +70,7 @@ pub(super) struct Subscriber {
     pub(super) reported_loss: Option<f32>,
     /// Packets sent until the last quality evaluation.
     pub(super) evaluated_packets: u64,
+    pub(super) evaluated_octets: u64,
     /// Numbering of the source that was being sent when the subscriber or its publisher migrated.
     pub(super) last_numbering_id: Option<u64>,
 }
@@ -86,6 +87,7 @@ impl Subscriber {
             congested: false,
             reported_loss: None,
             evaluated_packets: 0,
+            evaluated_octets: 0,
             last_numbering_id: None,
         }
     }

@@ -4,6 +4,7 @@ use super::answer::{COMMON, answer};
 use super::authentication::Viewer;
 use super::body::{Done, Empty};
 use super::change_request::ChangeRequest;
+use super::object_search::{PAGE_DEFAULT, page_size};
 use crate::http::meetings::removal::delete_stored;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
@@ -15,9 +16,6 @@ use serde::{Deserialize, Serialize};
 use starling_runtime::journal::EventFacts;
 use std::sync::Arc;
 use utoipa::{IntoParams, ToSchema};
-
-const PAGE_DEFAULT: usize = 100;
-const PAGE_MAX: usize = 1_000;
 
 #[derive(Debug, Deserialize, IntoParams)]
 #[serde(deny_unknown_fields)]
@@ -72,11 +70,8 @@ pub(super) async fn meetings(_: Viewer, State(state): State<Arc<HttpState>>, uri
 }
 
 async fn page(state: &HttpState, uri: &Uri) -> Result<MeetingsBody, Refusal> {
-    let Query(query) = Query::<MeetingsQuery>::try_from_uri(uri).map_err(|error| Refusal::Body(error.body_text()))?;
-    let limit = query.limit.unwrap_or(PAGE_DEFAULT);
-    if !(1..=PAGE_MAX).contains(&limit) {
-        return Err(Refusal::Body(format!("limit is {limit}, but must be from 1 to {PAGE_MAX}")));
-    }
+    let Query(query) = Query::<MeetingsQuery>::try_from_uri(uri).map_err(|error| Refusal::Query(error.body_text()))?;
+    let limit = page_size(query.limit.unwrap_or(PAGE_DEFAULT))?;
     let search = query.search.unwrap_or_default().to_lowercase();
     let period = query.since_ms.unwrap_or(i64::MIN)..query.before_ms.unwrap_or(i64::MAX);
     let is_wanted = |meeting: &StoredMeeting| {

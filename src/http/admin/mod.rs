@@ -3,13 +3,18 @@
 
 mod answer;
 mod authentication;
+mod backup;
 mod body;
 mod change_request;
 mod changes;
+mod consistency;
+mod erasure;
 pub(crate) mod live;
 mod live_feed;
 mod login;
 mod meetings;
+mod object_search;
+mod objects;
 mod queries;
 pub(super) mod state;
 mod stream;
@@ -72,9 +77,19 @@ fn api() -> OpenApiRouter<Arc<HttpState>> {
         .routes(routes!(queries::quality))
         .routes(routes!(queries::trunks))
         .routes(routes!(queries::events))
-        .routes(routes!(queries::recordings))
-        .routes(routes!(queries::reports))
-        .routes(routes!(queries::report))
+        .routes(routes!(objects::recordings))
+        .routes(routes!(objects::reports))
+        .routes(routes!(objects::report))
+        .routes(routes!(objects::connections))
+        .routes(routes!(objects::delete_report))
+        .routes(routes!(objects::files))
+        .routes(routes!(objects::delete_file))
+        .routes(routes!(erasure::erase_meeting))
+        .routes(routes!(erasure::erase_person))
+        .routes(routes!(backup::backup))
+        .routes(routes!(backup::restore))
+        .routes(routes!(consistency::storage))
+        .routes(routes!(consistency::settings))
         .routes(routes!(meetings::meetings))
         .routes(routes!(meetings::delete_meeting))
         .routes(routes!(changes::record))

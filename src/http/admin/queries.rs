@@ -4,8 +4,7 @@ use super::answer::{COMMON, answer};
 use super::authentication::Viewer;
 use super::body::{
     ActorsBody, ClusterBody, DrainBody, EventBody, EventsBody, LoadHistoryBody, PersonQuality, PreviewBody,
-    QualityBody, RecordingBody, RecordingsBody, ReportBody, ReportSummary, ReportsBody, RoomBody, RoomsBody, StateBody,
-    TrunksBody,
+    QualityBody, RoomBody, RoomsBody, StateBody, TrunksBody,
 };
 use crate::http::access;
 use crate::http::refusal::Refusal;
@@ -16,9 +15,7 @@ use axum::http::Uri;
 use axum::response::Response;
 use serde_json::Value;
 use starling_cluster::View;
-use starling_egress::EgressFilter;
 use starling_node::{NodeAnswer, NodeCall, RoomCall, Unavailable};
-use starling_protocol::livekit as lk;
 use starling_protocol::subroom::public_name;
 use starling_runtime::journal::{EventKind, JournalEntry};
 use starling_scaling::Advice;
@@ -150,42 +147,6 @@ pub(super) async fn trunks(_: Viewer, State(state): State<Arc<HttpState>>) -> Re
         }
         Ok(TrunksBody::of(&answers, missing))
     };
-    answer(result.await)
-}
-
-/// Recordings of all living members, the newest first, with the nodes that capture and compose them.
-#[utoipa::path(get, path = "/recordings", tag = "look",
-    responses((status = 200, body = RecordingsBody), (status = "default", description = COMMON)))]
-pub(super) async fn recordings(_: Viewer, State(state): State<Arc<HttpState>>) -> Response {
-    let result = async {
-        let rooms = &state.services()?.rooms;
-        let (infos, work) = (rooms.recordings(EgressFilter::default()).await?, rooms.recording_work().await);
-        let body = |info: lk::EgressInfo| {
-            let work = work.get(&info.egress_id).map(Vec::as_slice).unwrap_or_default();
-            RecordingBody::with(info, work)
-        };
-        Ok(RecordingsBody { recordings: infos.into_iter().map(body).collect() })
-    };
-    answer(result.await)
-}
-
-/// Reports of the rooms that ended last, the newest first.
-#[utoipa::path(get, path = "/reports", tag = "look",
-    responses((status = 200, body = ReportsBody), (status = "default", description = COMMON)))]
-pub(super) async fn reports(_: Viewer, State(state): State<Arc<HttpState>>) -> Response {
-    let result = async {
-        let reports = state.services()?.rooms.reports().await?;
-        Ok(ReportsBody { reports: reports.into_iter().map(ReportSummary::of).collect() })
-    };
-    answer(result.await)
-}
-
-/// Report of a room that has ended: participants with their times, speaking time and connection quality.
-#[utoipa::path(get, path = "/reports/{sid}", tag = "look", params(("sid" = String, Path, description = "Session id of the room, `RM_…`")),
-    responses((status = 200, body = ReportBody), (status = "default", description = COMMON)))]
-pub(super) async fn report(_: Viewer, State(state): State<Arc<HttpState>>, Path(sid): Path<String>) -> Response {
-    let result =
-        async { state.services()?.rooms.report(&sid).await?.map(ReportBody::of).ok_or(Refusal::Unknown("report")) };
     answer(result.await)
 }
 

@@ -14,7 +14,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use starling_meeting::breakouts::{main_room, room_name};
-use starling_storage::Report;
+use starling_objects::Report;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -122,7 +122,7 @@ fn session(rooms: &[(Report, BTreeSet<String>)]) -> Session {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use starling_storage::Attendance;
+    use starling_objects::Attendance;
 
     /// A room with stays of identity, join, leave and seconds.
     fn room(name: &str, started_s: i64, stays: &[(&str, i64, i64, i64)], present: &[&str]) -> RoomAttendance {

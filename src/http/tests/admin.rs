@@ -54,7 +54,8 @@ async fn admin_routes_refuse_missing_and_insufficient_tokens() {
         assert_eq!(ask(&format!("Authorization: Bearer garbage\r\n{JSON}")).await, 401, "{method} {path}");
         assert_eq!(ask(&lister).await, 403, "{method} {path}");
         let status = ask(&viewer).await;
-        assert_eq!(status == 403, method == "POST", "{method} {path} answered a viewer {status}");
+        let needs_operator = method == "POST" || path.ends_with("/backup");
+        assert_eq!(status == 403, needs_operator, "{method} {path} answered a viewer {status}");
     }
     let changes = |call: &NodeCall| matches!(call, NodeCall::Drain(_) | NodeCall::Cordon(_) | NodeCall::Roles(_));
     assert!(!strict.rooms.calls.lock().expect("calls").iter().any(|(_, call)| changes(call)));

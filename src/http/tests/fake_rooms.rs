@@ -13,6 +13,7 @@ use starling_node::{
     ActorEntry, DrainProgress, DrainStage, ForgetOutcome, MovedRoom, NodeAnswer, NodeCall, OperatorError,
     ParticipantQuality, PlannedMove, RemainingRoom, RoomAnswer, RoomCall, Transfer, TransferError, Unavailable,
 };
+use starling_objects::{ChatFile, FileBody, FileError, NewFile, Report};
 use starling_placement::MoveRefusal;
 use starling_protocol::id::NodeId;
 use starling_protocol::livekit as lk;
@@ -20,7 +21,7 @@ use starling_revocation::{Revocation, TooManyLinks};
 use starling_rooms::{RelocateError, SessionError, SessionOutput, Successor};
 use starling_runtime::blob::Blob;
 use starling_runtime::journal::{EventFacts, EventKind};
-use starling_storage::{ChatFile, FileBody, FileError, NewFile, ObjectPart, Report};
+use starling_storage::ObjectPart;
 use std::collections::BTreeMap;
 use std::sync::Mutex;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -388,8 +389,8 @@ impl RoomBackend for FakeRooms {
         self.read_recording("EG_old", 0, from)
     }
 
-    fn reports(&self) -> BoxFuture<'_, Result<Vec<Report>, Unavailable>> {
-        Box::pin(async { Ok(vec![Report::default()]) })
+    fn node(&self) -> Option<&starling_node::Rooms> {
+        None
     }
 
     fn report<'a>(&'a self, sid: &'a str) -> BoxFuture<'a, Result<Option<Report>, Unavailable>> {
@@ -443,7 +444,7 @@ impl RoomBackend for FakeRooms {
 const FILE: &[u8] = b"0123456789";
 
 fn chat_file(name: &str, bytes: u64) -> ChatFile {
-    ChatFile { id: "FI_a".into(), name: name.into(), bytes, key: String::new() }
+    ChatFile { id: "FI_a".into(), name: name.into(), bytes }
 }
 
 fn found(search: &str) -> Vec<ActorEntry> {

@@ -2,7 +2,9 @@
 //! from the internal ones.
 
 mod actor;
+mod connections;
 mod event;
+mod file;
 mod node;
 mod recording;
 mod report;
@@ -10,7 +12,9 @@ mod room;
 mod trunk;
 
 pub(super) use actor::{ActorsBody, StateBody};
+pub(super) use connections::ConnectionsBody;
 pub(super) use event::{EventBody, EventsBody};
+pub(super) use file::{FileBody, FilesBody};
 pub(super) use node::{ClusterBody, ForgottenBody, LoadHistoryBody, MemberBody, RolesBody, RolesRequest};
 pub(super) use recording::{RecordingBody, RecordingsBody};
 pub(super) use report::{ReportBody, ReportSummary, ReportsBody};

@@ -9,6 +9,8 @@ use utoipa::ToSchema;
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct RecordingsBody {
     pub(crate) recordings: Vec<RecordingBody>,
+    /// `after` for the next page; null on the last one.
+    pub(crate) next: Option<String>,
 }
 
 /// A recording.
@@ -16,6 +18,8 @@ pub(crate) struct RecordingsBody {
 pub(crate) struct RecordingBody {
     id: String,
     room: String,
+    /// Of the room's stored meeting.
+    title: Option<String>,
     /// `starting`, `active`, `ending` (being composed or uploaded), `complete`, `failed`, `aborted`, `limit_reached`.
     status: String,
     /// Start, milliseconds since the epoch; 0 before it.
@@ -96,8 +100,8 @@ pub(crate) struct RecordingFile {
 
 impl RecordingBody {
     /// With the nodes that capture and compose the recording.
-    pub(crate) fn with(info: lk::EgressInfo, work: &[(RecordingWork, String)]) -> Self {
-        let mut body = Self::of(info);
+    pub(crate) fn with(info: lk::EgressInfo, title: Option<String>, work: &[(RecordingWork, String)]) -> Self {
+        let mut body = Self { title, ..Self::of(info) };
         for (doing, node) in work {
             match *doing {
                 RecordingWork::Records => body.recorder = Some(node.clone()),
@@ -136,6 +140,7 @@ impl RecordingBody {
             ended_ms: ms(info.ended_at),
             details: info.details,
             recorder: None,
+            title: None,
             composers: Vec::new(),
             composed_percent: None,
             left_s: None,

@@ -1,7 +1,7 @@
 //! Responses about rooms that have ended.
 
 use serde::Serialize;
-use starling_storage::{Attendance, Report};
+use starling_objects::{Attendance, Entry, Report};
 use std::collections::BTreeMap;
 use utoipa::ToSchema;
 
@@ -9,6 +9,8 @@ use utoipa::ToSchema;
 #[derive(Debug, Serialize, ToSchema)]
 pub(crate) struct ReportsBody {
     pub(crate) reports: Vec<ReportSummary>,
+    /// `after` for the next page; null on the last one.
+    pub(crate) next: Option<String>,
 }
 
 /// A room that has ended.
@@ -22,6 +24,8 @@ pub(crate) struct ReportSummary {
     ended_ms: i64,
     /// Number of participants over the whole time.
     people: usize,
+    /// Of the room's stored meeting.
+    title: Option<String>,
 }
 
 /// Report of a room that has ended, with all participants.
@@ -64,15 +68,21 @@ pub(crate) struct TrackUseBody {
 }
 
 impl ReportSummary {
-    pub(crate) fn of(report: Report) -> Self {
-        let Report { sid, room, started_ms, ended_ms, participants } = report;
-        Self { sid, room, started_ms, ended_ms, people: participants.len() }
+    pub(crate) fn of(title: Option<String>, Entry { id, about, .. }: Entry) -> Self {
+        Self {
+            sid: id,
+            room: about.room,
+            started_ms: about.started_ms,
+            ended_ms: about.time_ms,
+            people: about.participants,
+            title,
+        }
     }
 }
 
 impl ReportBody {
     pub(crate) fn of(report: Report) -> Self {
-        let Report { sid, room, started_ms, ended_ms, participants } = report;
+        let Report { sid, room, started_ms, ended_ms, participants, .. } = report;
         let participants = participants.into_iter().map(AttendanceBody::of).collect();
         Self { sid, room, started_ms, ended_ms, participants }
     }

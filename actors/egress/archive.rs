@@ -1,0 +1,112 @@
+//! The exchange between the egress service and the catalog of objects.
+
+use crate::disk_store::{DiskStore, DiskUsage};
+use crate::message::{EgressEvent, EgressMessage};
+use crate::recording::{Recording, Stage, is_final};
+use crate::service::EgressService;
+use ractor::ActorRef;
+use starling_core::hide_secrets;
+use starling_objects::{EndedRecording, Objects, Person};
+use starling_protocol::livekit as lk;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use tokio::task::{JoinError, spawn_blocking};
+
+/// Recordings that go into the catalog together.
+const BATCH_MAX: usize = 2_000;
+
+/// The catalog's status of a recording that cannot change any more.
+pub(crate) fn final_status(objects: &Objects, id: &str) -> Option<lk::EgressInfo> {
+    objects.catalog().get(id)?.egress().filter(is_final)
+}
+
+/// Reads the recordings that the service needs at once. Archived ones that still have segments follow as an event, so that the time of
+/// a start does not grow with the archive.
+pub(crate) async fn load(
+    objects: Arc<Objects>,
+    disk: DiskStore,
+    myself: ActorRef<EgressMessage>,
+) -> Result<Vec<Recording>, JoinError> {
+    objects.loaded().await;
+    objects.add_deleted_recordings(disk.deleted_by_older_version()).await;
+    spawn_blocking(move || {
+        let (archived, open): (Vec<_>, Vec<_>) =
+            disk.ids().into_iter().partition(|id| final_status(&objects, id).is_some());
+        let recordings = open.iter().filter_map(|id| disk.load(id)).collect();
+        spawn_blocking(move || {
+            let recordings = archived.iter().filter(|id| disk.has_capture(id)).filter_map(|id| disk.load(id)).collect();
+            let _ = myself.cast(EgressMessage::Event(EgressEvent::ArchivedLoaded { recordings }));
+        });
+        recordings
+    })
+    .await
+}
+
+impl EgressService {
+    /// Applies the deletions and final statuses of the catalog.
+    pub(crate) fn follow_catalog(&mut self) {
+        let (objects, recordings) = (&self.shared.objects, self.state.recordings());
+        let open = recordings.iter().filter(|(_, it)| it.is_idle() && !is_final(&it.egress));
+        let ended: Vec<_> = open.filter_map(|(id, _)| final_status(objects, id)).collect();
+        let deleted: Vec<_> = recordings.keys().filter(|id| objects.catalog().is_deleted(id)).cloned().collect();
+        for info in ended {
+            self.state.status_received(&info.egress_id.clone(), Some(info));
+        }
+        for id in deleted {
+            self.state.delete(&id);
+        }
+    }
+
+    /// Hands over the recordings that have ended, unless the previous task is still running.
+    pub(crate) fn archive(&mut self, myself: &ActorRef<EgressMessage>) {
+        if self.is_archiving {
+            return;
+        }
+        let uploads = self.disk_store.is_some() && self.shared.storage.shared().is_some();
+        let is_ready = |it: &&Recording| {
+            it.awaits_archive() && (!uploads || it.stage == Stage::Replica || self.uploads.is_complete(&it.egress))
+        };
+        let ended: Vec<Recording> =
+            self.state.recordings().values().filter(is_ready).take(BATCH_MAX).cloned().collect();
+        if ended.is_empty() {
+            return;
+        }
+        self.is_archiving = true;
+        let (objects, disk, myself) = (Arc::clone(&self.shared.objects), self.disk_store.clone(), myself.clone());
+        tokio::spawn(async move {
+            let described =
+                spawn_blocking(move || Vec::from_iter(ended.into_iter().map(|it| describe(it, disk.as_ref()))));
+            let ended = described.await.unwrap_or_default();
+            let versions = ended.iter().map(|it| (it.info.egress_id.clone(), it.info.updated_at)).collect();
+            // A failure is logged, and the next tick tries again.
+            let versions = objects.add_recordings(ended).await.map_or(Vec::new(), |()| versions);
+            let _ = myself.cast(EgressMessage::Event(EgressEvent::Archived { versions }));
+        });
+    }
+
+    /// Gives up this node's copies of the oldest recordings, until `excess` bytes are free.
+    pub(crate) fn free_space(&self, mut excess: u64, usage: &BTreeMap<String, DiskUsage>) {
+        if excess == 0 {
+            return;
+        }
+        let (objects, mut expired) = (Arc::clone(&self.shared.objects), Vec::new());
+        let is_free = |id: &&String| self.state.recordings().get(*id).is_none_or(|it| it.is_idle() && it.is_over());
+        let dated = |id| Some((objects.catalog().get(id)?.about.kept_since_ms, id));
+        let mut oldest: Vec<_> =
+            usage.keys().filter(is_free).map(String::as_str).filter_map(dated).filter(|it| it.0 < i64::MAX).collect();
+        oldest.sort_unstable();
+        for (_, id) in oldest {
+            expired.extend((excess > 0).then(|| id.to_owned()));
+            excess = excess.saturating_sub(usage[id].result);
+        }
+        tokio::spawn(async move { objects.expire(&expired).await });
+    }
+}
+
+fn describe(recording: Recording, disk: Option<&DiskStore>) -> EndedRecording {
+    let (is_kept, is_new_file, mut info) = (recording.is_undelivered(), recording.has_new_file, recording.egress);
+    hide_secrets(&mut info);
+    let participants = disk.and_then(|disk| disk.manifest(&info.egress_id)).into_iter().flat_map(|it| it.participants);
+    let people = participants.flat_map(|it| [Person::with_identity(&it.identity), Person::named(&it.name)]).collect();
+    EndedRecording { info, people, is_new_file, is_kept }
+}

@@ -1,0 +1,143 @@
+//! Logs of the rooms that this node hosts: the connection of each participant over time, and the attendance so far. They are in the
+//! database while a room runs here, so that it gets its report even if all nodes lose power.
+
+mod log;
+mod recovery;
+
+pub(crate) use recovery::recover;
+
+use futures_util::future::join_all;
+use log::{Observed, RoomLog, STEP_MS};
+use starling_cluster::View;
+use starling_media::command::LinkSample;
+use starling_media::id::RoomKey;
+use starling_rooms::{NodeContext, RoomMessage};
+use starling_runtime::blob::Blob;
+use starling_runtime::calls::ask;
+use starling_runtime::clock;
+use starling_runtime::ids::Ids;
+use starling_runtime::node_calls::other_nodes;
+use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
+use tokio::sync::Mutex;
+use tokio::time::{MissedTickBehavior, interval};
+
+const TABLE: &str = "rooms";
+/// Attempts to store the connections of a room that has left.
+const ATTEMPTS_MAX: u32 = 120;
+
+/// The logs of this node's rooms.
+#[derive(Debug, Default)]
+pub(crate) struct RoomLogs(Mutex<BTreeMap<RoomKey, RoomLog>>);
+
+impl RoomLogs {
+    /// Returns only on a node that stores nothing.
+    pub(crate) async fn run(&self, context: &NodeContext) {
+        let mut steps = interval(Duration::from_millis(STEP_MS.unsigned_abs()));
+        steps.set_missed_tick_behavior(MissedTickBehavior::Skip);
+        while context.storage.stores().next().is_some() {
+            steps.tick().await;
+            self.sample(context).await;
+            self.store(context).await;
+            self.finish(context).await;
+        }
+    }
+
+    async fn sample(&self, context: &NodeContext) {
+        let (mut logs, mut notes) = (self.0.lock().await, BTreeMap::<_, Vec<_>>::new());
+        for note in context.join_notes.take() {
+            notes.entry((note.room, note.identity.clone())).or_default().push(note);
+        }
+        for room in served(context) {
+            logs.entry(room).or_insert_with(|| RoomLog::new(Ids::random().sid("")));
+        }
+        if context.participants.is_empty() {
+            return;
+        }
+        let (measured, now_ms) = (context.link_samples().await, clock::calendar().unix_ms);
+        let view = context.cluster.view().borrow().clone();
+        for participant in &context.participants {
+            let Some(log) = logs.get_mut(&participant.room) else { continue };
+            let links: Vec<LinkSample> =
+                participant.peers.iter().filter_map(|peer| measured.get(peer).copied()).collect();
+            let notes = notes.remove(&(participant.room, participant.identity.clone())).unwrap_or_default();
+            let (node, transport) = (
+                context.me.node_id.as_str(),
+                links.first().map(|link| transport(link, &view, !context.config.ice_servers.is_empty())),
+            );
+            log.observe(
+                Observed { node, sid: &participant.sid, identity: &participant.identity, links, transport, notes },
+                now_ms,
+            );
+        }
+    }
+
+    async fn store(&self, context: &NodeContext) {
+        let (mut logs, now_ms) = (self.0.lock().await, clock::calendar().unix_ms);
+        let mut rows = Vec::new();
+        for (key, log) in logs.iter_mut() {
+            let Some(actor) = context.rooms.get(key).filter(|_| log.is_due(now_ms)).map(|room| room.actor.clone())
+            else {
+                continue;
+            };
+            let Some((room, report)) = ask(&actor, |reply| RoomMessage::ReportSoFar { reply }).await else { continue };
+            (log.room, log.report, log.others) = (room.as_ref().map(Blob::of), report, other_nodes(&*context.cluster));
+            let row = serde_json::to_vec(log).unwrap_or_default();
+            (log.stored, log.has_news) = ((now_ms, row.len()), false);
+            rows.push((log.id.clone(), Some(row)));
+        }
+        if let Some(database) = context.storage.database() {
+            // The failure is logged, and each row is written again.
+            let _ = database.write(TABLE, rows).await;
+        }
+    }
+
+    /// Stores the connections of the rooms that have ended or moved away.
+    pub(crate) async fn finish(&self, context: &NodeContext) {
+        let (mut logs, served) = (self.0.lock().await, served(context));
+        let ended: Vec<_> = logs.iter().filter(|(key, _)| !served.contains(key)).collect();
+        let attempts: Vec<_> =
+            ended.into_iter().map(|(key, log)| async { (*key, close(context, log).await) }).collect();
+        for (key, is_closed) in join_all(attempts).await {
+            match logs.get_mut(&key) {
+                Some(log) if !is_closed && log.failures < ATTEMPTS_MAX => log.failures += 1,
+                _ => drop(logs.remove(&key)),
+            }
+        }
+    }
+}
+
+/// Turns a row into a part of its room's report. Returns whether that has succeeded.
+async fn close(context: &NodeContext, log: &RoomLog) -> bool {
+    if let Some((id, part)) = log.connections()
+        && context.objects.add_report(&id, part).await.is_err()
+    {
+        return false;
+    }
+    let Some(database) = context.storage.database() else { return true };
+    database.write(TABLE, vec![(log.id.clone(), None)]).await.is_ok()
+}
+
+/// Without the rooms that have moved away, whose actors stay for a while.
+fn served(context: &NodeContext) -> BTreeSet<RoomKey> {
+    let actors: Vec<_> =
+        context.rooms.iter().map(|room| (*room.key(), room.name.clone(), room.actor.get_id())).collect();
+    actors
+        .into_iter()
+        .filter(|(_, name, id)| context.served.get(name).is_some_and(|it| it.get_id() == *id))
+        .map(|it| it.0)
+        .collect()
+}
+
+/// Media that come from a node's own address have passed its TURN server, unless the client runs on that machine.
+fn transport(link: &LinkSample, view: &View, may_relay: bool) -> &'static str {
+    let mut addresses =
+        view.living().filter_map(|member| member.metadata.as_ref()).flat_map(|metadata| &metadata.media);
+    match link.is_tcp {
+        true => "tcp",
+        false if may_relay && !link.remote.is_loopback() && addresses.any(|address| address.ip == link.remote) => {
+            "turn"
+        }
+        false => "udp",
+    }
+}

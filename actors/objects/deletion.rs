@@ -1,0 +1,143 @@
+//! Deletes objects, and erases people from reports. A node that is away does the same once it receives the entries.
+
+use crate::entry::{BUCKET, CopyState, Entry, Person};
+use crate::keys::{Kind, parent, status_key};
+use crate::own_copies::Depth;
+use crate::service::{CHUNK, Objects, locked, now_ms};
+use crate::wire::{NodeCall, StorageAnswer, StorageCall, to_json};
+use futures_util::future::try_join_all;
+use futures_util::{StreamExt, TryStreamExt, stream};
+use starling_runtime::calls::Unavailable;
+use starling_runtime::node_calls::{call_living_node, other_nodes};
+use starling_storage::{ObjectError, Store, failure};
+use std::collections::BTreeSet;
+
+const PARALLEL_DELETES: usize = 16;
+/// Entries that another node applies to its disk within the time of a call.
+const APPLIED_MAX: usize = 8;
+
+impl Objects {
+    /// Deletes objects from the bucket and from all living nodes, and with a report its connection logs.
+    ///
+    /// # Errors
+    /// If one of them fails. After a failure of the bucket or of this node's disk, the object is still listed.
+    pub async fn delete(&self, mut entries: Vec<Entry>) -> Result<(), Unavailable> {
+        let parts: Vec<Entry> =
+            entries.iter().flat_map(|it| Vec::from_iter(self.catalog().parts_of(&it.id).cloned())).collect();
+        entries.splice(..0, parts);
+        self.bury(&entries).await?;
+        self.store_catalog().await?;
+        self.apply_everywhere(&entries).await
+    }
+
+    /// Deletes objects from the bucket and from this node, and announces their tombstones.
+    pub(crate) async fn bury(&self, entries: &[Entry]) -> Result<(), Unavailable> {
+        let bury = |entry: Entry| async move {
+            let _lock = self.lock(&entry.id).await;
+            self.remove_from_bucket(&entry).await?;
+            self.remove_own(&entry).await?;
+            self.apply(entry.deleted(now_ms()));
+            Ok::<_, Unavailable>(())
+        };
+        for some in entries.chunks(CHUNK) {
+            let result = stream::iter(some.to_vec()).map(Ok).try_for_each_concurrent(PARALLEL_DELETES, bury).await;
+            self.announce(&Vec::from_iter(some.iter().map(|entry| entry.id.clone()))).await;
+            result?;
+        }
+        Ok(())
+    }
+
+    /// Removes a participant from all copies of a report.
+    ///
+    /// # Errors
+    /// If the report cannot be read, or the bucket or a living node cannot write it.
+    pub async fn erase_from(&self, mut entry: Entry, identity: &str) -> Result<(), Unavailable> {
+        let report = self.read_report(&entry).await?.0;
+        let (own, others): (Vec<_>, Vec<_>) = report.participants.iter().partition(|it| it.identity == identity);
+        let names = own.iter().map(|it| Person::named(&it.name));
+        entry.erased.extend(names.filter(|name| others.iter().all(|other| Person::named(&other.name) != *name)));
+        entry.erased.push(Person::with_identity(identity));
+        self.apply_erasures(entry).await
+    }
+
+    pub(crate) async fn apply_erasures(&self, entry: Entry) -> Result<(), Unavailable> {
+        self.apply(entry.clone());
+        self.announce(&[&entry.id]).await;
+        if self.storage.shared().is_some() {
+            let _lock = self.lock(&entry.id).await;
+            self.rewrite_report(&entry.id, None).await?;
+        }
+        self.check_all(&[&entry.id], Depth::Length).await?;
+        self.store_catalog().await?;
+        self.apply_everywhere(&[entry]).await
+    }
+
+    /// The nodes that may keep a copy of these objects for now, because they are not running or have an older version.
+    pub fn unreachable_holders(&self, entries: &[Entry]) -> BTreeSet<String> {
+        let nodes = self.nodes();
+        let absent = entries.iter().flat_map(Entry::holders).filter(|it| *it != BUCKET && !nodes.is_living(it));
+        absent.chain(nodes.older().map(|node| node.node_id.as_str())).map(str::to_owned).collect()
+    }
+
+    /// Deletes this node's copies because of its retention. An object goes with its last copy.
+    pub async fn expire(&self, ids: &[String]) {
+        for entry in ids.iter().filter_map(|id| self.entry(id)) {
+            self.apply(entry.claimed(self.name(), CopyState::Expired, now_ms()));
+        }
+        self.announce(ids).await;
+        // A failure is logged, and the repair tries again.
+        let _ = self.check_all(ids, Depth::Length).await;
+    }
+
+    async fn apply_everywhere(&self, entries: &[Entry]) -> Result<(), Unavailable> {
+        let (nodes, mut others) = (self.nodes(), other_nodes(&*self.cluster));
+        others.retain(|node| nodes.older().all(|older| older != node));
+        for some in entries.chunks(APPLIED_MAX) {
+            let entries: Vec<Entry> = some.iter().filter_map(|entry| self.entry(&entry.id)).collect();
+            let call = &NodeCall::Storage { call: StorageCall::Apply { entries: to_json(&entries) } };
+            let applied = others.iter().map(|node| async move {
+                match call_living_node(&*self.cluster, node, call).await? {
+                    None | Some(StorageAnswer::Done) => Ok(()),
+                    _ => Err(Unavailable::new(format!(
+                        "node {} cannot change its files, and keeps trying",
+                        node.node_id
+                    ))),
+                }
+            });
+            try_join_all(applied).await?;
+        }
+        Ok(())
+    }
+
+    pub(crate) async fn remove_own(&self, entry: &Entry) -> Result<(), Unavailable> {
+        let Some(disk) = self.disk(entry.kind()) else { return Ok(()) };
+        locked(&self.verified).remove(&entry.id);
+        remove(disk, entry).await.map_err(|error| failure("delete", &entry.id, &error))
+    }
+
+    /// Deletes the bucket's files of an object, but not its entry.
+    ///
+    /// # Errors
+    /// If the bucket fails.
+    pub async fn remove_from_bucket(&self, entry: &Entry) -> Result<(), Unavailable> {
+        let Some(bucket) = self.storage.shared() else { return Ok(()) };
+        let removed = async {
+            // A recording's status goes last: as long as it is there, a scan finds what a failure has left.
+            if entry.kind() == Kind::Recording {
+                let mut files = bucket.list(parent(&entry.key)).await?;
+                files.retain(|file| file.key != status_key(&entry.id));
+                bucket.delete_all(files).await?;
+            }
+            remove(bucket, entry).await
+        };
+        removed.await.map_err(|error| failure("delete", &entry.id, &error))
+    }
+}
+
+async fn remove(store: &Store, entry: &Entry) -> Result<(), ObjectError> {
+    match entry.kind() {
+        _ if !entry.is_valid() => Ok(()),
+        Kind::Report | Kind::Connections => store.delete(&entry.key).await,
+        Kind::File | Kind::Recording => store.delete_folder(parent(&entry.key)).await,
+    }
+}

@@ -1,0 +1,249 @@
+//! One object in the catalog. Each field merges by itself, so that any node can change it.
+
+use crate::keys::{Kind, id_of, parent, room_tag};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+
+/// The bucket's name among the holders of an object. No node has an empty id.
+pub(crate) const BUCKET: &str = "";
+/// Claims on one object; the oldest go first. A holder whose claim has gone renews it.
+const CLAIMS_MAX: usize = 12;
+
+/// An object, as nodes exchange and store it.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Entry {
+    /// See [`Kind`].
+    pub id: String,
+    /// Path in a store.
+    pub key: String,
+    /// What lists show.
+    pub about: Description,
+    /// `None` for an egress without a file.
+    pub content: Option<Content>,
+    /// The people in it, sorted.
+    #[serde(skip_serializing_if = "is_default")]
+    pub people: Vec<Person>,
+    /// The people who were erased from a report, sorted.
+    #[serde(skip_serializing_if = "is_default")]
+    pub erased: Vec<Person>,
+    /// The latest claim of each holder, the newest first.
+    pub(crate) claims: Vec<Claim>,
+    /// The segments of a recording are no longer in the bucket.
+    #[serde(skip_serializing_if = "is_default")]
+    pub is_settled: bool,
+    /// Time of the deletion, which is final; 0 before it. Times are milliseconds since the epoch.
+    #[serde(skip_serializing_if = "is_default")]
+    pub deleted_ms: i64,
+}
+
+/// Facts about an object. Of two descriptions, the greater one counts.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Description {
+    /// 0 if it was derived from a file that was found.
+    pub version: i64,
+    /// The time by which lists are ordered: a room's end, a file's upload, a recording's start.
+    pub time_ms: i64,
+    /// The time from which the retention runs.
+    pub kept_since_ms: i64,
+    /// Empty for a chat file of an older version.
+    pub room: String,
+    /// Start of a room.
+    #[serde(skip_serializing_if = "is_default")]
+    pub started_ms: i64,
+    /// Participants of a room.
+    #[serde(skip_serializing_if = "is_default")]
+    pub participants: usize,
+    /// Identity of a chat file's sender, if it is known.
+    #[serde(skip_serializing_if = "is_default")]
+    pub sender: String,
+    /// `EgressInfo` of a recording without its secrets: protobuf in base64.
+    #[serde(skip_serializing_if = "is_default")]
+    pub egress: String,
+}
+
+/// The bytes that a copy must have. Of two contents, the greater one counts.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Content {
+    /// 0 if it was derived from a file that was found, which may be damaged.
+    pub version: i64,
+    /// Length.
+    pub bytes: u64,
+    /// CRC-32; `None` until a node has had the bytes.
+    pub checksum: Option<u32>,
+    /// How many of [`Entry::erased`] are applied.
+    #[serde(skip_serializing_if = "is_default")]
+    pub erasures: usize,
+}
+
+/// A hash of an identity or a name, so that the catalog can be searched but lists nobody.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct Person(u64);
+
+impl Person {
+    /// The person with exactly this identity.
+    #[must_use]
+    pub fn with_identity(identity: &str) -> Self {
+        Self::of("identity ", identity)
+    }
+
+    /// Anybody with this name, in any case.
+    #[must_use]
+    pub fn named(name: &str) -> Self {
+        Self::of("name ", &name.trim().to_lowercase())
+    }
+
+    fn of(prefix: &str, text: &str) -> Self {
+        Self(
+            Sha256::new_with_prefix(prefix)
+                .chain_update(text)
+                .finalize()
+                .first_chunk()
+                .copied()
+                .map_or(0, u64::from_be_bytes),
+        )
+    }
+}
+
+/// A holder's statement about its copy.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub(crate) struct Claim {
+    pub version: i64,
+    /// A node id, or [`BUCKET`].
+    pub holder: String,
+    pub state: CopyState,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub(crate) enum CopyState {
+    /// The node has bytes with this checksum.
+    Held(u32),
+    /// The bucket or a node of an older version has accepted a copy. Neither verifies it.
+    Accepted,
+    /// The copy is gone or damaged.
+    Missing,
+    /// The node has deleted its copy because of its retention.
+    Expired,
+}
+
+impl Entry {
+    /// An object without content or copies.
+    #[must_use]
+    pub fn new(key: String, about: Description) -> Self {
+        Self { id: id_of(&key).unwrap_or_default().into(), key, about, ..Self::default() }
+    }
+
+    /// Whether id and key belong together. Any other key could name a file that is no object.
+    #[must_use]
+    pub fn is_valid(&self) -> bool {
+        id_of(&self.key) == Some(&self.id)
+    }
+
+    /// The kind of a valid entry.
+    #[must_use]
+    pub fn kind(&self) -> Kind {
+        Kind::of(&self.id).unwrap_or(Kind::File)
+    }
+
+    /// Whether this is a tombstone.
+    #[must_use]
+    pub fn is_deleted(&self) -> bool {
+        self.deleted_ms != 0
+    }
+
+    /// Length of the content.
+    #[must_use]
+    pub fn bytes(&self) -> u64 {
+        self.content.map_or(0, |content| content.bytes)
+    }
+
+    /// Name of a chat file.
+    #[must_use]
+    pub fn file_name(&self) -> &str {
+        self.key.rsplit('/').next().unwrap_or_default()
+    }
+
+    /// See [`room_tag`].
+    #[must_use]
+    pub fn room_tag(&self) -> u128 {
+        let in_key = self.key.split('/').nth(1).and_then(|folder| u128::from_str_radix(folder, 16).ok());
+        in_key.unwrap_or_else(|| room_tag(&self.about.room))
+    }
+
+    /// Whether the object names this person.
+    #[must_use]
+    pub fn has(&self, person: Person) -> bool {
+        self.people.binary_search(&person).is_ok()
+    }
+
+    /// This entry for another cluster.
+    #[must_use]
+    pub fn without_copies(self) -> Self {
+        Self { claims: Vec::new(), ..self }
+    }
+
+    /// The tombstone, which has nothing that a user wrote.
+    pub(crate) fn deleted(&self, now_ms: i64) -> Self {
+        let key = if self.kind() == Kind::File { format!("{}/-", parent(&self.key)) } else { self.key.clone() };
+        Self { id: self.id.clone(), key, deleted_ms: now_ms, ..Self::default() }
+    }
+
+    pub(crate) fn state_at(&self, holder: &str) -> Option<CopyState> {
+        self.claims.iter().find(|claim| claim.holder == holder).map(|claim| claim.state)
+    }
+
+    /// The places that claim to have the present content.
+    pub fn holders(&self) -> impl Iterator<Item = &str> {
+        let current = self.content.and_then(|content| content.checksum).map(CopyState::Held);
+        let claims = self.claims.iter().filter(move |it| it.state == CopyState::Accepted || Some(it.state) == current);
+        claims.map(|claim| claim.holder.as_str())
+    }
+
+    pub(crate) fn is_held_by(&self, holder: &str) -> bool {
+        self.holders().any(|it| it == holder)
+    }
+
+    pub(crate) fn claimed(mut self, holder: &str, state: CopyState, now_ms: i64) -> Self {
+        if self.state_at(holder) != Some(state) {
+            let version = self.claims.first().map_or(now_ms, |newest| now_ms.max(newest.version + 1));
+            self.claims.retain(|claim| claim.holder != holder);
+            self.claims.insert(0, Claim { version, holder: holder.into(), state });
+        }
+        self
+    }
+
+    /// Whether a further claim would displace that of another holder, who would then renew it.
+    pub(crate) fn is_crowded(&self, is_living: impl Fn(&str) -> bool) -> bool {
+        self.holders().filter(|holder| is_living(holder)).count() >= CLAIMS_MAX / 2
+    }
+
+    pub(crate) fn merge(&mut self, other: Self) {
+        self.key = std::mem::take(&mut self.key).max(other.key);
+        if self.is_deleted() || other.deleted_ms != 0 {
+            *self = self.deleted(self.deleted_ms.max(other.deleted_ms));
+            return;
+        }
+        self.about = std::mem::take(&mut self.about).max(other.about);
+        self.content = self.content.max(other.content);
+        self.is_settled |= other.is_settled;
+        for (people, others) in [(&mut self.people, other.people), (&mut self.erased, other.erased)] {
+            people.extend(others);
+            people.sort_unstable();
+            people.dedup();
+        }
+        self.people.retain(|person| self.erased.binary_search(person).is_err());
+        self.claims.extend(other.claims);
+        self.claims.sort_by(|one, other| (&one.holder, other).cmp(&(&other.holder, one)));
+        self.claims.dedup_by(|older, newer| older.holder == newer.holder);
+        self.claims.sort_by(|one, other| other.cmp(one));
+        self.claims.truncate(CLAIMS_MAX);
+        self.claims.shrink_to_fit();
+    }
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
+}

@@ -1,0 +1,108 @@
+//! Evacuation: before a node leaves, each of its objects must be in the bucket or on a node that stays.
+//!
+//! Several nodes may leave at once, and gossip tells them of each other too late. So a node first marks itself as leaving, and then asks
+//! others. A leaving node confirms no copy, so of two nodes that rely on each other at least one looks further.
+
+use crate::entry::{Content, CopyState, Entry};
+use crate::keys::Kind;
+use crate::service::{CHUNK, Objects};
+use crate::wire::{STAYING, StorageAnswer, StorageCall};
+use futures_util::future::join_all;
+use starling_cluster::member::{MemberId, MemberState};
+use std::collections::BTreeMap;
+use std::sync::atomic::Ordering;
+
+/// Data that only this node has.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct Unsecured {
+    /// Chat files and reports.
+    pub objects: usize,
+    /// Recordings.
+    pub recordings: usize,
+    /// No node that stays could store some of them, so waiting does not help.
+    pub lacks_target: bool,
+}
+
+/// The copies that staying nodes have confirmed in earlier passes, by id.
+#[derive(Debug, Default)]
+pub struct Evacuation(BTreeMap<String, (Option<Content>, MemberId)>);
+
+impl Objects {
+    /// While this node leaves, it confirms no copy to other nodes.
+    pub fn set_leaving(&self, is_leaving: bool) {
+        self.is_leaving.store(is_leaving, Ordering::SeqCst);
+    }
+
+    /// See [`Self::set_leaving`].
+    pub fn is_leaving(&self) -> bool {
+        self.is_leaving.load(Ordering::SeqCst)
+    }
+
+    /// Copies the objects that no staying node has, and returns the rest. Call [`Self::set_leaving`] first.
+    pub async fn evacuate(&self, done: &mut Evacuation) -> Unsecured {
+        // Until the disk has been searched, it may have more than the catalog shows.
+        let is_unsearched = self.storage.folder().is_some() && self.import.borrow().searched.is_none();
+        let unknown = self.pending_reports.load(Ordering::Acquire) + usize::from(is_unsearched);
+        let nodes = self.nodes();
+        let is_safe = |entry: &Entry| {
+            entry.is_held_by(self.name())
+                && done.0.get(&entry.id).is_some_and(|it| it.0 == entry.content && nodes.view.alive(&it.1).is_some())
+        };
+        // Another version of a report stays here until the repair has merged it.
+        let is_here = |it: &Entry| matches!(it.state_at(self.name()), Some(CopyState::Held(_) | CopyState::Accepted));
+        let mut left = self.select(|it| (is_here(it) && !is_safe(it)).then(|| it.clone())).await;
+        let mut lacks_target = false;
+        // With a bucket, the repair moves them there.
+        if self.storage.shared().is_none() && (!left.is_empty() || is_unsearched) {
+            let staying = self.staying_nodes().await;
+            for entry in &left {
+                done.0.remove(&entry.id);
+            }
+            for node in staying.iter().filter(|node| nodes.older().all(|older| older != *node)) {
+                self.confirm_copies(node, &left, done).await;
+                left.retain(|entry| !done.0.contains_key(&entry.id));
+            }
+            let has_target = |entry: &Entry| nodes.targets(entry).iter().any(|node| staying.contains(node));
+            let ids = left.iter().filter(|entry| has_target(entry)).map(|entry| entry.id.clone()).collect();
+            done.0.extend(
+                self.copy_all(ids, true).await.into_iter().map(|(entry, node)| (entry.id, (entry.content, node))),
+            );
+            // Older nodes cannot store connection logs, which must not prevent a rollback.
+            left.retain(|it| !done.0.contains_key(&it.id) && (it.kind() != Kind::Connections || has_target(it)));
+            let may_get_one = nodes.view.living().any(|member| member.state == MemberState::Suspect);
+            lacks_target = !may_get_one && (!left.iter().all(has_target) || is_unsearched && staying.is_empty());
+        }
+        let recordings = left.iter().filter(|entry| entry.kind() == Kind::Recording).count();
+        Unsecured { objects: left.len() - recordings + unknown, recordings, lacks_target }
+    }
+
+    /// The other nodes that store objects and do not leave, by their own word.
+    async fn staying_nodes(&self) -> Vec<MemberId> {
+        let view = self.nodes().view;
+        let asked =
+            view.living().filter(|it| it.id != self.me && it.state == MemberState::Serving).map(|member| async {
+                let answer = self.call(&member.id, StorageCall::List { folder: STAYING.into() }).await;
+                matches!(answer, Some(StorageAnswer::Objects(_))).then(|| member.id.clone())
+            });
+        join_all(asked).await.into_iter().flatten().collect()
+    }
+
+    /// A claim is not enough: its node may just have started with an empty disk.
+    async fn confirm_copies(&self, node: &MemberId, entries: &[Entry], done: &mut Evacuation) {
+        let claimed: Vec<&Entry> = entries
+            .iter()
+            .filter(|entry| entry.is_held_by(node.node_id.as_str()) && entry.is_held_by(self.name()))
+            .collect();
+        for some in claimed.chunks(CHUNK) {
+            let ids = some.iter().map(|entry| entry.id.clone()).collect();
+            let Some(StorageAnswer::Checksums(found)) = self.call(node, StorageCall::Confirm { ids }).await else {
+                return;
+            };
+            let good = some
+                .iter()
+                .zip(found)
+                .filter(|(entry, found)| found.is_some() && entry.content.and_then(|it| it.checksum) == *found);
+            done.0.extend(good.map(|(entry, _)| (entry.id.clone(), (entry.content, node.clone()))));
+        }
+    }
+}

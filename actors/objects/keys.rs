@@ -1,0 +1,79 @@
+//! Ids and keys of objects. A key is the object's path in a store.
+
+use sha2::{Digest, Sha256};
+use starling_runtime::ids::is_sid;
+
+pub(crate) const UPLOADS: &str = "uploads";
+pub(crate) const REPORTS: &str = "reports";
+pub(crate) const CONNECTIONS: &str = "connections";
+pub(crate) const RECORDINGS: &str = "recordings";
+
+/// The kind of an object, which follows from its id.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Kind {
+    /// `EG_…`: the file of an egress that has ended. A live stream has an entry without content.
+    Recording,
+    /// `FI_…`: a file of a chat.
+    File,
+    /// `RM_…`: the report of a room.
+    Report,
+    /// `RM_…-…`: the part of a report in which one host has logged the connections.
+    Connections,
+}
+
+impl Kind {
+    /// `None` for an invalid id.
+    #[must_use]
+    pub fn of(id: &str) -> Option<Self> {
+        if let Some((room, part)) = id.split_once('-') {
+            return (is_sid(room, "RM_") && is_sid(part, "")).then_some(Self::Connections);
+        }
+        let kinds = [("EG_", Self::Recording), ("FI_", Self::File), ("RM_", Self::Report)];
+        kinds.into_iter().find(|(prefix, _)| is_sid(id, prefix)).map(|(_, kind)| kind)
+    }
+
+    /// Whether the content is a `Report`, of which two versions can be merged.
+    pub(crate) fn is_report(self) -> bool {
+        matches!(self, Self::Report | Self::Connections)
+    }
+}
+
+/// The id in a key; `None` unless it is the key of an object.
+pub(crate) fn id_of(key: &str) -> Option<&str> {
+    let (id, kind) = match key.split('/').collect::<Vec<_>>()[..] {
+        [UPLOADS, room, id, _] if room.len() == 32 && u128::from_str_radix(room, 16).is_ok() => (id, Kind::File),
+        [REPORTS, name] => (name.strip_suffix(".json")?, Kind::Report),
+        [CONNECTIONS, name] => (name.strip_suffix(".json")?, Kind::Connections),
+        [RECORDINGS, id, "result"] => (id, Kind::Recording),
+        _ => return None,
+    };
+    (Kind::of(id) == Some(kind)).then_some(id)
+}
+
+pub(crate) fn report_key(id: &str) -> String {
+    format!("{}/{id}.json", if id.contains('-') { CONNECTIONS } else { REPORTS })
+}
+
+pub(crate) fn recording_key(id: &str) -> String {
+    format!("{RECORDINGS}/{id}/result")
+}
+
+/// The key of the status beside a recording's file.
+pub(crate) fn status_key(id: &str) -> String {
+    format!("{RECORDINGS}/{id}/egress.json")
+}
+
+pub(crate) fn parent(key: &str) -> &str {
+    key.rsplit_once('/').map_or(key, |(folder, _)| folder)
+}
+
+/// A hash of a room's name. Chat files of older versions have nothing else.
+#[must_use]
+pub fn room_tag(room: &str) -> u128 {
+    Sha256::digest(room).first_chunk().copied().map_or(0, u128::from_be_bytes)
+}
+
+/// The folder of a room's chat files.
+pub(crate) fn room_folder(room: &str) -> String {
+    format!("{UPLOADS}/{:032x}", room_tag(room))
+}

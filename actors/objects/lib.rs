@@ -1,0 +1,48 @@
+//! Objects: recordings, chat files and reports. Each is in the bucket or on two nodes, and a table on every node, the catalog, has its
+//! size, its checksum and its copies. `docs/design/object-storage.md` explains the rules.
+//!
+//! - `entry`, `catalog`, `keys`: that table, and the names of objects
+//! - `plan`: decides what happens to a copy, without I/O
+//! - `service`: the state of a node
+//! - `own_copies`, `reads`, `writes`, `transfers`, `deletion`, `restore`: operations on objects of any kind
+//! - `repair`: the loop that compares disks with the catalog; `evacuation`: the same for a node that leaves
+//! - `import`: adds objects that the catalog lacks
+//! - `files`, `reports` with `report_json`, `recordings`: the kinds
+//! - `wire`, `answers`: calls between nodes
+
+mod answers;
+mod catalog;
+mod deletion;
+mod entry;
+mod evacuation;
+mod files;
+mod import;
+mod keys;
+mod own_copies;
+mod plan;
+mod reads;
+mod recordings;
+mod repair;
+mod report_json;
+mod reports;
+mod restore;
+mod service;
+#[cfg(test)]
+mod tests;
+mod transfers;
+mod wire;
+mod writes;
+
+pub use catalog::{CATALOG, Catalog, Position};
+pub use entry::{Content, Description, Entry, Person};
+pub use evacuation::{Evacuation, Unsecured};
+pub use files::{ChatFile, FileBody, FileError, NewFile, UploadLimits};
+pub use keys::{Kind, room_tag};
+pub use plan::Shortage;
+pub use recordings::EndedRecording;
+pub use repair::{CopyStatus, RunningRooms};
+pub use service::{Objects, ObjectsConfig};
+pub use starling_actor_types::connection_log::{ConnectionEvent, ConnectionLog, Sample};
+pub use starling_actor_types::report::{Attendance, Report, TrackUse};
+pub use wire::{NODE_CALL_TIMEOUT, StorageAnswer, StorageCall};
+pub use writes::PutError;

@@ -1,0 +1,177 @@
+//! Decisions about the copies of an object, without I/O.
+
+use crate::entry::{BUCKET, CopyState, Entry};
+use crate::keys::Kind;
+use starling_cluster::View;
+use starling_cluster::member::{LinkState, Member, MemberId, MemberState, Role};
+use starling_placement::ranked;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+/// Copies of each object without a bucket.
+pub(crate) const COPIES: usize = 2;
+/// Time for which the recordings of an absent node still count, so that a reboot does not copy them all.
+const REBOOT_TIME: Duration = Duration::from_secs(300);
+
+/// Length and checksum of a file.
+pub(crate) type Measured = (u64, u32);
+
+/// The state of this node's file for an entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Verdict {
+    Absent,
+    /// It has the entry's content, with this checksum.
+    Good(u32),
+    /// It is an undamaged version of a report, and has to be merged with the entry's.
+    OtherVersion,
+    Damaged,
+}
+
+pub(crate) fn judge(entry: &Entry, me: &str, found: Option<Measured>) -> Verdict {
+    let (Some(content), Some((bytes, checksum))) = (entry.content, found) else { return Verdict::Absent };
+    if bytes == content.bytes && content.checksum.is_none_or(|wanted| wanted == checksum) {
+        return if content.erasures < entry.erased.len() { Verdict::OtherVersion } else { Verdict::Good(checksum) };
+    }
+    let is_as_written = match entry.state_at(me) {
+        Some(CopyState::Held(claimed)) => claimed == checksum,
+        // An older version of the software has written it.
+        None | Some(CopyState::Accepted) => true,
+        Some(CopyState::Missing | CopyState::Expired) => false,
+    };
+    if entry.kind().is_report() && is_as_written { Verdict::OtherVersion } else { Verdict::Damaged }
+}
+
+/// The way in which an object lacks copies.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Shortage {
+    /// No running node and no bucket has it.
+    NoCopy,
+    /// It is on one node only, or not in the bucket yet.
+    OneCopy,
+}
+
+/// The work that an entry needs from this node.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Work {
+    /// Give another node a copy.
+    Copy,
+    /// Delete this node's copy. Each holder decides for itself, so that one wrong clock or setting deletes no object.
+    Expire,
+    /// Delete the object.
+    Delete,
+}
+
+/// The nodes of the cluster, as holders of copies.
+#[derive(Clone, Debug)]
+pub(crate) struct Nodes {
+    pub view: Arc<View>,
+    has_bucket: bool,
+    living: BTreeSet<String>,
+    /// When each node was last alive, for [`REBOOT_TIME`].
+    seen: BTreeMap<String, Instant>,
+    started: Instant,
+    now: Instant,
+}
+
+impl Nodes {
+    pub(crate) fn new(view: Arc<View>, has_bucket: bool, now: Instant) -> Self {
+        Self { view, has_bucket, living: BTreeSet::new(), seen: BTreeMap::new(), started: now, now }
+    }
+
+    pub(crate) fn update(&mut self, view: Arc<View>, now: Instant) {
+        self.living = view.living().map(|member| member.id.node_id.to_string()).collect();
+        self.seen.extend(self.living.iter().map(|node| (node.clone(), now)));
+        self.seen.retain(|_, at| now < *at + REBOOT_TIME);
+        (self.view, self.now) = (view, now);
+    }
+
+    pub(crate) fn is_living(&self, holder: &str) -> bool {
+        self.living.contains(holder)
+    }
+
+    /// The living nodes of versions without a catalog.
+    pub(crate) fn older(&self) -> impl Iterator<Item = &MemberId> {
+        self.view.living().filter(|member| member.predates_catalog()).map(|member| &member.id)
+    }
+
+    /// The other nodes that may take a copy, the best first. A node that had one comes first, so that a damaged file is replaced.
+    pub(crate) fn targets(&self, entry: &Entry) -> Vec<MemberId> {
+        let mut targets = self.ranked(entry);
+        targets.retain(|node| *node != self.view.me);
+        targets.sort_by_key(|node| entry.state_at(node.node_id.as_str()).is_none());
+        targets
+    }
+
+    pub(crate) fn ranked(&self, entry: &Entry) -> Vec<MemberId> {
+        let is_linked = |member: &Member| matches!(member.link, LinkState::Up | LinkState::Own);
+        ranked(&self.view, &entry.id, |it| {
+            it.state == MemberState::Serving && is_linked(it) && can_hold(it, entry.kind())
+        })
+    }
+
+    pub(crate) fn shortage(&self, entry: &Entry) -> Option<Shortage> {
+        // Older nodes claim nothing.
+        let may_be_unclaimed = entry.claims.is_empty() && self.older().next().is_some();
+        if entry.content.is_none()
+            || entry.is_held_by(BUCKET) && self.has_bucket
+            || is_expiring(entry)
+            || may_be_unclaimed
+        {
+            return None;
+        }
+        let could_have_more = || {
+            let has_not_left = |member: &&Member| member.is_alive() || member.state == MemberState::Dead;
+            let mut others = self.view.members.values().filter(has_not_left);
+            others.any(|it| {
+                if it.is_alive() {
+                    can_hold(it, entry.kind()) && !entry.is_held_by(it.id.node_id.as_str())
+                } else {
+                    true
+                }
+            })
+        };
+        match entry.holders().filter(|holder| self.is_living(holder)).count() {
+            0 => Some(Shortage::NoCopy),
+            copies if self.has_bucket || copies < COPIES && (entry.claims.len() > 1 || could_have_more()) => {
+                Some(Shortage::OneCopy)
+            }
+            _ => None,
+        }
+    }
+
+    /// `is_expired`: the retention has passed, by this node's clock and settings.
+    pub(crate) fn work(&self, entry: &Entry, is_expired: bool) -> Option<Work> {
+        let me = self.view.me.node_id.as_str();
+        let may_return = |holder: &str| self.seen.contains_key(holder) || self.now < self.started + REBOOT_TIME;
+        if entry.is_deleted() {
+            return None;
+        }
+        if is_expired || is_expiring(entry) {
+            let decides = |holder: &str| {
+                entry.state_at(holder) != Some(CopyState::Accepted) && (may_return(holder) || !is_expired)
+            };
+            return match (entry.holders().any(|holder| holder != me && decides(holder)), entry.is_held_by(me)) {
+                (_, true) if !is_expired => None,
+                (true, true) => Some(Work::Expire),
+                (true, false) => None,
+                (false, _) => Some(Work::Delete),
+            };
+        }
+        let counts = |holder: &&str| self.is_living(holder) || entry.kind() == Kind::Recording && may_return(holder);
+        let has_others = self.living.len() > 1 && !self.has_bucket;
+        (has_others && entry.is_held_by(me) && entry.holders().filter(counts).count() < COPIES).then_some(Work::Copy)
+    }
+}
+
+fn is_expiring(entry: &Entry) -> bool {
+    entry.claims.iter().any(|claim| claim.state == CopyState::Expired)
+}
+
+fn can_hold(member: &Member, kind: Kind) -> bool {
+    member.metadata.as_ref().is_some_and(|metadata| match kind {
+        Kind::Recording => metadata.roles.contains(&Role::Record) || metadata.roles.contains(&Role::Transcode),
+        Kind::Connections => metadata.has_catalog,
+        Kind::File | Kind::Report => true,
+    })
+}

@@ -1,0 +1,256 @@
+//! Reports of rooms. They are the only objects that change: a room can end on both sides of a network partition, and a person can be
+//! erased. A node that has another version than the catalog merges the two.
+
+use crate::entry::{BUCKET, Content, CopyState, Description, Entry, Person};
+use crate::keys::{Kind, report_key};
+use crate::plan::{Verdict, judge};
+use crate::reads::{Source, no_copy};
+use crate::report_json::{decode, encode, matches_checksum};
+use crate::service::{Objects, now_ms};
+use crate::wire::{StorageAnswer, StorageCall, to_json};
+use bytes::{Bytes, BytesMut};
+use futures_util::{StreamExt, stream};
+use starling_actor_types::connection_log::ConnectionLog;
+use starling_actor_types::report::Report;
+use starling_cluster::member::MemberId;
+use starling_runtime::calls::Unavailable;
+use starling_runtime::node_calls::other_nodes;
+use starling_storage::{Store, failure, log_failure};
+use std::io::ErrorKind;
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::Duration;
+
+/// Pause after the first failed attempt to write a report. Each further pause is longer by the same time: ten minutes for all attempts.
+const RETRY_PAUSE: Duration = Duration::from_secs(2);
+const ATTEMPTS_MAX: u32 = 24;
+const REPORT_BYTES_MAX: usize = 64 << 20;
+
+impl Objects {
+    /// The report of a room.
+    ///
+    /// # Errors
+    /// If it exists or may exist, but no good copy can be reached.
+    pub async fn report(&self, sid: &str) -> Result<Option<Report>, Unavailable> {
+        if Kind::of(sid) != Some(Kind::Report) {
+            return Ok(None);
+        }
+        self.complete().await?;
+        // Without an entry, an older version may have written it.
+        let entry = self.entry(sid).unwrap_or_else(|| Entry::new(report_key(sid), Description::default()));
+        if entry.is_deleted() {
+            return Ok(None);
+        }
+        Ok(self.find_report(&entry).await?.map(|(report, _)| self.without_erased(sid, report)))
+    }
+
+    /// The logs of a participant's connections on all hosts of a room, the earliest first.
+    ///
+    /// # Errors
+    /// If a part of them cannot be reached.
+    pub async fn connections(&self, sid: &str, identity: &str) -> Result<Vec<ConnectionLog>, Unavailable> {
+        self.complete().await?;
+        let (person, mut logs) = (Person::with_identity(identity), Vec::new());
+        let parts: Vec<Entry> = self.catalog().parts_of(sid).filter(|part| part.has(person)).cloned().collect();
+        for part in parts {
+            let report = self.without_erased(&part.id, self.read_report(&part).await?.0);
+            logs.extend(report.connections.into_iter().filter(|log| log.identity == identity));
+        }
+        logs.sort_by_key(|log| log.started_ms);
+        Ok(logs)
+    }
+
+    /// An entry for a backup. That of a report comes with its bytes, because they can change.
+    ///
+    /// # Errors
+    /// If no good copy can be reached.
+    pub async fn export(&self, entry: Entry) -> Result<(Entry, Option<Bytes>), Unavailable> {
+        if entry.content.is_none() || !entry.kind().is_report() {
+            return Ok((entry, None));
+        }
+        let report = self.without_erased(&entry.id, self.read_report(&entry).await?.0);
+        let (bytes, version) = (encode(&report), entry.about.version);
+        Ok((described(entry, &report, &bytes, version), Some(bytes)))
+    }
+
+    /// Whether all reports are written, so that the node can stop.
+    pub fn is_idle(&self) -> bool {
+        self.pending_reports.load(Ordering::Acquire) == 0
+    }
+
+    /// Writes the report of a room that has ended, in a background task.
+    pub fn write_report(self: &Arc<Self>, report: Report) {
+        let objects = Arc::clone(self);
+        objects.pending_reports.fetch_add(1, Ordering::AcqRel);
+        let lasted_ms = now_ms().saturating_sub(report.started_ms).max(0);
+        metrics::histogram!("livekit_room_duration_seconds").record(lasted_ms as f64 / 1_000.0);
+        tokio::spawn(async move {
+            for attempt in 1..=ATTEMPTS_MAX {
+                if objects.write_anywhere(&report).await {
+                    metrics::counter!("starling_rooms_reported_total").increment(1);
+                    break;
+                }
+                if attempt == ATTEMPTS_MAX {
+                    tracing::error!(room = report.sid, "report of a room lost: no storage accepted it");
+                }
+                tokio::time::sleep(RETRY_PAUSE * attempt).await;
+            }
+            objects.pending_reports.fetch_sub(1, Ordering::AcqRel);
+        });
+    }
+
+    async fn write_anywhere(&self, report: &Report) -> bool {
+        let mut is_written = self.add_report(&report.sid, report.clone()).await.is_ok();
+        for node in other_nodes(&*self.cluster) {
+            is_written = is_written || self.storage.shared().is_none() && self.send_report(report, &node).await;
+        }
+        is_written
+    }
+
+    /// Merges a report into the stored one with this id.
+    ///
+    /// # Errors
+    /// If this node cannot store it.
+    pub async fn add_report(&self, id: &str, report: Report) -> Result<(), Unavailable> {
+        self.loaded().await;
+        let lock = self.lock(id).await;
+        self.rewrite_report(id, Some(report)).await?;
+        drop(lock);
+        self.secure(id).await
+    }
+
+    pub(crate) async fn send_report(&self, report: &Report, to: &MemberId) -> bool {
+        matches!(self.call(to, StorageCall::Report { report: to_json(report) }).await, Some(StorageAnswer::Report(_)))
+    }
+
+    /// Stores the merge of this node's version, the catalog's, and a new one. The caller holds the lock.
+    pub(crate) async fn rewrite_report(&self, id: &str, new: Option<Report>) -> Result<(), Unavailable> {
+        // A copy from an older node must not renew the retention.
+        let ended_ms = new.as_ref().map(|it| it.ended_ms).filter(|it| (1..now_ms() - 3_600_000).contains(it));
+        let about = Description { kept_since_ms: ended_ms.unwrap_or_else(now_ms), ..Description::default() };
+        let entry = self.entry(id).unwrap_or_else(|| Entry::new(report_key(id), about));
+        if !entry.is_valid() || entry.is_deleted() || self.catalog().is_deleted(room_sid(id)) {
+            return Ok(());
+        }
+        self.home(entry.kind())?;
+        let current = match entry.content {
+            // The holders of a version that cannot be reached merge a new report later.
+            Some(_) if new.is_some() || entry.holders().all(|holder| holder == self.name()) => {
+                self.read_report(&entry).await.ok()
+            }
+            Some(_) => Some(self.read_report(&entry).await?),
+            None => None,
+        };
+        let versions = [current.as_ref().map(|it| it.0.clone()), self.own_report(&entry).await, new];
+        let merged = self
+            .without_erased(id, versions.into_iter().flatten().reduce(Report::join).ok_or_else(|| no_copy(&entry))?);
+        if let Some(bucket) = self.storage.shared() {
+            return self.merge_into_bucket(bucket, entry, merged).await;
+        }
+        let bytes = current.filter(|it| it.0 == merged).map_or_else(|| encode(&merged), |it| it.1);
+        Ok(self.write(updated(entry, &merged, &bytes), &mut stream::iter([Ok(bytes)])).await.map(drop)?)
+    }
+
+    async fn merge_into_bucket(&self, bucket: &Store, entry: Entry, mut report: Report) -> Result<(), Unavailable> {
+        let merge = |stored: Option<&[u8]>| {
+            // An unreadable report is replaced.
+            let stored = stored.and_then(decode);
+            report = self.without_erased(&entry.id, stored.clone().into_iter().fold(report.clone(), Report::join));
+            (stored.as_ref() != Some(&report)).then(|| encode(&report))
+        };
+        if !bucket.merge(&entry.key, merge).await.map_err(|error| failure("write", &entry.key, &error))? {
+            return Err(Unavailable::new("the report in the bucket keeps changing"));
+        }
+        self.apply(updated(entry, &report, &encode(&report)).claimed(BUCKET, CopyState::Accepted, now_ms()));
+        Ok(())
+    }
+
+    /// The version on this node's disk, unless it is damaged.
+    pub(crate) async fn own_report(&self, entry: &Entry) -> Option<Report> {
+        let bytes = self.read_whole(entry, Source::Disk).await.ok()??;
+        let verdict = judge(entry, self.name(), Some((bytes.len() as u64, crc32fast::hash(&bytes))));
+        decode(&bytes).filter(|_| verdict != Verdict::Damaged || matches_checksum(&bytes).is_some())
+    }
+
+    /// The version that the catalog names, with its bytes.
+    pub(crate) async fn read_report(&self, entry: &Entry) -> Result<(Report, Bytes), Unavailable> {
+        self.find_report(entry).await?.ok_or_else(|| no_copy(entry))
+    }
+
+    async fn find_report(&self, entry: &Entry) -> Result<Option<(Report, Bytes)>, Unavailable> {
+        let mut is_absent = entry.content.is_none();
+        for source in self.sources(entry) {
+            // The bucket and older nodes merge versions without the catalog.
+            let is_unchecked =
+                source == Source::Bucket || self.nodes().older().any(|it| source == Source::Node(it.clone()));
+            let found = self.read_whole(entry, source).await;
+            is_absent &= matches!(found, Ok(None));
+            let Ok(Some(bytes)) = found else { continue };
+            // The report may have changed during the read.
+            let wanted = [entry.content, self.entry(&entry.id).and_then(|it| it.content).or(entry.content)];
+            let is_good = wanted.iter().any(|it| it.is_none_or(|it| it.checksum == Some(crc32fast::hash(&bytes))));
+            if (is_good || is_unchecked)
+                && let Some(report) = parse(&entry.key, &bytes)
+            {
+                return Ok(Some((report, bytes)));
+            }
+        }
+        if is_absent { Ok(None) } else { Err(no_copy(entry)) }
+    }
+
+    pub(crate) async fn read_whole(&self, entry: &Entry, source: Source) -> Result<Option<Bytes>, Unavailable> {
+        let (mut parts, mut whole) = (self.stream(entry, source), BytesMut::new());
+        while let Some(part) = parts.next().await.filter(|_| whole.len() < REPORT_BYTES_MAX) {
+            match part {
+                Ok(part) => whole.extend_from_slice(&part),
+                Err(error) if error.kind() == ErrorKind::NotFound => return Ok(None),
+                Err(error) => return Err(Unavailable::new(error.to_string())),
+            }
+        }
+        Ok(Some(whole.freeze()))
+    }
+
+    /// An erasure from a report also covers connection logs that arrive later.
+    fn without_erased(&self, id: &str, mut report: Report) -> Report {
+        let erased: Vec<Person> =
+            [id, room_sid(id)].into_iter().filter_map(|id| self.entry(id)).flat_map(|it| it.erased).collect();
+        if !erased.is_empty() {
+            report.participants.retain(|it| !erased.contains(&Person::with_identity(&it.identity)));
+            report.connections.retain(|it| !erased.contains(&Person::with_identity(&it.identity)));
+        }
+        report
+    }
+}
+
+fn room_sid(id: &str) -> &str {
+    id.split_once('-').map_or(id, |(sid, _)| sid)
+}
+
+/// The entry for these bytes, with a new version if they differ from its content.
+fn updated(entry: Entry, report: &Report, bytes: &[u8]) -> Entry {
+    let before = entry.content.unwrap_or_default();
+    let is_same = before.checksum == Some(crc32fast::hash(bytes)) && before.erasures == entry.erased.len();
+    if is_same { entry } else { described(entry, report, bytes, now_ms().max(before.version + 1)) }
+}
+
+pub(crate) fn described(mut entry: Entry, report: &Report, bytes: &[u8], version: i64) -> Entry {
+    let checksum = Some(crc32fast::hash(bytes));
+    entry.content = Some(Content { version, bytes: bytes.len() as u64, checksum, erasures: entry.erased.len() });
+    entry.people.extend(
+        report.participants.iter().flat_map(|it| [Person::with_identity(&it.identity), Person::named(&it.name)]),
+    );
+    entry.people.extend(report.connections.iter().map(|it| Person::with_identity(&it.identity)));
+    entry.about = Description {
+        version,
+        time_ms: report.ended_ms,
+        room: report.room.clone(),
+        started_ms: report.started_ms,
+        participants: report.participants.len(),
+        ..entry.about
+    };
+    entry
+}
+
+pub(crate) fn parse(key: &str, bytes: &[u8]) -> Option<Report> {
+    decode(bytes).ok_or_else(|| log_failure("read", key, &std::io::Error::other("the report is damaged"))).ok()
+}

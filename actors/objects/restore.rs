@@ -1,0 +1,60 @@
+//! Merges the objects of a backup into the cluster.
+
+use crate::entry::Entry;
+use crate::service::Objects;
+use crate::writes::PutError;
+use bytes::Bytes;
+use futures_util::Stream;
+use std::io;
+
+impl Objects {
+    /// Stores an object where it belongs, unless the cluster has a good copy. Returns false if either side has deleted it.
+    ///
+    /// # Errors
+    /// [`PutError`].
+    pub async fn restore(
+        &self,
+        entry: Entry,
+        body: &mut (dyn Stream<Item = io::Result<Bytes>> + Send + Unpin),
+    ) -> Result<bool, PutError> {
+        let (id, mut entry) = (entry.id.clone(), entry.without_copies());
+        match self.entry(&id) {
+            Some(known) if known.is_deleted() => return Ok(false),
+            Some(known) if entry.is_deleted() => return Ok(self.delete(vec![known]).await.map(|()| false)?),
+            _ if entry.content.is_none() => {
+                self.registry.publish(entry.clone()).await;
+                return Ok(!entry.is_deleted());
+            }
+            Some(known) if self.merge_known(known.clone(), entry.clone()).await? => return Ok(true),
+            _ => {}
+        }
+        let lock = self.lock(&id).await;
+        // The backup replaces a later version that is lost.
+        if let Some((content, lost)) = entry.content.as_mut().zip(self.entry(&id).and_then(|it| it.content)) {
+            content.version = content.version.max(lost.version + 1);
+        }
+        self.write(entry, body).await?;
+        drop(lock);
+        self.spread(&id).await?;
+        self.announce(&[id]).await;
+        Ok(true)
+    }
+
+    /// Takes over the description, checksum and erasures of the backup: the cluster may have derived its entry from a damaged file.
+    /// Returns whether it has a good copy.
+    async fn merge_known(&self, known: Entry, mut saved: Entry) -> Result<bool, PutError> {
+        if known.kind().is_report() {
+            let is_readable = self.read_report(&known).await.is_ok();
+            if is_readable && saved.erased.iter().any(|person| !known.erased.contains(person)) {
+                self.apply_erasures(Entry { erased: saved.erased, ..known }).await?;
+            }
+            return Ok(is_readable);
+        }
+        if let Some(content) = saved.content.as_mut().filter(|it| it.checksum.is_some() && Some(**it) != known.content)
+        {
+            content.version += 1;
+        }
+        self.registry.publish(saved).await;
+        Ok(self.read(&self.entry(&known.id).unwrap_or(known), 0).await.is_ok())
+    }
+}

@@ -1,0 +1,139 @@
+//! Copies between nodes. A holder asks another node to keep an object, and that node fetches and verifies it.
+
+use crate::entry::{CopyState, Entry};
+use crate::keys::Kind;
+use crate::own_copies::Depth;
+use crate::plan::{COPIES, Work};
+use crate::reads::Source;
+use crate::service::{Objects, locked, now_ms};
+use crate::wire::{NodeCall, StorageAnswer, StorageCall, from_json, to_json};
+use futures_util::{StreamExt, stream};
+use starling_cluster::limits::CALL_TIMEOUT_MAX;
+use starling_cluster::member::MemberId;
+use starling_runtime::calls::Unavailable;
+use starling_runtime::clock;
+use starling_runtime::node_calls::call_node;
+use std::collections::BTreeMap;
+use std::sync::Mutex;
+use std::time::Duration;
+use tokio::time::timeout;
+
+const PARALLEL_COPIES: usize = 4;
+/// Failures in a row after which a node gets no further objects of a kind in this round.
+const FAILURES_MAX: u32 = 8;
+/// Time for which a request to keep an object waits for a transfer that is running.
+const BUSY_AFTER: Duration = Duration::from_secs(20);
+/// Time for which a write waits for its second copy. The repair continues after that.
+const SECOND_COPY_WAIT: Duration = Duration::from_secs(5);
+
+impl Objects {
+    pub(crate) async fn copy_now(&self, id: &str) {
+        if self.entry(id).is_some_and(|entry| self.nodes().work(&entry, false) == Some(Work::Copy)) {
+            let _ = timeout(SECOND_COPY_WAIT, self.copy_all(vec![id.into()], false)).await;
+        }
+    }
+
+    /// Gives one more node a copy of each object, and returns those that have succeeded. With `accepts_holders`, a node that has one will do.
+    pub(crate) async fn copy_all(&self, ids: Vec<String>, accepts_holders: bool) -> Vec<(Entry, MemberId)> {
+        let failures = &Mutex::new(BTreeMap::<(MemberId, Kind), u32>::new());
+        let copy = |id: String| async move {
+            let (entry, nodes) = (self.entry(&id).filter(|entry| entry.is_held_by(self.name()))?, self.nodes());
+            if !accepts_holders && nodes.work(&entry, false) != Some(Work::Copy) {
+                return None;
+            }
+            for node in nodes.targets(&entry) {
+                let key = (node.clone(), entry.kind());
+                if !accepts_holders && entry.is_held_by(node.node_id.as_str())
+                    || locked(failures).get(&key) >= Some(&FAILURES_MAX)
+                {
+                    continue;
+                }
+                if self.copy_to(&entry, &node).await {
+                    locked(failures).remove(&key);
+                    return Some((entry, node));
+                }
+                *locked(failures).entry(key).or_default() += 1;
+            }
+            tokio::task::consume_budget().await;
+            None
+        };
+        stream::iter(ids).map(copy).buffer_unordered(PARALLEL_COPIES).filter_map(std::future::ready).collect().await
+    }
+
+    /// Moves an object to the nodes that rank first for it, so that a restore through one node fills all disks evenly.
+    pub(crate) async fn spread(&self, id: &str) -> Result<(), Unavailable> {
+        let Some(entry) = self.entry(id).filter(|entry| entry.is_held_by(self.name())) else { return Ok(()) };
+        let mut holders = Vec::new();
+        for node in self.nodes().ranked(&entry) {
+            if holders.len() < COPIES && (node == self.me || self.copy_to(&entry, &node).await) {
+                holders.push(node);
+            }
+        }
+        if holders.len() == COPIES && !holders.contains(&self.me) {
+            let _lock = self.lock(id).await;
+            self.remove_own(&entry).await?;
+            self.apply(entry.claimed(self.name(), CopyState::Missing, now_ms()));
+        }
+        Ok(())
+    }
+
+    /// Returns whether the node has a copy, and does not leave.
+    async fn copy_to(&self, entry: &Entry, node: &MemberId) -> bool {
+        if self.nodes().older().any(|older| older == node) {
+            return self.copy_to_older(entry, node).await;
+        }
+        let (call, mut is_first) = (NodeCall::Storage { call: StorageCall::Keep { entry: to_json(entry) } }, true);
+        loop {
+            let started = clock::now();
+            match call_node(&*self.cluster, node, &call, CALL_TIMEOUT_MAX).await {
+                Some(StorageAnswer::Kept(kept)) => return from_json(&kept).map(|kept| self.apply(kept)).is_some(),
+                Some(StorageAnswer::Busy) => {}
+                // A large object takes longer than a call may.
+                None if is_first && clock::now() > started + BUSY_AFTER => {}
+                _ => return false,
+            }
+            is_first = false;
+        }
+    }
+
+    async fn copy_to_older(&self, entry: &Entry, node: &MemberId) -> bool {
+        let is_accepted = if let Some((info, send)) = entry.egress().zip(self.send_to_older_node.get()) {
+            send(info, node.clone()).await
+        } else if entry.kind().is_report() {
+            let Some(report) = self.own_report(entry).await else { return false };
+            self.send_report(&report, node).await
+        } else {
+            let call = NodeCall::Storage { call: StorageCall::Copy { key: entry.key.clone() } };
+            call_node(&*self.cluster, node, &call, CALL_TIMEOUT_MAX).await == Some(StorageAnswer::Done)
+        };
+        if is_accepted {
+            self.registry.publish(entry.clone().claimed(node.node_id.as_str(), CopyState::Accepted, now_ms())).await;
+        }
+        is_accepted
+    }
+
+    /// Answers [`StorageCall::Keep`].
+    pub(crate) async fn keep(&self, from: &MemberId, entry: Entry) -> Result<StorageAnswer, Unavailable> {
+        let id = entry.id.clone();
+        let Ok(lock) = timeout(BUSY_AFTER, self.lock(&id)).await else { return Ok(StorageAnswer::Busy) };
+        // An entry without content stands for an older node's file, which is not in the catalog yet.
+        let current = || self.entry(&id).unwrap_or_else(|| entry.clone());
+        if entry.content.is_some() {
+            self.apply(entry.clone());
+        }
+        self.check(current(), Depth::Checksum(Duration::ZERO)).await?;
+        let entry = current();
+        if !entry.is_deleted() && !entry.is_held_by(self.name()) {
+            if entry.kind().is_report() {
+                self.rewrite_report(&id, None).await?;
+            } else {
+                self.write(entry.clone(), &mut self.stream(&entry, Source::Node(from.clone()))).await?;
+            }
+            metrics::counter!("starling_storage_copied_bytes_total").increment(current().bytes());
+        }
+        drop(lock);
+        let ids = [&id];
+        tokio::join!(self.store_catalog(), self.announce(&ids)).0?;
+        Ok(StorageAnswer::Kept(to_json(&current())))
+    }
+}

@@ -1,0 +1,27 @@
+//! Lets a simulation run services on one thread, by Tokio's paused clock.
+
+use std::cell::Cell;
+use std::time::Instant;
+use tokio::task::JoinError;
+
+thread_local! {
+    /// A moment of the simulation on this thread, and its time in milliseconds since the epoch.
+    pub(crate) static START: Cell<Option<(Instant, i64)>> = const { Cell::new(None) };
+}
+
+/// From now on, the time of day on this thread follows the monotonic clock, and [`blocking`] uses no other thread.
+pub fn begin(now: Instant, unix_ms: i64) {
+    START.set(Some((now, unix_ms)));
+}
+
+/// Runs work that would hold up other tasks on another thread.
+///
+/// # Errors
+/// If the work panics, or the runtime stops.
+pub async fn blocking<R: Send + 'static>(work: impl FnOnce() -> R + Send + 'static) -> Result<R, JoinError> {
+    if START.get().is_none() {
+        return tokio::task::spawn_blocking(work).await;
+    }
+    tokio::task::yield_now().await;
+    Ok(work())
+}

@@ -1,0 +1,49 @@
+//! Runs the real code of tables and objects on simulated disks that lose unsynced writes, tear, fill up, and come back empty or old.
+//!
+//! - `disk`, `database_files`, `object_files`: such a disk, as redb and object_store see it
+//! - `network`: the nodes, their views and their calls
+//! - `world`: the requests and faults of one seed
+//! - `promises`: what was acknowledged, and the checks of it
+
+#![expect(clippy::print_stdout, reason = "a command")]
+
+mod database_files;
+mod disk;
+mod network;
+mod object_files;
+mod promises;
+mod world;
+
+use clap::Parser;
+use disk::Bug;
+use std::process::ExitCode;
+use world::{Counts, simulate};
+
+#[derive(Parser)]
+struct Arguments {
+    /// The first seed; random by default.
+    #[arg(long)]
+    from: Option<u32>,
+    /// Number of seeds. With one, each step is printed.
+    #[arg(long, default_value_t = 1_000)]
+    seeds: u64,
+    /// A deliberate bug, which the checks have to find.
+    #[arg(long)]
+    bug: Option<Bug>,
+}
+
+fn main() -> ExitCode {
+    let Arguments { from, seeds, bug } = Arguments::parse();
+    let (from, mut totals, mut failed) = (u64::from(from.unwrap_or_else(rand::random)), Counts::new(), 0);
+    for seed in from..from.saturating_add(seeds) {
+        match simulate(seed, bug, seeds == 1) {
+            Ok(counts) => counts.into_iter().for_each(|(name, count)| *totals.entry(name).or_default() += count),
+            Err(violation) => {
+                failed += 1;
+                println!("seed {seed}: {violation}");
+            }
+        }
+    }
+    println!("{seeds} seeds from {from}, {failed} failed: {totals:?}");
+    ExitCode::from(u8::from(failed > 0))
+}

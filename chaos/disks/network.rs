@@ -1,0 +1,146 @@
+//! The processes of the nodes, their views of each other, and the calls between them.
+
+use crate::disk::{Bug, Disk, locked};
+use bytes::Bytes;
+use rand::Rng;
+use rand::rngs::StdRng;
+use starling_cluster::member::{LinkState, MemberId, NodeId, NodeMetadata, Role};
+use starling_cluster::messaging::{BoxFuture, CallError, CastError, ClusterHandle, IncomingMessage, Topic, Urgency};
+use starling_cluster::{SingleNode, View};
+use starling_objects::{CATALOG, Objects, ObjectsConfig, StorageCall, UploadLimits};
+use starling_runtime::encoding::{decode, encode};
+use starling_storage::{Database, Storage, Store};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, Weak};
+use std::time::Duration;
+use tokio::sync::{oneshot, watch};
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+/// Dropping it ends the process.
+pub(crate) struct Process {
+    pub objects: Arc<Objects>,
+    pub tasks: JoinSet<()>,
+    disk: Disk,
+    view: watch::Sender<Arc<View>>,
+}
+
+pub(crate) struct Network {
+    pub processes: BTreeMap<NodeId, Process>,
+    /// The smaller side of a partition.
+    pub apart: BTreeSet<NodeId>,
+    /// The share of messages that are lost.
+    pub loss: f64,
+    pub random: StdRng,
+}
+
+impl Network {
+    pub(crate) fn start(network: &Arc<Mutex<Self>>, me: MemberId, disk: Disk, bucket: Option<Disk>) {
+        let metadata = NodeMetadata { roles: [Role::Room, Role::Record].into(), ..NodeMetadata::new(me.clone()) };
+        let view = watch::Sender::new(Arc::clone(&SingleNode::new(metadata).view().borrow()));
+        let storage =
+            Storage::simulated(Store::of(disk.clone()), Database::in_directory(disk.clone()), bucket.map(Store::of));
+        let config = ObjectsConfig {
+            uploads: UploadLimits { keep: Duration::ZERO, ..UploadLimits::default() },
+            ..ObjectsConfig::default()
+        };
+        let handle = Handle { network: Arc::downgrade(network), me: me.clone(), view: view.subscribe() };
+        let objects = Objects::new(config, Arc::new(storage), Arc::new(handle));
+        let running = Arc::clone(&objects);
+        let tasks = JoinSet::from_iter([async move { running.run(Box::new(|| Box::pin(async { None }))).await }]);
+        locked(network).processes.insert(me.node_id, Process { objects, tasks, disk, view });
+    }
+
+    /// Lets each node see the nodes that it can reach.
+    pub(crate) fn update_views(&self) {
+        for process in self.processes.values() {
+            let View { me, generation, members: before } = View::clone(&process.view.borrow());
+            let mut members: BTreeMap<_, _> =
+                self.processes.iter().map(|(id, it)| (id.clone(), it.view.borrow().members[id].clone())).collect();
+            members.retain(|_, member| member.id == me || self.connects(&me, &member.id));
+            members.values_mut().filter(|member| member.id != me).for_each(|member| member.link = LinkState::Up);
+            if members != before {
+                process.view.send_replace(Arc::new(View { me, generation: generation + 1, members }));
+            }
+        }
+    }
+
+    fn connects(&self, one: &MemberId, other: &MemberId) -> bool {
+        let runs = |id: &MemberId| {
+            self.processes.get(&id.node_id).is_some_and(|it| it.disk.has_power() && it.view.borrow().me == *id)
+        };
+        runs(one) && runs(other) && self.apart.contains(&one.node_id) == self.apart.contains(&other.node_id)
+    }
+
+    fn deliver(&mut self, to: &MemberId, message: IncomingMessage) -> Option<()> {
+        let process = self.processes.get_mut(&to.node_id)?;
+        if message.topic == CATALOG {
+            process.objects.serve(message);
+            return Some(());
+        }
+        let call = decode::<BTreeMap<String, BTreeMap<String, StorageCall>>>(&message.body)
+            .ok()?
+            .remove("Storage")?
+            .remove("call")?;
+        let is_ignored = matches!(call, StorageCall::Keep { .. }) && process.disk.state().bug == Some(Bug::NoCopies);
+        let (objects, reply) = (Arc::clone(&process.objects), message.reply.filter(|_| !is_ignored)?);
+        process.tasks.spawn(async move {
+            drop(reply.send(Ok(encode(&objects.answer(&message.from, call).await).unwrap_or_default())))
+        });
+        Some(())
+    }
+}
+
+#[derive(Debug)]
+struct Handle {
+    network: Weak<Mutex<Network>>,
+    me: MemberId,
+    view: watch::Receiver<Arc<View>>,
+}
+
+impl Handle {
+    /// The way of one message; `None` if it is lost.
+    async fn travel(&self, to: &MemberId) -> Option<()> {
+        let delay_ms = locked(&*self.network.upgrade()?).random.random_range(1..20);
+        sleep(Duration::from_millis(delay_ms)).await;
+        let network = self.network.upgrade()?;
+        let network = &mut *locked(&network);
+        (network.connects(&self.me, to) && !network.random.random_bool(network.loss)).then_some(())
+    }
+}
+
+impl ClusterHandle for Handle {
+    fn view(&self) -> watch::Receiver<Arc<View>> {
+        self.view.clone()
+    }
+
+    fn set_draining(&self, _: bool) {}
+
+    fn set_ready(&self, _: bool) {}
+
+    fn set_roles(&self, _: BTreeSet<Role>) {}
+
+    fn cast(&self, to: &MemberId, _: Topic, _: Urgency, _: Bytes) -> Result<(), CastError> {
+        Err(CastError::NoLink(to.clone()))
+    }
+
+    fn call<'a>(
+        &'a self,
+        to: &'a MemberId,
+        topic: Topic,
+        body: Bytes,
+        limit: Duration,
+    ) -> BoxFuture<'a, Result<Bytes, CallError>> {
+        let exchange = async move {
+            let (reply, answer) = oneshot::channel();
+            self.travel(to).await?;
+            locked(&*self.network.upgrade()?)
+                .deliver(to, IncomingMessage { from: self.me.clone(), topic, body, reply: Some(reply) })?;
+            let answer = answer.await.ok()?.ok();
+            self.travel(to).await.and(answer)
+        };
+        Box::pin(
+            async move { timeout(limit, exchange).await.ok().flatten().ok_or_else(|| CallError::LinkLost(to.clone())) },
+        )
+    }
+}

@@ -1,0 +1,28 @@
+//! A few seeds of the simulation, and its deliberate bugs.
+
+#![cfg(test)]
+
+use std::process::Command;
+
+fn simulate(arguments: &str) -> String {
+    let output = Command::new(env!("CARGO_BIN_EXE_starling-disk-sim")).args(arguments.split(' ')).output().unwrap();
+    String::from_utf8(output.stdout).unwrap()
+}
+
+#[test]
+fn nothing_acknowledged_is_lost_and_nothing_deleted_returns() {
+    let output = simulate("--from 0 --seeds 12");
+    assert!(output.starts_with("12 seeds from 0, 0 failed"), "{output}");
+}
+
+#[test]
+fn each_check_finds_its_deliberate_bug() {
+    for (bug, verdict) in
+        [("no-sync", "is lost"), ("forgotten-deletions", "has returned"), ("no-copies", "too few copies")]
+    {
+        assert!(
+            (0..200).any(|seed| simulate(&format!("--from {seed} --seeds 1 --bug {bug}")).contains(verdict)),
+            "{bug}"
+        );
+    }
+}

@@ -1,0 +1,276 @@
+//! One seed: random requests and faults, a quiet time, and the checks.
+
+use crate::disk::{Bug, Disk, PAGE, locked};
+use crate::network::Network;
+use crate::promises::{Promise, TABLE, stored_entries};
+use futures_util::FutureExt;
+use object_store::ObjectStoreExt;
+use rand::prelude::*;
+use starling_cluster::member::{BootId, MemberId, NodeId};
+use starling_objects::{Entry, Evacuation, Objects, Unsecured};
+use starling_runtime::{clock, simulation};
+use starling_storage::Database;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+use tokio::time::sleep;
+
+const STEPS: usize = 50;
+/// Time in which the nodes have to put everything right.
+const QUIET_TIME: Duration = Duration::from_secs(40);
+
+/// How often each thing has happened.
+pub(crate) type Counts = BTreeMap<&'static str, usize>;
+
+struct World {
+    random: StdRng,
+    network: Arc<Mutex<Network>>,
+    nodes: Vec<NodeId>,
+    /// One for each node, and then the bucket.
+    disks: Vec<Disk>,
+    /// Earlier states of the disks.
+    snapshots: Vec<Disk>,
+    /// Nodes that start from now on use the bucket.
+    has_bucket: bool,
+    boots: u64,
+    requested: Vec<Promise>,
+    acknowledged: Arc<Mutex<BTreeSet<Promise>>>,
+    excused: BTreeSet<Promise>,
+    /// Keys of which a copy has been changed or cut.
+    damaged: BTreeSet<String>,
+    bug: Option<Bug>,
+}
+
+pub(crate) fn simulate(seed: u64, bug: Option<Bug>, is_verbose: bool) -> Result<Counts, String> {
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .start_paused(true)
+        .build()
+        .map_err(|it| it.to_string())?;
+    let mut random = StdRng::seed_from_u64(seed);
+    let nodes: Vec<_> =
+        (0..random.random_range(1..=4)).filter_map(|number| NodeId::try_from(format!("n{number}")).ok()).collect();
+    let [disks, snapshots] = [(); 2].map(|()| (0..=nodes.len()).map(|_| Disk::default()).collect());
+    let loss = if random.random() { 0.0 } else { 0.05 };
+    let network =
+        Network { processes: BTreeMap::new(), apart: BTreeSet::new(), loss, random: StdRng::from_rng(&mut random) };
+    let (network, (requested, acknowledged, excused, damaged)) = (Arc::new(Mutex::new(network)), Default::default());
+    let world = World {
+        random,
+        network,
+        nodes,
+        disks,
+        snapshots,
+        has_bucket: false,
+        boots: 0,
+        requested,
+        acknowledged,
+        excused,
+        damaged,
+        bug,
+    };
+    runtime.block_on(world.run(is_verbose))
+}
+
+impl World {
+    async fn run(mut self, is_verbose: bool) -> Result<Counts, String> {
+        simulation::begin(clock::now(), 1_800_000_000_000);
+        let (bucket_from, mut counts) =
+            (self.random.random_range(0..5 * STEPS).saturating_sub(STEPS / 2), Counts::new());
+        for step in 0..STEPS {
+            self.has_bucket = step >= bucket_from;
+            let node = self.random.random_range(0..self.nodes.len());
+            self.start_nodes(if step == 0 { 1.0 } else { 0.4 }).await;
+            let action = if self.random.random_ratio(3, 5) { self.request(node, step) } else { self.fault(node).await };
+            *counts.entry(action).or_default() += 1;
+            if is_verbose {
+                let detail = self.requested.last().filter(|_| action == "request");
+                println!("{} n{node} {action} {detail:?}, bucket: {}", clock::calendar().unix_ms, self.has_bucket);
+            }
+            if self.random.random_ratio(3, 4) {
+                locked(&self.network).update_views();
+            }
+            sleep(Duration::from_millis([2, 20, 100, 500, 4_000][self.random.random_range(0..5)])).await;
+        }
+        self.heal().await;
+        let mut promises = locked(&self.acknowledged).clone();
+        promises.retain(|promise| !self.requested.iter().any(|other| other.ends(promise)));
+        let wanted_copies = if self.has_bucket { 1 } else { self.nodes.len().min(2) };
+        for objects in (0..self.nodes.len()).filter_map(|node| self.objects(node)) {
+            for promise in promises.difference(&self.excused) {
+                promise.check(&objects, &self.disks, wanted_copies).await?;
+            }
+        }
+        counts.extend([
+            ("kept", promises.difference(&self.excused).count()),
+            ("last copy destroyed", promises.intersection(&self.excused).count()),
+        ]);
+        Ok(counts)
+    }
+
+    fn objects(&self, node: usize) -> Option<Arc<Objects>> {
+        locked(&self.network).processes.get(&self.nodes[node]).map(|process| Arc::clone(&process.objects))
+    }
+
+    fn request(&mut self, node: usize, step: usize) -> &'static str {
+        let promise = match (self.random.random_range(0..10), self.requested.choose(&mut self.random).cloned()) {
+            (0..2, Some(earlier)) => Promise::Deleted(earlier.key().into()),
+            (2..4, Some(Promise::Attended(key, identity))) => Promise::Erased(key, identity),
+            (4..8, Some(Promise::Attended(key, _))) => Promise::Attended(key, step.to_string()),
+            (6..8, _) => Promise::Attended(format!("reports/RM_{step:012}.json"), step.to_string()),
+            (8.., _) => Promise::Row(format!("recordings/EG_{step:012}/result")),
+            _ => Promise::File(format!("uploads/{:032}/FI_{step:020}/a.txt", 0)),
+        };
+        let (mut network, disk, acknowledged) =
+            (locked(&self.network), self.disks[node].clone(), Arc::clone(&self.acknowledged));
+        let Some(process) = network.processes.get_mut(&self.nodes[node]) else { return "nothing" };
+        let objects = Arc::clone(&process.objects);
+        self.requested.push(promise.clone());
+        process.tasks.spawn(async move {
+            if promise.request(&objects).await.is_some() && disk.has_power() {
+                locked(&acknowledged).insert(promise);
+            }
+        });
+        "request"
+    }
+
+    async fn fault(&mut self, node: usize) -> &'static str {
+        match self.random.random_range(0..20) {
+            0..5 => {
+                self.disks[node].state().writes_left.get_or_insert(self.random.random_range(0..20));
+                "power loss during a write"
+            }
+            5..7 => {
+                (0..self.nodes.len()).for_each(|node| self.stop(node));
+                "power loss of all"
+            }
+            7..9 => {
+                self.disks[node].state().is_full = true;
+                "full disk"
+            }
+            9..11 => {
+                locked(&self.network).apart.insert(self.nodes[node].clone());
+                "partition"
+            }
+            11..14 => {
+                locked(&self.network).apart.clear();
+                self.disks.iter().for_each(|disk| disk.state().is_full = false);
+                self.snapshots = self.disks.iter().map(Disk::snapshot).collect();
+                "relief"
+            }
+            14 => self.drain(node).await,
+            _ => self.destroy(node, false).await,
+        }
+    }
+
+    /// A drained node loses its disk, which excuses the loss of no undamaged file.
+    async fn drain(&mut self, node: usize) -> &'static str {
+        let Some(objects) = self.objects(node) else { return "nothing" };
+        objects.set_leaving(true);
+        // Its requests end first, as its rooms do.
+        sleep(Duration::from_secs(6)).await;
+        if objects.evacuate(&mut Evacuation::default()).await == Unsecured::default() && self.disks[node].has_power() {
+            return self.destroy(node, true).await;
+        }
+        objects.set_leaving(false);
+        "refused drain"
+    }
+
+    async fn destroy(&mut self, node: usize, is_drained: bool) -> &'static str {
+        let kind = if is_drained { 0 } else { self.random.random_range(1..6) };
+        if kind < 4 {
+            self.stop(node);
+        }
+        let before = self.stored().await;
+        match kind {
+            0 | 1 => self.disks[node] = Disk::default(),
+            2 => self.disks[node] = self.snapshots[node].snapshot(),
+            3 => self.damage_database(node),
+            _ => self.damage_object(node),
+        }
+        let after = self.stored().await;
+        let was_evacuated = |it: &Promise| {
+            is_drained && matches!(it, Promise::File(key) | Promise::Attended(key, _) if !self.damaged.contains(key))
+        };
+        self.excused.extend(before.difference(&after).filter(|it| !was_evacuated(it)).cloned());
+        ["drain", "empty disk", "old disk", "damaged database", "damaged file"][kind.min(4)]
+    }
+
+    fn damage_database(&mut self, node: usize) {
+        for file in &mut self.disks[node].state().files {
+            for page in file.synced.pages.values_mut() {
+                Arc::make_mut(page)[self.random.random_range(0..PAGE / 16)] ^= u8::from(self.random.random_ratio(1, 3));
+            }
+            file.written = file.synced.clone();
+        }
+    }
+
+    fn damage_object(&mut self, node: usize) {
+        let found =
+            self.requested.iter().filter_map(|it| Some((it.key(), self.disks[node].object(it.key())?.to_vec())));
+        let Some((key, mut bytes)) = found.choose(&mut self.random) else { return };
+        if self.random.random() {
+            bytes.truncate(bytes.len() / 2)
+        } else {
+            bytes.iter_mut().skip(12).take(1).for_each(|byte| *byte = b'x')
+        }
+        self.disks[node].state().objects.put(&key.into(), bytes.into()).now_or_never();
+        self.damaged.insert(key.into());
+    }
+
+    async fn stored(&self) -> BTreeSet<Promise> {
+        let entries = stored_entries(&self.disks).await;
+        self.requested
+            .iter()
+            .filter(|it| it.is_stored(&self.disks, &entries, self.damaged.contains(it.key())))
+            .cloned()
+            .collect()
+    }
+
+    fn stop(&mut self, node: usize) {
+        self.disks[node] = self.disks[node].crash(&mut self.random);
+        locked(&self.network).processes.remove(&self.nodes[node]);
+    }
+
+    async fn start_nodes(&mut self, share: f64) {
+        for node in 0..self.nodes.len() {
+            if !self.disks[node].has_power() {
+                self.stop(node);
+            }
+            if self.objects(node).is_some() || !self.random.random_bool(share) {
+                continue;
+            }
+            let disk = self.disks[node].clone();
+            (self.boots, disk.state().bug) = (self.boots + 1, self.bug);
+            if self.bug == Some(Bug::ForgottenDeletions) {
+                let deleted = stored_entries(&self.disks[node..=node]).await.into_iter().filter(Entry::is_deleted);
+                let _ =
+                    Database::in_directory(disk.clone()).write(TABLE, deleted.map(|it| (it.id, None)).collect()).await;
+            }
+            let me = MemberId { node_id: self.nodes[node].clone(), boot_id: BootId::after(None, self.boots) };
+            Network::start(&self.network, me, disk, self.disks.last().filter(|_| self.has_bucket).cloned());
+        }
+    }
+
+    /// Ends all faults. As the manual says, the operator then deletes damaged databases.
+    async fn heal(&mut self) {
+        for node in 0..self.nodes.len() {
+            if !self.disks[node].has_power()
+                || self.objects(node).is_some_and(|it| it.storage.shared().is_some() != self.has_bucket)
+            {
+                self.stop(node);
+            }
+            let mut state = self.disks[node].state();
+            (state.writes_left, state.is_full) = (None, false);
+        }
+        self.start_nodes(1.0).await;
+        {
+            let mut network = locked(&self.network);
+            (network.apart, network.loss) = (BTreeSet::new(), 0.0);
+            network.update_views();
+        }
+        sleep(QUIET_TIME / 4).await;
+        self.disks.iter().for_each(|disk| disk.state().names.retain(|name, _| !name.ends_with(".damaged")));
+        sleep(QUIET_TIME).await;
+    }
+}

@@ -1,0 +1,77 @@
+//! Merges a backup into a running cluster. Later changes and deletions win, so it can be repeated.
+
+use super::archive::{Counts, Item, Reader, damaged, invalid};
+use bytes::Bytes;
+use futures_util::stream::BoxStream;
+use serde::Serialize;
+use starling_objects::{Entry, Kind, Objects, PutError};
+use starling_protocol::keys::KeyRing;
+use starling_registry::ExportedTable;
+use std::io;
+use utoipa::ToSchema;
+
+/// The result of a restore.
+#[derive(Debug, Default, Serialize, ToSchema)]
+pub(crate) struct Restored {
+    /// The objects of the backup that the cluster has now.
+    counts: Counts,
+    /// Objects that stay deleted.
+    deleted: usize,
+    /// Objects that are left out, because this cluster's retention has passed.
+    expired: usize,
+    /// Ids of the objects that the backup lacks, or that do not match their checksums.
+    missing: Vec<String>,
+    /// API keys of the old cluster that this one lacks. Their links do not work.
+    missing_keys: Vec<String>,
+}
+
+pub(crate) async fn import(
+    objects: &Objects,
+    tables: &[&dyn ExportedTable],
+    keys: &KeyRing,
+    input: BoxStream<'static, io::Result<Bytes>>,
+) -> Result<Restored, PutError> {
+    objects.complete().await?;
+    let (mut reader, summary) = Reader::open(input).await?;
+    let missing_keys = summary.keys.into_iter().filter(|key| keys.secret(key).is_none()).collect();
+    let mut result = Restored { missing_keys, ..Restored::default() };
+    let ending = loop {
+        let name = match reader.advance().await? {
+            Item::File(name) => name,
+            Item::End(ending) => break ending,
+        };
+        if let Some(table) = tables.iter().find(|table| name.starts_with(&format!("tables/{}/", table.name()))) {
+            table.import(&reader.whole().await?).await?;
+        } else if name.starts_with("entries/") {
+            add_object(objects, &mut reader, &mut result).await?;
+        } else {
+            return Err(invalid(&format!("the backup has {name:?}, which needs a later version")).into());
+        }
+    };
+    objects.store_catalog().await?;
+    result.missing.extend(ending.missing);
+    result.missing.sort();
+    result.missing.dedup();
+    Ok(result)
+}
+
+async fn add_object(objects: &Objects, reader: &mut Reader<'_>, result: &mut Restored) -> Result<(), PutError> {
+    let entry: Entry = reader.json().await?;
+    let (id, kind) = (entry.id.clone(), entry.kind());
+    if !entry.is_valid() || !matches!(reader.advance().await?, Item::File(name) if name == format!("objects/{id}")) {
+        return Err(damaged().into());
+    }
+    let counted = usize::from(kind != Kind::Connections && !entry.is_deleted());
+    // Its deletion would be final, also after the operator has corrected the setting.
+    if !entry.is_deleted() && objects.is_expired(&entry) {
+        result.expired += counted;
+        return Ok(());
+    }
+    match objects.restore(entry, &mut reader.content()).await {
+        Ok(true) => result.counts.add(kind),
+        Ok(false) => result.deleted += counted,
+        Err(PutError::Body(error)) if error.kind() == io::ErrorKind::InvalidData => result.missing.push(id),
+        Err(error) => return Err(error),
+    }
+    Ok(())
+}

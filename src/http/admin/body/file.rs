@@ -1,0 +1,35 @@
+//! Responses about chat files.
+
+use serde::Serialize;
+use starling_objects::Entry;
+use utoipa::ToSchema;
+
+/// A page of chat files, the newest first.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct FilesBody {
+    pub(crate) files: Vec<FileBody>,
+    /// `after` for the next page; null on the last one.
+    pub(crate) next: Option<String>,
+}
+
+/// A chat file. Room and sender are empty if an older version has stored it.
+#[derive(Debug, Serialize, ToSchema)]
+pub(crate) struct FileBody {
+    id: String,
+    name: String,
+    bytes: u64,
+    room: String,
+    /// Of the room's stored meeting.
+    title: Option<String>,
+    /// Identity of the participant who sent it.
+    sender: String,
+    /// Milliseconds since the epoch.
+    uploaded_ms: i64,
+}
+
+impl FileBody {
+    pub(crate) fn of(title: Option<String>, entry: Entry) -> Self {
+        let (name, bytes, about) = (entry.file_name().to_owned(), entry.bytes(), entry.about);
+        Self { id: entry.id, name, bytes, room: about.room, title, sender: about.sender, uploaded_ms: about.time_ms }
+    }
+}

@@ -1,0 +1,119 @@
+//! What the nodes should have in common: enough copies of each object, and the same settings.
+
+use super::answer::{COMMON, answer};
+use super::authentication::Viewer;
+use crate::http::state::HttpState;
+use axum::extract::State;
+use axum::response::Response;
+use futures_util::future::join_all;
+use serde::Serialize;
+use starling_node::{NodeAnswer, NodeCall};
+use starling_objects::Shortage;
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use utoipa::ToSchema;
+
+const NAMED_MAX: usize = 1_000;
+
+/// Recordings, chat files and reports of the cluster.
+#[derive(Debug, Serialize, ToSchema)]
+struct StorageBody {
+    objects: usize,
+    /// Their size, each counted once.
+    bytes: u64,
+    /// Objects that neither a running node nor the bucket has.
+    no_copy: usize,
+    /// Objects that are on one node only, or not in the bucket yet.
+    one_copy: usize,
+    /// The first 1000 of both, the worst first.
+    at_risk: Vec<ObjectAtRisk>,
+}
+
+/// An object with too few copies.
+#[derive(Debug, Serialize, ToSchema)]
+struct ObjectAtRisk {
+    id: String,
+    room: String,
+    /// 0 or 1.
+    copies: u8,
+    /// The running nodes with a good copy; without any, those that had one when they last ran.
+    nodes: Vec<String>,
+}
+
+/// The objects that have too few copies.
+#[utoipa::path(get, path = "/storage", tag = "look", responses((status = 200, body = StorageBody), (status = "default", description = COMMON)))]
+pub(super) async fn storage(_: Viewer, State(state): State<Arc<HttpState>>) -> Response {
+    let result = async {
+        let objects = state.node()?.objects();
+        objects.complete().await?;
+        let view = Arc::clone(&state.services()?.view.borrow());
+        let status = objects.copy_status().await;
+        let [no_copy, one_copy] = [Shortage::NoCopy, Shortage::OneCopy].map(|shortage| status.count(shortage));
+        let at_risk = status.short.into_iter().take(NAMED_MAX).filter_map(|(shortage, id)| {
+            let entry = objects.entry(&id)?;
+            Some(ObjectAtRisk {
+                id,
+                copies: shortage as u8,
+                nodes: entry
+                    .holders()
+                    .filter(|node| {
+                        shortage == Shortage::NoCopy || view.living().any(|it| it.id.node_id.as_str() == *node)
+                    })
+                    .map(str::to_owned)
+                    .collect(),
+                room: entry.about.room,
+            })
+        });
+        Ok(StorageBody { objects: status.objects, bytes: status.bytes, no_copy, one_copy, at_risk: at_risk.collect() })
+    };
+    answer(result.await)
+}
+
+/// Settings that differ between nodes and must not.
+#[derive(Debug, Serialize, ToSchema)]
+struct SettingsBody {
+    /// For each such setting, the groups of nodes that have the same value.
+    differing: BTreeMap<String, Vec<Vec<String>>>,
+    /// Nodes that did not answer, or whose version cannot.
+    missing: Vec<String>,
+}
+
+/// Compares the settings of all living members.
+#[utoipa::path(get, path = "/settings", tag = "look", responses((status = 200, body = SettingsBody), (status = "default", description = COMMON)))]
+pub(super) async fn settings(_: Viewer, State(state): State<Arc<HttpState>>) -> Response {
+    let result = async {
+        let services = state.services()?;
+        let view = Arc::clone(&services.view.borrow());
+        let asked = view.living().map(|member| async {
+            let node = member.id.node_id.to_string();
+            (
+                if member.predates_catalog() {
+                    None
+                } else {
+                    services.rooms.call_node(&node, NodeCall::Settings).await.ok()
+                },
+                node,
+            )
+        });
+        let (mut values, mut missing) = (BTreeMap::<String, BTreeMap<String, Vec<String>>>::new(), Vec::new());
+        for (reply, node) in join_all(asked).await {
+            let Some(NodeAnswer::Settings(hashes)) = reply else {
+                missing.push(node);
+                continue;
+            };
+            for (setting, hash) in hashes {
+                values.entry(setting).or_default().entry(hash).or_default().push(node.clone());
+            }
+        }
+        let sorted = |groups: BTreeMap<String, Vec<String>>| Vec::from_iter(BTreeSet::from_iter(groups.into_values()));
+        Ok(SettingsBody {
+            differing: values
+                .into_iter()
+                .filter(|it| it.1.len() > 1)
+                .map(|(name, groups)| (name, sorted(groups)))
+                .collect(),
+            missing,
+        })
+    };
+    answer(result.await)
+}
