@@ -192,8 +192,30 @@ export const admin = {
       started_ms: now - (26 + index) * 60 * MINUTE_MS,
       ended_ms: now - (25 + index) * 60 * MINUTE_MS,
       people: 4 + index,
+      title: index ? null : 'Daily stand-up',
     })),
+    next: '1.RM_2',
   },
+  [`${API}/reports/RM_0`]: {
+    participants: [{ identity: 'ada', name: 'Ada', sessions: 1, joined_ms: now, present_ms: 3e5, spoke_ms: 4e4, tracks: {}, quality_ms: {} }],
+  },
+  [`${API}/reports/RM_0/participants/ada`]: {
+    clients: ['js SDK 2.15.0, chrome 140, macOS'],
+    samples: Array.from({ length: 60 }, (_, step) => ({
+      at_ms: now + step * 5_000,
+      length_ms: 5_000,
+      ...(step >= 20 && step < 24 ? { loss_up_percent: 30, up_kbps: 300, round_trip_ms: 240 } : { loss_up_percent: 0, up_kbps: 1_400, round_trip_ms: 35 }),
+      loss_down_percent: step % 2,
+      down_kbps: 2_100,
+    })),
+    events: [
+      { at_ms: now, kind: 'joined', detail: 'one' },
+      { at_ms: now, kind: 'transport', detail: 'udp' },
+      { at_ms: now + 3 * MINUTE_MS, kind: 'moved', detail: 'two' },
+    ],
+  },
+  [`${API}/files`]: { files: [{ id: 'FI_0', name: 'plan.pdf', bytes: 120_000, room: 'standup', sender: 'ada', uploaded_ms: now }] },
+  [`${API}/meetings`]: { meetings: [{ room: 'standup', title: 'Daily stand-up', owner: 'password:ada', created_ms: now }] },
 };
 
 const parts = [

@@ -171,6 +171,9 @@ export const STATES = [
   { name: 'admin node', open: '/admin/nodes/one', replies: admin, act: wait(1_200) },
   { name: 'admin recordings', open: '/admin/recordings', replies: admin, quick: true },
   { name: 'admin past meetings', open: '/admin/reports', replies: admin },
+  { name: 'admin past call', open: '/admin/reports', replies: admin, act: page => button('standup')(page).then(() => button('Ada')(page)) },
+  { name: 'admin stored meetings', open: '/admin/meetings', replies: admin },
+  { name: 'admin chat files, deletion', open: '/admin/files', replies: admin, act: button('Delete') },
   { name: 'admin timeline', open: '/admin/timeline', replies: admin },
 
   // The pictures of the README

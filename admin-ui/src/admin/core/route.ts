@@ -10,6 +10,8 @@ export type Route =
   | { view: 'scaling' }
   | { view: 'timeline' }
   | { view: 'recordings' }
+  | { view: 'meetings' }
+  | { view: 'files' }
   | { view: 'reports' };
 
 export function routeOf(path: string): Route {
@@ -17,7 +19,7 @@ export function routeOf(path: string): Route {
   const decoded = decode(name);
   if (view === 'rooms') return decoded ? { view: 'room', name: decoded } : { view: 'rooms' };
   if (view === 'nodes' && decoded) return { view: 'node', name: decoded };
-  return view === 'timeline' || view === 'recordings' || view === 'reports' || view === 'scaling' ? { view } : { view: 'topology' };
+  return view === 'timeline' || view === 'recordings' || view === 'reports' || view === 'meetings' || view === 'files' || view === 'scaling' ? { view } : { view: 'topology' };
 }
 
 export function pathOf(route: Route): string {
@@ -34,6 +36,9 @@ export function pathOf(route: Route): string {
       return `${basePath}/admin/recordings`;
     case 'reports':
       return `${basePath}/admin/reports`;
+    case 'meetings':
+    case 'files':
+      return `${basePath}/admin/${route.view}`;
     case 'room':
       return `${basePath}/admin/rooms/${encodeURIComponent(publicName(route.name))}`;
     case 'node':

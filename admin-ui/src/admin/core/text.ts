@@ -100,7 +100,8 @@ export function clock(at_ms: number): string {
 export function moment(at_ms: number, now_ms = Date.now()): string {
   const at = new Date(at_ms);
   if (at.toDateString() === new Date(now_ms).toDateString()) return clock(at_ms);
-  return at.toLocaleString([], { day: 'numeric', month: 'short', hour: '2-digit', minute: '2-digit', hour12: false });
+  const year = at.getFullYear() === new Date(now_ms).getFullYear() ? undefined : 'numeric';
+  return at.toLocaleString([], { year, day: 'numeric', month: 'short', hour: '2-digit', minute: '2-digit', hour12: false });
 }
 
 export function participantCount(count: number): string {

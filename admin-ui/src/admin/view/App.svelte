@@ -6,6 +6,8 @@
   import { connection } from '../connection.svelte';
   import Login from './Login.svelte';
   import NodePage from './NodePage.svelte';
+  import Files from './Files.svelte';
+  import StoredMeetings from './StoredMeetings.svelte';
   import Recordings from './Recordings.svelte';
   import Reports from './Reports.svelte';
   import RoomList from './RoomList.svelte';
@@ -27,6 +29,8 @@
     ['Rooms', { view: 'rooms' }, 'r'],
     ['Recordings', { view: 'recordings' }, 'e'],
     ['Past meetings', { view: 'reports' }, 'p'],
+    ['Stored meetings', { view: 'meetings' }, 'm'],
+    ['Files', { view: 'files' }, 'f'],
     ['Scaling', { view: 'scaling' }, 's'],
     ['Timeline', { view: 'timeline' }, 'l'],
   ];
@@ -115,6 +119,10 @@
         <Recordings />
       {:else if route.view === 'reports'}
         <Reports />
+      {:else if route.view === 'meetings'}
+        <StoredMeetings />
+      {:else if route.view === 'files'}
+        <Files />
       {:else if route.view === 'scaling'}
         <Scaling />
       {:else}

@@ -3,11 +3,18 @@
   import { duration } from '../../meet/core/format';
   import { moment } from '../core/text';
   import { connection } from '../connection.svelte';
+  import { Operation } from '../operation.svelte';
+  import { PagedList } from '../paged-list.svelte';
+  import DeleteButton from './DeleteButton.svelte';
+  import PagedTable from './PagedTable.svelte';
+  import PageHeader from './PageHeader.svelte';
+  import CallQuality from './CallQuality.svelte';
   import Scroll from './Scroll.svelte';
 
   interface Report {
     sid: string;
     room: string;
+    title?: string | null;
     started_ms: number;
     ended_ms: number;
     people: number;
@@ -23,24 +30,25 @@
     quality_ms: Record<string, number>;
   }
 
-  const REFRESH_MS = 10_000;
-  let reports = $state<Report[] | undefined>();
+  const list = new PagedList<Report>('reports', 10_000);
+  const operation = new Operation();
   let selected = $state<Report | undefined>();
   let participants = $state<Participant[]>([]);
+  let plotted = $state<Participant | undefined>();
 
-  async function refresh(): Promise<void> {
+  async function select(report: Report): Promise<void> {
+    [selected, participants, plotted, operation.message] = [report, [], undefined, ''];
     try {
-      reports = ((await connection.get('/reports')) as { reports: Report[] }).reports;
-    } catch {
-      // The node does not respond; the next request may use another one.
+      const details = (await connection.get(`/reports/${report.sid}`)) as { participants: Participant[] };
+      if (selected?.sid === report.sid) participants = details.participants;
+    } catch (error) {
+      operation.message = `The report cannot be read: ${error instanceof Error ? error.message : error}`;
     }
   }
 
-  async function select(report: Report): Promise<void> {
-    participants = [];
-    selected = report;
-    const details = (await connection.get(`/reports/${report.sid}`)) as { participants: Participant[] };
-    if (selected === report) participants = details.participants;
+  function afterDeletion(): Promise<void> {
+    selected = undefined;
+    return list.refresh();
   }
 
   const activeTime = (participant: Participant, source: string): string => (participant.tracks[source] ? duration(participant.tracks[source].on_ms) : '–');
@@ -50,37 +58,24 @@
     const good = (participant.quality_ms['excellent'] ?? 0) + (participant.quality_ms['good'] ?? 0);
     return all > 0 ? `${Math.round((100 * good) / all)} %` : '–';
   }
-
-  $effect(() => {
-    void refresh();
-    const timer = setInterval(() => void refresh(), REFRESH_MS);
-    return () => clearInterval(timer);
-  });
 </script>
 
 <section class="panel">
-  <header class="head"><h1>Past meetings</h1></header>
-  {#if reports?.length}
-    <Scroll label="Past meetings" short={selected !== undefined}>
-      <table>
-        <thead><tr><th>Room</th><th>Started</th><th class="number">Duration</th><th class="number">Participants</th></tr></thead>
-        <tbody>
-          {#each reports as report (report.sid)}
-            <tr title={report.sid}>
-              <td><button class="plain" aria-pressed={selected?.sid === report.sid} onclick={() => void select(report)}>{report.room}</button></td>
-              <td>{moment(report.started_ms)}</td>
-              <td class="number">{duration(report.ended_ms - report.started_ms)}</td>
-              <td class="number">{report.people}</td>
-            </tr>
-          {/each}
-        </tbody>
-      </table>
-    </Scroll>
-  {:else if reports}
-    <p class="soft">No past meetings.</p>
-  {:else}
-    <p class="soft">Loading…</p>
-  {/if}
+  <PageHeader name="Past meetings" message={operation.message} />
+  <PagedTable {list} name="Past meetings" search="Title or room" person="Identity or whole name" empty="No past meetings." short={selected !== undefined}>
+    <thead><tr><th>Room</th><th>Started</th><th class="number">Duration</th><th class="number">Participants</th><th class="acts"><span class="visually-hidden">Actions</span></th></tr></thead>
+    <tbody>
+      {#each list.items ?? [] as report (report.sid)}
+        <tr title={report.sid}>
+          <td><button class="plain" aria-pressed={selected?.sid === report.sid} onclick={() => void select(report)}>{report.room}</button> <small>{report.title}</small></td>
+          <td>{moment(report.started_ms)}</td>
+          <td class="number">{duration(report.ended_ms - report.started_ms)}</td>
+          <td class="number">{report.people}</td>
+          <td class="acts"><DeleteButton what={`the report of ${report.room}`} text="This permanently deletes the attendance from every node. Recordings stay." path={`/reports/${report.sid}`} {operation} after={afterDeletion} /></td>
+        </tr>
+      {/each}
+    </tbody>
+  </PagedTable>
 </section>
 
 {#if selected}
@@ -97,7 +92,7 @@
         <tbody>
           {#each participants as participant (participant.identity)}
             <tr title={participant.identity}>
-              <td>{participant.name || participant.identity}</td>
+              <td><button class="plain" aria-pressed={plotted === participant} onclick={() => (plotted = participant)}>{participant.name || participant.identity}</button></td>
               <td>{moment(participant.joined_ms)}</td>
               <td class="number">{participant.sessions}</td>
               <td class="number">{duration(participant.present_ms)}</td>
@@ -112,4 +107,5 @@
       </table>
     </Scroll>
   </section>
+  {#if plotted}{#key plotted}<CallQuality sid={selected.sid} identity={plotted.identity} name={plotted.name || plotted.identity} />{/key}{/if}
 {/if}

@@ -1,0 +1,36 @@
+// The connection of a participant of a past meeting, as series and text. Pure.
+
+export type Measure = 'loss_up_percent' | 'loss_down_percent' | 'round_trip_ms' | 'up_kbps' | 'down_kbps';
+export type Sample = { at_ms: number; length_ms: number } & Record<Measure, number | null>;
+
+export interface CallEvent {
+  at_ms: number;
+  kind: string;
+  detail: string;
+}
+
+export interface CallQuality {
+  clients: string[];
+  samples: Sample[];
+  events: CallEvent[];
+}
+
+/** Times in seconds, and the values of each measure. A time without samples interrupts the lines. */
+export function series(samples: Sample[], measures: Measure[]): [number[], ...(number | null)[][]] {
+  const points = samples.flatMap((sample, index): [number, Sample | undefined][] => {
+    const end_ms = sample.at_ms + sample.length_ms;
+    const next_ms = samples[index + 1]?.at_ms ?? Infinity;
+    return next_ms - end_ms < sample.length_ms ? [[sample.at_ms, sample]] : [[sample.at_ms, sample], [end_ms, sample], [end_ms + 1, undefined]];
+  });
+  return [points.map(([at_ms]) => at_ms / 1000), ...measures.map((measure) => points.map(([, sample]) => sample?.[measure] ?? null))];
+}
+
+export function describeCallEvent({ kind, detail }: CallEvent): string {
+  const texts: Record<string, string> = {
+    joined: `Joined on node ${detail}`,
+    moved: `Moved to node ${detail}`,
+    resumed: 'Resumed after an interruption',
+    transport: `Media over ${detail.toUpperCase()}`,
+  };
+  return texts[kind] ?? kind;
+}

@@ -1,0 +1,21 @@
+// The filter of a list of stored things, as a query of the admin API. Pure.
+
+export interface ListFilter {
+  search: string;
+  identity: string;
+  /** First and last day as YYYY-MM-DD, in the browser's time zone; empty = any. */
+  from: string;
+  until: string;
+}
+
+const PAGE = 50;
+
+export function queryOf({ search, identity, from, until }: ListFilter, after: string): string {
+  const fields = { limit: String(PAGE), search: search.trim(), identity: identity.trim(), since_ms: midnight(from, 0), before_ms: midnight(until, 1), after };
+  return String(new URLSearchParams(Object.entries(fields).filter(([, value]) => value)));
+}
+
+function midnight(day: string, daysLater: number): string {
+  const at = new Date(`${day}T00:00`);
+  return Number.isNaN(at.getTime()) ? '' : String(at.setDate(at.getDate() + daysLater));
+}

@@ -1,0 +1,38 @@
+// One page of a list of the admin API, with its filter.
+import { untrack } from 'svelte';
+import { connection } from './connection.svelte';
+import { queryOf, type ListFilter } from './core/list-filter';
+
+export class PagedList<Item> {
+  items = $state<Item[] | undefined>();
+  error = $state('');
+  filter = $state<ListFilter>({ search: '', identity: '', from: '', until: '' });
+  /** `after` of each page that was opened since the first one. */
+  pages = $state<string[]>([]);
+  next = $state<string | undefined>();
+  readonly isFiltered = $derived(Object.values(this.filter).some(Boolean));
+  private readonly query = $derived(queryOf(this.filter, this.pages.at(-1) ?? ''));
+  private readonly name: string;
+
+  /** Keeps the page up to date for as long as the calling component exists. */
+  constructor(name: string, refresh_ms: number) {
+    this.name = name;
+    $effect(() => {
+      const query = this.query;
+      untrack(() => void this.load(query));
+      const timer = setInterval(() => void this.refresh(), refresh_ms);
+      return () => clearInterval(timer);
+    });
+  }
+
+  readonly refresh = (): Promise<void> => this.load(this.query);
+
+  private async load(query: string): Promise<void> {
+    try {
+      const page = (await connection.get(`/${this.name}?${query}`)) as Record<string, unknown>;
+      if (query === this.query) [this.items, this.next, this.error] = [page[this.name] as Item[], (page['next'] as string | null) ?? undefined, ''];
+    } catch (error) {
+      if (query === this.query) this.error = `The list is not up to date: ${error instanceof Error ? error.message : error}`;
+    }
+  }
+}

@@ -1,0 +1,17 @@
+<!-- Deletes one stored thing after a confirmation. Viewers see nothing. -->
+<script lang="ts">
+  import Confirm from '../../shared/controls/Confirm.svelte';
+  import { connection } from '../connection.svelte';
+  import type { Operation } from '../operation.svelte';
+
+  let { what, text, path, operation, after }: { what: string; text: string; path: string; operation: Operation; after: () => Promise<void> } = $props();
+  let isAsking = $state(false);
+
+  function act(): void {
+    isAsking = false;
+    void operation.run(`Delete ${what}`, () => connection.post(`${path}/delete`), after);
+  }
+</script>
+
+{#if connection.identity?.role === 'operator'}<button class="plain" onclick={() => (isAsking = true)}>Delete</button>{/if}
+{#if isAsking}<Confirm title={`Delete ${what}?`} {text} verb="Delete" close={() => (isAsking = false)} {act} />{/if}
