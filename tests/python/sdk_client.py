@@ -46,11 +46,11 @@ class SdkClient:
         publishing = self.room.local_participant.publish_track(track, rtc.TrackPublishOptions(**options))
         return (await asyncio.wait_for(publishing, COMMAND_S)).sid
 
-    async def publish_audio(self, name: str = "microphone", amplitude: int = 9_000, hz: int = TONE_HZ) -> str:
+    async def publish_audio(self, name: str = "microphone", amplitude: int = 9_000, hz: int = TONE_HZ, **options) -> str:
         """Publishes a steady tone as the track `microphone`; returns its sid."""
         source = rtc.AudioSource(SAMPLE_RATE, 1)
         self.microphone = rtc.LocalAudioTrack.create_audio_track(name, source)
-        sid = await self.publish_track(self.microphone, source=rtc.TrackSource.SOURCE_MICROPHONE)
+        sid = await self.publish_track(self.microphone, source=rtc.TrackSource.SOURCE_MICROPHONE, **options)
         tone = (np.sin(2 * np.pi * hz * np.arange(FRAME_SAMPLES) / SAMPLE_RATE) * amplitude).astype(np.int16).tobytes()
 
         async def pump() -> None:
