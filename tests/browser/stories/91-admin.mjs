@@ -69,6 +69,8 @@ async function look(page, url, problems) {
     timeline: '/admin/timeline',
     recordings: '/admin/recordings',
     reports: '/admin/reports',
+    meetings: '/admin/meetings',
+    files: '/admin/files',
     scaling: '/admin/scaling',
   };
   for (const [width, height] of SIZES) {

@@ -34,12 +34,11 @@
       scales: { y: { range: (_, __, top) => [0, Math.max(top * 1.1, lowestTop)] } },
       axes: [{ ...axis, space: 80, size: 26, values: (_, ticks) => ticks.map((at) => clock(at * 1000)) }, { ...axis, size: 46, space: 30 }],
       series: [{}, ...lines.map((line) => ({ ...line, width: 2, points: { show: false } }))],
-      hooks: { draw: [markEvents] },
+      hooks: { draw: [markEvents], ready: [() => element.scrollIntoView({ block: 'nearest' })] },
     };
     const chart = new uPlot(options, series(call.samples, measures), element);
     const watch = new ResizeObserver(() => chart.setSize(size()));
     watch.observe(element);
-    element.scrollIntoView({ block: 'nearest' });
     return {
       destroy() {
         watch.disconnect();
