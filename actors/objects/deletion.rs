@@ -72,6 +72,14 @@ impl Objects {
         self.apply_everywhere(&[entry]).await
     }
 
+    /// Repeats the erasures from a report in the bucket, which a node may have written before it knew of them. The caller holds the lock.
+    pub(crate) async fn erase_in_bucket(&self, entry: &Entry) -> Result<(), Unavailable> {
+        if entry.erased.is_empty() || !entry.is_held_by(BUCKET) || self.storage.shared().is_none() {
+            return Ok(());
+        }
+        self.rewrite_report(&entry.id, None).await.inspect_err(|_| self.catalog().set_unchecked(&entry.id))
+    }
+
     /// The nodes that may keep a copy of these objects for now, because they are not running or have an older version.
     pub fn unreachable_holders(&self, entries: &[Entry]) -> BTreeSet<String> {
         let nodes = self.nodes();

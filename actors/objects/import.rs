@@ -150,6 +150,9 @@ impl Objects {
         if !entry.kind().is_report() && entry.bytes() != file.bytes {
             return Ok(None);
         }
+        if !entry.erased.is_empty() && entry.bytes() != file.bytes {
+            self.catalog().set_unchecked(id);
+        }
         match source {
             Source::Disk if entry.is_held_by(self.name()) => {}
             Source::Disk => {

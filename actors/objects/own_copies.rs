@@ -53,6 +53,9 @@ impl Objects {
                 let (id, _lock) = (id.as_ref(), self.lock(id.as_ref()).await);
                 let Some(before) = self.entry(id) else { continue };
                 result = result.and(self.check(before.clone(), depth).await);
+                if depth == Depth::Length {
+                    result = result.and(self.erase_in_bucket(&before).await);
+                }
                 changed.extend((self.entry(id) != Some(before)).then_some(id));
             }
             self.announce(&changed).await;

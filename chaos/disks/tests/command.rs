@@ -16,6 +16,14 @@ fn nothing_acknowledged_is_lost_and_nothing_deleted_returns() {
 }
 
 #[test]
+fn node_that_has_missed_an_erasure_does_not_leave_the_person_in_the_bucket() {
+    for seed in [2_063_645_169_u32, 3_513_557_854] {
+        let output = simulate(&format!("--from {seed} --seeds 1"));
+        assert!(output.contains(", 0 failed"), "{output}");
+    }
+}
+
+#[test]
 fn each_check_finds_its_deliberate_bug() {
     for (bug, verdict) in
         [("no-sync", "is lost"), ("forgotten-deletions", "has returned"), ("no-copies", "too few copies")]
