@@ -1,6 +1,7 @@
 //! Draining nodes, and clients whose host is lost or silent.
 
 use super::*;
+use crate::drain::controller::DRAIN_CHECK_INTERVAL;
 use crate::drain::{DrainPlan, DrainStage};
 use crate::relay::operator_call::{NodeAnswer, NodeCall, OperatorError};
 use starling_placement::MoveRefusal;
@@ -30,6 +31,7 @@ async fn stopping_signal_node_moves_its_clients_until_undrained() {
     let mut alice = cluster.join(entry, "room", "alice").await;
     let alice_sid = sid(&alice);
     assert_eq!(stage(&cluster, third, &node, NodeCall::Drain(STAYS)).await, DrainStage::Moving);
+    tokio::time::sleep(DRAIN_CHECK_INTERVAL).await;
     settle().await;
     assert_eq!(stage(&cluster, third, &node, NodeCall::Progress).await, DrainStage::Drained);
     expect_pong(&mut alice).await;
