@@ -204,7 +204,9 @@ export const admin = {
     samples: Array.from({ length: 60 }, (_, step) => ({
       at_ms: now + step * 5_000,
       length_ms: 5_000,
-      ...(step >= 20 && step < 24 ? { loss_up_percent: 30, up_kbps: 300, round_trip_ms: 240 } : { loss_up_percent: 0, up_kbps: 1_400, round_trip_ms: 35 }),
+      ...(step >= 20 && step < 24
+        ? { loss_up_percent: 30, up_kbps: 300, round_trip_ms: 240 }
+        : { loss_up_percent: 0, up_kbps: 1_400, round_trip_ms: 35 }),
       loss_down_percent: step % 2,
       down_kbps: 2_100,
     })),

@@ -20,9 +20,15 @@ export function series(samples: Sample[], measures: Measure[]): [number[], ...(n
   const points = samples.flatMap((sample, index): [number, Sample | undefined][] => {
     const end_ms = sample.at_ms + sample.length_ms;
     const next_ms = samples[index + 1]?.at_ms ?? Infinity;
-    return next_ms - end_ms < sample.length_ms ? [[sample.at_ms, sample]] : [[sample.at_ms, sample], [end_ms, sample], [end_ms + 1, undefined]];
+    return next_ms - end_ms < sample.length_ms
+      ? [[sample.at_ms, sample]]
+      : [
+          [sample.at_ms, sample],
+          [end_ms, sample],
+          [end_ms + 1, undefined],
+        ];
   });
-  return [points.map(([at_ms]) => at_ms / 1000), ...measures.map((measure) => points.map(([, sample]) => sample?.[measure] ?? null))];
+  return [points.map(([at_ms]) => at_ms / 1000), ...measures.map(measure => points.map(([, sample]) => sample?.[measure] ?? null))];
 }
 
 export function describeCallEvent({ kind, detail }: CallEvent): string {

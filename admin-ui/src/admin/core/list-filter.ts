@@ -11,7 +11,14 @@ export interface ListFilter {
 const PAGE = 50;
 
 export function queryOf({ search, identity, from, until }: ListFilter, after: string): string {
-  const fields = { limit: String(PAGE), search: search.trim(), identity: identity.trim(), since_ms: midnight(from, 0), before_ms: midnight(until, 1), after };
+  const fields = {
+    limit: String(PAGE),
+    search: search.trim(),
+    identity: identity.trim(),
+    since_ms: midnight(from, 0),
+    before_ms: midnight(until, 1),
+    after,
+  };
   return String(new URLSearchParams(Object.entries(fields).filter(([, value]) => value)));
 }
 

@@ -32,8 +32,11 @@
       padding: [8, 30, 0, 0],
       cursor: { y: false },
       scales: { y: { range: (_, __, top) => [0, Math.max(top * 1.1, lowestTop)] } },
-      axes: [{ ...axis, space: 80, size: 26, values: (_, ticks) => ticks.map((at) => clock(at * 1000)) }, { ...axis, size: 46, space: 30 }],
-      series: [{}, ...lines.map((line) => ({ ...line, width: 2, points: { show: false } }))],
+      axes: [
+        { ...axis, space: 80, size: 26, values: (_, ticks) => ticks.map(at => clock(at * 1000)) },
+        { ...axis, size: 46, space: 30 },
+      ],
+      series: [{}, ...lines.map(line => ({ ...line, width: 2, points: { show: false } }))],
       hooks: { draw: [markEvents], ready: [() => element.scrollIntoView({ block: 'nearest' })] },
     };
     const chart = new uPlot(options, series(call.samples, measures), element);
@@ -58,12 +61,20 @@
       <div class="charts">
         {#each CHARTS as [title, measures, lowestTop] (title)}
           <figure class="chart">
-            <figcaption>{title}{#if measures.length > 1}<span class="key">sent</span><span class="key wanted">received</span>{/if}</figcaption>
+            <figcaption>
+              {title}{#if measures.length > 1}
+                <span class="key">sent</span><span class="key wanted">received</span>
+              {/if}
+            </figcaption>
             <div use:draw={[call, measures, lowestTop]}></div>
           </figure>
         {/each}
       </div>
-      <ul>{#each call.events as event}<li><span class="soft">{clock(event.at_ms)}</span> {describeCallEvent(event)}</li>{/each}</ul>
+      <ul>
+        {#each call.events as event}
+          <li><span class="soft">{clock(event.at_ms)}</span> {describeCallEvent(event)}</li>
+        {/each}
+      </ul>
     {:else}
       <p class="soft">This connection was not measured: it was too short, had no media, or its node had an older version.</p>
     {/if}

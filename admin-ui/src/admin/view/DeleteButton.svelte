@@ -4,7 +4,8 @@
   import { connection } from '../connection.svelte';
   import type { Operation } from '../operation.svelte';
 
-  let { what, text, path, operation, after }: { what: string; text: string; path: string; operation: Operation; after: () => Promise<void> } = $props();
+  let { what, text, path, operation, after }: { what: string; text: string; path: string; operation: Operation; after: () => Promise<void> } =
+    $props();
   let isAsking = $state(false);
 
   function act(): void {
@@ -13,5 +14,9 @@
   }
 </script>
 
-{#if connection.identity?.role === 'operator'}<button class="plain" onclick={() => (isAsking = true)}>Delete</button>{/if}
-{#if isAsking}<Confirm title={`Delete ${what}?`} {text} verb="Delete" close={() => (isAsking = false)} {act} />{/if}
+{#if connection.identity?.role === 'operator'}
+  <button type="button" class="plain" onclick={() => (isAsking = true)}>Delete</button>
+{/if}
+{#if isAsking}
+  <Confirm title={`Delete ${what}?`} {text} verb="Delete" close={() => (isAsking = false)} {act} />
+{/if}

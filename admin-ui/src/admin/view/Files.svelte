@@ -8,14 +8,26 @@
   import PagedTable from './PagedTable.svelte';
   import PageHeader from './PageHeader.svelte';
 
-  const list = new PagedList<{ id: string; name: string; bytes: number; room: string; title: string | null; sender: string; uploaded_ms: number }>('files', 10_000);
+  const list = new PagedList<{ id: string; name: string; bytes: number; room: string; title: string | null; sender: string; uploaded_ms: number }>(
+    'files',
+    10_000,
+  );
   const operation = new Operation();
 </script>
 
 <section class="panel">
   <PageHeader name="Chat files" message={operation.message} />
   <PagedTable {list} name="Chat files" search="File name, title or room" person="Identity of the sender" empty="No chat files.">
-    <thead><tr><th>File</th><th>Room</th><th>Sender</th><th>Sent</th><th class="number">Size</th><th class="acts"><span class="visually-hidden">Actions</span></th></tr></thead>
+    <thead>
+      <tr>
+        <th>File</th>
+        <th>Room</th>
+        <th>Sender</th>
+        <th>Sent</th>
+        <th class="number">Size</th>
+        <th class="acts"><span class="visually-hidden">Actions</span></th>
+      </tr>
+    </thead>
     <tbody>
       {#each list.items ?? [] as file (file.id)}
         <tr title={file.id}>
@@ -24,7 +36,15 @@
           <td>{file.sender || '–'}</td>
           <td>{moment(file.uploaded_ms)}</td>
           <td class="number">{size(file.bytes)}</td>
-          <td class="acts"><DeleteButton what={file.name} text="This permanently deletes the file from every node." path={`/files/${file.id}`} {operation} after={list.refresh} /></td>
+          <td class="acts">
+            <DeleteButton
+              what={file.name}
+              text="This permanently deletes the file from every node."
+              path={`/files/${file.id}`}
+              {operation}
+              after={list.refresh}
+            />
+          </td>
         </tr>
       {/each}
     </tbody>

@@ -14,7 +14,15 @@
 <section class="panel">
   <PageHeader name="Stored meetings" message={operation.message} />
   <PagedTable {list} name="Stored meetings" search="Title, room or owner" empty="No stored meetings.">
-    <thead><tr><th>Room</th><th>Title</th><th>Owner</th><th>Created</th><th class="acts"><span class="visually-hidden">Actions</span></th></tr></thead>
+    <thead>
+      <tr>
+        <th>Room</th>
+        <th>Title</th>
+        <th>Owner</th>
+        <th>Created</th>
+        <th class="acts"><span class="visually-hidden">Actions</span></th>
+      </tr>
+    </thead>
     <tbody>
       {#each list.items ?? [] as meeting (meeting.room)}
         <tr>
@@ -23,8 +31,13 @@
           <td>{meeting.owner ?? '–'}</td>
           <td>{moment(meeting.created_ms)}</td>
           <td class="acts">
-            <DeleteButton what={`the meeting ${meeting.title ?? meeting.room}`} text="Its links stop working. Its reports and recordings stay."
-              path={`/meetings/${encodeURIComponent(meeting.room)}`} {operation} after={list.refresh} />
+            <DeleteButton
+              what={`the meeting ${meeting.title ?? meeting.room}`}
+              text="Its links stop working. Its reports and recordings stay."
+              path={`/meetings/${encodeURIComponent(meeting.room)}`}
+              {operation}
+              after={list.refresh}
+            />
           </td>
         </tr>
       {/each}
