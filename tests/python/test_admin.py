@@ -107,6 +107,8 @@ def test_random_requests_by_the_openapi_document_cause_no_server_error(say):
                         "not_a_server_error,response_schema_conformance",
                         "--exclude-path",
                         "/admin/api/v1/live",
+                        "--exclude-path",
+                        "/admin/api/v1/restore",  # Schemathesis cannot generate tar archives.
                         "--seed",
                         "1",
                         "--no-color",
