@@ -17,7 +17,7 @@ pub struct Entry {
     pub id: String,
     /// Path in a store.
     pub key: String,
-    /// What lists show.
+    /// The facts that lists show.
     pub about: Description,
     /// `None` for an egress without a file.
     pub content: Option<Content>,

@@ -15,7 +15,7 @@ use std::time::Duration;
 pub(crate) enum Depth {
     /// A claimed copy of the right length counts as good, unless it is known to have changed.
     Length,
-    /// It is read, unless that was done within this time.
+    /// The file is read, unless that was done within this time.
     Checksum(Duration),
 }
 

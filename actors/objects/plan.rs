@@ -21,9 +21,9 @@ pub(crate) type Measured = (u64, u32);
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Verdict {
     Absent,
-    /// It has the entry's content, with this checksum.
+    /// The file has the entry's content, with this checksum.
     Good(u32),
-    /// It is an undamaged version of a report, and has to be merged with the entry's.
+    /// The file is an undamaged version of a report, and has to be merged with the entry's.
     OtherVersion,
     Damaged,
 }
@@ -47,7 +47,7 @@ pub(crate) fn judge(entry: &Entry, me: &str, found: Option<Measured>) -> Verdict
 pub enum Shortage {
     /// No running node and no bucket has it.
     NoCopy,
-    /// It is on one node only, or not in the bucket yet.
+    /// The object is on one node only, or not in the bucket yet.
     OneCopy,
 }
 

@@ -172,7 +172,7 @@ pub struct SubscriptionSnapshot {
 pub struct LinkSample {
     /// Packets that were sent.
     pub packets: [u64; 2],
-    /// Those of them that were lost, even if a retransmission has arrived.
+    /// Packets that were lost, even if a retransmission has arrived.
     pub lost: [u64; 2],
     /// Bits per second.
     pub bps: [u64; 2],

@@ -1,4 +1,4 @@
-//! What a host has logged about one of its rooms, without I/O.
+//! A host's log of one of its rooms, without I/O.
 
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;

@@ -1,4 +1,4 @@
-//! What the nodes should have in common: enough copies of each object, and the same settings.
+//! Routes that show whether the nodes have enough copies of each object, and the same settings.
 
 use super::answer::{COMMON, answer};
 use super::authentication::Viewer;

@@ -36,7 +36,7 @@ struct Erasure {
     stored_meeting: bool,
     /// Ids of the recordings, chat files and reports that were deleted, or from which the person was removed.
     erased: Vec<String>,
-    /// What still exists or may exist, each with the reason.
+    /// The data that still exist or may exist, each with the reason.
     remaining: Vec<String>,
 }
 
