@@ -214,6 +214,7 @@ def test_operators_search_and_erase_also_from_a_node_that_is_away():
         first = admin(one, "recordings?limit=2")
         assert first["recordings"] + admin(two, f"recordings?after={first['next']}")["recordings"] == admin(one, "recordings")["recordings"]
         assert {get(one, f"/admin/api/v1/reports?{query}", admin_token())[0] for query in ("limit=0", "after=x", "since_ms=x")} == {400}
+        assert {get(one, f"/admin/api/v1/{it}?t=1", admin_token())[0] for it in ("reports", "recordings")} == {200}, "as in released versions"
         await_copies(one, 9)
         assert two.stop() == 0
         planned, erased = (run(one, "erase", "person", "ada-1815", *flags) for flags in (["--dry-run"], []))

@@ -14,8 +14,8 @@ use utoipa::IntoParams;
 pub(super) const PAGE_DEFAULT: usize = 100;
 const PAGE_MAX: usize = 1_000;
 
+// Unknown parameters are allowed: released versions of these routes accept any, and clients add some to avoid caches.
 #[derive(Debug, Deserialize, IntoParams)]
-#[serde(deny_unknown_fields)]
 #[into_params(parameter_in = Query)]
 pub(super) struct ObjectQuery {
     /// Only with this text in the title, room, id or name of a chat file, in any case
@@ -32,9 +32,6 @@ pub(super) struct ObjectQuery {
     after: Option<String>,
     /// Items on a page, at most 1000. By default 100, and all recordings
     limit: Option<usize>,
-    /// Has no effect; some clients add it to avoid caches
-    #[serde(rename = "_")]
-    _uncached: Option<String>,
 }
 
 /// A valid query.
