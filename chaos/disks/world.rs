@@ -181,14 +181,15 @@ impl World {
         if kind < 4 {
             self.stop(node);
         }
-        let before = self.stored().await;
+        let elsewhere = stored_entries(&[&self.disks[..node], &self.disks[node + 1..]].concat()).await;
+        let before = self.stored(node, elsewhere.clone()).await;
         match kind {
             0 | 1 => self.disks[node] = Disk::default(),
             2 => self.disks[node] = self.snapshots[node].snapshot(),
             3 => self.damage_database(node),
             _ => self.damage_object(node),
         }
-        let after = self.stored().await;
+        let after = self.stored(node, elsewhere).await;
         let was_evacuated = |it: &Promise| {
             is_drained && matches!(it, Promise::File(key) | Promise::Attended(key, _) if !self.damaged.contains(key))
         };
@@ -218,8 +219,9 @@ impl World {
         self.damaged.insert(key.into());
     }
 
-    async fn stored(&self) -> BTreeSet<Promise> {
-        let entries = stored_entries(&self.disks).await;
+    /// The requests of which a good copy exists. `entries` are those of all disks but the node's.
+    async fn stored(&self, node: usize, mut entries: Vec<Entry>) -> BTreeSet<Promise> {
+        entries.extend(stored_entries(&self.disks[node..=node]).await);
         self.requested
             .iter()
             .filter(|it| it.is_stored(&self.disks, &entries, self.damaged.contains(it.key())))
