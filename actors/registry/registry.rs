@@ -178,7 +178,10 @@ impl<T: Table> Registry<T> {
             let mut delivery = Delivery { exchange: &self.exchange, to: &to, is_acknowledged: false };
             delivery.is_acknowledged = self.send_all(&to, entries).await;
         };
-        join_all(other_nodes(&*self.cluster).into_iter().map(send)).await;
+        let others = other_nodes(&*self.cluster);
+        // A node that is missing only for a moment may be back before the next sync looks at the view.
+        self.exchange().synced.retain(|member| others.contains(member));
+        join_all(others.into_iter().map(send)).await;
     }
 
     /// Answers the call of another node.

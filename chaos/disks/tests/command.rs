@@ -15,12 +15,21 @@ fn nothing_acknowledged_is_lost_and_nothing_deleted_returns() {
     assert!(output.starts_with("12 seeds from 0, 0 failed"), "{output}");
 }
 
-#[test]
-fn node_that_has_missed_an_erasure_does_not_leave_the_person_in_the_bucket() {
-    for seed in [2_063_645_169_u32, 3_513_557_854] {
+fn assert_passes(seeds: [u32; 2]) {
+    for seed in seeds {
         let output = simulate(&format!("--from {seed} --seeds 1"));
         assert!(output.contains(", 0 failed"), "{output}");
     }
+}
+
+#[test]
+fn node_that_has_missed_an_erasure_does_not_leave_the_person_in_the_bucket() {
+    assert_passes([2_063_645_169, 3_513_557_854]);
+}
+
+#[test]
+fn node_that_leaves_the_view_for_a_moment_gets_the_changes_of_that_moment() {
+    assert_passes([2_156_115_428, 2_156_115_582]);
 }
 
 #[test]
