@@ -11,6 +11,7 @@ use starling_runtime::calls::Unavailable;
 use starling_runtime::node_calls::{call_living_node, other_nodes};
 use starling_storage::{ObjectError, Store, failure};
 use std::collections::BTreeSet;
+use std::sync::Arc;
 
 const PARALLEL_DELETES: usize = 16;
 /// Entries that another node applies to its disk within the time of a call.
@@ -78,6 +79,22 @@ impl Objects {
             return Ok(());
         }
         self.rewrite_report(&entry.id, None).await.inspect_err(|_| self.catalog().set_unchecked(&entry.id))
+    }
+
+    /// Repeats deletions from the bucket, to which this node may have written before it knew of them.
+    pub(crate) async fn repeat_deletions(&self, ids: &[Arc<str>], since_ms: i64) {
+        if self.storage.shared().is_none() {
+            return;
+        }
+        let deleted: Vec<Entry> =
+            ids.iter().filter_map(|id| self.entry(id)).filter(|it| it.deleted_ms > since_ms).collect();
+        let repeat = |entry: Entry| async move {
+            let _lock = self.lock(&entry.id).await;
+            self.remove_from_bucket(&entry).await
+        };
+        if stream::iter(deleted.clone()).map(Ok).try_for_each_concurrent(PARALLEL_DELETES, repeat).await.is_err() {
+            deleted.iter().for_each(|entry| self.catalog().set_unchecked(&entry.id));
+        }
     }
 
     /// The nodes that may keep a copy of these objects for now, because they are not running or have an older version.

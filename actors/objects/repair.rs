@@ -41,6 +41,9 @@ impl CopyStatus {
     }
 }
 
+/// Age up to which a starting node repeats deletions from the bucket.
+const REPEATED_DELETION_MS: i64 = 3_600_000;
+
 impl Objects {
     /// Keeps the catalog and the copies up to date, and never returns.
     pub fn run(&self, running_rooms: RunningRooms) -> BoxFuture<'_, ()> {
@@ -74,6 +77,7 @@ impl Objects {
 
     /// Checks the entries that have changed. At a node's start, that is all of them.
     async fn keep_checked(&self) {
+        let mut deleted_since_ms = now_ms() - REPEATED_DELETION_MS;
         loop {
             let changed = Vec::from_iter(self.catalog().take_unchecked());
             // A failure is logged, and the scrub tries again.
@@ -81,6 +85,7 @@ impl Objects {
             if !changed.is_empty() {
                 self.needs_copies.notify_one();
             }
+            self.repeat_deletions(&changed, std::mem::take(&mut deleted_since_ms)).await;
             sleep(self.round()).await;
         }
     }

@@ -15,7 +15,7 @@ fn nothing_acknowledged_is_lost_and_nothing_deleted_returns() {
     assert!(output.starts_with("12 seeds from 0, 0 failed"), "{output}");
 }
 
-fn assert_passes(seeds: [u32; 2]) {
+fn assert_passes<const N: usize>(seeds: [u32; N]) {
     for seed in seeds {
         let output = simulate(&format!("--from {seed} --seeds 1"));
         assert!(output.contains(", 0 failed"), "{output}");
@@ -30,6 +30,11 @@ fn node_that_has_missed_an_erasure_does_not_leave_the_person_in_the_bucket() {
 #[test]
 fn node_that_leaves_the_view_for_a_moment_gets_the_changes_of_that_moment() {
     assert_passes([2_156_115_428, 2_156_115_582]);
+}
+
+#[test]
+fn node_that_has_missed_a_deletion_does_not_leave_the_object_in_the_bucket() {
+    assert_passes([3_835_481_146]);
 }
 
 #[test]
