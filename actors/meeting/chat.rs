@@ -3,8 +3,9 @@
 
 mod deletion;
 
+use crate::Meeting;
 use crate::records::Records;
-use crate::request::{Caller, MeetingError};
+use crate::request::{Caller, MeetingError, read};
 use crate::text_stream::{FinishedStream, TEXT_BYTES_MAX, TextStreams};
 use serde::{Deserialize, Serialize};
 use starling_protocol::livekit as lk;
@@ -97,6 +98,18 @@ pub(crate) fn perform(
         stored.filter(|stored| stored.is_for(&caller.identity)).map(|stored| stored.message).collect();
     // Pages compare the time with their own clock.
     Ok(serde_json::json!({ "now": now_ms, "messages": messages }))
+}
+
+impl Meeting {
+    /// Answers whether the room has received a message of the caller. That of a hidden participant has no author.
+    pub(crate) fn chat_receipt(&self, caller: &Caller, body: &[u8]) -> Result<serde_json::Value, MeetingError> {
+        let Message { id, .. } = read(body)?;
+        let is_known = |author: &str| {
+            let named = Message { id: id.clone(), identity: author.into(), ..Message::default() };
+            key_of(&self.records, &named).is_some() || self.is_message_deleted(&id, author)
+        };
+        Ok(serde_json::json!({ "received": is_known(&caller.identity) || is_known("") }))
+    }
 }
 
 /// Chat of one meeting. The messages are in the records.

@@ -172,6 +172,7 @@ impl Meeting {
         }
         let (feature, method) = path.split_once('/').unwrap_or((path, ""));
         match feature {
+            "chat" if method == "receipt" => self.chat_receipt(caller, body),
             "chat" if method == "delete" => self.delete_message(caller, body, now_ms),
             "locks" => self.perform_locks(caller, method, body, now_ms),
             "chat" => chat::perform(&self.records, caller, method, now_ms),

@@ -1,9 +1,11 @@
 // Chat messages on LiveKit's data channel, and those that the room's host has kept.
 import { type Room, RoomEvent } from 'livekit-client';
+import { ChatOutbox } from './chat-outbox';
 import { type ChatMessage, fileAttributes, fileOf, fileText, type Recipient } from './core/chat';
 import { isHost } from './person';
-import type { SharedState } from './shared-state';
+import type { RoomSharedState } from './shared-state';
 import { t } from './text';
+import { ApiError } from './twirp';
 
 /** The topic of chat messages in LiveKit's own user interfaces. */
 const TOPIC = 'lk.chat';
@@ -52,12 +54,15 @@ type DataPacket = Parameters<Room['engine']['sendDataPacket']>[0];
 export class ChatChannel {
   /** Headers of streams whose text has not arrived, by stream id. */
   private readonly headers = new Map<string, Header>();
+  private readonly outbox: ChatOutbox;
+  private hasHistory = false;
 
   constructor(
     private readonly room: Room,
-    private readonly shared: SharedState,
+    private readonly shared: RoomSharedState,
     private readonly listener: ChatListener,
   ) {
+    this.outbox = new ChatOutbox(room);
     room.on(RoomEvent.SignalConnected, () => room.engine.off('dataPacketReceived', this.observe).on('dataPacketReceived', this.observe));
     room.registerTextStreamHandler(TOPIC, (reader, { identity }) => {
       const { id, attributes } = reader.info;
@@ -69,8 +74,21 @@ export class ChatChannel {
     });
   }
 
-  /** Resolves when the message has been sent to the server. A repetition has the same id, so that others see it once. */
-  async send({ id, text, to, replyTo, file }: ChatMessage): Promise<void> {
+  /** Resolves when the room has the message. */
+  send(message: ChatMessage): Promise<void> {
+    const channel = this.shared.channel();
+    const isReceived = async (): Promise<boolean> => {
+      try {
+        return (await channel.request<{ received: boolean }>('chat/receipt', { id: message.id })).received;
+      } catch (error) {
+        // Older hosts and other LiveKit servers give no receipts.
+        return !this.hasHistory || (error instanceof ApiError && error.message.includes('chat/receipt'));
+      }
+    };
+    return this.outbox.add({ send: () => this.write(message), isReceived });
+  }
+
+  private async write({ id, text, to, replyTo, file }: ChatMessage): Promise<void> {
     const writer = await this.room.localParticipant.streamText({
       topic: TOPIC,
       streamId: id,
@@ -88,6 +106,7 @@ export class ChatChannel {
     const { name: room } = this.room;
     try {
       const { now, messages } = await this.shared.request<History>('chat/history', {});
+      this.hasHistory = true;
       if (this.room.name !== room) return;
       const names = new Map(messages.map(({ identity, name }) => [identity, name]));
       // The clocks of server and browser differ.

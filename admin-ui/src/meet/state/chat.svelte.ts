@@ -73,6 +73,8 @@ export class Chat {
       this.apply({ type: 'state', id, state: 'sent' });
     } catch (error) {
       if (file) this.context.notices.problem(t('fileNotSent', { file: file.name, reason: error instanceof Error ? error.message : t('serverSlow') }));
+      // The chat of the former room is no longer shown.
+      if (!file && !this.context.isCurrent()) this.context.notices.problem(`${t('notSent')} ${isolate(quotation(message.text))}`);
       this.apply({ type: 'state', id, state: 'failed' });
     }
   }
