@@ -159,6 +159,10 @@ fn open(bucket: &Bucket, client: DestinationClient) -> object_store::Result<(Sto
 fn options(bucket: &Bucket, content_type: &'static str) -> PutMultipartOptions {
     let mut options = PutMultipartOptions::default();
     options.attributes.insert(Attribute::ContentType, content_type.into());
+    // Playlists and the latest image are replaced, and Google would serve an old version for an hour.
+    if matches!(content_type, "application/x-mpegurl" | "image/jpeg") {
+        options.attributes.insert(Attribute::CacheControl, "no-cache".into());
+    }
     if let Service::S3(s3) = bucket.service() {
         let disposition = if s3.content_disposition.is_empty() { "inline" } else { &s3.content_disposition };
         options.attributes.insert(Attribute::ContentDisposition, disposition.to_owned().into());

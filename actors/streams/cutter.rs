@@ -19,6 +19,10 @@ const COPY: &str = "-map 0:v -map 0:a -c copy -bsf:v filter_units=remove_types=6
 const PARTS: &str = "-movflags empty_moov+default_base_moof+frag_keyframe+skip_trailer -frag_duration 490000 -f mp4";
 /// Longest time in which ffmpeg takes a tag, or makes an image.
 const TIMEOUT: Duration = Duration::from_secs(10);
+/// Time of the first image. At the start of a stream, the videos still wait for their key frames and decoders.
+const FIRST_IMAGE_MS: u32 = 2_000;
+/// Pictures that are decoded for one image. If its key frame is further back, the next key frame becomes the image.
+const DECODED_MAX: usize = 300;
 const TOO_SLOW: &str = "this node is too slow for the stream";
 
 /// A stream from its next key frame on. Each method returns when the stream ends, or with the reason of a failure.
@@ -62,7 +66,7 @@ impl Cutter {
         splitter.finish().map_or(Ok(()), take)
     }
 
-    /// Makes a JPEG of the first key frame in each interval. A side of 0 follows from the other one.
+    /// Makes a JPEG in each interval. A side of 0 follows from the other one.
     ///
     /// # Errors
     /// If ffmpeg fails or lags, and the error of `take`.
@@ -76,20 +80,38 @@ impl Cutter {
             (0, 0) => "iw:ih".to_owned(),
             (0, height) => format!("-1:{height}"),
             (width, 0) => format!("{width}:-1"),
-            (width, height) => format!("{width}:{height}"),
+            (width, height) => format!(
+                "{width}:{height}:force_original_aspect_ratio=decrease,format=yuvj444p,pad={width}:{height}:-1:-1"
+            ),
         };
-        let arguments = format!("-an -frames:v 1 -vf scale={scale} -threads 1 -c:v mjpeg -q:v 3 -f image2pipe");
-        let mut last_interval = None;
+        let (mut due_ms, mut pictures) = (FIRST_IMAGE_MS, Vec::new());
         while let Some(tag) = next(&mut self.receiver).await? {
-            // The half of a second keeps a rounded time in its interval.
-            let interval = Some(tag.at_ms().saturating_add(500) / interval_ms.max(1));
-            if tag.is_key_frame() && interval != last_interval {
-                last_interval = interval;
-                let file = self.tags.writer().write(&tag);
-                take(timeout(TIMEOUT, convert(&arguments, file)).await.map_err(|_| TOO_SLOW)??)?;
+            if tag.is_key_frame() {
+                pictures.clear();
+            } else if !tag.is_picture() || !(1..DECODED_MAX).contains(&pictures.len()) {
+                continue;
+            }
+            // Times are rounded, and a key frame is the cheapest image.
+            let late_ms = tag.at_ms().saturating_add(2).checked_sub(due_ms);
+            pictures.push(tag);
+            if let Some(late_ms) = late_ms {
+                due_ms = due_ms.saturating_add((late_ms + 1).next_multiple_of(interval_ms.max(1)));
+                take(self.image_of_last(&pictures, &scale).await?)?;
             }
         }
+        if due_ms == FIRST_IMAGE_MS && !pictures.is_empty() {
+            take(self.image_of_last(&pictures, &scale).await?)?;
+        }
         Ok(())
+    }
+
+    async fn image_of_last(&self, pictures: &[Tag], scale: &str) -> Result<Vec<u8>, String> {
+        let (mut writer, last) = (self.tags.writer(), pictures.len() - 1);
+        let file = pictures.iter().map(|tag| writer.write(tag)).collect::<Vec<_>>().concat();
+        let arguments = format!(
+            "-an -frames:v 1 -vf trim=start_frame={last},scale={scale} -threads 1 -c:v mjpeg -q:v 3 -f image2pipe"
+        );
+        timeout(TIMEOUT, convert(&arguments, file)).await.map_err(|_| TOO_SLOW)?
     }
 
     async fn copy(mut self, format: &str, mut take: impl FnMut(&[u8]) -> Result<(), String>) -> Result<(), String> {

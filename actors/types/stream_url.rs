@@ -66,6 +66,7 @@ impl StreamUrl {
         if text.len() > URL_BYTES_MAX {
             return Err("it has more than 2,048 bytes");
         }
+        let (given, text) = (text, without_live_flag(text));
         if text.contains(|letter: char| letter.is_whitespace() || letter.is_control()) {
             return Err("it contains white space");
         }
@@ -89,7 +90,7 @@ impl StreamUrl {
             Host::Ipv6(address) => address.to_string(),
             host => host.to_string(),
         };
-        Ok(Self { text: text.to_owned(), host, port, target })
+        Ok(Self { text: given.to_owned(), host, port, target })
     }
 }
 
@@ -107,6 +108,11 @@ impl fmt::Debug for StreamUrl {
     }
 }
 
+/// LiveKit accepts this option of librtmp after an RTMP URL. Every stream here is live.
+fn without_live_flag(url: &str) -> &str {
+    url.strip_suffix(" live=1").filter(|_| url.starts_with("rtmp")).unwrap_or(url)
+}
+
 /// Scheme and server, and the rest.
 fn split_server(url: &str) -> (&str, &str) {
     let start = url.find("://").map_or(0, |at| at + 3);
@@ -115,6 +121,8 @@ fn split_server(url: &str) -> (&str, &str) {
 
 fn rtmp_target(server: &str, rest: &str, has_tls: bool) -> Result<Target, &'static str> {
     let path = rest.split('?').next().and_then(|path| path.strip_prefix('/')).unwrap_or_default();
+    // In YouTube's backup address, the query belongs to the application.
+    let path = if path.contains('/') || path.is_empty() { path } else { &rest[1..] };
     let parts = path.rsplit_once('/').filter(|(application, key)| !application.is_empty() && !key.is_empty());
     let (application, _) = parts.ok_or("expected rtmp://SERVER/APPLICATION/KEY")?;
     let (server_url, key) = (format!("{server}/{application}"), rest[application.len() + 2..].to_owned());
@@ -149,6 +157,7 @@ fn srt_target(rest: &str) -> Result<Target, &'static str> {
 /// A URL without its key, also an invalid one. All that follows the first folder counts as the key.
 #[must_use]
 pub fn hide_key(url: &str) -> String {
+    let url = without_live_flag(url);
     let (server, rest) = split_server(url);
     let (shown, key) = match server.split_once("://") {
         Some((scheme @ ("rtmp" | "rtmps" | "srt"), server)) => {
@@ -190,6 +199,8 @@ mod tests {
     fn urls_of_the_platforms_are_understood() {
         assert_eq!(parts("rtmp://a.rtmp.youtube.com/live2/ab-cd"), "a.rtmp.youtube.com 1935 false live2 ab-cd");
         assert_eq!(parts("rtmps://[::1]:8/rtmp/x/FB-1?s_bl=1&a=b/c#"), "::1 8 true rtmp/x FB-1?s_bl=1&a=b/c#");
+        assert_eq!(parts("rtmp://h/live2?backup=1/ab-cd"), "h 1935 false live2?backup=1 ab-cd");
+        assert_eq!(parts("rtmp://h/app/key live=1"), "h 1935 false app key");
         assert_eq!(parts("mux://key"), "global-live.mux.com 443 true app key");
         let srt = r##"h 9 [("-srt_streamid", "#!::r=a+b/c"), ("-latency", "200000")]"##;
         assert_eq!(parts("srt://h:9?streamid=#!::r=a+b%2Fc&mode=caller&latency=200"), srt);

@@ -50,10 +50,16 @@ impl Tag {
         !matches!(self.0[0], AUDIO | VIDEO) || self.0[TAG_HEADER_BYTES + 1] == 0
     }
 
+    /// Whether it is a picture.
+    #[must_use]
+    pub fn is_picture(&self) -> bool {
+        self.0[0] == VIDEO && self.0[TAG_HEADER_BYTES + 1] == 1
+    }
+
     /// Whether it is a picture with which decoding can start.
     #[must_use]
     pub fn is_key_frame(&self) -> bool {
-        self.0[0] == VIDEO && self.0[TAG_HEADER_BYTES] >> 4 == 1 && self.0[TAG_HEADER_BYTES + 1] == 1
+        self.is_picture() && self.0[TAG_HEADER_BYTES] >> 4 == 1
     }
 
     fn append(&self, at_ms: u32, out: &mut Vec<u8>) {

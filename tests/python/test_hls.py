@@ -210,6 +210,24 @@ async def test_segments_and_images_reach_a_bucket_that_was_away_and_no_secret_is
         assert manifest["playlists"][0]["location"] == result.playlist_location and info.manifest_location.endswith(f"a/{info.egress_id}.json")
 
 
+async def test_images_show_the_camera_undistorted_and_between_key_frames(room_name, tmp_path):
+    with minio() as store, Node(ROOMY) as node:
+        async with participants(node, room_name, True, "ada") as (ada,), egress_api(node) as egress:
+            await ada.publish_video()
+            square = {"capture_interval": 1, "width": 101, "height": 101, "filename_prefix": "i", "s3": target(store)}
+            request = composite(room_name, image_outputs=[square], segment_outputs=[{"playlist_name": "all.m3u8", "s3": target(store)}])
+            request.advanced.key_frame_interval = 4
+            begun = await egress.start_room_composite_egress(request)
+            await status(egress, begun, segments_at_least(2))
+            assert (await stop(egress, begun)).image_results[0].image_count >= 6
+        copy_of(store, "", tmp_path)
+        grey = subprocess.check_output(["ffmpeg", "-v", "error", "-i", tmp_path / "i_00000.jpeg", "-pix_fmt", "gray", "-f", "rawvideo", "-"])
+        # The camera's picture is bright at its right edge.
+        assert len(grey) == 101 * 101 and grey[5 * 101 + 97] < 30 and grey[40 * 101 + 97] > 150
+        text = (tmp_path / "all.m3u8").read_text()
+        assert text.count("#EXT-X-PROGRAM-DATE-TIME:") == len(uris(text))
+
+
 async def test_start_egress_serves_hls_although_its_stream_url_fails(room_name):
     with Node(ROOMY) as node:
         call(node, "CreateRoom", room_name, name=room_name)

@@ -162,7 +162,7 @@ async def test_segments_and_images_are_whole_or_name_their_gap(fault, room_name,
         copy_of(store, "", tmp_path)
         playlist = (tmp_path / "all.m3u8").read_text()
         listed_s, pictures = sum(map(float, re.findall(r"EXTINF:([\d.]+)", playlist))), len(list(tmp_path.rglob("*.jp*g")))
-        assert info.status == api.EGRESS_COMPLETE and abs(pictures - listed_s) < 4, (pictures, listed_s, info)
+        assert info.status == api.EGRESS_COMPLETE and -4 < listed_s - pictures < 4 + 2 * info.retry_count, (pictures, listed_s, info)
         if "composer" in fault:
             assert (info.retry_count, playlist.count("#EXT-X-DISCONTINUITY\n")) == (1, 1), (info, playlist)
         else:

@@ -4,6 +4,7 @@
 //! therefore list those of earlier ones without reading the bucket.
 
 use starling_core::cuts::SegmentNames;
+use starling_core::file_name::rfc_3339;
 use std::fmt::Write;
 
 /// Segments in the live playlist, as in LiveKit.
@@ -15,6 +16,8 @@ pub(super) struct BucketPlaylist {
     pub segment_ms: u32,
     /// Segments of earlier composing nodes.
     pub earlier: u64,
+    /// Start of the first segment, and of this node's first one, nanoseconds since the epoch.
+    pub starts_ns: [i64; 2],
     /// Lengths of this node's segments.
     pub durations_ms: Vec<u32>,
 }
@@ -42,10 +45,14 @@ impl BucketPlaylist {
             "#EXTM3U\n#EXT-X-VERSION:4\n{kind}#EXT-X-TARGETDURATION:{target_s}\n#EXT-X-MEDIA-SEQUENCE:{first}\n"
         );
         let durations = (0..self.earlier).map(|_| self.segment_ms).chain(self.durations_ms.iter().copied());
-        for (number, ms) in (0..).zip(durations).filter(|(number, _)| *number >= first) {
+        for (number, ms) in (0_u64..).zip(durations).filter(|(number, _)| *number >= first) {
             if number > 0 && number == self.earlier {
                 text += "#EXT-X-DISCONTINUITY\n";
             }
+            let (start_ns, place) =
+                number.checked_sub(self.earlier).map_or((self.starts_ns[0], number), |own| (self.starts_ns[1], own));
+            let at_ns = start_ns.saturating_add_unsigned(place * u64::from(self.segment_ms) * 1_000_000);
+            let _ = writeln!(text, "#EXT-X-PROGRAM-DATE-TIME:{}", rfc_3339(at_ns));
             let uri = escaped(&self.names.segment(number, self.segment_ms));
             let _ = writeln!(text, "#EXTINF:{}.{:03},\n{uri}", ms / 1_000, ms % 1_000);
         }
@@ -73,10 +80,16 @@ mod tests {
         let request = json!({"roomComposite": {"roomName": "r", "segmentOutputs": [{"filenamePrefix": "a/#b"}]}});
         let info: lk::EgressInfo = serde_json::from_value(request).unwrap();
         let names = Plan::of_request(info.request.as_ref()).unwrap().cuts.segments.unwrap().names(&info);
-        let playlist = BucketPlaylist { names, segment_ms: 4_000, earlier: 6, durations_ms: vec![1_500] };
+        let playlist = BucketPlaylist {
+            names,
+            segment_ms: 4_000,
+            earlier: 6,
+            starts_ns: [0, 30_001_000_000],
+            durations_ms: vec![1_500],
+        };
         let (all, live) = (playlist.text(false, true), playlist.text(true, false));
         assert!(
-            all.ends_with("_00005.ts\n#EXT-X-DISCONTINUITY\n#EXTINF:1.500,\n%23b_00006.ts\n#EXT-X-ENDLIST\n"),
+            all.ends_with("_00005.ts\n#EXT-X-DISCONTINUITY\n#EXT-X-PROGRAM-DATE-TIME:1970-01-01T00:00:30.001Z\n#EXTINF:1.500,\n%23b_00006.ts\n#EXT-X-ENDLIST\n"),
             "{all}"
         );
         assert_eq!([&all, &live].map(|text| text.matches("#EXTINF").count()), [7, 5]);

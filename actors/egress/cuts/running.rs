@@ -73,8 +73,13 @@ impl RunningCuts {
         });
         let segments = cuts.segments.as_ref().and_then(|output| {
             let segment_ms = segment_ms(output.duration_s.unwrap_or(UPLOADED_SEGMENT_S));
-            let playlist =
-                BucketPlaylist { names: output.names(&egress), segment_ms, earlier: count, durations_ms: Vec::new() };
+            let playlist = BucketPlaylist {
+                names: output.names(&egress),
+                segment_ms,
+                earlier: count,
+                starts_ns: [egress.started_at, crate::service::now_ns()],
+                durations_ms: Vec::new(),
+            };
             Some((cutter()?, uploader(output.bucket.as_ref(), sums)?, playlist, output.has_manifest))
         });
         let images = cuts.images.iter().zip(&egress.image_results).filter_map(|(output, result)| {
