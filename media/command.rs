@@ -179,6 +179,16 @@ pub enum MediaCommand {
         /// The peer.
         peer: PeerId,
     },
+    /// Marks a peer whose client cannot switch to another address. After an export, its relay lasts as long as the importer uses it.
+    FixAddress {
+        /// The peer.
+        peer: PeerId,
+    },
+    /// Closes the connection of such a peer after its export.
+    CloseRelayed {
+        /// The exported peer.
+        peer: PeerId,
+    },
     /// Relays late datagrams of an exported peer to the importer, until none has arrived for two seconds.
     RelayPeer {
         /// The peer.

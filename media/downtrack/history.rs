@@ -17,6 +17,20 @@ pub const MAX_PACKET_BYTES: usize = 1500;
 #[derive(Debug)]
 pub struct History {
     slots: Vec<Slot>,
+    key_frame: Option<KeyFrame>,
+    /// Packets of that frame whose slots later packets have taken, by their position in the frame.
+    key_slots: Vec<Slot>,
+}
+
+/// The latest key frame of a layer, which outlasts the other packets. Only codecs of broadcast encoders have one.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct KeyFrame {
+    /// Sequence number of its first packet.
+    pub first: u64,
+    /// Sequence number of its last packet so far.
+    pub last: u64,
+    /// RTP timestamp.
+    pub timestamp: u32,
 }
 
 #[derive(Debug)]
@@ -32,6 +46,20 @@ struct Slot {
     bytes: Vec<u8>,
 }
 
+impl Slot {
+    fn empty() -> Self {
+        Self {
+            sequence: 0,
+            timestamp: 0,
+            payload_length: 0,
+            marker: false,
+            codec: Codec::Opus,
+            info: PayloadInfo::default(),
+            bytes: Vec::new(),
+        }
+    }
+}
+
 impl History {
     /// Creates an empty history. Its buffers grow with use.
     #[must_use]
@@ -40,16 +68,7 @@ impl History {
             Kind::Audio => AUDIO_HISTORY_PACKETS,
             Kind::Video => VIDEO_HISTORY_PACKETS,
         };
-        let empty = || Slot {
-            sequence: 0,
-            timestamp: 0,
-            payload_length: 0,
-            marker: false,
-            codec: Codec::Opus,
-            info: PayloadInfo::default(),
-            bytes: Vec::new(),
-        };
-        Self { slots: (0..length).map(|_| empty()).collect() }
+        Self { slots: (0..length).map(|_| Slot::empty()).collect(), key_frame: None, key_slots: Vec::new() }
     }
 
     /// Stores a packet in place of the one a whole history earlier. Returns `false`, and stores nothing, if the packet
@@ -59,10 +78,13 @@ impl History {
             return false;
         }
         let place = self.place(packet.sequence);
-        let slot = &mut self.slots[place];
-        if packet.sequence < slot.sequence || packet.sequence == 0 {
+        if packet.sequence < self.slots[place].sequence || packet.sequence == 0 {
             return false;
         }
+        if matches!(packet.codec, Codec::H264 | Codec::H265 | Codec::Av1) {
+            self.keep_key_frame(place, packet);
+        }
+        let slot = &mut self.slots[place];
         slot.sequence = packet.sequence;
         slot.timestamp = packet.timestamp;
         slot.payload_length = u16::try_from(packet.payload.len()).expect("bounded by MAX_PACKET_BYTES");
@@ -80,10 +102,45 @@ impl History {
         true
     }
 
+    fn keep_key_frame(&mut self, place: usize, packet: &SourcePacket<'_>) {
+        let SourcePacket { sequence, timestamp, info, .. } = *packet;
+        let is_start = info.key_frame && info.frame_start && info.spatial == 0;
+        match &mut self.key_frame {
+            Some(known) if known.timestamp == timestamp => {
+                // The parameter sets of H.264 may arrive after the first slice.
+                known.first = if is_start { known.first.min(sequence) } else { known.first };
+                known.last = known.last.max(sequence).min(known.first + VIDEO_HISTORY_PACKETS as u64);
+            }
+            known if is_start && known.is_none_or(|known| known.last < sequence) => {
+                *known = Some(KeyFrame { first: sequence, last: sequence, timestamp });
+            }
+            Some(known) if (known.first..=known.last).contains(&self.slots[place].sequence) => {
+                let position = (self.slots[place].sequence - known.first) as usize;
+                self.key_slots.resize_with(self.key_slots.len().max(position + 1), Slot::empty);
+                std::mem::swap(&mut self.slots[place], &mut self.key_slots[position]);
+            }
+            _ => {}
+        }
+    }
+
+    /// Returns the latest key frame.
+    #[must_use]
+    pub const fn key_frame(&self) -> Option<KeyFrame> {
+        self.key_frame
+    }
+
+    /// Keeps the frames so far from being replayed.
+    pub const fn forget_key_frame(&mut self) {
+        self.key_frame = None;
+    }
+
     /// Returns a packet by its extended sequence number.
     #[must_use]
     pub fn get(&self, sequence: u64) -> Option<SourcePacket<'_>> {
-        let slot = &self.slots[self.place(sequence)];
+        let mut slot = &self.slots[self.place(sequence)];
+        if slot.sequence != sequence {
+            slot = self.key_slots.get(sequence.checked_sub(self.key_frame?.first)? as usize)?;
+        }
         if slot.sequence != sequence || sequence == 0 {
             return None;
         }

@@ -27,7 +27,7 @@ pub(crate) mod testing;
 mod tests;
 mod vp8_picture_ids;
 
-pub use history::{AUDIO_HISTORY_PACKETS, History, MAX_PACKET_BYTES, VIDEO_HISTORY_PACKETS};
+pub use history::{AUDIO_HISTORY_PACKETS, History, KeyFrame, MAX_PACKET_BYTES, VIDEO_HISTORY_PACKETS};
 pub use layer_target::LayerTarget;
 pub use peer_sender::{PeerSender, PeerSenderState};
 pub use report::ReceptionReport;

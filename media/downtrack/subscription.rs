@@ -180,6 +180,12 @@ impl Subscription {
         self.numbering.current().is_some() && !self.paused
     }
 
+    /// The target layer, if nothing is sent until its next key frame.
+    #[must_use]
+    pub fn awaited_layer(&self) -> Option<u8> {
+        self.target.filter(|_| !self.paused && self.numbering.current().is_none()).map(|target| target.layer)
+    }
+
     /// Whether packets of a source layer may be sent: it is the current layer or the next one.
     #[must_use]
     pub fn accepts(&self, layer: u8) -> bool {

@@ -97,6 +97,17 @@ impl SpeakerMeter {
     }
 }
 
+/// The level of a packet that names none, as with OBS and ffmpeg. Anything but digital silence counts as quiet speech: such a sender
+/// then keeps its place wherever speakers are ranked, and a person who speaks up comes before it.
+#[must_use]
+pub fn assumed_level(payload: &[u8], threshold: SpeechThreshold) -> u8 {
+    /// Opus encodes silence in a few bytes, and pads it with zeros for a constant bit rate.
+    const SILENT_BYTES_MAX: usize = 20;
+    const ABOVE_THRESHOLD_DB: u8 = 6;
+    let has_sound = payload.iter().skip(SILENT_BYTES_MAX).any(|byte| *byte != 0);
+    if has_sound { threshold.active_level.saturating_sub(ABOVE_THRESHOLD_DB) } else { SILENCE }
+}
+
 /// Converts −dBov to a linear level from 0.0 (silent) to 1.0.
 fn linear(level: f64) -> f64 {
     10_f64.powf(-level / 20.0).min(1.0)

@@ -9,7 +9,7 @@ use crate::sdp::local_description::{
     LocalBody, LocalPayload, LocalSection, LocalSource, SessionHeader, session_id, write_description,
 };
 use crate::sdp::parse::{MAX_SECTIONS, parse};
-use crate::sdp::published_tracks::{Announced, MAX_LAYERS, Publishing, bind, lowest_first};
+use crate::sdp::published_tracks::{Announced, MAX_ACCEPTED_LAYERS, MAX_LAYERS, Publishing, bind, lowest_first};
 use crate::sdp::remote_description::{Description, Direction, Section};
 use crate::sdp::subscribed_tracks::{Receiving, Subscription, assign_sections, missing_sections};
 use crate::sdp::{
@@ -414,7 +414,7 @@ impl Answerer {
             (None, false) => Direction::Inactive,
         };
         let rids: Vec<String> =
-            if publishes { offered.streams().into_iter().take(MAX_LAYERS).collect() } else { Vec::new() };
+            if publishes { offered.streams().into_iter().take(MAX_ACCEPTED_LAYERS).collect() } else { Vec::new() };
         answered.receiving.needs_inactive = subscription.is_some();
         answered.receiving.was_used |= subscription.is_some();
         answered.rids = lowest_first(rids.clone());

@@ -31,6 +31,7 @@ pub use candidates::{
 pub use offer::Offerer;
 pub use offered_media::{OfferedMedia, media_of_offer};
 pub use parse::{MAX_BYTES, MAX_SECTIONS};
+pub use previous_description::sections_of;
 pub use validate::validate_local;
 
 use crate::codec::{

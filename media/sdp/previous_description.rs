@@ -30,3 +30,12 @@ pub(super) fn read(
     };
     Ok(sections.into_iter().map(with_track).collect())
 }
+
+/// The lines of a local description from which a negotiation can be resumed: about a quarter of it.
+#[must_use]
+pub fn sections_of(sdp: &str) -> String {
+    const NEEDED: [&str; 6] = ["a=mid:", "a=msid:", "a=rtpmap:", "a=fmtp:", "a=sendonly", "a=inactive"];
+    sdp.split_inclusive('\n')
+        .filter(|line| !line.starts_with("a=") || NEEDED.iter().any(|it| line.starts_with(it)))
+        .collect()
+}

@@ -95,17 +95,22 @@ pub(super) fn bind(sections: &mut [(Kind, &mut Publishing)], tracks: &mut [Annou
     }
 }
 
-/// LiveKit's rids, lowest layer first: current and older names.
-const LADDERS: [[&str; 3]; 2] = [["q", "h", "f"], ["2", "1", "0"]];
-/// Simulcast streams accepted in one section.
+/// Rids, lowest layer first: LiveKit's names, and the numbers of OBS and of older SDKs.
+const LADDERS: [&[&str]; 2] = [&["q", "h", "f"], &["3", "2", "1", "0"]];
+/// Simulcast streams accepted in one section. OBS has up to four, and does not start unless all are accepted.
+pub(super) const MAX_ACCEPTED_LAYERS: usize = 4;
+/// Simulcast streams forwarded of one section.
 pub(super) const MAX_LAYERS: usize = 3;
 
 /// Sorts simulcast streams, lowest layer first. Streams with other names keep the client's order, which by convention
-/// is the same.
+/// is the same. Of too many, the lowest ones and the highest stay.
 pub(super) fn lowest_first(mut rids: Vec<String>) -> Vec<String> {
-    let rank = |ladder: &[&str; 3], rid: &str| ladder.iter().position(|name| *name == rid);
+    let rank = |ladder: &[&str], rid: &str| ladder.iter().position(|name| *name == rid);
     if let Some(ladder) = LADDERS.iter().find(|ladder| rids.iter().all(|rid| rank(ladder, rid).is_some())) {
         rids.sort_by_key(|rid| rank(ladder, rid));
+    }
+    if rids.len() > MAX_LAYERS {
+        rids.drain(MAX_LAYERS - 1..rids.len() - 1);
     }
     rids
 }

@@ -152,14 +152,24 @@ impl RecordLayer {
         {
             return None;
         }
+        self.next_sequence += 1;
+        self.seal(self.next_sequence - 1, content_type, payload)
+    }
+
+    /// A `close_notify` with the last record number, which the client accepts whatever it has received before.
+    pub(super) fn close_alert(&self) -> Option<Vec<u8>> {
+        self.seal(SEQUENCE_LIMIT - 1, ALERT, &CLOSE_NOTIFY)
+    }
+
+    fn seal(&self, sequence: u64, content_type: u8, payload: &[u8]) -> Option<Vec<u8>> {
         // A random explicit nonce keeps the nonce unique even if a record number were used twice.
         let mut explicit = [0; EXPLICIT_NONCE];
         rand::fill(&mut explicit).ok()?;
         let mut record = Vec::with_capacity(HEADER + EXPLICIT_NONCE + payload.len() + TAG);
         record.push(content_type);
         record.extend_from_slice(&VERSION);
-        record.extend_from_slice(&(1 << 48 | self.next_sequence).to_be_bytes());
-        self.next_sequence += 1;
+        record.extend_from_slice(&(1 << 48 | sequence).to_be_bytes());
+
         let data = additional_data(&[&record[..], &[0, 0]].concat(), payload.len());
         record.extend_from_slice(&((EXPLICIT_NONCE + payload.len() + TAG) as u16).to_be_bytes());
         record.extend_from_slice(&explicit);

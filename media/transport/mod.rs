@@ -368,6 +368,12 @@ impl Transport {
         }
     }
 
+    /// A datagram that closes the connection at any later time, also after another node has continued it.
+    #[must_use]
+    pub fn close_alert(&self) -> Option<Vec<u8>> {
+        self.dtls.session()?.record.close_alert()
+    }
+
     /// After an import: uses a path that worked for the exporting transport and still reaches this one, until the
     /// client has switched to a new path.
     pub fn use_imported_path(&mut self, now: Instant, path: Path) {

@@ -307,8 +307,7 @@ impl Sctp {
         let is_negotiated = self.channel_start == ChannelStart::Negotiated;
         let streams = match self.channel_start {
             ChannelStart::Client => return,
-            // The DTLS server uses odd stream ids (RFC 8832 §6).
-            ChannelStart::Server => [1, 3, 5],
+            ChannelStart::Server => Channels::SERVER_STREAMS,
             ChannelStart::Negotiated => [100, 101, 102],
         };
         for (channel, id) in Channel::ALL.into_iter().zip(streams) {

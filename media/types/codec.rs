@@ -328,6 +328,11 @@ pub enum Channels {
     Negotiated,
 }
 
+impl Channels {
+    /// The streams of [`Self::OpenedByServer`]. The DTLS server uses odd ids (RFC 8832 §6).
+    pub const SERVER_STREAMS: [u16; 3] = [1, 3, 5];
+}
+
 /// Local preference of the first generation. It is high enough for its last candidate to stay above 0.
 pub const FIRST_LOCAL_PREFERENCE: u16 = 1024;
 

@@ -15,7 +15,7 @@ mod vp8;
 mod vp9;
 
 pub use frame::{FRAME_BYTES_MAX, Frame};
-pub use video_parameters::{VideoParameters, video_parameters};
+pub use video_parameters::{VideoParameters, h264_size, video_parameters};
 
 use crate::codec::Codec;
 use crate::rtp::PayloadError;

@@ -84,7 +84,10 @@ fn h264(frame: &[u8]) -> Result<VideoParameters, PayloadError> {
 }
 
 /// Width and height in a sequence parameter set (ITU-T H.264 §7.3.2.1.1).
-fn h264_size(sequence: &[u8]) -> Result<(u32, u32), PayloadError> {
+///
+/// # Errors
+/// When it is cut off or damaged.
+pub fn h264_size(sequence: &[u8]) -> Result<(u32, u32), PayloadError> {
     let plain = unescaped(sequence);
     let profile = plain.get(1).copied().unwrap_or_default();
     let mut reader = BitReader::new(plain.get(4..).ok_or(PayloadError::Truncated)?);
@@ -99,7 +102,7 @@ fn h264_size(sequence: &[u8]) -> Result<(u32, u32), PayloadError> {
         reader.exp_golomb()?;
         reader.read(1)?;
         if reader.flag()? {
-            return Err(PayloadError::Malformed("H.264 scaling lists, which WebRTC does not use"));
+            skip_scaling_lists(&mut reader, if chroma == 3 { 12 } else { 8 })?;
         }
     }
     reader.exp_golomb()?;
@@ -107,7 +110,14 @@ fn h264_size(sequence: &[u8]) -> Result<(u32, u32), PayloadError> {
         0 => {
             reader.exp_golomb()?;
         }
-        1 => return Err(PayloadError::Malformed("H.264 picture order count type 1, which WebRTC does not use")),
+        1 => {
+            reader.read(1)?;
+            reader.exp_golomb()?;
+            reader.exp_golomb()?;
+            for _ in 0..reader.exp_golomb()? {
+                reader.exp_golomb()?;
+            }
+        }
         _ => {}
     }
     reader.exp_golomb()?;
@@ -128,6 +138,19 @@ fn h264_size(sequence: &[u8]) -> Result<(u32, u32), PayloadError> {
     let width = (16 * columns).checked_sub(unit_x * (crop[0] + crop[1]));
     let height = (16 * rows * fields).checked_sub(unit_y * (crop[2] + crop[3]));
     width.zip(height).ok_or(PayloadError::Malformed("H.264 cropping exceeds the picture"))
+}
+
+/// Browsers send no scaling lists (ITU-T H.264 §7.3.2.1.1.1), but hardware encoders do.
+fn skip_scaling_lists(reader: &mut BitReader<'_>, count: usize) -> Result<(), PayloadError> {
+    for list in 0..count {
+        let (mut scale, mut left) = (8_u8, if reader.flag()? { if list < 6 { 16 } else { 64 } } else { 0 });
+        while left > 0 && scale != 0 {
+            let code = reader.exp_golomb()?;
+            let step = code.div_ceil(2) as u8;
+            (scale, left) = (if code % 2 == 1 { scale.wrapping_add(step) } else { scale.wrapping_sub(step) }, left - 1);
+        }
+    }
+    Ok(())
 }
 
 /// H.265 parameter sets (ITU-T H.265 §7.3.2.2), from which `hvcC` is built (ISO/IEC 14496-15 §8.3.3).

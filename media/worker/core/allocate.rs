@@ -1,6 +1,7 @@
 //! Bandwidth allocation: selects the layers that every subscriber receives.
 
-use super::peer::PeerSender;
+use super::peer::{Peer, PeerSender};
+use super::replay::KEY_FRAME_AGE_MAX;
 use super::state::WorkerCore;
 use super::track::{LAYER_TIMEOUT, SourceRate, Subscriber, Track};
 use crate::bwe::BandwidthEstimator;
@@ -219,6 +220,11 @@ impl WorkerCore {
                 subscriber.subscription.set_key_frame_due(now + SETTINGS_WAIT);
             }
         }
+        // A recording must not contain pictures from before its start, or from a pause. A recorder's last check is its start.
+        let Peer { is_recorder, last_check, .. } = self.peers[index];
+        let age_max = if is_recorder { KEY_FRAME_AGE_MAX.min(now - last_check) } else { KEY_FRAME_AGE_MAX };
+        let is_reduced = self.peer_senders[index].as_ref().is_some_and(|peer_sender| peer_sender.bwe.is_reduced());
+        subscriber.replay_if_due(now, &entry.sources, age_max, is_reduced);
         let layer = subscriber.subscription.wants_key_frame(now);
         if std::mem::replace(&mut subscriber.congested, congested) != congested {
             self.events.push_back(MediaEvent::StreamPaused { peer, track: key, paused: congested });

@@ -41,8 +41,10 @@ impl WorkerCore {
             MediaCommand::CheckpointPeer { peer, reply } => drop(reply.send(self.checkpoint_peer(now, peer, arena))),
             MediaCommand::ExtendReservation { peer } => self.extend_reservation(peer),
             MediaCommand::ClearReservation { peer } => self.clear_reservation(peer),
+            MediaCommand::FixAddress { peer } => self.fix_address(peer),
+            MediaCommand::CloseRelayed { peer } => self.close_relayed(peer, arena),
             MediaCommand::RelayPeer { peer, to } => self.migrated_peers.relay_to(peer, to),
-            MediaCommand::SendRelayed { peer, datagrams } => self.send_relayed(peer, &datagrams, arena),
+            MediaCommand::SendRelayed { peer, datagrams } => self.send_relayed(now, peer, &datagrams, arena),
             MediaCommand::ReceiveRelayed { connection, remote, datagrams } => {
                 self.receive_relayed(now, (connection, remote), &datagrams, arena);
             }

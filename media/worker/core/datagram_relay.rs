@@ -9,8 +9,22 @@ use std::net::SocketAddr;
 use std::time::Instant;
 
 impl WorkerCore {
+    pub(super) fn fix_address(&mut self, peer: PeerId) {
+        if let Some(&index) = self.by_id.get(&peer) {
+            self.peers[index].has_fixed_address = true;
+        }
+    }
+
+    /// Closes the connection of a client with a fixed address, whose peer is at another node.
+    pub(super) fn close_relayed(&self, peer: PeerId, arena: &mut SendArena) {
+        if let Some((path, alert)) = self.migrated_peers.client_path(peer).zip(self.migrated_peers.close_alert(peer)) {
+            arena.send(path, alert);
+        }
+    }
+
     /// Sends datagrams of a migrated peer's importer to the client.
-    pub(super) fn send_relayed(&self, peer: PeerId, datagrams: &[Bytes], arena: &mut SendArena) {
+    pub(super) fn send_relayed(&mut self, now: Instant, peer: PeerId, datagrams: &[Bytes], arena: &mut SendArena) {
+        self.migrated_peers.importer_sent(now, peer);
         let Some(path) = self.migrated_peers.client_path(peer) else { return };
         for datagram in datagrams.iter().take_while(|datagram| datagram.len() <= DATAGRAM_BYTES_MAX) {
             arena.send(path, datagram);

@@ -191,18 +191,19 @@ impl WorkerCore {
             // The next key frame replaces what is missing.
             return;
         }
-        let codec = subscriber.codec;
+        let (codec, replay) = (subscriber.codec, subscriber.replay.as_deref());
         let (missed, size) = (Cell::new(None), Cell::new(0));
         let history = |layer: u8, source_sequence: u64| {
-            let source = sources
+            let (place, source) = sources
                 .iter()
-                .find(|source| source.layer == layer && codec.is_none_or(|codec| codec == source.codec))?;
+                .enumerate()
+                .find(|(_, source)| source.layer == layer && codec.is_none_or(|codec| codec == source.codec))?;
             let packet = source.history.get(source_sequence);
             size.set(packet.as_ref().map_or(0, |packet| packet.payload.len() + PACKET_OVERHEAD));
             if packet.is_none() {
                 missed.set(Some((source.numbering_id, source_sequence)));
             }
-            packet
+            packet.map(|packet| replay.map_or(packet, |replay| replay.retime(place, packet)))
         };
         let sent = match retransmission {
             Retransmission::Requested(sequence) => {

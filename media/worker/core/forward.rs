@@ -6,6 +6,7 @@ use super::state::WorkerCore;
 use super::track::{PACKET_OVERHEAD, Source, Subscriber, Track};
 use crate::codec::Kind;
 use crate::command::MediaEvent;
+use crate::forward::speaker::assumed_level;
 use crate::ingress::Accepted;
 use crate::packet::{SourcePacket, rtp};
 use crate::prefetch::prefetch;
@@ -51,9 +52,15 @@ impl WorkerCore {
     }
 
     fn accept(&mut self, now: Instant, index: usize, accepted: &Accepted, packet: &[u8]) {
-        if let Some(audio) = &accepted.audio {
+        let assume = || {
+            let payload = packet
+                .get(accepted.payload.clone())
+                .filter(|it| !is_video(accepted) && !accepted.recovered && !it.is_empty());
+            payload.map(|payload| assumed_level(payload, self.config.speech))
+        };
+        if let Some(level) = accepted.audio.map(|audio| audio.level).or_else(assume) {
             let room = self.peers[index].room;
-            self.record_audio_level(now, room, accepted.track, audio.level);
+            self.record_audio_level(now, room, accepted.track, level);
         }
         let known = self.peers[index].sources.get(accepted.stream).copied().flatten().filter(|_| !accepted.first);
         let Some((track, source)) = known.or_else(|| self.add_source(now, index, accepted)) else { return };
@@ -69,6 +76,7 @@ impl WorkerCore {
         if accepted.restarted {
             place.numbering_id = self.cascade.next_numbering_id();
             place.newest = 0;
+            place.history.forget_key_frame();
             entry.restart_source(source);
         }
         let place = &mut entry.sources[source];
@@ -254,6 +262,12 @@ impl WorkerCore {
                     subscription.stop_until_key_frame();
                     self.pacing.discard(peer, subscription.ssrc());
                 }
+                continue;
+            }
+            if subscriber.replay.as_ref().is_some_and(|replay| replay.is_running())
+                && let Some(sent) = subscriber.continue_replay(now, (&track.sources, chunk), peer_sender, arena)
+            {
+                self.counters.packets_forwarded += sent;
                 continue;
             }
             if let Some(pacer) = self.pacing.pacer(peer).filter(|_| is_video) {

@@ -14,6 +14,9 @@ const RELAY_QUIET: Duration = Duration::from_secs(2);
 /// Longest duration of a relay, so that no client can extend it forever. libwebrtc remembers an abandoned address for
 /// 30 s, and a client that returns to a former node may need that long.
 const RELAY_MAX: Duration = Duration::from_secs(120);
+/// Silence of the importer after which a client with a fixed address is disconnected. The importer sends RTCP each second, and answers
+/// consent checks at least every 6 s.
+const IMPORTER_SILENCE: Duration = Duration::from_secs(7);
 /// Datagrams of one peer that wait for its importer: about 100 ms of a busy publisher. Further ones are dropped.
 const HELD_MAX: usize = 1024;
 
@@ -42,6 +45,8 @@ struct MigratedPeer {
     selected: Option<Path>,
     /// Datagrams that wait for the importer.
     held: VecDeque<(Path, BytesMut)>,
+    /// The DTLS alert that closes the connection, if the client never switches to the address of another node.
+    close_alert: Option<Vec<u8>>,
 }
 
 /// The peers that have migrated recently.
@@ -69,8 +74,35 @@ impl MigratedPeers {
         self.paths.extend(paths.into_iter().map(|path| (path, peer)));
         self.peers.insert(
             peer,
-            MigratedPeer { until: now + RELAY_QUIET, ends: now + RELAY_MAX, to: None, selected, held: VecDeque::new() },
+            MigratedPeer {
+                until: now + RELAY_QUIET,
+                ends: now + RELAY_MAX,
+                to: None,
+                selected,
+                held: VecDeque::new(),
+                close_alert: None,
+            },
         );
+    }
+
+    /// Lets the relay to another node last as long as that node sends to the client.
+    pub(super) fn make_lasting(&mut self, now: Instant, peer: PeerId, close_alert: Option<Vec<u8>>) {
+        self.peers.entry(peer).and_modify(|migrated_peer| migrated_peer.close_alert = close_alert);
+        self.importer_sent(now, peer);
+    }
+
+    pub(super) fn importer_sent(&mut self, now: Instant, peer: PeerId) {
+        if let Some(migrated_peer) = self.peers.get_mut(&peer).filter(|it| it.close_alert.is_some()) {
+            migrated_peer.until = now + 2 * IMPORTER_SILENCE;
+        }
+    }
+
+    pub(super) fn has_lost_importer(&self, now: Instant, peer: PeerId) -> bool {
+        self.peers.get(&peer).is_some_and(|it| it.close_alert.is_some() && it.until <= now + IMPORTER_SILENCE)
+    }
+
+    pub(super) fn close_alert(&self, peer: PeerId) -> Option<&[u8]> {
+        self.peers.get(&peer)?.close_alert.as_deref()
     }
 
     /// Sets the importer of a peer: waiting datagrams are relayed now, later ones at once.
@@ -78,6 +110,7 @@ impl MigratedPeers {
         let Some(migrated_peer) = self.peers.get_mut(&peer) else { return };
         let held = migrated_peer.held.drain(..);
         self.out.extend(held.map(|(path, datagram)| RelayedDatagram { peer, to: to.clone(), path, datagram }));
+        migrated_peer.close_alert.take_if(|_| matches!(to, RelayTarget::Worker(_)));
         migrated_peer.to = Some(to);
     }
 
@@ -110,7 +143,7 @@ impl MigratedPeers {
         let Some(migrated_peer) = self.peers.get_mut(&peer).filter(|migrated_peer| migrated_peer.until > now) else {
             return false;
         };
-        if migrated_peer.to.is_some() {
+        if migrated_peer.to.is_some() && migrated_peer.close_alert.is_none() {
             migrated_peer.until = migrated_peer.ends.min(now + RELAY_QUIET);
         }
         match &migrated_peer.to {
@@ -170,6 +203,24 @@ mod tests {
             assert!(matches!(relayed.to, RelayTarget::Worker(3)));
             assert_eq!((relayed.path, &relayed.datagram[..]), (path(1), &datagram[..]));
         }
+    }
+
+    #[test]
+    fn lasting_relay_ends_only_when_its_importer_is_silent() {
+        let (mut migrated_peers, mut now, peer) = (MigratedPeers::default(), Instant::now(), PeerId(1));
+        migrated_peers.add(now, peer, Vec::new(), vec![path(1)], Some(path(1)));
+        migrated_peers.make_lasting(now, peer, Some(b"alert".to_vec()));
+        migrated_peers.relay_to(peer, RelayTarget::Node(tokio::sync::mpsc::channel(1).0));
+        for _ in 0..1_000 {
+            now += Duration::from_secs(6);
+            assert!(
+                migrated_peers.receive(now, peer, path(1), b"check") && !migrated_peers.has_lost_importer(now, peer)
+            );
+            migrated_peers.importer_sent(now, peer);
+        }
+        now += IMPORTER_SILENCE;
+        assert!(migrated_peers.receive(now, peer, path(1), b"media") && migrated_peers.has_lost_importer(now, peer));
+        assert_eq!(migrated_peers.handle_timeout(now + IMPORTER_SILENCE), [path(1)]);
     }
 
     #[test]

@@ -49,6 +49,9 @@ impl WorkerCore {
         let paths = self.peers[index].paths.clone();
         let selected = self.peers[index].transport.selected_path();
         self.migrated_peers.add(now, id, self.peers[index].ufrags.clone(), paths, selected);
+        if self.peers[index].has_fixed_address {
+            self.migrated_peers.make_lasting(now, id, self.peers[index].transport.close_alert());
+        }
         self.detach_tracks(index);
         self.end_peer(index, None);
         if let Some(until) = self.migrated_peers.poll_timeout() {
@@ -110,6 +113,7 @@ impl WorkerCore {
             preferences: peer.preferences.iter().map(|(track, preference)| (*track, *preference)).collect(),
             muted: peer.muted.clone(),
             allow_pause: peer.allow_pause,
+            has_fixed_address: peer.has_fixed_address,
         })
     }
 
@@ -169,6 +173,7 @@ impl WorkerCore {
         peer.preferences = state.preferences.into_iter().collect();
         peer.muted = state.muted;
         peer.has_migrated = true;
+        peer.has_fixed_address = state.has_fixed_address;
         peer.allow_pause = state.allow_pause;
         peer.imported_peer_sender = state.peer_sender;
         // Imported subscriptions use their SSRCs again. Other subscriptions must not.
@@ -260,7 +265,9 @@ impl WorkerCore {
             peer.transport.use_imported_path(now, Path::Tcp { connection, remote });
         }
         // Sockets of another machine may have the same addresses as ours, so they must not select a socket.
-        peer.transport.redirect_peer(now, |remote| arena.sockets.towards(remote, None));
+        if !peer.has_fixed_address {
+            peer.transport.redirect_peer(now, |remote| arena.sockets.towards(remote, None));
+        }
         self.bind_redirect_paths(now, index, arena);
         self.open_peer_sender(now, index);
         self.pump(now, index, arena);
@@ -269,7 +276,9 @@ impl WorkerCore {
     /// Repeats the redirection of a client that is still reached through another worker's socket or a datagram relay.
     pub(super) fn retry_redirect(&mut self, now: Instant, index: usize, arena: &mut SendArena) {
         let peer = &mut self.peers[index];
-        if peer.next_redirect > now {
+        if peer.next_redirect > now
+            || peer.has_fixed_address && peer.transport.selected_path().is_some_and(Path::is_relayed)
+        {
             return;
         }
         peer.next_redirect = now + REDIRECT_INTERVAL;

@@ -28,6 +28,7 @@ mod publications;
 mod receive_prefetch;
 mod recorder;
 mod reliable_queue;
+mod replay;
 mod ring;
 mod room_audio;
 mod snapshot;
@@ -160,6 +161,9 @@ impl WorkerCore {
             origin == Origin::Network && migrated.is_none_or(|peer| self.migrated_peers.has_left_node(peer));
         if may_be_elsewhere && self.hand_over(now, ufrag, path, datagram, arena) {
             return;
+        }
+        if let Some(peer) = migrated.filter(|peer| self.migrated_peers.has_lost_importer(now, *peer)) {
+            return self.close_relayed(peer, arena);
         }
         if !migrated.is_some_and(|peer| self.migrated_peers.receive(now, peer, path, datagram)) {
             self.counters.datagrams_refused += 1;

@@ -89,6 +89,8 @@ pub(super) struct Peer {
     pub(super) is_recorder: bool,
     /// Whether the peer was imported.
     pub(super) has_migrated: bool,
+    /// Whether the client cannot switch to another address of the server.
+    pub(super) has_fixed_address: bool,
     /// Whether congestion may pause its subscriptions, if the client has set this.
     pub(super) allow_pause: Option<bool>,
     /// SSRCs that were used for sending. Another subscription with one of them would repeat indices.
@@ -135,6 +137,7 @@ impl Peer {
             muted: Vec::new(),
             is_recorder: false,
             has_migrated: false,
+            has_fixed_address: false,
             allow_pause: None,
             used_ssrcs: BTreeSet::new(),
             imported_peer_sender: None,

@@ -1,5 +1,6 @@
 //! Tracks: their source layers, each with a history that all subscribers share, and their subscribers.
 
+use super::replay::Replay;
 use crate::codec::{Codec, Kind, SendSection};
 use crate::command::{Preference, VideoLimit};
 use crate::downtrack::{History, Subscription};
@@ -62,6 +63,7 @@ pub(super) struct Subscriber {
     pub(super) codec: Option<Codec>,
     pub(super) preference: Preference,
     pub(super) subscription: Subscription,
+    pub(super) replay: Option<Box<Replay>>,
     /// The limit of load shedding that this worker has reported; `None` before the first allocation.
     pub(super) limit: Option<VideoLimit>,
     /// Whether congestion or load shedding has paused the subscription.
@@ -83,6 +85,7 @@ impl Subscriber {
             codec,
             preference,
             subscription,
+            replay: None,
             limit: None,
             congested: false,
             reported_loss: None,
@@ -241,6 +244,8 @@ impl Track {
         if std::mem::replace(&mut self.muted, muted) == muted {
             return;
         }
+        // Pictures from a muted time must never be replayed.
+        self.sources.iter_mut().for_each(|source| source.history.forget_key_frame());
         for subscriber in &mut self.subscribers {
             if muted {
                 subscriber.subscription.pause();

@@ -38,6 +38,8 @@ pub(super) struct PeerState {
     pub(super) preferences: Vec<(TrackKey, Preference)>,
     pub(super) muted: Vec<TrackKey>,
     pub(super) allow_pause: Option<bool>,
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) has_fixed_address: bool,
 }
 
 /// Connection state of an exported peer.
