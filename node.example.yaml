@@ -98,6 +98,8 @@ cluster:
   # Whether a migrating room takes the connections of its clients along. Chromium, Edge and the SDKs for Rust, Python,
   # Node and C++ then continue without an interruption. false = all clients resume at the new node.
   handover: true
+  # Whether the SDKs for Swift, Android, Flutter and React Native keep their connections too. Not tried on a device.
+  mobile_handover: false
   # Whether a standby stores checkpoints of a room's connections, including their keys, in memory. When the host dies,
   # the same clients continue after a short silence. Needs three nodes. false = all clients resume.
   takeover: true

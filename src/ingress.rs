@@ -12,6 +12,7 @@ use tokio::task::JoinSet;
 /// The tasks of the service. RTMP senders are disconnected when they end.
 #[derive(Debug)]
 pub(crate) struct RunningIngress {
+    pub(crate) service: Arc<Ingress>,
     pub(crate) tasks: JoinSet<()>,
     pub(crate) rtmp_addresses: Vec<SocketAddr>,
     pub(crate) reservations: Arc<Reservations>,
@@ -26,7 +27,7 @@ impl RunningIngress {
             tasks.spawn(Arc::clone(&service).serve_rtmp(listener));
         }
         let reservations = Arc::clone(&service.reservations);
-        state.ingress.start(service, rtmp_addresses.first().map(SocketAddr::port));
-        Self { tasks, rtmp_addresses, reservations }
+        state.ingress.start(Arc::clone(&service), rtmp_addresses.first().map(SocketAddr::port));
+        Self { service, tasks, rtmp_addresses, reservations }
     }
 }

@@ -308,6 +308,7 @@ impl Node {
     /// Stops the parts of the node. If other nodes can host rooms, it leaves the cluster before its rooms stop, so that
     /// their standbys take over at once; otherwise it leaves at the end.
     async fn stop_parts(mut self) {
+        self.ingress.service.close_sessions().await;
         if let Some(store) = self.store {
             let sockets = std::mem::take(&mut self.http_servers.sockets);
             restart::leave_sockets(store, &self.state, &self.rooms, sockets, &self.http_servers).await;

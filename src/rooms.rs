@@ -128,6 +128,7 @@ pub fn rooms_config(
     };
     rooms.rebalance_percent = config.cluster.rebalance_percent;
     (rooms.handover, rooms.takeover) = (config.cluster.handover, config.cluster.takeover);
+    rooms.mobile_handover = config.cluster.mobile_handover;
     let directory = storage_directory(config);
     let folder = directory.as_ref().map(|directory| directory.join("recordings"));
     let capture = CaptureLimits {

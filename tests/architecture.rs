@@ -77,7 +77,7 @@ const CRATES: [(&str, &str); 32] = [
     ),
     ("chaos/client", "media protocol"),
     ("chaos/load", "certificates client protocol"),
-    ("actors/ingress", "client cluster core live media node protocol registry rooms rtmp runtime"),
+    ("actors/ingress", "client cluster core live media node protocol recording registry rooms rtmp runtime"),
     (".", ANY),
 ];
 const ANY: &str = "*";

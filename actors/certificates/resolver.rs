@@ -49,7 +49,7 @@ impl Certificates {
         self.0.challenges.write().unwrap_or_else(PoisonError::into_inner).add(challenge);
     }
 
-    /// Configuration of a server for HTTP/1.1 and TURN over TLS 1.2 and 1.3.
+    /// Configuration of a server for HTTP/2, HTTP/1.1 and TURN over TLS 1.2 and 1.3.
     #[must_use]
     pub fn server_config(&self) -> ServerConfig {
         let mut server = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
@@ -57,7 +57,8 @@ impl Certificates {
             .expect("aws-lc-rs supports TLS 1.2 and 1.3")
             .with_no_client_auth()
             .with_cert_resolver(Arc::new(self.clone()));
-        server.alpn_protocols = vec![b"http/1.1".to_vec(), TURN_PROTOCOL.to_vec(), CHALLENGE_PROTOCOL.to_vec()];
+        server.alpn_protocols =
+            vec![b"h2".to_vec(), b"http/1.1".to_vec(), TURN_PROTOCOL.to_vec(), CHALLENGE_PROTOCOL.to_vec()];
         server
     }
 }

@@ -41,11 +41,16 @@ pub struct WebSocket {
 }
 
 /// Whether a client notices nothing when its room migrates. These SDKs and browsers use libwebrtc, and tests with them
-/// have shown that they switch to the target's address. Unity's SDK contains the one for Rust. All other clients resume.
-pub fn supports_migration(client: &ClientInfo) -> bool {
+/// have shown that they switch to the target's address. Unity's SDK contains the one for Rust. All other clients resume,
+/// but the operator may include the mobile SDKs, which use libwebrtc too.
+pub fn supports_migration(client: &ClientInfo, includes_mobile: bool) -> bool {
     match client.sdk() {
         Sdk::Rust | Sdk::Python | Sdk::Node | Sdk::Cpp | Sdk::Unity => true,
         Sdk::Js => client.browser.eq_ignore_ascii_case("chrome") || client.browser.eq_ignore_ascii_case("edge"),
+        // Flutter also runs in browsers.
+        Sdk::Swift | Sdk::Android | Sdk::ReactNative | Sdk::Flutter => {
+            includes_mobile && (client.sdk() != Sdk::Flutter || client.browser.is_empty())
+        }
         _ => false,
     }
 }
@@ -53,8 +58,8 @@ pub fn supports_migration(client: &ClientInfo) -> bool {
 /// `ClientInfo.other_sdks` of a WHIP or WHEP session.
 pub const WHIP_CLIENT: &str = "whip";
 
-/// Whether a client's session ends when its room moves: it can neither follow nor resume.
-pub(crate) fn ends_with_move(client: &ClientInfo) -> bool {
+/// Whether a client can neither follow its room nor resume. After a move, its first host relays its datagrams.
+pub(crate) fn has_fixed_address(client: &ClientInfo) -> bool {
     client.other_sdks == WHIP_CLIENT
 }
 
@@ -67,5 +72,7 @@ pub(crate) fn is_safari(client: &ClientInfo) -> bool {
 /// session can only continue at a host that has its connections, where it resumes with an ICE restart. At any other host it would
 /// connect but receive nothing, so it has to join again.
 pub(crate) fn keeps_dtls_session(client: &ClientInfo) -> bool {
-    client.browser.eq_ignore_ascii_case("firefox")
+    // Starling's load generator calls itself Go's SDK, but does not use pion.
+    let uses_pion = client.sdk() == Sdk::Go && client.other_sdks != "starling";
+    uses_pion || client.browser.eq_ignore_ascii_case("firefox")
 }

@@ -45,6 +45,8 @@ pub struct RoomsConfig {
     pub rebalance_percent: u8,
     /// Whether connections migrate with a room that moves to another node. Without it, clients resume there.
     pub handover: bool,
+    /// Whether the SDKs for Swift, Android, Flutter and React Native keep their connections too, as Chromium does.
+    pub mobile_handover: bool,
     /// Whether a room's standby stores session checkpoints, keys included, to continue the connections when the host
     /// fails. Without it, clients resume.
     pub takeover: bool,
@@ -84,6 +86,7 @@ impl RoomsConfig {
             token_signer,
             rebalance_percent: 30,
             handover: true,
+            mobile_handover: false,
             takeover: true,
             test_faults: false,
         }

@@ -22,6 +22,9 @@ pub struct PendingWebhook {
     /// Whether other parts of a large room may have events that go first.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub follows_other_parts: bool,
+    /// In a large room: the time of the event in Unix milliseconds, which orders it among those of other parts.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub at_ms: Option<i64>,
 }
 
 /// Name of the room that an event is about.

@@ -4,6 +4,7 @@ use crate::error::IngressError;
 use crate::service::Ingress;
 use crate::table::Entry;
 use starling_cluster::member::MemberId;
+use starling_core::permission::{into_grants, may_publish};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::ingress_state::Status;
 use starling_protocol::token::{Claims, VideoGrants};
@@ -15,6 +16,7 @@ use tokio::sync::watch;
 
 /// Lifetime of the claims with which a sender joins, seconds.
 const CLAIMS_S: i64 = 600;
+pub(crate) const NODE_STOPPED: &str = "the node that received the stream has stopped";
 
 /// The end of a stream.
 #[derive(Clone, Debug)]
@@ -33,6 +35,8 @@ pub(crate) struct Running {
     pub(crate) info: lk::IngressInfo,
     pub(crate) state: lk::IngressState,
     changes: watch::Receiver<()>,
+    /// The participant as the room has last described it, with the changes of the server API.
+    participant: Option<lk::ParticipantInfo>,
 }
 
 fn now_ns() -> i64 {
@@ -57,7 +61,7 @@ impl Ingress {
         let (status, resource_id) = (Status::EndpointBuffering as i32, Ids::random().sid("RS_"));
         let state = lk::IngressState { status, resource_id, started_at: now_ns(), ..Default::default() };
         self.set_state(&info.ingress_id, state.clone()).await;
-        Ok(Running { service: Arc::clone(self), info, state, changes: self.registry.changes() })
+        Ok(Running { service: Arc::clone(self), info, state, changes: self.registry.changes(), participant: None })
     }
 
     async fn set_state(&self, id: &str, state: lk::IngressState) {
@@ -86,7 +90,7 @@ impl Ingress {
             let state = info.state.get_or_insert_default();
             let was_publishing = state.status() == Status::EndpointPublishing;
             (state.status, state.ended_at) = (Status::EndpointError as i32, now_ns());
-            state.error = "the node that received the stream has stopped".into();
+            state.error = NODE_STOPPED.into();
             self.set_state(&info.ingress_id, state.clone()).await;
             // The media of WHIP go to the host, and would continue without anybody who could end them.
             if let Err(error) = self.rooms.remove_participant(&info.room_name, &info.participant_identity).await {
@@ -107,7 +111,7 @@ fn count(input: lk::IngressInput, result: &'static str) {
 impl Running {
     pub(crate) fn claims(&self) -> Claims {
         let (info, now_s) = (&self.info, clock::calendar().unix_ms / 1_000);
-        Claims {
+        let mut claims = Claims {
             sub: info.participant_identity.clone(),
             name: info.participant_name.clone(),
             metadata: info.participant_metadata.clone(),
@@ -122,7 +126,17 @@ impl Running {
                 ..VideoGrants::default()
             },
             ..Claims::default()
+        };
+        if let Some(lk::ParticipantInfo { name, metadata, attributes, permission, .. }) = self.participant.clone() {
+            (claims.name, claims.metadata, claims.attributes) = (name, metadata, attributes.into_iter().collect());
+            permission.inspect(|permission| into_grants(permission, &mut claims.video));
         }
+        claims
+    }
+
+    /// Whether the track of this type was muted in an earlier session.
+    pub(crate) fn is_muted(&self, kind: lk::TrackType) -> bool {
+        self.state.tracks.iter().any(|track| track.r#type() == kind && track.muted)
     }
 
     /// Waits until the ingress is deleted or changed, or has another sender.
@@ -152,7 +166,13 @@ impl Running {
 
     /// Takes the sender's participant as the room sees it. Tracks that the room has withdrawn cannot be offered again.
     pub(crate) async fn seen(&mut self, participant: Option<&lk::ParticipantInfo>) -> Result<(), End> {
-        if participant.and_then(|it| it.permission.as_ref()).is_some_and(|permission| !permission.can_publish) {
+        self.participant = participant.cloned().or(self.participant.take());
+        let is_withdrawn = |permission: &lk::ParticipantPermission| {
+            let tracks = &self.state.tracks;
+            !permission.can_publish
+                || !tracks.is_empty() && !tracks.iter().any(|track| may_publish(permission, track.source))
+        };
+        if participant.and_then(|it| it.permission.as_ref()).is_some_and(is_withdrawn) {
             return Err(End::Stopped("the permission to publish was withdrawn".into()));
         }
         let Some(participant) = participant.filter(|it| !it.tracks.is_empty() && it.tracks != self.state.tracks) else {

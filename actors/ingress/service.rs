@@ -4,6 +4,7 @@ use crate::calls::Call;
 use crate::error::IngressError;
 use crate::request;
 use crate::reservations::Reservations;
+use crate::running::{End, NODE_STOPPED};
 use crate::table::{Entry, Table};
 use futures_util::future::join_all;
 use starling_cluster::messaging::Unreadable;
@@ -34,6 +35,8 @@ const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
 pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
     mutex.lock().unwrap_or_else(PoisonError::into_inner)
 }
+/// Time in which the ends of sessions reach their hosts, and the alerts of these the clients.
+const CLOSING_TIME: Duration = Duration::from_millis(300);
 /// Time in which a starting node meets all others.
 const JOIN_TIME: Duration = Duration::from_secs(30);
 
@@ -43,7 +46,7 @@ pub struct Ingress {
     pub(crate) rooms: Rooms,
     pub(crate) registry: Registry<Table>,
     /// WHIP and WHEP sessions, each of which ends when its sender is dropped.
-    pub(crate) resources: Mutex<BTreeMap<String, oneshot::Sender<()>>>,
+    pub(crate) resources: Mutex<BTreeMap<String, oneshot::Sender<End>>>,
     /// The participants whose signalling this service does.
     pub(crate) sessions: Mutex<Vec<ParticipantKey>>,
     /// CPU that the transcoders of RTMP senders have reserved.
@@ -75,6 +78,16 @@ impl Ingress {
     /// The participants whose signalling ends here without a WebSocket.
     pub fn participants(&self) -> Vec<ParticipantKey> {
         lock(&self.sessions).clone()
+    }
+
+    /// Ends the WHIP and WHEP sessions that depend on this node with a DTLS alert, on which OBS connects again. After a timeout it would not.
+    pub async fn close_sessions(&self) {
+        let had_relays = self.rooms.context().datagram_relays.close_lasting(self.rooms.context());
+        let sessions = std::mem::take(&mut *lock(&self.resources));
+        if had_relays || !sessions.is_empty() {
+            sessions.into_values().for_each(|stop| drop(stop.send(End::Failed(NODE_STOPPED.into()))));
+            sleep(CLOSING_TIME).await;
+        }
     }
 
     async fn answer_calls(self: Arc<Self>, mut calls: Calls) {

@@ -4,7 +4,7 @@ use crate::error::IngressError;
 use crate::running::End;
 use crate::service::{Ingress, lock};
 use starling_core::{Join, WHIP_CLIENT};
-use starling_node::ParticipantKey;
+use starling_node::{ParticipantKey, StreamGuard};
 use starling_protocol::join::{Dialect, JoinParameters};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::leave_request::Action;
@@ -52,7 +52,7 @@ impl std::fmt::Display for Ended {
             Reason::JoinFailure => "the sender has not reached the media port of the room's host",
             Reason::ConnectionTimeout => "the connection was closed or has timed out",
             Reason::MediaFailure => "the DTLS handshake or the media connection has failed",
-            _ => "the room has moved to another node, or its node has stopped",
+            _ => "a node that carried the stream has stopped",
         })
     }
 }
@@ -66,6 +66,7 @@ pub(crate) struct Signalling {
     successor: Option<JoinHandle<Option<Session>>>,
     pub(crate) joined: lk::JoinResponse,
     offers: u32,
+    _stream: StreamGuard,
 }
 
 impl Signalling {
@@ -95,7 +96,15 @@ impl Signalling {
             return Err(Unavailable::new("the room is moving").into());
         };
         lock(&service.sessions).push(participant.clone());
-        Ok(Self { service: Arc::clone(service), participant, session, successor: None, joined, offers: 0 })
+        Ok(Self {
+            service: Arc::clone(service),
+            participant,
+            session,
+            successor: None,
+            joined,
+            offers: 0,
+            _stream: service.rooms.count_stream(),
+        })
     }
 
     /// If the session has ended, [`Self::next`] says so.
@@ -131,12 +140,8 @@ impl Signalling {
         }
     }
 
-    /// Announces tracks, sends an offer and returns its answer.
-    pub(crate) async fn negotiate(
-        &mut self,
-        tracks: Vec<lk::AddTrackRequest>,
-        sdp: &str,
-    ) -> Result<lk::SessionDescription, IngressError> {
+    /// Announces tracks, and sends an offer.
+    pub(crate) fn offer(&mut self, tracks: Vec<lk::AddTrackRequest>, sdp: &str) {
         tracks.into_iter().for_each(|track| self.send(Request::AddTrack(track)));
         self.offers += 1;
         self.send(Request::Offer(lk::SessionDescription {
@@ -145,6 +150,15 @@ impl Signalling {
             id: self.offers,
             ..Default::default()
         }));
+    }
+
+    /// Like [`Self::offer`], and returns the answer.
+    pub(crate) async fn negotiate(
+        &mut self,
+        tracks: Vec<lk::AddTrackRequest>,
+        sdp: &str,
+    ) -> Result<lk::SessionDescription, IngressError> {
+        self.offer(tracks, sdp);
         let answered = async {
             loop {
                 match self.next().await.map_err(|ended| Unavailable::new(ended.to_string()))? {

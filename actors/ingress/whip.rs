@@ -29,7 +29,7 @@ pub struct Answer {
 pub(crate) struct Resource {
     service: Arc<Ingress>,
     name: String,
-    pub(crate) stopped: oneshot::Receiver<()>,
+    pub(crate) stopped: oneshot::Receiver<End>,
 }
 
 impl Drop for Resource {
@@ -152,7 +152,7 @@ fn track(info: &lk::IngressInfo, index: usize, media: &OfferedMedia) -> lk::AddT
 async fn follow_ingress(mut signalling: Signalling, mut resource: Resource, mut running: Running) {
     let end = loop {
         let message = tokio::select! {
-            _ = &mut resource.stopped => break End::Finished,
+            end = &mut resource.stopped => break end.unwrap_or(End::Finished),
             end = running.superseded() => break end,
             message = signalling.next() => message,
         };

@@ -109,7 +109,7 @@ impl Rooms {
             let result = if located.host == self.actors.context.me {
                 self.open_session(join, Some(located.epoch.clone()), self.actors.context.me.node_id.clone()).await
             } else {
-                relay::join_remote(&self.relay, &located, join).await
+                relay::join_remote(&self.relay, &located, join, self.context().config.mobile_handover).await
             };
             match result {
                 Ok(opened) => return Ok(opened),

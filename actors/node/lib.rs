@@ -35,7 +35,7 @@ mod tests;
 
 pub use census::ClusterCensus;
 pub use config::NodeConfig;
-pub use drain::{DataLeft, DrainPlan, DrainProgress, DrainStage, PlannedMove, RemainingRoom};
+pub use drain::{DataLeft, DrainPlan, DrainProgress, DrainStage, PlannedMove, RemainingRoom, StreamGuard};
 pub use inbox::{ClusterConnection, InboxReceiver, inbox};
 pub use load_history::LoadMinute;
 pub use moves::{Transfer, TransferError};

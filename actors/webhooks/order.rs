@@ -1,5 +1,6 @@
 //! Order of events between rooms with the same name. Before a new room's first event is sent, all nodes are asked whether they
-//! still have events of an earlier room. In a large room, the first event of each subroom and `room_finished` wait in the same way.
+//! still have events of an earlier room. In a large room, `room_finished` and the first event of each subroom and of each returning
+//! participant wait in the same way.
 
 use crate::queue::{EarlierEvents, OrderQuery, RoomStage, WebhookMessage};
 use crate::{WEBHOOK, Webhooks};

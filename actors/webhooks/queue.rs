@@ -43,6 +43,9 @@ pub struct OrderQuery {
     /// Stage of the event that waits.
     #[serde(default)]
     pub stage: RoomStage,
+    /// Its time, before which events of the same stage count too.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub at_ms: Option<i64>,
 }
 
 /// Undelivered events of earlier rooms. The greatest answer of all nodes counts.

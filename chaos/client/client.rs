@@ -99,6 +99,7 @@ impl Client {
         let sdk = if self.options.is_migratable { proto::client_info::Sdk::Rust } else { proto::client_info::Sdk::Go };
         let client = proto::ClientInfo {
             sdk: sdk as i32,
+            other_sdks: "starling".into(),
             protocol: PROTOCOL,
             version: env!("CARGO_PKG_VERSION").into(),
             ..Default::default()

@@ -314,7 +314,12 @@ fn join_request(sdp: String, media: &Media, sources: &[proto::TrackSource]) -> p
         ..Default::default()
     };
     let video = sources.iter().map(|source| add_video_request(media, *source));
-    let client = proto::ClientInfo { sdk: proto::client_info::Sdk::Go as i32, protocol: 17, ..Default::default() };
+    let client = proto::ClientInfo {
+        sdk: proto::client_info::Sdk::Go as i32,
+        other_sdks: "starling".into(),
+        protocol: 17,
+        ..Default::default()
+    };
     proto::JoinRequest {
         client_info: Some(client),
         connection_settings: Some(proto::ConnectionSettings::default()),

@@ -25,6 +25,22 @@ pub fn display_delay_ms(tag: &[u8]) -> Result<Option<i32>, RtmpError> {
     }
 }
 
+/// Longest plausible time between the decoding of a picture and its display.
+const DISPLAY_DELAY_MS_MAX: i32 = 5_000;
+
+/// Sets an implausible delay of the display to 0. A decoder would fill that time with copies of a picture.
+pub fn limit_display_delay(tag: &mut [u8]) {
+    if display_delay_ms(tag).is_ok_and(|delay_ms| delay_ms.is_some_and(|ms| ms.abs() > DISPLAY_DELAY_MS_MAX)) {
+        tag[2..5].fill(0);
+    }
+}
+
+/// The first sequence parameter set in the tag with a stream's configuration.
+#[must_use]
+pub fn sequence_parameter_set(tag: &[u8]) -> Option<&[u8]> {
+    take_unit(&mut tag.get(11..)?, 2)
+}
+
 /// Cuts the pictures of one stream into payloads.
 #[derive(Debug, Default)]
 pub struct Packetizer {

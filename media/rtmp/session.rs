@@ -62,6 +62,12 @@ impl Media {
         [&[self.kind as u8][..], &length.to_be_bytes()[1..], &time, &self.body, &(length + 11).to_be_bytes()].concat()
     }
 
+    /// Whether it is a key frame of H.264.
+    #[must_use]
+    pub fn is_key_frame(&self) -> bool {
+        self.kind == MediaKind::Video && self.body.starts_with(&[0x17, 1])
+    }
+
     /// Whether it is the configuration of AAC or H.264.
     #[must_use]
     pub fn is_config(&self) -> bool {
@@ -186,9 +192,12 @@ impl Session {
 
     fn handle(&mut self, Message { kind, at_ms, body }: Message) -> Result<Option<Event>, RtmpError> {
         let number = || take_number(&mut &body[..], 4).ok_or(RtmpError::Malformed("a control message is cut off"));
-        let values =
-            |bytes: &[u8]| within("command size", bytes.len(), COMMAND_BYTES_MAX).and_then(|_| amf::read_all(bytes));
         let is_publishing = self.stage == Stage::Publishing;
+        // A running stream needs none of these messages, and encoders send cue points and statistics in formats of their own.
+        let values = |bytes: &[u8]| {
+            let values = within("command size", bytes.len(), COMMAND_BYTES_MAX).and_then(|_| amf::read_all(bytes));
+            if is_publishing { Ok(values.unwrap_or_default()) } else { values }
+        };
         match kind {
             SET_CHUNK_SIZE => self.chunks.set_chunk_bytes(number()?)?,
             ABORT => self.chunks.abort(number()?),

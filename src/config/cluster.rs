@@ -58,6 +58,8 @@ pub struct Cluster {
     /// Whether a migrating room takes the connections of its clients along; otherwise the clients resume at the new
     /// node.
     pub handover: bool,
+    /// Whether the SDKs for Swift, Android, Flutter and React Native keep their connections too, as Chromium does.
+    pub mobile_handover: bool,
     /// Whether a standby stores checkpoints of a room's connections, including their keys, and continues them when the
     /// host dies; otherwise the clients resume. Needs three nodes.
     pub takeover: bool,
@@ -80,6 +82,7 @@ impl Default for Cluster {
             drain_notice: Duration::from_secs(2),
             rebalance_percent: 30,
             handover: true,
+            mobile_handover: false,
             takeover: true,
             drain_on_fault: true,
         }

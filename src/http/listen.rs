@@ -1,6 +1,7 @@
 //! HTTP server, with or without TLS, with limits on the number of connections and on the time for the head of a request.
 
 use super::client_address::is_trusted;
+use super::http2;
 use super::proxy_protocol::read_client;
 use axum::Router;
 use axum::extract::{ConnectInfo, Request};
@@ -259,6 +260,27 @@ async fn serve_connection(
     request_time: Duration,
     mut phase: watch::Receiver<ServerPhase>,
 ) {
+    let stop = async {
+        let _ = phase.wait_for(|phase| *phase >= ServerPhase::Closed).await;
+        let _ = timeout(FIRST_REQUEST_TIME, phase.wait_for(|phase| *phase == ServerPhase::Stopped)).await;
+    };
+    let ended = if matches!(&connection, Either::Right(tls) if tls.get_ref().1.alpn_protocol() == Some(b"h2")) {
+        Box::pin(http2::serve(connection, remote, routes, request_time, stop)).await
+    } else {
+        serve_http1(connection, remote, routes, request_time, stop).await
+    };
+    if let Err(error) = ended {
+        tracing::debug!(%remote, %error, "HTTP connection ended");
+    }
+}
+
+async fn serve_http1(
+    connection: Connection,
+    remote: SocketAddr,
+    routes: Router,
+    request_time: Duration,
+    stop: impl Future<Output = ()>,
+) -> hyper::Result<()> {
     let mut http = http1::Builder::new();
     http.timer(TokioTimer::new()).header_read_timeout(request_time);
     // `Router::layer` would copy every route for each connection.
@@ -268,19 +290,12 @@ async fn serve_connection(
         routes.call(request)
     });
     let mut connection = pin!(http.serve_connection(TokioIo::new(connection), service).with_upgrades());
-    let stop = async {
-        let _ = phase.wait_for(|phase| *phase >= ServerPhase::Closed).await;
-        let _ = timeout(FIRST_REQUEST_TIME, phase.wait_for(|phase| *phase == ServerPhase::Stopped)).await;
-    };
-    let ended = tokio::select! {
+    tokio::select! {
         ended = connection.as_mut() => ended,
         () = stop => {
             connection.as_mut().graceful_shutdown();
             connection.await
         }
-    };
-    if let Err(error) = ended {
-        tracing::debug!(%remote, %error, "HTTP connection ended");
     }
 }
 

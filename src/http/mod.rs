@@ -12,6 +12,7 @@ mod download;
 mod egress;
 mod encoding;
 mod files;
+mod http2;
 mod ingress_state;
 pub(crate) mod listen;
 mod login_attempts;

@@ -21,19 +21,21 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
 
 /// `{"nodes": ["https://n2.example.org"]}`, for a token that may join a room.
 async fn list(State(state): State<Arc<HttpState>>, uri: Uri, headers: HeaderMap) -> Response {
-    match urls(&state, &uri, &headers) {
-        Ok(nodes) => json(StatusCode::OK, &json!({ "nodes": nodes })),
-        Err(refusal) => refusal.response(),
-    }
+    answer(&state, &uri, &headers).unwrap_or_else(|refusal| refusal.response())
 }
 
-fn urls(state: &HttpState, uri: &Uri, headers: &HeaderMap) -> Result<Vec<String>, Refusal> {
+fn answer(state: &HttpState, uri: &Uri, headers: &HeaderMap) -> Result<Response, Refusal> {
     let claims = access::claims(headers, &access::query(uri), &state.keys.get(), clock::now_s())?;
     if !claims.is_some_and(|claims| claims.video.room_join) {
         return Err(Refusal::Permission);
     }
+    other_nodes(state)
+}
+
+/// The list, for a request whose permission has been checked.
+pub(super) fn other_nodes(state: &HttpState) -> Result<Response, Refusal> {
     let view = state.services()?.view.borrow().clone();
     let others = view.members.values().filter(|member| member.id != view.me && member.state == MemberState::Serving);
     let urls = others.filter_map(|member| member.metadata.as_ref().map(|metadata| metadata.http.clone()));
-    Ok(urls.filter(|url| !url.is_empty()).collect())
+    Ok(json(StatusCode::OK, &json!({ "nodes": urls.filter(|url| !url.is_empty()).collect::<Vec<_>>() })))
 }

@@ -107,13 +107,16 @@ impl WebhookSender {
         self.queues.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn earlier_events(&self, OrderQuery { room_name, url, created_ms, stage }: &OrderQuery) -> EarlierEvents {
+    fn earlier_events(&self, OrderQuery { room_name, url, created_ms, stage, at_ms }: &OrderQuery) -> EarlierEvents {
         let receiver = Receiver { url: url.clone(), api_key: String::new() };
         let queues = self.queues();
         let from = queues.range(QueueKey { room_name: room_name.clone(), receiver, is_aside: false }..);
         let of_url = from.take_while(|(key, _)| key.room_name == *room_name && key.receiver.url == *url);
         let in_order = of_url.filter(|(key, _)| !key.is_aside);
-        in_order.map(|(_, queue)| queue.earlier_than((*created_ms, *stage), clock::now())).max().unwrap_or_default()
+        in_order
+            .map(|(_, queue)| queue.earlier_than((*created_ms, *stage), *at_ms, clock::now()))
+            .max()
+            .unwrap_or_default()
     }
 
     /// The receivers of the configuration, and the key that signs the events for those that a request names without one.
@@ -142,11 +145,11 @@ impl WebhookSender {
         let mut receivers: BTreeSet<Receiver> = wanted.chain(receiver::requested(&event, &default_key)).collect();
         let urls = receivers.iter().map(|receiver| receiver.url.clone()).collect();
         let room_name = webhook_room_name(&event).to_owned();
-        let PendingWebhook { room_created_ms, follows_other_parts, .. } = *pending;
+        let PendingWebhook { room_created_ms, follows_other_parts, at_ms, .. } = *pending;
         let lk::WebhookEvent { id, event: name, created_at, .. } = event;
         let entry = Entry::new(
             room,
-            Arc::new(Event { id, name, created_at, room_created_ms, follows_other_parts, body, urls }),
+            Arc::new(Event { id, name, created_at, room_created_ms, follows_other_parts, at_ms, body, urls }),
         );
         if entry.awaits_other_nodes {
             // Even if it is not sent, it keeps the room's events behind those of an earlier room.

@@ -36,6 +36,8 @@ pub(super) struct Event {
     pub(super) room_created_ms: i64,
     /// See [`starling_core::PendingWebhook::follows_other_parts`].
     pub(super) follows_other_parts: bool,
+    /// See [`starling_core::PendingWebhook::at_ms`].
+    pub(super) at_ms: Option<i64>,
     pub(super) body: Vec<u8>,
     /// All URLs that receive the event.
     pub(super) urls: BTreeSet<String>,
@@ -155,10 +157,11 @@ impl Queue {
         earlier != EarlierEvents::Waiting
     }
 
-    /// Answers a node whose next event has this [`Event::rank`]. Only the first event counts, so that two nodes
+    /// Answers a node whose next event has this [`Event::rank`] and time. Only the first event counts, so that two nodes
     /// never wait for each other.
-    pub(super) fn earlier_than(&self, rank: (i64, RoomStage), now: Instant) -> EarlierEvents {
-        let mut earlier = self.entries.iter().take_while(|entry| entry.event.rank() < rank).peekable();
+    pub(super) fn earlier_than(&self, rank: (i64, RoomStage), at_ms: Option<i64>, now: Instant) -> EarlierEvents {
+        let mut earlier =
+            self.entries.iter().take_while(|entry| (entry.event.rank(), entry.event.at_ms) < (rank, at_ms)).peekable();
         if earlier.peek().is_none() {
             return EarlierEvents::None;
         }
@@ -293,14 +296,14 @@ mod tests {
     fn later_room_waits_until_the_earlier_one_is_done_or_stuck() {
         let (mut queue, now) = queue(&["room_finished"]);
         assert_eq!(
-            [10, 11].map(|ms| queue.earlier_than((ms, RoomStage::Started), now)),
+            [10, 11].map(|ms| queue.earlier_than((ms, RoomStage::Started), None, now)),
             [EarlierEvents::None, EarlierEvents::Waiting]
         );
         (0..ERRORS_MAX).for_each(|_| drop(queue.failed("room_finished", Failure::Error, now)));
-        let answers = [now, now + OVERTAKE_WINDOW].map(|at| queue.earlier_than((11, RoomStage::Started), at));
+        let answers = [now, now + OVERTAKE_WINDOW].map(|at| queue.earlier_than((11, RoomStage::Started), None, at));
         assert_eq!(answers, [EarlierEvents::Stuck, EarlierEvents::Waiting]);
         queue.taken("room_finished");
-        assert_eq!(queue.earlier_than((11, RoomStage::Started), now), EarlierEvents::None);
+        assert_eq!(queue.earlier_than((11, RoomStage::Started), None, now), EarlierEvents::None);
     }
 
     #[test]
@@ -316,10 +319,19 @@ mod tests {
         queue.push(Entry::new(RoomKey(2), Arc::new(event)));
         queue.push(entry("left", 10));
         let answers =
-            |queue: &Queue| [RoomStage::Running, RoomStage::Finished].map(|it| queue.earlier_than((10, it), now));
+            |queue: &Queue| [RoomStage::Running, RoomStage::Finished].map(|it| queue.earlier_than((10, it), None, now));
         assert_eq!(answers(&queue), [EarlierEvents::None, EarlierEvents::Waiting]);
         queue.taken("left");
         assert_eq!(answers(&queue), [EarlierEvents::None; 2]);
+    }
+
+    #[test]
+    fn returning_participant_waits_only_for_earlier_events() {
+        let (mut queue, now) = queue(&[]);
+        queue
+            .push(Entry::new(RoomKey(2), Arc::new(Event { room_created_ms: 10, at_ms: Some(50), ..Event::default() })));
+        let answers = [None, Some(50), Some(51)].map(|at_ms| queue.earlier_than((10, RoomStage::Running), at_ms, now));
+        assert_eq!(answers, [EarlierEvents::None, EarlierEvents::None, EarlierEvents::Waiting]);
     }
 
     #[test]

@@ -51,7 +51,7 @@ impl WebhookSender {
         }
         let (room_name, url) = (key.room_name.clone(), key.receiver.url.clone());
         let (created_ms, stage) = entry.event.rank();
-        let query = OrderQuery { room_name, url, created_ms, stage };
+        let query = OrderQuery { room_name, url, created_ms, stage, at_ms: entry.event.at_ms };
         let earlier = match self.is_expired(entry) {
             true => EarlierEvents::None,
             false => self.context.webhooks.earlier_events(&query, awaited_nodes).await,

@@ -142,6 +142,11 @@ pub enum CallRefusal {
     /// An `UpdateStream` has lost a race with another one, or with the failure of a destination.
     #[error("the destinations of the egress have changed meanwhile, so none of the update was applied")]
     StreamChanged,
+    /// The participant is an encoder or a player, which has no SDK to carry the call out.
+    #[error(
+        "a WHIP, WHEP or RTMP participant cannot move, change subscriptions or answer RPCs; to move an ingress, use UpdateIngress"
+    )]
+    NoSdk,
 }
 
 /// One of the attempts to deliver a call to the room's host.

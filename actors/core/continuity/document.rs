@@ -148,6 +148,9 @@ pub struct SessionRecord {
     /// A participant of another part of a large room. Of the other fields, it has only the handles in `data`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remote: Option<Box<RemoteRecord>>,
+    /// Time at which a guest who had to wait was admitted, in Unix milliseconds.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub admitted_ms: Option<i64>,
     /// The part that its participant actor maintains.
     pub own: ParticipantRecord,
 }
@@ -212,9 +215,9 @@ pub struct ParticipantRecord {
     pub supports_migration: bool,
     /// The client cannot begin a new DTLS session, so it needs its connections at the next host although it resumes there.
     pub keeps_dtls_session: bool,
-    /// The client can neither follow its room nor resume, as with WHIP and WHEP.
-    #[serde(skip_serializing_if = "std::ops::Not::not")]
-    pub ends_with_move: bool,
+    /// The client sends to one address of the server for its whole session, as with WHIP and WHEP.
+    #[serde(rename = "ends_with_move", skip_serializing_if = "std::ops::Not::not")]
+    pub has_fixed_address: bool,
     /// Whether the client is Safari.
     pub is_safari: bool,
     /// Codecs that the client must not use.
@@ -231,6 +234,9 @@ pub struct ParticipantRecord {
     pub local_preference: u16,
     /// Whether a connection of the session was ever established.
     pub was_connected: bool,
+    /// The sections of the last offer, for a client that needs the next offer before it sends its SyncState.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub offered_sections: String,
     /// Number of descriptions exchanged with the client.
     pub negotiations: u32,
     /// Number of requests from the client's WebSocket that were handled when this record was written.

@@ -332,9 +332,11 @@ impl RoomState {
     /// [`RoomState::is_belated`].
     pub(super) fn replay(&mut self, sid: &str, wanted: impl Fn(&ReliableMessage, bool) -> bool) {
         let channel = Channel::Reliable;
-        let Some(member) = self.members.get(sid).filter(|member| !member.waits) else { return };
+        let Some(member) = self.members.get(sid) else { return };
         let Some(peer) = member.data_peer(channel) else { return };
-        let is_meant = |message: &&ReliableMessage| message.sender != sid && message.is_for(sid, &member.info.identity);
+        let is_meant = |message: &&ReliableMessage| {
+            message.sender != sid && message.is_for(sid, &member.info.identity) && !member.was_outside_at(message.at_ms)
+        };
         let messages =
             self.log.messages().iter().filter(is_meant).filter(|message| wanted(message, self.is_belated(message)));
         let payloads: Vec<Bytes> = messages.map(|message| message.payload.bytes()).collect();

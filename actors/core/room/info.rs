@@ -13,6 +13,7 @@ use crate::{legacy, permission, signal};
 use starling_actor_types::blob::Blob;
 use starling_protocol::join::{Dialect, JoinParameters};
 use starling_protocol::livekit as lk;
+use starling_protocol::livekit::client_info::Sdk;
 use starling_protocol::livekit::participant_info::State;
 use starling_protocol::livekit::request_response::{Reason, Request};
 use starling_protocol::response::EncodedResponse;
@@ -22,6 +23,8 @@ use std::time::{Duration, Instant};
 /// Version of LiveKit's protocol for clients without negotiated data channels, and for those with them.
 const PROTOCOL: i32 = 17;
 const PROTOCOL_WITH_NEGOTIATED_CHANNELS: i32 = 18;
+/// With this version, clients stop the transceiver of an unpublished track, and use its section again.
+const PROTOCOL_WITH_STOPPED_TRANSCEIVERS: i32 = 19;
 /// Delay of the room update with a changed number of participants, as in LiveKit, so that many joins cause one update.
 pub(crate) const ROOM_UPDATE_THROTTLE: Duration = Duration::from_secs(5);
 /// The delay for each participant, where that is longer. A room then sends its clients at most 1,000 such updates per second.
@@ -34,12 +37,19 @@ pub(crate) fn negotiates_channels(parameters: &JoinParameters) -> bool {
     parameters.client.protocol >= PROTOCOL_WITH_NEGOTIATED_CHANNELS && parameters.dialect == Dialect::SinglePeer
 }
 
+/// Whether a client may be told the newest protocol, which includes negotiated channels. livekit-client uses none with two connections.
+pub(crate) fn takes_newest_protocol(parameters: &JoinParameters) -> bool {
+    let is_livekit_client = matches!(parameters.client.sdk(), Sdk::Js | Sdk::ReactNative);
+    negotiates_channels(parameters)
+        || is_livekit_client && parameters.client.protocol >= PROTOCOL_WITH_NEGOTIATED_CHANNELS
+}
+
 /// Information about this node for clients.
-pub fn server_info(config: &RoomsConfig, negotiates_channels: bool) -> lk::ServerInfo {
+pub fn server_info(config: &RoomsConfig, is_newest: bool) -> lk::ServerInfo {
     lk::ServerInfo {
         edition: lk::server_info::Edition::Standard as i32,
         version: config.node.version.clone(),
-        protocol: if negotiates_channels { PROTOCOL_WITH_NEGOTIATED_CHANNELS } else { PROTOCOL },
+        protocol: if is_newest { PROTOCOL_WITH_STOPPED_TRANSCEIVERS } else { PROTOCOL },
         region: config.node.region.clone(),
         node_id: config.node.node_id.clone(),
         agent_protocol: AGENT_PROTOCOL,
@@ -52,7 +62,6 @@ pub fn server_info(config: &RoomsConfig, negotiates_channels: bool) -> lk::Serve
 const MOBILE_PINGS: (u32, u32) = (5, 15);
 
 fn is_mobile(client: &lk::ClientInfo) -> bool {
-    use lk::client_info::Sdk;
     matches!(client.sdk(), Sdk::Android | Sdk::Swift | Sdk::Flutter | Sdk::ReactNative)
         || ["android", "ios"].iter().any(|os| client.os.eq_ignore_ascii_case(os))
 }
@@ -72,7 +81,7 @@ pub(crate) fn join_response(config: &RoomsConfig, parameters: &JoinParameters) -
     lk::JoinResponse {
         server_version: config.node.version.clone(),
         server_region: config.node.region.clone(),
-        server_info: Some(server_info(config, negotiates_channels(parameters))),
+        server_info: Some(server_info(config, takes_newest_protocol(parameters))),
         ping_interval,
         ping_timeout,
         enabled_publish_codecs: enabled_codecs(&disabled_codecs.publishable(&config.codecs)),

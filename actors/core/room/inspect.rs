@@ -50,9 +50,9 @@ impl RoomState {
         if self.config.handover { counts.noticing } else { counts.participants - counts.remote }
     }
 
-    /// Whether a move of the room would end a session.
+    /// Whether a move of the room would leave a session behind, whose datagrams this node would have to relay.
     pub(crate) fn is_pinned(&self) -> bool {
-        self.members.counts().ending_with_move > 0
+        self.members.counts().fixed_addresses > 0
     }
 
     /// Number of participants that do not wait for a resume. If two nodes host one room, placement prefers the one with more.

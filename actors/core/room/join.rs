@@ -1,7 +1,7 @@
 //! Clients that join and resume.
 
 use crate::DOCUMENT_SESSIONS_MAX;
-use crate::client::{Join, WebSocket, ends_with_move, is_safari, keeps_dtls_session, supports_migration};
+use crate::client::{Join, WebSocket, has_fixed_address, is_safari, keeps_dtls_session, supports_migration};
 use crate::client_codecs::DisabledCodecs;
 use crate::config::RoomsConfig;
 use crate::continuity::document::{Listing, ParticipantRecord};
@@ -95,6 +95,9 @@ impl RoomState {
         let subscriber_primary = session.record.subscriber_primary;
         let member = self.new_member(&sid, join, session, now)?;
         let (info, waits) = (member.info.clone(), member.waits);
+        if self.may_have_events_elsewhere(join) {
+            self.sharing.returned.insert(sid.clone());
+        }
         self.members.insert(member);
         self.start_session(&sid, SessionOrigin::Joined { websocket: websocket.number, rejoins: join.rejoins });
         self.update_closing_time(now);
@@ -129,13 +132,15 @@ impl RoomState {
         let asked = &join.parameters.participant_sid;
         let member =
             self.members.by_identity(&join.claims.sub).filter(|it| asked.is_empty() || *asked == it.info.sid)?;
+        let record = &member.session()?.record;
+        let is_newest = record.negotiates_channels || record.is_dual && info::takes_newest_protocol(&join.parameters);
         if self.retired || (member.awaits_resume() && keeps_dtls_session(&join.parameters.client)) {
             return None;
         }
         let sid = member.info.sid.clone();
         let response = lk::ReconnectResponse {
             ice_servers: self.config.ice_servers_for_client(&sid, self.calendar.unix_ms(now) / 1_000),
-            server_info: Some(info::server_info(&self.config, member.session()?.record.negotiates_channels)),
+            server_info: Some(info::server_info(&self.config, is_newest)),
             last_message_seq: member.reliable_sequence,
             ..Default::default()
         };
@@ -281,9 +286,9 @@ pub fn first_record(join: &Join, config: &RoomsConfig, media: MediaSettings) -> 
         subscriber_primary: is_dual && join.claims.video.can_subscribe.unwrap_or(true) && client.protocol >= 3,
         adaptive_stream: join.parameters.adaptive_stream,
         sdk: client.sdk,
-        supports_migration: supports_migration(client),
+        supports_migration: supports_migration(client, config.mobile_handover),
         keeps_dtls_session: keeps_dtls_session(client),
-        ends_with_move: ends_with_move(client),
+        has_fixed_address: has_fixed_address(client),
         is_safari: is_safari(client),
         disabled_codecs: DisabledCodecs::of(client),
         ice_lite: config.ice_lite && !join.parameters.disable_ice_lite,

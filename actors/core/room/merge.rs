@@ -164,7 +164,9 @@ impl RoomState {
                 sender.reliable_sequence = sender.reliable_sequence.max(message.sequence);
             }
             // Participants that joined later may have received the message from the other host, in an earlier session.
-            self.deliver(message, Channel::Reliable, |member| member.info.joined_at_ms <= message.at_ms);
+            self.deliver(message, Channel::Reliable, |member| {
+                member.info.joined_at_ms <= message.at_ms && !member.was_outside_at(message.at_ms)
+            });
         }
         new_messages
     }

@@ -130,6 +130,11 @@ impl RoomState {
         {
             return Err(CallRefusal::Forwarded);
         }
+        if let RoomCall::UpdateSubscriptions(lk::UpdateSubscriptionsRequest { identity, .. })
+        | RoomCall::MoveParticipant { identity, .. } = &call
+        {
+            self.require_sdk(identity)?;
+        }
         match call {
             RoomCall::Create { request, .. } => return Ok(RoomAnswer::of(&self.create(&read(&request)?, now))),
             RoomCall::UpdateMetadata(request) => {
@@ -218,6 +223,17 @@ impl RoomState {
 
     fn participant(&self, identity: &str) -> Result<&Member, CallRefusal> {
         self.members.by_identity(identity).ok_or(CallRefusal::NoParticipant)
+    }
+
+    pub(super) fn require_sdk(&self, identity: &str) -> Result<(), CallRefusal> {
+        let member = self.participant(identity)?;
+        let is_stream = member.info.kind() == lk::participant_info::Kind::Ingress
+            && member.info.attributes.contains_key("ingress.ingressID");
+        if is_stream || member.session().is_some_and(|session| session.record.has_fixed_address) {
+            Err(CallRefusal::NoSdk)
+        } else {
+            Ok(())
+        }
     }
 
     pub(super) fn sid(&self, identity: &str) -> Result<String, CallRefusal> {

@@ -49,6 +49,7 @@ impl RoomState {
     ) -> Result<(), CallRefusal> {
         let lk::PerformRpcRequest { destination_identity, method, payload, response_timeout_ms, .. } = request;
         let sid = self.sid(&destination_identity)?;
+        self.require_sdk(&destination_identity)?;
         let id = rpc_id(call);
         if self.server_calls.len() >= SERVER_CALLS_MAX {
             self.finish_rpc(RpcFailure::SendFailed.response(&id), now);

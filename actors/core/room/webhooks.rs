@@ -1,5 +1,6 @@
 //! The room's webhook events, with LiveKit's names and contents.
 
+use crate::client::Join;
 use crate::effect::RoomEffect;
 use crate::room::RoomState;
 use crate::webhook::{PendingWebhook, mark_delivered};
@@ -26,6 +27,12 @@ impl RoomState {
 
     pub(crate) fn report_finish(&mut self, now: Instant) {
         self.add_webhook("room_finished", None, None, now);
+    }
+
+    /// Whether another part of the room may still have events of an earlier session with the identity of a join.
+    pub(crate) fn may_have_events_elsewhere(&self, join: &Join) -> bool {
+        let was_here = || self.room.parts.has_grown && self.attendances.participants().contains_key(&join.claims.sub);
+        self.subroom.as_ref().and(join.routing.ticket.as_ref()).map_or_else(was_here, |ticket| ticket.returns)
     }
 
     pub(crate) fn report_connected(&mut self, sid: &str, now: Instant) {
@@ -70,6 +77,7 @@ impl RoomState {
         now: Instant,
     ) {
         self.report_start(now);
+        let has_returned = participant.as_ref().is_some_and(|info| self.sharing.returned.remove(&info.sid));
         if self.config.webhook_urls.get().is_empty() || self.retired {
             return;
         }
@@ -94,7 +102,8 @@ impl RoomState {
         self.push_webhook(PendingWebhook {
             id,
             event: Blob::of(&event),
-            follows_other_parts,
+            follows_other_parts: follows_other_parts || has_returned,
+            at_ms: (self.is_large() || self.room.parts.has_grown).then(|| self.calendar.unix_ms(now)),
             ..PendingWebhook::default()
         });
     }

@@ -30,6 +30,8 @@ pub(crate) struct Member {
     pub permission: lk::ParticipantPermission,
     /// Whether the participant waits until a host admits it. Until then its permission is not that of its token.
     pub waits: bool,
+    /// End of that wait, in Unix milliseconds.
+    pub admitted_ms: Option<i64>,
     /// Whether the member is an agent, a recorder or forwarded. These do not keep the room open.
     pub dependent: bool,
     /// Hidden from the others until the tracks of the rebuilt session are known.
@@ -110,6 +112,7 @@ impl Member {
             encoded_info: OnceLock::new(),
             permission: info.permission.clone().unwrap_or_default(),
             waits: false,
+            admitted_ms: None,
             dependent: false,
             concealed: false,
             unreported_tracks: Vec::new(),
@@ -149,6 +152,7 @@ impl Member {
             nonces,
             signal_node,
             data,
+            admitted_ms,
             listing,
             own,
             track_keys: _,
@@ -165,6 +169,7 @@ impl Member {
         Some(Self {
             permission: permission.read().ok()?,
             dependent: is_dependent,
+            admitted_ms,
             listing,
             auto_subscribe,
             choices,
@@ -202,6 +207,7 @@ impl Member {
             data: self.data.clone(),
             listing: self.listing,
             track_keys: tracks.map(|(sid, track)| (sid.clone(), track.facts.key)).collect(),
+            admitted_ms: self.admitted_ms,
             remote: None,
             own: session.record.clone(),
         })
@@ -281,6 +287,11 @@ impl Member {
     /// The peer on which this data channel to the member is open.
     pub(crate) fn data_peer(&self, channel: Channel) -> Option<PeerId> {
         self.session()?.channels.get(&channel).copied()
+    }
+
+    /// Whether a message was sent while the member waited outside.
+    pub(crate) fn was_outside_at(&self, at_ms: i64) -> bool {
+        self.waits || self.admitted_ms.is_some_and(|admitted_ms| at_ms < admitted_ms)
     }
 
     pub(crate) fn awaits_resume(&self) -> bool {

@@ -30,8 +30,8 @@ pub(crate) struct Counts {
     pub connected: usize,
     /// Participants whose clients resume or join again when the room moves.
     pub noticing: usize,
-    /// Participants whose sessions end when the room moves.
-    pub ending_with_move: usize,
+    /// Participants whose clients cannot switch to another host's address.
+    pub fixed_addresses: usize,
     /// Restored sessions that cannot continue without their connections, and do not have them yet.
     pub awaiting_connections: usize,
     /// Visible participants that are not dependent: LiveKit's `num_participants`.
@@ -59,7 +59,10 @@ impl Counts {
             (&mut self.places, member.takes_place().into()),
             (&mut self.connected, usize::from(is_here && !member.awaits_resume())),
             (&mut self.noticing, member.session().is_some_and(|session| !session.record.supports_migration).into()),
-            (&mut self.ending_with_move, member.session().is_some_and(|session| session.record.ends_with_move).into()),
+            (
+                &mut self.fixed_addresses,
+                member.session().is_some_and(|session| session.record.has_fixed_address).into(),
+            ),
             (&mut self.awaiting_connections, member.awaits_connections().into()),
             (&mut self.visible, (member.visible() && !member.dependent).into()),
             (&mut self.publishers, (member.visible() && member.info.is_publisher).into()),

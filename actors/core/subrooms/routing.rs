@@ -43,6 +43,9 @@ pub struct Ticket {
     pub last_host: Option<MemberId>,
     /// The root lacks the session of a resume, which may be in this subroom. If it lacks the session too, the client retries.
     pub is_tentative: bool,
+    /// Whether the identity has had a session in the room before.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub returns: bool,
 }
 
 /// The host's node and the cluster at the time of a join.

@@ -28,6 +28,8 @@ pub(crate) struct Sharing {
     pub sources_of: Option<u64>,
     /// Time and sequence number of the messages that were missing here until another part repeated them.
     pub belated: BTreeSet<(i64, u32)>,
+    /// Sids of sessions whose first webhook event has to follow those of the other parts.
+    pub returned: BTreeSet<String>,
 }
 
 /// A room with subrooms.

@@ -1,18 +1,14 @@
-//! Publishes the media of an RTMP sender. It joins the room again when that has lost the session, or the stream has got other tracks.
+//! Publishes the media of an RTMP sender. It joins the room again when that has lost the session.
 
 use super::source::{Shape, Source};
-use super::streams::Streams;
-use super::transcoder::{Encoded, Transcoder};
-use crate::encoding::{self, AudioEncoding, VideoEncoding, track_request};
+use super::tracks::Tracks;
 use crate::error::IngressError;
-use crate::reservations::Reservation;
 use crate::running::{End, Running};
-use crate::service::Ingress;
 use crate::signalling::Signalling;
 use starling_client::{DtlsIdentity, MediaPacket, Outbox, Uplink};
 use starling_protocol::livekit as lk;
+use starling_protocol::livekit::signal_request::Message as Request;
 use starling_protocol::livekit::signal_response::Message as Response;
-use starling_rtmp::h264::display_delay_ms;
 use starling_rtmp::{Media, MediaKind, Metadata};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
@@ -25,7 +21,7 @@ use tokio::sync::mpsc;
 use tokio::time::sleep_until;
 
 /// Length of the stream, and number of tags, after which a missing track is no longer waited for.
-const PROBE_MS: u32 = 500;
+const PROBE_MS: u64 = 500;
 const PROBE_TAGS_MAX: usize = 128;
 const TICK: Duration = Duration::from_millis(100);
 /// Ticks that each send sender reports, before one follows each second. Receivers cannot align picture and sound without one.
@@ -34,8 +30,10 @@ const FIRST_REPORT_TICKS: u32 = 30;
 const SILENCE_MAX: Duration = Duration::from_secs(8);
 /// Attempts to join in a row, a second apart.
 const ATTEMPTS_MAX: u32 = 10;
-const AUDIO_MILLICORES: u32 = 30;
-const ENCODED_MAX: usize = 64;
+/// Time after which the first pictures of a late track are sent again. They can reach a busy media worker before it knows the track, and
+/// no NACK asks for packets before the first one.
+const REPEAT_AFTER: Duration = Duration::from_millis(200);
+const NO_CODEC: &str = "room.enabled_codecs lacks H.264 or Opus";
 
 pub(super) enum Input {
     Metadata(Metadata),
@@ -74,8 +72,8 @@ impl Feed {
     async fn read(&mut self) -> Result<(), Exit> {
         match self.inputs.recv().await.ok_or(Exit::Ended(End::Finished))? {
             Input::Metadata(metadata) => self.source.metadata = metadata,
-            Input::Media(media) => {
-                self.waiting.push_back((self.source.take(&media, clock::now()).map_err(failed)?, media))
+            Input::Media(mut media) => {
+                self.waiting.push_back((self.source.take(&mut media, clock::now()).map_err(failed)?, media))
             }
         }
         Ok(())
@@ -85,7 +83,7 @@ impl Feed {
     async fn probe(&mut self) -> Result<(), Exit> {
         loop {
             let Shape { has_audio, has_video, .. } = self.source.shape;
-            let is_long = self.source.length_ms >= PROBE_MS || self.waiting.len() >= PROBE_TAGS_MAX;
+            let is_long = self.source.timeline.length_ms() >= PROBE_MS || self.waiting.len() >= PROBE_TAGS_MAX;
             match (has_audio, has_video) {
                 (false, false) if is_long => return Err(failed("the stream has neither sound nor pictures")),
                 _ if is_long || has_audio && has_video => return Ok(()),
@@ -127,56 +125,31 @@ pub(super) async fn run(running: &mut Running, inputs: mpsc::Receiver<Input>, re
     }
 }
 
-fn reserve(service: &Ingress, millicores: u32) -> Result<Reservation, Exit> {
-    let view = Arc::clone(&service.rooms.view().borrow());
-    let own = view.members.get(&view.me.node_id).and_then(|member| member.metadata.as_ref());
-    let (capacity, load) = own.map_or((u32::MAX, 0), |it| (it.capacity.cpu_millicores, it.load.cpu_millicores));
-    service.reservations.take(millicores, capacity, load).map_err(failed)
-}
-
 /// One session in the room.
 struct Publisher {
     signalling: Signalling,
     uplink: Uplink,
     socket: UdpSocket,
     outbox: Outbox,
-    streams: Streams,
-    shape: Shape,
-    audio: AudioEncoding,
-    /// `None` if the pictures are passed on as they are.
-    video: Option<VideoEncoding>,
-    /// Of audio and video, each from its first usable tag on.
-    transcoders: [Option<Transcoder>; 2],
+    tracks: Tracks,
+    /// The first tag of a new track, until the room has answered the offer with that track.
+    held: Option<(Media, Instant)>,
+    repeat_at: Option<Instant>,
     /// The latest time of the sender, and when it was taken.
     latest: Option<(u32, Instant)>,
-    _reservation: Reservation,
 }
 
 impl Publisher {
     async fn join(running: &mut Running, feed: &mut Feed, remote: SocketAddr) -> Result<Self, Exit> {
         feed.probe().await?;
-        let (shape, Metadata { width, height, frame_rate }) = (feed.source.shape, feed.source.metadata);
-        let audio = encoding::audio(running.info.audio.as_ref())?;
-        let video = encoding::video(running.info.video.as_ref())?
-            .or_else(|| shape.needs_transcoding.then(|| VideoEncoding::like_source(frame_rate)));
-        let video = video.filter(|_| shape.has_video).map(|video| video.fitted((width, height)));
-        let millicores =
-            video.as_ref().map_or(0, VideoEncoding::millicores) + u32::from(shape.has_audio) * AUDIO_MILLICORES;
-        let reservation = reserve(&running.service, millicores)?;
-        let sizes: Vec<(u32, u32)> = match &video {
-            Some(video) => video.layers.iter().map(|layer| (layer.width, layer.height)).collect(),
-            None => Vec::from_iter(shape.has_video.then_some(if width > 0 { (width, height) } else { (1_280, 720) })),
-        };
-        let mut streams = Streams::new(shape.has_audio, sizes.len(), rand::random_range(1..1 << 31));
-        if let Some(config) = feed.source.configs[1].as_ref().filter(|_| video.is_none()) {
-            streams.picture(0, 0, &config.body, |_| {}).map_err(failed)?;
-        }
+        let mut tracks = Tracks::new(&running.info).map_err(failed)?;
+        let mut added = tracks.follow(&feed.source, &running.info, &running.service).map_err(failed)?;
+        added.iter_mut().for_each(|track| track.muted = running.is_muted(track.r#type()));
         let mut uplink = Uplink::new(Arc::new(DtlsIdentity::generate().map_err(failed)?));
         let mut signalling = Signalling::join(&running.service, running.claims(), remote, true).await?;
-        let tracks = tracks(&running.info, shape.has_audio.then_some(audio), &sizes);
-        let answer = signalling.negotiate(tracks, &streams.offer(uplink.local())).await?.sdp;
-        if answer.matches("\na=recvonly").count() < usize::from(shape.has_audio) + usize::from(shape.has_video) {
-            return Err(failed("room.enabled_codecs lacks H.264 or Opus"));
+        let answer = signalling.negotiate(added, &tracks.streams.offer(uplink.local())).await?.sdp;
+        if !tracks.streams.is_accepted(&answer) {
+            return Err(failed(NO_CODEC));
         }
         let addresses = uplink.handle_answer(&answer, clock::now());
         let addresses =
@@ -184,31 +157,27 @@ impl Publisher {
         let socket = UdpSocket::bind((local_address(&addresses), 0)).await.map_err(failed)?;
         running.state.room_id = signalling.room_sid();
         feed.source.describe(&mut running.state);
-        let (outbox, transcoders) = Default::default();
         Ok(Self {
             signalling,
             uplink,
             socket,
-            outbox,
-            streams,
-            shape,
-            audio,
-            video,
-            transcoders,
+            outbox: Outbox::default(),
+            tracks,
+            held: None,
+            repeat_at: None,
             latest: None,
-            _reservation: reservation,
         })
     }
 
     async fn run(mut self, running: &mut Running, feed: &mut Feed) -> Exit {
-        let ((output, mut encoded), mut datagram) = (mpsc::channel(ENCODED_MAX), vec![0; 2_048]);
+        let mut datagram = vec![0; 2_048];
         let (mut ticks, mut count, began) = (tokio::time::interval(TICK), 0_u32, clock::now());
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             let step = tokio::select! {
                 end = running.superseded() => Err(Exit::Ended(end)),
                 message = self.signalling.next() => match message {
-                    Ok(message) => self.handle_signal(&message, running).await,
+                    Ok(message) => self.handle_signal(&message, &feed.source, running).await,
                     Err(ended) if ended.may_return => Err(Exit::Lost(ended.to_string())),
                     Err(ended) => Err(Exit::Ended(ended.into())),
                 },
@@ -216,12 +185,16 @@ impl Publisher {
                     if let Ok((length, from)) = received
                         && let Some(MediaPacket::Rtcp(compound)) = self.uplink.handle_datagram(from, &mut datagram[..length], clock::now())
                     {
-                        self.streams.feedback(compound, |packet| self.uplink.send_media(packet, &mut self.outbox));
+                        self.tracks.streams.feedback(compound, |packet| self.uplink.send_media(packet, &mut self.outbox));
                     }
                     Ok(())
                 }
-                media = feed.next(), if self.uplink.is_connected() => media.and_then(|media| self.handle_media(&media, &feed.source, &output)),
-                Some(encoded) = encoded.recv() => self.handle_encoded(encoded),
+                media = feed.next(), if self.uplink.is_connected() && self.held.is_none() => {
+                    media.and_then(|media| self.handle_media(media, &feed.source, running))
+                }
+                encoded = self.tracks.encoded() => {
+                    self.tracks.send_encoded(encoded, |packet| self.uplink.send_media(packet, &mut self.outbox)).map_err(failed)
+                }
                 _ = ticks.tick() => {
                     count = count.wrapping_add(1);
                     if count % 600 == 50 {
@@ -243,9 +216,17 @@ impl Publisher {
         }
     }
 
-    async fn handle_signal(&mut self, message: &Response, running: &mut Running) -> Result<(), Exit> {
-        if let Response::Trickle(trickle) = message {
-            self.uplink.handle_trickle(trickle, clock::now());
+    async fn handle_signal(&mut self, message: &Response, source: &Source, running: &mut Running) -> Result<(), Exit> {
+        match (message, self.held.take_if(|_| matches!(message, Response::Answer(_)))) {
+            (Response::Trickle(trickle), _) => self.uplink.handle_trickle(trickle, clock::now()),
+            (Response::Answer(answer), Some(_)) if !self.tracks.streams.is_accepted(&answer.sdp) => {
+                return Err(failed(NO_CODEC));
+            }
+            (_, Some((media, _))) => {
+                self.repeat_at = (media.kind == MediaKind::Video).then(|| clock::now() + REPEAT_AFTER);
+                self.handle_media(media, source, running)?;
+            }
+            _ => {}
         }
         running.seen(self.signalling.own(message)).await.map_err(Exit::Ended)
     }
@@ -253,9 +234,15 @@ impl Publisher {
     fn tick(&mut self, is_report_due: bool, began: Instant) -> Result<(), Exit> {
         let now = clock::now();
         self.uplink.handle_timeout(now);
+        if self.repeat_at.take_if(|at| *at <= now).is_some() {
+            self.tracks.streams.recent_video().for_each(|packet| self.uplink.send_media(packet, &mut self.outbox));
+        }
         if let Some((at_ms, since)) = self.latest.filter(|_| is_report_due) {
             let at_ms = at_ms.wrapping_add((now - since).as_millis() as u32);
-            self.streams.report(at_ms, |packet| self.uplink.send_media(packet, &mut self.outbox));
+            self.tracks.streams.report(at_ms, |packet| self.uplink.send_media(packet, &mut self.outbox));
+        }
+        if self.held.as_ref().is_some_and(|(_, since)| now > *since + SILENCE_MAX) {
+            return Err(Exit::Lost("the room does not answer the offer".into()));
         }
         let is_silent =
             self.uplink.silence(now).filter(|_| self.uplink.is_connected()).unwrap_or(now - began) > SILENCE_MAX;
@@ -266,79 +253,27 @@ impl Publisher {
         }
     }
 
-    fn handle_media(&mut self, media: &Media, source: &Source, output: &mpsc::Sender<Encoded>) -> Result<(), Exit> {
-        let needs_transcoding =
-            if self.video.is_some() { self.shape.needs_transcoding } else { source.shape.needs_transcoding };
-        if (Shape { needs_transcoding, ..source.shape }) != self.shape {
-            return Err(Exit::Lost("the stream has changed its tracks".into()));
+    fn handle_media(&mut self, media: Media, source: &Source, running: &mut Running) -> Result<(), Exit> {
+        if media.is_config() {
+            return Ok(());
         }
-        if !media.is_config() {
-            self.latest = Some((media.at_ms, clock::now()));
+        if source.shape != self.tracks.shape {
+            let added = self.tracks.follow(source, &running.info, &running.service).map_err(failed)?;
+            source.describe(&mut running.state);
+            let (width, height) = self.tracks.sizes(source).pop().unwrap_or_default();
+            let videos = running.state.tracks.iter().filter(|track| track.r#type() == lk::TrackType::Video);
+            for track_sid in videos.map(|track| track.sid.clone()) {
+                self.signalling.send(Request::UpdateVideoTrack(lk::UpdateLocalVideoTrack { track_sid, width, height }));
+            }
+            if !added.is_empty() {
+                self.signalling.offer(added, &self.tracks.streams.offer(self.uplink.local()));
+                self.held = Some((media, clock::now()));
+                return Ok(());
+            }
         }
-        let index = usize::from(media.kind == MediaKind::Video);
-        if self.transcoders[index].is_none() {
-            let started = match (media.kind, &self.video) {
-                (MediaKind::Video, None) => {
-                    return self.handle_encoded(Encoded::Picture {
-                        layer: 0,
-                        at_ms: media.at_ms,
-                        tag: media.body.clone(),
-                    });
-                }
-                (MediaKind::Video, Some(video)) if media.body.starts_with(&[0x17, 1]) => Transcoder::video(
-                    video,
-                    (media.at_ms, display_delay_ms(&media.body).ok().flatten().unwrap_or(0)),
-                    output,
-                ),
-                (MediaKind::Audio, _) if !media.is_config() => Transcoder::audio(self.audio, media.at_ms, output),
-                _ => return Ok(()),
-            };
-            let transcoder =
-                started.map_err(|error| failed(format!("cannot run ffmpeg, which RTMP needs: {error}")))?;
-            source.configs[index].iter().for_each(|config| _ = transcoder.write(config));
-            self.transcoders[index] = Some(transcoder);
-        }
-        let is_taken = self.transcoders[index].as_ref().is_some_and(|transcoder| transcoder.write(media));
-        if is_taken { Ok(()) } else { Err(failed("this node is too slow to transcode the stream")) }
+        self.latest = Some((media.at_ms, clock::now()));
+        self.tracks.take(&media, source, |packet| self.uplink.send_media(packet, &mut self.outbox)).map_err(failed)
     }
-
-    fn handle_encoded(&mut self, encoded: Encoded) -> Result<(), Exit> {
-        let send = |packet: &[u8]| self.uplink.send_media(packet, &mut self.outbox);
-        match encoded {
-            Encoded::Opus { at_ms, packet } => self.streams.opus(at_ms, &packet, send),
-            Encoded::Level(level) => self.streams.level = level,
-            Encoded::Picture { layer, at_ms, tag } => self.streams.picture(layer, at_ms, &tag, send).map_err(failed)?,
-            Encoded::Ended(MediaKind::Audio) => return Err(failed("ffmpeg cannot turn the sound into Opus; send AAC")),
-            Encoded::Ended(MediaKind::Video) => return Err(failed("ffmpeg cannot transcode the pictures")),
-        }
-        Ok(())
-    }
-}
-
-fn tracks(info: &lk::IngressInfo, audio: Option<AudioEncoding>, sizes: &[(u32, u32)]) -> Vec<lk::AddTrackRequest> {
-    let audio = audio.map(|audio| {
-        let features = [lk::AudioTrackFeature::TfNoDtx]
-            .into_iter()
-            .chain((audio.channels == 2).then_some(lk::AudioTrackFeature::TfStereo));
-        lk::AddTrackRequest {
-            audio_features: features.map(Into::into).collect(),
-            ..track_request(info, lk::TrackType::Audio, "audio")
-        }
-    });
-    let first_quality = if sizes.len() == 1 { lk::VideoQuality::High as i32 } else { 0 };
-    let layers = sizes.iter().zip(first_quality..).map(|(&(width, height), quality)| lk::VideoLayer {
-        quality,
-        width,
-        height,
-        ..Default::default()
-    });
-    let video = sizes.last().map(|&(width, height)| lk::AddTrackRequest {
-        width,
-        height,
-        layers: layers.collect(),
-        ..track_request(info, lk::TrackType::Video, "video")
-    });
-    audio.into_iter().chain(video).collect()
 }
 
 /// An address from which the host's can be reached, with IPv4 if the host has that.

@@ -1,9 +1,11 @@
 //! The ffmpeg processes of a sender: one turns its sound into Opus, and one its pictures into layers. No text of a user is among their
 //! arguments, and each ends with its [`Transcoder`].
 
+use super::timeline::GaplessTime;
 use crate::encoding::{AudioEncoding, Layer, VideoEncoding};
 use command_fds::{CommandFdExt, FdMapping};
 use starling_live::flv::Tag;
+use starling_rtmp::h264::display_delay_ms;
 use starling_rtmp::{Media, MediaKind};
 use std::io::{self, BufReader, PipeReader, Read, Write};
 use std::process::{Child, Command, Stdio};
@@ -14,10 +16,11 @@ use tokio::sync::mpsc;
 const INPUT: &str = "-nostdin -v error -filter_threads 1 -probesize 32 -analyzeduration 0 -fpsprobesize 0 -max_pixels 16777216 -f flv -i -";
 /// Tags that wait for ffmpeg: several seconds. Beyond them the sender is disconnected.
 const WAITING_MAX: usize = 256;
+const ENCODED_MAX: usize = 64;
 /// 20 ms of mono samples at 8 kHz, from which the level is taken.
 const LEVEL_BYTES: usize = 320;
 
-/// Output of ffmpeg. Times are those of the sender.
+/// Output of ffmpeg.
 #[derive(Debug)]
 pub(super) enum Encoded {
     Opus {
@@ -39,13 +42,16 @@ pub(super) enum Encoded {
 pub(super) struct Transcoder {
     tags: SyncSender<Vec<u8>>,
     child: Option<Child>,
-    /// The sender's time of the first tag, which ffmpeg gets as 0.
-    start_ms: u32,
+    time: GaplessTime,
+    /// Time from the first tag to the display of its picture, which ffmpeg takes as 0.
+    delay_ms: i32,
+    output: mpsc::Sender<Encoded>,
+    encoded: mpsc::Receiver<Encoded>,
 }
 
 impl Transcoder {
     /// A constant bit rate gives all packets the same size, so that they need no container.
-    pub(super) fn audio(encoding: AudioEncoding, start_ms: u32, output: &mpsc::Sender<Encoded>) -> io::Result<Self> {
+    pub(super) fn audio(encoding: AudioEncoding, start_ms: u32) -> io::Result<Self> {
         let AudioEncoding { channels, packet_bytes } = encoding;
         let arguments = format!(
             "-af aresample=48000:async=1 -ac {channels} -c:a libopus -vbr off -b:a {} -frame_duration 20 -map 0:a -flush_packets 1 -f data pipe:3 \
@@ -54,23 +60,19 @@ impl Transcoder {
         );
         let (this, mut pipes) = Self::start(MediaKind::Audio, &arguments, 2, start_ms)?;
         let (mut count, mut samples) = (0_u32, [0; LEVEL_BYTES]);
-        read_all(pipes.pop(), MediaKind::Audio, output, move |pipe| {
+        read_all(pipes.pop(), MediaKind::Audio, &this.output, move |pipe| {
             pipe.read_exact(&mut samples).map(|()| Encoded::Level(level(&samples)))
         })?;
-        read_all(pipes.pop(), MediaKind::Audio, output, move |pipe| {
-            let (mut packet, at_ms) = (vec![0; packet_bytes as usize], start_ms.wrapping_add(count.wrapping_mul(20)));
+        read_all(pipes.pop(), MediaKind::Audio, &this.output, move |pipe| {
+            let (mut packet, at_ms) = (vec![0; packet_bytes as usize], count.wrapping_mul(20));
             count = count.wrapping_add(1);
             pipe.read_exact(&mut packet).map(|()| Encoded::Opus { at_ms, packet })
         })?;
         Ok(this)
     }
 
-    /// `delay_ms` is the time from the first tag to the display of its picture. Each layer has a key frame every second.
-    pub(super) fn video(
-        encoding: &VideoEncoding,
-        (start_ms, delay_ms): (u32, i32),
-        output: &mpsc::Sender<Encoded>,
-    ) -> io::Result<Self> {
+    /// Each layer has a key frame every second.
+    pub(super) fn video(encoding: &VideoEncoding, first: &Media) -> io::Result<Self> {
         let rate = encoding.frame_rate;
         let arguments = encoding.layers.iter().zip(3..).map(|(&Layer { width, height, bitrate }, pipe)| {
             format!(
@@ -82,18 +84,19 @@ impl Transcoder {
                 bitrate / 2
             )
         });
-        let (this, pipes) =
-            Self::start(MediaKind::Video, &arguments.collect::<String>(), encoding.layers.len(), start_ms)?;
+        let (mut this, pipes) =
+            Self::start(MediaKind::Video, &arguments.collect::<String>(), encoding.layers.len(), first.at_ms)?;
+        this.delay_ms = display_delay_ms(&first.body).ok().flatten().unwrap_or(0);
         for (layer, pipe) in pipes.into_iter().enumerate() {
             let mut has_begun = false;
-            read_all(Some(pipe), MediaKind::Video, output, move |pipe| {
+            read_all(Some(pipe), MediaKind::Video, &this.output, move |pipe| {
                 if !std::mem::replace(&mut has_begun, true) {
                     // The file's header, and the metadata.
                     pipe.read_exact(&mut [0; 13])?;
                     Tag::read(pipe)?;
                 }
                 let tag = Tag::read(pipe)?;
-                let at_ms = start_ms.wrapping_add_signed(delay_ms).wrapping_add(tag.at_ms());
+                let at_ms = tag.at_ms();
                 Ok(Encoded::Picture { layer, at_ms, tag: tag.body().to_vec() })
             })?;
         }
@@ -115,7 +118,8 @@ impl Transcoder {
             .map_err(io::Error::other)?;
         let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
         let (pipe, (tags, waiting)) = (child.stdin.take(), sync_channel::<Vec<u8>>(WAITING_MAX));
-        let this = Self { tags, child: Some(child), start_ms };
+        let (output, encoded) = mpsc::channel(ENCODED_MAX);
+        let this = Self { tags, child: Some(child), time: GaplessTime::new(start_ms), delay_ms: 0, output, encoded };
         spawn(move || {
             pipe.map(|mut pipe| {
                 [Media::flv_header(kind)].into_iter().chain(waiting).try_for_each(|bytes| pipe.write_all(&bytes))
@@ -124,10 +128,22 @@ impl Transcoder {
         Ok((this, readers))
     }
 
-    /// Returns false if ffmpeg is too far behind.
-    pub(super) fn write(&self, media: &Media) -> bool {
-        let at_ms = if media.is_config() { 0 } else { media.at_ms.saturating_sub(self.start_ms) };
-        !matches!(self.tags.try_send(media.flv_tag(at_ms)), Err(std::sync::mpsc::TrySendError::Full(_)))
+    pub(super) fn write(&mut self, media: &Media) -> Result<(), String> {
+        let at_ms = if media.is_config() { 0 } else { self.time.shorten(media.at_ms) };
+        match self.tags.try_send(media.flv_tag(at_ms)) {
+            Err(std::sync::mpsc::TrySendError::Full(_)) => Err("this node is too slow to transcode the stream".into()),
+            // The end of ffmpeg is among its outputs.
+            _ => Ok(()),
+        }
+    }
+
+    /// The next output, with its time on the sender's timeline.
+    pub(super) async fn next(&mut self) -> Encoded {
+        let mut encoded = self.encoded.recv().await.expect("the transcoder has a sender");
+        if let Encoded::Opus { at_ms, .. } | Encoded::Picture { at_ms, .. } = &mut encoded {
+            *at_ms = self.time.restore(*at_ms).wrapping_add_signed(self.delay_ms);
+        }
+        encoded
     }
 }
 

@@ -32,6 +32,14 @@ pub(crate) struct DrainController {
     stage: watch::Sender<DrainStage>,
     /// Locked during a pass over the data.
     evacuation: tokio::sync::Mutex<Evacuation>,
+    /// Each [`StreamGuard`] has a reference.
+    streams: Arc<()>,
+}
+
+/// Keeps the node from counting as drained while an encoder or a player depends on it.
+#[derive(Debug)]
+pub struct StreamGuard {
+    _counted: Arc<()>,
 }
 
 #[derive(Debug)]
@@ -46,6 +54,7 @@ impl Default for DrainController {
             running: Mutex::default(),
             stage: watch::Sender::new(DrainStage::Serving),
             evacuation: tokio::sync::Mutex::default(),
+            streams: Arc::default(),
         }
     }
 }
@@ -157,6 +166,17 @@ impl Rooms {
         }
     }
 
+    /// Counts an RTMP, WHIP or WHEP session of this node.
+    #[must_use]
+    pub fn count_stream(&self) -> StreamGuard {
+        StreamGuard { _counted: Arc::clone(&self.drain_controller.streams) }
+    }
+
+    /// At least this many streams would end with the node. It may both signal and relay one.
+    fn streams_left(&self) -> usize {
+        (Arc::strong_count(&self.drain_controller.streams) - 1).max(self.context().datagram_relays.lasting_peers())
+    }
+
     fn data_left(&self) -> Option<DataLeft> {
         self.drain_controller.running().as_ref().and_then(|running| running.drain.data)
     }
@@ -174,6 +194,7 @@ impl Rooms {
                 let mut running = self.drain_controller.running();
                 let Some(running) = running.as_mut() else { return };
                 let now = clock::now();
+                running.drain.streams = self.streams_left();
                 running.drain.update(left, now).then(|| (running.drain.stage, running.drain.age(now)))
             };
             if let Some((stage, age)) = stage {
@@ -188,7 +209,12 @@ impl Rooms {
         let data = self.data_left().filter(|data| !data.is_empty()).map(|data| data.to_string());
         match stage {
             DrainStage::Late if left.is_empty() => {
-                let why = data.unwrap_or_else(|| "the data is still being copied".to_owned());
+                let other = if self.streams_left() > 0 {
+                    "RTMP, WHIP or WHEP streams still use the node"
+                } else {
+                    "the data is still being copied"
+                };
+                let why = data.unwrap_or_else(|| other.to_owned());
                 tracing::warn!("the drain is not complete: {why}");
                 metrics::counter!("starling_drain_ended_total", "result" => "late").increment(1);
                 self.record_event(EventKind::DrainLate, Some(why), Some(age));
@@ -234,6 +260,7 @@ impl Rooms {
             rooms: rooms.collect(),
             entries: self.relayed().0,
             data: self.data_left(),
+            streams: self.streams_left(),
             is_scale_in: Some(self.drain_controller.running().as_ref().is_some_and(|it| it.drain.is_scale_in())),
         }
     }

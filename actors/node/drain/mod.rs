@@ -6,6 +6,7 @@ pub(crate) mod data;
 pub(crate) mod state;
 
 pub(crate) use controller::DrainController;
+pub use controller::StreamGuard;
 pub use data::DataLeft;
 pub use state::DrainStage;
 
@@ -42,6 +43,9 @@ pub struct DrainProgress {
     pub rooms: Vec<RemainingRoom>,
     /// Number of WebSockets at the node whose room is on another node.
     pub entries: usize,
+    /// Number of RTMP, WHIP and WHEP sessions that would end with the node.
+    #[serde(default)]
+    pub streams: usize,
     /// Data that only the node has; `None` until it is counted, and from older nodes.
     #[serde(default)]
     pub data: Option<DataLeft>,

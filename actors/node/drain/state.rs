@@ -42,6 +42,8 @@ pub(crate) struct Drain {
     pub stage: DrainStage,
     /// Data that only this node has; `None` until it is counted, and while rooms may add to a count of nothing.
     pub data: Option<DataLeft>,
+    /// Encoders and players that cannot leave the node. A node that has to stop disconnects them.
+    pub streams: usize,
     began: Instant,
     plan: DrainPlan,
     /// Time at which the node started to disconnect its WebSockets.
@@ -59,7 +61,7 @@ pub(crate) struct TransitClients {
 
 impl Drain {
     pub(crate) fn new(plan: DrainPlan, now: Instant) -> Self {
-        Self { stage: DrainStage::Moving, data: None, began: now, plan, disconnecting_since: None }
+        Self { stage: DrainStage::Moving, data: None, streams: 0, began: now, plan, disconnecting_since: None }
     }
 
     /// Restarts the deadline. Completed work is not repeated, and a node that is about to stop still stops.
@@ -95,7 +97,8 @@ impl Drain {
         let is_hopeless = rooms == 0 && self.data.is_some_and(|data| data.lacks_target);
         // A node that has to stop does so in order, and leaves its data on its disk.
         let stops_anyway = self.plan.notice.is_some() && (is_hopeless || is_late);
-        let is_empty = rooms == 0 && (self.data.is_some_and(|data| data.is_empty()) || stops_anyway);
+        let keeps_streams = self.streams > 0 && self.plan.notice.is_none();
+        let is_empty = rooms == 0 && !keeps_streams && (self.data.is_some_and(|data| data.is_empty()) || stops_anyway);
         let next = match self.stage {
             DrainStage::Serving | DrainStage::Disconnecting => self.stage,
             DrainStage::Drained if is_empty && self.plan.notice.is_some_and(|notice| age >= notice) => {

@@ -31,11 +31,16 @@ pub(crate) const RELAY_OPEN_TIMEOUT: Duration = Duration::from_secs(6);
 ///
 /// # Errors
 /// [`OpenError`] if the host refuses the join, does not have the room, or does not answer.
-pub(crate) async fn join_remote(relay: &Arc<Relay>, located: &Located, join: &Join) -> Result<Opened, OpenError> {
+pub(crate) async fn join_remote(
+    relay: &Arc<Relay>,
+    located: &Located,
+    join: &Join,
+    mobile_handover: bool,
+) -> Result<Opened, OpenError> {
     let client = |output| Client {
         room: join.destination().into(),
         sid: join.parameters.participant_sid.clone(),
-        supports_migration: supports_migration(&join.parameters.client),
+        supports_migration: supports_migration(&join.parameters.client, mobile_handover),
         is_redirected: false,
         is_detached: false,
         output,

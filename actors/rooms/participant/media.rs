@@ -2,7 +2,7 @@
 
 use crate::participant::state::{ParticipantState, Transport, WebSocketState};
 use starling_core::FromEndpoint;
-use starling_media::command::{MediaEvent, PeerEnd, Quality};
+use starling_media::command::{MediaCommand, MediaEvent, PeerEnd, Quality};
 use starling_media::id::PeerId;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -48,6 +48,9 @@ impl ParticipantState {
     fn peer_connected(&mut self, peer: PeerId, now: Instant) {
         if let Some(transport) = self.transport_mut(peer) {
             transport.connected = true;
+        }
+        if self.has_fixed_address {
+            self.media(MediaCommand::FixAddress { peer });
         }
         if peer == self.primary_peer() || !self.primary_is_subscriber {
             self.reconnected();

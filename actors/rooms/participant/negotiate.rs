@@ -6,7 +6,7 @@ use starling_core::DisabledCodecs;
 use starling_core::signal::Message;
 use starling_media::codec::{Codec, IceCredentials};
 use starling_media::command::MediaCommand;
-use starling_media::sdp::{CodecPolicy, Offerer, SdpError, next_local_preference};
+use starling_media::sdp::{CodecPolicy, Offerer, SdpError, next_local_preference, sections_of};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -110,6 +110,9 @@ impl ParticipantState {
             Some(subscriber) => {
                 let Some(sdp) = subscriber.offerer.create_offer(&subscriber.transport.local) else { return };
                 subscriber.offer_id += 1;
+                if self.sdk == lk::client_info::Sdk::Swift as i32 {
+                    self.offered_sections = sections_of(&sdp);
+                }
                 self.negotiations = self.negotiations.wrapping_add(1);
                 subscriber.offered_at = Some(now);
                 let (id, r#type) = (subscriber.offer_id, "offer".to_owned());

@@ -18,7 +18,7 @@ impl ParticipantState {
             sdk: self.sdk,
             supports_migration: self.supports_migration,
             keeps_dtls_session: self.keeps_dtls_session,
-            ends_with_move: self.ends_with_move,
+            has_fixed_address: self.has_fixed_address,
             is_safari: self.is_safari,
             disabled_codecs: self.disabled_codecs.clone(),
             negotiates_channels: self.negotiates_channels,
@@ -29,6 +29,7 @@ impl ParticipantState {
             was_connected: self.was_connected,
             negotiations: self.negotiations,
             handled_requests: 0,
+            offered_sections: self.offered_sections.clone(),
             tracks: self.tracks.values().map(track_record).collect(),
             settings: self.settings.iter().map(|(sid, settings)| (sid.clone(), Blob::of(settings))).collect(),
         }

@@ -14,6 +14,7 @@ use starling_media::id::TrackKey;
 use starling_media::sdp::{LocalTransport, highest_local_preference, next_local_preference};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
+use starling_protocol::livekit::client_info::Sdk;
 use starling_protocol::livekit::leave_request::Action;
 use starling_runtime::ids;
 use std::collections::{BTreeMap, BTreeSet};
@@ -134,7 +135,7 @@ impl ParticipantState {
         self.open_publisher(if publisher.is_empty() { self.first_channels() } else { Channels::Existing(publisher) });
         let subscriber = channels_of(sync, |target| target == lk::SignalTarget::Subscriber as i32);
         self.open_subscriber(if subscriber.is_empty() {
-            Channels::OpenedByServer
+            self.unlisted_subscriber_channels(is_rebuilt && ours.is_some())
         } else {
             Channels::Existing(subscriber)
         });
@@ -143,7 +144,17 @@ impl ParticipantState {
         self.answer_held_offer(theirs.as_deref(), now);
     }
 
-    /// Without SyncState the client gets the same peers as a new one.
+    /// The mobile SDKs list only their publisher's channels. They keep those that the former host has opened, and send no new INIT.
+    fn unlisted_subscriber_channels(&self, has_negotiated: bool) -> Channels {
+        let is_mobile = [Sdk::Swift, Sdk::Android, Sdk::Flutter].iter().any(|sdk| *sdk as i32 == self.sdk);
+        if is_mobile && self.primary_is_subscriber && (self.was_connected || has_negotiated) {
+            Channels::Existing(Channels::SERVER_STREAMS.into_iter().zip(Channel::ALL).collect())
+        } else {
+            Channels::OpenedByServer
+        }
+    }
+
+    /// Without SyncState, the peers continue what the session's record has.
     pub(crate) fn sync_state_missed(&mut self, now: Instant) {
         let Some(client_return) = self.client_return.as_mut().filter(|client_return| !client_return.is_synced) else {
             return;
@@ -153,9 +164,13 @@ impl ParticipantState {
         if client_return.is_rebuilt {
             self.room(FromEndpoint::Rebuilt { tracks: Vec::new() });
         }
+        let is_known = !self.offered_sections.is_empty();
+        if is_known && !self.seed_sections(&self.offered_sections.clone()) {
+            return;
+        }
         self.open_publisher(self.first_channels());
-        self.open_subscriber(Channels::OpenedByServer);
-        self.peers_reopened(false, now);
+        self.open_subscriber(self.unlisted_subscriber_channels(false));
+        self.peers_reopened(is_known, now);
         self.answer_held_offer(None, now);
     }
 

@@ -8,6 +8,7 @@ use starling_core::Join;
 use starling_protocol::join::JoinParameters;
 use starling_protocol::keys::KeyRing;
 use starling_protocol::limits::Limits;
+use starling_protocol::livekit::client_info::Sdk;
 use starling_protocol::token::Claims;
 use std::net::SocketAddr;
 
@@ -62,7 +63,7 @@ pub(crate) fn join(
     parameters.client.address = remote.ip().to_string();
     if parameters.client.browser.is_empty() {
         parameters.client.browser = browser(headers).into();
-        parameters.client.browser_version = firefox_version(headers).into();
+        parameters.client.browser_version = browser_version(headers);
     }
     if parameters.client.os.is_empty() {
         parameters.client.os = operating_system(headers).into();
@@ -79,8 +80,9 @@ pub(crate) fn refusal_response(refusal: &Refusal, uri: &Uri, headers: &HeaderMap
     }
     let query = query(uri);
     let is_sdk = query.contains_key("sdk") || query.contains_key("join_request");
-    let is_livekit_client =
-        (is_sdk && !browser(headers).is_empty()) || query.get("sdk").is_some_and(|sdk| sdk == "reactnative");
+    let is_react_native = query.get("sdk").is_some_and(|sdk| sdk == "reactnative")
+        || JoinParameters::from_single_peer_query(&query).is_ok_and(|it| it.client.sdk() == Sdk::ReactNative);
+    let is_livekit_client = (is_sdk && !browser(headers).is_empty()) || is_react_native;
     if is_livekit_client {
         *response.status_mut() = StatusCode::FORBIDDEN;
     }
@@ -114,10 +116,15 @@ fn browser(headers: &HeaderMap) -> &'static str {
     marks.into_iter().find(|(mark, _)| agent.contains(mark)).map_or("", |(_, name)| name)
 }
 
-/// Version of Firefox from the User-Agent header; empty for other browsers.
-fn firefox_version(headers: &HeaderMap) -> &str {
-    let version = user_agent(headers).split_once("Firefox/").map_or("", |(_, version)| version);
-    version.split(' ').next().unwrap_or_default()
+/// Version of Firefox or Safari from the User-Agent header; empty for other browsers. On iOS, those have the engine of the system's version.
+fn browser_version(headers: &HeaderMap) -> String {
+    let marks: &[&str] = match browser(headers) {
+        "Firefox" => &["Firefox/"],
+        "Safari" => &["Version/", "iPhone OS ", "CPU OS "],
+        _ => &[],
+    };
+    let version = marks.iter().find_map(|mark| user_agent(headers).split_once(mark)).map_or("", |(_, version)| version);
+    version.split(' ').next().unwrap_or_default().replace('_', ".")
 }
 
 /// Supports LiveKit's older publish-only connections: a second session of the same participant that receives nothing.
@@ -158,6 +165,23 @@ mod tests {
     }
 
     #[test]
+    fn safari_has_its_own_version_and_other_browsers_on_ios_that_of_the_system() {
+        for (agent, version) in [
+            (
+                "Mozilla/5.0 (iPhone; CPU iPhone OS 18_6 like Mac OS X) AppleWebKit/605.1.15 Version/26.0 Safari/604.1",
+                "26.0",
+            ),
+            ("Mozilla/5.0 (iPad; CPU OS 18_4_1 like Mac OS X) AppleWebKit/605.1.15 CriOS/140.0 Safari/604.1", "18.4.1"),
+            ("Mozilla/5.0 (Linux; Android 14; wv) AppleWebKit/537.36 Version/4.0 Chrome/140.0 Safari/537.36", ""),
+        ] {
+            assert_eq!(
+                browser_version(&HeaderMap::from_iter([(header::USER_AGENT, HeaderValue::from_static(agent))])),
+                version
+            );
+        }
+    }
+
+    #[test]
     fn operating_system_is_recognized_by_its_user_agent() {
         let of = |agent: &'static str| {
             operating_system(&HeaderMap::from_iter([(header::USER_AGENT, HeaderValue::from_static(agent))]))
@@ -167,7 +191,7 @@ mod tests {
         let firefox = "Mozilla/5.0 (X11; Linux x86_64; rv:140.0) Gecko/20100101 Firefox/140.0";
         assert_eq!(of(firefox), "linux");
         let headers = HeaderMap::from_iter([(header::USER_AGENT, HeaderValue::from_static(firefox))]);
-        assert_eq!(firefox_version(&headers), "140.0");
+        assert_eq!(&*browser_version(&headers), "140.0");
         assert_eq!(of("Mozilla/5.0 (Windows NT 10.0; Win64; x64) Chrome/140.0 Safari/537.36"), "");
     }
 }

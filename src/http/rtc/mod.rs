@@ -49,7 +49,7 @@ pub(super) async fn open(
     let admitted = match request(mode, &state, remote, &parts.uri, &parts.headers) {
         Ok(mut join) => {
             participant = (join.claims.video.room.clone(), join.claims.sub.clone());
-            resume_by = ResumeBy::of(join.parameters.client.sdk());
+            resume_by = ResumeBy::of(&join.parameters.client);
             join.rejoins = !join.parameters.reconnect && state.take_pending_rejoin(&participant);
             start_session(&state, join).await
         }

@@ -4,7 +4,7 @@ use serde::{Deserialize, Serialize};
 use starling_protocol::livekit::client_info::Sdk;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::livekit::signal_response::Message as ResponseMessage;
-use starling_protocol::livekit::{DisconnectReason, LeaveRequest};
+use starling_protocol::livekit::{ClientInfo, DisconnectReason, LeaveRequest};
 use starling_protocol::response::EncodedResponse;
 use std::time::{Duration, Instant};
 
@@ -16,6 +16,9 @@ const RESUME_SETTLE_RUST: Duration = Duration::from_secs(6);
 /// Longest wait for [`RESUME_SETTLE`] after the session has ended at a host that may be dead.
 const RESUME_SETTLE_ENDED: Duration = Duration::from_secs(1);
 
+/// Clients with an older protocol take every `Leave` for the end of their session.
+const PROTOCOL_WITH_LEAVE_ACTIONS: i32 = 13;
+
 /// Prompt that a client understands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub(super) enum ResumeBy {
@@ -23,7 +26,7 @@ pub(super) enum ResumeBy {
     Leave,
     /// Closing the WebSocket, for the Rust SDK and those based on it. While they resume, they close the old stream and
     /// count its end as a second failure beside the `Leave`; their next reconnect is then a full one
-    /// (`reconnection_needed` of rtc_engine 1.2).
+    /// (`reconnection_needed` of rtc_engine 1.2). Also for Flutter, which up to 2.12 joins again after any `Leave`.
     Close,
     /// `Leave{RESUME}`, and then the end of the TCP connection without a Close frame, for Android. That SDK resumes when
     /// its WebSocket has ended, but does not answer a Close frame, so that OkHttp would wait for the server
@@ -33,9 +36,10 @@ pub(super) enum ResumeBy {
 
 impl ResumeBy {
     /// The prompt that an SDK understands.
-    pub(super) fn of(sdk: Sdk) -> Self {
-        match sdk {
-            Sdk::Rust | Sdk::Python | Sdk::Node | Sdk::Cpp | Sdk::Unity => Self::Close,
+    pub(super) fn of(client: &ClientInfo) -> Self {
+        match client.sdk() {
+            _ if (1..PROTOCOL_WITH_LEAVE_ACTIONS).contains(&client.protocol) => Self::Close,
+            Sdk::Rust | Sdk::Python | Sdk::Node | Sdk::Cpp | Sdk::Unity | Sdk::Flutter => Self::Close,
             Sdk::Android => Self::LeaveAndHangUp,
             _ => Self::Leave,
         }

@@ -17,7 +17,7 @@ async fn drain_routes_have_the_documented_fields() {
         assert_eq!(status, 200, "{body}");
         serde_json::from_str::<serde_json::Value>(&body).expect("JSON")
     };
-    let progress = json!({"node_id": "one", "stage": "late", "rooms_left": 1, "entries": 3, "data_left": 3, "scale_in": false,
+    let progress = json!({"node_id": "one", "stage": "late", "rooms_left": 1, "entries": 3, "streams_left": 0, "data_left": 3, "scale_in": false,
         "data_why": "2 chat files or reports and 1 recording may exist only on this node: no node that stays can store them",
         "rooms": [{"room": "b", "participants": 0, "why": "full"}]});
     assert_eq!(body(server.ask("POST", &path("drain"), &operator, "{\"deadline_s\": 5}").await), progress);

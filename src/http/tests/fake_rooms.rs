@@ -190,6 +190,7 @@ impl RoomBackend for FakeRooms {
                     node: id("one"),
                     stage: DrainStage::Late,
                     rooms_left: 1,
+                    streams: 0,
                     rooms: vec![RemainingRoom { room: "b".into(), participants: 0, why: Some("full".into()) }],
                     entries: 3,
                     data: Some(starling_node::DataLeft { objects: 2, recordings: 1, lacks_target: true }),

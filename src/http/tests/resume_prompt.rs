@@ -17,10 +17,10 @@ async fn told_to_go(address: SocketAddr, sdk: &str) -> Client {
 }
 
 #[tokio::test]
-async fn rust_based_sdks_resume_after_the_websocket_closes() {
+async fn rust_based_sdks_and_flutter_resume_after_the_websocket_closes() {
     let server = server(|_| {}).await;
     let mut clients = tokio::task::JoinSet::new();
-    for sdk in ["rust", "python", "node", "cpp", "unity"] {
+    for sdk in ["rust", "python", "node", "cpp", "unity", "flutter"] {
         let address = server.address;
         clients.spawn(async move {
             let mut client = told_to_go(address, sdk).await;
@@ -35,7 +35,7 @@ async fn rust_based_sdks_resume_after_the_websocket_closes() {
 #[tokio::test]
 async fn other_sdks_receive_a_leave_and_close_the_websocket() {
     let server = server(|_| {}).await;
-    for sdk in ["js", "swift", "flutter", "go"] {
+    for sdk in ["js", "swift", "go"] {
         let mut client = told_to_go(server.address, sdk).await;
         let Some(Told::Leave(leave)) = response(&mut client).await.message else { panic!("{sdk}: no leave") };
         assert_eq!(leave.action(), Action::Resume, "{sdk}");

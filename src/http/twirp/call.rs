@@ -2,6 +2,7 @@
 //! written out, and 64-bit numbers as text.
 
 use super::error::{Code, TwirpError};
+use super::newer_requests::{adapt, adapt_json};
 use crate::http::response::json;
 use axum::body::Bytes;
 use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
@@ -35,18 +36,22 @@ impl Call {
 
     /// Decodes the request.
     pub(crate) fn read<M: Message + Default>(&self) -> Result<M, TwirpError> {
-        let malformed =
-            |error: String| TwirpError::new(Code::Malformed, format!("the request could not be decoded: {error}"));
-        if !self.is_json {
-            return M::decode(self.body.clone()).map_err(|error| malformed(error.to_string()));
-        }
-        let mut deserializer = serde_json::Deserializer::from_slice(&self.body);
-        // Newer clients may send fields that this version does not know.
-        let options = DeserializeOptions::new().deny_unknown_fields(false);
-        let message = DynamicMessage::deserialize_with_options(self.method.input(), &mut deserializer, &options);
-        let message = message.and_then(|message| deserializer.end().map(|()| message));
-        let message = message.map_err(|error| malformed(error.to_string()))?;
-        message.transcode_to().map_err(|error| malformed(error.to_string()))
+        self.decode()?.transcode_to().map_err(malformed)
+    }
+
+    fn decode(&self) -> Result<DynamicMessage, TwirpError> {
+        let invalid = |why: String| TwirpError::new(Code::InvalidArgument, why);
+        let mut message = if self.is_json {
+            let mut json = serde_json::from_slice(&self.body).map_err(malformed)?;
+            adapt_json(&mut json, &self.method.input()).map_err(invalid)?;
+            // Newer clients may send fields that this version does not know.
+            let options = DeserializeOptions::new().deny_unknown_fields(false);
+            DynamicMessage::deserialize_with_options(self.method.input(), json, &options).map_err(malformed)?
+        } else {
+            DynamicMessage::decode(self.method.input(), self.body.clone()).map_err(malformed)?
+        };
+        adapt(&mut message).map_err(invalid)?;
+        Ok(message)
     }
 
     /// Encodes the response.
@@ -62,6 +67,10 @@ impl Call {
             .and_then(|message| message.serialize_with_options(serde_json::value::Serializer, &options).ok());
         json(StatusCode::OK, &body.unwrap_or_default())
     }
+}
+
+fn malformed(error: impl std::fmt::Display) -> TwirpError {
+    TwirpError::new(Code::Malformed, format!("the request could not be decoded: {error}"))
 }
 
 #[cfg(test)]
@@ -101,12 +110,35 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn unknown_enum_values_are_written_as_numbers_and_their_names_skipped() {
+    async fn unknown_enum_values_are_written_as_numbers_and_refused_in_requests() {
         let tracks = vec![lk::TrackInfo { source: 9, ..Default::default() }];
         let participant = lk::ParticipantInfo { tracks, ..Default::default() };
         assert_eq!(written("livekit.RoomService", "GetParticipant", &participant).await["tracks"][0]["source"], 9);
-        let request = call("livekit.RoomService", "SendData", &json!({"room": "a", "kind": "NEWER"}));
-        assert_eq!(request.read::<lk::SendDataRequest>().unwrap().room, "a");
+        for kind in [json!("NEWER"), json!(7)] {
+            let request = call("livekit.RoomService", "SendData", &json!({"room": "a", "kind": kind}));
+            assert!(
+                request
+                    .read::<lk::SendDataRequest>()
+                    .unwrap_err()
+                    .to_string()
+                    .contains("must be one of RELIABLE, LOSSY")
+            );
+        }
+    }
+
+    #[test]
+    fn destinations_become_urls_and_an_exclusion_is_refused() {
+        let body = json!({"streamOutputs": [{"urls": ["a"], "destinations": [{"id": "x", "url": "b"}]}]});
+        let request: lk::RoomCompositeEgressRequest =
+            call("livekit.Egress", "StartRoomCompositeEgress", &body).read().unwrap();
+        assert_eq!(request.stream_outputs[0].urls, ["a", "b"]);
+        let update = call("livekit.Egress", "UpdateStream", &json!({"addDestinations": [{"id": "x", "url": "b"}]}));
+        assert_eq!(update.read::<lk::UpdateStreamRequest>().unwrap().add_output_urls, ["b"]);
+        let binary = Call { body: Bytes::from_static(b"\x22\x06\x0a\x01x\x12\x01b"), is_json: false, ..update };
+        assert_eq!(binary.read::<lk::UpdateStreamRequest>().unwrap().add_output_urls, ["b"]);
+        let body = json!({"media": {"audio": {"routes": [{"participantIdentity": "a", "exclude": true}]}}});
+        let refusal = call("livekit.Egress", "StartEgress", &body).read::<lk::StartEgressRequest>().unwrap_err();
+        assert_eq!(refusal.to_string(), "AudioRoute.exclude is not supported");
     }
 
     #[test]

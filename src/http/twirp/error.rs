@@ -100,6 +100,7 @@ impl From<CallRefusal> for TwirpError {
             CallRefusal::TokenRevoked
             | CallRefusal::UnmuteDisabled
             | CallRefusal::Forwarded
+            | CallRefusal::NoSdk
             | CallRefusal::StreamChanged => Code::FailedPrecondition,
             CallRefusal::NoRoom | CallRefusal::NoParticipant | CallRefusal::NoTrack | CallRefusal::NoDispatch => {
                 Code::NotFound

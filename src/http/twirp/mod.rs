@@ -5,6 +5,7 @@ pub(super) mod call;
 pub(super) mod error;
 pub(super) mod grants;
 mod ingress;
+mod newer_requests;
 mod room_service;
 
 use super::refusal::Refusal;

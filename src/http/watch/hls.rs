@@ -2,6 +2,7 @@
 
 use super::{find, is_link};
 use crate::http::access::query;
+use crate::http::other_nodes::other_nodes;
 use crate::http::refusal::Refusal;
 use crate::http::response::text;
 use crate::http::state::HttpState;
@@ -15,6 +16,8 @@ use starling_protocol::livekit as lk;
 use std::sync::Arc;
 
 pub(super) const PLAYLIST: &str = "index.m3u8";
+/// The nodes at which the watch page continues when its own has died.
+const NODES: &str = "nodes.json";
 
 /// The parts of an address.
 #[derive(Debug, Deserialize)]
@@ -38,6 +41,11 @@ async fn answer(state: &HttpState, Address { id, link, file }: Address, uri: &Ur
     let rooms = Arc::clone(&state.services()?.rooms);
     if !link.map_or_else(|| rooms.is_hls_public(), |link| is_link(state, &link, &id)) {
         return Ok(text(StatusCode::UNAUTHORIZED, "permissions denied: the link is missing, wrong or has expired"));
+    }
+    if file == NODES {
+        // Without a link, only the id of a running stream is a permission.
+        let is_live = matches!(rooms.hls_file(&id, HlsRequest::Playlist(None)).await, HlsFile::Found(_));
+        return if is_live { other_nodes(state) } else { Err(Refusal::Unknown("running stream")) };
     }
     let (request, content_type, cache) = if file == PLAYLIST {
         let Some(awaited) = awaited_part(uri) else {

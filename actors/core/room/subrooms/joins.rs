@@ -2,7 +2,7 @@
 
 use super::id_of;
 use super::root::SUBROOMS_MAX;
-use crate::client::{Join, ends_with_move};
+use crate::client::{Join, has_fixed_address};
 use crate::error::JoinError;
 use crate::permission;
 use crate::room::RoomState;
@@ -67,7 +67,7 @@ impl RoomState {
         let present = self.members.by_identity(identity);
         let takes_place = !waits && !present.is_some_and(Member::takes_place);
         let participants = self.counted.0 + usize::from(takes_place && !join.claims.video.hidden);
-        let ticket = Ticket { waits, participants, ..self.ticket(&id) };
+        let ticket = Ticket { waits, participants, returns: self.may_have_events_elsewhere(join), ..self.ticket(&id) };
         self.end_reservation(identity);
         let admission = Admission { subroom: id, takes_place, until: now + ADMISSION_KEPT };
         self.become_root(now).admissions.insert(identity.clone(), admission);
@@ -126,7 +126,7 @@ impl RoomState {
         // The agent and egress services work with the root, and a pinned session should keep no other part in its place.
         if permission::kind(&join.claims) != Kind::Standard
             || permission::is_dependent(&join.claims)
-            || ends_with_move(&join.parameters.client)
+            || has_fixed_address(&join.parameters.client)
         {
             return Destination::Root;
         }

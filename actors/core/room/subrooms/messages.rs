@@ -105,8 +105,11 @@ impl RoomState {
             let last = member.session().and_then(|session| session.last_received.as_ref()?.get(&message.sender));
             last.is_some_and(|last| *last < message.sequence)
         };
-        let wants =
-            |member: &Member| !is_repeated || member.info.joined_at_ms <= joined_until_ms || has_earlier(member);
+        let wants = |member: &Member| {
+            !is_repeated
+                || (member.info.joined_at_ms <= joined_until_ms && !member.was_outside_at(at_ms))
+                || has_earlier(member)
+        };
         self.deliver_in_turn(&message, channel, wants, now);
         if self.root.is_some() {
             self.share_member(&message.sender);

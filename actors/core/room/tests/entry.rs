@@ -55,6 +55,22 @@ fn admission_gives_the_permissions_of_the_token() {
 }
 
 #[test]
+fn messages_from_before_the_admission_are_not_replayed() {
+    let (mut room, guest) = with_guest();
+    let host = room.state.members.sid_of("host").unwrap().clone();
+    room.send(&host, &user(1, &[]));
+    room.pass(Duration::from_millis(1));
+    ask(&mut room, "host", "entry/admit", "{}");
+    room.send(&host, &user(2, &[]));
+    room.open_channel(&guest, Channel::Reliable);
+    for states in [vec![], vec![lk::DataChannelReceiveState { publisher_sid: host, last_seq: 0 }]] {
+        room.state.handle_endpoint(&guest, FromEndpoint::ReceiveStates(states), room.now);
+    }
+    let sequences: Vec<u32> = room.sent().iter().map(|(_, packet)| packet.sequence).collect();
+    assert_eq!(sequences, [2, 2, 2]);
+}
+
+#[test]
 fn update_participant_with_permissions_admits() {
     let (mut room, guest) = with_guest();
     let permission = lk::ParticipantPermission { can_subscribe: true, ..Default::default() };

@@ -80,6 +80,7 @@ impl ParticipantState {
     pub(crate) fn relay_deadline(&self) -> Option<Instant> {
         self.relayed_peers
             .values()
+            .filter(|relay| relay.has_switched || !self.has_fixed_address)
             .map(|relay| relay.next_candidates.map_or(relay.until, |(at, _)| at.min(relay.until)))
             .min()
     }

@@ -43,6 +43,8 @@ pub(crate) const ADDRESS_ABANDONED: Range<Duration> = Duration::from_secs(1)..Du
 pub struct DatagramRelays {
     /// Peers that migrated away: the node that serves them now, and the worker here that still receives their datagrams.
     departed_peers: DashMap<PeerId, (MemberId, usize)>,
+    /// The departed peers whose clients never switch their address, with their workers.
+    lasting: DashMap<PeerId, usize>,
     arrived: Mutex<ArrivedPeers>,
     /// Sessions that migrated away recently, by sid, and when.
     departed_sessions: DashMap<String, Instant>,
@@ -64,9 +66,23 @@ impl DatagramRelays {
         self.arrived.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Number of peers that another node serves while their clients may still use this node's address.
+    /// Number of peers that another node serves, and whose clients are about to switch to its address.
     pub fn active_peers(&self) -> usize {
-        self.departed_peers.len()
+        self.departed_peers.len().saturating_sub(self.lasting.len())
+    }
+
+    /// Number of WHIP and WHEP sessions whose datagrams this node relays.
+    pub fn lasting_peers(&self) -> usize {
+        self.lasting.len()
+    }
+
+    /// Closes the connections of these sessions. Returns whether there were any.
+    pub fn close_lasting(&self, context: &NodeContext) -> bool {
+        let closed = self
+            .lasting
+            .iter()
+            .filter(|it| context.send(*it.value(), MediaCommand::CloseRelayed { peer: *it.key() }).is_ok());
+        closed.count() > 0
     }
 
     /// Records sessions that have migrated away.
@@ -177,10 +193,13 @@ impl ArrivedPeers {
 }
 
 /// Source: forwards datagrams that still arrive for these peers to `to`, until none arrives for a while.
-pub(crate) fn relay_to(context: &Arc<NodeContext>, to: &MemberId, peers: &[(PeerId, usize)]) {
+pub(crate) fn relay_to(context: &Arc<NodeContext>, to: &MemberId, peers: &[(PeerId, usize)], is_lasting: bool) {
     let (queue, mut datagrams_in) = mpsc::channel::<LateDatagram>(WAITING_DATAGRAMS_MAX);
     for (peer, worker) in peers {
         context.datagram_relays.departed_peers.insert(*peer, (to.clone(), *worker));
+        if is_lasting {
+            context.datagram_relays.lasting.insert(*peer, *worker);
+        }
         let relay = MediaCommand::RelayPeer { peer: *peer, to: RelayTarget::Node(queue.clone()) };
         // If the worker refuses the command, the client is unreachable until it uses the target's address.
         let _ = context.send(*worker, relay);
@@ -201,12 +220,15 @@ pub(crate) fn relay_to(context: &Arc<NodeContext>, to: &MemberId, peers: &[(Peer
                 let payload = Blob::from(datagram);
                 Datagram { peer, remote: Some(remote), payload }
             });
-            if let Err(CastError::NoLink(_)) = cast(&context, &to, &Cast::FromClients(datagrams.collect())) {
+            if let Err(CastError::NoLink(_)) = cast(&context, &to, &Cast::FromClients(datagrams.collect()))
+                && !is_lasting
+            {
                 break;
             }
         }
         for peer in peers {
             context.datagram_relays.departed_peers.remove(&peer);
+            context.datagram_relays.lasting.remove(&peer);
         }
     });
 }

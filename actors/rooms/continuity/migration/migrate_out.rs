@@ -203,10 +203,18 @@ impl RunningRoom {
             exported.extend(is_complete.then_some(session));
         }
         let worker = |peer: PeerId| self.context.peers.get(&peer).map_or(self.worker, |entry| entry.worker);
-        let connected = exported.iter().flat_map(SessionTransfer::peers).filter(|peer| peer.connected);
-        let connected: Vec<_> = connected.map(|peer| (peer.peer, worker(peer.peer))).collect();
+        let connected = |session: &SessionTransfer| -> Vec<_> {
+            session.peers().filter(|peer| peer.connected).map(|peer| (peer.peer, worker(peer.peer))).collect()
+        };
+        let (fixed, following): (Vec<_>, Vec<_>) = exported.iter().partition(|session| session.has_fixed_address);
         // Relays begin before the transfer, because clients may send to the target before the target answers.
-        migration::relay_to(&self.context, &winner, &connected);
+        migration::relay_to(
+            &self.context,
+            &winner,
+            &following.into_iter().flat_map(connected).collect::<Vec<_>>(),
+            false,
+        );
+        fixed.into_iter().for_each(|session| migration::relay_to(&self.context, &winner, &connected(session), true));
         let mut imported = BTreeSet::new();
         for batch in self.batches(exported, late) {
             let (room, batch) = (self.name(), Box::new(batch));

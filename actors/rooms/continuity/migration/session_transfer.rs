@@ -32,7 +32,9 @@ impl ParticipantState {
         // A client without a WebSocket resumes in any case. It takes its connections along only if it cannot do without them.
         let is_reachable = matches!(self.websocket, WebSocketState::Open(_)) || self.keeps_dtls_session;
         let is_here = is_reachable && !self.ended && self.departs_at.is_none();
-        let is_plain = self.has_movable_connections() && self.deferred.is_none() && !self.disconnect_on_resume;
+        let is_plain = (self.has_movable_connections() || self.has_fixed_address)
+            && self.deferred.is_none()
+            && !self.disconnect_on_resume;
         let publishes = can_migrate(&self.publisher, self.remote_ufrag.is_some());
         let subscriber = self.subscriber.as_ref();
         let subscribes = subscriber.is_none_or(|one| can_migrate(&one.transport, one.offer_id > 0));
@@ -63,6 +65,7 @@ impl ParticipantState {
             is_negotiation_due: self.negotiate_at.is_some(),
             negotiations: self.negotiations,
             checkpoint_age: None,
+            has_fixed_address: self.has_fixed_address,
         })
     }
 

@@ -89,6 +89,9 @@ pub struct SessionTransfer {
     /// relayed.
     #[serde(default, rename = "age")]
     pub checkpoint_age: Option<Duration>,
+    /// Whether the source relays the datagrams for the whole session. The target has this in the record.
+    #[serde(skip)]
+    pub has_fixed_address: bool,
 }
 
 /// One WebRTC connection of a session.

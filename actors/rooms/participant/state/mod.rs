@@ -189,7 +189,9 @@ pub(crate) struct ParticipantState {
     /// The client cannot begin a new DTLS session. Its connections move with the room, and it resumes on them.
     pub keeps_dtls_session: bool,
     /// The client can neither follow its room nor resume.
-    pub ends_with_move: bool,
+    pub has_fixed_address: bool,
+    /// The sections of the last offer to the Swift SDK, which sends its SyncState only once its subscriber is connected.
+    pub offered_sections: String,
     /// Whether the client is a page in Safari, or in another browser of an iPhone or iPad.
     pub is_safari: bool,
     pub disabled_codecs: DisabledCodecs,
@@ -282,9 +284,10 @@ impl ParticipantState {
             sections: (ExtensionIds::default(), Vec::new()),
             room_key,
             sdk: start.sdk,
+            offered_sections: start.offered_sections.clone(),
             supports_migration: start.supports_migration,
             keeps_dtls_session: start.keeps_dtls_session,
-            ends_with_move: start.ends_with_move,
+            has_fixed_address: start.has_fixed_address,
             is_safari: start.is_safari,
             disabled_codecs: start.disabled_codecs.clone(),
             negotiates_channels: start.negotiates_channels,

@@ -94,6 +94,8 @@ pub(super) struct DrainBody {
     rooms: Vec<LeftBody>,
     /// WebSockets at this node whose room is on another node.
     entries: usize,
+    /// RTMP, WHIP and WHEP sessions that would end with this node.
+    streams_left: usize,
     /// Chat files, reports and recordings that may exist only on this node; `null` until they are counted, and from older nodes.
     data_left: Option<usize>,
     /// The same as a sentence with the reason; `null` if there are none.
@@ -123,6 +125,7 @@ impl DrainBody {
             rooms_left: progress.rooms_left,
             rooms: left.collect(),
             entries: progress.entries,
+            streams_left: progress.streams,
             data_left: progress.data.map(|data| data.objects + data.recordings),
             data_why: progress.data.filter(|data| !data.is_empty()).map(|data| data.to_string()),
             scale_in: progress.is_scale_in,

@@ -94,3 +94,9 @@ fn participant_whose_tracks_are_reported_together_is_recorded_once() {
     parts.settle();
     assert_eq!(parts.root.count(|effect| matches!(effect, RoomEffect::Record { .. })), 1);
 }
+
+#[test]
+fn ticket_says_whether_the_identity_has_been_in_the_room() {
+    let mut parts = Parts::new();
+    assert_eq!(["bob", "eve"].map(|identity| parts.root.ticket(overflowing(identity)).returns), [true, false]);
+}

@@ -1,0 +1,173 @@
+//! The tracks of one session. They follow the stream: a track may begin late, and its size, codec and need of transcoding may change.
+
+use super::source::{Shape, Source};
+use super::streams::Streams;
+use super::transcoder::{Encoded, Transcoder};
+use crate::encoding::{self, AudioEncoding, VideoEncoding, track_request};
+use crate::reservations::Reservation;
+use crate::service::Ingress;
+use starling_protocol::livekit as lk;
+use starling_rtmp::{Media, MediaKind};
+use std::future::pending;
+use std::sync::Arc;
+
+const AUDIO_MILLICORES: u32 = 30;
+/// The size of pictures whose configuration cannot be read, in a stream without metadata.
+const ASSUMED_SIZE: (u32, u32) = (1_280, 720);
+
+pub(super) struct Tracks {
+    pub(super) streams: Streams,
+    pub(super) shape: Shape,
+    audio: AudioEncoding,
+    requested_video: Option<VideoEncoding>,
+    /// `None` if the pictures are passed on as they are.
+    video: Option<VideoEncoding>,
+    /// Of audio and video, each from its first usable tag on.
+    transcoders: [Option<Transcoder>; 2],
+    reservation: Option<(u32, Reservation)>,
+}
+
+impl Tracks {
+    /// No tracks yet.
+    pub(super) fn new(info: &lk::IngressInfo) -> Result<Self, String> {
+        Ok(Self {
+            streams: Streams::new(rand::random_range(1..1 << 31)),
+            shape: Shape::default(),
+            audio: encoding::audio(info.audio.as_ref()).map_err(|error| error.to_string())?,
+            requested_video: encoding::video(info.video.as_ref()).map_err(|error| error.to_string())?,
+            video: None,
+            transcoders: [None, None],
+            reservation: None,
+        })
+    }
+
+    /// Adopts the shape of the stream. Returns the announcements of new tracks.
+    pub(super) fn follow(
+        &mut self,
+        source: &Source,
+        info: &lk::IngressInfo,
+        service: &Ingress,
+    ) -> Result<Vec<lk::AddTrackRequest>, String> {
+        let (before, shape) = (std::mem::replace(&mut self.shape, source.shape), source.shape);
+        let like_source = || shape.needs_transcoding.then(|| VideoEncoding::like_source(source.metadata.frame_rate));
+        let video = self.requested_video.clone().or_else(like_source).filter(|_| shape.has_video);
+        self.video = video.map(|video| video.fitted(source.size()));
+        for (index, transcoder) in self.transcoders.iter_mut().enumerate() {
+            transcoder.take_if(|_| before.formats[index] != shape.formats[index]);
+        }
+        self.reserve(service)?;
+        let mut added = Vec::new();
+        if shape.has_audio && !before.has_audio {
+            self.streams.add(MediaKind::Audio, 1);
+            added.push(audio_track(info, self.audio));
+        }
+        if shape.has_video && !before.has_video {
+            let sizes = self.sizes(source);
+            self.streams.add(MediaKind::Video, sizes.len());
+            added.push(video_track(info, &sizes));
+        }
+        if let Some(config) = source.configs[1].as_ref().filter(|_| self.video.is_none()) {
+            self.streams.picture(0, 0, &config.body, |_| {}).map_err(|error| error.to_string())?;
+        }
+        Ok(added)
+    }
+
+    /// The sizes of the video's layers, from the lowest.
+    pub(super) fn sizes(&self, source: &Source) -> Vec<(u32, u32)> {
+        match &self.video {
+            Some(video) => video.layers.iter().map(|layer| (layer.width, layer.height)).collect(),
+            None => vec![Some(source.size()).filter(|(width, _)| *width > 0).unwrap_or(ASSUMED_SIZE)],
+        }
+    }
+
+    fn reserve(&mut self, service: &Ingress) -> Result<(), String> {
+        let needed = self.video.as_ref().map_or(0, VideoEncoding::millicores)
+            + u32::from(self.shape.has_audio) * AUDIO_MILLICORES;
+        // A running stream keeps what it has, even on a node that has filled up since.
+        if self.reservation.as_ref().is_some_and(|(held, _)| needed <= held + AUDIO_MILLICORES) {
+            return Ok(());
+        }
+        self.reservation = None;
+        let view = Arc::clone(&service.rooms.view().borrow());
+        let own = view.members.get(&view.me.node_id).and_then(|member| member.metadata.as_ref());
+        let (capacity, load) = own.map_or((u32::MAX, 0), |it| (it.capacity.cpu_millicores, it.load.cpu_millicores));
+        self.reservation = Some((needed, service.reservations.take(needed, capacity, load)?));
+        Ok(())
+    }
+
+    /// Sends a tag, or passes it to its transcoder.
+    pub(super) fn take(&mut self, media: &Media, source: &Source, send: impl FnMut(&[u8])) -> Result<(), String> {
+        let index = usize::from(media.kind == MediaKind::Video);
+        if let Some(transcoder) = &mut self.transcoders[index] {
+            return transcoder.write(media);
+        }
+        let (started, earlier) = match (media.kind, &self.video) {
+            (MediaKind::Audio, _) => (Transcoder::audio(self.audio, media.at_ms), &[][..]),
+            (MediaKind::Video, None) => {
+                return self.streams.picture(0, media.at_ms, &media.body, send).map_err(|error| error.to_string());
+            }
+            (MediaKind::Video, Some(video)) => {
+                let earlier = source.since_key_frame(media);
+                let Some(first) = earlier.first().or(media.is_key_frame().then_some(media)) else { return Ok(()) };
+                (Transcoder::video(video, first), earlier)
+            }
+        };
+        let transcoder = self.transcoders[index]
+            .insert(started.map_err(|error| format!("cannot run ffmpeg, which RTMP needs: {error}"))?);
+        source.configs[index].iter().chain(earlier).chain([media]).try_for_each(|tag| transcoder.write(tag))
+    }
+
+    /// The next output of a transcoder. The future may be dropped at any time.
+    pub(super) async fn encoded(&mut self) -> Encoded {
+        let [audio, video] = self.transcoders.each_mut().map(|transcoder| async move {
+            match transcoder {
+                Some(transcoder) => transcoder.next().await,
+                None => pending().await,
+            }
+        });
+        tokio::select! {
+            encoded = audio => encoded,
+            encoded = video => encoded,
+        }
+    }
+
+    pub(super) fn send_encoded(&mut self, encoded: Encoded, send: impl FnMut(&[u8])) -> Result<(), String> {
+        match encoded {
+            Encoded::Opus { at_ms, packet } => self.streams.opus(at_ms, &packet, send),
+            Encoded::Level(level) => self.streams.level = level,
+            Encoded::Picture { layer, at_ms, tag } => {
+                self.streams.picture(layer, at_ms, &tag, send).map_err(|error| error.to_string())?
+            }
+            Encoded::Ended(MediaKind::Audio) => return Err("ffmpeg cannot turn the sound into Opus; send AAC".into()),
+            Encoded::Ended(MediaKind::Video) => return Err("ffmpeg cannot transcode the pictures".into()),
+        }
+        Ok(())
+    }
+}
+
+fn audio_track(info: &lk::IngressInfo, audio: AudioEncoding) -> lk::AddTrackRequest {
+    let features = [lk::AudioTrackFeature::TfNoDtx]
+        .into_iter()
+        .chain((audio.channels == 2).then_some(lk::AudioTrackFeature::TfStereo));
+    lk::AddTrackRequest {
+        audio_features: features.map(Into::into).collect(),
+        ..track_request(info, lk::TrackType::Audio, "audio")
+    }
+}
+
+fn video_track(info: &lk::IngressInfo, sizes: &[(u32, u32)]) -> lk::AddTrackRequest {
+    let first_quality = if sizes.len() == 1 { lk::VideoQuality::High as i32 } else { 0 };
+    let layers = sizes.iter().zip(first_quality..).map(|(&(width, height), quality)| lk::VideoLayer {
+        quality,
+        width,
+        height,
+        ..Default::default()
+    });
+    let (width, height) = sizes.last().copied().unwrap_or_default();
+    lk::AddTrackRequest {
+        width,
+        height,
+        layers: layers.collect(),
+        ..track_request(info, lk::TrackType::Video, "video")
+    }
+}
