@@ -3,6 +3,8 @@
   import { onMount } from 'svelte';
   import { brand } from '../meet/brand.svelte';
   import type { RecordingStatus } from '../meet/core/recordings';
+  import { OtherNodes } from '../meet/other-nodes';
+  import { apiBase } from '../meet/recording';
   import { language } from '../meet/text';
   import { basePath } from '../shared/base-path';
   import { canPlay, play } from './player';
@@ -11,8 +13,14 @@
   type Stream = 'waiting' | 'live' | 'interrupted' | 'ended' | 'gone' | 'unsupported';
 
   const RETRY_MS = 1000;
+  /** A machine without power never answers. */
+  const PROBE_MS = 4000;
+  const NODES_MS = 60_000;
   const [id, link] = location.pathname.slice(basePath.length).split('/').slice(2);
-  const playlist = `${basePath}/hls/${id}/${link ? `${link}/` : ''}index.m3u8`;
+  const otherNodes = new OtherNodes();
+  let node = location.origin + basePath;
+  const address = (file: string): string => `${node}/hls/${id}/${link ? `${link}/` : ''}${file}`;
+  const readNodes = (): void => void otherNodes.load(address('nodes.json'));
   const texts = TEXTS[language()];
   let video: HTMLVideoElement;
   let stream = $state<Stream>('waiting');
@@ -21,7 +29,8 @@
 
   /** The state that the playlist shows; `undefined` if it is not there yet. */
   async function probe(): Promise<Stream | undefined> {
-    const response = await fetch(playlist, { cache: 'no-store' }).catch(() => undefined);
+    const response = await fetch(address('index.m3u8'), { cache: 'no-store', signal: AbortSignal.timeout(PROBE_MS) }).catch(() => undefined);
+    if (!response || response.status >= 500) node = apiBase((await otherNodes.successorOf(node)) ?? node);
     if (response?.status === 401 || response?.status === 404) return 'gone';
     if (response?.status === 410) return 'ended';
     const text = response?.ok ? await response.text().catch(() => undefined) : undefined;
@@ -43,7 +52,10 @@
       const found = await probe();
       if (found === 'gone' || found === 'ended') return found;
       if (found === 'live') {
-        await play(video, playlist);
+        readNodes();
+        const timer = setInterval(readNodes, NODES_MS);
+        await play(video, address('index.m3u8'));
+        clearInterval(timer);
         if ((await probe()) === 'ended') return 'ended';
         stream = 'interrupted';
       } else {

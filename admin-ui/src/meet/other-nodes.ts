@@ -13,9 +13,14 @@ export class OtherNodes {
   }
 
   /** Requests the URLs of the other nodes while this one is alive. */
-  async refresh(url: string, token: string): Promise<void> {
+  refresh(url: string, token: string): Promise<void> {
+    return this.load(`${apiBase(url)}/meet/nodes`, { authorization: `Bearer ${token}` });
+  }
+
+  /** The same from another address of the list. */
+  async load(address: string, headers: HeadersInit = {}): Promise<void> {
     try {
-      const response = await fetch(`${apiBase(url)}/meet/nodes`, { headers: { authorization: `Bearer ${token}` } });
+      const response = await fetch(address, { headers });
       if (!response.ok) return;
       const { nodes } = (await response.json()) as { nodes: string[] };
       // Browsers block unencrypted requests from encrypted pages.

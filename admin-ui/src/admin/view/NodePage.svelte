@@ -15,7 +15,7 @@
   import RolesDialog from './RolesDialog.svelte';
   import Scroll from './Scroll.svelte';
 
-  interface Drain { stage: string; rooms_left: number; entries: number; data_why?: string | null; rooms: { room: string; why: string | null }[] }
+  interface Drain { stage: string; rooms_left: number; entries: number; streams_left?: number; data_why?: string | null; rooms: { room: string; why: string | null }[] }
 
   let { name }: { name: string } = $props();
   let drain = $state.raw<Drain | undefined>();
@@ -87,7 +87,8 @@
     const late = drain.rooms_left > 0 ? 'The deadline has passed' : 'Not safe to remove';
     const stage = isDrained ? 'Drained' : drain.stage === 'late' ? late : 'Draining';
     const data = drain.data_why ? ` ${drain.data_why}.` : '';
-    return `${stage}: ${roomCount(drain.rooms_left)} and ${drain.entries} WebSockets left.${data}`;
+    const streams = drain.streams_left ? ` Encoders and players that still use the node: ${drain.streams_left}.` : '';
+    return `${stage}: ${roomCount(drain.rooms_left)} and ${drain.entries} WebSockets left.${data}${streams}`;
   });
 </script>
 
