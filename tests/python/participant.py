@@ -47,7 +47,7 @@ class Participant(SdkClient):
 
     def _subscribed(self, track: rtc.Track, publication: rtc.RemoteTrackPublication, who: rtc.RemoteParticipant) -> None:
         if track.kind == rtc.TrackKind.KIND_AUDIO:
-            self.spawn(self._listen(track, self.audio.setdefault(who.identity, {"frames": 0, "loudest": 0.0})))
+            self.spawn(self._listen(track, self.audio.setdefault(who.identity, {"frames": 0, "audible": 0, "loudest": 0.0})))
         else:
             self.spawn(self._watch(track, self.video.setdefault(who.identity, {"frames": 0, "width": 0, "height": 0, "brightest": 0})))
 
@@ -56,6 +56,7 @@ class Participant(SdkClient):
         async for event in rtc.AudioStream(track):
             samples = np.frombuffer(event.frame.data, dtype=np.int16).astype(np.float64)
             counters["frames"] += 1
+            counters["audible"] += int(samples.max() > 1_000)
             counters["loudest"] = max(counters["loudest"], float(np.sqrt(np.mean(samples**2))) / 32768)
 
     @staticmethod

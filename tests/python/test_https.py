@@ -4,6 +4,7 @@ import http.client
 import json
 import socket
 import ssl
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -87,3 +88,13 @@ async def test_sdk_joins_over_tls(tmp_path, monkeypatch, room_name):
     with Node(tls_flags(certificate, key)) as node:
         async with joined(f"wss://{node.port_address('https')}", token(room_name, "ada")) as ada:
             assert ada.room.name == room_name
+
+
+@pytest.mark.gate
+def test_http_2_serves_pages_and_knows_the_requested_name(tmp_path, room_name):
+    with Node(tls_flags(*write_certificate(tmp_path))) as node:
+        url, body = f"https://{node.port_address('https')}", {"room_name": room_name, "participant_identity": "obs", "input_type": "WHIP_INPUT"}
+        curl = ["curl", "-sS", "--noproxy", "*", "--http2", "--cacert", tmp_path / "cert.pem", "-w", " %{http_version} %{http_code}"]
+        assert subprocess.check_output([*curl, f"{url}/w/EG_000000000000"]).endswith(b" 2 200")
+        call = ["--oauth2-bearer", token("", "ops", {"ingressAdmin": True}), "--json", json.dumps(body), f"{url}/twirp/livekit.Ingress/CreateIngress"]
+        assert f'"{url}/whip"' in subprocess.check_output([*curl, *call], text=True)

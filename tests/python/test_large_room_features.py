@@ -8,7 +8,8 @@ import numpy as np
 import pytest
 from large_room import HOSTS, NODES, ONE_EACH, all_hear_each_other, all_speak, hosts, identities, only_heard_by, server_api, spread
 from livekit import api, rtc
-from participant import until
+from node import token
+from participant import joined, until
 from stream_servers import Nginx, decoded
 from test_agents import START_S, agents, hears_echo, worker
 from test_recordings import download
@@ -193,3 +194,23 @@ async def test_participants_of_subrooms_are_forwarded_and_moved(room_name):
             await until("cem is in the other room", lambda: "cem" in others["eve"].room.remote_participants, 30)
             await until("ada is alone", lambda: not people["ada"].room.remote_participants)
             assert [await identities(livekit, name) for name in (room_name, other)] == [["ada"], ["cem", "dan", "eve"]]
+
+
+async def test_webhooks_of_an_identity_that_returns_in_another_part_stay_in_order(room_name):
+    with receiver() as webhooks, cluster_of(*NODES, args=(*ONE_EACH, *webhooks.flags)) as cluster:
+        entry = cluster["one"]
+
+        def of_bob() -> list[str]:
+            return [each.event.removeprefix("participant_") for each in webhooks.events if each.participant.identity == "bob"]
+
+        async with spread(entry, room_name) as people:
+            webhooks.handler = lambda event: 503 if (event.event, event.participant.identity) == ("participant_left", "bob") else 200
+            await asyncio.gather(people["ada"].leave(), people["bob"].leave())
+            await until("both have left", lambda: list(hosts(entry, room_name)) == ["cem"])
+            async with joined(f"ws://{entry.address}", token(room_name, "bob")):
+                assert hosts(entry, room_name)["bob"] == "one"
+                before = webhooks.refused
+                await until("the receiver refuses again", lambda: webhooks.refused > before + 1, 40)
+                webhooks.handler = lambda _event: 200
+                await until("all events have arrived", lambda: len(of_bob()) == 3, 40)
+                assert of_bob() == ["joined", "left", "joined"]

@@ -9,6 +9,7 @@ from .shell import ROOT, TESTS, VENV, stream
 
 DEBIAN = {
     "chromium": "chromium",
+    "curl": "curl",
     "ffmpeg": "ffmpeg",
     "firefox-esr": "firefox-esr",
     "haproxy": "haproxy",

@@ -110,7 +110,7 @@
     },
 
     publications: identity => [
-      ...((identity ? participant.room.remoteParticipants.get(identity) : participant.room.localParticipant)?.trackPublications.values() ?? []),
+      ...((identity ? participant.room.remoteParticipants.get(identity) : participant.room?.localParticipant)?.trackPublications.values() ?? []),
     ],
     publication: (identity, source) => participant.publications(identity).find(each => each.source === source),
 

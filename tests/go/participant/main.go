@@ -91,6 +91,8 @@ func perform(next request) error {
 		return publishSilence()
 	case "publish_h264":
 		return publishH264(next.File)
+	case "publish_file":
+		return publishFile(next.File)
 	case "unpublish":
 		return room.LocalParticipant.UnpublishTrack(publication.SID())
 	case "mute":

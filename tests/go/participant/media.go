@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"os"
+	"path/filepath"
 	"time"
 
 	"github.com/livekit/protocol/livekit"
@@ -41,6 +42,19 @@ func publishH264(path string) error {
 	return publish(h264High, lksdk.TrackPublicationOptions{Name: "camera"}, frames, videoFrame)
 }
 
+// publishFile sends an Ogg or IVF file once.
+func publishFile(path string) error {
+	duration := audioFrame
+	if filepath.Ext(path) == ".ivf" {
+		duration = time.Second / 10
+	}
+	track, err := lksdk.NewLocalFileTrack(path, lksdk.ReaderTrackWithFrameDuration(duration))
+	if err == nil {
+		publication, err = room.LocalParticipant.PublishTrack(track, &lksdk.TrackPublicationOptions{})
+	}
+	return err
+}
+
 func publish(codec webrtc.RTPCodecCapability, options lksdk.TrackPublicationOptions, frames [][]byte, interval time.Duration) error {
 	track, err := lksdk.NewLocalSampleTrack(codec)
 	if err != nil {
@@ -57,11 +71,14 @@ func publish(codec webrtc.RTPCodecCapability, options lksdk.TrackPublicationOpti
 	return err
 }
 
-// listen prints an event for each second of received audio.
+// listen prints an event for each second of received audio, and for every few packets of any kind.
 func listen(track *webrtc.TrackRemote, identity string) {
 	for packets := 1; ; packets++ {
 		if _, _, err := track.ReadRTP(); err != nil {
 			return
+		}
+		if packets%3 == 0 {
+			event("packets", track.Kind().String())
 		}
 		if packets%int(time.Second/audioFrame) == 0 {
 			event("heard", identity)
