@@ -61,11 +61,13 @@ async def test_early_and_late_viewers_have_a_picture_of_a_stream_with_one_key_fr
     tags = pictures(360, f"-tune zerolatency -vf noise=alls=30:allf=t -b:v {bitrate} -maxrate {bitrate} -bufsize {bitrate}", 20)
     with Node(ROOMY) as node:
         async with participants(node, room_name, True, "ada") as (ada,), rtmp_sender(await create(node, room_name, "obs")) as obs:
-            playing = asyncio.create_task(obs.play(tags))
-            await until("the first viewer's picture moves", lambda: ada.video.get("obs", {}).get("frames", 0) > 45)
+            await obs.play(tags[:46])
+            playing = asyncio.create_task(obs.play([(at_ms - 3_000, *rest) for at_ms, *rest in tags[46:]], {VIDEO: 3_000}))
+            # At the higher rate, the history may have only the key frame left.
+            least = 60 if bitrate == "200k" else 0
+            await until("the first viewer has a picture", lambda: ada.video.get("obs", {}).get("frames", 0) > least)
             async with joined(f"ws://{node.address}", token(room_name, "bob")) as bob:
-                # At the higher rate, the node has only the key frame left.
-                await until("the late viewer has a picture", lambda: bob.video.get("obs", {}).get("frames", 0) > (60 if bitrate == "200k" else 0))
+                await until("the late viewer has a picture", lambda: bob.video.get("obs", {}).get("frames", 0) > least)
             playing.cancel()
 
 

@@ -9,7 +9,7 @@ use starling_client::{DtlsIdentity, MediaPacket, Outbox, Uplink};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::signal_request::Message as Request;
 use starling_protocol::livekit::signal_response::Message as Response;
-use starling_rtmp::{Media, MediaKind, Metadata};
+use starling_rtmp::{Media, Metadata};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use std::collections::VecDeque;
@@ -30,9 +30,9 @@ const FIRST_REPORT_TICKS: u32 = 30;
 const SILENCE_MAX: Duration = Duration::from_secs(8);
 /// Attempts to join in a row, a second apart.
 const ATTEMPTS_MAX: u32 = 10;
-/// Time after which the first pictures of a late track are sent again. They can reach a busy media worker before it knows the track, and
-/// no NACK asks for packets before the first one.
-const REPEAT_AFTER: Duration = Duration::from_millis(200);
+/// Time between the answer and the first packet of a late track. A media worker reads its sockets before its commands, so it would drop a
+/// key frame that follows the answer at once, and no NACK asks for packets before the first one.
+const LATE_TRACK_DELAY: Duration = Duration::from_millis(200);
 const NO_CODEC: &str = "room.enabled_codecs lacks H.264 or Opus";
 
 pub(super) enum Input {
@@ -134,7 +134,8 @@ struct Publisher {
     tracks: Tracks,
     /// The first tag of a new track, until the room has answered the offer with that track.
     held: Option<(Media, Instant)>,
-    repeat_at: Option<Instant>,
+    /// Time at which that tag is sent, once the answer has arrived.
+    release_at: Option<Instant>,
     /// The latest time of the sender, and when it was taken.
     latest: Option<(u32, Instant)>,
 }
@@ -164,7 +165,7 @@ impl Publisher {
             outbox: Outbox::default(),
             tracks,
             held: None,
-            repeat_at: None,
+            release_at: None,
             latest: None,
         })
     }
@@ -177,7 +178,7 @@ impl Publisher {
             let step = tokio::select! {
                 end = running.superseded() => Err(Exit::Ended(end)),
                 message = self.signalling.next() => match message {
-                    Ok(message) => self.handle_signal(&message, &feed.source, running).await,
+                    Ok(message) => self.handle_signal(&message, running).await,
                     Err(ended) if ended.may_return => Err(Exit::Lost(ended.to_string())),
                     Err(ended) => Err(Exit::Ended(ended.into())),
                 },
@@ -191,6 +192,10 @@ impl Publisher {
                 }
                 media = feed.next(), if self.uplink.is_connected() && self.held.is_none() => {
                     media.and_then(|media| self.handle_media(media, &feed.source, running))
+                }
+                () = sleep_until(self.release_at.unwrap_or(began).into()), if self.release_at.is_some() => {
+                    self.release_at = None;
+                    self.held.take().map_or(Ok(()), |(media, _)| self.handle_media(media, &feed.source, running))
                 }
                 encoded = self.tracks.encoded() => {
                     self.tracks.send_encoded(encoded, |packet| self.uplink.send_media(packet, &mut self.outbox)).map_err(failed)
@@ -216,15 +221,14 @@ impl Publisher {
         }
     }
 
-    async fn handle_signal(&mut self, message: &Response, source: &Source, running: &mut Running) -> Result<(), Exit> {
-        match (message, self.held.take_if(|_| matches!(message, Response::Answer(_)))) {
-            (Response::Trickle(trickle), _) => self.uplink.handle_trickle(trickle, clock::now()),
-            (Response::Answer(answer), Some(_)) if !self.tracks.streams.is_accepted(&answer.sdp) => {
-                return Err(failed(NO_CODEC));
-            }
-            (_, Some((media, _))) => {
-                self.repeat_at = (media.kind == MediaKind::Video).then(|| clock::now() + REPEAT_AFTER);
-                self.handle_media(media, source, running)?;
+    async fn handle_signal(&mut self, message: &Response, running: &mut Running) -> Result<(), Exit> {
+        match message {
+            Response::Trickle(trickle) => self.uplink.handle_trickle(trickle, clock::now()),
+            Response::Answer(answer) if self.held.is_some() => {
+                if !self.tracks.streams.is_accepted(&answer.sdp) {
+                    return Err(failed(NO_CODEC));
+                }
+                self.release_at = Some(clock::now() + LATE_TRACK_DELAY);
             }
             _ => {}
         }
@@ -234,9 +238,6 @@ impl Publisher {
     fn tick(&mut self, is_report_due: bool, began: Instant) -> Result<(), Exit> {
         let now = clock::now();
         self.uplink.handle_timeout(now);
-        if self.repeat_at.take_if(|at| *at <= now).is_some() {
-            self.tracks.streams.recent_video().for_each(|packet| self.uplink.send_media(packet, &mut self.outbox));
-        }
         if let Some((at_ms, since)) = self.latest.filter(|_| is_report_due) {
             let at_ms = at_ms.wrapping_add((now - since).as_millis() as u32);
             self.tracks.streams.report(at_ms, |packet| self.uplink.send_media(packet, &mut self.outbox));

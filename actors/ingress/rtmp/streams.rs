@@ -153,11 +153,6 @@ impl Streams {
         Ok(())
     }
 
-    /// The packets of video that can be sent again, from the oldest of each layer.
-    pub(super) fn recent_video(&self) -> impl Iterator<Item = &[u8]> {
-        self.video.iter().flat_map(|stream| stream.history.iter().rev()).map(Vec::as_slice)
-    }
-
     /// Answers NACKs. A sender cannot be asked for a key frame.
     pub(super) fn feedback(&self, compound: &[u8], mut send: impl FnMut(&[u8])) {
         // The room's host has written the packet.
