@@ -72,7 +72,11 @@ pub(crate) fn is_safari(client: &ClientInfo) -> bool {
 /// session can only continue at a host that has its connections, where it resumes with an ICE restart. At any other host it would
 /// connect but receive nothing, so it has to join again.
 pub(crate) fn keeps_dtls_session(client: &ClientInfo) -> bool {
-    // Starling's load generator calls itself Go's SDK, but does not use pion.
-    let uses_pion = client.sdk() == Sdk::Go && client.other_sdks != "starling";
-    uses_pion || client.browser.eq_ignore_ascii_case("firefox")
+    client.browser.eq_ignore_ascii_case("firefox")
+}
+
+/// Whether a client can resume on new connections. pion, on which Go's SDK is based, repeats neither its DTLS handshake nor that of SCTP,
+/// so its connections cannot move either. Starling's load generator calls itself Go's SDK, but does not use pion.
+pub(crate) fn repeats_handshakes(client: &ClientInfo) -> bool {
+    !keeps_dtls_session(client) && (client.sdk() != Sdk::Go || client.other_sdks == "starling")
 }

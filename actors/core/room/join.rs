@@ -1,7 +1,9 @@
 //! Clients that join and resume.
 
 use crate::DOCUMENT_SESSIONS_MAX;
-use crate::client::{Join, WebSocket, has_fixed_address, is_safari, keeps_dtls_session, supports_migration};
+use crate::client::{
+    Join, WebSocket, has_fixed_address, is_safari, keeps_dtls_session, repeats_handshakes, supports_migration,
+};
 use crate::client_codecs::DisabledCodecs;
 use crate::config::RoomsConfig;
 use crate::continuity::document::{Listing, ParticipantRecord};
@@ -134,7 +136,7 @@ impl RoomState {
             self.members.by_identity(&join.claims.sub).filter(|it| asked.is_empty() || *asked == it.info.sid)?;
         let record = &member.session()?.record;
         let is_newest = record.negotiates_channels || record.is_dual && info::takes_newest_protocol(&join.parameters);
-        if self.retired || (member.awaits_resume() && keeps_dtls_session(&join.parameters.client)) {
+        if self.retired || (member.awaits_resume() && !repeats_handshakes(&join.parameters.client)) {
             return None;
         }
         let sid = member.info.sid.clone();

@@ -12,6 +12,7 @@ const FAULTS = { move: ['one'], restart: ['one', 'SIGTERM'], kill: ['two', 'SIGK
 const CHECKPOINT_MS = 2_500; // the standby has a checkpoint about a second after the last negotiation
 const [STAYS, RETURNS, TIMES_OUT] = ['same session', 'connects again', 'times out'];
 const EXPECTED = {
+  Go: [RETURNS, RETURNS, RETURNS, RETURNS],
   WHIP: [STAYS, RETURNS, TIMES_OUT, TIMES_OUT],
   WHEP: [STAYS, RETURNS, RETURNS, RETURNS],
   RTMP: [STAYS, RETURNS, RETURNS, TIMES_OUT],
