@@ -198,7 +198,7 @@ async def test_participants_of_subrooms_are_forwarded_and_moved(room_name):
 
 async def test_webhooks_of_an_identity_that_returns_in_another_part_stay_in_order(room_name):
     with receiver() as webhooks, cluster_of(*NODES, args=(*ONE_EACH, *webhooks.flags)) as cluster:
-        entry = cluster["one"]
+        entry = cluster.nodes["one"]
 
         def of_bob() -> list[str]:
             return [each.event.removeprefix("participant_") for each in webhooks.events if each.participant.identity == "bob"]

@@ -24,6 +24,7 @@ use starling_webhooks::WebhookMessage;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
+use std::time::Duration;
 
 impl RunningRoom {
     /// Performs all effects, and reports the numbers that participants and the node's limits need.
@@ -142,8 +143,11 @@ impl RunningRoom {
         let (actor, myself) = (self.participants.get(sid).cloned(), self.myself.clone());
         tokio::spawn(async move {
             // Without an answer the reply is dropped, and the caller repeats the call.
-            if let Some(actor) = actor {
-                ask(&actor, |reply| ParticipantMessage::Barrier { reply }).await?;
+            if let Some(actor) = actor
+                && ask(&actor, |reply| ParticipantMessage::Barrier { reply }).await.is_none()
+            {
+                // The change may have ended the session, and a repetition would then be answered with "not found".
+                actor.wait(Some(Duration::from_millis(500))).await.ok()?;
             }
             myself.cast(RoomMessage::Applied { id, answer, reply }).ok()
         });
