@@ -2,11 +2,12 @@
 
 import json
 import time
+from urllib.parse import urlencode
 
 import pytest
-from livekit.protocol import models
+from livekit.protocol import models, rtc
 from node import token
-from signal_client import Session
+from signal_client import Session, join_request
 from test_agent_protocol import call
 from test_webhooks import KEY, move, receiver
 
@@ -97,10 +98,11 @@ def test_room_with_the_same_name_follows_its_predecessor(room_name, case):
 def test_enum_value_of_a_newer_sdk_reaches_the_receiver(room_name):
     with receiver() as webhooks, cluster_of("one", args=webhooks.flags) as cluster:
         node = cluster.nodes["one"]
-        with Session(node, token(room_name, "ada")) as ada:
-            permission = {"can_publish": True, "can_subscribe": True, "can_publish_sources": [models.CAMERA, 9]}
-            updated = call(node, "UpdateParticipant", room_name, identity="ada", permission=permission)
-            assert updated["permission"]["can_publish_sources"] == ["CAMERA", 9]
+        request = rtc.JoinRequest(client_info={"sdk": "JS", "protocol": 17, "capabilities": [1, 99]})
+        with Session(node, token(room_name, "ada"), f"/rtc/v1?{urlencode({'join_request': join_request(request)})}") as ada:
+            assert call(node, "GetParticipant", room_name, identity="ada")["capabilities"] == ["CAP_PACKET_TRAILER", 99]
+            refused = call(node, "UpdateParticipant", room_name, identity="ada", permission={"can_publish_sources": [models.CAMERA, 9]})
+            assert "can_publish_sources" in refused["msg"]
             ada.send(leave={})
             (event,) = until("the event arrives", lambda: [each for each in webhooks.events if each.participant.identity])
-        assert event.participant.permission.can_publish_sources == [models.CAMERA, 9]
+        assert event.participant.capabilities == [1, 99]
