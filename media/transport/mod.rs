@@ -280,6 +280,12 @@ impl Transport {
         self.sctp.buffered_amount(channel).filter(|_| !self.ended)
     }
 
+    /// Whether the client has acknowledged data that follow lost ones, so that the buffered bytes are not the latest.
+    #[must_use]
+    pub fn has_data_gaps(&self) -> bool {
+        self.sctp.has_gaps
+    }
+
     /// Limits the SCTP receive window that the client is sent from now on. With `None`, its messages are not accepted at all.
     pub fn limit_receive_window(&mut self, bytes: Option<usize>) {
         self.sctp.receive_window = bytes;

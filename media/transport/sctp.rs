@@ -105,6 +105,8 @@ pub(super) struct Sctp {
     pub(super) receive_window: Option<usize>,
     /// Usable bytes of the window in the client's latest SACK, if it is small.
     small_window: Option<u32>,
+    /// Whether the client's latest SACK reports lost chunks before acknowledged ones.
+    pub(super) has_gaps: bool,
     events: VecDeque<SctpEvent>,
     /// Number of ignored packets and messages.
     pub(super) dropped: u64,
@@ -155,6 +157,7 @@ impl Sctp {
             queued_bytes: 0,
             receive_window: Some(usize::MAX),
             small_window: None,
+            has_gaps: false,
             events: VecDeque::new(),
             dropped: 0,
         }
@@ -211,7 +214,10 @@ impl Sctp {
                 self.association = None;
                 self.readable.clear();
             }
-            Verdict::Pass => receive_window::halve_if_small(&mut packet, &mut self.small_window),
+            Verdict::Pass => {
+                self.has_gaps = super::sctp_filter::reports_gaps(&packet).unwrap_or(self.has_gaps);
+                receive_window::halve_if_small(&mut packet, &mut self.small_window);
+            }
         }
         self.catch_panics(|sctp| {
             match sctp.endpoint.handle(now, VIRTUAL_PEER, None, Bytes::from(packet)) {

@@ -10,6 +10,7 @@ const COMMON_HEADER: usize = 12;
 const DATA: u8 = 0;
 const INIT: u8 = 1;
 const INIT_ACK: u8 = 2;
+const SACK: u8 = 3;
 const ABORT: u8 = 6;
 const ERROR: u8 = 9;
 const FORWARD_TSN: u8 = 192;
@@ -19,6 +20,14 @@ const INITIATE_TAG: usize = 4;
 const INITIAL_TSN: usize = 16;
 /// Header of a DATA chunk; user data must follow.
 const DATA_HEADER: usize = 16;
+/// Offset of the number of gap blocks in a SACK chunk.
+const GAP_BLOCKS: usize = 12;
+
+/// Whether the SACK with which a packet begins has gap blocks; `None` for other packets.
+pub(super) fn reports_gaps(packet: &[u8]) -> Option<bool> {
+    let sack = packet.get(COMMON_HEADER..).filter(|chunk| chunk.first() == Some(&SACK))?;
+    Some(sack.get(GAP_BLOCKS..GAP_BLOCKS + 2)? != [0, 0])
+}
 
 /// Decision on one packet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

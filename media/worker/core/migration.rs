@@ -5,6 +5,7 @@ mod checkpoint;
 mod peer_state;
 
 use super::peer::{Peer, PeerSender};
+use super::reliable_queue::ReliableQueue;
 use super::state::WorkerCore;
 use crate::codec::Kind;
 use crate::command::{DatagramRelay, ImportContext, MediaEvent, PeerEnd};
@@ -15,6 +16,7 @@ use crate::sdp::next_local_preference;
 use crate::transport::{Transport, TransportConfig};
 use crate::worker::arena::SendArena;
 use peer_state::{LayerState, PeerState, PeerTransport, VERSION};
+use serde_bytes::ByteBuf;
 use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
@@ -41,11 +43,15 @@ impl WorkerCore {
         }
         // Datagrams encrypted here must leave before any that the importer encrypts.
         arena.flush();
-        let Some(state) = self.peer_state(now, index, arena) else {
+        let Some(mut state) = self.peer_state(now, index, arena) else {
             self.end_peer(index, Some(PeerEnd::Fault));
             return None;
         };
-        let bytes = rmp_serde::to_vec_named(&state).ok();
+        if let Some(queue) = &mut self.peers[index].reliable {
+            state.backlog = queue.take_backlog(now).into_iter().map(ByteBuf::from).collect();
+        }
+        // A client whose backlog is too large resumes, and gets what the room's log has.
+        let bytes = rmp_serde::to_vec_named(&state).ok().filter(|bytes| bytes.len() <= STATE_BYTES_MAX);
         let paths = self.peers[index].paths.clone();
         let selected = self.peers[index].transport.selected_path();
         self.migrated_peers.add(now, id, self.peers[index].ufrags.clone(), paths, selected);
@@ -114,6 +120,7 @@ impl WorkerCore {
             muted: peer.muted.clone(),
             allow_pause: peer.allow_pause,
             has_fixed_address: peer.has_fixed_address,
+            backlog: Vec::new(),
         })
     }
 
@@ -173,6 +180,10 @@ impl WorkerCore {
         peer.preferences = state.preferences.into_iter().collect();
         peer.muted = state.muted;
         peer.has_migrated = true;
+        if !state.backlog.is_empty() {
+            let queue = ReliableQueue::new(self.config.slow_reader_threshold, now);
+            peer.reliable = Some(Box::new(queue.with_backlog(state.backlog.into_iter().map(ByteBuf::into_vec))));
+        }
         peer.has_fixed_address = state.has_fixed_address;
         peer.allow_pause = state.allow_pause;
         peer.imported_peer_sender = state.peer_sender;

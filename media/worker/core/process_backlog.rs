@@ -62,10 +62,6 @@ impl WorkerCore {
             self.send_data(now, peer, channel, payload, arena);
         }
         let Some(&index) = self.by_id.get(&peer) else { return };
-        let peer = &mut self.peers[index];
-        for message in peer.reliable.as_mut().map(|queue| queue.take_all()).unwrap_or_default() {
-            write(&mut peer.transport, now, Channel::Reliable, &message);
-        }
         self.pump(now, index, arena);
     }
 
@@ -75,10 +71,12 @@ impl WorkerCore {
         let queue = peer.reliable.as_mut().filter(|queue| !queue.is_idle())?;
         let Some(buffered) = peer.transport.buffered_amount(Channel::Reliable) else {
             count_dropped_data("not_sent", queue.take_all().len());
+            peer.reliable = None;
             return None;
         };
         queue.set_buffered(buffered, now);
-        while let Some(message) = queue.poll_message() {
+        queue.drop_acknowledged(peer.transport.has_data_gaps());
+        while let Some(message) = queue.poll_message(now) {
             write(&mut peer.transport, now, Channel::Reliable, &message);
         }
         count_dropped_data("slow_reader", queue.judge_rate(now));

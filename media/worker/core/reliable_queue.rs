@@ -39,6 +39,11 @@ pub(super) struct ReliableQueue {
     bytes: usize,
     /// Unacknowledged bytes in the association.
     buffered: usize,
+    /// Copies of the messages in the association, with the time at which it took them, and their size.
+    unacknowledged: VecDeque<(Instant, Vec<u8>)>,
+    unacknowledged_bytes: usize,
+    /// Whether one of those messages had to wait.
+    has_waited: bool,
     /// Progress in the current [`SEND_AHEAD`], and the bytes of the previous one.
     recent: (Progress, usize),
     /// Progress in the current period, while messages wait or the client is slow.
@@ -49,12 +54,50 @@ pub(super) struct ReliableQueue {
 impl ReliableQueue {
     pub(super) fn new(threshold: u64, now: Instant) -> Self {
         let recent = (Progress { since: now, bytes: 0 }, 0);
-        Self { threshold, messages: VecDeque::new(), bytes: 0, buffered: 0, recent, period: None, is_slow: false }
+        Self {
+            threshold,
+            messages: VecDeque::new(),
+            bytes: 0,
+            buffered: 0,
+            unacknowledged: VecDeque::new(),
+            unacknowledged_bytes: 0,
+            has_waited: false,
+            recent,
+            period: None,
+            is_slow: false,
+        }
+    }
+
+    /// Continues the [backlog](Self::take_backlog) of another worker.
+    pub(super) fn with_backlog(mut self, backlog: impl Iterator<Item = Vec<u8>>) -> Self {
+        backlog.for_each(|message| self.push(message.into()));
+        Self { has_waited: true, ..self }
+    }
+
+    /// Everything that a client which has fallen behind has not acknowledged. The messages of any other client are on their way.
+    pub(super) fn take_backlog(&mut self, now: Instant) -> Vec<Vec<u8>> {
+        if !self.has_waited && self.unacknowledged.front().is_none_or(|(at, _)| now < *at + SEND_AHEAD) {
+            return Vec::new();
+        }
+        let waiting = self.take_all().into_iter().map(Vec::from);
+        self.unacknowledged_bytes = 0;
+        self.unacknowledged.drain(..).map(|(_, message)| message).chain(waiting).collect()
+    }
+
+    /// Drops the copies of acknowledged messages. While the client reports gaps, it may lack any of them.
+    pub(super) fn drop_acknowledged(&mut self, has_gaps: bool) {
+        let kept = if has_gaps && self.buffered > 0 { 2 * SEND_AHEAD_BYTES.1 } else { self.buffered };
+        while let Some((_, message)) =
+            self.unacknowledged.pop_front_if(|(_, first)| self.unacknowledged_bytes - first.len() >= kept)
+        {
+            self.unacknowledged_bytes -= message.len();
+        }
+        self.has_waited &= !self.unacknowledged.is_empty() || !self.messages.is_empty();
     }
 
     /// Whether there is nothing to send or to measure.
     pub(super) fn is_idle(&self) -> bool {
-        self.messages.is_empty() && self.period.is_none()
+        self.messages.is_empty() && self.unacknowledged.is_empty() && self.period.is_none()
     }
 
     pub(super) fn push(&mut self, message: Bytes) {
@@ -76,11 +119,14 @@ impl ReliableQueue {
     }
 
     /// Returns the next message if the association may take it.
-    pub(super) fn poll_message(&mut self) -> Option<Bytes> {
+    pub(super) fn poll_message(&mut self, now: Instant) -> Option<Bytes> {
         let allowed = self.recent.0.bytes.max(self.recent.1).clamp(SEND_AHEAD_BYTES.0, SEND_AHEAD_BYTES.1);
+        self.has_waited |= self.buffered >= allowed && !self.messages.is_empty();
         let message = self.messages.pop_front_if(|_| self.buffered < allowed)?;
         self.bytes -= message.len() + MESSAGE_OVERHEAD;
         self.buffered += message.len();
+        self.unacknowledged_bytes += message.len();
+        self.unacknowledged.push_back((now, message.to_vec()));
         Some(message)
     }
 

@@ -40,6 +40,9 @@ pub(super) struct PeerState {
     pub(super) allow_pause: Option<bool>,
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) has_fixed_address: bool,
+    /// Reliable messages for a client that has fallen behind. Checkpoints have none.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) backlog: Vec<serde_bytes::ByteBuf>,
 }
 
 /// Connection state of an exported peer.

@@ -17,7 +17,7 @@ struct Room {
 
 impl Room {
     fn new(threshold: u64) -> Self {
-        let mut world = World::with(5, 1, |config| config.slow_reader_threshold = threshold);
+        let mut world = World::with(5, 2, |config| config.slow_reader_threshold = threshold);
         for _ in 0..3 {
             world.join(0, 1, true);
         }
@@ -93,4 +93,19 @@ fn reader_below_the_threshold_loses_messages_and_stays() {
     room.run(1_000);
     assert_eq!(room.received(SLOW), [0, 1, 0]);
     assert!(!room.has_ended());
+}
+
+#[test]
+fn backlog_moves_with_its_reader() {
+    for count in [1, 40] {
+        let mut room = Room::new(0);
+        room.world.clients[SLOW].gone = true;
+        room.send(count);
+        room.run(3_000);
+        room.world.clients[SLOW].gone = false;
+        room.world.move_all(&[SENDER, FAST, SLOW], 1);
+        room.run(5_000);
+        let all: Vec<u16> = (0..count).collect();
+        assert_eq!((room.received(FAST), room.received(SLOW)), (all.clone(), all));
+    }
 }
