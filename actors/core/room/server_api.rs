@@ -212,7 +212,9 @@ impl RoomState {
         let lk::MuteRoomTrackRequest { identity, track_sid, muted, .. } = request;
         let member = self.participant(&identity)?;
         let mut info = member.tracks().get(&track_sid).ok_or(CallRefusal::NoTrack)?.facts.info.clone();
-        if info.muted && !muted && !self.config.room.enable_remote_unmute {
+        // An encoder cannot unmute itself.
+        let is_ingress = member.info.kind() == lk::participant_info::Kind::Ingress;
+        if info.muted && !muted && !is_ingress && !self.config.room.enable_remote_unmute {
             return Err(CallRefusal::UnmuteDisabled);
         }
         let is_forbidden = member.info.attributes.contains_key(permission::MUTED_ATTRIBUTE);
