@@ -43,6 +43,7 @@ pub use continuity::early_messages::EarlyMessages;
 pub use continuity::fencing::{Fencing, FencingEffect, FencingTerm, RevokeOutcome};
 pub use continuity::late_replicas::{LATE_REPLICA_SEARCH, LateReplicas};
 pub use continuity::output_commit::OutputCommit;
+pub use continuity::position::{Cursor, Position};
 pub use continuity::replicas::{DepartedRoom, ReplicaEffect, ReplicaRefusal, Replicas};
 pub use continuity::replicator::{Failure, REPLICA_LAG_MAX};
 pub use continuity::wire::CHANNELS;

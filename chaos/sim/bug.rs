@@ -23,6 +23,12 @@ pub enum Bug {
     NeverAnswers,
     /// A host drops some reliable messages.
     SwallowsMessages,
+    /// A host drops the first reliable message of each sender.
+    SwallowsFirstMessage,
+    /// A host drops all but the first two reliable messages of each sender, which leaves no gap.
+    SwallowsLastMessages,
+    /// A host sends reliable messages twice.
+    DoublesMessages,
     /// A caller of the server API reports a room as missing if its host does not answer.
     SilenceMeansMissing,
     /// A caller of the server API repeats a change as a new call.
@@ -39,7 +45,7 @@ pub enum Bug {
 
 impl Bug {
     /// All deliberate bugs.
-    pub const ALL: [Self; 15] = [
+    pub const ALL: [Self; 18] = [
         Self::KeepsServing,
         Self::LosesAcknowledged,
         Self::KeepsGhosts,
@@ -49,6 +55,9 @@ impl Bug {
         Self::DiesWithOthers,
         Self::NeverAnswers,
         Self::SwallowsMessages,
+        Self::SwallowsFirstMessage,
+        Self::SwallowsLastMessages,
+        Self::DoublesMessages,
         Self::SilenceMeansMissing,
         Self::RepeatsChanges,
         Self::AttachesOnce,
@@ -69,7 +78,8 @@ impl Bug {
             Self::RenamesSessions => "same sids",
             Self::DiesWithOthers => "rooms outlive others",
             Self::NeverAnswers => "bounded",
-            Self::SwallowsMessages => "messages arrive",
+            Self::SwallowsMessages | Self::SwallowsFirstMessage | Self::SwallowsLastMessages => "messages arrive",
+            Self::DoublesMessages => "messages sent once",
             Self::SilenceMeansMissing => "true answers",
             Self::RepeatsChanges => "applied once",
             Self::AttachesOnce => "one room",

@@ -182,7 +182,7 @@ pub fn summary(outcome: &Outcome) -> String {
             of.resumed, of.rebuilt, of.lost_sessions
         ),
         format!(
-            "{} messages received, {} duplicates (dropped by SDKs), {} missed during partitions",
+            "{} messages received, {} duplicates (dropped by SDKs), {} lost with an excuse",
             of.heard, of.duplicates, of.missed
         ),
         format!(

@@ -3,7 +3,7 @@
 use starling_cluster_types::member::MemberId;
 use starling_core::Routing;
 use starling_placement::Epoch;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, VecDeque};
 
 /// A simulated client.
 #[derive(Debug)]
@@ -83,16 +83,16 @@ pub(crate) struct ClientSession {
     pub(crate) part: String,
     /// Time of the join, or of the resume from which a host rebuilt the session.
     pub(crate) joined_at: u64,
-    /// A host has rebuilt the session, and so does not know which messages it is owed.
-    pub(crate) is_rebuilt: bool,
     /// Sids of the tracks that the client has published.
     pub(crate) tracks: Vec<String>,
     /// Sequence number of the last reliable message that the client has sent.
     pub(crate) sent: u32,
     /// Sequence number of the last message received from each sender.
     pub(crate) has: BTreeMap<String, u32>,
-    /// Senders without a message since the session was rebuilt: the host does not repeat earlier messages.
-    pub(crate) may_miss: BTreeSet<String>,
+    /// The messages that were sent since the join and have not arrived, by sender: number and time.
+    pub(crate) owed: BTreeMap<String, VecDeque<(u32, u64)>>,
+    /// The last message of each sender that the client has reported or was sent since its last resume.
+    pub(crate) known_to_host: BTreeMap<String, u32>,
     /// The host at the other end of the data channels.
     pub(crate) channels: Option<MemberId>,
     /// Sender and number of messages in transit while the client is unreachable. SCTP retransmits them as long as the

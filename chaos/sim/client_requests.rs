@@ -44,6 +44,9 @@ impl World {
     pub(crate) fn receive_request(&mut self, node: usize, room: &str, mut request: RoomRequest) {
         if self.nodes[node].rooms.contains_key(room) {
             self.add_surroundings(node, &mut request);
+            if let RoomRequest::Open { sid, has: Some(has), .. } = &request {
+                self.note_report(sid, has);
+            }
             self.with_room(node, room, |core, now| core.request(request, now));
             return;
         }
@@ -90,12 +93,13 @@ impl World {
         let session = &self.clients[client].session;
         let Some(sid) = session.sid.clone() else { return };
         let has = last.map(|_| session.has.iter().map(|(sender, last)| (sender.clone(), *last)).collect());
+        let is_new = session.channels.is_none();
         let repeated: Vec<u32> = last.map(|last| (last + 1..=session.sent).collect()).unwrap_or_default();
         let (boot, room) = (self.nodes[host].boot, self.clients[client].part.clone());
         let at = self.now + self.random.random_range(30..80);
         let messages = repeated.into_iter().map(|sequence| RoomRequest::SendMessage { sid: sid.clone(), sequence });
         self.schedule(at, Event::DataChannelOpen { client, host: self.nodes[host].member() });
-        for request in std::iter::once(RoomRequest::Open { sid: sid.clone(), has }).chain(messages) {
+        for request in std::iter::once(RoomRequest::Open { sid: sid.clone(), has, is_new }).chain(messages) {
             let payload = Payload::Request { room: room.clone(), request };
             self.schedule(at, Event::Local { node: host, boot, payload });
         }
@@ -113,8 +117,9 @@ impl World {
     }
 
     fn send_message(&mut self, client: usize, host: usize, sid: String) {
-        let one = &mut self.clients[client];
-        one.session.sent += 1;
+        self.clients[client].session.sent += 1;
+        self.owe_message(client, &sid);
+        let one = &self.clients[client];
         let request = RoomRequest::SendMessage { sid, sequence: one.session.sent };
         let payload = Payload::Request { room: one.part.clone(), request };
         self.schedule(self.now + 2, Event::Local { node: host, boot: self.nodes[host].boot, payload });

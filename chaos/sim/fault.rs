@@ -57,6 +57,7 @@ impl World {
     pub(crate) fn end_process(&mut self, node: usize, refused: bool) {
         self.record_fault(self.now, false);
         self.judge_death(node);
+        self.crashed_at = self.now;
         self.note_two_hosts(node);
         let dead = &mut self.nodes[node];
         (dead.up, dead.refused, dead.core, dead.tick_at) = (false, refused, None, None);

@@ -108,6 +108,7 @@ impl World {
         self.run_until(self.now + u64::from(GRACE_S) * 1_000 + 1_500)?;
         self.judge_acknowledged();
         self.judge_ghosts();
+        self.judge_owed_messages();
         self.violation.take().map_or(Ok(()), Err)
     }
 }

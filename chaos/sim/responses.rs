@@ -111,10 +111,8 @@ impl World {
         let member = self.nodes[host].member();
         let Client { session, part, .. } = &mut self.clients[client];
         session.part.clone_from(part);
-        session.is_rebuilt |= is_rebuilt;
         if is_rebuilt {
             session.joined_at = self.now;
-            session.may_miss.extend(session.has.keys().cloned());
         }
         if session.channels.take_if(|channels| *channels != member).is_some() {
             session.in_transit.clear();

@@ -29,6 +29,8 @@ pub enum BrokenInvariant {
     Killed(String),
     /// A participant missed a reliable message.
     MessageLost(String),
+    /// A host sent a client a message that it had sent before, or that the client had reported.
+    MessageRepeated(String),
     /// Too many responses wait.
     Unbounded(String),
     /// A room moved for balance before it had rested.
@@ -67,6 +69,7 @@ impl BrokenInvariant {
             Self::Ghost(_) => "no ghosts",
             Self::Killed(_) => "rooms outlive others",
             Self::MessageLost(_) => "messages arrive",
+            Self::MessageRepeated(_) => "messages sent once",
             Self::Unbounded(_) => "bounded",
             Self::PingPong(_) => "no ping-pong",
             Self::FalseAnswer(_) => "true answers",

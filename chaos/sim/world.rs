@@ -78,6 +78,8 @@ pub(crate) struct World {
     pub(crate) disturbed_until: u64,
     /// End of the last partition or pause.
     pub(crate) split_at: Option<u64>,
+    /// Time at which the last process ended.
+    pub(crate) crashed_at: u64,
     /// Contents of the rooms when they were frozen, by migration.
     pub(crate) frozen: BTreeMap<(String, Epoch), Replica>,
     /// Last time at which the loser of a conflict retired the room or sent its participants to the winner, by room.
@@ -144,6 +146,7 @@ impl World {
             acknowledged: Vec::new(),
             disturbed_until: 0,
             split_at: None,
+            crashed_at: 0,
             frozen: BTreeMap::new(),
             conflicts_at: BTreeMap::new(),
             story: Vec::new(),

@@ -2,6 +2,7 @@
 
 use crate::calls::call_log::{CallLog, LoggedCall};
 use crate::client_codecs::DisabledCodecs;
+use crate::continuity::position::{Cursor, Position};
 use crate::settings::MediaSettings;
 use crate::subrooms::record::{PartsRecord, RemoteRecord};
 use crate::webhook::PendingWebhook;
@@ -148,9 +149,12 @@ pub struct SessionRecord {
     /// A participant of another part of a large room. Of the other fields, it has only the handles in `data`.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub remote: Option<Box<RemoteRecord>>,
-    /// Time at which a guest who had to wait was admitted, in Unix milliseconds.
+    /// The end of the room's messages when the participant was admitted.
+    #[serde(skip_serializing_if = "Cursor::is_empty")]
+    pub admitted: Cursor,
+    /// While messages wait for the client: the end of those that it was sent.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub admitted_ms: Option<i64>,
+    pub held: Option<Cursor>,
     /// The part that its participant actor maintains.
     pub own: ParticipantRecord,
 }
@@ -268,20 +272,25 @@ pub struct TrackRecord {
 pub struct ReliableMessage(Arc<ReliableMessageBody>);
 
 /// Content of a reliable message.
-#[derive(Clone, Debug, Default, PartialEq, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct ReliableMessageBody {
-    /// Time of acceptance, in Unix milliseconds.
+    /// Time of acceptance by this node's clock, in Unix milliseconds, from which the message ages.
     pub at_ms: i64,
     /// `PA_…`; empty for messages of the server API.
     pub sender: String,
     pub sequence: u32,
+    #[serde(skip_serializing_if = "Blob::is_empty")]
     pub nonce: Blob,
     /// Recipients by identity and by sid. If both are empty, all participants.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub identities: Vec<String>,
+    #[serde(skip_serializing_if = "Vec::is_empty")]
     pub sids: Vec<String>,
     /// The encoded `lk::DataPacket` as it is sent to recipients.
     pub payload: Blob,
+    /// Lossy messages have none, and nodes of earlier versions drop it.
+    pub position: Option<Position>,
 }
 
 /// A difference between two versions of a document.
@@ -430,10 +439,13 @@ impl Deref for ReliableMessage {
     }
 }
 
-/// Encoded without field names, which would be most of the message.
+/// A message with a position has field names, because nodes of earlier versions refuse a longer array.
 impl Serialize for ReliableMessage {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let ReliableMessageBody { at_ms, sender, sequence, nonce, identities, sids, payload } = &**self;
+        let ReliableMessageBody { at_ms, sender, sequence, nonce, identities, sids, payload, position: None } = &**self
+        else {
+            return self.0.as_ref().serialize(serializer);
+        };
         (at_ms, sender, sequence, nonce, identities, sids, payload).serialize(serializer)
     }
 }
@@ -458,8 +470,17 @@ impl ReliableMessageBody {
         self.sequence > 0 || !self.nonce.is_empty()
     }
 
-    pub(crate) fn has_same_name(&self, other: &Self) -> bool {
-        self.sequence == other.sequence && self.sender == other.sender && self.nonce == other.nonce
+    /// A message has two positions if its sender has repeated it at another host.
+    pub(crate) fn is_same(&self, other: &Self) -> bool {
+        if self.has_name() {
+            self.sequence == other.sequence && self.sender == other.sender && self.nonce == other.nonce
+        } else {
+            self.payload == other.payload && (self.position == other.position || self.at_ms == other.at_ms)
+        }
+    }
+
+    pub(crate) fn is_before(&self, cursor: &Cursor) -> bool {
+        self.position.is_some_and(|position| cursor.has_passed(position))
     }
 
     /// Whether the message is for this participant.

@@ -66,7 +66,8 @@ fn estimated_session_bytes(session: &SessionRecord) -> usize {
             .map_or(0, |remote| remote.info.len() + remote.blobs.iter().map(|blob| blob.len()).sum::<usize>());
     let entries = session.choices.len() + session.nonces.len();
     let data: usize = session.data.blobs.iter().map(|blob| blob.len() + ENTRY_BYTES).sum();
-    SESSION_BYTES + blobs + data + entries * ENTRY_BYTES + estimated_participant_bytes(&session.own)
+    let cursors = session.admitted.bytes() + session.held.as_ref().map_or(0, |held| held.bytes());
+    SESSION_BYTES + cursors + blobs + data + entries * ENTRY_BYTES + estimated_participant_bytes(&session.own)
 }
 
 fn estimated_participant_bytes(own: &ParticipantRecord) -> usize {

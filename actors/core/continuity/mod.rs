@@ -13,6 +13,7 @@ pub(crate) mod estimated_size;
 pub(crate) mod fencing;
 pub(crate) mod late_replicas;
 pub(crate) mod output_commit;
+pub(crate) mod position;
 pub(crate) mod replicas;
 pub(crate) mod replicator;
 pub mod wire;

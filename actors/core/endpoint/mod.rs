@@ -11,13 +11,12 @@ use crate::continuity::document::ParticipantRecord;
 use crate::effect::RoomEffect;
 use crate::endpoint::message::{ForwardMessage, FromEndpoint, ToEndpoint};
 use crate::signal::Message;
+use crate::state::inbox::Inbox;
 use starling_cluster_types::member::MemberId;
 use starling_media_types::codec::{Channel, Kind};
 use starling_media_types::id::{PeerId, RoomKey};
 use starling_protocol::id::NodeId;
-use starling_protocol::livekit as lk;
 use std::collections::BTreeMap;
-use std::time::Instant;
 
 /// The other end of a member.
 #[derive(Debug)]
@@ -58,14 +57,9 @@ pub(crate) struct Session {
     pub is_websocket_closed: bool,
     /// Whether the session was restored here and its client has not resumed yet.
     pub awaits_resume: bool,
-    /// Time at which the session was restored on this node, until its client has received the missed messages.
-    pub restored_at: Option<Instant>,
     /// Open data channels to the client, each with its peer.
     pub channels: BTreeMap<Channel, PeerId>,
-    /// Last messages that a resuming client has received from each publisher, kept until its channel is open.
-    pub receive_states: Option<Vec<lk::DataChannelReceiveState>>,
-    /// Only in a rebuilt session, whose time of joining is too late: the last message that its client had of each sender, by sid.
-    pub last_received: Option<BTreeMap<String, u32>>,
+    pub inbox: Inbox,
 }
 
 /// Recorders take whole lists of participants and speakers, rather than changes.

@@ -1,9 +1,7 @@
 //! Data messages between participants. The server sets the sender, the sender chooses the destinations. Participants
 //! that join or resume meanwhile receive every reliable message exactly once.
 
-use crate::continuity::document::{
-    Listing, RELIABLE_CACHE_MESSAGES, ReliableMessage, ReliableMessageBody, record_nonce,
-};
+use crate::continuity::document::{Listing, ReliableMessage, ReliableMessageBody, record_nonce};
 use crate::continuity::wire::{CHANNELS, LateMessage};
 use crate::effect::RoomEffect;
 use crate::legacy;
@@ -12,8 +10,6 @@ use crate::state::member::Member;
 use bytes::Bytes;
 use prost::Message as _;
 use starling_actor_types::blob::Blob;
-use starling_actor_types::calendar::millis;
-use starling_actor_types::ids::is_sid;
 use starling_media_types::codec::Channel;
 use starling_media_types::credit::Credit;
 use starling_media_types::id::PeerId;
@@ -21,11 +17,9 @@ use starling_protocol::livekit as lk;
 use starling_protocol::livekit::data_packet::Value;
 use starling_protocol::livekit::data_stream::header::ContentHeader;
 use starling_protocol::livekit::participant_info::Kind;
-use std::collections::{BTreeMap, BTreeSet};
-use std::time::{Duration, Instant};
+use std::collections::BTreeSet;
+use std::time::Instant;
 
-/// Age up to which reliable messages are replayed to participants that join (LiveKit's 2 s).
-pub(crate) const RELIABLE_REPLAY_AGE: Duration = Duration::from_secs(2);
 /// Destinations of one data message. A message with more is dropped.
 pub(crate) const DATA_DESTINATIONS_MAX: usize = 1_024;
 
@@ -119,6 +113,10 @@ impl RoomState {
                 return Err(DropReason::Repeated);
             }
             member.reliable_sequence = sequence;
+            // The client of a rebuilt session repeats messages that another part has brought.
+            if self.log.has_reached(sid, sequence) {
+                return Err(DropReason::Repeated);
+            }
         }
         if self.answers_server(sid, &packet, now) {
             self.log.sequence_used(sid, sequence, Blob::default());
@@ -210,9 +208,18 @@ impl RoomState {
         // The parts of a large room recognize a repeated message by its sequence number or its nonce.
         let needs_nonce = self.is_large() && channel == Channel::Reliable && sequence == 0 && nonce.is_empty();
         let nonce = if needs_nonce { self.ids.bytes(16).into() } else { nonce };
-        let message =
-            ReliableMessage::from(ReliableMessageBody { at_ms, sender, sequence, nonce, identities, sids, payload });
-        self.deliver_in_turn(&message, channel, |_| true, now);
+        let position = (channel == Channel::Reliable).then(|| self.log.next_position());
+        let message = ReliableMessage::from(ReliableMessageBody {
+            at_ms,
+            sender,
+            sequence,
+            nonce,
+            identities,
+            sids,
+            payload,
+            position,
+        });
+        self.deliver_in_turn(&message, channel, now);
         self.share_message(&message, channel, false);
         if channel == Channel::Reliable {
             self.log.keep(message);
@@ -222,16 +229,10 @@ impl RoomState {
     }
 
     /// Like [`RoomState::deliver`], once the receivers have the update that lists the sender.
-    pub(super) fn deliver_in_turn(
-        &mut self,
-        message: &ReliableMessage,
-        channel: Channel,
-        wants: impl Fn(&Member) -> bool,
-        now: Instant,
-    ) {
+    pub(super) fn deliver_in_turn(&mut self, message: &ReliableMessage, channel: Channel, now: Instant) {
         let known_at = self.members.get(&message.sender).and_then(|sender| sender.known_at).filter(|at| *at > now);
         if let Some(known_at) = known_at {
-            let peers = self.receivers(message, channel, wants);
+            let peers = self.receivers(message, channel, |_| true);
             let bytes = size_of_val(peers.as_slice()) + message.payload.len();
             if !peers.is_empty() {
                 self.delayed_data.push(
@@ -244,7 +245,7 @@ impl RoomState {
         } else {
             // The sender's earlier messages may be due.
             self.send_due_data(now);
-            self.deliver(message, channel, wants);
+            self.deliver(message, channel, |_| true);
         }
     }
 
@@ -264,7 +265,10 @@ impl RoomState {
             let sids: BTreeSet<&String> = named.chain(&message.sids).collect();
             sids.into_iter().filter_map(|sid| self.members.get(sid)).collect()
         };
-        let receivers = receivers.into_iter().filter(|it| it.info.sid != message.sender && !it.waits && wants(it));
+        let is_held = |member: &Member| {
+            channel == Channel::Reliable && member.session().is_some_and(|it| it.inbox.held.is_some())
+        };
+        let receivers = receivers.into_iter().filter(|it| it.is_owed(message) && !is_held(it) && wants(it));
         receivers.filter_map(|member| member.data_peer(channel)).collect()
     }
 
@@ -280,71 +284,6 @@ impl RoomState {
     /// Sends all messages that wait for the listing of their senders.
     pub(super) fn send_delayed_data(&mut self) {
         self.effects.extend(std::iter::from_fn(|| self.delayed_data.pop()));
-    }
-
-    /// Marks a participant's data channel as open. Reliable messages that it missed while it joined or resumed follow.
-    pub(crate) fn channel_opened(&mut self, sid: &str, channel: Channel, peer: PeerId, now: Instant) {
-        let Some(joined_ms) = self.members.get(sid).map(|member| member.info.joined_at_ms) else { return };
-        let Some(session) = self.members.session_mut(sid) else { return };
-        if session.channels.insert(channel, peer).is_some() || channel != Channel::Reliable {
-            return;
-        }
-        match session.receive_states.take() {
-            Some(states) => self.replay_since(sid, &states, now),
-            None => {
-                // A client that joins again may have received older messages in its previous session.
-
-                let young_ms = self.calendar.unix_ms(now).saturating_sub(millis(RELIABLE_REPLAY_AGE));
-                self.replay(sid, |message, _| message.at_ms >= young_ms.max(joined_ms));
-            }
-        }
-    }
-
-    /// Replays what a resuming client has not received, once its channel is open. Messages of the server have no
-    /// sequence number; they are repeated only if this node cannot have sent them to the client before.
-    pub(crate) fn replay_since(&mut self, sid: &str, states: &[lk::DataChannelReceiveState], now: Instant) {
-        let Some(joined_ms) = self.members.get(sid).map(|member| member.info.joined_at_ms) else { return };
-        let Some(session) = self.members.session_mut(sid) else { return };
-        if !session.channels.contains_key(&Channel::Reliable) {
-            session.receive_states = Some(states.iter().take(RELIABLE_CACHE_MESSAGES).cloned().collect());
-            return;
-        }
-        if let Some(last) = &mut session.last_received {
-            let states =
-                states.iter().filter(|state| is_sid(&state.publisher_sid, "PA_")).take(RELIABLE_CACHE_MESSAGES);
-            *last = states.map(|state| (state.publisher_sid.clone(), state.last_seq)).collect();
-        }
-        let away_ms = session.restored_at.take().map(|at| self.calendar.unix_ms(at));
-        // If the session was never restored, the client has lost only what was in flight. Messages from before a
-        // participant joined are never replayed to it.
-        let replay_ms = millis(RELIABLE_REPLAY_AGE);
-        let since_ms = away_ms.map_or(self.calendar.unix_ms(now), |_| joined_ms) - replay_ms;
-        let last: BTreeMap<&str, u32> =
-            states.iter().map(|state| (state.publisher_sid.as_str(), state.last_seq)).collect();
-        self.replay(sid, |message, is_belated| match last.get(message.sender.as_str()) {
-            Some(last) if message.sequence > 0 => message.sequence > *last,
-            None if message.sequence > 0 => message.at_ms >= since_ms,
-            _ => away_ms.is_some_and(|away_ms| is_belated || message.at_ms >= away_ms),
-        });
-    }
-
-    /// Sends a participant the recent reliable messages that were meant for it and that `wanted` selects. Its second argument is
-    /// [`RoomState::is_belated`].
-    pub(super) fn replay(&mut self, sid: &str, wanted: impl Fn(&ReliableMessage, bool) -> bool) {
-        let channel = Channel::Reliable;
-        let Some(member) = self.members.get(sid) else { return };
-        let Some(peer) = member.data_peer(channel) else { return };
-        let is_meant = |message: &&ReliableMessage| {
-            message.sender != sid && message.is_for(sid, &member.info.identity) && !member.was_outside_at(message.at_ms)
-        };
-        let messages =
-            self.log.messages().iter().filter(is_meant).filter(|message| wanted(message, self.is_belated(message)));
-        let payloads: Vec<Bytes> = messages.map(|message| message.payload.bytes()).collect();
-        self.effects.extend(payloads.into_iter().map(|payload| RoomEffect::SendData {
-            peers: vec![peer],
-            channel,
-            payload,
-        }));
     }
 
     /// Handles data messages that reached the room's former host after its last version.

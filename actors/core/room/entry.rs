@@ -117,7 +117,10 @@ impl RoomState {
     /// Ends the wait of a participant before its permission changes. Returns `false` if it did not wait.
     pub(crate) fn end_waiting(&mut self, sid: &str, now: Instant) -> bool {
         let Some(member) = self.members.get_mut(sid).filter(|member| member.waits) else { return false };
-        (member.waits, member.admitted_ms) = (false, Some(self.calendar.unix_ms(now)));
+        member.waits = false;
+        if let Some(session) = member.session_mut() {
+            session.inbox.admitted.advance_to(&self.log.end());
+        }
         let identity = member.info.identity.clone();
         if self.meeting.is_waiting(&identity) {
             self.meeting.admit_by_api(&identity, self.calendar.unix_ms(now));

@@ -7,6 +7,7 @@ use crate::client::{
 use crate::client_codecs::DisabledCodecs;
 use crate::config::RoomsConfig;
 use crate::continuity::document::{Listing, ParticipantRecord};
+use crate::continuity::position::Cursor;
 use crate::effect::RoomEffect;
 use crate::endpoint::message::{Resume, SessionOrigin, SessionStart, ToEndpoint};
 use crate::endpoint::{Endpoint, Session};
@@ -14,6 +15,7 @@ use crate::error::JoinError;
 use crate::room::{RoomState, info, rules};
 use crate::settings::{MediaSettings, RoomSettings};
 use crate::signal::Message;
+use crate::state::inbox::Inbox;
 use crate::state::member::Member;
 use crate::{permission, signal};
 use starling_actor_types::ids::is_sid;
@@ -25,7 +27,6 @@ use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::livekit::participant_info::State;
 use starling_protocol::response::EncodedResponse;
-use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 /// Age up to which a room rebuilds unknown sessions from their clients' state.
@@ -92,7 +93,9 @@ impl RoomState {
             self.disconnect(&old, DisconnectReason::DuplicateIdentity, Action::Disconnect, now);
         }
         let sid = self.ids.sid("PA_");
-        let mut session = self.new_session(join);
+        let mut admitted = self.log.end();
+        join.routing.ticket.iter().for_each(|ticket| admitted.advance_to(&ticket.cursor));
+        let mut session = Session { inbox: Inbox::joined(admitted), ..self.new_session(join) };
         session.attach(websocket);
         let subscriber_primary = session.record.subscriber_primary;
         let member = self.new_member(&sid, join, session, now)?;
@@ -170,8 +173,8 @@ impl RoomState {
         if let Some(earlier) = earlier {
             self.disconnect(&earlier, DisconnectReason::DuplicateIdentity, Action::Disconnect, now);
         }
-        let (restored_at, last_received) = (Some(now), Some(BTreeMap::new()));
-        let session = Session { awaits_resume: true, restored_at, last_received, ..self.new_session(join) };
+        let inbox = Inbox::restored(self.log.restored_end().clone(), Cursor::default());
+        let session = Session { awaits_resume: true, inbox, ..self.new_session(join) };
         let mut member = self.new_member(sid, join, session, now).ok()?;
         // Above every version that clients may have received.
         member.info.version = u32::try_from(self.calendar.unix_ms(now) / 1_000).unwrap_or(u32::MAX / 2);

@@ -1,10 +1,12 @@
 //! Merges two hosts of one room after a network partition, and retires the losing one.
 
 use crate::continuity::document::{Document, ReliableMessage, SessionRecord, record_nonce};
+use crate::continuity::position::Cursor;
 use crate::effect::RoomEffect;
 use crate::endpoint::message::{FromEndpoint, SessionOrigin, ToEndpoint};
 use crate::input::MergeSource;
 use crate::room::RoomState;
+use crate::room::entry::is_waiting;
 use crate::track::TrackFacts;
 use starling_actor_types::blob::Blob;
 use starling_media_types::codec::Channel;
@@ -17,7 +19,13 @@ use std::time::Instant;
 impl RoomState {
     /// Merges a document. A former host's room metadata is later than this room's, unless it was changed here since the start. After
     /// a conflict, the metadata of the winner, this host, stays.
-    pub(crate) fn merge_from(&mut self, source: MergeSource, document: Document, now: Instant) {
+    pub(crate) fn merge_from(&mut self, source: MergeSource, mut document: Document, now: Instant) {
+        if source == MergeSource::FormerHost {
+            // Sessions that it lacks have joined after its messages.
+            let end = self.log.adopt(&mut document);
+            let later = self.members.sids().into_iter().filter(|sid| !document.sessions.contains_key(sid));
+            later.for_each(|sid| self.skip_messages(&sid, &end));
+        }
         if source == MergeSource::FormerHost
             && !self.metadata_changed
             && let Ok(theirs) = document.room.room.read::<lk::Room>()
@@ -31,7 +39,8 @@ impl RoomState {
 
     /// Merges the document of the losing host: its sessions as disconnected, its messages, and the stricter
     /// permissions. Sessions that are connected here stay as they are. Repeating the merge changes nothing.
-    pub(super) fn merge(&mut self, document: Document, now: Instant) {
+    pub(super) fn merge(&mut self, mut document: Document, now: Instant) {
+        let end = self.log.adopt(&mut document);
         let Document { room, sessions, reliable_messages, attendances, meeting, calls, .. } = document;
         self.room.is_configured |= room.is_settled;
         self.merge_webhooks(room.webhooks);
@@ -42,6 +51,7 @@ impl RoomState {
         let mut theirs = BTreeMap::new();
         // The other parts of a large room report their members themselves.
         for (sid, record) in sessions.into_iter().filter(|(_, record)| record.remote.is_none()) {
+            self.merge_cursor(&record, &end);
             if self.members.contains(&sid) {
                 self.merge_session(&sid, record, now);
             } else if self.yields_identity(&record, now) {
@@ -60,6 +70,21 @@ impl RoomState {
         self.update_closing_time(now);
         self.record_attendances(now, true);
         self.check();
+    }
+
+    /// Keeps the other host's messages, which end at `end`, from a participant who was not owed them there: it joined after them,
+    /// waited outside, or received them in an earlier session.
+    fn merge_cursor(&mut self, theirs: &SessionRecord, end: &Cursor) {
+        let Ok(info) = theirs.info.read::<lk::ParticipantInfo>() else { return };
+        let Some(sid) = self.members.sid_of(&info.identity).cloned() else { return };
+        let cursor = if is_waiting(&info, &theirs.permission.read().unwrap_or_default()) {
+            end
+        } else if sid == info.sid {
+            &theirs.admitted
+        } else {
+            theirs.held.as_ref().unwrap_or(end)
+        };
+        self.skip_messages(&sid, cursor);
     }
 
     /// Makes room for a session of the other host if its identity exists here. Returns whether the session can enter. A
@@ -136,7 +161,10 @@ impl RoomState {
         member.info.version = member.info.version.max(old.info.version);
         member.reliable_sequence = member.reliable_sequence.max(old.reliable_sequence);
         if let Some((session, old)) = member.session_mut().zip(old.session()) {
-            session.restored_at = old.restored_at;
+            session.inbox.admitted.advance_to(&old.inbox.admitted);
+            if let Some((theirs, ours)) = session.inbox.held.as_mut().zip(old.inbox.held.as_ref()) {
+                theirs.advance_to(ours);
+            }
         }
         let (kept, ended): (Vec<_>, Vec<_>) = keys.keys().partition(|track| member.tracks().contains_key(*track));
         let kept: Vec<TrackFacts> = kept.into_iter().map(|track| member.tracks()[track].facts.clone()).collect();
@@ -151,22 +179,14 @@ impl RoomState {
 
     /// Delivers the messages that only the other host has, each once, and returns them.
     fn deliver_missing(&mut self, theirs: VecDeque<ReliableMessage>) -> Vec<ReliableMessage> {
-        let is_same = |ours: &ReliableMessage, theirs: &ReliableMessage| {
-            if theirs.has_name() { ours.has_same_name(theirs) } else { ours == theirs }
-        };
-        let missing = |message: &ReliableMessage| {
-            !self.log.may_have_expired(message) && !self.log.messages().iter().any(|ours| is_same(ours, message))
-        };
-        let new_messages: Vec<ReliableMessage> = theirs.into_iter().filter(missing).collect();
-
+        let new_messages: Vec<ReliableMessage> = theirs.into_iter().filter(|it| !self.log.has_seen(it)).collect();
         for message in &new_messages {
             if let Some(sender) = self.members.get_mut(&message.sender) {
                 sender.reliable_sequence = sender.reliable_sequence.max(message.sequence);
             }
-            // Participants that joined later may have received the message from the other host, in an earlier session.
-            self.deliver(message, Channel::Reliable, |member| {
-                member.info.joined_at_ms <= message.at_ms && !member.was_outside_at(message.at_ms)
-            });
+            if !self.log.has_reached(&message.sender, message.sequence) {
+                self.deliver(message, Channel::Reliable, |_| true);
+            }
         }
         new_messages
     }

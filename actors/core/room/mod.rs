@@ -27,6 +27,7 @@ mod people;
 mod quality;
 mod recording;
 mod reorder_buffer;
+mod replay;
 mod reservations;
 mod restore;
 mod rules;
@@ -164,7 +165,7 @@ impl RoomState {
             closes_at: Some(now + Duration::from_secs(room.settings.empty_timeout_s.into())),
             room: Tracked::new(room),
             members: Members::default(),
-            log: MessageLog::default(),
+            log: MessageLog::new(Ids::from_seed(!seed).seed()),
             attendances: Attendances::default(),
             meeting: Meeting::default(),
             replicated_room: RoomRecord::default(),
@@ -236,6 +237,7 @@ impl RoomState {
         self.send_due_rosters(now);
         for sid in self.members.due(now) {
             self.forward_reordered(&sid, now);
+            self.expire_report_wait(&sid, now);
             self.expire_awaited_tracks(&sid, now);
             self.lower_qualities(&sid, now);
         }
@@ -276,7 +278,7 @@ impl RoomState {
                 self.request_quality(sid, &track_sid, codec, quality, now)
             }
             FromEndpoint::Subscribed { track_sid } => self.first_subscribed(sid, &track_sid),
-            FromEndpoint::ReceiveStates(states) => self.replay_since(sid, &states, now),
+            FromEndpoint::ReceiveStates(states) => self.messages_reported(sid, &states, now),
             FromEndpoint::PublishDataTrack(request) => self.publish_data_track(sid, request, now),
             FromEndpoint::UnpublishDataTrack(request) => self.unpublish_data_track(sid, request, now),
             FromEndpoint::DataTracks(tracks) => self.restore_data_tracks(sid, tracks, now),

@@ -9,10 +9,8 @@ use crate::permission;
 use crate::room::RoomState;
 use crate::room::entry::is_waiting;
 use crate::state::member::{Member, RoomTrack};
-use crate::state::message_log::MessageLog;
 use crate::state::room_data::RoomData;
 use crate::track::TrackFacts;
-use starling_actor_types::calendar::millis;
 use starling_media_types::id::TrackKey;
 use starling_meeting::Meeting;
 use starling_protocol::livekit as lk;
@@ -33,10 +31,11 @@ const RESCUED_REPLAY_AGE: Duration = Duration::from_secs(3);
 impl RoomState {
     /// Turns a new room into the one that another node hosted. All participants are disconnected.
     #[must_use]
-    pub fn restore(mut self, document: Document) -> Self {
+    pub fn restore(mut self, mut document: Document) -> Self {
+        self.log.adopt(&mut document);
         let (now, now_ms) = (self.calendar.at, self.calendar.unix_ms);
         let Document { room, mut sessions, reliable_messages, attendances, meeting, calls, version: _ } = document;
-        self.log = MessageLog::restore(reliable_messages, calls.restored(room.logs_calls, now_ms), now_ms);
+        self.log.restore(reliable_messages, calls.restored(room.logs_calls, now_ms), now_ms);
         if let Some(room) = RoomData::restore(&self.room.name, room, now) {
             *self.room = room;
         }
@@ -96,7 +95,7 @@ impl RoomState {
             Some(TrackFacts { key, kind: track.kind, publisher_sid: sid.into(), info, codecs: track.codecs.clone() })
         });
         let tracks = tracks.collect();
-        let Some(mut member) = Member::restore(record, now) else { return false };
+        let Some(mut member) = Member::restore(record) else { return false };
         let identity = &member.info.identity;
         if self.members.contains(sid)
             || self.members.has_identity(identity)
@@ -167,20 +166,13 @@ impl RoomState {
     pub(crate) fn sessions_imported(&mut self, imported: Vec<ImportedSession>, now: Instant) {
         self.repeat_updates(imported.iter().filter(|it| it.is_rescued).map(|it| it.sid.clone()).collect(), now);
         for ImportedSession { sid, data_peer, open_channels, is_rescued } in imported {
-            let age = if is_rescued { RESCUED_REPLAY_AGE } else { IN_FLIGHT_REPLAY_AGE };
-            let since_ms = self.calendar.unix_ms(now).saturating_sub(millis(age));
             let Some(session) = self.members.session_mut(&sid) else { continue };
             (session.awaits_resume, session.is_websocket_closed) = (false, false);
             let channels = open_channels.into_iter().filter_map(|number| CHANNELS.get(usize::from(number)));
             session.channels = channels.map(|channel| (*channel, data_peer)).collect();
-            // Messages of the server have no sequence number. The client lacks those that were sent here before its import.
-            let restored_ms = session.restored_at.take().map(|at| self.calendar.unix_ms(at));
+            session.inbox.doubt(if is_rescued { RESCUED_REPLAY_AGE } else { IN_FLIGHT_REPLAY_AGE });
             self.schedule_speaker_resync(&sid, now);
-
-            self.replay(&sid, |message, is_belated| {
-                (message.sequence > 0 && message.at_ms >= since_ms)
-                    || restored_ms.is_some_and(|restored_ms| is_belated || message.at_ms >= restored_ms)
-            });
+            self.replay(&sid, now);
         }
     }
 }

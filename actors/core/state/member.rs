@@ -1,9 +1,10 @@
 //! One member of a room.
 
-use crate::continuity::document::{DataRecord, Listing, SessionRecord};
+use crate::continuity::document::{DataRecord, Listing, ReliableMessageBody, SessionRecord};
 use crate::endpoint::{Endpoint, Remote, Session};
 use crate::legacy;
 use crate::state::dynacast::Dynacast;
+use crate::state::inbox::Inbox;
 use crate::state::reorder_buffer::ReorderBuffer;
 use crate::subrooms::record::{RemoteRecord, RemoteTrack};
 use crate::track::TrackFacts;
@@ -30,8 +31,6 @@ pub(crate) struct Member {
     pub permission: lk::ParticipantPermission,
     /// Whether the participant waits until a host admits it. Until then its permission is not that of its token.
     pub waits: bool,
-    /// End of that wait, in Unix milliseconds.
-    pub admitted_ms: Option<i64>,
     /// Whether the member is an agent, a recorder or forwarded. These do not keep the room open.
     pub dependent: bool,
     /// Hidden from the others until the tracks of the rebuilt session are known.
@@ -112,7 +111,6 @@ impl Member {
             encoded_info: OnceLock::new(),
             permission: info.permission.clone().unwrap_or_default(),
             waits: false,
-            admitted_ms: None,
             dependent: false,
             concealed: false,
             unreported_tracks: Vec::new(),
@@ -139,7 +137,7 @@ impl Member {
     }
 
     /// The member of a session in a room document, disconnected and without its tracks.
-    pub(crate) fn restore(record: SessionRecord, now: Instant) -> Option<Self> {
+    pub(crate) fn restore(record: SessionRecord) -> Option<Self> {
         let SessionRecord {
             info,
             permission,
@@ -152,7 +150,8 @@ impl Member {
             nonces,
             signal_node,
             data,
-            admitted_ms,
+            admitted,
+            held,
             listing,
             own,
             track_keys: _,
@@ -163,13 +162,13 @@ impl Member {
             protocol,
             signal_node,
             awaits_resume: true,
-            restored_at: Some(now),
+            inbox: Inbox::restored(admitted, held.unwrap_or_default()),
             ..Session::default()
         };
         Some(Self {
             permission: permission.read().ok()?,
             dependent: is_dependent,
-            admitted_ms,
+            reorder_buffer: ReorderBuffer { awaits_first: true, ..ReorderBuffer::default() },
             listing,
             auto_subscribe,
             choices,
@@ -207,7 +206,8 @@ impl Member {
             data: self.data.clone(),
             listing: self.listing,
             track_keys: tracks.map(|(sid, track)| (sid.clone(), track.facts.key)).collect(),
-            admitted_ms: self.admitted_ms,
+            admitted: session.inbox.admitted.clone(),
+            held: session.inbox.held.clone(),
             remote: None,
             own: session.record.clone(),
         })
@@ -289,9 +289,9 @@ impl Member {
         self.session()?.channels.get(&channel).copied()
     }
 
-    /// Whether a message was sent while the member waited outside.
-    pub(crate) fn was_outside_at(&self, at_ms: i64) -> bool {
-        self.waits || self.admitted_ms.is_some_and(|admitted_ms| at_ms < admitted_ms)
+    /// Whether the member is owed a message that is addressed to it.
+    pub(crate) fn is_owed(&self, message: &ReliableMessageBody) -> bool {
+        !self.waits && message.sender != self.info.sid && self.session().is_some_and(|it| it.inbox.is_owed(message))
     }
 
     pub(crate) fn awaits_resume(&self) -> bool {
@@ -354,6 +354,7 @@ impl Member {
     /// The earliest timeout of this member.
     pub(crate) fn deadline(&self) -> Option<Instant> {
         let dynacast = self.tracks.values().filter_map(|track| track.dynacast.poll_timeout());
-        self.awaited.values().copied().chain(dynacast).chain(self.reorder_buffer.deadline).min()
+        let report = self.session().and_then(|session| session.inbox.deadline);
+        self.awaited.values().copied().chain(dynacast).chain(report).chain(self.reorder_buffer.deadline).min()
     }
 }

@@ -3,10 +3,12 @@
 
 use crate::calls::call_log::{CallLog, LoggedCall};
 use crate::continuity::document::{
-    Change, RELIABLE_CACHE_BYTES, RELIABLE_TAIL_AGE, ReliableMessage, ReliableMessageBody, retain,
+    Change, Document, RELIABLE_CACHE_BYTES, RELIABLE_TAIL_AGE, ReliableMessage, ReliableMessageBody, retain,
 };
+use crate::continuity::position::{Cursor, Position};
 use starling_actor_types::blob::Blob;
 use starling_actor_types::calendar::millis;
+use starling_protocol::livekit as lk;
 use std::collections::{BTreeMap, VecDeque};
 
 /// Changes between two replications. Beyond the limit, the whole document is replicated.
@@ -17,6 +19,10 @@ pub(crate) const TRACKED_MESSAGES_MAX: usize = 1_024;
 pub(crate) struct MessageLog {
     messages: VecDeque<ReliableMessage>,
     bytes: usize,
+    /// The last position that this host has given out.
+    last: Position,
+    /// The end of the document from which the room started at this host.
+    restored: Cursor,
     /// Unix time in milliseconds of the newest message that has been dropped from the list.
     dropped_ms: i64,
     calls: CallLog,
@@ -28,15 +34,58 @@ pub(crate) struct MessageLog {
 }
 
 impl MessageLog {
+    pub(crate) fn new(origin: u64) -> Self {
+        Self { last: Position { origin, number: 0 }, ..Self::default() }
+    }
+
+    pub(crate) fn next_position(&mut self) -> Position {
+        self.last.number += 1;
+        self.last
+    }
+
+    /// The cursor after all messages.
+    pub(crate) fn end(&self) -> Cursor {
+        end_of(&self.messages)
+    }
+
+    /// The cursor after the messages of the former host. A session that its document lacks has joined after them.
+    pub(crate) fn restored_end(&self) -> &Cursor {
+        &self.restored
+    }
+
+    /// Prepares another host's document, so that each message has a position and each session says what it was sent. Returns the end
+    /// of its messages.
+    pub(crate) fn adopt(&mut self, document: &mut Document) -> Cursor {
+        // Nodes of earlier versions keep only times.
+        let mut numbered = Vec::new();
+        for message in document.reliable_messages.iter_mut().filter(|message| message.position.is_none()) {
+            let position = self.next_position();
+            numbered.push((message.at_ms, position));
+            *message = ReliableMessageBody { position: Some(position), ..(**message).clone() }.into();
+        }
+        let end = end_of(&document.reliable_messages);
+        for session in document.sessions.values_mut().filter(|session| session.remote.is_none()) {
+            session.held.get_or_insert_with(|| end.clone());
+            if !numbered.is_empty()
+                && let Ok(info) = session.info.read::<lk::ParticipantInfo>()
+                && let Some((_, last)) = numbered.iter().take_while(|(at_ms, _)| *at_ms < info.joined_at_ms).last()
+            {
+                session.admitted.pass(*last);
+            }
+        }
+        end
+    }
+
     /// Restores the log of a room document. Times ahead of this node's clock are moved back to now.
-    pub(crate) fn restore(mut messages: VecDeque<ReliableMessage>, calls: CallLog, now_ms: i64) -> Self {
+    pub(crate) fn restore(&mut self, mut messages: VecDeque<ReliableMessage>, calls: CallLog, now_ms: i64) {
         let ahead = messages.back().map_or(0, |newest| newest.at_ms.saturating_sub(now_ms)).max(0);
         for message in messages.iter_mut().filter(|_| ahead > 0) {
             message.antedate(ahead);
         }
         let bytes = messages.iter().map(|message| message.payload.len()).sum();
         let dropped_ms = messages.back().map_or(0, |newest| newest.at_ms - millis(RELIABLE_TAIL_AGE) - 1);
-        Self { messages, bytes, dropped_ms, calls, is_rewritten: true, ..Self::default() }
+        let (last, restored) = (self.last, end_of(&messages));
+        *self = Self { messages, bytes, last, restored, dropped_ms, calls, is_rewritten: true, ..Self::default() };
     }
 
     pub(crate) fn messages(&self) -> &VecDeque<ReliableMessage> {
@@ -47,9 +96,19 @@ impl MessageLog {
         &self.calls
     }
 
-    /// Whether the message may have been delivered and dropped here before.
-    pub(crate) fn may_have_expired(&self, message: &ReliableMessage) -> bool {
-        message.at_ms <= self.dropped_ms
+    /// Whether the log has the message, or may have had it.
+    pub(crate) fn has_seen(&self, message: &ReliableMessage) -> bool {
+        message.at_ms <= self.dropped_ms || self.contains(message)
+    }
+
+    pub(crate) fn contains(&self, message: &ReliableMessage) -> bool {
+        self.messages.iter().rev().any(|known| message.is_same(known))
+    }
+
+    /// Whether the log has this sequence number of a sender, or a later one after which clients would drop it.
+    pub(crate) fn has_reached(&self, sender: &str, sequence: u32) -> bool {
+        let last = || self.messages.iter().rev().find(|known| known.sequence > 0 && known.sender == sender);
+        sequence > 0 && last().is_some_and(|last| sequence <= last.sequence)
     }
 
     /// Adds a reliable message.
@@ -81,7 +140,7 @@ impl MessageLog {
 
     /// Drops all messages.
     pub(crate) fn clear_messages(&mut self) {
-        *self = Self { calls: std::mem::take(&mut self.calls), is_rewritten: true, ..Self::default() };
+        *self = Self { calls: std::mem::take(&mut self.calls), last: self.last, is_rewritten: true, ..Self::default() };
     }
 
     /// Adds messages and calls of another host of this room.
@@ -115,19 +174,23 @@ impl MessageLog {
     }
 }
 
-/// Sorts the messages of two hosts by time, and those of one sender by number. A client may have sent its first messages to the second
-/// host again, after its later ones had reached the first; those are moved behind them.
+fn end_of(messages: &VecDeque<ReliableMessage>) -> Cursor {
+    messages.iter().filter_map(|message| message.position).collect()
+}
+
+/// Sorts the messages of two hosts by age, for their eviction. Those of one sender then swap places until their numbers rise: a client
+/// may have sent its first messages to the second host again, after its later ones had reached the first.
 fn order(messages: &mut [ReliableMessage]) {
-    messages.sort_by_key(|message| message.sequence);
-    let mut latest_ms: BTreeMap<String, i64> = BTreeMap::new();
-    for message in messages.iter_mut().filter(|message| message.sequence > 0) {
-        let at_ms = latest_ms.entry(message.sender.clone()).or_insert(message.at_ms);
-        *at_ms = message.at_ms.max(*at_ms);
-        if *at_ms > message.at_ms {
-            *message = ReliableMessageBody { at_ms: *at_ms, ..(**message).clone() }.into();
-        }
-    }
     messages.sort_by_key(|message| message.at_ms);
+    let mut by_sender: BTreeMap<String, Vec<&mut ReliableMessage>> = BTreeMap::new();
+    for message in messages.iter_mut().filter(|message| message.sequence > 0) {
+        by_sender.entry(message.sender.clone()).or_default().push(message);
+    }
+    for places in by_sender.into_values() {
+        let mut sorted: Vec<ReliableMessage> = places.iter().map(|message| (**message).clone()).collect();
+        sorted.sort_by_key(|message| message.sequence);
+        places.into_iter().zip(sorted).for_each(|(place, message)| *place = message);
+    }
 }
 
 #[cfg(test)]
@@ -147,6 +210,6 @@ mod tests {
             700,
         );
         let kept: Vec<_> = log.messages().iter().map(|message| (message.sequence, message.at_ms)).collect();
-        assert_eq!(kept, [(7, 400), (1, 500), (2, 500), (3, 600)]);
+        assert_eq!(kept, [(1, 500), (7, 400), (2, 300), (3, 600)]);
     }
 }

@@ -5,6 +5,7 @@ pub(crate) mod agents;
 pub(crate) mod attendances;
 pub(crate) mod delayed_data;
 pub(crate) mod dynacast;
+pub(crate) mod inbox;
 mod listings;
 pub(crate) mod member;
 pub(crate) mod members;

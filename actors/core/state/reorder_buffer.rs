@@ -16,13 +16,15 @@ pub(crate) struct ReorderBuffer {
     pub waiting: BTreeMap<u32, lk::DataPacket>,
     /// Time at which the messages are forwarded without the missing one.
     pub deadline: Option<Instant>,
+    /// Whether the sender's first message may be on its way from a former host.
+    pub awaits_first: bool,
 }
 
 impl ReorderBuffer {
     /// Stores a message that is ahead of the next one after `last`. Returns any other message for immediate delivery.
     pub(crate) fn insert(&mut self, last: u32, packet: lk::DataPacket, now: Instant) -> Option<lk::DataPacket> {
         // The first sequence number of a new sender is unknown.
-        if last == 0 || packet.sequence <= last.saturating_add(1) {
+        if (last == 0 && !self.awaits_first) || packet.sequence <= last.saturating_add(1) {
             return Some(packet);
         }
         self.waiting.insert(packet.sequence, packet);

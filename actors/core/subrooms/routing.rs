@@ -1,5 +1,6 @@
 //! The way of a join into a large room: the root decides, and sends the signal node to a subroom with a ticket.
 
+use crate::continuity::position::Cursor;
 use crate::error::JoinError;
 use serde::{Deserialize, Serialize};
 use starling_cluster_types::View;
@@ -46,6 +47,9 @@ pub struct Ticket {
     /// Whether the identity has had a session in the room before.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub returns: bool,
+    /// The end of the root's messages, which the subroom may not have yet.
+    #[serde(skip_serializing_if = "Cursor::is_empty")]
+    pub cursor: Cursor,
 }
 
 /// The host's node and the cluster at the time of a join.

@@ -26,8 +26,6 @@ pub(crate) struct Sharing {
     pub sources: BTreeMap<TrackKey, MemberId>,
     /// `Members::track_changes` at that time; `None` if a publisher has changed its node since.
     pub sources_of: Option<u64>,
-    /// Time and sequence number of the messages that were missing here until another part repeated them.
-    pub belated: BTreeSet<(i64, u32)>,
     /// Sids of sessions whose first webhook event has to follow those of the other parts.
     pub returned: BTreeSet<String>,
 }

@@ -4,6 +4,7 @@
 //! numbered changes. After any gap the subroom attaches again.
 
 use crate::continuity::document::ReliableMessage;
+use crate::continuity::position::Cursor;
 use crate::settings::MediaSettings;
 use crate::subrooms::record::RemoteRecord;
 use serde::{Deserialize, Serialize};
@@ -146,6 +147,11 @@ pub(crate) enum Item {
     Command {
         sid: String,
         command: Command,
+    },
+    /// To a subroom, before [`Command::Admit`]: the end of the root's messages, which the subroom may not have yet.
+    Cursor {
+        sid: String,
+        cursor: Cursor,
     },
     /// To a root that may have been lost with its standby: what the subroom knows of the room.
     LastKnown {

@@ -46,6 +46,8 @@ pub(crate) enum RoomRequest {
         sid: String,
         /// The last message received from each sender, after a resume.
         has: Option<Vec<(String, u32)>>,
+        /// Whether the client has a new connection.
+        is_new: bool,
     },
     /// A participant publishes a track.
     Publish {
@@ -115,7 +117,7 @@ impl Room {
                     now,
                 );
             }
-            RoomRequest::Open { sid, has } => self.open(&sid, has, now),
+            RoomRequest::Open { sid, has, is_new } => self.open(&sid, has, is_new, now),
             RoomRequest::Publish { sid, track, number } => self.publish(&sid, track, number, now),
             RoomRequest::SetMetadata { identity, metadata, number } => {
                 let request =
@@ -202,8 +204,12 @@ impl Room {
         }
     }
 
-    fn open(&mut self, sid: &str, has: Option<Vec<(String, u32)>>, now: Instant) {
-        let Some(peer) = self.sessions.get(sid).map(|session| session.peer) else { return };
+    fn open(&mut self, sid: &str, has: Option<Vec<(String, u32)>>, is_new: bool, now: Instant) {
+        let Some(session) = self.sessions.get_mut(sid) else { return };
+        if is_new {
+            session.peer = self.numbers.peer();
+        }
+        let peer = session.peer;
         self.send_to_room(sid, FromEndpoint::Connected, now);
         if let Some(has) = has {
             let state = |(publisher_sid, last_seq)| lk::DataChannelReceiveState { publisher_sid, last_seq };

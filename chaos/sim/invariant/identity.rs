@@ -9,7 +9,7 @@ use starling_protocol::livekit::leave_request::Action;
 
 /// Time within which the participants of a conflict are in one room, milliseconds: the grace period of sessions that
 /// both hosts had.
-const CONFLICT_MS: u64 = 1_000 * crate::world::GRACE_S as u64 + 2_000;
+pub(super) const CONFLICT_MS: u64 = 1_000 * crate::world::GRACE_S as u64 + 2_000;
 
 impl World {
     /// A host refuses a resume. That is correct only if no reachable node has the session.

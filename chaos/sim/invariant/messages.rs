@@ -1,16 +1,46 @@
-//! Participants receive each reliable message in order, over crashes, migrations and broken links.
+//! Participants receive each reliable message that is sent after their join, once and in order, over crashes, migrations and broken
+//! links.
 
+use super::identity::CONFLICT_MS;
 use crate::bug::Bug;
 use crate::violation::BrokenInvariant;
 use crate::world::World;
 use starling_protocol::subroom::public_name;
 
+/// Time within which a message arrives in a healthy cluster, milliseconds.
+const DELIVERY_MS: u64 = 1_000;
+
 impl World {
+    /// A client sends its next message: everybody else in the room is owed it.
+    pub(crate) fn owe_message(&mut self, client: usize, sid: &str) {
+        let (room, sequence) = (self.clients[client].room.clone(), self.clients[client].session.sent);
+        self.trace(format_args!("client {client} sends {sequence} of {sid}"));
+        let sessions = self.clients.iter_mut().filter(|other| other.room == room).map(|other| &mut other.session);
+        for session in sessions.filter(|session| session.sid.as_ref().is_some_and(|own| own != sid)) {
+            session.owed.entry(sid.to_owned()).or_default().push_back((sequence, self.now));
+        }
+    }
+
+    /// A host learns which messages a resuming client has.
+    pub(crate) fn note_report(&mut self, sid: &str, has: &[(String, u32)]) {
+        if let Some(client) = self.clients.iter_mut().find(|client| client.session.sid.as_deref() == Some(sid)) {
+            client.session.known_to_host = has.iter().cloned().collect();
+        }
+    }
+
     /// A host sends a message to a client.
     pub(crate) fn receive_data(&mut self, node: usize, room: &str, to: &str, sender: &str, sequence: u32) {
-        if self.plan.bug == Some(Bug::SwallowsMessages) && sequence.is_multiple_of(5) {
-            return;
-        }
+        let copies = match self.plan.bug {
+            Some(Bug::SwallowsMessages) if sequence.is_multiple_of(5) => 0,
+            Some(Bug::SwallowsFirstMessage) if sequence == 1 => 0,
+            Some(Bug::SwallowsLastMessages) if sequence > 2 => 0,
+            Some(Bug::DoublesMessages) => 2,
+            _ => 1,
+        };
+        (0..copies).for_each(|_| self.transmit_message(node, room, to, sender, sequence));
+    }
+
+    fn transmit_message(&mut self, node: usize, room: &str, to: &str, sender: &str, sequence: u32) {
         let member = self.nodes[node].member();
         let is_receiver = |one: &crate::client::Client| {
             one.session.sid.as_deref() == Some(to)
@@ -20,6 +50,11 @@ impl World {
         let Some(client) = self.clients.iter().position(is_receiver) else { return };
         let reached = self.client_reaches(client, node);
         self.trace(format_args!("client {client} ({to}) of {room} is sent {sequence} of {sender}, reached {reached}"));
+        let before = self.clients[client].session.known_to_host.insert(sender.to_owned(), sequence);
+        if let Some(before) = before.filter(|before| (1..=*before).contains(&sequence)) {
+            let why = format!("client {client} was sent {sequence} of {sender} after {before}");
+            self.report_violation(BrokenInvariant::MessageRepeated(why));
+        }
         self.clients[client].session.in_transit.push((sender.to_owned(), sequence));
         if reached {
             for (sender, sequence) in std::mem::take(&mut self.clients[client].session.in_transit) {
@@ -28,35 +63,49 @@ impl World {
         }
     }
 
-    /// Whether a part of the client's room had two hosts or lost its document recently. Otherwise the parts repeat their messages,
-    /// even after a partition.
-    fn had_rival_parts(&self, client: usize) -> bool {
-        let room = &self.clients[client].room;
-        let mut parts = self.blank_restarts.keys().filter(|part| public_name(part) == room);
-        self.was_root_lost(room, self.now) || parts.any(|part| self.had_two_hosts(part))
+    /// The client receives a message. SDKs drop duplicates by their number, and with them the messages that this one has overtaken.
+    fn receive_message(&mut self, client: usize, sender: &str, sequence: u32) {
+        let session = &mut self.clients[client].session;
+        self.report.heard += 1;
+        let known = session.has.entry(sender.to_owned()).or_default();
+        self.report.duplicates += u64::from(sequence <= *known);
+        *known = sequence.max(*known);
+        let Some(owed) = session.owed.get_mut(sender) else { return };
+        let passed = std::iter::from_fn(|| owed.pop_front_if(|(number, _)| *number <= sequence));
+        let missed: Vec<_> = passed.filter(|(number, _)| *number < sequence).collect();
+        missed.into_iter().for_each(|message| self.judge_missed(client, sender, message, true));
     }
 
-    /// The client receives a message: the first one of a sender, the next number, or a duplicate. A gap is a violation,
-    /// except after a partition and for a session that was rebuilt.
-    fn receive_message(&mut self, client: usize, sender: &str, sequence: u32) {
-        let split = self.was_split_since(self.clients[client].good_at);
-        let session = &mut self.clients[client].session;
-        let may_miss = session.may_miss.remove(sender);
-        self.report.heard += 1;
-        let known = session.has.get(sender).copied();
-        session.has.insert(sender.to_owned(), known.unwrap_or(0).max(sequence));
-        let Some(known) = known else { return };
-        if sequence <= known {
-            // Messages in transit when the sender's host crashed are repeated. SDKs drop duplicates by their number.
-            self.report.duplicates += 1;
-        } else if sequence > known + 1 {
-            self.report.missed += 1;
-            let is_rebuilt = session.is_rebuilt;
-            let split = split && (!self.has_subrooms() || is_rebuilt || self.had_rival_parts(client));
-            if !split && !may_miss {
-                let why = format!("client {client} received {sequence} of {sender} after {known}");
-                self.report_violation(BrokenInvariant::MessageLost(why));
+    /// At the end, no client lacks the last messages of a sender.
+    pub(crate) fn judge_owed_messages(&mut self) {
+        let due = self.now - DELIVERY_MS;
+        for client in 0..self.clients.len() {
+            for (sender, owed) in std::mem::take(&mut self.clients[client].session.owed) {
+                let missed = owed.into_iter().filter(|(_, sent_at)| *sent_at < due);
+                missed.for_each(|message| self.judge_missed(client, &sender, message, false));
             }
         }
+    }
+
+    fn judge_missed(&mut self, client: usize, sender: &str, (sequence, sent_at): (u32, u64), is_gap: bool) {
+        self.report.missed += 1;
+        let was_rebuilt = self.clients[client].session.joined_at > sent_at;
+        // Only its sender can repeat a message that a fault has kept from the other nodes.
+        let has_left = !is_gap && self.clients.iter().all(|other| other.session.sid.as_deref() != Some(sender));
+        let was_hit = self.was_split_since(sent_at) || self.crashed_at >= sent_at;
+        if !(was_rebuilt || (has_left && was_hit) || self.has_diverged_since(client, sent_at)) {
+            let why = format!("client {client} lacks {sequence} of {sender}, sent at {sent_at} ms");
+            self.report_violation(BrokenInvariant::MessageLost(why));
+        }
+    }
+
+    /// Whether a part of the client's room has had two hosts or lost its document. Otherwise the parts repeat their messages, even after
+    /// a partition.
+    fn has_diverged_since(&self, client: usize, since: u64) -> bool {
+        let mut parts = self.blank_restarts.iter().filter(|(part, _)| public_name(part) == self.clients[client].room);
+        parts.any(|(part, restarted)| {
+            let times = [self.conflicts_at.get(part), self.two_hosts_at.get(part), restarted.as_ref()];
+            self.had_two_hosts(part) || times.into_iter().flatten().any(|at| since <= at + CONFLICT_MS)
+        })
     }
 }

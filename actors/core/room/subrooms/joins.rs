@@ -67,7 +67,8 @@ impl RoomState {
         let present = self.members.by_identity(identity);
         let takes_place = !waits && !present.is_some_and(Member::takes_place);
         let participants = self.counted.0 + usize::from(takes_place && !join.claims.video.hidden);
-        let ticket = Ticket { waits, participants, returns: self.may_have_events_elsewhere(join), ..self.ticket(&id) };
+        let (returns, cursor) = (self.may_have_events_elsewhere(join), self.log.end());
+        let ticket = Ticket { waits, participants, returns, cursor, ..self.ticket(&id) };
         self.end_reservation(identity);
         let admission = Admission { subroom: id, takes_place, until: now + ADMISSION_KEPT };
         self.become_root(now).admissions.insert(identity.clone(), admission);

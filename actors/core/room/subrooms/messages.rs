@@ -4,12 +4,11 @@ use super::ROOT;
 use crate::continuity::document::{ReliableMessage, ReliableMessageBody};
 use crate::continuity::wire::{CHANNELS, channel_number};
 use crate::room::RoomState;
-use crate::room::data::{DropReason, RELIABLE_REPLAY_AGE};
+use crate::room::data::DropReason;
 use crate::state::member::Member;
 use crate::subrooms::wire::{Item, SharedMessage};
 use bytes::Bytes;
 use starling_actor_types::blob::Blob;
-use starling_actor_types::calendar::millis;
 use starling_media_types::codec::Channel;
 use starling_media_types::credit::Credit;
 use std::collections::BTreeSet;
@@ -83,7 +82,10 @@ impl RoomState {
     pub(super) fn message_arrived(&mut self, from: &str, shared: SharedMessage, now: Instant) {
         let Some(channel) = CHANNELS.get(usize::from(shared.channel)).copied() else { return };
         let at_ms = self.calendar.unix_ms(now).saturating_sub(shared.age_ms.unwrap_or(0).max(0));
-        let message = ReliableMessage::from(ReliableMessageBody { at_ms, ..(*shared.message).clone() });
+        // Nodes of earlier versions send no position.
+        let position =
+            shared.message.position.or_else(|| (channel == Channel::Reliable).then(|| self.log.next_position()));
+        let message = ReliableMessage::from(ReliableMessageBody { at_ms, position, ..(*shared.message).clone() });
         let is_repeated = shared.age_ms.is_some();
         if shared.is_metrics {
             self.deliver(&message, channel, |member| member.permission.can_subscribe_metrics);
@@ -97,58 +99,21 @@ impl RoomState {
         {
             self.observe_message(&message.sender, &packet, now);
         }
-        let message = if is_repeated { self.not_before_predecessor(message) } else { message };
-        let at_ms = message.at_ms;
-        // A resume replays messages from shortly before the join, and a gap must not follow them.
-        let joined_until_ms = at_ms.saturating_add(millis(RELIABLE_REPLAY_AGE));
-        let has_earlier = |member: &Member| {
-            let last = member.session().and_then(|session| session.last_received.as_ref()?.get(&message.sender));
-            last.is_some_and(|last| *last < message.sequence)
-        };
-        let wants = |member: &Member| {
-            !is_repeated
-                || (member.info.joined_at_ms <= joined_until_ms && !member.was_outside_at(at_ms))
-                || has_earlier(member)
-        };
-        self.deliver_in_turn(&message, channel, wants, now);
+        self.deliver_in_turn(&message, channel, now);
         if self.root.is_some() {
             self.share_member(&message.sender);
-            self.pass_on(Some(from), shared);
-        }
-        if is_repeated {
-            let (belated, oldest_ms) = (&mut self.sharing.belated, self.calendar.unix_ms(now) - 2 * REPEATED_AGE_MS);
-            *belated = belated.split_off(&(oldest_ms, 0));
-            belated.insert((at_ms, message.sequence));
+            self.pass_on(Some(from), SharedMessage { message: message.clone(), ..shared });
         }
         if channel == Channel::Reliable {
             self.log.keep(message);
         }
     }
 
-    /// Messages that are not repeated get the time of their arrival, which may be late. Times decide who is sent a message, so those of one
-    /// sender must not fall: a receiver of the earlier message would miss this one.
-    fn not_before_predecessor(&self, message: ReliableMessage) -> ReliableMessage {
-        let is_predecessor =
-            |known: &&ReliableMessage| known.sequence < message.sequence && known.sender == message.sender;
-        match self.log.messages().iter().rev().find(is_predecessor).map(|known| known.at_ms) {
-            Some(at_ms) if at_ms > message.at_ms => ReliableMessageBody { at_ms, ..(*message).clone() }.into(),
-            _ => message,
-        }
-    }
-
-    /// Whether a message has arrived later than its time suggests. The former host of this part cannot have delivered it.
-    pub(crate) fn is_belated(&self, message: &ReliableMessage) -> bool {
-        self.sharing.belated.contains(&(message.at_ms, message.sequence))
-    }
-
     /// A part that has a new host accepts some messages again, and a call of the server API may be repeated at the root's next host.
     fn is_new_message(&mut self, message: &ReliableMessage, is_repeated: bool) -> bool {
-        let is_successor =
-            |known: &ReliableMessage| (1..known.sequence).contains(&message.sequence) && known.sender == message.sender;
-        let is_logged =
-            || self.log.messages().iter().rev().any(|known| known.has_same_name(message) || is_successor(known));
-        if (is_repeated && self.log.may_have_expired(message))
-            || ((is_repeated || message.sender.is_empty()) && is_logged())
+        if self.log.has_reached(&message.sender, message.sequence)
+            || (is_repeated && self.log.has_seen(message))
+            || (message.sender.is_empty() && self.log.contains(message))
         {
             return false;
         }

@@ -88,6 +88,9 @@ impl RoomState {
     /// Sends a decision of the root to a member's subroom.
     pub(crate) fn command(&mut self, sid: &str, command: Command) {
         if self.root.is_some() {
+            if command == Command::Admit {
+                self.send_home(sid, &Item::Cursor { sid: sid.into(), cursor: self.log.end() });
+            }
             self.send_home(sid, &Item::Command { sid: sid.into(), command });
         }
     }

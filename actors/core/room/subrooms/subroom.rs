@@ -97,6 +97,9 @@ impl RoomState {
                     self.announce_entry_mode(now);
                 }
             }
+            Item::Cursor { sid, cursor } if self.members.get(&sid).is_some_and(|member| member.waits) => {
+                self.skip_messages(&sid, &cursor)
+            }
             Item::Command { sid, command } => self.obey(&sid, command, now),
             Item::Closed { reason, action } => {
                 let (reason, action) = leave_request(reason, action);

@@ -92,7 +92,7 @@ fn repeated_nonce_is_dropped() {
 }
 
 #[test]
-fn joining_client_gets_reliable_messages_of_last_two_seconds() {
+fn joining_client_gets_the_reliable_messages_since_its_join() {
     let mut room = Room::new();
     let (alice, bob) = (room.join("alice"), room.join("bob"));
     room.send(&alice, &user(1, &[]));
@@ -101,7 +101,7 @@ fn joining_client_gets_reliable_messages_of_last_two_seconds() {
     room.send(&alice, &user(3, &[]));
     room.open_channel(&bob, Channel::Reliable);
     let sequences: Vec<u32> = room.sent().iter().map(|(_, packet)| packet.sequence).collect();
-    assert_eq!(sequences, [2, 3]);
+    assert_eq!(sequences, [1, 2, 3]);
     let states = vec![lk::DataChannelReceiveState { publisher_sid: alice.clone(), last_seq: 2 }];
     room.state.handle_endpoint(&bob, FromEndpoint::ReceiveStates(states), room.now);
     let sequences: Vec<u32> = room.sent().iter().map(|(_, packet)| packet.sequence).collect();

@@ -59,7 +59,6 @@ fn messages_from_before_the_admission_are_not_replayed() {
     let (mut room, guest) = with_guest();
     let host = room.state.members.sid_of("host").unwrap().clone();
     room.send(&host, &user(1, &[]));
-    room.pass(Duration::from_millis(1));
     ask(&mut room, "host", "entry/admit", "{}");
     room.send(&host, &user(2, &[]));
     room.open_channel(&guest, Channel::Reliable);
@@ -67,7 +66,7 @@ fn messages_from_before_the_admission_are_not_replayed() {
         room.state.handle_endpoint(&guest, FromEndpoint::ReceiveStates(states), room.now);
     }
     let sequences: Vec<u32> = room.sent().iter().map(|(_, packet)| packet.sequence).collect();
-    assert_eq!(sequences, [2, 2, 2]);
+    assert_eq!(sequences, [2, 2]);
 }
 
 #[test]

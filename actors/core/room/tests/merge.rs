@@ -49,17 +49,22 @@ fn merge_does_not_repeat_expired_messages() {
 }
 
 #[test]
-fn merge_skips_messages_from_before_a_join() {
-    let mut room = Room::new();
-    let (alice, bob) = (room.join("alice"), room.join("bob"));
-    room.open(&bob);
-    let mut other = restored(&room, room.state.document());
-    other.send(&alice, &user(1, &[]));
-    room.pass(Duration::from_secs(1));
-    let carol = room.join("carol");
-    room.open(&carol);
-    room.state.merge(other.state.document(), room.now);
-    assert_eq!(room.sent().iter().map(|(peers, _)| *peers).collect::<Vec<_>>(), [1], "bob");
+fn merge_skips_messages_of_a_former_host_or_of_an_earlier_session() {
+    for source in [crate::MergeSource::FormerHost, crate::MergeSource::LosingHost] {
+        let mut room = Room::new();
+        let (alice, bob) = (room.join("alice"), room.join("bob"));
+        room.open(&bob);
+        let mut other = restored(&room, room.state.document());
+        if source == crate::MergeSource::LosingHost {
+            let earlier = other.join("carol");
+            other.open(&earlier);
+        }
+        other.send(&alice, &user(1, &[]));
+        let carol = room.join("carol");
+        room.open(&carol);
+        room.state.merge_from(source, other.state.document(), room.now);
+        assert_eq!(room.sent().iter().map(|(peers, _)| *peers).collect::<Vec<_>>(), [1], "bob");
+    }
 }
 
 #[test]

@@ -20,6 +20,7 @@ mod omitted_values;
 mod people;
 mod quality;
 mod recording;
+mod replay;
 mod restore;
 mod roster;
 mod server_api;

@@ -144,13 +144,12 @@ fn resumed_client_gets_missed_messages_exactly_once() {
 }
 
 #[test]
-fn newcomer_of_restored_room_gets_only_recent_messages() {
+fn newcomer_of_restored_room_gets_only_later_messages() {
     let (mut room, alice, _) = meeting();
     room.send(&alice, &user(1, &[]));
-    room.pass(Duration::from_secs(3));
-    room.send(&alice, &user(2, &[]));
     let mut room = restored(&room, room.state.document());
     let carol = room.join("carol");
+    room.send(&alice, &user(2, &[]));
     room.open_channel(&carol, Channel::Reliable);
     let sequences: Vec<u32> = room.sent().iter().map(|(_, packet)| packet.sequence).collect();
     assert_eq!(sequences, [2]);

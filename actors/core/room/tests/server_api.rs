@@ -158,9 +158,28 @@ fn message_that_a_frozen_host_applied_too_is_not_repeated_by_the_merge() {
     let document = frozen.standby_document();
     frozen.call("call", None, message());
     let mut next = frozen.continued_from(document);
+    next.handle(&alice, FromEndpoint::ReceiveStates(Vec::new()));
     next.open(&alice);
     assert_eq!(next.call("call", None, message()), DONE);
     assert_eq!(next.sent().len(), 1);
     next.state.merge(frozen.state.document(), next.now);
     assert!(next.sent().is_empty());
+}
+
+#[test]
+fn only_an_ingress_can_be_unmuted_by_default() {
+    for kind in [lk::participant_info::Kind::Ingress, lk::participant_info::Kind::Standard] {
+        let mut room = Room::new();
+        let sid = room.join("talk");
+        room.state.members.get_mut(&sid).unwrap().info.set_kind(kind);
+        let mut track = facts(&sid, 1, Kind::Audio);
+        track.info.muted = true;
+        let request = lk::MuteRoomTrackRequest {
+            identity: "talk".into(),
+            track_sid: track.info.sid.clone(),
+            ..Default::default()
+        };
+        room.handle(&sid, FromEndpoint::TrackChanged(Box::new(track)));
+        assert_eq!(room.state.mute_track(request).is_ok(), kind == lk::participant_info::Kind::Ingress);
+    }
 }

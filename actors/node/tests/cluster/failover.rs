@@ -145,7 +145,7 @@ async fn late_message_at_the_old_host_is_forwarded_to_the_new_host() {
     cluster.nodes[0].rooms.move_room(&name, Some("ND_3")).await.unwrap();
     settle().await;
     let value = Some(lk::data_packet::Value::User(lk::UserPacket { payload: vec![1], ..Default::default() }));
-    let packet = lk::DataPacket { sequence: 5, value, ..Default::default() };
+    let packet = lk::DataPacket { sequence: 1, value, ..Default::default() };
     let admission = starling_rooms::Admission::take(&Arc::default(), 1).unwrap();
     let (channel, payload) = (starling_media::codec::Channel::Reliable, prost::Message::encode_to_vec(&packet).into());
     old.cast(RoomMessage::Admitted(
@@ -156,7 +156,7 @@ async fn late_message_at_the_old_host_is_forwarded_to_the_new_host() {
     settle().await;
     let again = cluster.resume(0, &name, "keeper", &keeper_sid).await;
     let Some(Message::Reconnect(response)) = &again.first.message() else { panic!("not resumed") };
-    assert_eq!(response.last_message_seq, 5);
+    assert_eq!(response.last_message_seq, 1);
 }
 
 #[tokio::test(start_paused = true)]

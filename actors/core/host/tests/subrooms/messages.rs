@@ -150,7 +150,7 @@ fn message_that_waited_for_a_paused_node_keeps_its_time() {
 }
 
 #[test]
-fn rebuilt_session_gets_the_repeated_messages_of_a_sender_that_it_knows() {
+fn rebuilt_session_gets_the_repeated_messages_that_it_has_not_reported() {
     for knows_sender in [true, false] {
         let mut parts = Parts::new();
         for sequence in [1, 2] {
@@ -166,7 +166,7 @@ fn rebuilt_session_gets_the_repeated_messages_of_a_sender_that_it_knows() {
             .endpoint(&parts.ada, FromEndpoint::ReceiveStates(knows_sender.then_some(state).into_iter().collect()));
         parts.root.endpoint(&parts.ada, FromEndpoint::ChannelOpened { channel: Channel::Reliable, peer: PeerId(1) });
         parts.settle();
-        assert_eq!(parts.root.deliveries(), usize::from(knows_sender));
+        assert_eq!(parts.root.deliveries(), if knows_sender { 1 } else { 2 });
     }
 }
 

@@ -1,0 +1,69 @@
+//! Sends clients that join, resume or arrive with their connections the reliable messages that they lack.
+
+use crate::continuity::document::RELIABLE_TAIL_AGE;
+use crate::continuity::position::Cursor;
+use crate::effect::RoomEffect;
+use crate::room::RoomState;
+use crate::state::inbox::REPORT_WAIT;
+use starling_media_types::codec::Channel;
+use starling_media_types::id::PeerId;
+use starling_protocol::livekit as lk;
+use std::time::Instant;
+
+impl RoomState {
+    /// Marks a participant's data channel as open.
+    pub(crate) fn channel_opened(&mut self, sid: &str, channel: Channel, peer: PeerId, now: Instant) {
+        let Some(session) = self.members.session_mut(sid) else { return };
+        if session.channels.insert(channel, peer) != Some(peer) && channel == Channel::Reliable {
+            self.replay(sid, now);
+        }
+    }
+
+    /// Handles the last sequence numbers that a resuming client has received.
+    pub(crate) fn messages_reported(&mut self, sid: &str, states: &[lk::DataChannelReceiveState], now: Instant) {
+        let Some(session) = self.members.session_mut(sid) else { return };
+        session.inbox.report(states);
+        // Older SDKs report nothing and drop no duplicates. A channel that has stayed open retransmits by itself.
+        if !states.is_empty() || session.inbox.held.is_some() {
+            self.replay(sid, now);
+        }
+    }
+
+    /// Moves a session's admission past messages that are not for it.
+    pub(super) fn skip_messages(&mut self, sid: &str, cursor: &Cursor) {
+        if let Some(session) = self.members.session_mut(sid) {
+            session.inbox.admitted.advance_to(cursor);
+        }
+    }
+
+    /// Stops waiting for a client that sends no report.
+    pub(super) fn expire_report_wait(&mut self, sid: &str, now: Instant) {
+        if let Some(session) = self.members.session_mut(sid).filter(|it| it.inbox.deadline.is_some_and(|at| at <= now))
+        {
+            session.inbox.doubt(RELIABLE_TAIL_AGE);
+            self.replay(sid, now);
+        }
+    }
+
+    /// Sends a client what it lacks of the log, if it is ready. Until then new messages wait too, because SDKs drop a message that
+    /// arrives after its successor.
+    pub(super) fn replay(&mut self, sid: &str, now: Instant) {
+        let (channel, now_ms) = (Channel::Reliable, self.calendar.unix_ms(now));
+        let Some(member) = self.members.get(sid) else { return };
+        let Some((session, peer)) = member.session().zip(member.data_peer(channel)) else { return };
+        let is_ready = !session.inbox.awaits_report();
+        if is_ready {
+            let addressed = self.log.messages().iter().filter(|message| message.is_for(sid, &member.info.identity));
+            let missing =
+                addressed.filter(|message| member.is_owed(message) && session.inbox.may_lack(message, now_ms));
+            let payloads = missing.map(|message| message.payload.bytes());
+            self.effects.extend(payloads.map(|payload| RoomEffect::SendData { peers: vec![peer], channel, payload }));
+        }
+        let Some(session) = self.members.session_mut(sid) else { return };
+        if is_ready {
+            session.inbox.held = None;
+        } else {
+            session.inbox.deadline.get_or_insert(now + REPORT_WAIT);
+        }
+    }
+}
