@@ -106,6 +106,14 @@ async def test_rtmp_enters_a_room_with_and_without_b_frames_and_no_key_is_shown(
         assert info.stream_key not in str([hooks.events, node.tail(100_000)])
 
 
+async def test_transcoded_video_has_square_pixels(room_name):
+    with Node(ROOMY) as node:
+        info = await create(node, room_name, "wide")
+        async with participants(node, room_name, True, "ada") as (ada,):
+            with sender(f"-vf setsar=2 {B_FRAMES}", f"{info.url}/{info.stream_key}"):
+                await receives(ada, "wide", 180)
+
+
 async def test_layers_on_request_one_track_alone_and_other_codecs(room_name):
     with Node(ROOMY) as node:
         layered = await create(node, room_name, "layers", video={"preset": api.H264_720P_30FPS_3_LAYERS})

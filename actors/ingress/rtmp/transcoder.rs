@@ -71,12 +71,13 @@ impl Transcoder {
         Ok(this)
     }
 
-    /// Each layer has a key frame every second.
+    /// Each layer has a key frame every second, and square pixels: WebRTC knows no others.
     pub(super) fn video(encoding: &VideoEncoding, first: &Media) -> io::Result<Self> {
         let rate = encoding.frame_rate;
         let arguments = encoding.layers.iter().zip(3..).map(|(&Layer { width, height, bitrate }, pipe)| {
             format!(
-                "-vf fps={rate},scale={width}:{height}:flags=bilinear:force_original_aspect_ratio=decrease:force_divisible_by=2 -pix_fmt yuv420p \
+                "-vf fps={rate},scale='2*ceil(min({width},{height}*dar)/2-0.5)':'2*ceil(min({height},{width}/dar)/2-0.5)':flags=bilinear,setsar=1 \
+                 -pix_fmt yuv420p \
                  -c:v libx264 -preset superfast -tune zerolatency -profile:v baseline -threads {} -g {} -sc_threshold 0 -b:v {bitrate} \
                  -maxrate {bitrate} -bufsize {} -flvflags no_duration_filesize+no_sequence_end -flush_packets 1 -f flv pipe:{pipe} ",
                 (width * height).div_ceil(1_280 * 720),
