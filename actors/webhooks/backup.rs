@@ -7,8 +7,8 @@ use starling_media_types::id::RoomKey;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-/// Closed rooms of other nodes whose events this node keeps, about 10 kB each. Further ones are refused.
-const COPIES_MAX: usize = 1_000;
+/// Closed rooms of each other node whose events this node keeps, about 10 kB each. Further ones are only on their own node's disk.
+pub const COPIES_MAX: usize = 1_000;
 /// Undelivered events of one recording that are kept. Beyond it, another node does not get the oldest.
 const RECORDING_EVENTS_MAX: usize = 100;
 
@@ -100,8 +100,11 @@ impl BackupState {
 
     /// Handles a message of another node. Returns whether there was space for its events.
     pub(crate) fn receive(&mut self, from: &MemberId, message: BackupMessage) -> bool {
+        let rooms = self.copies.range((from.clone(), 0)..=(from.clone(), u64::MAX)).map(|((_, room), _)| *room);
         match message {
-            BackupMessage::Keep { .. } if self.copies.len() >= COPIES_MAX => return false,
+            BackupMessage::Keep { room, .. } if rooms.filter(|other| *other != room).count() >= COPIES_MAX => {
+                return false;
+            }
             BackupMessage::Keep { room, events } => {
                 let first = events.first().and_then(|first| first.event.read().ok()).unwrap_or_default();
                 let room_name = webhook_room_name(&first).to_owned();
@@ -178,6 +181,14 @@ mod tests {
         }
         assert_eq!(state.delivered(RoomKey(7), "EV_1", "r", &urls), Some(second));
         assert_eq!(state.recording_changed("EG_1", RoomKey(9), pending("EV_3")), RoomKey(9));
+    }
+
+    #[test]
+    fn a_node_at_its_limit_can_update_its_copies_and_displaces_no_other() {
+        let (mut state, busy) = (BackupState::default(), member("ND_a"));
+        let keep = |room| BackupMessage::Keep { room, events: vec![pending("EV_1")] };
+        assert_eq!((0..2_000).filter(|room| state.receive(&busy, keep(*room))).count(), COPIES_MAX);
+        assert!(state.receive(&busy, keep(0)) && state.receive(&member("ND_b"), keep(0)));
     }
 
     #[test]

@@ -7,6 +7,7 @@ mod backup;
 mod order;
 mod queue;
 
+pub use backup::COPIES_MAX;
 pub use queue::{EarlierEvents, OrderQuery, RoomStage, WebhookMessage, WebhookQueue};
 
 use crate::backup::WebhookBackups;

@@ -6,6 +6,7 @@ use starling_cluster::member::MemberId;
 use starling_runtime::encoding::{decode, encode};
 use starling_runtime::node_calls::other_nodes;
 use starling_storage::{RowChange, log_failure};
+use starling_webhooks::COPIES_MAX;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::Notify;
@@ -47,7 +48,8 @@ impl WebhookSender {
         };
         let read = |row: &Vec<u8>| decode::<Row>(row).inspect_err(|error| log_failure("read", TABLE, error)).ok();
         let (events, others) = self.stored.outbox().load(rows.iter().filter_map(read).collect());
-        if !events.is_empty() && !self.have_survived(&others).await {
+        // The other nodes may have refused some of so many events.
+        if events.len() > COPIES_MAX || (!events.is_empty() && !self.have_survived(&others).await) {
             tracing::info!(count = events.len(), "sending webhooks that were not delivered before the restart");
             let room = self.context.numbers.room();
             events.iter().for_each(|event| self.add_event(room, event));
