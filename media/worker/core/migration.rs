@@ -47,11 +47,13 @@ impl WorkerCore {
             self.end_peer(index, Some(PeerEnd::Fault));
             return None;
         };
-        if let Some(queue) = &mut self.peers[index].reliable {
-            state.backlog = queue.take_backlog(now).into_iter().map(ByteBuf::from).collect();
-        }
+        let queue = self.peers[index].reliable.as_mut();
+        let backlog = queue.map_or(Some(Vec::new()), |queue| queue.take_backlog(&mut self.backlog_budget, now));
         // A client whose backlog is too large resumes, and gets what the room's log has.
-        let bytes = rmp_serde::to_vec_named(&state).ok().filter(|bytes| bytes.len() <= STATE_BYTES_MAX);
+        let bytes = backlog.and_then(|backlog| {
+            state.backlog = backlog.into_iter().map(ByteBuf::from).collect();
+            rmp_serde::to_vec_named(&state).ok().filter(|bytes| bytes.len() <= STATE_BYTES_MAX)
+        });
         let paths = self.peers[index].paths.clone();
         let selected = self.peers[index].transport.selected_path();
         self.migrated_peers.add(now, id, self.peers[index].ufrags.clone(), paths, selected);

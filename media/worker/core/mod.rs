@@ -8,6 +8,7 @@
 mod activity;
 mod allocate;
 mod backlog;
+mod backlog_budget;
 mod cascade;
 mod commands;
 mod connection_quality;

@@ -4,6 +4,7 @@
 //! below the minimum rate is *slow* and holds up no sender. With `rtc.datachannel_slow_threshold` it loses messages, as in LiveKit.
 //! Otherwise its messages wait up to a limit, at which its connection ends.
 
+use super::backlog_budget::BacklogBudget;
 use crate::transport::limits::RELIABLE_BUFFER;
 use bytes::Bytes;
 use std::collections::VecDeque;
@@ -75,13 +76,17 @@ impl ReliableQueue {
     }
 
     /// Everything that a client which has fallen behind has not acknowledged. The messages of any other client are on their way.
-    pub(super) fn take_backlog(&mut self, now: Instant) -> Vec<Vec<u8>> {
+    /// `None` if the budget does not cover it.
+    pub(super) fn take_backlog(&mut self, budget: &mut BacklogBudget, now: Instant) -> Option<Vec<Vec<u8>>> {
         if !self.has_waited && self.unacknowledged.front().is_none_or(|(at, _)| now < *at + SEND_AHEAD) {
-            return Vec::new();
+            return Some(Vec::new());
+        }
+        if !budget.spend(self.bytes + self.unacknowledged_bytes, now) {
+            return None;
         }
         let waiting = self.take_all().into_iter().map(Vec::from);
         self.unacknowledged_bytes = 0;
-        self.unacknowledged.drain(..).map(|(_, message)| message).chain(waiting).collect()
+        Some(self.unacknowledged.drain(..).map(|(_, message)| message).chain(waiting).collect())
     }
 
     /// Drops the copies of acknowledged messages. While the client reports gaps, it may lack any of them.
@@ -158,5 +163,24 @@ impl ReliableQueue {
     pub(super) fn take_all(&mut self) -> VecDeque<Bytes> {
         (self.bytes, self.period) = (0, self.period.filter(|_| self.is_slow));
         std::mem::take(&mut self.messages)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "a base for virtual time")]
+    fn backlog_has_every_message_that_may_lie_in_a_gap() {
+        for (has_gaps, expected) in [(false, vec![vec![3]]), (true, vec![vec![1], vec![2], vec![3]])] {
+            let now = Instant::now();
+            let mut queue = ReliableQueue::new(0, now);
+            (1..=3).for_each(|byte| queue.push(vec![byte].into()));
+            while queue.poll_message(now).is_some() {}
+            queue.set_buffered(1, now);
+            queue.drop_acknowledged(has_gaps);
+            assert_eq!(queue.take_backlog(&mut BacklogBudget::default(), now + SEND_AHEAD), Some(expected));
+        }
     }
 }

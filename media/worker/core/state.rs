@@ -1,6 +1,7 @@
 //! State of one media worker: its peers, tracks and queues, and the events for the control plane.
 
 use super::backlog::Backlog;
+use super::backlog_budget::BacklogBudget;
 use super::cascade::Cascade;
 use super::forwarding_queue::ForwardingQueue;
 use super::migrated_peers::{MigratedPeers, RelayedDatagram};
@@ -89,6 +90,7 @@ pub(crate) struct WorkerCore {
     pub(super) forwarding: ForwardingQueue,
     pub(super) pacing: Pacers,
     pub(super) migrated_peers: MigratedPeers,
+    pub(super) backlog_budget: BacklogBudget,
     pub(super) routes: WorkerRoutes,
     /// Datagrams for the TURN server.
     pub(super) turn_requests: VecDeque<(Path, BytesMut)>,
@@ -129,6 +131,7 @@ impl WorkerCore {
             forwarding: ForwardingQueue::default(),
             pacing: Pacers::default(),
             migrated_peers: MigratedPeers::default(),
+            backlog_budget: BacklogBudget::default(),
             backlog: Backlog::default(),
             cascade: Cascade::default(),
             events: VecDeque::new(),
