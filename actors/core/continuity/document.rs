@@ -2,11 +2,12 @@
 
 use crate::calls::call_log::{CallLog, LoggedCall};
 use crate::client_codecs::DisabledCodecs;
-use crate::continuity::position::{Cursor, Position};
+use crate::continuity::position::Cursor;
+use crate::continuity::reliable_message::ReliableMessage;
 use crate::settings::MediaSettings;
 use crate::subrooms::record::{PartsRecord, RemoteRecord};
 use crate::webhook::PendingWebhook;
-use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use serde::{Deserialize, Serialize};
 use starling_actor_types::blob::Blob;
 use starling_actor_types::calendar::millis;
 use starling_actor_types::report::Attendance;
@@ -16,8 +17,6 @@ use starling_meeting::Record;
 use starling_protocol::id::NodeId;
 use starling_protocol::token::Claims;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::ops::Deref;
-use std::sync::Arc;
 use std::time::Duration;
 
 /// Time for which reliable messages are kept for clients that resume, also after a host failure. It is two seconds less than the
@@ -152,6 +151,9 @@ pub struct SessionRecord {
     /// The end of the room's messages when the participant was admitted.
     #[serde(skip_serializing_if = "Cursor::is_empty")]
     pub admitted: Cursor,
+    /// Unix time in milliseconds at which a guest left the waiting room.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub admitted_ms: Option<i64>,
     /// While messages wait for the client: the end of those that it was sent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held: Option<Cursor>,
@@ -265,32 +267,6 @@ pub struct TrackRecord {
     pub is_announced: bool,
     /// Codecs that the publisher may send, most preferred first, each with its fmtp.
     pub codecs: Vec<(Codec, String)>,
-}
-
-/// One reliable message. Clones share its content, since documents are cloned with hundreds of messages.
-#[derive(Clone, Debug, Default, PartialEq)]
-pub struct ReliableMessage(Arc<ReliableMessageBody>);
-
-/// Content of a reliable message.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct ReliableMessageBody {
-    /// Time of acceptance by this node's clock, in Unix milliseconds, from which the message ages.
-    pub at_ms: i64,
-    /// `PA_…`; empty for messages of the server API.
-    pub sender: String,
-    pub sequence: u32,
-    #[serde(skip_serializing_if = "Blob::is_empty")]
-    pub nonce: Blob,
-    /// Recipients by identity and by sid. If both are empty, all participants.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub identities: Vec<String>,
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub sids: Vec<String>,
-    /// The encoded `lk::DataPacket` as it is sent to recipients.
-    pub payload: Blob,
-    /// Lossy messages have none, and nodes of earlier versions drop it.
-    pub position: Option<Position>,
 }
 
 /// A difference between two versions of a document.
@@ -423,97 +399,4 @@ pub(crate) fn retain(tail: &mut VecDeque<ReliableMessage>, bytes: &mut usize, me
         tail.pop_front();
     }
     dropped_ms
-}
-
-impl From<ReliableMessageBody> for ReliableMessage {
-    fn from(words: ReliableMessageBody) -> Self {
-        Self(Arc::new(words))
-    }
-}
-
-impl Deref for ReliableMessage {
-    type Target = ReliableMessageBody;
-
-    fn deref(&self) -> &ReliableMessageBody {
-        &self.0
-    }
-}
-
-/// A message with a position has field names, because nodes of earlier versions refuse a longer array.
-impl Serialize for ReliableMessage {
-    fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
-        let ReliableMessageBody { at_ms, sender, sequence, nonce, identities, sids, payload, position: None } = &**self
-        else {
-            return self.0.as_ref().serialize(serializer);
-        };
-        (at_ms, sender, sequence, nonce, identities, sids, payload).serialize(serializer)
-    }
-}
-
-impl<'de> Deserialize<'de> for ReliableMessage {
-    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        ReliableMessageBody::deserialize(deserializer).map(Self::from)
-    }
-}
-
-impl ReliableMessage {
-    /// Moves the message's time back.
-    pub fn antedate(&mut self, ms: i64) {
-        let words = Arc::make_mut(&mut self.0);
-        words.at_ms = words.at_ms.saturating_sub(ms);
-    }
-}
-
-impl ReliableMessageBody {
-    /// Whether a sequence number or a nonce tells the message from its sender's others.
-    pub(crate) fn has_name(&self) -> bool {
-        self.sequence > 0 || !self.nonce.is_empty()
-    }
-
-    /// A message has two positions if its sender has repeated it at another host.
-    pub(crate) fn is_same(&self, other: &Self) -> bool {
-        if self.has_name() {
-            self.sequence == other.sequence && self.sender == other.sender && self.nonce == other.nonce
-        } else {
-            self.payload == other.payload && (self.position == other.position || self.at_ms == other.at_ms)
-        }
-    }
-
-    pub(crate) fn is_before(&self, cursor: &Cursor) -> bool {
-        self.position.is_some_and(|position| cursor.has_passed(position))
-    }
-
-    /// Whether the message is for this participant.
-    pub fn is_for(&self, sid: &str, identity: &str) -> bool {
-        (self.identities.is_empty() && self.sids.is_empty())
-            || self.identities.iter().any(|wanted| wanted == identity)
-            || self.sids.iter().any(|wanted| wanted == sid)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use starling_actor_types::encoding::{decode, encode};
-
-    #[test]
-    fn a_message_is_decoded_with_and_without_field_names() {
-        #[derive(Serialize)]
-        struct Named {
-            sender: &'static str,
-            sequence: u32,
-            payload: Blob,
-        }
-        let (sender, sequence, payload) = ("PA_a", 7, Blob::from(vec![1, 2]));
-        let words = ReliableMessageBody {
-            sender: sender.into(),
-            sequence,
-            payload: payload.clone(),
-            ..ReliableMessageBody::default()
-        };
-        let message = ReliableMessage::from(words);
-        let (named, short) = (encode(&Named { sender, sequence, payload }).unwrap(), encode(&message).unwrap());
-        assert_eq!((decode(&named).as_ref(), decode(&short).as_ref()), (Ok(&message), Ok(&message)));
-        assert!(short.len() < named.len(), "{} bytes, and {} with names", short.len(), named.len());
-    }
 }

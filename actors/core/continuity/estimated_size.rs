@@ -1,8 +1,7 @@
 //! Estimated size of documents and changes, in memory and on links.
 
-use crate::continuity::document::{
-    Change, Document, OmittedValues, ParticipantRecord, ReliableMessage, RoomRecord, SessionRecord,
-};
+use crate::continuity::document::{Change, Document, OmittedValues, ParticipantRecord, RoomRecord, SessionRecord};
+use crate::continuity::reliable_message::ReliableMessage;
 use starling_meeting::Record;
 
 /// Bytes of a session besides its texts and blobs: tables, tokens, allocations.
@@ -85,7 +84,7 @@ fn estimated_message_bytes(said: &ReliableMessage) -> usize {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::continuity::document::ReliableMessageBody;
+    use crate::continuity::reliable_message::ReliableMessageBody;
 
     #[test]
     fn only_the_oldest_messages_are_dropped_from_a_document() {

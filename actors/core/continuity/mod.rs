@@ -14,6 +14,7 @@ pub(crate) mod fencing;
 pub(crate) mod late_replicas;
 pub(crate) mod output_commit;
 pub(crate) mod position;
+pub(crate) mod reliable_message;
 pub(crate) mod replicas;
 pub(crate) mod replicator;
 pub mod wire;

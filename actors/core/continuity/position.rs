@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 const ORIGINS_MAX: usize = super::document::RELIABLE_CACHE_MESSAGES;
 
 /// The place of a message among those that one host has accepted.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(from = "(u64, u64)", into = "(u64, u64)")]
 pub struct Position {
     /// Random for each start of a room or subroom at a host.

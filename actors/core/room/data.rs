@@ -1,7 +1,8 @@
 //! Data messages between participants. The server sets the sender, the sender chooses the destinations. Participants
 //! that join or resume meanwhile receive every reliable message exactly once.
 
-use crate::continuity::document::{Listing, ReliableMessage, ReliableMessageBody, record_nonce};
+use crate::continuity::document::{Listing, record_nonce};
+use crate::continuity::reliable_message::{ReliableMessage, ReliableMessageBody};
 use crate::continuity::wire::{CHANNELS, LateMessage};
 use crate::effect::RoomEffect;
 use crate::legacy;
@@ -230,22 +231,30 @@ impl RoomState {
 
     /// Like [`RoomState::deliver`], once the receivers have the update that lists the sender.
     pub(super) fn deliver_in_turn(&mut self, message: &ReliableMessage, channel: Channel, now: Instant) {
+        let peers = self.receivers(message, channel, |_| true);
+        self.send_in_turn(message, channel, peers, now);
+    }
+
+    /// Sends a message to these peers once they have the update that lists its sender.
+    pub(super) fn send_in_turn(
+        &mut self,
+        message: &ReliableMessage,
+        channel: Channel,
+        peers: Vec<PeerId>,
+        now: Instant,
+    ) {
+        // The sender's earlier messages may be due.
+        self.send_due_data(now);
+        if peers.is_empty() {
+            return;
+        }
         let known_at = self.members.get(&message.sender).and_then(|sender| sender.known_at).filter(|at| *at > now);
-        if let Some(known_at) = known_at {
-            let peers = self.receivers(message, channel, |_| true);
-            let bytes = size_of_val(peers.as_slice()) + message.payload.len();
-            if !peers.is_empty() {
-                self.delayed_data.push(
-                    known_at,
-                    RoomEffect::SendData { peers, channel, payload: message.payload.bytes() },
-                    bytes,
-                );
-            }
+        // Messages of a sender that has left may still be waiting.
+        if let Some(due) = known_at.max(self.delayed_data.last_due(&message.sender)) {
+            self.delayed_data.push(due, message.clone(), channel, peers);
             self.send_due_data(now);
         } else {
-            // The sender's earlier messages may be due.
-            self.send_due_data(now);
-            self.deliver(message, channel, |_| true);
+            self.effects.push_back(RoomEffect::SendData { peers, channel, payload: message.payload.bytes() });
         }
     }
 

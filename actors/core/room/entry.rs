@@ -120,6 +120,7 @@ impl RoomState {
         member.waits = false;
         if let Some(session) = member.session_mut() {
             session.inbox.admitted.advance_to(&self.log.end());
+            session.inbox.admitted_ms = Some(self.calendar.unix_ms(now));
         }
         let identity = member.info.identity.clone();
         if self.meeting.is_waiting(&identity) {

@@ -173,7 +173,10 @@ impl RoomState {
         if let Some(earlier) = earlier {
             self.disconnect(&earlier, DisconnectReason::DuplicateIdentity, Action::Disconnect, now);
         }
-        let inbox = Inbox::restored(self.log.restored_end().clone(), Cursor::default());
+        // A token that is younger than the room at this host cannot have been used at the former one.
+        let is_newcomer = join.claims.issued_at().is_some_and(|at| at > self.calendar.unix_ms / 1_000);
+        let admitted = if is_newcomer { self.log.end() } else { self.log.restored_end().clone() };
+        let inbox = Inbox::restored(admitted, Cursor::default());
         let session = Session { awaits_resume: true, inbox, ..self.new_session(join) };
         let mut member = self.new_member(sid, join, session, now).ok()?;
         // Above every version that clients may have received.

@@ -1,7 +1,8 @@
 //! Merges two hosts of one room after a network partition, and retires the losing one.
 
-use crate::continuity::document::{Document, ReliableMessage, SessionRecord, record_nonce};
+use crate::continuity::document::{Document, SessionRecord, record_nonce};
 use crate::continuity::position::Cursor;
+use crate::continuity::reliable_message::ReliableMessage;
 use crate::effect::RoomEffect;
 use crate::endpoint::message::{FromEndpoint, SessionOrigin, ToEndpoint};
 use crate::input::MergeSource;
@@ -61,7 +62,7 @@ impl RoomState {
         let restored = self.restore_sessions(theirs, now);
         restored.iter().for_each(|sid| self.announce(sid, true, now));
         restored.iter().for_each(|sid| self.subscribe_restored(sid));
-        let missing = self.deliver_missing(reliable_messages);
+        let missing = self.deliver_missing(reliable_messages, now);
         self.share_merged(&missing, now);
         self.log.merge(missing, calls, self.calendar.unix_ms(now));
         self.settle_entries(now);
@@ -157,11 +158,12 @@ impl RoomState {
         let Some(member) = self.members.get_mut(sid) else { return };
         member.info.permission = Some(permission);
         // The clients of this host have received this listing.
-        member.listing = old.listing;
+        (member.listing, member.known_at) = (old.listing, old.known_at);
         member.info.version = member.info.version.max(old.info.version);
         member.reliable_sequence = member.reliable_sequence.max(old.reliable_sequence);
         if let Some((session, old)) = member.session_mut().zip(old.session()) {
             session.inbox.admitted.advance_to(&old.inbox.admitted);
+            session.inbox.admitted_ms = session.inbox.admitted_ms.max(old.inbox.admitted_ms);
             if let Some((theirs, ours)) = session.inbox.held.as_mut().zip(old.inbox.held.as_ref()) {
                 theirs.advance_to(ours);
             }
@@ -178,14 +180,15 @@ impl RoomState {
     }
 
     /// Delivers the messages that only the other host has, each once, and returns them.
-    fn deliver_missing(&mut self, theirs: VecDeque<ReliableMessage>) -> Vec<ReliableMessage> {
+    fn deliver_missing(&mut self, theirs: VecDeque<ReliableMessage>, now: Instant) -> Vec<ReliableMessage> {
         let new_messages: Vec<ReliableMessage> = theirs.into_iter().filter(|it| !self.log.has_seen(it)).collect();
         for message in &new_messages {
+            self.skip_late_message(message);
             if let Some(sender) = self.members.get_mut(&message.sender) {
                 sender.reliable_sequence = sender.reliable_sequence.max(message.sequence);
             }
             if !self.log.has_reached(&message.sender, message.sequence) {
-                self.deliver(message, Channel::Reliable, |_| true);
+                self.deliver_in_turn(message, Channel::Reliable, now);
             }
         }
         new_messages

@@ -2,9 +2,10 @@
 
 use crate::continuity::document::RELIABLE_TAIL_AGE;
 use crate::continuity::position::Cursor;
-use crate::effect::RoomEffect;
+use crate::continuity::reliable_message::ReliableMessage;
 use crate::room::RoomState;
 use crate::state::inbox::REPORT_WAIT;
+use crate::state::member::Member;
 use starling_media_types::codec::Channel;
 use starling_media_types::id::PeerId;
 use starling_protocol::livekit as lk;
@@ -36,6 +37,16 @@ impl RoomState {
         }
     }
 
+    /// Keeps a message from the guests who were outside when a host that was cut off accepted it. Positions do not order the two events.
+    pub(super) fn skip_late_message(&mut self, message: &ReliableMessage) {
+        let was_outside =
+            |member: &&Member| member.session().is_some_and(|it| it.inbox.admitted_ms > Some(message.at_ms));
+        let guests: Vec<String> =
+            self.members.participants().filter(was_outside).map(|it| it.info.sid.clone()).collect();
+        let cursor = message.position.into_iter().collect();
+        guests.iter().for_each(|sid| self.skip_messages(sid, &cursor));
+    }
+
     /// Stops waiting for a client that sends no report.
     pub(super) fn expire_report_wait(&mut self, sid: &str, now: Instant) {
         if let Some(session) = self.members.session_mut(sid).filter(|it| it.inbox.deadline.is_some_and(|at| at <= now))
@@ -56,8 +67,9 @@ impl RoomState {
             let addressed = self.log.messages().iter().filter(|message| message.is_for(sid, &member.info.identity));
             let missing =
                 addressed.filter(|message| member.is_owed(message) && session.inbox.may_lack(message, now_ms));
-            let payloads = missing.map(|message| message.payload.bytes());
-            self.effects.extend(payloads.map(|payload| RoomEffect::SendData { peers: vec![peer], channel, payload }));
+            let missing: Vec<ReliableMessage> = missing.cloned().collect();
+            self.delayed_data.withdraw(peer, &missing);
+            missing.iter().for_each(|message| self.send_in_turn(message, channel, vec![peer], now));
         }
         let Some(session) = self.members.session_mut(sid) else { return };
         if is_ready {

@@ -1,7 +1,8 @@
 //! The reliable messages that a session is owed. `docs/design/reliable-messages.md` explains the rule.
 
-use crate::continuity::document::{RELIABLE_CACHE_MESSAGES, RELIABLE_TAIL_AGE, ReliableMessageBody};
+use crate::continuity::document::{RELIABLE_CACHE_MESSAGES, RELIABLE_TAIL_AGE};
 use crate::continuity::position::Cursor;
+use crate::continuity::reliable_message::ReliableMessageBody;
 use starling_actor_types::calendar::millis;
 use starling_actor_types::ids::is_sid;
 use starling_protocol::livekit as lk;
@@ -16,6 +17,8 @@ pub(crate) const REPORT_WAIT: Duration = Duration::from_secs(3);
 pub(crate) struct Inbox {
     /// The end of the log at the admission. Earlier messages are not for this session.
     pub admitted: Cursor,
+    /// Unix time in milliseconds at which a guest left the waiting room.
+    pub admitted_ms: Option<i64>,
     /// While messages wait for the client: the end of those that a host has sent it.
     pub held: Option<Cursor>,
     /// The last sequence number that the client has reported of each sender, by sid.

@@ -1,6 +1,7 @@
 //! One member of a room.
 
-use crate::continuity::document::{DataRecord, Listing, ReliableMessageBody, SessionRecord};
+use crate::continuity::document::{DataRecord, Listing, SessionRecord};
+use crate::continuity::reliable_message::ReliableMessageBody;
 use crate::endpoint::{Endpoint, Remote, Session};
 use crate::legacy;
 use crate::state::dynacast::Dynacast;
@@ -151,20 +152,16 @@ impl Member {
             signal_node,
             data,
             admitted,
+            admitted_ms,
             held,
             listing,
             own,
             track_keys: _,
             remote: _,
         } = record;
-        let session = Session {
-            record: own,
-            protocol,
-            signal_node,
-            awaits_resume: true,
-            inbox: Inbox::restored(admitted, held.unwrap_or_default()),
-            ..Session::default()
-        };
+        let mut inbox = Inbox::restored(admitted, held.unwrap_or_default());
+        inbox.admitted_ms = admitted_ms;
+        let session = Session { record: own, protocol, signal_node, awaits_resume: true, inbox, ..Session::default() };
         Some(Self {
             permission: permission.read().ok()?,
             dependent: is_dependent,
@@ -207,6 +204,7 @@ impl Member {
             listing: self.listing,
             track_keys: tracks.map(|(sid, track)| (sid.clone(), track.facts.key)).collect(),
             admitted: session.inbox.admitted.clone(),
+            admitted_ms: session.inbox.admitted_ms,
             held: session.inbox.held.clone(),
             remote: None,
             own: session.record.clone(),

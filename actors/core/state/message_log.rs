@@ -2,10 +2,9 @@
 //! standby.
 
 use crate::calls::call_log::{CallLog, LoggedCall};
-use crate::continuity::document::{
-    Change, Document, RELIABLE_CACHE_BYTES, RELIABLE_TAIL_AGE, ReliableMessage, ReliableMessageBody, retain,
-};
+use crate::continuity::document::{Change, Document, RELIABLE_CACHE_BYTES, RELIABLE_TAIL_AGE, retain};
 use crate::continuity::position::{Cursor, Position};
+use crate::continuity::reliable_message::{ReliableMessage, ReliableMessageBody};
 use starling_actor_types::blob::Blob;
 use starling_actor_types::calendar::millis;
 use starling_protocol::livekit as lk;
@@ -21,6 +20,8 @@ pub(crate) struct MessageLog {
     bytes: usize,
     /// The last position that this host has given out.
     last: Position,
+    /// Counts the documents of other hosts, each of which is an origin for its messages without a position.
+    adopted: u64,
     /// The end of the document from which the room started at this host.
     restored: Cursor,
     /// Unix time in milliseconds of the newest message that has been dropped from the list.
@@ -57,9 +58,11 @@ impl MessageLog {
     /// of its messages.
     pub(crate) fn adopt(&mut self, document: &mut Document) -> Cursor {
         // Nodes of earlier versions keep only times.
+        self.adopted += 1;
+        let origin = self.last.origin.wrapping_add(self.adopted);
         let mut numbered = Vec::new();
         for message in document.reliable_messages.iter_mut().filter(|message| message.position.is_none()) {
-            let position = self.next_position();
+            let position = Position { origin, number: numbered.len() as u64 + 1 };
             numbered.push((message.at_ms, position));
             *message = ReliableMessageBody { position: Some(position), ..(**message).clone() }.into();
         }
@@ -84,8 +87,9 @@ impl MessageLog {
         }
         let bytes = messages.iter().map(|message| message.payload.len()).sum();
         let dropped_ms = messages.back().map_or(0, |newest| newest.at_ms - millis(RELIABLE_TAIL_AGE) - 1);
-        let (last, restored) = (self.last, end_of(&messages));
-        *self = Self { messages, bytes, last, restored, dropped_ms, calls, is_rewritten: true, ..Self::default() };
+        let (last, adopted, restored) = (self.last, self.adopted, end_of(&messages));
+        *self =
+            Self { messages, bytes, last, adopted, restored, dropped_ms, calls, is_rewritten: true, ..Self::default() };
     }
 
     pub(crate) fn messages(&self) -> &VecDeque<ReliableMessage> {
@@ -140,7 +144,13 @@ impl MessageLog {
 
     /// Drops all messages.
     pub(crate) fn clear_messages(&mut self) {
-        *self = Self { calls: std::mem::take(&mut self.calls), last: self.last, is_rewritten: true, ..Self::default() };
+        *self = Self {
+            calls: std::mem::take(&mut self.calls),
+            last: self.last,
+            adopted: self.adopted,
+            is_rewritten: true,
+            ..Self::default()
+        };
     }
 
     /// Adds messages and calls of another host of this room.

@@ -3,8 +3,8 @@
 //! A subroom *attaches*: it sends its whole state under a new attachment number, and the root answers with its own. Both then send
 //! numbered changes. After any gap the subroom attaches again.
 
-use crate::continuity::document::ReliableMessage;
 use crate::continuity::position::Cursor;
+use crate::continuity::reliable_message::ReliableMessage;
 use crate::settings::MediaSettings;
 use crate::subrooms::record::RemoteRecord;
 use serde::{Deserialize, Serialize};

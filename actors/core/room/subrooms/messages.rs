@@ -1,7 +1,7 @@
 //! Data messages between the parts of a room. All of them pass through the root, which also keeps the chat's history.
 
 use super::ROOT;
-use crate::continuity::document::{ReliableMessage, ReliableMessageBody};
+use crate::continuity::reliable_message::{ReliableMessage, ReliableMessageBody};
 use crate::continuity::wire::{CHANNELS, channel_number};
 use crate::room::RoomState;
 use crate::room::data::DropReason;
@@ -98,6 +98,9 @@ impl RoomState {
             && let Some(packet) = self.root.as_ref().and_then(|_| message.payload.read().ok())
         {
             self.observe_message(&message.sender, &packet, now);
+        }
+        if is_repeated {
+            self.skip_late_message(&message);
         }
         self.deliver_in_turn(&message, channel, now);
         if self.root.is_some() {

@@ -122,6 +122,21 @@ fn messages_follow_the_listing_of_their_sender_in_order() {
 }
 
 #[test]
+fn resume_neither_doubles_a_waiting_message_nor_sends_it_before_the_listing() {
+    let (mut room, sids) = room_of(0, LARGE_ROOM_PARTICIPANTS + 2);
+    say(&mut room, &sids[1], &user(1, &[]));
+    let state = lk::DataChannelReceiveState { publisher_sid: sids[1].clone(), last_seq: 0 };
+    room.state.handle_endpoint(&sids[0], FromEndpoint::ReceiveStates(vec![state]), room.now);
+    let receptions = |room: &mut Room| {
+        let is_for_first = |effect: &&RoomEffect| matches!(effect, RoomEffect::SendData { peers, .. } if peers.contains(&peer(&sids[0])));
+        room.effects().iter().filter(is_for_first).count()
+    };
+    assert_eq!(receptions(&mut room), 0);
+    room.pass(UPDATE_HEAD_START);
+    assert_eq!(receptions(&mut room), 1);
+}
+
+#[test]
 fn many_senders_share_one_update_and_wait_for_a_bounded_time() {
     let (mut room, sids) = room_of(0, 100);
     say(&mut room, &sids[1], &user(1, &[]));

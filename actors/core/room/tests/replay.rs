@@ -1,8 +1,10 @@
 //! Reliable messages for clients that return at another host.
 
 use super::change_tracker::restored;
+use super::entry::ask;
 use super::*;
-use crate::continuity::document::{RELIABLE_TAIL_AGE, ReliableMessageBody};
+use crate::continuity::document::RELIABLE_TAIL_AGE;
+use crate::continuity::reliable_message::ReliableMessageBody;
 use crate::state::inbox::REPORT_WAIT;
 
 fn sequences(room: &mut Room) -> Vec<u32> {
@@ -25,6 +27,16 @@ fn conversation() -> (Room, String, String) {
     room.send(&alice, &user(2, &[]));
     room.send(&alice, &user(3, &[]));
     (room, alice, bob)
+}
+
+/// The document as a node without positions stores it.
+fn released_document(room: &Room) -> Document {
+    let mut document = room.state.document();
+    for message in &mut document.reliable_messages {
+        *message = ReliableMessageBody { position: None, ..(**message).clone() }.into();
+    }
+    document.sessions.values_mut().for_each(|session| session.admitted = crate::Cursor::default());
+    document
 }
 
 #[test]
@@ -62,13 +74,7 @@ fn message_of_the_server_waits_through_two_changes_of_the_host() {
 fn report_cannot_claim_messages_from_before_the_admission() {
     for has_positions in [true, false] {
         let (room, alice, bob) = conversation();
-        let mut document = room.state.document();
-        if !has_positions {
-            for message in &mut document.reliable_messages {
-                *message = ReliableMessageBody { position: None, ..(**message).clone() }.into();
-            }
-            document.sessions.values_mut().for_each(|session| session.admitted = crate::Cursor::default());
-        }
+        let document = if has_positions { room.state.document() } else { released_document(&room) };
         let mut room = restored(&room, document);
         report(&mut room, &bob, Some((&alice, 0)));
         room.open_channel(&bob, Channel::Reliable);
@@ -84,4 +90,59 @@ fn quiet_room_repeats_no_message_that_the_client_has_forgotten() {
     report(&mut room, &bob, None);
     room.open_channel(&bob, Channel::Reliable);
     assert!(room.sent().is_empty());
+}
+
+#[test]
+fn merge_with_a_released_host_skips_no_message_of_this_host() {
+    let (released, alice, bob) = conversation();
+    let mut room = restored(&released, released_document(&released));
+    room.send(&alice, &user(4, &[]));
+    room.merge(released_document(&released));
+    report(&mut room, &bob, Some((&alice, 2)));
+    room.open_channel(&bob, Channel::Reliable);
+    assert_eq!(sequences(&mut room), [3, 4]);
+}
+
+#[test]
+fn newcomer_cannot_claim_earlier_messages_by_resuming() {
+    for (issued_at, expected) in [(990, &[1, 2, 3][..]), (1_002, &[])] {
+        let (mut room, ..) = conversation();
+        room.pass(Duration::from_secs(3));
+        let (mut join, sid) = (crate::tests::join("room", "carol"), "PA_abcdefghijkl");
+        (join.claims.iat, join.parameters.participant_sid) = (Some(issued_at), sid.into());
+        room.state.rebuild(&join, room.now).unwrap();
+        report(&mut room, sid, None);
+        room.open_channel(sid, Channel::Reliable);
+        assert_eq!(sequences(&mut room), expected);
+    }
+}
+
+#[test]
+fn new_host_waits_for_a_first_message_that_went_to_the_former_one() {
+    let (room, alice, bob) = conversation();
+    let mut room = restored(&room, room.state.document());
+    report(&mut room, &alice, None);
+    room.open_channel(&alice, Channel::Reliable);
+    assert!(room.send(&bob, &user(2, &[])).is_empty());
+    assert_eq!(room.send(&bob, &user(1, &[])).iter().map(|(_, it)| it.sequence).collect::<Vec<_>>(), [1, 2]);
+}
+
+#[test]
+fn guest_gets_nothing_that_a_second_host_accepted_during_the_wait() {
+    let mut other = Room::new();
+    let host = other.try_join("host", |join| join.claims.video.room_admin = true).unwrap().sid;
+    ask(&mut other, "host", "entry/mode", r#"{"mode":"waiting"}"#);
+    let mut room = restored(&other, other.state.document());
+    room.state.calendar = other.state.calendar;
+    let guest = room.join("guest");
+    room.open(&guest);
+    other.send(&host, &user(1, &[]));
+    room.pass(Duration::from_secs(1));
+    assert_eq!(ask(&mut room, "host", "entry/admit", r#"{"identities":["guest"]}"#), 200);
+    other.pass(Duration::from_secs(2));
+    other.send(&host, &user(2, &[]));
+    room.pass(Duration::from_secs(2));
+    room.effects();
+    room.merge(other.state.document());
+    assert_eq!(sequences(&mut room).into_iter().filter(|sequence| *sequence > 0).collect::<Vec<_>>(), [2]);
 }

@@ -1,7 +1,7 @@
 //! Data messages between the parts.
 
 use super::*;
-use crate::continuity::document::ReliableMessageBody;
+use crate::continuity::reliable_message::ReliableMessageBody;
 
 #[test]
 fn sender_waits_until_the_receivers_of_another_part_take_its_message() {
