@@ -82,6 +82,7 @@ impl Objects {
             let changed = Vec::from_iter(self.catalog().take_unchecked());
             // A failure is logged, and the scrub tries again.
             let _ = self.check_all(&changed, Depth::Length).await;
+            self.announce_remaining().await;
             if !changed.is_empty() {
                 self.needs_copies.notify_one();
             }

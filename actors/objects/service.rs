@@ -15,7 +15,7 @@ use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_runtime::node_calls::call_node;
 use starling_storage::{Storage, Store};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
@@ -74,6 +74,8 @@ pub struct Objects {
     pub(crate) is_leaving: AtomicBool,
     /// Reports that are not written yet.
     pub(crate) pending_reports: AtomicUsize,
+    /// Ids of the entries that have changed here, and were not sent to the other nodes yet.
+    unannounced: Mutex<BTreeSet<String>>,
     nodes: Mutex<Nodes>,
     locks: Mutex<BTreeMap<String, Weak<tokio::sync::Mutex<()>>>>,
 }
@@ -102,6 +104,7 @@ impl Objects {
             needs_copies: Notify::new(),
             is_leaving: AtomicBool::new(false),
             pending_reports: AtomicUsize::new(0),
+            unannounced: Mutex::default(),
             locks: Mutex::default(),
         })
     }
@@ -196,11 +199,27 @@ impl Objects {
     /// Changes the catalog here. Returns whether there is something to [`Self::announce`].
     pub(crate) fn apply(&self, entry: Entry) -> bool {
         let is_known = self.catalog().entry(&entry.id) == Some(&entry);
-        !is_known && self.registry.merge(vec![entry])
+        let id = entry.id.clone();
+        let has_changed = !is_known && self.registry.merge(vec![entry]);
+        if has_changed {
+            locked(&self.unannounced).insert(id);
+        }
+        has_changed
+    }
+
+    /// Sends the changes of requests that have failed or were cancelled before their announcement.
+    pub(crate) async fn announce_remaining(&self) {
+        let ids = Vec::from_iter(locked(&self.unannounced).iter().cloned());
+        for some in ids.chunks(CHUNK) {
+            self.announce(some).await;
+        }
     }
 
     /// Sends entries to the other nodes and the bucket.
     pub(crate) async fn announce(&self, ids: &[impl AsRef<str> + Sync]) {
+        for id in ids {
+            locked(&self.unannounced).remove(id.as_ref());
+        }
         if !ids.is_empty() {
             let entries: Vec<Entry> = ids.iter().filter_map(|id| self.entry(id.as_ref())).collect();
             self.registry.publish_all(&entries).await;

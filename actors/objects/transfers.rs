@@ -86,7 +86,9 @@ impl Objects {
         loop {
             let started = clock::now();
             match call_node(&*self.cluster, node, &call, CALL_TIMEOUT_MAX).await {
-                Some(StorageAnswer::Kept(kept)) => return from_json(&kept).map(|kept| self.apply(kept)).is_some(),
+                Some(StorageAnswer::Kept(kept)) => {
+                    return from_json(&kept).map(|kept| self.registry.merge(vec![kept])).is_some();
+                }
                 Some(StorageAnswer::Busy) => {}
                 // A large object takes longer than a call may.
                 None if is_first && clock::now() > started + BUSY_AFTER => {}

@@ -43,7 +43,7 @@ impl Promise {
         key
     }
 
-    fn entry(&self) -> Entry {
+    pub(crate) fn entry(&self) -> Entry {
         Entry::new(self.key().into(), Description { version: 1, ..Description::default() })
     }
 

@@ -98,7 +98,11 @@ impl World {
         let wanted_copies = if self.has_bucket { 1 } else { self.nodes.len().min(2) };
         for objects in (0..self.nodes.len()).filter_map(|node| self.objects(node)) {
             for promise in promises.difference(&self.excused) {
-                promise.check(&objects, &self.disks, wanted_copies).await?;
+                let verdict = promise.check(&objects, &self.disks, wanted_copies).await;
+                if is_verbose && verdict.is_err() {
+                    self.print_copies(promise);
+                }
+                verdict?;
             }
         }
         counts.extend([
@@ -106,6 +110,13 @@ impl World {
             ("last copy destroyed", promises.intersection(&self.excused).count()),
         ]);
         Ok(counts)
+    }
+
+    fn print_copies(&self, promise: &Promise) {
+        for node in 0..self.nodes.len() {
+            let entry = self.objects(node).and_then(|objects| objects.entry(&promise.entry().id));
+            println!("n{node} has {} and {:?}", serde_json::json!(entry), self.disks[node].object(promise.key()));
+        }
     }
 
     fn objects(&self, node: usize) -> Option<Arc<Objects>> {

@@ -38,6 +38,11 @@ fn node_that_has_missed_a_deletion_does_not_leave_the_object_in_the_bucket() {
 }
 
 #[test]
+fn missing_copy_that_a_failed_transfer_discovers_is_replaced() {
+    assert_passes([920_350_861]);
+}
+
+#[test]
 fn each_check_finds_its_deliberate_bug() {
     for (bug, verdict) in
         [("no-sync", "is lost"), ("forgotten-deletions", "has returned"), ("no-copies", "too few copies")]
