@@ -93,6 +93,8 @@ pub(crate) struct ClientSession {
     pub(crate) owed: BTreeMap<String, VecDeque<(u32, u64)>>,
     /// The last message of each sender that the client has reported or was sent since its last resume.
     pub(crate) known_to_host: BTreeMap<String, u32>,
+    /// For a report that waited in a frozen room: its numbers, and the senders whose messages the room has repeated because of it.
+    pub(crate) queued_report: Option<(BTreeMap<String, u32>, Vec<String>)>,
     /// The host at the other end of the data channels.
     pub(crate) channels: Option<MemberId>,
     /// Sender and number of messages in transit while the client is unreachable. SCTP retransmits them as long as the

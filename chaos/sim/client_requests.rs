@@ -45,7 +45,7 @@ impl World {
         if self.nodes[node].rooms.contains_key(room) {
             self.add_surroundings(node, &mut request);
             if let RoomRequest::Open { sid, has: Some(has), .. } = &request {
-                self.note_report(sid, has);
+                self.note_report(sid, has, !self.nodes[node].rooms[room].core.hosted().is_serving());
             }
             self.with_room(node, room, |core, now| core.request(request, now));
             return;

@@ -40,7 +40,9 @@ const FOUND: [(u64, &str); 21] = [
 /// Seeds with subrooms in `make test`. `make test-all` runs 20,000.
 const SUBROOM_SEEDS: u64 = 10;
 /// Like [`FOUND`], for plans with subrooms.
-const FOUND_WITH_SUBROOMS: [(u64, &str); 25] = [
+const FOUND_WITH_SUBROOMS: [(u64, &str); 27] = [
+    (5_000_087, "a replay doubled a message that waited for the listing of its sender"),
+    (499_985_454_295, "the invariant counted a report before the frozen room had read it"),
     (3, "clients ignored the updates of a subroom whose host with the lower versions had won a conflict"),
     (10, "a root kept a rebuilt session without a client, and ended the connected one in the subroom"),
     (434, "no node started a subroom whose target had missed the commit of its migration"),

@@ -22,9 +22,10 @@ impl World {
     }
 
     /// A host learns which messages a resuming client has.
-    pub(crate) fn note_report(&mut self, sid: &str, has: &[(String, u32)]) {
+    pub(crate) fn note_report(&mut self, sid: &str, has: &[(String, u32)], is_queued: bool) {
         if let Some(client) = self.clients.iter_mut().find(|client| client.session.sid.as_deref() == Some(sid)) {
             client.session.known_to_host = has.iter().cloned().collect();
+            client.session.queued_report = is_queued.then(|| (client.session.known_to_host.clone(), Vec::new()));
         }
     }
 
@@ -51,7 +52,9 @@ impl World {
         let reached = self.client_reaches(client, node);
         self.trace(format_args!("client {client} ({to}) of {room} is sent {sequence} of {sender}, reached {reached}"));
         let before = self.clients[client].session.known_to_host.insert(sender.to_owned(), sequence);
-        if let Some(before) = before.filter(|before| (1..=*before).contains(&sequence)) {
+        if let Some(before) = before.filter(|before| (1..=*before).contains(&sequence))
+            && !self.answers_queued_report(client, sender, sequence)
+        {
             let why = format!("client {client} was sent {sequence} of {sender} after {before}");
             self.report_violation(BrokenInvariant::MessageRepeated(why));
         }
@@ -61,6 +64,14 @@ impl World {
                 self.receive_message(client, &sender, sequence);
             }
         }
+    }
+
+    /// A thawed room sends the messages that were queued before a report, and then goes back to that report once.
+    fn answers_queued_report(&mut self, client: usize, sender: &str, sequence: u32) -> bool {
+        let Some((reported, repeated)) = &mut self.clients[client].session.queued_report else { return false };
+        let is_first = repeated.iter().all(|other| other != sender);
+        repeated.push(sender.to_owned());
+        is_first && reported.get(sender).is_none_or(|last| *last < sequence)
     }
 
     /// The client receives a message. SDKs drop duplicates by their number, and with them the messages that this one has overtaken.
