@@ -178,11 +178,13 @@ impl Node {
             let https = http_servers.https_addresses.first().map(|https| (https.port(), media.plane.common_udp_port()));
             turn.serve(&cluster, &media.plane, urls_by_name(&config, certificates, https), &mut rooms_config)
         });
-        let rooms = Rooms::start(rooms_config, media.plane.clone(), media.events, connection).await?;
+        let (handle, mut meeting_tasks) = (Arc::clone(&connection.cluster), JoinSet::new());
+        let start_tables = |storage: &_| meeting_tasks = state.start_meetings(&handle, storage, calls.meetings);
+        let rooms =
+            Rooms::start_with_tables(rooms_config, media.plane.clone(), media.events, connection, start_tables).await?;
         rooms.settings.send_replace(fingerprints(&config));
         let webhook = webhook::start(config.webhook.clone(), state.keys.clone(), Arc::clone(rooms.context()));
         let ingress = RunningIngress::start(&state, rooms.clone(), calls.ingress, rtmp);
-        let meeting_tasks = state.start_meetings(&rooms.context().cluster, &rooms.context().storage, calls.meetings);
         state.start_serving(Arc::new(rooms.clone()), cluster.view());
         inherited_websockets.continue_all(&state);
         state.has_handoff.store(false, Ordering::Release);

@@ -33,9 +33,13 @@ pub(crate) async fn load(
         let (archived, open): (Vec<_>, Vec<_>) =
             disk.ids().into_iter().partition(|id| final_status(&objects, id).is_some());
         let recordings = open.iter().filter_map(|id| disk.load(id)).collect();
-        spawn_blocking(move || {
-            let recordings = archived.iter().filter(|id| disk.has_capture(id)).filter_map(|id| disk.load(id)).collect();
-            let _ = myself.cast(EgressMessage::Event(EgressEvent::ArchivedLoaded { recordings }));
+        tokio::spawn(async move {
+            objects.yield_to_start().await;
+            spawn_blocking(move || {
+                let recordings =
+                    archived.iter().filter(|id| disk.has_capture(id)).filter_map(|id| disk.load(id)).collect();
+                let _ = myself.cast(EgressMessage::Event(EgressEvent::ArchivedLoaded { recordings }));
+            });
         });
         recordings
     })

@@ -82,6 +82,20 @@ impl Rooms {
         events: mpsc::Receiver<MediaEvent>,
         cluster: ClusterConnection,
     ) -> Result<Self, StartError> {
+        Self::start_with_tables(config, media, events, cluster, |_| {}).await
+    }
+
+    /// Like [`Self::start`]. `start_tables` gets the storage as soon as it is open, so that further tables load beside the catalog.
+    ///
+    /// # Errors
+    /// Those of [`Self::start`].
+    pub async fn start_with_tables(
+        config: NodeConfig,
+        media: MediaPlane,
+        events: mpsc::Receiver<MediaEvent>,
+        cluster: ClusterConnection,
+        start_tables: impl FnOnce(&Arc<Storage>),
+    ) -> Result<Self, StartError> {
         if media.worker_count() == 0 {
             return Err(StartError::NoWorkers);
         }
@@ -92,6 +106,7 @@ impl Rooms {
         let (started, node) = (Arc::new(SetOnce::new()), cluster.view().borrow().me.node_id.clone());
         let storage_task =
             tokio::spawn(maintain_storage(Arc::clone(&objects), node, Arc::clone(&started))).abort_handle();
+        start_tables(&storage);
         let actors = RoomActors::start(config, media, events, Arc::clone(&cluster), objects).await?;
         let revocations = Revocations::start(Arc::clone(&cluster), &storage).await;
         let egress = Egress::start(Arc::clone(&actors.context), egress).await?;

@@ -63,6 +63,11 @@ impl Catalog {
         self.entries.range::<str, _>((Excluded(id), Unbounded)).map(|(_, entry)| &**entry)
     }
 
+    /// The number of entries and tombstones.
+    pub(crate) fn len(&self) -> usize {
+        self.entries.len()
+    }
+
     pub(crate) fn set_unchecked(&self, id: &str) {
         self.unchecked.borrow_mut().extend(self.entries.get_key_value(id).map(|(id, _)| Arc::clone(id)));
     }

@@ -19,6 +19,9 @@ const SCRUBBED_BYTES: u64 = 50_000_000;
 /// Time after which an unchanged file is read again.
 const SCRUB_AGE: Duration = Duration::from_secs(7 * 24 * 3_600);
 
+/// Entries for each second that passes over all files wait after the start.
+const ENTRIES_PER_SECOND_OF_DELAY: usize = 20_000;
+
 /// Reads the names of all rooms of the cluster; `None` if a node does not answer.
 pub type RunningRooms = Box<dyn Fn() -> BoxFuture<'static, Option<Vec<String>>> + Send + Sync>;
 
@@ -63,6 +66,14 @@ impl Objects {
         })
     }
 
+    /// Lets a node with a large catalog finish its start, with which a pass over all files would compete for disk and CPU.
+    pub async fn yield_to_start(&self) {
+        let seconds = self.catalog().len() / ENTRIES_PER_SECOND_OF_DELAY;
+        if seconds > 0 {
+            sleep(Duration::from_secs(seconds as u64)).await;
+        }
+    }
+
     /// Counts the objects, and finds those with too few copies.
     pub async fn copy_status(&self) -> CopyStatus {
         let (nodes, mut objects, mut bytes) = (self.nodes(), 0, 0);
@@ -78,6 +89,7 @@ impl Objects {
     /// Checks the entries that have changed. At a node's start, that is all of them.
     async fn keep_checked(&self) {
         let mut deleted_since_ms = now_ms() - REPEATED_DELETION_MS;
+        self.yield_to_start().await;
         loop {
             let changed = Vec::from_iter(self.catalog().take_unchecked());
             // A failure is logged, and the scrub tries again.

@@ -7,14 +7,19 @@ use std::path::Path;
 use std::time::{Duration, SystemTime};
 
 const PROBE_RETRY: Duration = Duration::from_secs(30);
+/// The search for partial files reads every folder, and would slow the start down.
+const CLEANUP_DELAY: Duration = Duration::from_secs(5);
 
 impl Storage {
     /// Returns once the bucket has answered. Call it before the node's first write.
     pub async fn prepare(&self, node: &str) {
         if let Some(root) = self.directory().and_then(|it| it.folder.clone()) {
             let before = SystemTime::UNIX_EPOCH + Duration::from_millis(clock::calendar().unix_ms.unsigned_abs());
-            tokio::task::spawn_blocking(move || {
-                [FOLDER, "recordings"].map(|it| delete_partial_files(&root.join(it), before))
+            tokio::spawn(async move {
+                tokio::time::sleep(CLEANUP_DELAY).await;
+                tokio::task::spawn_blocking(move || {
+                    [FOLDER, "recordings"].map(|it| delete_partial_files(&root.join(it), before))
+                });
             });
         }
         while let Some(store) = self.shared().filter(|_| self.has_atomic_create.get().is_none()) {
