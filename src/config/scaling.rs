@@ -101,7 +101,8 @@ impl Default for ScheduleEntry {
 fn share<'de, D: Deserializer<'de>>(deserializer: D) -> Result<f64, D::Error> {
     let value = Value::deserialize(deserializer)?;
     let percent = value.as_str().and_then(|text| text.strip_suffix('%')?.trim().parse::<f64>().ok());
-    let share = value.as_f64().or(percent.map(|percent| percent / 100.0));
+    let share =
+        value.as_f64().or_else(|| value.as_str()?.trim().parse().ok()).or(percent.map(|percent| percent / 100.0));
     share.ok_or_else(|| D::Error::custom("must be a share such as 0.6 or 60%"))
 }
 
@@ -281,6 +282,7 @@ mod tests {
             ("{a: {max: 3, min: 0}}", "scaling.pools.a.min is 0"),
             ("{a: {max: 3, spare: 3}}", "scaling.pools.a.spare is 3"),
             ("{a: {max: 3, target_load: 60}}", "scaling.pools.a.target_load is 60.0, but must be from 0.05 to 1"),
+            ("{a: {max: 3, target_load: '1.5'}}", "scaling.pools.a.target_load is 1.5, but must be from 0.05 to 1"),
             ("{a: {max: 3, target_load: high}}", "must be a share such as 0.6 or 60%"),
             ("{a: {max: 3, quiet_time: 10}}", "is not a duration"),
             ("{a: {max: 3, quiet_time: 0s}}", "must be from 1s to 24h"),

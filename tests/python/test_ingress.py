@@ -106,6 +106,11 @@ async def test_rtmp_enters_a_room_with_and_without_b_frames_and_no_key_is_shown(
         assert info.stream_key not in str([hooks.events, node.tail(100_000)])
 
 
+async def test_base_url_without_a_scheme_gets_one(room_name):
+    with Node((*ROOMY, "--set", "ingress.rtmp_base_url=example.org:1936/live")) as node:
+        assert (await create(node, room_name, "obs")).url == "rtmp://example.org:1936/live"
+
+
 async def test_transcoded_video_has_square_pixels(room_name):
     with Node(ROOMY) as node:
         info = await create(node, room_name, "wide")

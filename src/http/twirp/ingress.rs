@@ -75,10 +75,14 @@ fn url(state: &HttpState, headers: &HeaderMap, input: lk::IngressInput) -> Optio
         lk::IngressInput::RtmpInput if settings.rtmp_base_url.is_empty() => {
             Some(format!("rtmp://{}:{}/live", page.parse::<Uri>().ok()?.host()?, state.ingress.rtmp_port()?))
         }
-        lk::IngressInput::RtmpInput => Some(settings.rtmp_base_url.clone()),
+        lk::IngressInput::RtmpInput => Some(with_scheme(&settings.rtmp_base_url, "rtmp")),
         _ if settings.whip_base_url.is_empty() => Some(format!("{page}/whip")),
-        _ => Some(settings.whip_base_url.clone()),
+        _ => Some(with_scheme(&settings.whip_base_url, page.split_once("://").map_or("https", |(scheme, _)| scheme))),
     }
+}
+
+fn with_scheme(url: &str, default: &str) -> String {
+    if url.contains("://") { url.to_owned() } else { format!("{default}://{}", url.trim_start_matches('/')) }
 }
 
 impl From<IngressError> for TwirpError {
