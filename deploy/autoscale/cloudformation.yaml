@@ -70,6 +70,28 @@ Parameters:
     Type: String
     Description: Type of the seed and the autoscaler.
     Default: t3.small
+  TcpDomain:
+    Type: String
+    Description: >-
+      Second domain that the certificate covers, for a network load balancer. It lets in clients whose firewall passes only TLS to port 443,
+      and RTMP senders. Empty = no such load balancer.
+    Default: ""
+    AllowedPattern: ^[a-z0-9.-]*$
+  RtmpSenders:
+    Type: String
+    Description: Addresses that may send RTMP to TcpDomain, such as 0.0.0.0/0. Empty = no RTMP.
+    Default: ""
+    AllowedPattern: ^([0-9.]+/[0-9]+)?$
+
+Rules:
+  RtmpNeedsItsDomain:
+    RuleCondition: !Equals [!Ref TcpDomain, ""]
+    Assertions:
+      - {Assert: !Equals [!Ref RtmpSenders, ""], AssertDescription: RtmpSenders needs TcpDomain.}
+
+Conditions:
+  HasTurn: !Not [!Equals [!Ref TcpDomain, ""]]
+  HasRtmp: !And [!Not [!Equals [!Ref TcpDomain, ""]], !Not [!Equals [!Ref RtmpSenders, ""]]]
 
 Resources:
   BalancerFirewall:
@@ -127,6 +149,90 @@ Resources:
       SslPolicy: ELBSecurityPolicy-TLS13-1-2-2021-06
       Certificates: [{CertificateArn: !Ref Certificate}]
       DefaultActions: [{Type: forward, TargetGroupArn: !Ref Targets}]
+
+  # A draining node fails its health check, and keeps its connections through this load balancer.
+  TcpBalancer:
+    Type: AWS::ElasticLoadBalancingV2::LoadBalancer
+    Condition: HasTurn
+    Properties:
+      Type: network
+      Subnets: !Ref Subnets
+      SecurityGroups: [!Ref TcpFirewall]
+      LoadBalancerAttributes: [{Key: load_balancing.cross_zone.enabled, Value: "true"}]
+  TcpFirewall:
+    Type: AWS::EC2::SecurityGroup
+    Condition: HasTurn
+    Properties:
+      GroupDescription: TURN over TLS, and RTMP
+      VpcId: !Ref Vpc
+  TcpHealthChecks:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: HasTurn
+    Properties: {GroupId: !Ref ClientFirewall, IpProtocol: tcp, FromPort: 7880, ToPort: 7880, SourceSecurityGroupId: !Ref TcpFirewall}
+  TurnToBalancer:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: HasTurn
+    Properties: {GroupId: !Ref TcpFirewall, IpProtocol: tcp, FromPort: 443, ToPort: 443, CidrIp: 0.0.0.0/0}
+  TurnToNodes:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: HasTurn
+    Properties: {GroupId: !Ref ClientFirewall, IpProtocol: tcp, FromPort: 5349, ToPort: 5349, SourceSecurityGroupId: !Ref TcpFirewall}
+  TurnTargets:
+    Type: AWS::ElasticLoadBalancingV2::TargetGroup
+    Condition: HasTurn
+    Properties:
+      VpcId: !Ref Vpc
+      Protocol: TCP
+      Port: 5349
+      HealthCheckProtocol: HTTP
+      HealthCheckPort: "7880"
+      HealthCheckPath: /ready
+      HealthCheckIntervalSeconds: 10
+      HealthyThresholdCount: 2
+      TargetGroupAttributes:
+        - {Key: deregistration_delay.timeout_seconds, Value: "30"}
+        - {Key: target_health_state.unhealthy.connection_termination.enabled, Value: "false"}
+  TurnListener:
+    Type: AWS::ElasticLoadBalancingV2::Listener
+    Condition: HasTurn
+    Properties:
+      LoadBalancerArn: !Ref TcpBalancer
+      Port: 443
+      Protocol: TLS
+      SslPolicy: ELBSecurityPolicy-TLS13-1-2-2021-06
+      Certificates: [{CertificateArn: !Ref Certificate}]
+      DefaultActions: [{Type: forward, TargetGroupArn: !Ref TurnTargets}]
+  RtmpToBalancer:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: HasRtmp
+    Properties: {GroupId: !Ref TcpFirewall, IpProtocol: tcp, FromPort: 1935, ToPort: 1935, CidrIp: !Ref RtmpSenders}
+  RtmpToNodes:
+    Type: AWS::EC2::SecurityGroupIngress
+    Condition: HasRtmp
+    Properties: {GroupId: !Ref ClientFirewall, IpProtocol: tcp, FromPort: 1935, ToPort: 1935, SourceSecurityGroupId: !Ref TcpFirewall}
+  RtmpTargets:
+    Type: AWS::ElasticLoadBalancingV2::TargetGroup
+    Condition: HasRtmp
+    Properties:
+      VpcId: !Ref Vpc
+      Protocol: TCP
+      Port: 1935
+      HealthCheckProtocol: HTTP
+      HealthCheckPort: "7880"
+      HealthCheckPath: /ready
+      HealthCheckIntervalSeconds: 10
+      HealthyThresholdCount: 2
+      TargetGroupAttributes:
+        - {Key: deregistration_delay.timeout_seconds, Value: "30"}
+        - {Key: target_health_state.unhealthy.connection_termination.enabled, Value: "false"}
+  RtmpListener:
+    Type: AWS::ElasticLoadBalancingV2::Listener
+    Condition: HasRtmp
+    Properties:
+      LoadBalancerArn: !Ref TcpBalancer
+      Port: 1935
+      Protocol: TCP
+      DefaultActions: [{Type: forward, TargetGroupArn: !Ref RtmpTargets}]
 
   # For the first boot of an instance. Its node cannot reach the metadata service, which has this role's credentials.
   BootRole:
@@ -198,6 +304,8 @@ Resources:
           Fn::Base64: !Sub |
             #!/bin/sh
             set -eu
+            # The group replaces an instance that is off.
+            trap '[ $? = 0 ] || poweroff' EXIT
             export AWS_DEFAULT_REGION=${AWS::Region} DEBIAN_FRONTEND=noninteractive
             curl -fsSL --retry 5 -o /var/tmp/starling.deb '${PackageUrl}'
             echo '${PackageSha256}  /var/tmp/starling.deb' | sha256sum --check
@@ -209,10 +317,12 @@ Resources:
             token=$(curl -fsS --retry 5 -X PUT -H 'X-aws-ec2-metadata-token-ttl-seconds: 60' "$metadata/api/token")
             address=$(curl -fsS --retry 5 -H "X-aws-ec2-metadata-token: $token" "$metadata/meta-data/public-ipv4")
             systemctl enable --now starling-aws-notices.service
+            [ -z '${TcpDomain}' ] || set -- --set=turn.enabled=true --set=turn.tls_port=5349 --set=turn.external_tls=true --set=turn.domain=${TcpDomain}
+            [ -z '${RtmpSenders}' ] || set -- "$@" --set=ingress.rtmp_port=1935 --set=ingress.rtmp_base_url=rtmp://${TcpDomain}/live
             # A node that does not find the seed must not serve alone: the load balancer would send clients to it.
             /usr/lib/starling/autoscale/start-node --node-id="$(cat /var/lib/cloud/data/instance-id)" --roles=${Roles} \
               --seed=seed.${AWS::StackName}.internal:7946 --set=cluster.join_wait=10m \
-              --node-ip="$address" --capacity=${Capacity} '--set=trusted_proxies=[${VpcCidr}]'
+              --node-ip="$address" --capacity=${Capacity} '--set=trusted_proxies=[${VpcCidr}]' "$@"
   # It has no desired capacity, which an update of the stack would restore.
   Nodes:
     Type: AWS::AutoScaling::AutoScalingGroup
@@ -221,10 +331,11 @@ Resources:
       MinSize: "0"
       MaxSize: !Ref MaxSize
       VPCZoneIdentifier: !Ref Subnets
-      TargetGroupARNs: [!Ref Targets]
+      TargetGroupARNs: !If [HasRtmp, [!Ref Targets, !Ref TurnTargets, !Ref RtmpTargets], !If [HasTurn, [!Ref Targets, !Ref TurnTargets], [!Ref Targets]]]
       # A draining node fails the load balancer's check, and must not be terminated for that.
       HealthCheckType: EC2
-      NewInstancesProtectedFromScaleIn: true
+      # Protected instances would hold up the deletion of the stack. The group has no scaling policy, so it removes none by itself.
+      NewInstancesProtectedFromScaleIn: false
       MixedInstancesPolicy:
         InstancesDistribution:
           OnDemandBaseCapacity: 3
@@ -297,3 +408,7 @@ Outputs:
   BalancerName:
     Description: Target of the DNS record of the cluster's domain.
     Value: !GetAtt Balancer.DNSName
+  TcpBalancerName:
+    Condition: HasTurn
+    Description: Target of the DNS record of TcpDomain.
+    Value: !GetAtt TcpBalancer.DNSName

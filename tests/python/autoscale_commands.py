@@ -42,7 +42,12 @@ class Command:
 
 def first_boot(system: DebianSystem, user_data: str, instance: str = "", **variables: str) -> None:
     """Runs user data as cloud-init does. The script and all services get the variables."""
-    for path, text in (("/usr/local/sbin/apt-get", APT_GET), ("/var/tmp/user-data", user_data), ("/var/lib/cloud/data/instance-id", f"{instance}\n")):
+    for path, text in (
+        ("/usr/local/sbin/apt-get", APT_GET),
+        ("/usr/local/sbin/poweroff", "#!/bin/sh\ntouch /var/tmp/is-off\n"),
+        ("/var/tmp/user-data", user_data),
+        ("/var/lib/cloud/data/instance-id", f"{instance}\n"),
+    ):
         system.path(path).parent.mkdir(parents=True, exist_ok=True)
         system.path(path).write_text(text)
         system.path(path).chmod(0o755)

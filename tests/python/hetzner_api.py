@@ -4,6 +4,7 @@ import itertools
 import json
 import re
 import threading
+from datetime import UTC, datetime
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from urllib.parse import parse_qsl, urlsplit
 
@@ -59,7 +60,7 @@ class HetznerApi(ThreadingHTTPServer):
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
 
     def add(self, name: str, labels: dict, status: str = "running") -> dict:
-        server = {"id": next(self.ids), "name": name, "labels": labels, "status": status}
+        server = {"id": next(self.ids), "name": name, "labels": labels, "status": status, "created": datetime.now(UTC).isoformat(timespec="seconds")}
         self.servers[server["id"]] = server
         return server
 

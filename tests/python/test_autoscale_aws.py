@@ -26,7 +26,7 @@ STACK, GROUP, MOST = "demo", "demo-rooms", 3
 IMAGE = "ami-03cf127a"
 
 
-def create_stack(aws: Moto, files: dict[str, str], checksum: str = "0" * 64) -> None:
+def create_stack(aws: Moto, files: dict[str, str], checksum: str = "0" * 64, **further: str) -> None:
     subnets = aws("ec2", "describe-subnets")["Subnets"][:2]
     parameters = {
         "Vpc": subnets[0]["VpcId"],
@@ -38,6 +38,7 @@ def create_stack(aws: Moto, files: dict[str, str], checksum: str = "0" * 64) -> 
         "PackageUrl": "file:///var/tmp/new.deb",
         "PackageSha256": checksum,
         "MaxSize": str(MOST),
+        **further,
     }
     listed = json.dumps([{"ParameterKey": name, "ParameterValue": value} for name, value in parameters.items()])
     flags = (f"--stack-name={STACK}", f"--template-body=file://{TEMPLATE}", f"--parameters={listed}", "--capabilities=CAPABILITY_IAM")
@@ -104,7 +105,7 @@ def account(folder: Path, package: Path, settings: dict):  # noqa: F811
         system.path("/usr/local/bin/aws").unlink(missing_ok=True)
         system.path("/usr/local/bin/aws").symlink_to(tool("aws"))
         system.path("/etc/hosts").write_text(f"127.0.0.1 localhost seed.{STACK}.internal\n")
-        create_stack(aws, files, hashlib.sha256(package.read_bytes()).hexdigest())
+        create_stack(aws, files, hashlib.sha256(package.read_bytes()).hexdigest(), TcpDomain="tcp.example.org", RtmpSenders="0.0.0.0/0")
         yield system, aws, configuration
 
 
@@ -143,6 +144,9 @@ def test_autoscaler_starts_an_instance_that_joins_and_leaves_at_a_notice(tmp_pat
         first_boot(system, user_data(aws, node), node, **environment)
         member = await_unit(system, "starling", "the node has joined", lambda: members(system).get(node))
         assert member["roles"] == ["room", "record", "transcode"]
+        assert len(group(aws)["TargetGroupARNs"]) == 3 and not system.path("/var/tmp/is-off").exists()
+        for target in aws("elbv2", "describe-target-groups", "--query=TargetGroups[?Protocol=='TCP'].Port"):
+            system.run("bash", "-c", f": < /dev/tcp/127.0.0.1/{target}")
         assert "169.254.169.254/32" in system.run("systemctl", "show", "-p", "IPAddressDeny", "starling").stdout
 
         (items / "status").write_text("500")

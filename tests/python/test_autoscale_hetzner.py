@@ -91,6 +91,26 @@ def test_servers_count_on_all_pages_unless_they_are_being_deleted(api, hetzner):
     assert list(api.requests) == ["starling-rooms-61"]
 
 
+def test_up_to_three_servers_that_have_switched_themselves_off_are_replaced(api, hetzner):
+    for count in range(1, 5):
+        done = hetzner.call("grow", "rooms", 1)
+        assert (done.returncode, len(api.servers), "are off" in done.stderr) == (0, count, count > 1)
+        for server in api.servers.values():
+            server.update(status="off", created="2016-01-30T23:55:00+00:00")
+    assert "but 4 are off: starling-rooms-1 " in hetzner.error("grow", "rooms", 1)
+    assert len(api.servers) == 4
+
+
+def test_server_whose_node_cannot_start_switches_itself_off(api, hetzner, tmp_path, package):  # noqa: F811
+    (tmp_path / "node.yaml").write_text("port: none\n")
+    hetzner("grow", "rooms", 1, AUTOSCALE_PACKAGE_SHA256=hashlib.sha256(package.read_bytes()).hexdigest())
+    with booted() as system:
+        shutil.copy(package, system.path("/var/tmp/new.deb"))
+        with pytest.raises(AssertionError, match="does not start"):
+            first_boot(system, api.requests["starling-rooms-1"]["user_data"])
+        assert system.path("/var/tmp/is-off").exists()
+
+
 def test_failures_of_the_api_are_reported(api, hetzner):
     hetzner("grow", "rooms", 1)
     (node,) = nodes(api).values()

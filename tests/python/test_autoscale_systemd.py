@@ -22,7 +22,9 @@ def installed(package: Path, **settings):  # noqa: F811
     """A system whose starling.service is a seed without roles."""
     with booted() as system:
         system.path(CONFIGURATION).parent.mkdir()
-        system.path(CONFIGURATION).write_text(yaml_with_keys({"roles": [], "node_id": SEED, "prometheus": {"port": 9090}, **settings}))
+        system.path(CONFIGURATION).write_text(
+            yaml_with_keys({"roles": [], "node_id": SEED, "prometheus": {"port": 9090}, "ingress": {"rtmp_port": 1935}, **settings})
+        )
         shutil.copy(package, system.path("/tmp/new.deb"))
         system.run("dpkg", "--force-unsafe-io", "-i", "/tmp/new.deb")
         yield system

@@ -230,3 +230,12 @@ async def test_pods_start_and_stop_at_once_and_meetings_continue(tmp_path, room_
             process.ask_to_stop()
         codes = [process.stop(30) for process in processes]
     assert codes == [0] * PODS
+
+
+def test_rtmp_service_leads_to_the_port_of_the_nodes():
+    words = ("template", "starling", CHART, "--set=rtmpService.type=LoadBalancer")
+    rendered = yaml.safe_load_all(helm(*words, "--set=config.ingress.rtmp_port=1936"))
+    services = {it["metadata"]["name"]: it["spec"] for it in rendered if it and it["kind"] == "Service"}
+    assert services["starling-rtmp"] == {**services["starling"], "type": "LoadBalancer", "ports": [{"name": "rtmp", "port": 1936}]}
+    with pytest.raises(AssertionError, match=r"needs config\.ingress\.rtmp_port"):
+        helm(*words)

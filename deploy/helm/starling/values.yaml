@@ -73,6 +73,12 @@ service:
   type: ClusterIP
   annotations: {}
 
+# Service for RTMP senders, at `config.ingress.rtmp_port`. Set `config.ingress.rtmp_base_url` to its address.
+rtmpService:
+  # LoadBalancer, NodePort or ClusterIP. Empty = none.
+  type: ""
+  annotations: {}
+
 # Host name with HTTPS, without which browsers allow no cameras. The pods see the addresses of clients if `config.trusted_proxies` has
 # those of the ingress controller.
 ingress:
