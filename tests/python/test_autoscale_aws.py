@@ -4,6 +4,7 @@ import base64
 import contextlib
 import hashlib
 import json
+import re
 import shutil
 import socket
 import subprocess
@@ -41,7 +42,9 @@ def create_stack(aws: Moto, files: dict[str, str], checksum: str = "0" * 64, **f
         **further,
     }
     listed = json.dumps([{"ParameterKey": name, "ParameterValue": value} for name, value in parameters.items()])
-    flags = (f"--stack-name={STACK}", f"--template-body=file://{TEMPLATE}", f"--parameters={listed}", "--capabilities=CAPABILITY_IAM")
+    # moto knows only the listeners of application load balancers.
+    template = re.sub(r"(\d\n +Protocol:) TCP", r"\1 HTTP", TEMPLATE.read_text().replace("Protocol: TLS", "Protocol: HTTPS"))
+    flags = (f"--stack-name={STACK}", f"--template-body={template}", f"--parameters={listed}", "--capabilities=CAPABILITY_IAM")
     aws("cloudformation", "create-stack", *flags)
 
 
