@@ -43,6 +43,7 @@ pub(super) struct Reception {
     missing_before: u64,
     recovered_before: u64,
     /// Recovered packets at the end of the last interval.
+    #[serde(default)]
     recovered_mark: u64,
     /// Sequence numbers requested by NACK.
     pub(super) nacked: u64,

@@ -173,3 +173,14 @@ async def test_a_meeting_continues_during_a_rolling_upgrade(mixed, say):
         events = Counter(event["name"] for participant in participants.values() for event in participant.events)
         assert not events.keys() & set(UNWANTED), events
         say(f"{messages} messages, {events['reconnecting']} resumes of {len(participants)} participants over two migrations and two upgrades")
+
+
+@pytest.mark.gate
+@pytest.mark.parametrize("release", releases_with("starling.xz", ("d07deba",)))
+async def test_each_version_reads_the_connections_of_the_other(mixed):
+    room = await asyncio.to_thread(mixed.empty_room, OLD[0])
+    async with meeting(mixed, room, {"ada": NEW, "bob": OLD[1]}) as participants:
+        for host in (NEW, OLD[1]):
+            await asyncio.to_thread(run, mixed.nodes[NEW], "room", "move", room, host)
+            await all_are_heard(participants)
+            assert "peer not imported" not in mixed.nodes[host].tail(10_000)
