@@ -88,7 +88,7 @@ impl Rooms {
     /// Like [`Self::start`]. `start_tables` gets the storage as soon as it is open, so that further tables load beside the catalog.
     ///
     /// # Errors
-    /// Those of [`Self::start`].
+    /// The same errors as [`Self::start`].
     pub async fn start_with_tables(
         config: NodeConfig,
         media: MediaPlane,
