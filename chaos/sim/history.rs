@@ -94,9 +94,12 @@ impl World {
             self.run_until(self.now + 20)?;
         }
         self.report.converged_ms = self.now - healed;
-        for _ in 0..10 {
+        for round in 0..10 {
             self.run_until(self.now + self.plan.calm_ms / 10)?;
-            if let Some(why) = self.inconsistency() {
+            // A directory node that has just returned learns of a room only once the link to its host is back.
+            let is_early = round < 9 && self.now < healed + self.plan.converge_ms;
+            let is_excused = |why: &String| is_early && self.wrong_directory_entry().as_ref() == Some(why);
+            if let Some(why) = self.inconsistency().filter(|why| !is_excused(why)) {
                 self.report_violation(BrokenInvariant::NotConverged(format!("clients diverged again: {why}")));
             }
         }

@@ -56,6 +56,12 @@ impl World {
         // The standby may have crashed since.
         let lost_at =
             response.replica_store.filter(|replica_store| self.node_of(replica_store).is_none()).map(|_| self.now);
+        // A session is rebuilt even if its client misses this answer.
+        if let Answer::Resumed { sid, is_rebuilt: true, .. } = &response.answer
+            && self.clients[client].session.sid.as_ref() == Some(sid)
+        {
+            self.clients[client].session.joined_at = self.now;
+        }
         let facts = match response.answer {
             Answer::Joined { sid } if waits && is_reachable => self.joined(client, host, sid),
             Answer::Resumed { sid, last_sequence, is_rebuilt } if waits && is_reachable => {
@@ -111,9 +117,6 @@ impl World {
         let member = self.nodes[host].member();
         let Client { session, part, .. } = &mut self.clients[client];
         session.part.clone_from(part);
-        if is_rebuilt {
-            session.joined_at = self.now;
-        }
         if session.channels.take_if(|channels| *channels != member).is_some() {
             session.in_transit.clear();
         }

@@ -40,7 +40,11 @@ const FOUND: [(u64, &str); 21] = [
 /// Seeds with subrooms in `make test`. `make test-all` runs 20,000.
 const SUBROOM_SEEDS: u64 = 10;
 /// Like [`FOUND`], for plans with subrooms.
-const FOUND_WITH_SUBROOMS: [(u64, &str); 27] = [
+const FOUND_WITH_SUBROOMS: [(u64, &str); 31] = [
+    (139_173_520_341, "a subroom brought old messages of the server API after their successors"),
+    (947_495_465_374, "the invariant gave a returning directory node no time for its links"),
+    (139_173_519_795, "a replay doubled a message of the server API that waited for the standby"),
+    (139_173_519_882, "the invariant overlooked a rebuilt session whose first answer was lost"),
     (5_000_087, "a replay doubled a message that waited for the listing of its sender"),
     (499_985_454_295, "the invariant counted a report before the frozen room had read it"),
     (3, "clients ignored the updates of a subroom whose host with the lower versions had won a conflict"),

@@ -310,3 +310,10 @@ def ssrc_in_track_published(case: Case) -> None:
 def destination_of_rpc(case: Case) -> None:
     for theirs, ours in case.pairs("rpc_request"):
         case.ignore(theirs, ours, "destination_identities")
+
+
+@accepted
+def numbered_server_data(case: Case) -> None:
+    if case.step.action == "SendData":
+        for theirs, ours in case.pairs("user"):
+            case.ignore(theirs, ours, "participant_sid", "sequence")

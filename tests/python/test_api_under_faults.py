@@ -55,3 +55,27 @@ async def test_messages_and_procedure_calls_right_after_a_move_arrive():
             url = f"http://{entry.address}/twirp/livekit.RoomService/PerformRpc"
             assert (await asyncio.to_thread(requests.post, url, json=call, headers=headers, timeout=30)).json() == {"payload": "HI"}
             await ada.leave()
+
+
+async def test_acknowledged_messages_survive_a_host_that_cannot_deliver_them():
+    with cluster_of("one", "two", "three", "four") as cluster:
+        entry, ada, sent = cluster.nodes["one"], Participant(), []
+        async with api.LiveKitAPI(f"http://{entry.address}", KEY, SECRET) as livekit:
+
+            async def send(count):
+                for _ in range(count):
+                    sent.append(text := f"{len(sent):<10000}")
+                    await livekit.room.send_data(api.SendDataRequest(room="meeting", data=text.encode()))
+
+            await ada.join(f"ws://{entry.address}", token("meeting", "ada"), single=True)
+            for host in ("two", "three", "four"):
+                await asyncio.to_thread(operate, entry, "rooms/meeting/move", to=host)
+                await send(1)
+                await asyncio.to_thread(until, "the client is at the host", lambda: len(ada.data) >= len(sent), 30)
+                # More than the connection carries at once, so some wait at the host when it dies.
+                await asyncio.gather(*(send(2) for _ in range(50)))
+                cluster.nodes[host].kill()
+                await send(1)
+                await asyncio.to_thread(until, "all messages arrive", lambda: len(ada.data) >= len(sent), 30)
+            assert sorted(int(each["text"]) for each in ada.data) == list(range(len(sent)))
+            await ada.leave()

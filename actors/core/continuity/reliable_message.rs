@@ -1,8 +1,11 @@
 //! A reliable message as room documents and the links between subrooms carry it.
 
 use crate::continuity::position::{Cursor, Position};
+use prost::Message;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use starling_actor_types::blob::Blob;
+use starling_protocol::livekit as lk;
+use std::borrow::Cow;
 use std::ops::Deref;
 use std::sync::Arc;
 
@@ -71,7 +74,33 @@ impl ReliableMessage {
     }
 }
 
+/// The fields of `lk::DataPacket` by which clients recognise a repetition.
+#[derive(Message)]
+struct PacketNumber {
+    #[prost(uint32, tag = "16")]
+    sequence: u32,
+    #[prost(string, tag = "17")]
+    participant_sid: String,
+}
+
+/// Numbers a packet of the server API by its position. To clients, each host looks like a hidden participant.
+pub(crate) fn number_packet(packet: &mut lk::DataPacket, Position { origin, number }: Position) {
+    packet.participant_sid = format!("PA_{origin:016x}");
+    packet.sequence = u32::try_from(number).unwrap_or_default();
+}
+
 impl ReliableMessageBody {
+    /// The sender and the sequence number that clients see, if the message has one.
+    pub(crate) fn number(&self) -> Option<(Cow<'_, str>, u32)> {
+        let (sender, sequence) = if self.sender.is_empty() {
+            let number: PacketNumber = self.payload.read().ok()?;
+            (number.participant_sid.into(), number.sequence)
+        } else {
+            (self.sender.as_str().into(), self.sequence)
+        };
+        (sequence > 0).then_some((sender, sequence))
+    }
+
     /// Whether a sequence number or a nonce tells the message from its sender's others.
     pub(crate) fn has_name(&self) -> bool {
         self.sequence > 0 || !self.nonce.is_empty()

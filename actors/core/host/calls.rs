@@ -7,6 +7,7 @@ use crate::calls::wire::{Attempt, CallRefusal, HostReply, RoomAnswer, RoomCall};
 use crate::effect::{RequestId, RoomEffect, RoomReply};
 use crate::host::HostedRoom;
 use crate::room::server_api::CallProgress;
+use starling_media_types::codec::Channel;
 use std::time::Instant;
 
 impl HostedRoom {
@@ -28,6 +29,11 @@ impl HostedRoom {
             return self.reply(request, RoomReply::Call(HostReply::NotHere));
         }
         let sends_data = matches!(call, RoomCall::SendData { .. } | RoomCall::PerformRpc { .. });
+        if sends_data {
+            // Participants' messages that are due must not wait with this one, where their successors would overtake them.
+            self.room.send_due_data(now);
+            self.collect_effects();
+        }
         let progress = self.room.handle_call(&attempt, call, now);
         while let Some(effect) = self.room.poll_effect() {
             match effect {
@@ -65,6 +71,21 @@ impl HostedRoom {
                 self.reply(request, answered(RoomAnswer::of(&response)));
             }
         }
+    }
+
+    /// A replay leaves out the messages that still wait for the standby: the client gets them afterwards.
+    pub(super) fn skip_held_data(&mut self) {
+        if self.held_for_calls.0.is_empty() {
+            return;
+        }
+        self.collect_effects();
+        self.effects.retain(|effect| {
+            let RoomEffect::SendData { peers, channel: Channel::Reliable, payload } = effect else { return true };
+            let [peer] = peers.as_slice() else { return true };
+            !self.held_for_calls.0.iter().any(|(_, held)| {
+                matches!(held, RoomEffect::SendData { peers, payload: held, .. } if held == payload && peers.contains(peer))
+            })
+        });
     }
 
     /// Sends the outputs whose changes another node has.

@@ -180,6 +180,7 @@ impl HostedRoom {
     /// Completes an input: reports the load, replicates the changes, and releases the outputs that the standby allows.
     fn finish_input(&mut self, now: Instant) {
         self.room.finish_input(now);
+        self.skip_held_data();
         let load @ (connected, is_pinned) = (self.room.connected_count(), self.room.is_pinned());
         if !self.room.is_retired() && std::mem::replace(&mut self.reported_load, load) != load {
             self.emit(RoomEffect::Load { participants: u32::try_from(connected).unwrap_or(u32::MAX), is_pinned });

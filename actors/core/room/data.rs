@@ -2,7 +2,7 @@
 //! that join or resume meanwhile receive every reliable message exactly once.
 
 use crate::continuity::document::{Listing, record_nonce};
-use crate::continuity::reliable_message::{ReliableMessage, ReliableMessageBody};
+use crate::continuity::reliable_message::{ReliableMessage, ReliableMessageBody, number_packet};
 use crate::continuity::wire::{CHANNELS, LateMessage};
 use crate::effect::RoomEffect;
 use crate::legacy;
@@ -154,9 +154,7 @@ impl RoomState {
                 if channel == Channel::Reliable {
                     self.observe_message(sid, &packet, now);
                 }
-                let payload = Bytes::from(packet.encode_to_vec());
-                let sender = (sid, sequence, nonce);
-                self.send_to(sender, channel, destinations, payload, now);
+                self.send_to((sid, sequence, nonce), channel, destinations, packet, now);
                 Ok(())
             }
             Err(dropped) => {
@@ -191,7 +189,7 @@ impl RoomState {
         }
         if let Ok(destinations) = destinations(packet) {
             let sender = ("", 0, Blob::from(call_id.as_bytes().to_vec()));
-            self.send_to(sender, channel, destinations, Bytes::from(packet.encode_to_vec()), now);
+            self.send_to(sender, channel, destinations, packet.clone(), now);
         }
     }
 
@@ -200,16 +198,20 @@ impl RoomState {
         (sender, sequence, nonce): (&str, u32, Blob),
         channel: Channel,
         destinations: Destinations,
-        payload: Bytes,
+        mut packet: lk::DataPacket,
         now: Instant,
     ) {
         let Destinations { identities, sids } = destinations;
         let at_ms = self.calendar.unix_ms(now);
-        let (sender, payload) = (sender.to_owned(), Blob::from(payload));
+        let position = (channel == Channel::Reliable).then(|| self.log.next_position());
+        let is_from_api = sender.is_empty() && !nonce.is_empty() && matches!(packet.value, Some(Value::User(_)));
+        if let Some(position) = position.filter(|_| is_from_api) {
+            number_packet(&mut packet, position);
+        }
+        let (sender, payload) = (sender.to_owned(), Blob::of(&packet));
         // The parts of a large room recognize a repeated message by its sequence number or its nonce.
         let needs_nonce = self.is_large() && channel == Channel::Reliable && sequence == 0 && nonce.is_empty();
         let nonce = if needs_nonce { self.ids.bytes(16).into() } else { nonce };
-        let position = (channel == Channel::Reliable).then(|| self.log.next_position());
         let message = ReliableMessage::from(ReliableMessageBody {
             at_ms,
             sender,
@@ -282,7 +284,7 @@ impl RoomState {
     }
 
     /// Sends the messages that have waited long enough for the listing of their senders.
-    pub(super) fn send_due_data(&mut self, now: Instant) {
+    pub(crate) fn send_due_data(&mut self, now: Instant) {
         if self.delayed_data.poll_timeout().is_some_and(|at| at <= now) {
             // The timeout of the batch with that listing may be late.
             self.send_due_batch(now);

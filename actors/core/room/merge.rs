@@ -187,7 +187,7 @@ impl RoomState {
             if let Some(sender) = self.members.get_mut(&message.sender) {
                 sender.reliable_sequence = sender.reliable_sequence.max(message.sequence);
             }
-            if !self.log.has_reached(&message.sender, message.sequence) {
+            if !self.log.has_passed(message) {
                 self.deliver_in_turn(message, Channel::Reliable, now);
             }
         }

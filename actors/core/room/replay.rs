@@ -65,8 +65,8 @@ impl RoomState {
         let is_ready = !session.inbox.awaits_report();
         if is_ready {
             let addressed = self.log.messages().iter().filter(|message| message.is_for(sid, &member.info.identity));
-            let missing =
-                addressed.filter(|message| member.is_owed(message) && session.inbox.may_lack(message, now_ms));
+            let missing = addressed
+                .filter(|message| member.is_owed(message) && session.inbox.may_lack(message, session.protocol, now_ms));
             let missing: Vec<ReliableMessage> = missing.cloned().collect();
             self.delayed_data.withdraw(peer, &missing);
             missing.iter().for_each(|message| self.send_in_turn(message, channel, vec![peer], now));

@@ -11,6 +11,8 @@ use std::time::{Duration, Instant};
 
 /// Time for which messages wait for the SyncState of a resuming client whose channel is open.
 pub(crate) const REPORT_WAIT: Duration = Duration::from_secs(3);
+/// The first protocol version whose SDKs all report the sequence numbers that they have received.
+const PROTOCOL_WITH_REPORTS: i32 = 17;
 
 /// A session's place in the room's log.
 #[derive(Debug, Default)]
@@ -42,14 +44,17 @@ impl Inbox {
 
     /// Whether a message lies after the admission, and the client has not reported it.
     pub(crate) fn is_owed(&self, message: &ReliableMessageBody) -> bool {
-        !message.is_before(&self.admitted) && self.last_reported(message).is_none_or(|last| last < message.sequence)
+        !message.is_before(&self.admitted) && self.has_reported(message) != Some(true)
     }
 
     /// Whether an owed message of the log has to be sent, or sent again. Clients recognise a repetition only by its sequence number.
-    pub(crate) fn may_lack(&self, message: &ReliableMessageBody, now_ms: i64) -> bool {
+    pub(crate) fn may_lack(&self, message: &ReliableMessageBody, protocol: i32, now_ms: i64) -> bool {
         let is_unsent = self.held.as_ref().is_some_and(|sent| !message.is_before(sent));
         let is_in_doubt = self.in_doubt.is_some_and(|age| now_ms.saturating_sub(message.at_ms) <= millis(age));
-        is_unsent || self.last_reported(message).is_some() || (message.sequence > 0 && is_in_doubt)
+        // An older SDK would pass a message of the server API to the application twice.
+        let knows_numbers = protocol >= PROTOCOL_WITH_REPORTS || !self.reported.is_empty();
+        let is_repeatable = || message.sequence > 0 || knows_numbers && message.number().is_some();
+        is_unsent || self.has_reported(message).is_some() || (is_in_doubt && is_repeatable())
     }
 
     /// Takes the report of a resuming client, which names every sender that it has heard within the age of the log.
@@ -68,7 +73,12 @@ impl Inbox {
         self.in_doubt.is_none()
     }
 
-    fn last_reported(&self, message: &ReliableMessageBody) -> Option<u32> {
-        self.reported.get(&message.sender).copied().filter(|_| message.sequence > 0)
+    /// Whether the client's report covers a message; `None` if it does not name the sender.
+    fn has_reported(&self, message: &ReliableMessageBody) -> Option<bool> {
+        if self.reported.is_empty() {
+            return None;
+        }
+        let (sender, sequence) = message.number()?;
+        self.reported.get(&*sender).map(|last| sequence <= *last)
     }
 }

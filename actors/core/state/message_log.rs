@@ -115,6 +115,16 @@ impl MessageLog {
         sequence > 0 && last().is_some_and(|last| sequence <= last.sequence)
     }
 
+    /// Like [`Self::has_reached`], also for a message of the server API.
+    pub(crate) fn has_passed(&self, message: &ReliableMessage) -> bool {
+        let Some((sender, sequence)) = message.number() else { return false };
+        let known = self.messages.iter().rev().filter(|known| known.sender == message.sender);
+        known
+            .filter_map(|known| known.number())
+            .find(|(known, _)| *known == sender)
+            .is_some_and(|(_, last)| sequence <= last)
+    }
+
     /// Adds a reliable message.
     pub(crate) fn keep(&mut self, message: ReliableMessage) {
         self.record(message.payload.len(), Change::ReliableMessage(Box::new(message.clone())));
@@ -193,12 +203,14 @@ fn end_of(messages: &VecDeque<ReliableMessage>) -> Cursor {
 fn order(messages: &mut [ReliableMessage]) {
     messages.sort_by_key(|message| message.at_ms);
     let mut by_sender: BTreeMap<String, Vec<&mut ReliableMessage>> = BTreeMap::new();
-    for message in messages.iter_mut().filter(|message| message.sequence > 0) {
-        by_sender.entry(message.sender.clone()).or_default().push(message);
+    for message in messages {
+        if let Some((sender, _)) = message.number() {
+            by_sender.entry(sender.into_owned()).or_default().push(message);
+        }
     }
     for places in by_sender.into_values() {
         let mut sorted: Vec<ReliableMessage> = places.iter().map(|message| (**message).clone()).collect();
-        sorted.sort_by_key(|message| message.sequence);
+        sorted.sort_by_cached_key(|message| message.number().map(|(_, sequence)| sequence));
         places.into_iter().zip(sorted).for_each(|(place, message)| *place = message);
     }
 }

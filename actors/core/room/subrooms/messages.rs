@@ -114,7 +114,7 @@ impl RoomState {
 
     /// A part that has a new host accepts some messages again, and a call of the server API may be repeated at the root's next host.
     fn is_new_message(&mut self, message: &ReliableMessage, is_repeated: bool) -> bool {
-        if self.log.has_reached(&message.sender, message.sequence)
+        if self.log.has_passed(message)
             || (is_repeated && self.log.has_seen(message))
             || (message.sender.is_empty() && self.log.contains(message))
         {

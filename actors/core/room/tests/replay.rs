@@ -146,3 +146,21 @@ fn guest_gets_nothing_that_a_second_host_accepted_during_the_wait() {
     room.merge(other.state.document());
     assert_eq!(sequences(&mut room).into_iter().filter(|sequence| *sequence > 0).collect::<Vec<_>>(), [2]);
 }
+
+#[test]
+fn messages_of_the_server_api_are_repeated_to_clients_that_lack_them() {
+    for (protocol, received, expected) in [(17, 0, &[1, 2][..]), (16, 1, &[2]), (17, 2, &[]), (15, 0, &[])] {
+        let mut room = Room::new();
+        let bob = room.join("bob");
+        room.open(&bob);
+        room.state.members.session_mut(&bob).unwrap().protocol = protocol;
+        for call in ["first", "second"] {
+            room.state.send_data_once(call, &user(0, &[]), Channel::Reliable, room.now);
+        }
+        let host = room.sent()[0].1.participant_sid.clone();
+        let mut room = restored(&room, room.state.document());
+        room.open_channel(&bob, Channel::Reliable);
+        report(&mut room, &bob, (received > 0).then_some((&host, received)));
+        assert_eq!(sequences(&mut room), expected, "protocol {protocol}, received {received}");
+    }
+}

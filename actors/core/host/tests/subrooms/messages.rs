@@ -111,7 +111,8 @@ fn messages_from_the_outage_of_a_subroom_reach_its_clients_once() {
                 .endpoint(&parts.bob, FromEndpoint::ChannelOpened { channel: Channel::Reliable, peer: PeerId(1) });
         }
         parts.settle();
-        assert_eq!(parts.subroom.deliveries(), 2, "{is_imported}");
+        // The empty report says that the first announcement has not arrived either.
+        assert_eq!(parts.subroom.deliveries(), if is_imported { 2 } else { 3 }, "{is_imported}");
     }
 }
 
