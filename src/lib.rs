@@ -36,7 +36,6 @@ mod turn;
 mod turn_credentials;
 mod turn_port;
 mod watchdog;
-mod webhook;
 
 pub use cluster::{AdvertiseError, default_address};
 pub use http_servers::ListenError;

@@ -18,9 +18,7 @@ use crate::rooms::{rooms_config, set_limits, webhook_urls};
 use crate::telemetry::LevelError;
 use crate::turn::{BuiltInTurn, media_addresses, urls_by_name};
 use crate::turn_port::TurnPort;
-use crate::{
-    VERSION, audit, health, load, machine, member_events, restart, stored_meetings, telemetry, watchdog, webhook,
-};
+use crate::{VERSION, audit, health, load, machine, member_events, restart, stored_meetings, telemetry, watchdog};
 use starling_certificates::FileError;
 use starling_cluster::identity::{Identity, IdentityError};
 use starling_cluster::key::{ClusterKeys, KeyError};
@@ -31,6 +29,7 @@ use starling_media::worker::{MediaPlane, MediaStartError, TurnRequest};
 use starling_node::{ClusterConnection, DrainPlan, NodeConfig, Rooms};
 use starling_registry::Calls;
 use starling_storage::StorageError;
+use starling_webhooks::WebhookSender;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -117,7 +116,7 @@ pub struct Node {
     /// Task that exchanges the stored meetings with the other nodes and the storage.
     meeting_tasks: JoinSet<()>,
     drain: DrainPlan,
-    webhook: Arc<webhook::WebhookSender>,
+    webhook: Arc<WebhookSender>,
     /// Store for the sockets that the next process continues with.
     store: Option<FdStore>,
     /// Lock that keeps other processes from using the data directory.
@@ -183,7 +182,9 @@ impl Node {
         let rooms =
             Rooms::start_with_tables(rooms_config, media.plane.clone(), media.events, connection, start_tables).await?;
         rooms.settings.send_replace(fingerprints(&config));
-        let webhook = webhook::start(config.webhook.clone(), state.keys.clone(), Arc::clone(rooms.context()));
+        let (context, webhooks) = (Arc::clone(rooms.context()), Arc::clone(&rooms.context().webhooks));
+        let report = Box::new(move |room, id: &str, url: &str| context.webhook_delivered(room, id, url));
+        let webhook = WebhookSender::start(config.webhook.clone(), state.keys.clone(), webhooks, report);
         let ingress = RunningIngress::start(&state, rooms.clone(), calls.ingress, rtmp);
         state.start_serving(Arc::new(rooms.clone()), cluster.view());
         inherited_websockets.continue_all(&state);
@@ -322,6 +323,7 @@ impl Node {
         // Otherwise, other nodes send the remaining events.
         let sends_last_webhooks = !self.rooms.others_take_rooms();
         if !sends_last_webhooks {
+            self.rooms.context().webhooks.prepare_to_stop().await;
             self.cluster.leave().await;
         }
         if timeout(ROOMS_STOP_TIMEOUT, self.rooms.shutdown()).await.is_err() {
@@ -333,7 +335,7 @@ impl Node {
         if sends_last_webhooks && timeout(WEBHOOKS_STOP_TIMEOUT, self.webhook.flush()).await.is_err() {
             tracing::warn!(limit = ?WEBHOOKS_STOP_TIMEOUT, "webhooks were not delivered in time");
         }
-        if timeout(WEBHOOKS_STOP_TIMEOUT, self.webhook.store_events()).await.is_err() {
+        if timeout(WEBHOOKS_STOP_TIMEOUT, self.webhook.stop()).await != Ok(true) {
             tracing::warn!(limit = ?WEBHOOKS_STOP_TIMEOUT, "undelivered webhooks were not stored in time");
         }
         self.tasks.iter().for_each(JoinHandle::abort);

@@ -9,12 +9,12 @@ use crate::local_address::machine_addresses;
 use crate::media::MediaConfig;
 use crate::node::StartError;
 use crate::telemetry::log_filter;
-use crate::webhook::is_https;
 use rustix::fs::{Access, access};
 use starling_cluster::identity::{Identity, IdentityError};
 use starling_cluster::member::Role;
 use starling_core::{RoomSettings, check_auto_egress};
 use starling_storage::Store;
+use starling_webhooks::is_https;
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr, TcpListener};
@@ -60,7 +60,7 @@ pub fn start_warnings(config: &Config) -> Vec<Warning> {
         warnings
             .push(warning("webhook.api_key", "no webhooks are sent, because it is not one of the API keys".to_owned()));
     }
-    let problems = config.webhook.urls.iter().filter_map(|url| crate::webhook::url_problem(url));
+    let problems = config.webhook.urls.iter().filter_map(|url| starling_webhooks::url_problem(url));
     warnings.extend(problems.map(|problem| warning("webhook.urls", problem.to_owned())));
     if !config.tls.domain.is_empty() && config.data_dir.is_empty() {
         let text =

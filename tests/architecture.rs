@@ -65,11 +65,14 @@ const CRATES: [(&str, &str); 32] = [
     ("actors/registry", "cluster runtime storage"),
     ("actors/objects", "actor-types cluster placement protocol registry runtime storage"),
     ("actors/revocation", "cluster protocol registry runtime storage"),
-    ("actors/webhooks", "cluster core media-types runtime"),
+    ("actors/webhooks", "certificates cluster core media-types protocol registry runtime storage"),
     ("actors/trunks", "cluster media runtime"),
     ("actors/rooms", "cluster core media meeting objects placement protocol runtime storage trunks webhooks"),
     ("actors/streams", "certificates live recording runtime"),
-    ("actors/egress", "cluster core live media objects placement protocol recording rooms runtime storage streams"),
+    (
+        "actors/egress",
+        "cluster core live media objects placement protocol recording rooms runtime storage streams webhooks",
+    ),
     ("actors/agents", "cluster core media protocol rooms runtime"),
     (
         "actors/node",

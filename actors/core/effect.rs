@@ -78,7 +78,7 @@ pub enum RoomEffect {
     /// Stop sending these webhook events: the room takes them to another node.
     StopWebhooks { ids: BTreeSet<String> },
     /// Send and back up a recording's webhook event that the room's next host does not have.
-    KeepRecordingWebhook { recording: String, event: Box<PendingWebhook> },
+    KeepRecordingWebhook(Box<PendingWebhook>),
 
     /// Send a message to another node's replica store. If that fails, report `RoomInput::SendFailed`.
     Replicate { to: MemberId, message: Box<Message> },
@@ -97,8 +97,8 @@ pub enum RoomEffect {
     /// All clients were sent to `winner`.
     Departed { winner: MemberId, epoch: Epoch },
 
-    /// The room has closed here, with its report and its undelivered webhook events; it has neither if it continues elsewhere.
-    Closed { is_elsewhere: bool, report: Option<Report>, webhooks: Vec<PendingWebhook> },
+    /// The room has closed here. It has no report if it continues elsewhere.
+    Closed { is_elsewhere: bool, report: Option<Report> },
     /// Answer the calls of a closed room once the standby has dropped its replica.
     AnswerAfterDrop { standby: Option<MemberId>, answers: Vec<(RequestId, RoomAnswer)> },
     /// The departed room has waited long enough for its clients to leave: end it.

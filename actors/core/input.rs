@@ -51,7 +51,7 @@ pub enum RoomInput {
     /// epoch of its latest recorder.
     Recording { info: Box<lk::EgressInfo>, updates: u32, epoch: u32 },
     /// Sends a webhook event of a recording, after the room's earlier ones.
-    RecordingWebhook { recording: String, event: Box<PendingWebhook> },
+    RecordingWebhook(Box<PendingWebhook>),
     /// A URL has received a webhook event.
     WebhookDelivered { id: String, url: String },
     /// Closes the room. Clients receive the reason and the action to take.

@@ -64,6 +64,6 @@ pub use crate::hls::{HlsFile, HlsRequest};
 pub use crate::progress::RecordingWork;
 pub use crate::recording::download_path;
 pub use crate::report::reported;
-pub use crate::webhooks::requested_webhooks;
 pub use crate::wire::{EgressAnswer, EgressCall};
 pub use starling_live::VideoEncoder;
+pub use starling_webhooks::requested_webhooks;

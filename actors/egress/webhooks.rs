@@ -11,10 +11,10 @@ use starling_cluster::member::MemberId;
 use starling_media::id::RoomKey;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
-use starling_protocol::livekit::egress_info::Request;
 use starling_runtime::clock;
 use starling_runtime::ids::Ids;
 use starling_runtime::journal::{EventFacts, EventKind};
+use starling_webhooks::requested_webhooks;
 use std::collections::BTreeSet;
 
 /// LiveKit's event for a change of the status.
@@ -29,20 +29,6 @@ fn event_name(before: Option<AnnouncedState>, now: EgressStatus) -> &'static str
 /// The body of a webhook. `id` is a unique `EV_…`; `created_at` is in seconds since the epoch.
 pub(crate) fn webhook(event: &str, egress: lk::EgressInfo, id: String, created_at: i64) -> lk::WebhookEvent {
     lk::WebhookEvent { event: event.into(), egress_info: Some(egress), id, created_at, ..Default::default() }
-}
-
-/// The webhooks that a request names for the events of its recording.
-#[must_use]
-pub fn requested_webhooks(request: &Request) -> &[lk::WebhookConfig] {
-    match request {
-        Request::RoomComposite(request) => &request.webhooks,
-        Request::Participant(request) => &request.webhooks,
-        Request::TrackComposite(request) => &request.webhooks,
-        Request::Track(request) => &request.webhooks,
-        Request::Egress(request) => &request.webhooks,
-        // Such requests are refused.
-        Request::Web(_) | Request::Replay(_) => &[],
-    }
 }
 
 impl EgressService {

@@ -241,7 +241,7 @@ impl Ingress {
         if node.config.webhook_urls.get().is_empty() {
             return;
         }
-        let (id, ingress_id) = (Ids::random().sid("EV_"), info.ingress_id.clone());
+        let id = Ids::random().sid("EV_");
         let event = lk::WebhookEvent {
             event: event.into(),
             ingress_info: Some(lk::IngressInfo { stream_key: String::new(), ..info }),
@@ -249,10 +249,6 @@ impl Ingress {
             created_at: clock::calendar().unix_ms / 1_000,
             ..Default::default()
         };
-        node.webhooks.keep_recording_event(
-            &ingress_id,
-            None,
-            PendingWebhook { id, event: Blob::of(&event), ..PendingWebhook::default() },
-        );
+        node.webhooks.send([PendingWebhook { id, event: Blob::of(&event), ..PendingWebhook::default() }]);
     }
 }

@@ -99,7 +99,7 @@ impl RoomActors {
             PlacementSettings { rooms_max: config.limits.get().rooms, rebalance_percent: config.rebalance_percent };
         let me = cluster.view().borrow().me.clone();
         let numbers = Numbers::with_track_base(Ids::random().seed());
-        let webhooks = Webhooks::new(Arc::clone(&cluster), numbers.clone(), config.webhook_urls.clone());
+        let webhooks = Arc::new(Webhooks::new(Arc::clone(&cluster), numbers.clone(), &objects.storage));
         let trunks = Trunks::new(Arc::clone(&cluster), media.clone());
         let context = Arc::new(NodeContext {
             config: Arc::new(config),
@@ -170,7 +170,6 @@ impl RoomActors {
     /// Handles a change of the cluster's members.
     pub fn view_changed(&self, view: &View) {
         checkpoint::view_changed(&self.context, view);
-        self.context.webhooks.view_changed(view);
     }
 
     /// Handles the loss of the link to a process of another node.

@@ -16,7 +16,7 @@ use starling_cluster::messaging::{IncomingMessage, Unreadable};
 use starling_placement::Message;
 use starling_runtime::node_calls::{Reply, answer, count_dropped};
 use starling_trunks::TRUNK;
-use starling_webhooks::WEBHOOK;
+use starling_webhooks::{WEBHOOK, WEBHOOK_TABLE};
 use std::sync::Arc;
 use std::sync::atomic::AtomicUsize;
 
@@ -59,7 +59,7 @@ impl Dispatcher {
             (REPLICATION, reply) => self.replication(from, body, reply),
             (CHECKPOINT, None) => checkpoint::receive(context, &from, &body),
             (CHECKPOINT, reply) => answer(reply, checkpoint::serve(context, &from, &body)),
-
+            (WEBHOOK_TABLE, reply) => context.webhooks.serve_table(IncomingMessage { from, topic, body, reply }),
             (WEBHOOK, None) => context.webhooks.receive(&from, &body),
             (WEBHOOK, Some(reply)) => drop(tokio::spawn(context.webhooks.serve(&body, reply))),
             (TRUNK, None) => context.trunks.receive(&from, &body),

@@ -101,7 +101,7 @@ pub struct NodeContext {
     /// Session checkpoints of other nodes' rooms.
     pub checkpoints: Checkpoints,
     /// Webhook events on their way to the sender, and those that outlast their room.
-    pub webhooks: Webhooks,
+    pub webhooks: Arc<Webhooks>,
     /// Media from and to other nodes.
     pub trunks: Trunks,
 }
@@ -271,14 +271,9 @@ impl NodeContext {
         }
     }
 
-    /// Records that a URL has received a webhook event, in its room or, after the room's end, in the backups.
+    /// Tells a room that a URL has received one of its webhook events.
     pub fn webhook_delivered(&self, room: RoomKey, id: &str, url: &str) {
-        match self.rooms.get(&room) {
-            Some(entry) => drop(
-                entry.actor.cast(RoomMessage::Input(RoomInput::WebhookDelivered { id: id.into(), url: url.into() })),
-            ),
-            None => self.webhooks.delivered(room, id, url),
-        }
+        self.send_to_room(room, RoomInput::WebhookDelivered { id: id.into(), url: url.into() });
     }
 
     /// Sends a webhook event of a recording to the configured and the `requested` URLs, after the events of its room if that runs here.
@@ -286,14 +281,11 @@ impl NodeContext {
         if self.config.webhook_urls.get().is_empty() && requested.is_empty() {
             return;
         }
-        let recording = event.egress_info.as_ref().map(|egress| egress.egress_id.clone()).unwrap_or_default();
         let event =
             PendingWebhook { id: event.id.clone(), event: Blob::of(event), requested, ..PendingWebhook::default() };
         match room.and_then(|room| self.rooms.get(&room)) {
-            Some(entry) => drop(
-                entry.actor.cast(RoomMessage::Input(RoomInput::RecordingWebhook { recording, event: Box::new(event) })),
-            ),
-            None => self.webhooks.keep_recording_event(&recording, room, event),
+            Some(entry) => drop(entry.actor.cast(RoomMessage::Input(RoomInput::RecordingWebhook(Box::new(event))))),
+            None => self.webhooks.send([event]),
         }
     }
 }

@@ -3,13 +3,14 @@
 //! participant wait in the same way.
 
 use crate::queue::{EarlierEvents, OrderQuery, RoomStage, WebhookMessage};
-use crate::{WEBHOOK, Webhooks};
+use crate::service::{WEBHOOK, Webhooks};
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CallError, Unreadable};
 use starling_runtime::encoding::{decode, encode};
 use starling_runtime::node_calls::{Reply, answer, other_nodes};
+use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -21,13 +22,14 @@ struct OrderAnswer {
     /// Events that the node is sending.
     earlier: EarlierEvents,
     /// Nodes for which it keeps a copy of such events.
-    copies_of: Vec<MemberId>,
+    copies_of: BTreeSet<MemberId>,
 }
 
 impl Webhooks {
     /// Asks the cluster for events of earlier rooms. `awaited` has the nodes with such events from one call to the next, so
     /// that the others are asked only at the start and at the end of the wait.
-    pub async fn earlier_events(&self, query: &OrderQuery, awaited: &mut Vec<MemberId>) -> EarlierEvents {
+    pub(crate) async fn earlier_events(&self, query: &OrderQuery, awaited: &mut Vec<MemberId>) -> EarlierEvents {
+        self.registry.loaded().await;
         let living = other_nodes(&*self.cluster);
         if !awaited.is_empty() {
             let answers = join_all(awaited.iter().map(|node| self.ask_node(node, query))).await;
@@ -44,7 +46,7 @@ impl Webhooks {
         let answered = || nodes.iter().zip(&answers).filter_map(|(node, answer)| Some((node, answer.as_ref()?)));
         let with_events = answered().filter(|(_, answer)| answer.earlier != EarlierEvents::None);
         *awaited = with_events.map(|(node, _)| node.clone()).collect();
-        // The node with the copy sends the events of a silent node once that counts as dead.
+        // The events of a silent node are adopted once it counts as dead.
         let mut owners = answered().flat_map(|(_, answer)| &answer.copies_of);
         if owners.any(|owner| answered().all(|(node, _)| node != owner)) {
             return EarlierEvents::Waiting;
@@ -68,7 +70,11 @@ impl Webhooks {
     /// Looks at the copies, then at the sender's queues: in the order in which events of a lost node pass through them.
     fn answer_order_query(&self, query: OrderQuery) -> impl Future<Output = OrderAnswer> + use<> {
         let before_ms = query.created_ms.saturating_add(i64::from(query.stage == RoomStage::Finished));
-        let copies_of = self.backups.state().owners_of_copies(&query.room_name, before_ms);
+        let (outbox, table) = (self.outbox(), self.registry.table());
+        let stored =
+            table.waiting().filter(|(_, it)| it.room_name == query.room_name && it.event.room_created_ms < before_ms);
+        let senders = stored.map(|(entry, _)| &entry.sender).chain(outbox.copies.senders(&query.room_name, before_ms));
+        let copies_of = senders.cloned().collect();
         let (reply, earlier) = oneshot::channel();
         self.queue.push(WebhookMessage::Query { query, reply });
         async move { OrderAnswer { earlier: earlier.await.unwrap_or_default(), copies_of } }

@@ -65,12 +65,14 @@ pub enum EarlierEvents {
 pub enum WebhookMessage {
     /// Send an event of a room or recording, after its earlier ones.
     Send {
-        /// The room, or a number that stands for the recording.
+        /// The room, or a number that stands for none.
         room: RoomKey,
         /// The event.
         event: Arc<PendingWebhook>,
     },
-    /// Do not send these events: the room's next host does.
+    /// The room no longer keeps its events.
+    RoomClosed(RoomKey),
+    /// Do not send these events: another node does, such as the room's next host.
     Stop {
         /// Name of the room.
         room_name: String,

@@ -44,9 +44,10 @@ pub use scaling::{Pool, Scaling, ScheduleEntry};
 use section::cidr_errors;
 pub use section::{
     Audio, CodecSpec, CongestionControl, Filter, Logging, PlayoutDelay, PortRange, Prometheus, Recording, Report, Room,
-    Rtc, Signal, TurnServer, Upload, Video, Webhook, WebhookFilter,
+    Rtc, Signal, TurnServer, Upload, Video,
 };
 pub use shared::shared_settings;
+pub use starling_webhooks::{Webhook, WebhookFilter};
 pub use text::read_file;
 pub use tls::Tls;
 pub use turn::Turn;

@@ -11,7 +11,6 @@ use super::twirp::grants::{may_record, may_record_room};
 use super::watch::{find, has_link};
 use super::{access, clock};
 use crate::room_backend::RoomBackend;
-use crate::webhook::check_webhooks;
 use axum::Router;
 use axum::extract::{ConnectInfo, Path, State};
 use axum::http::{HeaderMap, Method, Uri};
@@ -27,6 +26,7 @@ use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
 use starling_protocol::token::{Claims, VideoGrants};
 use starling_storage::ObjectPart;
+use starling_webhooks::check_webhooks;
 use std::net::SocketAddr;
 use std::sync::Arc;
 

@@ -21,6 +21,7 @@ from test_webhooks import receiver
 from cluster import Cluster, admin, cluster_of, command, get, metric, operate, post, rooms, until
 
 TABLES = ("meetings", "ingresses", "revocations")
+CLOSED_ROOM = b'"is_in_room":false'  # in the table of webhook events
 
 
 def fill(node) -> tuple[str, str]:
@@ -75,7 +76,7 @@ def test_tables_removals_and_webhooks_survive_the_end_of_all_nodes():
         with Session(one, access):
             host = rooms(one)["talk"]["host"]
             operate(one, "rooms/talk/close")
-        await_stored(cluster, host, b"room_finished")
+        await_stored(cluster, host, CLOSED_ROOM)
         links = fill(cluster.nodes[host])
         power_off(one, two)
         webhooks.is_down = False
@@ -86,13 +87,59 @@ def test_tables_removals_and_webhooks_survive_the_end_of_all_nodes():
         assert [event for event, _ in webhooks.names("talk")] == ["room_started", "participant_connection_aborted", "room_finished"]
 
 
+@pytest.mark.gate("closed")
+@pytest.mark.parametrize("room", ["closed", "running"])
+def test_webhooks_arrive_once_although_all_nodes_lose_power_and_theirs_returns_late(room):
+    with receiver() as webhooks, cluster_of("one", "two", args=webhooks.flags) as cluster:
+        one, two = cluster.nodes.values()
+        webhooks.is_down = True
+        assert post(one, "/twirp/livekit.RoomService/CreateRoom", server_token(roomCreate=True), {"name": "talk"})[0] == 200
+        host, expected = rooms(one)["talk"]["host"], [("room_started", "")]
+        if room == "closed":
+            operate(one, "rooms/talk/close")
+            expected.append(("room_finished", ""))
+        for name in cluster.nodes:
+            await_stored(cluster, name, CLOSED_ROOM if room == "closed" else b"is_in_room")
+        power_off(one, two)
+        webhooks.is_down = False
+        other = cluster.start("two" if host == "one" else "one")
+        until("the other node sends the events", lambda: webhooks.names("talk") == expected, 30)
+        returned = cluster.start(host)
+        await_stored(cluster, host, b'"state":"Done"')
+        other.kill()
+        # A new room with this name waits for all events of the old one.
+        until("the node is alone", lambda: metric(returned, "starling_cluster_members", state="serving") == 1, 30)
+        end_room(returned, "talk")
+        until("the new room's events arrive", lambda: ("participant_connection_aborted", "ada") in webhooks.names("talk"), 30)
+        assert len({each.id for each in webhooks.events}) == len(webhooks.events)
+
+
+@pytest.mark.parametrize("lost", ["released", "today"])
+@pytest.mark.parametrize("release", releases_with("starling.xz", among=("d07deba",)))
+def test_webhooks_pass_between_a_released_node_and_one_of_today(release, lost):
+    with receiver() as webhooks, cluster_of(args=webhooks.flags) as cluster:
+        webhooks.is_down = True
+        nodes = {"released": cluster.start("released", binary=release.binary()), "today": cluster.start("today")}
+        cluster.await_all()
+        request = {"name": "talk"}
+        assert post(nodes[lost], "/twirp/livekit.RoomService/CreateRoom", server_token(roomCreate=True), request)[0] == 200
+        if rooms(nodes[lost])["talk"]["host"] != lost:
+            operate(nodes[lost], "rooms/talk/move", to=lost)
+        operate(nodes[lost], "rooms/talk/close")
+        refused = webhooks.refused
+        until("the node tries again", lambda: webhooks.refused > refused + 1)
+        nodes[lost].kill()
+        webhooks.is_down = False
+        until("the events arrive", lambda: webhooks.names("talk") == [("room_started", ""), ("room_finished", "")], 30)
+
+
 @pytest.mark.gate("alone")
 @pytest.mark.parametrize("others", [(), ("two",)], ids=["alone", "in-a-cluster"])
 def test_webhooks_arrive_once_although_their_node_restarts(others):
     with receiver() as webhooks, cluster_of("one", *others, args=(*webhooks.flags, "--set", "cluster.drain_notice=0s")) as cluster:
         webhooks.is_down = True
         host = end_room(cluster.nodes["one"], "first")
-        await_stored(cluster, host, b"room_finished")
+        await_stored(cluster, host, CLOSED_ROOM)
         for room in ("second", "third"):
             assert cluster.nodes[host].stop() == 0
             webhooks.is_down = False

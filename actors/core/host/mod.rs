@@ -118,10 +118,8 @@ impl HostedRoom {
                 self.reply_after_commit(request, RoomReply::Done(is_waiting));
             }
             RoomInput::Recording { info, updates, epoch } => self.room.recording_reported(*info, updates, epoch, now),
-            RoomInput::RecordingWebhook { event, .. } if !self.room.is_retired() => self.room.push_webhook(*event),
-            RoomInput::RecordingWebhook { recording, event } => {
-                self.emit(RoomEffect::KeepRecordingWebhook { recording, event })
-            }
+            RoomInput::RecordingWebhook(event) if !self.room.is_retired() => self.room.push_webhook(*event),
+            RoomInput::RecordingWebhook(event) => self.emit(RoomEffect::KeepRecordingWebhook(event)),
             RoomInput::WebhookDelivered { id, url } => self.room.webhook_delivered(&id, &url),
             RoomInput::Close { reason, action } => self.room.close(reason, action, now),
             RoomInput::ResumeElsewhere { reason } => self.room.resume_elsewhere(reason, &BTreeSet::new()),

@@ -108,7 +108,7 @@ impl HostedRoom {
     /// Queues, refuses or forwards the inputs that a leaving room does not handle. Returns an input that is to be handled now.
     pub(super) fn hold_back(&mut self, input: RoomInput) -> Option<RoomInput> {
         use RoomInput as I;
-        let is_for_old_host = matches!(input, I::From { .. } | I::RecordingWebhook { .. });
+        let is_for_old_host = matches!(input, I::From { .. } | I::RecordingWebhook(_));
         let is_for_new_host = matches!(
             input,
             I::Join { .. }

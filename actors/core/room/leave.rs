@@ -65,9 +65,8 @@ impl RoomState {
 
     /// Ends the room at this host. A retired room leaves its report and its webhook events to the next one.
     pub(super) fn report_closed(&mut self, now: Instant) {
-        let (report, webhooks) =
-            if self.retired { (None, Vec::new()) } else { (self.report(now), self.room.webhooks.clone()) };
-        self.effects.push_back(RoomEffect::Closed { is_elsewhere: self.retired, report, webhooks });
+        let report = if self.retired { None } else { self.report(now) };
+        self.effects.push_back(RoomEffect::Closed { is_elsewhere: self.retired, report });
     }
 
     pub(crate) fn remove(&mut self, sid: &str, reason: DisconnectReason, now: Instant) {

@@ -89,12 +89,14 @@ async fn end_if_lost(
             created_at: log.report.ended_ms / 1_000,
             ..Default::default()
         };
-        context.webhooks.send_for_lost_room(PendingWebhook {
+        context.webhooks.send([PendingWebhook {
             id,
             event: Blob::of(&event),
             room_created_ms,
+            // Another node may adopt the room's earlier events.
+            follows_other_parts: true,
             ..PendingWebhook::default()
-        });
+        }]);
     }
     Ok(())
 }

@@ -167,15 +167,8 @@ impl RunningRoom {
 
     /// Keeps webhook events, which outlast the room. Callers notice the end of the room when their message is dropped.
     fn handle_after_close(&self, message: RoomMessage) {
-        match message {
-            RoomMessage::Input(RoomInput::RecordingWebhook { recording, event }) => {
-                let room = (!self.core.room().is_retired()).then_some(self.key());
-                self.context.webhooks.keep_recording_event(&recording, room, *event);
-            }
-            RoomMessage::Input(RoomInput::WebhookDelivered { id, url }) => {
-                self.context.webhook_delivered(self.key(), &id, &url)
-            }
-            _ => {}
+        if let RoomMessage::Input(RoomInput::RecordingWebhook(event)) = message {
+            self.context.webhooks.send([*event]);
         }
     }
 

@@ -12,8 +12,8 @@ use crate::room::worker_assignment;
 use crate::session::{Opened, Session};
 use starling_cluster::member::MemberId;
 use starling_core::{
-    AgentCommand, Document, EgressCommand, ForwardMessage, ForwardedParticipant, HostReply, PendingWebhook, RequestId,
-    RoomAnswer, RoomEffect, RoomInput, RoomReply, ToEndpoint,
+    AgentCommand, Document, EgressCommand, ForwardMessage, ForwardedParticipant, HostReply, RequestId, RoomAnswer,
+    RoomEffect, RoomInput, RoomReply, ToEndpoint,
 };
 use starling_objects::Report;
 use starling_placement::Epoch;
@@ -96,9 +96,7 @@ impl RunningRoom {
                 .webhooks
                 .queue
                 .push(WebhookMessage::Stop { room_name: public_name(&self.entry.name).into(), ids }),
-            RoomEffect::KeepRecordingWebhook { recording, event } => {
-                context.webhooks.keep_recording_event(&recording, None, *event)
-            }
+            RoomEffect::KeepRecordingWebhook(event) => context.webhooks.send([*event]),
             RoomEffect::Replicate { to, message } => {
                 if let Some(failure) = send_replication(context, &to, *message) {
                     self.input(RoomInput::SendFailed { to, failure });
@@ -117,7 +115,7 @@ impl RunningRoom {
             RoomEffect::Departed { .. } => {
                 context.send_to_egress(EgressCommand::RoomClosed { room, is_elsewhere: true })
             }
-            RoomEffect::Closed { is_elsewhere, report, webhooks } => self.close(is_elsewhere, report, webhooks),
+            RoomEffect::Closed { is_elsewhere, report } => self.close(is_elsewhere, report),
             RoomEffect::AnswerAfterDrop { standby, answers } => self.answer_after_drop(standby, answers),
             RoomEffect::Stop => self.myself.stop(None),
         }
@@ -173,9 +171,11 @@ impl RunningRoom {
     }
 
     /// The actor ends after the messages that have arrived so far.
-    fn close(&self, is_elsewhere: bool, report: Option<Report>, webhooks: Vec<PendingWebhook>) {
+    fn close(&self, is_elsewhere: bool, report: Option<Report>) {
         let (context, room) = (&self.context, self.key());
-        context.webhooks.keep(room, webhooks);
+        if !is_elsewhere {
+            context.webhooks.queue.push(WebhookMessage::RoomClosed(room));
+        }
         context.rooms.remove(&room);
         if let Some(report) = report {
             context.objects.write_report(report);

@@ -1,13 +1,13 @@
 //! Errors of the server API, as Twirp clients expect them.
 
 use crate::http::response::json;
-use crate::webhook::WebhookError;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
 use starling_core::JoinError;
 use starling_egress::EgressError;
 use starling_node::{CallRefusal, TransferError, Unavailable};
+use starling_webhooks::WebhookError;
 
 /// Twirp's error codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

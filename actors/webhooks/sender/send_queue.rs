@@ -3,9 +3,9 @@
 use super::delivery::{Attempt, loggable, now_s};
 use super::queue::{Entry, Failure, Queue, Step};
 use super::{QueueKey, WebhookSender};
+use crate::queue::{EarlierEvents, OrderQuery};
 use starling_cluster::member::MemberId;
 use starling_runtime::clock;
-use starling_webhooks::{EarlierEvents, OrderQuery};
 use std::sync::Arc;
 use tracing::Instrument;
 
@@ -54,7 +54,7 @@ impl WebhookSender {
         let query = OrderQuery { room_name, url, created_ms, stage, at_ms: entry.event.at_ms };
         let earlier = match self.is_expired(entry) {
             true => EarlierEvents::None,
-            false => self.context.webhooks.earlier_events(&query, awaited_nodes).await,
+            false => self.webhooks.earlier_events(&query, awaited_nodes).await,
         };
         self.change(key, |queue| queue.other_nodes_answered(&entry.event.id, earlier, clock::now()).then_some(()))
             .is_some()

@@ -4,8 +4,8 @@
 //! is down or its handler cannot process this event. To tell these apart, each further failure is followed by one attempt with
 //! a later event. If the receiver takes that one, the failing event is set aside.
 
-use starling_media::id::RoomKey;
-use starling_webhooks::{EarlierEvents, RoomStage};
+use crate::queue::{EarlierEvents, RoomStage};
+use starling_media_types::id::RoomKey;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};

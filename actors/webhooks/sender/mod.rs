@@ -2,31 +2,30 @@
 //! URL, so that a URL receives the events of a room in their order, and a slow one delays only itself.
 
 mod delivery;
-mod outbox;
 mod queue;
 mod receiver;
 mod send_queue;
 mod signature;
-mod stored_events;
 
-pub(crate) use receiver::{WebhookError, check_webhooks, is_https, url_problem};
+pub use receiver::{WebhookError, check_webhooks, is_https, requested_webhooks, url_problem};
 
 use crate::config::Webhook;
+use crate::queue::{EarlierEvents, OrderQuery, WebhookMessage};
+use crate::service::Webhooks;
+use crate::table::State;
 use delivery::{DeliveryClient, loggable};
 use queue::{Entry, Event, Queue};
 use receiver::Receiver;
 use starling_core::{PendingWebhook, webhook_room_name};
-use starling_media::id::RoomKey;
+use starling_media_types::id::RoomKey;
 use starling_protocol::keys::KeyRing;
 use starling_protocol::{json, livekit as lk};
-use starling_rooms::NodeContext;
 use starling_runtime::clock;
 use starling_runtime::live_setting::LiveSetting;
-use starling_webhooks::{EarlierEvents, OrderQuery, WebhookMessage};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
-use stored_events::StoredEvents;
+use tokio::task::JoinHandle;
 
 /// Interval at which a stopping node checks whether its events are sent.
 const FLUSH_POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -39,49 +38,70 @@ struct QueueKey {
     is_aside: bool,
 }
 
+/// Tells a room that an event needs no further attempt. The texts are the event's id and the URL.
+type ReportToRoom = Box<dyn Fn(RoomKey, &str, &str) + Send + Sync>;
+
 /// The webhook sender of this node.
-#[derive(Debug)]
-pub(crate) struct WebhookSender {
+pub struct WebhookSender {
     client: DeliveryClient,
     /// Receivers of later events.
-    pub(crate) config: LiveSetting<Webhook>,
+    pub config: LiveSetting<Webhook>,
     keys: LiveSetting<KeyRing>,
-    context: Arc<NodeContext>,
+    webhooks: Arc<Webhooks>,
+    report_to_room: ReportToRoom,
     /// Each queue has a task, which removes it once it is empty.
     queues: Mutex<BTreeMap<QueueKey, Queue>>,
-    stored: StoredEvents,
+    table_task: JoinHandle<()>,
     /// Start of this process, seconds since the epoch.
     started_s: i64,
 }
 
-/// Sends events until the node stops.
-pub(crate) fn start(config: Webhook, keys: LiveSetting<KeyRing>, context: Arc<NodeContext>) -> Arc<WebhookSender> {
-    let (config, messages) = (LiveSetting::new(config), context.webhooks.queue.take_receiver());
-    let client = DeliveryClient::new(config.clone(), keys.clone());
-    let sender = Arc::new(WebhookSender {
-        client,
-        config,
-        keys,
-        context,
-        queues: Mutex::default(),
-        stored: StoredEvents::default(),
-        started_s: delivery::now_s(),
-    });
-    if let Some(mut messages) = messages {
-        let sender = Arc::clone(&sender);
-        tokio::spawn(async move {
-            sender.restore_events().await;
-            while let Some(message) = messages.recv().await {
-                sender.handle(message);
-            }
-        });
+impl std::fmt::Debug for WebhookSender {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        formatter.debug_struct("WebhookSender").finish_non_exhaustive()
     }
-    sender
 }
 
 impl WebhookSender {
+    /// Sends events until the node stops.
+    pub fn start(
+        config: Webhook,
+        keys: LiveSetting<KeyRing>,
+        webhooks: Arc<Webhooks>,
+        report_to_room: ReportToRoom,
+    ) -> Arc<Self> {
+        let (config, messages) = (LiveSetting::new(config), webhooks.queue.take_receiver());
+        let sender = Arc::new(Self {
+            client: DeliveryClient::new(config.clone(), keys.clone()),
+            config,
+            keys,
+            webhooks: Arc::clone(&webhooks),
+            report_to_room,
+            queues: Mutex::default(),
+            table_task: tokio::spawn(async move { webhooks.run().await }),
+            started_s: delivery::now_s(),
+        });
+        if let Some(mut messages) = messages {
+            let sender = Arc::clone(&sender);
+            tokio::spawn(async move {
+                while let Some(message) = messages.recv().await {
+                    sender.handle(message);
+                }
+            });
+        }
+        sender
+    }
+
+    /// Stores the undelivered events, and closes the table. Returns whether they are stored.
+    pub async fn stop(&self) -> bool {
+        self.webhooks.prepare_to_stop().await;
+        let is_stored = self.webhooks.registry.store().await;
+        self.table_task.abort();
+        is_stored
+    }
+
     /// Waits until all events are sent, except those for receivers that fail.
-    pub(crate) async fn flush(&self) {
+    pub async fn flush(&self) {
         loop {
             tokio::time::sleep(FLUSH_POLL_INTERVAL).await;
             if !self.queues().values().any(Queue::is_flowing) {
@@ -94,10 +114,15 @@ impl WebhookSender {
         match message {
             WebhookMessage::Send { room, event } => self.add_event(room, &event),
             WebhookMessage::Stop { room_name, ids } => {
-                self.stored.change(|outbox| ids.iter().for_each(|id| outbox.remove(id)));
+                ids.iter().for_each(|id| self.webhooks.outbox().end(id, State::HandedOver));
+                self.webhooks.has_changed.notify_one();
                 let mut queues = self.queues();
                 let of_room = queues.iter_mut().filter(|(key, _)| key.room_name == room_name);
                 of_room.for_each(|(_, queue)| queue.remove(&ids));
+            }
+            WebhookMessage::RoomClosed(room) => {
+                self.webhooks.outbox().room_closed(room);
+                self.webhooks.has_changed.notify_one();
             }
             WebhookMessage::Query { query, reply } => drop(reply.send(self.earlier_events(&query))),
         }
@@ -138,7 +163,8 @@ impl WebhookSender {
             Err(error) => {
                 tracing::warn!(id = pending.id, error, "a webhook is dropped: it cannot be written as JSON");
                 metrics::counter!("starling_webhooks_dropped_total").increment(1);
-                return all_urls.for_each(|url| self.context.webhook_delivered(room, &pending.id, url));
+                self.webhooks.outbox().end(&pending.id, State::Done);
+                return all_urls.for_each(|url| (self.report_to_room)(room, &pending.id, url));
             }
         };
         let wanted = configured.iter().filter(|_| config.filter_params.allows(&event.event)).cloned();
@@ -156,9 +182,12 @@ impl WebhookSender {
             receivers.extend(configured.iter().cloned());
         }
         let unwanted = all_urls.filter(|url| receivers.iter().all(|receiver| receiver.url != **url));
-        unwanted.for_each(|url| self.context.webhook_delivered(room, &pending.id, url));
-        for receiver in receivers.into_iter().filter(|receiver| !pending.delivered.contains(&receiver.url)) {
-            self.stored.change(|outbox| outbox.add(pending, &receiver.url));
+        unwanted.for_each(|url| (self.report_to_room)(room, &pending.id, url));
+        receivers.retain(|receiver| !pending.delivered.contains(&receiver.url));
+        let urls = receivers.iter().map(|receiver| receiver.url.clone()).collect();
+        let now = (clock::now(), clock::calendar().unix_ms);
+        self.webhooks.outbox().add((room, room_name.clone()), pending.clone(), urls, now);
+        for receiver in receivers {
             self.add(&QueueKey { room_name: room_name.clone(), receiver, is_aside: false }, entry.clone());
         }
     }
@@ -181,11 +210,12 @@ impl WebhookSender {
     /// Reports that an event needs no further attempt for a URL. URLs that a reload has added since do not get it, and must
     /// not keep it waiting.
     fn report_done(&self, Entry { room, event, .. }: &Entry, url: &str) {
-        self.stored.change(|outbox| outbox.done(&event.id, url));
-        self.context.webhook_delivered(*room, &event.id, url);
+        self.webhooks.outbox().delivered(&event.id, url);
+        self.webhooks.has_changed.notify_one();
+        (self.report_to_room)(*room, &event.id, url);
         let config = self.config.get();
         for added in config.urls.iter().filter(|other| *other != url && !event.urls.contains(*other)) {
-            self.context.webhook_delivered(*room, &event.id, added);
+            (self.report_to_room)(*room, &event.id, added);
         }
     }
 }

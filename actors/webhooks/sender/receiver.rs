@@ -3,7 +3,6 @@
 use crate::config::{Webhook, WebhookFilter};
 use reqwest::Url;
 use starling_certificates::root_certificates;
-use starling_egress::requested_webhooks;
 use starling_protocol::keys::KeyRing;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
@@ -20,7 +19,8 @@ pub(super) struct Receiver {
 
 /// Errors in the webhooks of a request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum WebhookError {
+#[expect(missing_docs, reason = "the messages explain the variants")]
+pub enum WebhookError {
     #[error("webhooks: {0:?} is not a URL with http or https")]
     Url(String),
     #[error("webhooks: signing_key {0:?} is not one of the API keys")]
@@ -31,11 +31,25 @@ pub(crate) enum WebhookError {
     Roots(String),
 }
 
+/// The webhooks that a request names for the events of its recording.
+#[must_use]
+pub fn requested_webhooks(request: &Request) -> &[lk::WebhookConfig] {
+    match request {
+        Request::RoomComposite(request) => &request.webhooks,
+        Request::Participant(request) => &request.webhooks,
+        Request::TrackComposite(request) => &request.webhooks,
+        Request::Track(request) => &request.webhooks,
+        Request::Egress(request) => &request.webhooks,
+        // Such requests are refused.
+        Request::Web(_) | Request::Replay(_) => &[],
+    }
+}
+
 /// Checks the webhooks that the request of a recording names.
 ///
 /// # Errors
 /// [`WebhookError`] names the first invalid value.
-pub(crate) fn check_webhooks(request: &Request, keys: &KeyRing) -> Result<(), WebhookError> {
+pub fn check_webhooks(request: &Request, keys: &KeyRing) -> Result<(), WebhookError> {
     let webhooks = requested_webhooks(request);
     if webhooks.len() > REQUEST_WEBHOOKS_MAX {
         return Err(WebhookError::TooMany(webhooks.len()));
@@ -55,12 +69,12 @@ pub(crate) fn check_webhooks(request: &Request, keys: &KeyRing) -> Result<(), We
 }
 
 /// Whether a text is a URL with `https`.
-pub(crate) fn is_https(url: &str) -> bool {
+pub fn is_https(url: &str) -> bool {
     Url::parse(url).is_ok_and(|url| url.scheme() == "https")
 }
 
 /// The reason why a configured URL does not work as it is written.
-pub(crate) fn url_problem(url: &str) -> Option<&'static str> {
+pub fn url_problem(url: &str) -> Option<&'static str> {
     match Url::parse(url).ok().filter(|url| matches!(url.scheme(), "http" | "https")) {
         None => Some("an entry is not a URL with http or https, and receives no events"),
         Some(url) if !url.username().is_empty() || url.password().is_some() => {
