@@ -1,7 +1,7 @@
 //! Settings of the crate `starling-cluster`: the keys, addresses and data directory of this node.
 
 use crate::config::Config;
-use crate::local_address::machine_addresses;
+use crate::machine::local_address::machine_addresses;
 use starling_cluster::config::ClusterConfig;
 use starling_cluster::key::{ClusterKeys, KeyError, KeySource};
 use starling_cluster::member::NodeMetadata;

@@ -3,44 +3,28 @@
 //!
 //! Start at [`Node`], which the binary and the tests run.
 
-mod audit;
 pub mod backup;
-mod capacity;
-mod cgroup;
 mod cluster;
 pub mod config;
-mod cpu_time;
 mod derived_keys;
 pub mod fd_store;
 mod health;
 pub mod http;
-mod http_servers;
-mod https_certificate;
-mod ingress;
-mod load;
-mod local_address;
 mod machine;
 pub mod media;
-mod media_metrics;
-mod member_events;
+mod monitoring;
 mod node;
 pub mod reload;
-mod restart;
 pub mod room_backend;
 pub mod rooms;
-mod scaling;
 mod start_check;
 mod stored_meetings;
 pub mod telemetry;
 mod turn;
-mod turn_credentials;
-mod turn_port;
-mod watchdog;
 
 pub use cluster::{AdvertiseError, default_address};
-pub use http_servers::ListenError;
-pub use local_address::machine_addresses;
-pub use node::{Node, StartError};
+pub use machine::local_address::machine_addresses;
+pub use node::{ListenError, Node, StartError};
 pub use start_check::{has_program, start_errors, start_warnings};
 
 /// Version of Starling.

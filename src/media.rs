@@ -1,7 +1,7 @@
 //! Starts the media plane with the addresses, ports and options of the configuration.
 
 use crate::config::{Config, Filter, PortRange};
-use crate::local_address::{LocalAddresses, machine_addresses};
+use crate::machine::local_address::{LocalAddresses, machine_addresses};
 use futures_util::future::join_all;
 use starling_media::command::{MediaEvent, SpeechThreshold};
 use starling_media::worker::{self, AddressUpdater, MediaPlane, MediaStartError, NodeAddresses, TurnRequest};

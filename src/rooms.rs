@@ -2,7 +2,7 @@
 
 use crate::config;
 use crate::config::{Config, ConfigError};
-use crate::turn_credentials::{TurnCredentials, TurnServer};
+use crate::turn::credentials::{TurnCredentials, TurnServer};
 use starling_cluster::member::NodeMetadata;
 use starling_core::{
     IceServer, Limits, MediaSettings, NodeIdentity, RoomRules, RoomSettings, RoomsConfig, TokenSigner,

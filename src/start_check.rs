@@ -4,9 +4,9 @@
 use crate::cluster;
 use crate::cluster::resolve_advertise;
 use crate::config::{Config, Filter, Logo, Warning};
-use crate::http_servers::ListenError;
-use crate::local_address::machine_addresses;
+use crate::machine::local_address::machine_addresses;
 use crate::media::MediaConfig;
+use crate::node::ListenError;
 use crate::node::StartError;
 use crate::telemetry::log_filter;
 use rustix::fs::{Access, access};

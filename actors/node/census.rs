@@ -1,4 +1,4 @@
-//! Participants and rooms of this node, each from two independent sources. The self-audit (`src/audit.rs`) compares
+//! Participants and rooms of this node, each from two independent sources. The self-audit (`src/monitoring/audit.rs`) compares
 //! them.
 
 use crate::node_report::{Census, ParticipantKey};

@@ -2,7 +2,7 @@
 
 use super::live_feed::Live;
 use crate::config::Admin as AdminConfig;
-use crate::scaling::ScalingState;
+use crate::monitoring::scaling::ScalingState;
 use serde_json::Value;
 use starling_runtime::live_setting::LiveSetting;
 use starling_scaling::Policy;

@@ -1,0 +1,214 @@
+//! Client of the admin API of one node, for the commands.
+
+use crate::commands::key_flags::NoKey;
+use crate::commands::operator_cli::Access;
+use crate::commands::tls_client::{self, TlsError};
+use axum::body::{Body, HttpBody, to_bytes};
+use axum::http::{Method, Request, Uri, header};
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
+use serde_json::Value;
+use starling::config::AdminRole;
+use starling_protocol::keys::Secret;
+use starling_protocol::token::{Claims, sign};
+use std::time::Duration;
+use tokio::io::{AsyncRead, AsyncWrite};
+use tokio::net::TcpStream;
+use tokio::time::timeout;
+
+/// Time limit of a request; longer than the 5 s that a node waits for the answers of other nodes.
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
+/// Longest accepted answer, bytes; that of a hundred nodes with ten thousand rooms is shorter.
+const ANSWER_BYTES_MAX: usize = 64 * 1024 * 1024;
+const JSON: &str = "application/json";
+/// Validity of the token of one request, seconds.
+const TOKEN_SECONDS: i64 = 60;
+
+/// Answer to a token with a wrong signature, in the words of LiveKit's server.
+const WRONG_SIGNATURE: &str = "error in cryptographic primitive";
+
+/// Error of a request to the admin API.
+#[derive(Debug, thiserror::Error)]
+pub(crate) enum AdminError {
+    #[error(transparent)]
+    NoKey(#[from] NoKey),
+    #[error("--url {0:?} is neither http://HOST:PORT nor https://HOST[:PORT]")]
+    Url(String),
+    #[error("cannot connect to {url}")]
+    Connect { url: String, source: std::io::Error },
+    #[error("{url} does not answer within {REQUEST_TIMEOUT:?}")]
+    Timeout { url: String },
+    #[error("no trusted TLS connection to {url}")]
+    Tls { url: String, source: TlsError },
+    #[error("HTTP request to {url} failed")]
+    Http { url: String, source: hyper::Error },
+    #[error("{url} answered {status}: {text}{}", secret_hint(text))]
+    Status { url: String, status: u16, text: String },
+    #[error("the answer of {url} is not JSON")]
+    Json { url: String, source: serde_json::Error },
+    #[error("cannot read the answer of {url}")]
+    Body { url: String },
+    #[error(transparent)]
+    Sign(#[from] starling_protocol::token::SignError),
+    #[error(transparent)]
+    Io(#[from] std::io::Error),
+}
+
+/// Client of the admin API of one node.
+#[derive(Debug)]
+pub(crate) struct AdminClient {
+    url: String,
+    signer: Option<RequestSigner>,
+}
+
+/// Key and claims for the tokens that sign the requests.
+#[derive(Debug)]
+struct RequestSigner {
+    key: String,
+    secret: Secret,
+    role: AdminRole,
+    now_s: fn() -> i64,
+}
+
+impl AdminClient {
+    /// Creates a client whose requests have the given role.
+    pub(crate) fn new(access: &Access, role: AdminRole, now_s: fn() -> i64) -> Result<Self, AdminError> {
+        // A node in development mode accepts requests from its own machine without a token.
+        let signer = access.key.pair()?.map(|(key, secret)| RequestSigner { key, secret, role, now_s });
+        Ok(Self { url: access.url.clone(), signer })
+    }
+
+    /// Sends a `GET` request.
+    pub(crate) async fn get(&self, path: &str) -> Result<Value, AdminError> {
+        self.request(path, None).await
+    }
+
+    /// Sends a `POST` request with a JSON body.
+    pub(crate) async fn post(&self, path: &str, body: &Value) -> Result<Value, AdminError> {
+        self.request(path, Some(body.to_string())).await
+    }
+
+    /// Like [`Self::post`], without a time limit.
+    pub(crate) async fn post_patiently(&self, path: &str, body: &Value) -> Result<Value, AdminError> {
+        self.read_json(self.open(path, Some((JSON, body.to_string().into()))).await?).await
+    }
+
+    async fn request(&self, path: &str, body: Option<String>) -> Result<Value, AdminError> {
+        let answer = async { self.read_json(self.open(path, body.map(|body| (JSON, body.into()))).await?).await };
+        timeout(REQUEST_TIMEOUT, answer).await.map_err(|_| AdminError::Timeout { url: self.url.clone() })?
+    }
+
+    /// Sends a request, a `POST` if it has a content type and a body. Returns the body of a successful response.
+    pub(crate) async fn open(&self, path: &str, body: Option<(&str, Body)>) -> Result<Body, AdminError> {
+        let token = self.signer.as_ref().map(RequestSigner::token).transpose()?;
+        answer(&self.url, path, token.as_deref(), body).await
+    }
+
+    pub(crate) async fn read_json(&self, body: Body) -> Result<Value, AdminError> {
+        let body = to_bytes(body, ANSWER_BYTES_MAX).await.map_err(|_| AdminError::Body { url: self.url.clone() })?;
+        serde_json::from_slice(&body).map_err(|source| AdminError::Json { url: self.url.clone(), source })
+    }
+}
+
+/// Percent-encodes a name for one segment of a path, or for a query.
+pub(crate) fn encode_segment(name: &str) -> String {
+    let mut part = String::new();
+    for byte in name.bytes() {
+        if byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte) {
+            part.push(char::from(byte));
+        } else {
+            part.push_str(&format!("%{byte:02X}"));
+        }
+    }
+    part
+}
+
+impl RequestSigner {
+    /// Creates the token of one request.
+    fn token(&self) -> Result<String, AdminError> {
+        let user = std::env::var("USER").unwrap_or_else(|_| "command line".to_owned());
+        let exp = (self.now_s)().saturating_add(TOKEN_SECONDS);
+        let claims = Claims { exp, sub: user, admin: self.role.claim().to_owned(), ..Claims::default() };
+        Ok(sign(&claims, &self.key, &self.secret)?)
+    }
+}
+
+async fn answer(url: &str, path: &str, token: Option<&str>, body: Option<(&str, Body)>) -> Result<Body, AdminError> {
+    let wrong_url = || AdminError::Url(url.to_owned());
+    let uri: Uri = url.parse().map_err(|_| wrong_url())?;
+    let default_port = match uri.scheme_str() {
+        Some("http" | "ws") => 80,
+        Some("https" | "wss") => 443,
+        _ => return Err(wrong_url()),
+    };
+    let host = uri.host().ok_or_else(wrong_url)?.trim_start_matches('[').trim_end_matches(']');
+    let authority = uri.authority().map(ToString::to_string).unwrap_or_default();
+    let connected = TcpStream::connect((host, uri.port_u16().unwrap_or(default_port))).await;
+    let stream = connected.map_err(|source| AdminError::Connect { url: url.to_owned(), source })?;
+    let failed = |source| AdminError::Http { url: url.to_owned(), source };
+    let mut sender = if default_port == 443 {
+        let secured = tls_client::secure(stream, host).await;
+        start_http(secured.map_err(|source| AdminError::Tls { url: url.to_owned(), source })?).await
+    } else {
+        start_http(stream).await
+    }
+    .map_err(failed)?;
+    let method = if body.is_some() { Method::POST } else { Method::GET };
+    let mut request = Request::builder()
+        .method(method)
+        .uri(format!("{}{path}", uri.path().trim_end_matches('/')))
+        .header(header::HOST, authority);
+    if let Some(token) = token {
+        request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
+    }
+    if let Some((content_type, body)) = &body {
+        request = request.header(header::CONTENT_TYPE, *content_type);
+        // hyper's client adds no Content-Length.
+        request = match body.size_hint().exact() {
+            Some(length) => request.header(header::CONTENT_LENGTH, length),
+            None => request.header(header::TRANSFER_ENCODING, "chunked"),
+        };
+    }
+    let request = request.body(body.unwrap_or_default().1).map_err(|_| wrong_url())?;
+    let response = sender.send_request(request).await.map_err(failed)?;
+    let (status, body) = (response.status(), Body::new(response.into_body()));
+    if status.is_success() {
+        return Ok(body);
+    }
+    let text = String::from_utf8_lossy(&to_bytes(body, ANSWER_BYTES_MAX).await.unwrap_or_default()).into_owned();
+    Err(AdminError::Status { url: url.to_owned(), status: status.as_u16(), text })
+}
+
+/// Starts an HTTP client on a connection, which closes when the returned sender is dropped.
+async fn start_http<T>(stream: T) -> Result<http1::SendRequest<Body>, hyper::Error>
+where
+    T: AsyncRead + AsyncWrite + Unpin + Send + 'static,
+{
+    let (sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
+    tokio::spawn(connection);
+    Ok(sender)
+}
+
+/// An addition to an error whose cause is a wrong signature; otherwise empty.
+pub(crate) fn secret_hint(error: &str) -> &'static str {
+    if error.contains(WRONG_SIGNATURE) { " (the API secret is wrong)" } else { "" }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[tokio::test]
+    async fn invalid_url_is_named_in_the_error() {
+        for url in ["ftp://x", "x", "http://"] {
+            let client = AdminClient { url: url.to_owned(), signer: None };
+            let error = client.get("/").await.expect_err(url).to_string();
+            assert!(error.starts_with(&format!("--url {url:?} is neither")), "{error}");
+        }
+    }
+
+    #[test]
+    fn special_characters_are_percent_encoded() {
+        assert_eq!(encode_segment("a b/ä?"), "a%20b%2F%C3%A4%3F");
+    }
+}

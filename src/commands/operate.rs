@@ -1,0 +1,197 @@
+//! Commands that change the cluster: each one sends requests to the admin API of one node and prints the result.
+
+use crate::commands::admin_client::{AdminClient, AdminError, encode_segment};
+use crate::commands::operator_cli::{ApiFlags, NodeCommand, OneNode, ParticipantCommand, RoomCommand};
+use crate::commands::output::println;
+use crate::commands::query;
+use crate::commands::status::{list, table, text};
+use serde_json::{Value, json};
+use starling::config::AdminRole;
+use std::time::Duration;
+
+/// Interval of the progress requests during a drain.
+const PROGRESS_INTERVAL: Duration = Duration::from_millis(500);
+
+type AnyError = Box<dyn std::error::Error + Send + Sync>;
+
+/// Runs a `starling node` command.
+pub(crate) fn node(command: &NodeCommand, now_s: fn() -> i64) -> Result<(), AnyError> {
+    match command {
+        NodeCommand::Drain { node, preview: true, flags, .. } => {
+            let planned = run(flags, now_s, async |client| client.get(&path(node, "drain/preview")).await)?;
+            print_answer(flags, &planned, preview_table(&planned).trim_end());
+            if planned["fits"] == true {
+                Ok(())
+            } else {
+                Err("the other nodes have no capacity for some of the rooms".into())
+            }
+        }
+        NodeCommand::Drain { node, deadline, flags, .. } => {
+            let body = deadline.map_or(json!({}), |deadline| json!({ "deadline_s": deadline.as_secs() }));
+            let end = run(flags, now_s, async |client| drain(&client, node, &body, flags.json).await)?;
+            let left = left(&end);
+            if left.is_none() || flags.json {
+                print_answer(flags, &end, &format!("{} is drained", text(&end["node_id"])));
+            }
+            left.map_or(Ok(()), |left| Err(left.into()))
+        }
+        NodeCommand::List(flags) => query::nodes(flags, now_s),
+        NodeCommand::Roles { node, roles, flags } => {
+            let roles: Vec<&str> =
+                roles.split(',').map(str::trim).filter(|role| !matches!(*role, "" | "none")).collect();
+            let path = path(node, "roles");
+            let done = run(flags, now_s, async |client| client.post(&path, &json!({ "roles": roles })).await)?;
+            let names: Vec<String> = list(&done["roles"]).iter().map(text).collect();
+            let roles = if names.is_empty() { "none, it only serves WebSockets".into() } else { names.join(", ") };
+            print_answer(flags, &done, &format!("roles of {node}: {roles}"));
+            Ok(())
+        }
+        NodeCommand::Actors { node, id, search, flags } => query::actors(node, id.as_deref(), search, flags, now_s),
+        NodeCommand::Undrain(OneNode { node, flags }) => post(flags, now_s, &path(node, "undrain"), |_| {
+            format!("{node} accepts rooms again, unless it is cordoned or out of service")
+        }),
+        NodeCommand::Cordon(OneNode { node, flags }) => {
+            post(flags, now_s, &path(node, "cordon"), |_| format!("{node} accepts no new rooms"))
+        }
+        NodeCommand::Uncordon(OneNode { node, flags }) => {
+            post(flags, now_s, &path(node, "uncordon"), |_| format!("{node} accepts new rooms again"))
+        }
+        NodeCommand::Forget(OneNode { node, flags }) => {
+            post(flags, now_s, &path(node, "forget"), |forgotten| describe_forget(node, forgotten))
+        }
+    }
+}
+
+/// Runs a `starling room` command.
+pub(crate) fn room(command: &RoomCommand, now_s: fn() -> i64) -> Result<(), AnyError> {
+    match command {
+        RoomCommand::List(flags) => query::rooms(flags, now_s),
+        RoomCommand::Show { room, flags } => query::room(room, flags, now_s),
+        RoomCommand::Move { room, node, flags } => {
+            let path = format!("/admin/api/v1/rooms/{}/move", encode_segment(room));
+            let moved = run(flags, now_s, async |client| client.post(&path, &json!({ "to": node })).await)?;
+            print_answer(flags, &moved, &format!("{} is on {}", text(&moved["room"]), text(&moved["host"])));
+            Ok(())
+        }
+        RoomCommand::Close { room, flags } => {
+            let path = format!("/admin/api/v1/rooms/{}/close", encode_segment(room));
+            post(flags, now_s, &path, |_| format!("{room} is closed"))
+        }
+    }
+}
+
+/// Runs a `starling participant` command.
+pub(crate) fn participant(command: &ParticipantCommand, now_s: fn() -> i64) -> Result<(), AnyError> {
+    match command {
+        ParticipantCommand::List { room, flags } => query::participants(room.as_deref(), flags, now_s),
+        ParticipantCommand::Remove { room, identity, flags } => {
+            let (room, participant) = (encode_segment(room), encode_segment(identity));
+            let path = format!("/admin/api/v1/rooms/{room}/participants/{participant}/remove");
+            post(flags, now_s, &path, |_| format!("{identity} was removed"))
+        }
+    }
+}
+
+/// Sends a request with an empty body and prints the answer; `describe` converts the answer to a sentence.
+pub(crate) fn post(
+    flags: &ApiFlags,
+    now_s: fn() -> i64,
+    path: &str,
+    describe: impl Fn(&Value) -> String,
+) -> Result<(), AnyError> {
+    let done = run(flags, now_s, async |client| client.post(path, &json!({})).await)?;
+    print_answer(flags, &done, &describe(&done));
+    Ok(())
+}
+
+/// Prints an answer as JSON, or the sentence for it.
+pub(crate) fn print_answer(flags: &ApiFlags, answer: &Value, sentence: &str) {
+    if flags.json {
+        println!("{answer}");
+    } else {
+        println!("{sentence}");
+    }
+}
+
+/// Sends requests with the role operator.
+pub(crate) fn run<T>(
+    flags: &ApiFlags,
+    now_s: fn() -> i64,
+    ask: impl AsyncFnOnce(AdminClient) -> Result<T, AdminError>,
+) -> Result<T, AnyError> {
+    let client = AdminClient::new(&flags.access, AdminRole::Operator, now_s)?;
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
+    Ok(runtime.block_on(ask(client))?)
+}
+
+/// Starts a drain and waits until it has ended; the node itself applies the deadline.
+async fn drain(client: &AdminClient, node: &str, body: &Value, is_quiet: bool) -> Result<Value, AdminError> {
+    let mut progress = client.post(&path(node, "drain"), body).await?;
+    let mut printed = None;
+    while progress["stage"] == "moving" {
+        if !is_quiet && printed.as_ref() != Some(&progress["rooms_left"]) {
+            println!("{} rooms left", text(&progress["rooms_left"]));
+            printed = Some(progress["rooms_left"].clone());
+        }
+        tokio::time::sleep(PROGRESS_INTERVAL).await;
+        progress = client.get(&path(node, "drain")).await?;
+    }
+    Ok(progress)
+}
+
+fn path(node: &str, part: &str) -> String {
+    format!("/admin/api/v1/nodes/{}/{part}", encode_segment(node))
+}
+
+fn describe_forget(node: &str, forgotten: &Value) -> String {
+    let missing: Vec<String> = list(&forgotten["missing"]).iter().map(text).collect();
+    if missing.is_empty() {
+        return format!("{node} was removed from the list of members");
+    }
+    format!(
+        "{node} was removed from the list of members, but {} did not answer and may still list it",
+        missing.join(", ")
+    )
+}
+
+/// Error message with the rooms and the data that did not move, and the reasons; `None` after a complete drain.
+fn left(progress: &Value) -> Option<String> {
+    if progress["stage"] == "drained" || progress["stage"] == "away" {
+        return None;
+    }
+    let rooms = list(&progress["rooms"]).iter();
+    let rooms = rooms.map(|left| format!("\n  {}: {}", text(&left["room"]), text(&left["why"])));
+    let (count, stage) = (text(&progress["rooms_left"]), text(&progress["stage"]));
+    let rooms = (progress["rooms_left"] != 0)
+        .then(|| format!("{count} rooms did not move (drain is {stage}):{}", rooms.collect::<String>()));
+    let data = progress["data_why"].as_str().map(|_| text(&progress["data_why"]));
+    let streams = progress["streams_left"].as_u64().filter(|count| *count > 0);
+    let streams = streams
+        .map(|count| format!("RTMP, WHIP or WHEP streams still use the node ({count}); stopping it disconnects them"));
+    let reasons: Vec<String> = rooms.into_iter().chain(data).chain(streams).collect();
+    Some(if reasons.is_empty() {
+        format!("the drain is {stage}: the node has not copied all of its data")
+    } else {
+        reasons.join("\n")
+    })
+}
+
+fn preview_table(planned: &Value) -> String {
+    let rows = list(&planned["rooms"]).iter().map(|planned| {
+        vec![text(&planned["room"]), text(&planned["participants"]), text(&planned["to"]), text(&planned["why"])]
+    });
+    table(&["ROOM", "PARTICIPANTS", "TO", "REASON"], rows.collect())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn rooms_that_did_not_move_are_listed_with_their_reason() {
+        let late = json!({"stage": "late", "rooms_left": 2, "rooms": [
+            {"room": "a", "participants": 1, "why": "full"}, {"room": "b", "participants": 0, "why": null}]});
+        assert_eq!(left(&late).as_deref(), Some("2 rooms did not move (drain is late):\n  a: full\n  b: -"));
+        assert_eq!(left(&json!({"stage": "drained", "rooms_left": 0, "rooms": []})), None);
+    }
+}

@@ -1,0 +1,113 @@
+//! `starling recording`: manages the recordings of a running cluster, and composes a captured recording on this
+//! machine.
+
+use crate::commands::admin_client::encode_segment;
+use crate::commands::list_flags::ListFlags;
+use crate::commands::operate::post;
+use crate::commands::operator_cli::ApiFlags;
+use crate::commands::output::println;
+use crate::commands::status::{list, text};
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+use starling_egress::PAUSED;
+use starling_recording::compose::{Canvas, Composition, Layout, compose};
+use starling_recording::remux::remux;
+use std::path::{Path, PathBuf};
+
+#[derive(Subcommand)]
+pub(crate) enum RecordingCommand {
+    /// List the recordings of the cluster.
+    List(ListFlags),
+    /// Start to record a room.
+    Start {
+        /// Name of the room.
+        room: String,
+        #[command(flatten)]
+        flags: ApiFlags,
+    },
+    /// Stop a recording; its file is composed afterwards.
+    Stop(OneRecording),
+    /// Pause a recording; the file leaves out the paused time.
+    Pause(OneRecording),
+    /// Resume a paused recording.
+    Resume(OneRecording),
+    /// Compose or upload a recording again after a failure.
+    Retry(OneRecording),
+    /// Delete a finished recording on all reachable nodes.
+    Delete(OneRecording),
+    /// Compose a captured recording into a video on this machine; needs ffmpeg. Parts of an interrupted run are reused.
+    Compose {
+        /// Directory of the recording: its segments are in `raw`, the video is written to `out`.
+        folder: PathBuf,
+        /// Arrangement of the videos: grid, speaker, single or audio-only.
+        #[arg(long, default_value = "grid")]
+        layout: Layout,
+        /// Width and height of the video, pixels.
+        #[arg(long, default_value = "1280x720", value_name = "WIDTHxHEIGHT")]
+        size: Canvas,
+    },
+}
+
+#[derive(Args)]
+pub(crate) struct OneRecording {
+    /// Id of the recording, `EG_…`.
+    id: String,
+    #[command(flatten)]
+    flags: ApiFlags,
+}
+
+type AnyError = Box<dyn std::error::Error + Send + Sync>;
+
+/// Runs a `starling recording` command.
+pub(crate) fn run(command: &RecordingCommand, now_s: fn() -> i64) -> Result<(), AnyError> {
+    let order = |flags: &ApiFlags, path: &str, words: &dyn Fn(&Value) -> String| {
+        post(flags, now_s, &format!("/admin/api/v1/{path}"), words)
+    };
+    let one = |OneRecording { id, flags }: &OneRecording, what: &str, result: &str| {
+        order(flags, &format!("recordings/{}/{what}", encode_segment(id)), &|_| format!("{id} {result}"))
+    };
+    match command {
+        RecordingCommand::List(flags) => {
+            flags.print(now_s, "recordings", &["ID", "ROOM", "STATE", "SECONDS", "BYTES", "FILE"], row)
+        }
+        RecordingCommand::Start { room, flags } => {
+            let words = |begun: &Value| format!("{room} is recorded as {}", text(&begun["id"]));
+            order(flags, &format!("rooms/{}/record", encode_segment(room)), &words)
+        }
+        RecordingCommand::Stop(recording) => one(recording, "stop", "has stopped, its file is being composed"),
+        RecordingCommand::Pause(recording) => one(recording, "pause", "is paused"),
+        RecordingCommand::Resume(recording) => one(recording, "resume", "is recording again"),
+        RecordingCommand::Retry(recording) => one(recording, "retry", "is being tried again"),
+        RecordingCommand::Delete(recording) => one(recording, "delete", "is deleted"),
+        RecordingCommand::Compose { folder, layout, size } => compose_here(folder, *layout, *size),
+    }
+}
+
+fn compose_here(folder: &Path, layout: Layout, size: Canvas) -> Result<(), AnyError> {
+    let manifest = remux(folder)?;
+    let seconds = manifest.duration_us as f64 / 1e6;
+    println!("{seconds:.1} s, {} participants, {} tracks", manifest.participants.len(), manifest.tracks.len());
+    for gap in &manifest.gaps {
+        let [from, to] = [gap.span.from_us, gap.span.to_us].map(|us| us as f64 / 1e6);
+        println!("missing from {from:.3} to {to:.3} s: {}", gap.reason);
+    }
+    let video = compose(folder, &manifest, &Composition::new(layout, size), |part| {
+        let suffix = if part.is_reused { " (reused)" } else { "" };
+        println!("{:3.0} % {}{suffix}", part.share * 100.0, part.title);
+    })?;
+    for track in &video.undecodable_tracks {
+        println!("{track} is missing or incomplete: it could not be decoded");
+    }
+    println!("{}", video.path.display());
+    Ok(())
+}
+
+fn row(one: &Value) -> Vec<String> {
+    let seconds = one["file"]["duration_ms"].as_i64().map_or(Value::Null, |ms| json!(ms / 1_000));
+    let state = if one["details"] == PAUSED { &one["details"] } else { &one["status"] };
+    let destination = |stream: &Value| format!("{} ({})", text(&stream["url"]), text(&stream["state"]));
+    let streams = json!(list(&one["streams"]).iter().map(destination).collect::<Vec<_>>().join(", "));
+    let output = if one["file"].is_null() && streams != "" { &streams } else { &one["file"]["name"] };
+    let cells = [&one["id"], &one["room"], state, &seconds, &one["file"]["bytes"], output];
+    cells.map(text).to_vec()
+}

@@ -1,0 +1,135 @@
+//! `starling serve`: loads the configuration, and runs the node until a signal stops it.
+
+use crate::commands::cli::{Cli, Command, Serve, TokenCommand};
+use crate::commands::key_flags::DEV_KEY;
+use crate::commands::{config, open_files, reload, token};
+use crate::{AnyError, now_s};
+use clap::Parser;
+use starling::config::{Config, Loaded};
+use starling::fd_store::{self, FdStore, Inherited};
+use starling::{Node, start_warnings, telemetry};
+use starling_protocol::keys::KeyRing;
+use std::io::{IsTerminal as _, Write as _};
+use std::net::SocketAddr;
+use std::path::Path;
+use std::time::Duration;
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+pub(crate) fn run(arguments: &Serve) -> Result<(), AnyError> {
+    // Descriptors are inherited with the first numbers: take them before anything else opens one.
+    let inherited = Inherited::take();
+    let Loaded { config, warnings, .. } = config::load_checked(arguments)?;
+    telemetry::start_log(&config.logging, config.log_filter())?;
+    for warning in warnings.iter().chain(&start_warnings(&config)) {
+        tracing::warn!("{warning}");
+    }
+    let inherited = inherited.unwrap_or_else(|error| {
+        tracing::warn!(%error, "sockets of the previous process are ignored: the service manager's variables are invalid");
+        Inherited::default()
+    });
+    if let Err(error) = open_files::raise_limit() {
+        tracing::warn!(%error, "cannot raise the limit of open files");
+    }
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    let result = runtime.block_on(run_node(config, inherited, arguments));
+    runtime.shutdown_timeout(Duration::from_secs(1));
+    result
+}
+
+/// Starts the node and waits for signals: SIGHUP reads the configuration again, SIGTERM and SIGINT drain the node, and a
+/// second one ends the process at once.
+async fn run_node(config: Config, inherited: Inherited, arguments: &Serve) -> Result<(), AnyError> {
+    // A closed terminal sends SIGHUP too, which then has to end the process.
+    let mut hangup = if std::io::stdin().is_terminal() { None } else { Some(signal(SignalKind::hangup())?) };
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    let mut running = config.clone();
+    let node = tokio::select! {
+        node = Node::start_service(config, inherited, FdStore::of_service()) => node?,
+        _ = terminate.recv() => return Err("stopped by SIGTERM before the node had started".into()),
+        _ = interrupt.recv() => return Err("stopped by SIGINT before the node had started".into()),
+    };
+    if let Some(path) = &arguments.ports_file {
+        write_ports(path, &node)?;
+    }
+    fd_store::notify_ready();
+    if running.development
+        && let Err(error) = print_banner(node.http_addresses(), &running.keys)
+    {
+        tracing::warn!(%error, "addresses of the pages not printed");
+    }
+    loop {
+        tokio::select! {
+            () = next(&mut hangup) => reload::reload(&node, &mut running, arguments),
+            _ = terminate.recv() => break tracing::info!("SIGTERM, draining"),
+            _ = interrupt.recv() => break tracing::info!("SIGINT, draining"),
+            error = node.node_id_taken() => {
+                tracing::error!(%error, "node stops because another node has its id");
+                fd_store::notify_stopping();
+                node.stop_as_duplicate().await;
+                return Err(error.into());
+            }
+        }
+    }
+    fd_store::notify_stopping();
+    let leave = async {
+        node.drain().await;
+        node.shutdown().await;
+    };
+    tokio::select! {
+        () = leave => Ok(()),
+        _ = terminate.recv() => Err("stopped by a second SIGTERM before the drain had ended".into()),
+        _ = interrupt.recv() => Err("stopped by a second SIGINT before the drain had ended".into()),
+    }
+}
+
+/// Waits for the next signal, forever without a stream.
+async fn next(signals: &mut Option<Signal>) {
+    match signals {
+        Some(signals) => drop(signals.recv().await),
+        None => std::future::pending().await,
+    }
+}
+
+fn write_ports(path: &Path, node: &Node) -> Result<(), AnyError> {
+    let ports = serde_json::json!({
+        "http": node.http_addresses(),
+        "https": node.https_addresses(),
+        "metrics": node.metrics_addresses(),
+        "rtmp": node.rtmp_addresses(),
+        "udp": node.media_addresses(false),
+        "tcp": node.media_addresses(true),
+        "cluster": node.cluster_address().into_iter().collect::<Vec<_>>(),
+    });
+    // Write a second file and rename it, so that readers never see a partial one.
+    let partial = path.with_extension("partial");
+    std::fs::write(&partial, ports.to_string())?;
+    Ok(std::fs::rename(&partial, path)?)
+}
+
+fn print_banner(addresses: &[SocketAddr], keys: &KeyRing) -> Result<(), AnyError> {
+    let Some(address) = addresses.first() else { return Ok(()) };
+    let host = if address.ip().is_unspecified() || address.ip().is_loopback() {
+        format!("localhost:{}", address.port())
+    } else {
+        address.to_string()
+    };
+    let mut output = Vec::new();
+    writeln!(output, "\n  Starling {} in development mode\n", starling::VERSION)?;
+    writeln!(output, "  meeting page   http://{host}/meet")?;
+    writeln!(output, "  admin page     http://{host}/admin")?;
+    writeln!(output, "  signalling     ws://{host}")?;
+    if let Some((key, secret)) = keys.first().filter(|(key, _)| *key == DEV_KEY) {
+        let arguments = ["starling", "token", "create", "--dev", "--room", "R", "--identity", "I"];
+        if let Some(Command::Token { command: TokenCommand::Create(create) }) = Cli::try_parse_from(arguments)?.command
+        {
+            let token = token::create(&create, now_s())?;
+            writeln!(output, "  API key        {key} / {}", secret.reveal())?;
+            writeln!(output, "\n  {}\n  {token}", arguments.join(" "))?;
+        }
+    }
+    writeln!(output)?;
+    // Standard output may be a full pipe.
+    std::thread::Builder::new().spawn(move || std::io::stdout().write_all(&output))?;
+    Ok(())
+}

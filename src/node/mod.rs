@@ -1,0 +1,527 @@
+//! One node: HTTP, the media plane, the cluster and the rooms, started in this order and stopped in reverse.
+#![expect(clippy::disallowed_methods, reason = "the boot id contains the time")]
+
+pub(crate) mod http_servers;
+mod https_certificate;
+mod ingress;
+mod restart;
+
+pub use http_servers::ListenError;
+
+use crate::cluster::{self, AdvertiseError, ClusterAddresses};
+use crate::config::fingerprints::fingerprints;
+use crate::config::{Config, ConfigError};
+use crate::fd_store::{FdStore, Inherited};
+use crate::http::HttpState;
+use crate::http::listen::TcpMedia;
+use crate::machine::capacity::{capacity, cores};
+use crate::media::{self, Media, MediaConfig};
+use crate::monitoring::{audit, load, member_events, resources, watchdog};
+use crate::node::http_servers::{HttpPorts, HttpServers};
+use crate::node::https_certificate::HttpsCertificate;
+use crate::node::ingress::RunningIngress;
+use crate::reload::{ChangedSettings, adopt};
+use crate::room_backend::BoxFuture;
+use crate::rooms::{rooms_config, set_limits, webhook_urls};
+use crate::telemetry::LevelError;
+use crate::turn::port::TurnPort;
+use crate::turn::{BuiltInTurn, media_addresses, urls_by_name};
+use crate::{VERSION, health, stored_meetings, telemetry};
+use starling_certificates::FileError;
+use starling_cluster::identity::{Identity, IdentityError};
+use starling_cluster::key::{ClusterKeys, KeyError};
+use starling_cluster::member::{Capacity, NodeMetadata};
+use starling_cluster::messaging::ClusterHandle;
+use starling_cluster::{Cluster, JoinError};
+use starling_media::worker::{MediaPlane, MediaStartError, TurnRequest};
+use starling_node::{ClusterConnection, DrainPlan, NodeConfig, Rooms};
+use starling_registry::Calls;
+use starling_storage::StorageError;
+use starling_webhooks::WebhookSender;
+use std::net::{IpAddr, SocketAddr};
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+use std::time::{Duration, SystemTime, UNIX_EPOCH};
+use tokio::sync::mpsc;
+use tokio::task::{JoinHandle, JoinSet};
+use tokio::time::timeout;
+
+/// Datagrams of TURN clients that may wait. Beyond it they are lost.
+const TURN_REQUESTS_MAX: usize = 4_096;
+/// Time limit for rooms to disconnect their clients.
+const ROOMS_STOP_TIMEOUT: Duration = Duration::from_secs(5);
+/// Time limit for WebSockets to send the last messages and close.
+const SESSIONS_STOP_TIMEOUT: Duration = Duration::from_secs(3);
+/// Time for the receivers of webhooks to take the last events.
+const WEBHOOKS_STOP_TIMEOUT: Duration = Duration::from_secs(3);
+
+/// Reason why a node does not start.
+#[derive(Debug, thiserror::Error)]
+pub enum StartError {
+    /// A setting is invalid.
+    #[error("configuration: {0}")]
+    Config(#[from] ConfigError),
+    /// The log level is unknown.
+    #[error("configuration: {0}")]
+    Level(#[from] LevelError),
+    /// The filters for media exclude all addresses.
+    #[error("rtc.interfaces and rtc.ips select no address of this machine, which has {machine}")]
+    NoMediaAddress {
+        /// Network interfaces with their addresses.
+        machine: String,
+    },
+    /// The shared storage cannot be used.
+    #[error(transparent)]
+    Storage(#[from] StorageError),
+    /// The media plane does not start.
+    #[error(transparent)]
+    Media(#[from] MediaStartError),
+    /// The rooms do not start.
+    #[error("rooms cannot start")]
+    Rooms(#[from] starling_rooms::StartError),
+    /// The cluster key cannot be read.
+    #[error(transparent)]
+    ClusterKey(#[from] KeyError),
+    /// The node has no id.
+    #[error(transparent)]
+    Identity(#[from] IdentityError),
+    /// The address for other nodes cannot be resolved.
+    #[error(transparent)]
+    Advertise(#[from] AdvertiseError),
+    /// The node cannot join its cluster.
+    #[error(transparent)]
+    Join(#[from] JoinError),
+    /// A port cannot be opened.
+    #[error(transparent)]
+    Listen(#[from] ListenError),
+    /// The certificate of the HTTPS port cannot be used.
+    #[error(transparent)]
+    Certificate(#[from] FileError),
+    /// Settings name servers that cannot be verified.
+    #[error("HTTPS is needed for {settings}, but {cause}")]
+    Roots {
+        /// Names of the settings.
+        settings: String,
+        /// The reason why there are no root certificates.
+        cause: starling_certificates::RootsError,
+    },
+}
+
+/// A running node. Dropping it without [`Node::shutdown`] stops it without disconnecting clients.
+#[derive(Debug)]
+pub struct Node {
+    metadata: NodeMetadata,
+    http_servers: HttpServers,
+    state: Arc<HttpState>,
+    cluster: Cluster,
+    rooms: Rooms,
+    sessions_gone: mpsc::Receiver<()>,
+    /// Tasks that publish the load, check and audit the node, advise on scaling and renew the certificate.
+    tasks: Vec<JoinHandle<()>>,
+    /// Tasks that serve `turn.udp_port`.
+    turn_tasks: JoinSet<()>,
+    ingress: RunningIngress,
+    /// Task that exchanges the stored meetings with the other nodes and the storage.
+    meeting_tasks: JoinSet<()>,
+    drain: DrainPlan,
+    webhook: Arc<WebhookSender>,
+    /// Store for the sockets that the next process continues with.
+    store: Option<FdStore>,
+    /// Lock that keeps other processes from using the data directory.
+    _identity: Identity,
+}
+
+impl Node {
+    /// Starts a node and returns when it accepts sessions. As soon as its ports are open, `/live` succeeds and `/ready`
+    /// fails.
+    ///
+    /// # Errors
+    /// [`StartError`] naming what failed; everything that had started is stopped.
+    pub fn start(config: Config) -> BoxFuture<'static, Result<Self, StartError>> {
+        Self::start_service(config, Inherited::default(), None)
+    }
+
+    /// Starts a node that continues with the sockets of the previous process, and leaves its own to the next one.
+    ///
+    /// # Errors
+    /// As [`Node::start`].
+    pub fn start_service(
+        config: Config,
+        inherited: Inherited,
+        store: Option<FdStore>,
+    ) -> BoxFuture<'static, Result<Self, StartError>> {
+        // A boxed future is compiled once here, and not in every program that starts a node.
+        Box::pin(Self::start_parts(config, inherited, store))
+    }
+
+    /// Starts the parts of the node. HTTP starts before the node joins its cluster, so that `/live` succeeds meanwhile.
+    async fn start_parts(config: Config, mut inherited: Inherited, store: Option<FdStore>) -> Result<Self, StartError> {
+        config.validate()?;
+        // Values that are set before this call are lost, such as the expiry of a stored certificate.
+        let metrics = telemetry::metrics_handle();
+        let cluster_keys = cluster::keys(&config)?;
+        let identity = identity(&config)?;
+        let mut metadata = node_metadata(&config, &identity);
+        let certificate = HttpsCertificate::load(&config, &identity.node_id)?;
+        let mut ports = HttpPorts::open(&config, &mut inherited.listeners).await?;
+        let rtmp = std::mem::take(&mut ports.rtmp);
+        drop(std::mem::take(&mut inherited.listeners));
+        let inherited_websockets = restart::inherited_websockets(inherited);
+
+        let (media, turn) = start_media(&config, &ports).await?;
+        metadata.media = media_addresses(&media.plane);
+        let (state, sessions_gone) = HttpState::new(&config, media.plane.clone(), metrics);
+        let mut rooms_config = rooms_config(&config, state.keys.clone(), &metadata)?;
+        rooms_config.issuer = certificate.issuer.clone();
+        state.has_handoff.store(inherited_websockets.len() > 0, Ordering::Release);
+        let (certificates, turn_server) =
+            (&certificate.certificates, turn.as_ref().map(|turn| turn.built_in.server.clone()));
+        let turn_on_https = turn_server.clone().filter(|_| config.has_turn_on_https());
+        let tcp_media = turn_on_https.map(|turn| TcpMedia { ice: media.plane.clone(), turn });
+        let http_servers = HttpServers::start(&state, ports, certificates, tcp_media, turn_server, store.is_some());
+
+        let (cluster, connection, calls) = join_cluster(&config, cluster_keys, &http_servers, &mut metadata).await?;
+        let turn_tasks = turn.map_or_else(JoinSet::new, |turn| {
+            let https = http_servers.https_addresses.first().map(|https| (https.port(), media.plane.common_udp_port()));
+            turn.serve(&cluster, &media.plane, urls_by_name(&config, certificates, https), &mut rooms_config)
+        });
+        let (handle, mut meeting_tasks) = (Arc::clone(&connection.cluster), JoinSet::new());
+        let start_tables = |storage: &_| meeting_tasks = state.start_meetings(&handle, storage, calls.meetings);
+        let rooms =
+            Rooms::start_with_tables(rooms_config, media.plane.clone(), media.events, connection, start_tables).await?;
+        rooms.settings.send_replace(fingerprints(&config));
+        let (context, webhooks) = (Arc::clone(rooms.context()), Arc::clone(&rooms.context().webhooks));
+        let report = Box::new(move |room, id: &str, url: &str| context.webhook_delivered(room, id, url));
+        let webhook = WebhookSender::start(config.webhook.clone(), state.keys.clone(), webhooks, report);
+        let ingress = RunningIngress::start(&state, rooms.clone(), calls.ingress, rtmp);
+        state.start_serving(Arc::new(rooms.clone()), cluster.view());
+        inherited_websockets.continue_all(&state);
+        state.has_handoff.store(false, Ordering::Release);
+
+        let mut tasks = start_tasks(&config, &state, &cluster, &rooms, &ingress, metadata.capacity);
+        let may_drain = config.cluster.drain_on_fault;
+        tasks.push(tokio::spawn(health::run(cluster.clone(), media.plane, rooms.clone(), calls.health, may_drain)));
+        tasks.extend(certificate.renew(Arc::new(cluster.clone())));
+        tracing::info!(node = %metadata.member, http = ?http_servers.http_addresses, https = ?http_servers.https_addresses, cluster = ?cluster.address(), "node started");
+        Ok(Self {
+            metadata,
+            http_servers,
+            state,
+            cluster,
+            rooms,
+            sessions_gone,
+            tasks,
+            turn_tasks,
+            ingress,
+            meeting_tasks,
+            drain: drain_plan(&config, store.is_some()),
+            webhook,
+            store,
+            _identity: identity,
+        })
+    }
+
+    /// Addresses of HTTP and WebSocket with the actual ports, in the order of the configuration.
+    #[must_use]
+    pub fn http_addresses(&self) -> &[SocketAddr] {
+        &self.http_servers.http_addresses
+    }
+
+    /// Addresses of HTTPS with the actual ports; empty without a certificate.
+    #[must_use]
+    pub fn https_addresses(&self) -> &[SocketAddr] {
+        &self.http_servers.https_addresses
+    }
+
+    /// Addresses in the ICE candidates of all workers, for UDP or for TCP, with the actual ports.
+    #[must_use]
+    pub fn media_addresses(&self, tcp: bool) -> Vec<SocketAddr> {
+        let media = &self.state.media;
+        let candidates = (0..media.worker_count()).flat_map(|worker| media.candidates(worker).to_vec());
+        let mut addresses = Vec::new();
+        for candidate in candidates.filter(|candidate| candidate.tcp == tcp) {
+            // All workers have the same ICE-TCP addresses.
+            if !addresses.contains(&candidate.address) {
+                addresses.push(candidate.address);
+            }
+        }
+        addresses
+    }
+
+    /// Addresses of `/metrics`; empty if it has no port of its own.
+    #[must_use]
+    pub fn metrics_addresses(&self) -> &[SocketAddr] {
+        &self.http_servers.metrics_addresses
+    }
+
+    /// Addresses of RTMP; empty if the port is closed.
+    #[must_use]
+    pub fn rtmp_addresses(&self) -> &[SocketAddr] {
+        &self.ingress.rtmp_addresses
+    }
+
+    /// Address that other nodes use to reach this one, UDP and TCP; `None` without a cluster key.
+    #[must_use]
+    pub fn cluster_address(&self) -> Option<SocketAddr> {
+        self.cluster.address()
+    }
+
+    /// Moves the rooms and data to other nodes and closes the WebSockets, within the configured deadline. Returns at once if no
+    /// other node could host a room.
+    pub async fn drain(&self) {
+        self.rooms.drain(self.drain);
+        self.rooms.drained().await;
+        if self.store.is_none() {
+            // Clients that resume now must not reach this node again.
+            self.http_servers.close_ports().await;
+        }
+        self.rooms.clients_left().await;
+        self.rooms.secure_data().await;
+    }
+
+    /// Adopts the changed settings that need no restart. `running` is the configuration of this node.
+    pub fn reload(&self, running: &mut Config, new: &Config) -> ChangedSettings {
+        let changed = adopt(running, new);
+        self.rooms.settings.send_replace(fingerprints(running));
+        self.state.keys.set(running.keys.clone());
+        self.state.admin.config.set(running.admin.clone());
+        self.state.limits.set(running.limit.clone());
+        self.state.admin.scaling.set_policy(running.scaling.policy());
+        let rooms = &self.rooms.context().config;
+        rooms.limits.change(|limits| set_limits(limits, &running.limit));
+        rooms.webhook_urls.set(webhook_urls(running));
+        self.webhook.config.set(running.webhook.clone());
+        // The caller has checked the filter.
+        if let Err(error) = telemetry::set_log_filter(running.log_filter()) {
+            tracing::warn!(%error, "log filter not changed");
+        }
+        changed
+    }
+
+    /// Waits until another living node has the same node id. This node then has to [stop](Self::stop_as_duplicate).
+    pub async fn node_id_taken(&self) -> JoinError {
+        self.cluster.node_id_taken().await
+    }
+
+    /// Stops and leaves nothing to a next process, so that the other node with the same id becomes a member again. The
+    /// rooms continue from their replicas.
+    pub async fn stop_as_duplicate(mut self) {
+        self.store = None;
+        self.shutdown().await;
+    }
+
+    /// Leaves the cluster, disconnects all clients and stops, in bounded time. Rooms that did not move continue from
+    /// their replicas at once: the other nodes do not have to detect a failure first.
+    pub fn shutdown(self) -> BoxFuture<'static, ()> {
+        Box::pin(self.stop_parts())
+    }
+
+    /// Stops the parts of the node. If other nodes can host rooms, it leaves the cluster before its rooms stop, so that
+    /// their standbys take over at once; otherwise it leaves at the end.
+    async fn stop_parts(mut self) {
+        self.ingress.service.close_sessions().await;
+        if let Some(store) = self.store {
+            let sockets = std::mem::take(&mut self.http_servers.sockets);
+            restart::leave_sockets(store, &self.state, &self.rooms, sockets, &self.http_servers).await;
+        }
+        self.state.stop();
+        self.ingress.tasks.shutdown().await;
+        self.meeting_tasks.shutdown().await;
+        self.cluster.set_draining(true);
+        // Otherwise, other nodes send the remaining events.
+        let sends_last_webhooks = !self.rooms.others_take_rooms();
+        if !sends_last_webhooks {
+            self.rooms.context().webhooks.prepare_to_stop().await;
+            self.cluster.leave().await;
+        }
+        if timeout(ROOMS_STOP_TIMEOUT, self.rooms.shutdown()).await.is_err() {
+            tracing::warn!(limit = ?ROOMS_STOP_TIMEOUT, "rooms did not stop in time");
+        }
+        if timeout(SESSIONS_STOP_TIMEOUT, self.sessions_gone.recv()).await.is_err() {
+            tracing::warn!(limit = ?SESSIONS_STOP_TIMEOUT, "websockets did not close in time");
+        }
+        if sends_last_webhooks && timeout(WEBHOOKS_STOP_TIMEOUT, self.webhook.flush()).await.is_err() {
+            tracing::warn!(limit = ?WEBHOOKS_STOP_TIMEOUT, "webhooks were not delivered in time");
+        }
+        if timeout(WEBHOOKS_STOP_TIMEOUT, self.webhook.stop()).await != Ok(true) {
+            tracing::warn!(limit = ?WEBHOOKS_STOP_TIMEOUT, "undelivered webhooks were not stored in time");
+        }
+        self.tasks.iter().for_each(JoinHandle::abort);
+        self.cluster.leave().await;
+        self.http_servers.stop().await;
+        self.turn_tasks.shutdown().await;
+        tracing::info!(node = %self.metadata.member, "node stopped");
+    }
+}
+
+/// The built-in TURN server before it serves: its relays need the view of the cluster.
+struct WaitingTurn {
+    built_in: BuiltInTurn,
+    port: TurnPort,
+    /// Datagrams that reach the media plane's common UDP port.
+    requests: mpsc::Receiver<TurnRequest>,
+}
+
+impl WaitingTurn {
+    /// Adds the server's URLs to those that rooms send to clients. Returns the tasks that serve `turn.udp_port`.
+    fn serve(
+        self,
+        cluster: &Cluster,
+        media: &MediaPlane,
+        urls_by_name: Vec<String>,
+        config: &mut NodeConfig,
+    ) -> JoinSet<()> {
+        let Self { built_in, port, requests } = self;
+        built_in.set_view(cluster.view());
+        built_in.serve_datagrams(requests, media.clone());
+        let urls = port.urls(&media_addresses(media)).into_iter().chain(urls_by_name);
+        config.rooms.ice_servers.extend(urls.map(|url| Arc::new(built_in.for_clients(url)) as _));
+        port.serve(&built_in.server)
+    }
+}
+
+/// Starts the media plane, and opens the ports of TURN if it is on.
+async fn start_media(config: &Config, ports: &HttpPorts) -> Result<(Media, Option<WaitingTurn>), StartError> {
+    let (port, (sender, requests)) = (TurnPort::open(config).await?, mpsc::channel(TURN_REQUESTS_MAX));
+    let turn = config.has_turn().then(|| WaitingTurn { built_in: BuiltInTurn::new(config), port, requests });
+    let has_turn_on_https = config.has_turn_on_https();
+    let media_config = MediaConfig {
+        https: if has_turn_on_https { ports.https_addresses() } else { Vec::new() },
+        // Firewalls that let HTTP/3 pass let media on this port pass too.
+        common_udp_port: ports.https_addresses().first().map(SocketAddr::port),
+        turn_requests: has_turn_on_https.then_some(sender),
+        ..MediaConfig::new(config, cores(config.capacity))
+    };
+    Ok((media::start(&media_config).await?, turn))
+}
+
+/// Inboxes for the calls of other nodes that are not for the rooms.
+struct DivertedCalls {
+    ingress: Calls,
+    meetings: Calls,
+    health: Calls,
+}
+
+/// Completes the metadata with the URL for browsers, and joins the cluster. Also returns the inboxes for other nodes' messages.
+async fn join_cluster(
+    config: &Config,
+    keys: Option<ClusterKeys>,
+    http_servers: &HttpServers,
+    metadata: &mut NodeMetadata,
+) -> Result<(Cluster, ClusterConnection, DivertedCalls), StartError> {
+    let addresses = ClusterAddresses::choose(config).await?;
+    metadata.http = url_for_browsers(config, http_servers, keys.is_some().then(|| addresses.advertise.ip()));
+    if keys.is_none() {
+        tracing::info!("no cluster key: this node is alone and opens no cluster port");
+    }
+    let (deliver, inbox) = starling_node::inbox();
+    let (deliver, ingress) = starling_ingress::divert_calls(deliver);
+    let (deliver, meetings) = stored_meetings::divert_calls(deliver);
+    let (deliver, health) = starling_registry::divert_calls(health::TOPIC, deliver);
+    let cluster = Cluster::start(cluster::cluster_config(config, keys, addresses, metadata.clone()), deliver).await?;
+    let connection = ClusterConnection { cluster: Arc::new(cluster.clone()), inbox };
+    Ok((cluster, connection, DivertedCalls { ingress, meetings, health }))
+}
+
+/// Starts the tasks that watch a serving node. Returns those that have to be aborted when it stops.
+fn start_tasks(
+    config: &Config,
+    state: &Arc<HttpState>,
+    cluster: &Cluster,
+    rooms: &Rooms,
+    ingress: &RunningIngress,
+    capacity: Capacity,
+) -> Vec<JoinHandle<()>> {
+    tokio::spawn(resources::report(cluster::data_dir(config)));
+    tokio::spawn(watchdog::run(state.media.clone()));
+    tokio::spawn(member_events::watch(cluster.view(), rooms.clone()));
+    tokio::spawn(crate::http::admin::live::poll_cluster(Arc::clone(state)));
+    let reserved = Arc::clone(&ingress.reservations);
+    vec![
+        tokio::spawn(load::report(cluster.clone(), rooms.clone(), state.media.clone(), reserved, capacity)),
+        tokio::spawn(audit::watch(Arc::clone(state), rooms.clone())),
+        tokio::spawn(advise(Arc::clone(state), cluster.clone())),
+    ]
+}
+
+async fn advise(state: Arc<HttpState>, cluster: Cluster) {
+    state.admin.scaling.run(cluster.view()).await;
+}
+
+/// URL at which browsers reach this node; empty if no address of it is known.
+fn url_for_browsers(config: &Config, http_servers: &HttpServers, advertised: Option<IpAddr>) -> String {
+    let url = match config.admin.url.as_str() {
+        "" => cluster::http_url(&http_servers.http_addresses, advertised),
+        url => url.to_owned(),
+    };
+    if url.is_empty() { url } else { url + &config.path_prefix }
+}
+
+/// The drain before the node stops.
+fn drain_plan(config: &Config, keeps_websockets: bool) -> DrainPlan {
+    let (deadline, notice) = (config.cluster.drain_deadline, Some(config.cluster.drain_notice));
+    DrainPlan { deadline, notice, keeps_websockets, is_scale_in: false }
+}
+
+fn identity(config: &Config) -> Result<Identity, IdentityError> {
+    let now_ms = SystemTime::now().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis());
+    let wanted = (!config.node_id.is_empty()).then_some(config.node_id.as_str());
+    Identity::load(cluster::data_dir(config).as_deref(), wanted, u64::try_from(now_ms).unwrap_or(u64::MAX))
+}
+
+fn node_metadata(config: &Config, identity: &Identity) -> NodeMetadata {
+    NodeMetadata {
+        region: config.region.clone(),
+        version: VERSION.to_owned(),
+        roles: config.roles.iter().copied().collect(),
+        capacity: capacity(config.capacity),
+        ready: false,
+        ..NodeMetadata::new(identity.member())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use starling_protocol::keys::KeyRing;
+    use tokio::net::TcpListener;
+
+    fn config() -> Config {
+        Config {
+            port: 0,
+            bind_addresses: vec!["127.0.0.1".into()],
+            keys: KeyRing::single("key", "secret"),
+            ..Config::default()
+        }
+    }
+
+    #[tokio::test]
+    async fn stopped_node_releases_its_port() {
+        let mut config = config();
+        config.rtc.ips.includes = vec!["127.0.0.0/8".into()];
+        config.rtc.tcp_port = 0;
+        config.rtc.udp_port = crate::config::PortRange { first: 0, last: 0 };
+        let node = Node::start(config).await.expect("node");
+        let address = node.http_addresses()[0];
+        assert_ne!(address.port(), 0);
+        assert!(tokio::net::TcpStream::connect(address).await.is_ok());
+        node.shutdown().await;
+        TcpListener::bind(address).await.expect("the port is free");
+    }
+
+    #[tokio::test]
+    async fn port_in_use_is_named_in_the_error() {
+        let taken = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
+        let address = taken.local_addr().expect("address");
+        let error = Node::start(Config { port: address.port(), ..config() }).await.expect_err("a taken port");
+        assert!(error.to_string().starts_with(&format!("cannot listen on {address} for port: ")), "{error}");
+    }
+
+    #[tokio::test]
+    async fn unknown_codec_is_a_configuration_error() {
+        let mut config = config();
+        config.room.enabled_codecs[0].mime = "video/theora".into();
+        let error = Node::start(config).await.expect_err("an unknown codec").to_string();
+        assert!(error.contains("room.enabled_codecs is \"video/theora\""), "{error}");
+    }
+}
