@@ -111,6 +111,11 @@ impl Host {
         self.prepared.get(room).is_some_and(|prepared| prepared.is_ready && prepared.epoch == *epoch)
     }
 
+    /// Whether this node has prepared a migration from `node`.
+    pub(super) fn is_source(&self, node: &MemberId, room: &str, epoch: &Epoch) -> bool {
+        self.is_prepared(room, epoch) && self.prepared.get(room).is_some_and(|prepared| prepared.source == *node)
+    }
+
     /// Starts the room: from the replica that was prepared for this epoch, or anew.
     pub(super) fn start_or_serve(
         &mut self,

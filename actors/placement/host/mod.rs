@@ -200,10 +200,14 @@ impl Host {
         winner: MemberId,
         epoch: Epoch,
     ) {
-        if !self.is_valid_decider(context, from, &epoch) {
+        let known = self.served.get(&room);
+        if epoch.decider != *from && winner == *context.me && known >= Some(&epoch) {
+            // The source's copy of a commit, after the original.
             return;
         }
-        let known = self.served.get(&room);
+        if !self.is_source(from, &room, &epoch) && !self.is_valid_decider(context, from, &epoch) {
+            return;
+        }
         if known.is_some_and(|known| epoch <= *known) {
             if known != Some(&epoch) {
                 context.refuse(from, MessageRefusal::StaleEpoch);
@@ -233,6 +237,10 @@ impl Host {
         let is_migration = self.outgoing.get(&room).is_some_and(|outgoing| *outgoing.epoch() == epoch);
         self.retire(context, room.clone(), winner.clone(), epoch.clone());
         self.redirects.set_unconfirmed(&room, &winner, &epoch, is_migration);
+        // If the directory node fails between its two messages, only a client would make the target start the room.
+        if is_migration && ![context.me, &winner].contains(&from) {
+            context.send(&winner, Message::Decision { room, winner: winner.clone(), epoch });
+        }
     }
 
     pub(super) fn unconfirmed(&self, now: Instant) -> impl Iterator<Item = (&String, &MemberId)> {

@@ -278,3 +278,17 @@ fn a_migration_is_unconfirmed_until_the_target_reports_it_or_time_runs_out() {
         assert!(unconfirmed(&node).is_empty());
     }
 }
+
+#[test]
+fn the_source_passes_the_commit_on_to_the_target() {
+    let (mut source, [a, b, c]) = source();
+    let commit = |winner: &MemberId| Message::Decision { room: room(), winner: winner.clone(), epoch: epoch(2, &b) };
+    freeze(&mut source, &b, 2, &c);
+    assert!(sent(&source.receive(&b, commit(&c))).contains(&(&c, &commit(&c))));
+    for [first, second] in [[&b, &c], [&c, &b]] {
+        let (mut target, _) = target();
+        target.input(Input::Prepared { room: room(), epoch: epoch(2, &b) });
+        assert!(matches!(target.receive(first, commit(&a))[0], Effect::ServeRoom { .. }));
+        assert!(target.receive(second, commit(&a)).is_empty());
+    }
+}
