@@ -4,7 +4,7 @@ use crate::fmp4::{Fmp4Splitter, Fragment};
 use crate::stream::Tags;
 use crate::transport_stream::{Segment, TsSplitter};
 use starling_live::flv::{FlvWriter, Tag};
-use std::process::Stdio;
+use starling_recording::ffmpeg::{Log, command, start_error};
 use std::time::Duration;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::process::{Child, Command};
@@ -12,7 +12,7 @@ use tokio::sync::broadcast::Receiver;
 use tokio::sync::broadcast::error::RecvError;
 use tokio::time::timeout;
 
-const INPUT: &str = "-nostdin -v error -analyzeduration 100000 -fpsprobesize 0 -threads 1 -f flv -i pipe:0";
+const INPUT: &str = "-v error -analyzeduration 100000 -fpsprobesize 0 -threads 1 -f flv -i pipe:0";
 /// Removes the filler (NAL type 12) of the constant bit rate, which would cost each viewer megabits for a still picture, and its timing
 /// messages (6), which in a transport stream would precede the parameter set that they refer to.
 const COPY: &str = "-map 0:v -map 0:a -c copy -bsf:v filter_units=remove_types=6|12";
@@ -115,12 +115,14 @@ impl Cutter {
     }
 
     async fn copy(mut self, format: &str, mut take: impl FnMut(&[u8]) -> Result<(), String>) -> Result<(), String> {
-        let mut child = ffmpeg(&format!("{COPY} {format} -flush_packets 1"))?;
+        let (mut child, log) = ffmpeg(&format!("{COPY} {format} -flush_packets 1"))?;
         let (mut input, mut output) = child.stdin.take().zip(child.stdout.take()).ok_or("ffmpeg has no pipes")?;
         let writing = async move {
             while let Some(tag) = next(&mut self.receiver).await? {
                 let written = timeout(TIMEOUT, input.write_all(&self.writer.write(&tag))).await;
-                written.map_err(|_| TOO_SLOW)?.map_err(|_| "ffmpeg has ended")?;
+                if written.map_err(|_| TOO_SLOW)?.is_err() {
+                    return Err(explain(log, "ffmpeg has ended").await);
+                }
             }
             Ok::<(), String>(())
         };
@@ -143,17 +145,22 @@ async fn next(receiver: &mut Receiver<Tag>) -> Result<Option<Tag>, String> {
     }
 }
 
-fn ffmpeg(output: &str) -> Result<Child, String> {
-    let mut command = Command::new("ffmpeg");
-    command.args(INPUT.split(' ')).args(output.split(' ')).arg("pipe:1");
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null()).kill_on_drop(true);
-    command.spawn().map_err(|error| format!("cannot run ffmpeg: {error}"))
+fn ffmpeg(output: &str) -> Result<(Child, Log), String> {
+    let started = command().and_then(|mut command| {
+        let log = Log::of(command.args(INPUT.split(' ')).args(output.split(' ')).arg("pipe:1"))?;
+        Ok((Command::from(command).kill_on_drop(true).spawn()?, log))
+    });
+    started.map_err(|error| start_error(&error))
+}
+
+async fn explain(log: Log, failure: &'static str) -> String {
+    tokio::task::spawn_blocking(move || log.explain(failure)).await.unwrap_or_else(|_| failure.to_owned())
 }
 
 async fn convert(arguments: &str, file: Vec<u8>) -> Result<Vec<u8>, String> {
-    let mut child = ffmpeg(arguments)?;
+    let (mut child, log) = ffmpeg(arguments)?;
     let mut input = child.stdin.take().ok_or("ffmpeg has no pipes")?;
     let (_, output) = tokio::join!(async move { input.write_all(&file).await }, child.wait_with_output());
     let image = output.map(|output| output.stdout).unwrap_or_default();
-    if image.is_empty() { Err("ffmpeg has made no image".to_owned()) } else { Ok(image) }
+    if image.is_empty() { Err(explain(log, "ffmpeg has made no image").await) } else { Ok(image) }
 }

@@ -5,6 +5,7 @@ use crate::relay::Relay;
 use crate::stream::Tags;
 use crate::wire::OutputStatus;
 use starling_live::flv::{FlvWriter, Tag};
+use starling_recording::ffmpeg;
 use starling_runtime::address::{AddressRefused, AllowedAddresses};
 use starling_runtime::clock;
 use starling_runtime::stream_url::{StreamUrl, Target};
@@ -20,7 +21,7 @@ use tokio::time::timeout;
 
 /// Longest time for a name, a connection, or a part of the stream.
 const TIMEOUT: Duration = Duration::from_secs(10);
-const COPY: &str = "-nostdin -v error -nostats -progress pipe:1 -stats_period 0.2 -analyzeduration 100000 -fpsprobesize 0 \
+const COPY: &str = "-v error -nostats -progress pipe:1 -stats_period 0.2 -analyzeduration 100000 -fpsprobesize 0 \
                     -f flv -i pipe:0 -c copy -flush_packets 1";
 
 /// The allowed addresses of a destination; none if its name is not known.
@@ -65,7 +66,7 @@ impl Sender {
     async fn connect_and_send(&mut self, tags: (FlvWriter, Receiver<Tag>)) -> Result<(), String> {
         let addresses = resolve(&self.url, &self.allowed).await.map_err(|error| error.to_string())?;
         let first = addresses.first().ok_or_else(|| format!("the name {} is not known", self.url.host))?;
-        let mut command = Command::new("ffmpeg");
+        let mut command = Command::from(ffmpeg::command().map_err(|error| ffmpeg::start_error(&error))?);
         command.args(COPY.split_whitespace());
         match &self.url.target {
             Target::Srt(options) => {
@@ -92,8 +93,8 @@ impl Sender {
     }
 
     async fn send(&mut self, mut command: Command, tags: (FlvWriter, Receiver<Tag>)) -> Result<(), String> {
-        command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).kill_on_drop(true);
-        let mut child = command.spawn().map_err(|error| format!("cannot run ffmpeg: {error}"))?;
+        command.stderr(Stdio::piped()).kill_on_drop(true);
+        let mut child = command.spawn().map_err(|error| ffmpeg::start_error(&error))?;
         let (Some(pipe), Some(progress), Some(log)) = (child.stdin.take(), child.stdout.take(), child.stderr.take())
         else {
             return Err("ffmpeg has no pipes".to_owned());

@@ -1,4 +1,4 @@
-//! Runs a [`Composer`] on a thread, with two more for the pipes of each ffmpeg. Every queue between them is bounded.
+//! Runs a [`Composer`] on a thread, with three more for the pipes of each ffmpeg. Every queue between them is bounded.
 #![expect(clippy::disallowed_methods, reason = "the shell reads the clock")]
 
 use crate::composer::{Composer, DELAY_US, DecoderId, Effect, Input};
@@ -9,10 +9,11 @@ use crate::flv::Tag;
 use crate::nut::NutReader;
 use crate::picture::{Picture, Size};
 use starling_recording::compose::Composition;
+use starling_recording::ffmpeg::{Log, last_lines, start_error};
 use starling_recording::layout::Canvas;
 use starling_recording::matroska::pipe::{FIRST_TRACK, SECOND_TRACK, frame_header, raw_header};
 use std::collections::BTreeMap;
-use std::io::{self, BufRead, BufReader, Write};
+use std::io::{self, BufReader, Write};
 use std::path::PathBuf;
 use std::process::{Child, ChildStdin};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -66,12 +67,12 @@ impl Engine {
         on_event: impl FnMut(EngineEvent) + Send + 'static,
     ) -> Result<Self, String> {
         let start = || {
-            let mut encoder = ffmpeg::encoder(&composition, video_encoder).spawn()?;
+            let (mut encoder, log) = ffmpeg::encoder(&composition, video_encoder)?;
             let (frames, waiting) = sync_channel(FRAMES_MAX);
             let (pipe, header) =
                 (encoder.stdin.take(), raw_header(composition.canvas, composition.encoding.frame_rate()));
             spawn(move || pipe.map(|pipe| write_frames(pipe, &header, &waiting)))?;
-            spawn(move || read_tags(encoder, on_event))?;
+            spawn(move || read_tags(encoder, &log, on_event))?;
             let ((inputs, received), (cards, undrawn)) = (sync_channel(INPUTS_MAX), sync_channel(QUEUE_MAX));
             let (canvas, drawn) = (composition.canvas, inputs.clone());
             spawn(move || draw_cards(&folder, canvas, undrawn, &drawn))?;
@@ -82,7 +83,7 @@ impl Engine {
             })?;
             Ok(engine)
         };
-        start().map_err(|error: io::Error| ffmpeg::start_error(&error))
+        start().map_err(|error: io::Error| start_error(&error))
     }
 
     /// Passes records on without waiting. Returns false if the composer is too far behind for them.
@@ -154,7 +155,7 @@ impl Shell {
         let inputs = self.inputs.clone();
         spawn(move || {
             if let Err(error) = decode(decoder, size, header, waiting, &inputs) {
-                tracing::warn!(%error, "decoder not started");
+                tracing::warn!(%error, "decoder failed");
             }
             inputs.send(Input::DecoderEnded(decoder))
         })?;
@@ -171,7 +172,7 @@ fn decode(
     frames: Receiver<Vec<u8>>,
     inputs: &SyncSender<Input>,
 ) -> io::Result<()> {
-    let mut child = ffmpeg::decoder(size).spawn()?;
+    let (mut child, log) = ffmpeg::decoder(size)?;
     let (Some(mut pipe), Some(output)) = (child.stdin.take(), child.stdout.take()) else { return Ok(()) };
     let ((is_read, read), inputs) = (sync_channel::<()>(0), inputs.clone());
     let started = spawn(move || -> io::Result<()> {
@@ -182,10 +183,11 @@ fn decode(
         }
     });
     // A decoder that has crashed closes its pipe.
-    let _ = [header].into_iter().chain(frames).try_for_each(|bytes| pipe.write_all(&bytes));
+    let written = [header].into_iter().chain(frames).try_for_each(|bytes| pipe.write_all(&bytes));
     drop(pipe);
     let _ = read.recv_timeout(DECODER_END);
-    child.kill().and_then(|()| child.wait()).and(started)
+    child.kill().and_then(|()| child.wait()).and(started)?;
+    written.map_err(|_| io::Error::other(log.explain("ffmpeg has ended")))
 }
 
 fn write_frames(mut pipe: ChildStdin, header: &[u8], frames: &Receiver<RawFrame>) -> io::Result<()> {
@@ -199,19 +201,16 @@ fn write_frames(mut pipe: ChildStdin, header: &[u8], frames: &Receiver<RawFrame>
     Ok(())
 }
 
-fn read_tags(mut encoder: Child, mut on_event: impl FnMut(EngineEvent)) {
-    let log = encoder.stderr.take().map(|log| BufReader::new(log).lines().map_while(Result::ok));
-    let last_line = thread::Builder::new().spawn(move || log.and_then(Iterator::last));
+fn read_tags(mut encoder: Child, log: &Log, mut on_event: impl FnMut(EngineEvent)) {
     if let Some(mut output) = encoder.stdout.take().map(BufReader::new)
         && Tag::skip_file_header(&mut output).is_ok()
     {
         std::iter::from_fn(|| Tag::read(&mut output).ok()).for_each(|tag| on_event(EngineEvent::Tag(tag)));
     }
-    let last_line = last_line.ok().and_then(|thread| thread.join().ok()).flatten();
     on_event(EngineEvent::Ended(match encoder.wait() {
         Ok(status) if status.success() => Ok(()),
-        Ok(status) => Err(format!("the encoder ended with {status}: {}", last_line.unwrap_or_default())),
-        Err(error) => Err(ffmpeg::start_error(&error)),
+        Ok(status) => Err(log.explain(&format!("the encoder ended with {status}"))),
+        Err(error) => Err(start_error(&error)),
     }));
 }
 
@@ -220,9 +219,14 @@ fn draw_cards(folder: &std::path::Path, canvas: Canvas, cards: Receiver<Card>, i
     for card in cards {
         let drawn = std::fs::create_dir_all(folder)
             .and_then(|()| std::fs::write(folder.join(ffmpeg::CARD_FILE), card.subtitles(canvas)))
-            .and_then(|()| ffmpeg::card(folder, canvas, card.area(canvas), card.is_plate()).output());
+            .and_then(|()| ffmpeg::card(folder, canvas, card.area(canvas), card.is_plate())?.output());
         match drawn {
-            Ok(output) => drop(inputs.send(Input::CardDrawn(card, output.stdout))),
+            Ok(output) => {
+                if !output.status.success() {
+                    tracing::warn!(error = last_lines(&output.stderr), "name not drawn");
+                }
+                drop(inputs.send(Input::CardDrawn(card, output.stdout)));
+            }
             Err(error) => tracing::warn!(%error, "name not drawn"),
         }
     }

@@ -3,9 +3,11 @@
 use crate::picture::Size;
 use serde::{Deserialize, Serialize};
 use starling_recording::compose::Composition;
+use starling_recording::ffmpeg::{Log, command, start_error};
 use starling_recording::layout::{Canvas, TileRect};
+use std::io;
 use std::path::Path;
-use std::process::{Command, Stdio};
+use std::process::{Child, Command};
 
 /// With these options a frame comes out before the next one goes in.
 const INPUT: &str = "-probesize 32 -analyzeduration 0 -fpsprobesize 0 -threads 1";
@@ -47,11 +49,11 @@ impl VideoEncoder {
     /// # Errors
     /// The reason why this machine cannot.
     pub fn try_out(self) -> Result<(), String> {
-        let mut command = ffmpeg(&format!(
+        let command = ffmpeg(&format!(
             "-f lavfi -i color=s=320x180 -frames:v 1 -fps_mode cfr {} -b:v 1M -f null -",
             self.arguments()
         ));
-        let output = command.stderr(Stdio::piped()).output().map_err(|error| start_error(&error))?;
+        let output = command.and_then(|mut command| command.output()).map_err(|error| start_error(&error))?;
         let log = String::from_utf8_lossy(&output.stderr);
         output
             .status
@@ -61,22 +63,20 @@ impl VideoEncoder {
     }
 }
 
-pub(crate) fn start_error(error: &std::io::Error) -> String {
-    match error.kind() {
-        std::io::ErrorKind::NotFound => "ffmpeg is not installed".to_owned(),
-        _ => format!("cannot run ffmpeg: {error}"),
-    }
+fn ffmpeg(arguments: &str) -> io::Result<Command> {
+    let mut command = command()?;
+    command.args(["-v", "error", "-filter_threads", "1"]).args(arguments.split(' '));
+    Ok(command)
 }
 
-fn ffmpeg(arguments: &str) -> Command {
-    let mut command = Command::new("ffmpeg");
-    command.args(["-nostdin", "-v", "error", "-filter_threads", "1"]).args(arguments.split(' '));
-    command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::null());
-    command
+fn start(arguments: &str) -> io::Result<(Child, Log)> {
+    let mut command = ffmpeg(arguments)?;
+    let log = Log::of(&mut command)?;
+    Ok((command.spawn()?, log))
 }
 
 /// Decodes Matroska into NUT: pictures of one size, or stereo samples.
-pub(crate) fn decoder(size: Option<Size>) -> Command {
+pub(crate) fn decoder(size: Option<Size>) -> io::Result<(Child, Log)> {
     let output = size.map_or_else(
         || "-c:a pcm_s16le -ac 2 -ar 48000".to_owned(),
         |Size { width, height }| {
@@ -86,13 +86,13 @@ pub(crate) fn decoder(size: Option<Size>) -> Command {
             )
         },
     );
-    ffmpeg(&format!(
+    start(&format!(
         "{INPUT} -flags low_delay -max_pixels {PIXELS_MAX} -copyts -f matroska -i - {output} -write_index 0 -flush_packets 1 -f nut -"
     ))
 }
 
 /// Encodes raw Matroska into FLV, at a constant bit rate.
-pub(crate) fn encoder(composition: &Composition, encoder: VideoEncoder) -> Command {
+pub(crate) fn encoder(composition: &Composition, encoder: VideoEncoder) -> io::Result<(Child, Log)> {
     let Composition { canvas, encoding, .. } = composition;
     let rate = encoding.frame_rate();
     let pixels = f64::from(canvas.width() * canvas.height()) / (1280.0 * 720.0) * f64::from(rate) / 30.0;
@@ -100,21 +100,19 @@ pub(crate) fn encoder(composition: &Composition, encoder: VideoEncoder) -> Comma
     let key_frames = (encoding.key_frame_ms.unwrap_or(2_000) * rate / 1_000).max(1);
     let (profile, threads) = (encoding.profile.unwrap_or("main"), pixels.ceil());
     let (audio_kbps, audio_hz) = (encoding.audio_kbps.unwrap_or(128), encoding.audio_hz.unwrap_or(48_000));
-    let mut command = ffmpeg(&format!(
+    start(&format!(
         "{INPUT} -f matroska -i - -fps_mode cfr -r {rate} -af aresample=async=1 {} -threads {threads} -profile:v {profile} -bf 0 -g {key_frames} \
          -b:v {kbps}k -minrate {kbps}k -maxrate {kbps}k -bufsize {kbps}k -c:a aac -aac_coder fast -b:a {audio_kbps}k -ar {audio_hz} \
          -flvflags no_duration_filesize+no_sequence_end -flush_packets 1 -f flv -",
         encoder.arguments()
-    ));
-    command.stderr(Stdio::piped());
-    command
+    ))
 }
 
 /// The file from which [`card`] reads its subtitles.
 pub(crate) const CARD_FILE: &str = "card.ass";
 
 /// Draws subtitles on the background, or else on a transparent picture, and returns one area of it.
-pub(crate) fn card(folder: &Path, canvas: Canvas, area: TileRect, is_opaque: bool) -> Command {
+pub(crate) fn card(folder: &Path, canvas: Canvas, area: TileRect, is_opaque: bool) -> io::Result<Command> {
     let (colour, format, alpha) = if is_opaque { (BACKGROUND, "yuv420p", 0) } else { ("black@0", "yuva420p", 1) };
     let TileRect { x, y, width, height } = area;
     let mut command = ffmpeg(&format!(
@@ -122,7 +120,7 @@ pub(crate) fn card(folder: &Path, canvas: Canvas, area: TileRect, is_opaque: boo
          -frames:v 1 -pix_fmt {format} -f rawvideo -",
         canvas.width(),
         canvas.height()
-    ));
+    ))?;
     command.current_dir(folder);
-    command
+    Ok(command)
 }

@@ -6,12 +6,13 @@
 //! ```
 //!
 //! A recorder does not parse payloads. Depacketizing, muxing and composing run later, on any node with free capacity, and can be
-//! repeated. Only [`log::LogFolder`], [`remux::remux`] and [`compose::compose`] use files and processes; all other code is pure.
+//! repeated. Only [`ffmpeg`], [`log::LogFolder`], [`remux::remux`] and [`compose::compose`] use files and processes; all other code is pure.
 
 pub mod clock;
 pub mod codec;
 pub mod compose;
 pub mod depacketize;
+pub mod ffmpeg;
 pub mod fuzz;
 pub mod layout;
 pub mod log;

@@ -138,8 +138,7 @@ impl Tracks {
             Encoded::Picture { layer, at_ms, tag } => {
                 self.streams.picture(layer, at_ms, &tag, send).map_err(|error| error.to_string())?
             }
-            Encoded::Ended(MediaKind::Audio) => return Err("ffmpeg cannot turn the sound into Opus; send AAC".into()),
-            Encoded::Ended(MediaKind::Video) => return Err("ffmpeg cannot transcode the pictures".into()),
+            Encoded::Ended(reason) => return Err(reason),
         }
         Ok(())
     }

@@ -5,15 +5,17 @@ use super::timeline::GaplessTime;
 use crate::encoding::{AudioEncoding, Layer, VideoEncoding};
 use command_fds::{CommandFdExt, FdMapping};
 use starling_live::flv::Tag;
+use starling_recording::ffmpeg::{self, Log};
 use starling_rtmp::h264::display_delay_ms;
 use starling_rtmp::{Media, MediaKind};
 use std::io::{self, BufReader, PipeReader, Read, Write};
-use std::process::{Child, Command, Stdio};
+use std::process::{Child, Stdio};
 use std::sync::mpsc::{SyncSender, sync_channel};
 use tokio::sync::mpsc;
 
 /// With these options a frame comes out before the next one goes in.
-const INPUT: &str = "-nostdin -v error -filter_threads 1 -probesize 32 -analyzeduration 0 -fpsprobesize 0 -max_pixels 16777216 -f flv -i -";
+const INPUT: &str =
+    "-v error -filter_threads 1 -probesize 32 -analyzeduration 0 -fpsprobesize 0 -max_pixels 16777216 -f flv -i -";
 /// Tags that wait for ffmpeg: several seconds. Beyond them the sender is disconnected.
 const WAITING_MAX: usize = 256;
 const ENCODED_MAX: usize = 64;
@@ -35,13 +37,15 @@ pub(super) enum Encoded {
         at_ms: u32,
         tag: Vec<u8>,
     },
-    Ended(MediaKind),
+    /// ffmpeg has ended, for this reason.
+    Ended(String),
 }
 
 #[derive(Debug)]
 pub(super) struct Transcoder {
     tags: SyncSender<Vec<u8>>,
     child: Option<Child>,
+    log: Log,
     time: GaplessTime,
     /// Time from the first tag to the display of its picture, which ffmpeg takes as 0.
     delay_ms: i32,
@@ -60,10 +64,10 @@ impl Transcoder {
         );
         let (this, mut pipes) = Self::start(MediaKind::Audio, &arguments, 2, start_ms)?;
         let (mut count, mut samples) = (0_u32, [0; LEVEL_BYTES]);
-        read_all(pipes.pop(), MediaKind::Audio, &this.output, move |pipe| {
+        read_all(pipes.pop(), MediaKind::Audio, &this, move |pipe| {
             pipe.read_exact(&mut samples).map(|()| Encoded::Level(level(&samples)))
         })?;
-        read_all(pipes.pop(), MediaKind::Audio, &this.output, move |pipe| {
+        read_all(pipes.pop(), MediaKind::Audio, &this, move |pipe| {
             let (mut packet, at_ms) = (vec![0; packet_bytes as usize], count.wrapping_mul(20));
             count = count.wrapping_add(1);
             pipe.read_exact(&mut packet).map(|()| Encoded::Opus { at_ms, packet })
@@ -90,7 +94,7 @@ impl Transcoder {
         this.delay_ms = display_delay_ms(&first.body).ok().flatten().unwrap_or(0);
         for (layer, pipe) in pipes.into_iter().enumerate() {
             let mut has_begun = false;
-            read_all(Some(pipe), MediaKind::Video, &this.output, move |pipe| {
+            read_all(Some(pipe), MediaKind::Video, &this, move |pipe| {
                 if !std::mem::replace(&mut has_begun, true) {
                     // The file's header, and the metadata.
                     pipe.read_exact(&mut [0; 13])?;
@@ -111,16 +115,18 @@ impl Transcoder {
             .into_iter()
             .zip(3..)
             .map(|(writer, child_fd)| FdMapping { parent_fd: io::PipeWriter::into(writer), child_fd });
-        let mut command = Command::new("ffmpeg");
+        let mut command = ffmpeg::command()?;
+        let log = Log::of(&mut command)?;
         command
             .args(INPUT.split(' '))
             .args(arguments.split_whitespace())
             .fd_mappings(mappings.collect())
             .map_err(io::Error::other)?;
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::null()).spawn()?;
+        let mut child = command.stdout(Stdio::null()).spawn()?;
         let (pipe, (tags, waiting)) = (child.stdin.take(), sync_channel::<Vec<u8>>(WAITING_MAX));
         let (output, encoded) = mpsc::channel(ENCODED_MAX);
-        let this = Self { tags, child: Some(child), time: GaplessTime::new(start_ms), delay_ms: 0, output, encoded };
+        let this =
+            Self { tags, child: Some(child), log, time: GaplessTime::new(start_ms), delay_ms: 0, output, encoded };
         spawn(move || {
             pipe.map(|mut pipe| {
                 [Media::flv_header(kind)].into_iter().chain(waiting).try_for_each(|bytes| pipe.write_all(&bytes))
@@ -164,13 +170,18 @@ fn spawn<T>(work: impl FnOnce() -> T + Send + 'static) -> io::Result<()> {
 fn read_all(
     pipe: Option<PipeReader>,
     kind: MediaKind,
-    output: &mpsc::Sender<Encoded>,
+    Transcoder { output, log, .. }: &Transcoder,
     mut read: impl FnMut(&mut BufReader<PipeReader>) -> io::Result<Encoded> + Send + 'static,
 ) -> io::Result<()> {
     let (mut pipe, output) = (BufReader::new(pipe.ok_or(io::ErrorKind::BrokenPipe)?), output.clone());
+    let failure = match kind {
+        MediaKind::Audio => "ffmpeg cannot turn the sound into Opus; send AAC",
+        MediaKind::Video => "ffmpeg cannot transcode the pictures",
+    };
+    let log = log.clone();
     spawn(move || {
         std::iter::from_fn(|| read(&mut pipe).ok())
-            .chain([Encoded::Ended(kind)])
+            .chain(std::iter::once_with(|| Encoded::Ended(log.explain(failure))))
             .try_for_each(|it| output.blocking_send(it))
     })
 }

@@ -1,12 +1,13 @@
-//! Runs ffmpeg with low priority and limits on memory and time. Output files appear only when they are complete.
+//! Runs ffmpeg with a time limit. Output files appear only when they are complete.
 #![expect(clippy::disallowed_methods, reason = "time limits of child processes need the real clock")]
 
 use super::OUTPUTS_FOLDER;
 use super::ffmpeg_task::{FfmpegTask, NULL_FORMAT, version_test};
+use crate::ffmpeg::{command, last_lines};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
-use std::process::{Child, Command, ExitStatus, Stdio};
+use std::process::{Child, ExitStatus, Stdio};
 use std::sync::mpsc::{self, RecvTimeoutError};
 use std::time::{Duration, Instant};
 
@@ -17,14 +18,8 @@ const PROGRESS_TIMEOUT: Duration = Duration::from_secs(300);
 /// little CPU time.
 const TIME_LIMIT: Duration = Duration::from_secs(600);
 const TIME_LIMIT_PER_LENGTH: u32 = 100;
-/// Limit on ffmpeg's address space in KiB, so that a video with a forged, enormous picture size cannot exhaust the node's memory.
-const MEMORY_MAX_KIB: u32 = 4 * 1024 * 1024;
 /// Attempts for each task.
 const ATTEMPTS: u32 = 2;
-/// Exit status of `nice` if there is no such program.
-const NOT_FOUND: i32 = 127;
-/// Last lines of ffmpeg's log that an error contains.
-const QUOTED_LINES: usize = 3;
 
 /// A run of ffmpeg failed.
 #[derive(Debug, thiserror::Error)]
@@ -32,7 +27,7 @@ pub enum FfmpegError {
     /// ffmpeg could not be started, or one of its files could not be accessed.
     #[error("cannot run ffmpeg: {0}")]
     Start(#[from] io::Error),
-    /// The shell found no ffmpeg.
+    /// No folder of `PATH` has ffmpeg.
     #[error("ffmpeg is not installed on the node that composes the recording")]
     Missing,
     /// ffmpeg exited with an error.
@@ -101,17 +96,13 @@ fn ffmpeg(folder: &Path, task: &FfmpegTask, output: &str) -> Result<(), FfmpegEr
     for (path, text) in &task.texts {
         std::fs::write(folder.join(path), text)?;
     }
-    let limited = format!("ulimit -v {MEMORY_MAX_KIB}; exec nice -n 10 ffmpeg \"$@\"");
-    let mut child = Command::new("sh")
-        .args(["-c", &limited, "ffmpeg"])
-        .args("-nostdin -y -v warning -nostats -progress pipe:1 -filter_complex_threads 1".split(' '))
+    let mut child = command()
+        .map_err(|_| FfmpegError::Missing)?
+        .args("-y -v warning -nostats -progress pipe:1 -filter_complex_threads 1".split(' '))
         .args(&task.arguments)
         .args(["-f", task.format, output])
-        // By default each thread reserves address space for its own heap, which would exceed the limit.
-        .env("MALLOC_ARENA_MAX", "2")
         .current_dir(folder)
         .stdin(Stdio::null())
-        .stdout(Stdio::piped())
         .stderr(File::create(&log_path)?)
         .spawn()?;
     let time_limit = TIME_LIMIT + Duration::from_micros(task.length_us.unsigned_abs()) * TIME_LIMIT_PER_LENGTH;
@@ -123,14 +114,8 @@ fn ffmpeg(folder: &Path, task: &FfmpegTask, output: &str) -> Result<(), FfmpegEr
     if !has_ended {
         return Err(FfmpegError::Stuck(task.title.clone()));
     }
-    if status.code() == Some(NOT_FOUND) {
-        return Err(FfmpegError::Missing);
-    }
     if !status.success() {
-        let log = std::fs::read(&log_path)?;
-        let log = String::from_utf8_lossy(&log);
-        let lines: Vec<&str> = log.lines().collect();
-        let log = lines[lines.len().saturating_sub(QUOTED_LINES)..].join("; ");
+        let log = last_lines(&std::fs::read(&log_path)?);
         return Err(FfmpegError::Failed { title: task.title.clone(), status, log });
     }
     std::fs::remove_file(log_path)?;
