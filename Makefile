@@ -10,7 +10,7 @@ SEQUENCES ?= 2000
 
 UI_SOURCES := $(shell find admin-ui -type f -not -path '*/node_modules/*' -not -path '*/dist/*' 2>/dev/null)
 
-.PHONY: run package cluster test test-all bench bench-cluster capacity overload failover quality conformance gallery chaos fmt lint node aws-lc ui fuzz
+.PHONY: run package cluster test test-all bench bench-cluster capacity overload failover quality conformance gallery chaos fmt lint node release aws-lc ui fuzz
 
 ## runs a development node with its web pages: make run ARGS="--port 8880"
 run: node
@@ -46,21 +46,21 @@ bench: ui
 	target/release/starling-bench stream --output target/bench.md
 	target/release/starling-bench standby --starling target/release/starling --output target/bench.md
 
-## measures clusters of 10 and 100 nodes, and a simulated one of 500. The cluster's code is optimised, as it is in the package.
+## measures clusters of 10 and 100 nodes, and a simulated one of 500
 bench-cluster: ui
-	$(CARGO) build --release -p starling -p starling-bench $(foreach crate,starling-cluster chitchat,--config profile.release.package.$(crate).opt-level=3)
+	$(CARGO) build --release -p starling -p starling-bench
 	target/release/starling-bench cluster --starling target/release/starling
 	target/release/starling-bench simulated-cluster
 	target/release/starling-bench simulated-cluster --metadata
 
 ## measures people per core with each preset of the load test: make capacity LIVEKIT_SERVER=FILE; STARLING_BINARY=FILE skips the build
-capacity: $(if $(STARLING_BINARY),,node)
+capacity: $(if $(STARLING_BINARY),,release)
 	tests/run --install-only
 	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" tests/.venv/bin/python tests/capacity/run.py \
 	  $(if $(LIVEKIT_SERVER),--livekit $(LIVEKIT_SERVER)) $(ARGS)
 
 ## measures sound at up to four times a node's limit: make overload LIVEKIT_SERVER=FILE; STARLING_BINARY=FILE skips the build
-overload: $(if $(STARLING_BINARY),,node)
+overload: $(if $(STARLING_BINARY),,release)
 	tests/run --install-only
 	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" tests/.venv/bin/python tests/capacity/overload.py \
 	  $(if $(LIVEKIT_SERVER),--livekit $(LIVEKIT_SERVER)) $(ARGS)
@@ -82,8 +82,7 @@ quality: $(if $(STARLING_BINARY),,ui)
 	  $(if $(LIVEKIT_SERVER),--livekit $(LIVEKIT_SERVER)) $(ARGS)
 
 ## compares three nodes with LiveKit's server: make conformance LIVEKIT_SERVER=FILE SEQUENCES=100; STARLING_BINARY=FILE skips the build
-conformance: $(if $(STARLING_BINARY),,ui)
-	$(if $(STARLING_BINARY),,$(CARGO) build --release --bin starling)
+conformance: $(if $(STARLING_BINARY),,node)
 	tests/run --install-only
 	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" tests/.venv/bin/python tests/conformance/run.py \
 	  $(if $(LIVEKIT_SERVER),--livekit $(LIVEKIT_SERVER) --sequences $(SEQUENCES)) $(ARGS)
@@ -107,13 +106,18 @@ fmt:
 lint:
 	tests/run lint
 
-## builds target/release/starling. The binary needs the pages, so its largest library is compiled while npm downloads.
+## builds target/release/starling quickly. The binary needs the pages, so its largest library is compiled while npm downloads.
 node:
 	@$(MAKE) --no-print-directory -j2 ui aws-lc
+	$(CARGO) build --profile quick --bin starling
+	@mkdir -p target/release && ln -f target/quick/starling target/release/starling
+
+## builds target/release/starling with all optimisations, for measurements
+release: ui
 	$(CARGO) build --release --bin starling
 
 aws-lc:
-	MAKEFLAGS= $(CARGO) build --release -p aws-lc-sys
+	MAKEFLAGS= $(CARGO) build --profile quick -p aws-lc-sys
 
 ## builds the web pages, which the binary embeds
 ui: admin-ui/node_modules/.built

@@ -1,4 +1,4 @@
-//! Embeds the web pages: those that `make ui` has built, or else, for `cargo install`, new ones.
+//! Embeds the web pages: those that `make ui` has built, or else, for `cargo install`, new ones. Also embeds the commit.
 
 use std::fmt::Write as _;
 use std::path::{Path, PathBuf};
@@ -9,10 +9,30 @@ const SOURCES: &str = "admin-ui";
 const BUILT: &str = "admin-ui/dist";
 
 fn main() {
+    println!("cargo:rustc-env=STARLING_COMMIT={}", commit().as_deref().unwrap_or("unknown"));
     if let Err(error) = embed() {
         println!("cargo::error=cannot build the web pages in {SOURCES}: {error}");
         std::process::exit(1);
     }
+}
+
+/// The abbreviated commit of the sources.
+fn commit() -> Option<String> {
+    println!("cargo:rerun-if-env-changed=STARLING_COMMIT");
+    let from_git = || {
+        // Unpacked sources may lie inside another repository.
+        fs::metadata(".git").ok()?;
+        if let Some(log) = rev_parse(&["--git-path", "logs/HEAD"]).filter(|log| Path::new(log).exists()) {
+            println!("cargo:rerun-if-changed={log}");
+        }
+        rev_parse(&["HEAD"])
+    };
+    env::var("STARLING_COMMIT").ok().or_else(from_git).map(|commit| commit.chars().take(7).collect())
+}
+
+fn rev_parse(arguments: &[&str]) -> Option<String> {
+    let output = Command::new("git").arg("rev-parse").args(arguments).output().ok()?;
+    output.status.success().then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
 }
 
 /// Writes `pages.rs`, the table of all files for `src/http/assets.rs`.

@@ -29,3 +29,5 @@ pub use start_check::{has_program, start_errors, start_warnings};
 
 /// Version of Starling.
 pub const VERSION: &str = env!("CARGO_PKG_VERSION");
+/// The abbreviated commit from which it was built, or `unknown`.
+pub const COMMIT: &str = env!("STARLING_COMMIT");

@@ -18,7 +18,8 @@ use std::time::Duration;
 
 /// LiveKit-compatible video conferencing server.
 #[derive(Parser)]
-#[command(name = "starling", version, about, args_conflicts_with_subcommands = true)]
+#[command(name = "starling", version = concat!(env!("CARGO_PKG_VERSION"), " (", env!("STARLING_COMMIT"), ")"))]
+#[command(about, args_conflicts_with_subcommands = true)]
 pub(crate) struct Cli {
     #[command(subcommand)]
     pub(crate) command: Option<Command>,

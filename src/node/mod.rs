@@ -26,7 +26,7 @@ use crate::rooms::{rooms_config, set_limits, webhook_urls};
 use crate::telemetry::LevelError;
 use crate::turn::port::TurnPort;
 use crate::turn::{BuiltInTurn, media_addresses, urls_by_name};
-use crate::{VERSION, health, stored_meetings, telemetry};
+use crate::{COMMIT, VERSION, health, stored_meetings, telemetry};
 use starling_certificates::FileError;
 use starling_cluster::identity::{Identity, IdentityError};
 use starling_cluster::key::{ClusterKeys, KeyError};
@@ -472,7 +472,7 @@ fn identity(config: &Config) -> Result<Identity, IdentityError> {
 fn node_metadata(config: &Config, identity: &Identity) -> NodeMetadata {
     NodeMetadata {
         region: config.region.clone(),
-        version: VERSION.to_owned(),
+        version: format!("{VERSION}+{COMMIT}"),
         roles: config.roles.iter().copied().collect(),
         capacity: capacity(config.capacity),
         ready: false,

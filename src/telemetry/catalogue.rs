@@ -281,7 +281,7 @@ pub const METRICS: &[Metric] = &[
         &[],
         "CPU usage of this node's ffmpeg processes, thousandths of a core",
     ),
-    ("starling_node_info", Gauge, &["version"], "Always 1; the label has the version"),
+    ("starling_node_info", Gauge, &["version", "commit"], "Always 1; the labels have the version and the commit"),
     (
         "starling_node_lag_distribution_seconds",
         Histogram,

@@ -1,12 +1,15 @@
-"""`cargo install` builds the web pages, or names what is missing."""
+"""`cargo install` builds the web pages, or names what is missing. A build names its version and commit."""
 
 import os
+import re
 import shutil
 import subprocess
 from pathlib import Path
 
 import pytest
-from node import ROOT
+from node import BINARY, ROOT
+
+from cluster import command, metric
 
 
 @pytest.fixture
@@ -44,3 +47,13 @@ def test_build_without_npm_names_it(build):
     done = build(PATH="/nowhere")
     assert done.returncode == 1
     assert "cannot build the web pages in admin-ui: npm is missing; install Node 20 or newer with npm" in done.stdout
+
+
+@pytest.mark.gate
+def test_binary_status_metrics_and_chart_name_one_version(node):
+    printed = subprocess.check_output([BINARY, "--version"], text=True)
+    version, commit = re.fullmatch(r"starling (\S+) \((\w{7})\)\n", printed).groups()
+    assert (commit != "unknown") == ((ROOT / ".git").exists() or "STARLING_COMMIT" in os.environ)
+    assert f"{version}+{commit}" in command(node, "status").stdout
+    assert metric(node, "starling_node_info", version=version, commit=commit) == 1
+    assert f"appVersion: {version}\n" in (ROOT / "deploy/helm/starling/Chart.yaml").read_text()

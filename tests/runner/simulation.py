@@ -8,7 +8,7 @@ from .stories import Choice
 
 CLUSTERS = ["--release", "-p", "starling-sim", "--", "--from", "random"]
 CAMPAIGNS = {
-    "20000 simulated clusters with failing disks": ["--profile", "dist", "-p", "starling-disk-sim", "--", "--seeds", "20000"],
+    "20000 simulated clusters with failing disks": ["--release", "-p", "starling-disk-sim", "--", "--seeds", "20000"],
     "10000 simulated clusters": [*CLUSTERS, "--seeds", "10000"],
     "20000 simulated clusters with subrooms": [*CLUSTERS, "--seeds", "20000", "--subrooms", "--twice-one-in", "100"],
 }
