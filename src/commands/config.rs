@@ -1,7 +1,7 @@
 //! Loads the configuration of a node from its command line, and checks it for the start and for `starling config check`.
 
-use crate::AnyError;
 use crate::commands::cli::{ConfigCheck, Serve};
+use crate::commands::error::AnyError;
 use crate::commands::key_flags::{DEV_KEY, DEV_SECRET};
 use crate::commands::output::println;
 use starling::config::{Config, ConfigError, Loaded, Sources, load, read_file};

@@ -1,6 +1,6 @@
 //! `starling password-hash` and `starling cluster-key`.
 
-use crate::AnyError;
+use crate::commands::error::AnyError;
 use crate::commands::output::{print, println};
 use starling_cluster::key::{ClusterKey, ClusterKeys};
 

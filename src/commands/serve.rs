@@ -1,9 +1,10 @@
 //! `starling serve`: loads the configuration, and runs the node until a signal stops it.
 
 use crate::commands::cli::{Cli, Command, Serve, TokenCommand};
+use crate::commands::clock::now_s;
+use crate::commands::error::AnyError;
 use crate::commands::key_flags::DEV_KEY;
 use crate::commands::{config, open_files, reload, token};
-use crate::{AnyError, now_s};
 use clap::Parser;
 use starling::config::{Config, Loaded};
 use starling::fd_store::{self, FdStore, Inherited};
