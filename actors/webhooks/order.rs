@@ -4,6 +4,7 @@
 
 use crate::queue::{EarlierEvents, OrderQuery, RoomStage, WebhookMessage};
 use crate::service::{WEBHOOK, Webhooks};
+use crate::state::Phase;
 use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
@@ -29,7 +30,10 @@ impl Webhooks {
     /// Asks the cluster for events of earlier rooms. `awaited` has the nodes with such events from one call to the next, so
     /// that the others are asked only at the start and at the end of the wait.
     pub(crate) async fn earlier_events(&self, query: &OrderQuery, awaited: &mut Vec<MemberId>) -> EarlierEvents {
-        self.registry.loaded().await;
+        if self.outbox().phase == Phase::Starting {
+            // Events of earlier rooms may still be on their way from the disk or the bucket. If those fail, new events go first.
+            let _ = self.registry.complete().await;
+        }
         let living = other_nodes(&*self.cluster);
         if !awaited.is_empty() {
             let answers = join_all(awaited.iter().map(|node| self.ask_node(node, query))).await;

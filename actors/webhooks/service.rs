@@ -124,6 +124,8 @@ impl Webhooks {
         };
         // The lock is held until the sender has the adopted events, so that an `OrderQuery` finds them in one of both places.
         let mut outbox = self.outbox();
+        // Regular calls show that the process is not frozen.
+        outbox.pause(clock::now());
         let Effects { entries, casts, adopted, yielded, unstored } =
             outbox.reconcile(&self.registry.table(), &members, clock::now());
         if !entries.is_empty() {

@@ -14,6 +14,10 @@ use std::time::{Duration, Instant};
 pub(crate) const WRITE_DELAY: Duration = Duration::from_millis(500);
 /// Time after the loss of a node in which the next hosts of its rooms claim their events.
 pub(crate) const FAILOVER_WAIT: Duration = Duration::from_secs(10);
+/// A gap between two reconciliations after which other nodes may have taken this one for dead.
+const STALL_MIN: Duration = Duration::from_millis(2_500);
+/// Time after such a gap in which the node learns what they have sent.
+pub(crate) const STALL_WAIT: Duration = Duration::from_secs(5);
 /// Size of the waiting events of all nodes, and of one event.
 const TABLE_BYTES_MAX: usize = 64 << 20;
 const EVENT_BYTES_MAX: usize = 700_000;
@@ -81,12 +85,32 @@ pub(crate) struct Outbox {
     last_queued_us: i64,
     /// Senders of waiting events that are not living.
     lost_since: BTreeMap<MemberId, Instant>,
+    awake_at: Option<Instant>,
+    paused_until: Option<Instant>,
 }
 
 impl Outbox {
     pub(crate) fn new(me: MemberId) -> Self {
         let (copies, own, ended, lost_since) = Default::default();
-        Self { me, phase: Phase::Starting, copies, own, ended, last_queued_us: 0, lost_since }
+        Self {
+            me,
+            phase: Phase::Starting,
+            copies,
+            own,
+            ended,
+            last_queued_us: 0,
+            lost_since,
+            awake_at: None,
+            paused_until: None,
+        }
+    }
+
+    /// The end of the pause of a process that was frozen. Until then it sends nothing.
+    pub(crate) fn pause(&mut self, now: Instant) -> Option<Instant> {
+        if self.awake_at.replace(now).is_some_and(|at| at + STALL_MIN < now) {
+            self.paused_until = Some(now + STALL_WAIT);
+        }
+        self.paused_until.filter(|until| now < *until)
     }
 
     /// The sender has queued an event for these URLs.

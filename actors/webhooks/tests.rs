@@ -1,7 +1,7 @@
 //! Outboxes of several nodes around one table.
 
 use crate::legacy::{BackupMessage, COPIES_MAX, Copies};
-use crate::state::{Effects, FAILOVER_WAIT, Members, Outbox, Phase, WRITE_DELAY};
+use crate::state::{Effects, FAILOVER_WAIT, Members, Outbox, Phase, STALL_WAIT, WRITE_DELAY};
 use crate::table::{EventTable, State};
 use starling_cluster::member::{BootId, MemberId};
 use starling_core::PendingWebhook;
@@ -166,4 +166,12 @@ fn a_released_node_at_its_limit_can_update_its_copies_and_displaces_no_other() {
     let keep = |room| BackupMessage::Keep { room, events: vec![event("a")] };
     assert_eq!((0..2_000).filter(|room| copies.receive(&member(0), keep(*room))).count(), COPIES_MAX);
     assert!(copies.receive(&member(0), keep(0)) && copies.receive(&member(1), keep(0)));
+}
+
+#[test]
+fn a_process_that_was_frozen_pauses_once() {
+    let (mut outbox, start) = (Outbox::new(member(0)), starling_runtime::clock::now());
+    let at = |seconds| start + std::time::Duration::from_secs(seconds);
+    let until = Some(at(20) + STALL_WAIT);
+    assert_eq!([0, 1, 20, 22, 24, 25].map(|it| outbox.pause(at(it))), [None, None, until, until, until, None]);
 }

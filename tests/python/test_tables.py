@@ -114,6 +114,19 @@ def test_webhooks_arrive_once_although_all_nodes_lose_power_and_theirs_returns_l
         assert len({each.id for each in webhooks.events}) == len(webhooks.events)
 
 
+def test_webhooks_from_the_bucket_precede_those_of_a_new_room(store):  # noqa: F811
+    with receiver() as webhooks:
+        webhooks.is_down = True
+        with Node((*store.args, *webhooks.flags)) as node:
+            end_room(node, "talk")
+        webhooks.is_down = False
+        with Node((*store.args, *webhooks.flags)) as node:
+            end_room(node, "talk")
+            until("the events of both rooms arrive", lambda: len(webhooks.events) == 6, 30)
+        created = [each.room.creation_time_ms for each in webhooks.events]
+        assert created == sorted(created)
+
+
 @pytest.mark.parametrize("lost", ["released", "today"])
 @pytest.mark.parametrize("release", releases_with("starling.xz", among=("d07deba",)))
 def test_webhooks_pass_between_a_released_node_and_one_of_today(release, lost):

@@ -17,7 +17,8 @@ impl WebhookSender {
     pub(super) async fn send_queue(self: Arc<Self>, key: QueueKey) {
         let (url, mut awaited_nodes) = (loggable(&key.receiver.url), Vec::new());
         while let Some(step) = self.next(&key) {
-            match step {
+            let pause = self.webhooks.outbox().pause(clock::now());
+            match pause.map_or(step, Step::WaitUntil) {
                 Step::WaitUntil(at) => tokio::time::sleep_until(at.into()).await,
                 Step::Send(entry) => {
                     if self.is_in_order(&key, &entry, &mut awaited_nodes).await {
