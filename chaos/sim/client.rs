@@ -36,6 +36,8 @@ pub(crate) struct Client {
     pub(crate) latest_sid: String,
     /// Calls of the server API that remove the client and have not ended a session yet.
     pub(crate) removals_due: u32,
+    /// The process that has removed the client last, and when.
+    pub(crate) removed_by: Option<(MemberId, u64)>,
 }
 
 /// The state of a client's connection.
@@ -59,6 +61,7 @@ impl Client {
             routing: Routing::default(),
             latest_sid: String::new(),
             removals_due: 0,
+            removed_by: None,
             side: None,
             stage: Stage::Away { until: comes_at },
             seen: BTreeMap::new(),

@@ -40,7 +40,10 @@ const FOUND: [(u64, &str); 21] = [
 /// Seeds with subrooms in `make test`. `make test-all` runs 20,000.
 const SUBROOM_SEEDS: u64 = 10;
 /// Like [`FOUND`], for plans with subrooms.
-const FOUND_WITH_SUBROOMS: [(u64, &str); 31] = [
+const FOUND_WITH_SUBROOMS: [(u64, &str); 34] = [
+    (928_179_558_027, "a late report of a subroom's second host ended the connected session"),
+    (879_479_357_442, "an abandoned join in a subroom that attached again ended the connected session"),
+    (426_797_442_375, "the invariant counted a removal that had died with its host"),
     (139_173_520_341, "a subroom brought old messages of the server API after their successors"),
     (947_495_465_374, "the invariant gave a returning directory node no time for its links"),
     (139_173_519_795, "a replay doubled a message of the server API that waited for the standby"),

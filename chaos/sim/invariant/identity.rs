@@ -76,13 +76,15 @@ impl World {
         self.blank_restarts.get(room).copied().flatten().is_some_and(|started| at < started + CONFLICT_MS)
     }
 
-    /// Each call of the server API removes one session at most.
-    fn judge_removal(&mut self, client: usize, sid: &str) {
+    /// Each call of the server API removes one session at most, unless its host dies before the standby has the removal.
+    fn judge_removal(&mut self, client: usize, node: usize, sid: &str) {
+        let earlier = self.clients[client].removed_by.replace((self.nodes[node].member(), self.now));
+        let was_lost = earlier.is_some_and(|(host, at)| self.node_of(&host).is_none() && self.crashed_at < at + 250);
         let is_split = self.was_split_since(self.now);
         match self.clients[client].removals_due.checked_sub(1) {
             _ if self.ended.contains(sid) => {}
             Some(due) => self.clients[client].removals_due = due,
-            None if is_split => {}
+            None if is_split || was_lost => {}
             None => self.report_violation(BrokenInvariant::AppliedTwice(format!("client {client} was removed again"))),
         }
     }
@@ -103,7 +105,7 @@ impl World {
             let is_current = self.is_connected_to(client, node) && one.part == room && one.latest_sid == sid;
             self.nodes[node].rooms.get_mut(room).map(|actor| actor.participants.remove(&client));
             if matches!(leave, Some((DisconnectReason::ParticipantRemoved, _))) {
-                self.judge_removal(client, sid);
+                self.judge_removal(client, node, sid);
             } else if is_current && matches!(leave, Some((_, Action::Resume))) {
                 self.pause_client(client, REST_MS);
             } else if is_current && !self.had_two_hosts(room) {

@@ -22,7 +22,8 @@ impl RoomState {
         let is_new = !self.is_behind(id, &sid);
         let has_joined = is_new && self.end_admission(id, &identity);
         if is_new {
-            if !self.yields_to_report(id, &info, has_joined, now) {
+            // A subroom that attaches may bring a session from long before the ticket.
+            if !self.yields_to_report(id, &info, has_joined && !is_attaching, now) {
                 return;
             }
             self.insert_remote(&info, BTreeMap::new());
@@ -68,12 +69,16 @@ impl RoomState {
             return true;
         };
         let other_sid = other.info.sid.clone();
+        if self.is_behind(id, &other_sid) {
+            // The subroom decides between its own sessions. After a merge with its second host, a command could hit the connected one.
+            self.remove(&other_sid, DisconnectReason::DuplicateIdentity, now);
+            return true;
+        }
         // A root that could not reach the subroom has rebuilt the session. Its client may be at either, and can resume at the other.
         let is_same = other_sid == info.sid;
         // A root that was paused has handled joins whose clients have given up.
         let is_abandoned = other.is_disconnected() && other.info.state() != State::Active;
-        let is_later =
-            has_joined || is_abandoned || self.is_behind(id, &other_sid) || info.joined_at_ms > other.info.joined_at_ms;
+        let is_later = has_joined || is_abandoned || info.joined_at_ms > other.info.joined_at_ms;
         let (reason, action) =
             (DisconnectReason::DuplicateIdentity, if is_same { Action::Resume } else { Action::Disconnect });
         if (is_same && other.is_disconnected()) || (!is_same && is_later) {
