@@ -36,18 +36,23 @@ impl Replica {
     /// Times that the document has the message of [`numbered_message`].
     #[must_use]
     pub(crate) fn count_message(&self, number: u64) -> usize {
-        let payloads = [packet(number, &["nobody"]), packet(number, &[])];
-        self.document.reliable_messages.iter().filter(|message| payloads.contains(&message.payload)).count()
+        self.server_payloads().filter(|payload| *payload == number.to_be_bytes()).count()
     }
 
     /// Whether the document has a message of the server API more than once.
     #[must_use]
     pub(crate) fn has_repeated_message(&self) -> bool {
         let mut seen = BTreeSet::new();
-        self.document
-            .reliable_messages
-            .iter()
-            .any(|message| message.sender.is_empty() && !seen.insert(message.payload.bytes()))
+        self.server_payloads().any(|payload| !seen.insert(payload))
+    }
+
+    /// What the server API has sent. Two packets with one payload differ in their sequence numbers.
+    fn server_payloads(&self) -> impl Iterator<Item = Vec<u8>> {
+        let messages = self.document.reliable_messages.iter().filter(|message| message.sender.is_empty());
+        messages.filter_map(|message| match message.payload.read::<lk::DataPacket>().ok()?.value? {
+            lk::data_packet::Value::User(user) => Some(user.payload),
+            _ => None,
+        })
     }
 
     /// Whether the document has logged the call with this id.
