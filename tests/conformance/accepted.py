@@ -314,6 +314,6 @@ def destination_of_rpc(case: Case) -> None:
 
 @accepted
 def numbered_server_data(case: Case) -> None:
-    if case.step.action == "SendData":
+    if case.step.action in ("SendData", "sendData"):
         for theirs, ours in case.pairs("user"):
             case.ignore(theirs, ours, "participant_sid", "sequence")
