@@ -26,7 +26,7 @@ const EVENT_BYTES_MAX: usize = 700_000;
 #[derive(Debug)]
 pub(crate) struct Members {
     pub(crate) living: Vec<MemberId>,
-    /// Those without the table.
+    /// Members whose version lacks the table.
     pub(crate) released: Vec<MemberId>,
 }
 
@@ -241,7 +241,7 @@ impl Outbox {
     }
 }
 
-/// What released nodes have to learn of a change.
+/// The casts that update the copies at released nodes after a change.
 fn backup_messages(table: &EventTable, entry: &Entry) -> impl Iterator<Item = (MemberId, BackupMessage)> {
     let room = entry.queued_us.unsigned_abs();
     let backup_of = |entry: &Entry| entry.waiting()?.copied_to.clone();

@@ -1,4 +1,4 @@
-//! What this machine has: cores, CPU limits and time, network interfaces and addresses.
+//! This machine's resources: cores, CPU limits and time, network interfaces and addresses.
 
 pub(crate) mod capacity;
 pub(crate) mod cgroup;

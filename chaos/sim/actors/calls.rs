@@ -46,7 +46,7 @@ impl Replica {
         self.server_payloads().any(|payload| !seen.insert(payload))
     }
 
-    /// What the server API has sent. Two packets with one payload differ in their sequence numbers.
+    /// The payloads of `SendData` calls. Two packets with one payload differ in their sequence numbers.
     fn server_payloads(&self) -> impl Iterator<Item = Vec<u8>> {
         let messages = self.document.reliable_messages.iter().filter(|message| message.sender.is_empty());
         messages.filter_map(|message| match message.payload.read::<lk::DataPacket>().ok()?.value? {
