@@ -1,5 +1,6 @@
 //! Limits, timeouts and intervals of this crate, each with its unit, its reason, and the effect of exceeding it.
 
+use starling_backoff::Backoff;
 pub use starling_cluster_types::{BODY_BYTES_MAX, WINDOW_BYTES};
 use std::time::Duration;
 
@@ -51,10 +52,8 @@ pub const WELCOME_MEMBERS_MAX: usize = 128;
 pub const LINK_OPEN_TIMEOUT: Duration = Duration::from_secs(3);
 /// Time for the previous link to a member to end before its replacement opens; after it the replacement opens anyway.
 pub const LINK_REPLACE_TIMEOUT: Duration = Duration::from_secs(2);
-/// First pause before a failed dial is repeated; doubles with each failure.
-pub const DIAL_BACKOFF_FIRST: Duration = Duration::from_millis(50);
-/// Longest pause before a failed dial is repeated.
-pub const DIAL_BACKOFF_MAX: Duration = Duration::from_secs(2);
+/// Pause before a failed dial is repeated; doubles with each failure.
+pub const DIAL_BACKOFF: Backoff = Backoff::from_millis(50, 2_000);
 /// A refused dial or probe counts as a sign that the member's process ended only within this time after its link was
 /// lost.
 pub const REFUSAL_HINT_TIME: Duration = Duration::from_secs(5);
@@ -98,11 +97,9 @@ pub const DEAD_MEMBER_KEPT: Duration = Duration::from_secs(600);
 pub const LEFT_MEMBER_KEPT: Duration = Duration::from_secs(60);
 /// Ended members in the view. Beyond it the earliest is removed, and a listed dead one only if there is no other.
 pub const DEAD_MEMBERS_MAX: usize = 256;
-/// First pause before gossip asks again for something missing (a member's metadata, or foca's record of a node that
+/// Pause before gossip asks again for something missing (a member's metadata, or foca's record of a node that
 /// only chitchat has); doubles with each attempt.
-pub const REPAIR_PAUSE_FIRST: Duration = Duration::from_secs(1);
-/// Longest pause before gossip asks again.
-pub const REPAIR_PAUSE_MAX: Duration = Duration::from_secs(30);
+pub const REPAIR_BACKOFF: Backoff = Backoff::from_secs(1, 30);
 
 /// Time for which an earlier process with this node id may stay alive and unsuspected for foca without answering a
 /// greeting; then this process ends as its duplicate. Several times what foca needs to notice that a restarted process

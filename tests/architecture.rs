@@ -42,8 +42,9 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
-/// Crates of a node, lowest first, each with those that it may use: only crates before it.
-const CRATES: [(&str, &str); 32] = [
+/// Crates of a node, lowest first, each with those that it may use: only crates before it. All may use the first.
+const CRATES: [(&str, &str); 33] = [
+    ("protocol/backoff", ""),
     ("protocol", ""),
     ("cluster/types", "protocol"),
     ("cluster/heartbeats", "cluster-types"),
@@ -216,7 +217,8 @@ fn crates_depend_only_on_lower_crates() {
         for name in
             dependencies(&format!("{folder}/Cargo.toml")).into_iter().filter(|name| name.starts_with("starling"))
         {
-            let is_allowed = allowed == ANY || allowed.split(' ').any(|short| name == format!("starling-{short}"));
+            let is_allowed = allowed == ANY
+                || allowed.split(' ').chain(["backoff"]).any(|short| name == format!("starling-{short}"));
             assert!(is_allowed, "{folder} must not depend on {name}");
         }
     }

@@ -2,6 +2,7 @@
 
 use crate::api::Registration;
 use crate::wire::{AgentCall, WorkerOffer};
+use starling_backoff::Backoff;
 use starling_cluster::member::MemberId;
 use starling_core::{AgentCommand, AgentKind, JobReport, Termination};
 use starling_media::id::RoomKey;
@@ -16,7 +17,7 @@ use std::time::{Duration, Instant};
 /// jobs that start at the same time.
 pub(crate) const JOB_LOAD: f32 = 0.1;
 /// First and longest pause before a job without a worker is offered again. Workers that become available get it at once.
-const SEARCH_PAUSES: (Duration, Duration) = (Duration::from_secs(5), Duration::from_secs(60));
+const SEARCH_BACKOFF: Backoff = Backoff::from_secs(5, 60);
 /// Interval at which the other nodes get this node's kinds of agents again, in case a call has failed.
 const KINDS_INTERVAL: Duration = Duration::from_secs(5);
 /// Jobs that a worker can claim after it has reconnected.
@@ -218,7 +219,7 @@ impl AgentsState {
     pub(crate) fn command(&mut self, command: AgentCommand, now: Instant) {
         match command {
             AgentCommand::Start { room, job } => {
-                let (id, pause) = (job.id.clone(), SEARCH_PAUSES.0);
+                let (id, pause) = (job.id.clone(), SEARCH_BACKOFF.first);
                 let search = Some(Search { job, at: Some(now), pause, is_outdated: false });
                 self.jobs.insert(id, RoomJob { room, search });
                 self.search_due(now);
@@ -274,7 +275,7 @@ impl AgentsState {
         };
         let pause = if std::mem::take(&mut search.is_outdated) { Duration::ZERO } else { search.pause };
         search.at = Some(now + pause);
-        search.pause = search.pause.saturating_mul(2).min(SEARCH_PAUSES.1);
+        search.pause = SEARCH_BACKOFF.next(search.pause);
         self.search_due(now);
     }
 
@@ -298,7 +299,7 @@ impl AgentsState {
     pub(crate) fn available(&mut self, kind: &AgentKind, now: Instant) {
         for search in self.jobs.values_mut().filter_map(|job| job.search.as_mut()) {
             if AgentKind::of(&search.job) == *kind {
-                search.pause = SEARCH_PAUSES.0;
+                search.pause = SEARCH_BACKOFF.first;
                 search.is_outdated = search.at.is_none();
                 search.at = search.at.map(|_| now);
             }

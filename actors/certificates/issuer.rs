@@ -5,7 +5,7 @@ use crate::account::Accounts;
 use crate::acme::{self, AcmeSettings, OrderError};
 use crate::certificate::Certificate;
 use crate::files::unix_time;
-use crate::renewal::{Advice, retry_pause};
+use crate::renewal::{Advice, ORDER_BACKOFF};
 use crate::renewal_info;
 use crate::resolver::Certificates;
 use crate::state::{ChallengeKind, Effect, Input, State};
@@ -197,7 +197,7 @@ impl Issuer {
             _ => "check that this node reaches tls.acme_url",
         };
         let cause = acme::with_causes(error);
-        let pause = retry_pause(self.state().failures() + 1);
+        let pause = ORDER_BACKOFF.pause(self.state().failures() + 1);
         let domains = &self.0.settings.domains;
         tracing::warn!(?domains, error = cause, next_order_in = ?pause, "no certificate was issued: {check}");
     }

@@ -2,6 +2,7 @@
 //! RFC 9773), or because another node is renewing it. Times are Unix times.
 
 use crate::certificate::Validity;
+use starling_backoff::Backoff;
 use std::time::Duration;
 
 const HOUR: Duration = Duration::from_secs(3_600);
@@ -15,10 +16,8 @@ const RESERVE: Duration = DAY.saturating_mul(12);
 const POLL_INTERVAL: Duration = HOUR.saturating_mul(6);
 const POLL_INTERVAL_MIN: Duration = Duration::from_secs(60);
 const POLL_INTERVAL_MAX: Duration = DAY;
-/// Pause after the first failed order; each further one doubles it. Let's Encrypt accepts five failures per hour.
-pub(crate) const RETRY_PAUSE: Duration = Duration::from_secs(120);
-/// Longest pause after a failed order.
-const RETRY_PAUSE_MAX: Duration = Duration::from_secs(4 * 3_600);
+/// Pauses after failed orders of the whole cluster. Let's Encrypt accepts five failures per hour.
+pub(crate) const ORDER_BACKOFF: Backoff = Backoff::from_secs(120, 4 * 3_600);
 
 /// A certificate, as far as its renewal depends on it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,7 +87,7 @@ impl Renewal {
             Advice::Unsupported => POLL_INTERVAL_MAX,
             Advice::Failed { retry_after } => {
                 self.failed_polls = self.failed_polls.saturating_add(1);
-                retry_after.unwrap_or_else(|| retry_pause(self.failed_polls))
+                retry_after.unwrap_or_else(|| ORDER_BACKOFF.pause(self.failed_polls))
             }
         };
         self.poll_at = now + pause.clamp(POLL_INTERVAL_MIN, POLL_INTERVAL_MAX);
@@ -109,7 +108,7 @@ impl Renewal {
         };
         let Some(advised) = self.is_requested.then_some(start).or(self.suggested) else { return regular };
         // Without this pause, a server whose windows are all in the past would get orders without end.
-        let pause = if self.quick_renewals == 0 { Duration::ZERO } else { retry_pause(self.quick_renewals) };
+        let pause = ORDER_BACKOFF.pause(self.quick_renewals);
         advised.clamp(regular.min(self.installed_at + pause), latest)
     }
 }
@@ -117,11 +116,6 @@ impl Renewal {
 /// Time at which a third of the validity is left.
 pub(crate) fn last_third(Validity { start, end }: Validity) -> Duration {
     end - end.saturating_sub(start) / 3
-}
-
-/// Pause after this number of failed orders of the whole cluster.
-pub(crate) fn retry_pause(failures: u32) -> Duration {
-    RETRY_PAUSE.saturating_mul(1 << failures.saturating_sub(1).min(10)).min(RETRY_PAUSE_MAX)
 }
 
 #[cfg(test)]

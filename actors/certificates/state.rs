@@ -1,7 +1,7 @@
 //! Decides when the nodes order a certificate, and which of them does. Times are Unix times, because a certificate's
 //! validity is one.
 
-use crate::renewal::{Advice, Issued, Renewal, last_third, retry_pause};
+use crate::renewal::{Advice, Issued, ORDER_BACKOFF, Renewal, last_third};
 use crate::wire::NodeStatus;
 use starling_cluster::member::NodeId;
 use std::collections::BTreeMap;
@@ -152,7 +152,7 @@ impl State {
         let failures = statuses().fold(0_u32, |sum, status| sum.saturating_add(status.failures));
         let failed = statuses().filter(|status| status.failures > 0);
         let since = failed.map(|status| Duration::from_millis(status.failed_ms_ago)).min();
-        match since.and_then(|since| retry_pause(failures).checked_sub(since)) {
+        match since.and_then(|since| ORDER_BACKOFF.pause(failures).checked_sub(since)) {
             Some(left) if !left.is_zero() => Effect::Sleep(left.min(COMPARE_INTERVAL * 10)),
             _ => {
                 self.is_ordering = true;

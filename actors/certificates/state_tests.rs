@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::certificate::Validity;
-use crate::renewal::RETRY_PAUSE;
+use crate::renewal::ORDER_BACKOFF;
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
 const START: Duration = Duration::from_secs(1_700_000_000);
@@ -89,7 +89,7 @@ fn one_node_orders() {
         ("later id", vec![("a", idle())], wait()),
         ("another one orders", vec![("two", ordering)], wait()),
         ("fewer failures", vec![("a", failed(1, DAY))], Effect::Order(ChallengeKind::Http)),
-        ("a recent failure elsewhere", vec![("a", failed(1, RETRY_PAUSE - COMPARE_INTERVAL))], wait()),
+        ("a recent failure elsewhere", vec![("a", failed(1, ORDER_BACKOFF.first - COMPARE_INTERVAL))], wait()),
     ];
     for (name, others, expected) in cases {
         let others = others.into_iter().map(|(node, status)| (id(node), Some(status))).collect();

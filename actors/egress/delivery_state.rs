@@ -6,6 +6,7 @@ use crate::effect::EgressEffect;
 use crate::recording::{Recording, Stage, download_path};
 use crate::state::EgressState;
 use serde::{Deserialize, Serialize};
+use starling_backoff::Backoff;
 use starling_protocol::livekit::EgressStatus;
 use std::path::PathBuf;
 
@@ -17,7 +18,7 @@ const REFUSALS_MAX: u32 = 5;
 /// Time for which other failures are retried.
 const PATIENCE_NS: i64 = 24 * 3_600 * SECOND_NS;
 /// The pause after a failure doubles from one second up to the first of these, and grows to the second in a long outage.
-const PAUSES_NS: (i64, i64) = (15 * SECOND_NS, 300 * SECOND_NS);
+const PAUSES_S: (i64, i64) = (15, 300);
 
 /// The uploads of a recording. A file has been uploaded once its `location` is set.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -114,11 +115,10 @@ impl Recording {
         delivery.attempts += 1;
         let waited = now_ns - delivery.started_at;
         if delivery.refusals < REFUSALS_MAX && waited < PATIENCE_NS {
-            let longest = (waited / 20).clamp(PAUSES_NS.0, PAUSES_NS.1);
-            let pause = (SECOND_NS << (delivery.attempts - 1).min(16)).min(longest);
-            delivery.due_at = Some(now_ns + pause);
-            self.egress.details =
-                format!("{why}; attempt {} follows in {} s", delivery.attempts + 1, pause / SECOND_NS);
+            let longest_s = (waited / 20 / SECOND_NS).clamp(PAUSES_S.0, PAUSES_S.1).unsigned_abs();
+            let pause_s = Backoff::from_secs(1, longest_s).pause(delivery.attempts).as_secs().cast_signed();
+            delivery.due_at = Some(now_ns + pause_s * SECOND_NS);
+            self.egress.details = format!("{why}; attempt {} follows in {pause_s} s", delivery.attempts + 1);
         } else {
             let path = download_path(&self.egress.egress_id);
             self.fail(format!("{why}; the cluster keeps the recording at {path}"), now_ns);

@@ -1,6 +1,7 @@
 //! The limits and timeouts of placement, each with its unit, its reason and its consequence.
 //! The deadlines of assignments, probes and freezes are those of a local network, and grow with the round trips of the links.
 
+use starling_backoff::Backoff;
 use starling_cluster_types::ROUND_TRIP_MAX;
 use std::time::Duration;
 
@@ -103,9 +104,7 @@ pub const MOVES_PER_SOURCE: usize = 5;
 pub const MOVES_MAX: usize = 1_024;
 /// Pause before a drain moves a room again after a failed migration, doubled with each further failure. A message that
 /// was 200 ms late has arrived by then.
-pub const MOVE_BACKOFF: Duration = Duration::from_millis(500);
-/// Longest pause: permanent obstacles need seconds to disappear.
-pub const MOVE_BACKOFF_MAX: Duration = Duration::from_secs(4);
+pub const MOVE_BACKOFF: Backoff = Backoff::from_millis(500, 4_000);
 /// Loads have to differ for this long before rooms move. Joins and restarts are over sooner.
 pub const REBALANCE_AFTER: Duration = Duration::from_secs(30);
 /// Pause of a directory node after a move for balance, until the load has followed and is measured and gossiped.

@@ -6,6 +6,7 @@ use crate::store::Store;
 use bytes::{Bytes, BytesMut};
 use object_store::path::Path;
 use object_store::{Error, MultipartUpload, PutMultipartOptions, PutOptions, PutPayload, PutPayloadMut};
+use starling_backoff::Backoff;
 use std::time::Duration;
 use tokio::io::AsyncReadExt as _;
 use tokio::sync::{mpsc, watch};
@@ -20,8 +21,8 @@ const FILE_PIECE_BYTES: usize = 1 << 20;
 const PARTS_MAX: usize = 2;
 /// Attempts to abort an upload: the failure that ended it may last.
 const ABORTS_MAX: u32 = 10;
-/// Pause after the first failed attempt. It doubles with each one: eight minutes for all attempts.
-const ABORT_PAUSE: Duration = Duration::from_secs(1);
+/// Pauses after failed attempts: eight minutes in all.
+const ABORT_BACKOFF: Backoff = Backoff::from_secs(1, 256);
 /// Time for which a stopping node waits for its uploads to be aborted.
 const STOP_TIMEOUT: Duration = Duration::from_secs(2);
 
@@ -195,7 +196,7 @@ async fn abort(mut upload: Box<dyn MultipartUpload>, path: Path, mut stopping: w
         if is_last {
             return tracing::warn!(key = %path, "upload not aborted: its parts stay in the bucket");
         }
-        let _ = timeout(ABORT_PAUSE * (1 << (attempt - 1)), stopping.wait_for(|is_stopping| *is_stopping)).await;
+        let _ = timeout(ABORT_BACKOFF.pause(attempt), stopping.wait_for(|is_stopping| *is_stopping)).await;
     }
 }
 

@@ -6,6 +6,7 @@ use crate::event::Event;
 use crate::options::ClientOptions;
 use crate::peer::DtlsIdentity;
 use crate::signal::SignalError;
+use starling_backoff::Backoff;
 use starling_protocol::livekit::JoinRequest;
 use starling_protocol::livekit::signal_response::Message as Response;
 use std::sync::Arc;
@@ -14,8 +15,7 @@ use std::time::{Duration, Instant};
 /// Attempts to resume before a new client joins.
 const ATTEMPTS_MAX: u32 = 10;
 /// Delay before the second attempt, and the longest delay.
-const FIRST_DELAY: Duration = Duration::from_millis(300);
-const DELAY_MAX: Duration = Duration::from_secs(7);
+const DIAL_BACKOFF: Backoff = Backoff::from_millis(300, 7_000);
 /// Delay before a new join after the server ended a session.
 const ENDED_DELAY: Duration = Duration::from_secs(1);
 
@@ -80,7 +80,7 @@ impl Session {
         } else if self.attempts >= ATTEMPTS_MAX {
             return self.reconnect(format!("{ATTEMPTS_MAX} failed attempts to resume: {error}"), Duration::ZERO, now);
         }
-        let delay = FIRST_DELAY.saturating_mul(1 << (self.attempts - 1).min(10)).min(DELAY_MAX);
+        let delay = DIAL_BACKOFF.pause(self.attempts);
         self.dial_after = Some(delay.mul_f64(0.5 + rand::random::<f64>()));
     }
 
@@ -95,7 +95,7 @@ impl Session {
     /// The next event.
     pub fn poll_event(&mut self, now: Instant) -> Option<Event> {
         // A server that sends every join away must not cause a loop without pauses.
-        let delay = if self.client.sid().is_empty() { FIRST_DELAY } else { Duration::ZERO };
+        let delay = if self.client.sid().is_empty() { DIAL_BACKOFF.first } else { Duration::ZERO };
         match self.client.leave_action.take() {
             Some(LeaveAction::Resume(why)) => {
                 self.client.signal_lost();

@@ -15,11 +15,11 @@ use ractor_cluster::node::{NodeConnectionMode, NodeServerSessionInformation};
 use ractor_cluster::{
     BoxRead, BoxWrite, ClusterBidiStream, IncomingEncryptionMode, NodeEventSubscription, NodeServer, NodeServerMessage,
 };
+use starling_backoff::Backoff;
 use std::collections::BTreeSet;
 use std::io::ErrorKind;
 use std::net::Ipv4Addr;
 use std::sync::Arc;
-use std::time::Duration;
 use tokio::sync::{mpsc, oneshot};
 use tokio_rustls::TlsAcceptor;
 
@@ -192,14 +192,15 @@ impl SessionEvents {
         self.endpoints.session_opened(link, session.node_id);
         let endpoints = Arc::clone(&self.endpoints);
         tokio::spawn(async move {
-            let mut wait = Duration::from_millis(1);
+            let backoff = Backoff::from_millis(1, 20);
+            let mut wait = backoff.first;
             let search = async {
                 while let Some(endpoint) = endpoints.find(link) {
                     if endpoints.attach(&endpoint) {
                         return;
                     }
                     tokio::time::sleep(wait).await;
-                    wait = (wait * 2).min(Duration::from_millis(20));
+                    wait = backoff.next(wait);
                 }
             };
             // The link manager closes a link that does not open in time.

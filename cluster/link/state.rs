@@ -12,7 +12,7 @@ use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
 /// Work for the link manager.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -188,7 +188,7 @@ impl LinkTable {
         let Some(peer) = self.peers.get_mut(member).filter(|peer| peer.phase == Phase::Attempting) else { return };
         peer.probes += 1;
         let again = !refused && peer.probes < limits::PROBES_MAX;
-        let next = again.then(|| now + limits::DIAL_BACKOFF_FIRST * peer.probes);
+        let next = again.then(|| now + limits::DIAL_BACKOFF.first * peer.probes);
         peer.phase = Phase::Idle { next };
         if refused {
             self.report_refusal(member, now);
@@ -316,7 +316,7 @@ impl LinkTable {
         let jitter = self.random.random_range(0.5..1.0);
         let Some(peer) = self.peers.get_mut(member) else { return };
         peer.failures = peer.failures.saturating_add(1);
-        let wait = backoff(peer.failures).mul_f64(jitter);
+        let wait = limits::DIAL_BACKOFF.pause(peer.failures.max(1)).mul_f64(jitter);
         peer.phase = Phase::Idle { next: dials.then_some(now + wait) };
     }
 
@@ -351,12 +351,3 @@ impl Phase {
         }
     }
 }
-
-fn backoff(failures: u32) -> Duration {
-    let doublings = failures.saturating_sub(1).min(16);
-    (limits::DIAL_BACKOFF_FIRST * 2_u32.pow(doublings)).min(limits::DIAL_BACKOFF_MAX)
-}
-
-#[cfg(test)]
-#[path = "state_tests.rs"]
-mod tests;

@@ -115,9 +115,9 @@ fn failed_dials_back_off_up_to_the_limit() {
         fixture.table.dialled(&low(), Err(DialFailure::Other), fixture.now);
         waits.push(fixture.wait());
     }
-    assert!(waits[0] >= limits::DIAL_BACKOFF_FIRST / 2 && waits[0] <= limits::DIAL_BACKOFF_FIRST);
-    assert!(waits.iter().all(|wait| *wait <= limits::DIAL_BACKOFF_MAX));
-    assert!(waits.iter().skip(7).all(|wait| *wait >= limits::DIAL_BACKOFF_MAX / 2));
+    assert!(waits[0] >= limits::DIAL_BACKOFF.first / 2 && waits[0] <= limits::DIAL_BACKOFF.first);
+    assert!(waits.iter().all(|wait| *wait <= limits::DIAL_BACKOFF.max));
+    assert!(waits.iter().skip(7).all(|wait| *wait >= limits::DIAL_BACKOFF.max / 2));
     assert_eq!(waits.iter().collect::<BTreeSet<_>>().len(), waits.len(), "jitter: no two alike");
 }
 
@@ -214,7 +214,7 @@ fn a_link_that_does_not_open_is_dialled_again() {
     assert_eq!(fixture.wait(), limits::LINK_OPEN_TIMEOUT);
     assert_eq!(fixture.effects(), [Effect::Close { link: 5 }]);
     fixture.table.ended(5, fixture.now);
-    assert!(fixture.wait() <= limits::DIAL_BACKOFF_FIRST);
+    assert!(fixture.wait() <= limits::DIAL_BACKOFF.first);
     assert_eq!(fixture.effects(), [dial(low())]);
 }
 

@@ -12,7 +12,7 @@ mod tests;
 
 pub use change::{Effect, Input};
 
-use crate::limits::{EARLIER_PROCESS_TIMEOUT, REPAIR_PAUSE_FIRST, SMALL_CLUSTER_MAX, UNLINKED_SUSPECT_AFTER};
+use crate::limits::{EARLIER_PROCESS_TIMEOUT, REPAIR_BACKOFF, SMALL_CLUSTER_MAX, UNLINKED_SUSPECT_AFTER};
 use crate::link::LinkEvent;
 use crate::member::{LinkState, Member, MemberId, MemberState, NodeId, NodeMetadata};
 use crate::membership::MembershipChange;
@@ -205,7 +205,7 @@ impl Roster {
         let without = self.wanted.iter().filter(|(id, address)| self.metadata_of(id, *address).is_none());
         let without: Vec<_> = without.cloned().collect();
         // A new member pushes its metadata. In a large cluster, exchanges with all others at once would flood it.
-        let delay = if self.is_large() { REPAIR_PAUSE_FIRST } else { Duration::ZERO };
+        let delay = if self.is_large() { REPAIR_BACKOFF.first } else { Duration::ZERO };
         effects.extend(self.without_metadata.due(without.into_iter(), delay, now).into_iter().map(Effect::GossipWith));
     }
 

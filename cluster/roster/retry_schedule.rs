@@ -1,6 +1,6 @@
 //! Repeats requests for something missing at increasing intervals.
 
-use crate::limits::{REPAIR_PAUSE_FIRST, REPAIR_PAUSE_MAX};
+use crate::limits::REPAIR_BACKOFF;
 use crate::member::MemberId;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
@@ -35,13 +35,13 @@ impl RetrySchedule {
                 Some(entry) if entry.next_at > now => *entry,
                 Some(entry) => {
                     due.push(process.1);
-                    let pause = (entry.pause * 2).min(REPAIR_PAUSE_MAX);
+                    let pause = REPAIR_BACKOFF.next(entry.pause);
                     Attempt { next_at: now + pause, pause }
                 }
                 None if !delay.is_zero() => Attempt { next_at: now + delay, pause: delay },
                 None => {
                     due.push(process.1);
-                    Attempt { next_at: now + REPAIR_PAUSE_FIRST, pause: REPAIR_PAUSE_FIRST }
+                    Attempt { next_at: now + REPAIR_BACKOFF.first, pause: REPAIR_BACKOFF.first }
                 }
             };
             attempts.insert(process, entry);

@@ -1,11 +1,11 @@
 //! Times of probes: they follow each other while the path carries them, and pause after a limit or congestion.
 
 use super::probe::ProbeResult;
+use starling_backoff::Backoff;
 use std::time::{Duration, Instant};
 
 /// First and longest pause after a probe that the path did not carry; it doubles.
-const PROBE_PAUSE: Duration = Duration::from_secs(1);
-const PROBE_PAUSE_MAX: Duration = Duration::from_secs(3);
+const PROBE_BACKOFF: Backoff = Backoff::from_secs(1, 3);
 /// Pause after congestion before the next probe.
 pub(super) const PROBE_CALM: Duration = Duration::from_secs(2);
 /// Pause after a probe that had too little to send, as before a subscriber's first key frame.
@@ -29,7 +29,7 @@ pub(super) struct ProbeSchedule {
 
 impl ProbeSchedule {
     pub(super) fn new(now: Instant) -> Self {
-        Self { next_probe: now, pause: PROBE_PAUSE, unsent: 0, is_confirming: false }
+        Self { next_probe: now, pause: PROBE_BACKOFF.first, unsent: 0, is_confirming: false }
     }
 
     pub(super) fn is_due(&self, now: Instant) -> bool {
@@ -53,7 +53,7 @@ impl ProbeSchedule {
 
     /// Shortens the next pause, because the path is changing.
     pub(super) fn reset_pause(&mut self) {
-        self.pause = PROBE_PAUSE;
+        self.pause = PROBE_BACKOFF.first;
     }
 
     /// Sets the time of the next probe after the result of the last one.
@@ -63,7 +63,7 @@ impl ProbeSchedule {
             ProbeResult::Carried(_) => *self = Self::new(now),
             ProbeResult::Exceeded(_) | ProbeResult::Dropped(_) => {
                 (self.next_probe, self.unsent) = (now + self.pause, 0);
-                self.pause = (self.pause * 2).min(PROBE_PAUSE_MAX);
+                self.pause = PROBE_BACKOFF.next(self.pause);
             }
             ProbeResult::NotSent(_) => {
                 self.next_probe = now + if self.needs_trial() { TRIAL_PAUSE } else { RETRY_PAUSE };

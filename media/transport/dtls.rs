@@ -65,7 +65,7 @@ impl Session {
     fn repeat_last_flight(&mut self, now: Instant, out: &mut VecDeque<Vec<u8>>) {
         out.extend(self.last_flight.iter().cloned());
         self.repeats += 1;
-        let pause = (limits::FLIGHT_REPEAT * (1 << self.repeats)).min(limits::FLIGHT_REPEAT_MAX);
+        let pause = limits::FLIGHT_BACKOFF.pause(self.repeats + 1);
         self.next_repeat = (self.repeats < limits::LAST_FLIGHT_REPEATS).then_some(now + pause);
     }
 }
@@ -172,7 +172,7 @@ impl Dtls {
             Outcome::Complete { mut session, early } => {
                 session.last_flight = self.out.iter().cloned().collect();
                 session.last_flight_until = Some(now + limits::LAST_FLIGHT_LIFETIME);
-                session.next_repeat = Some(now + limits::FLIGHT_REPEAT);
+                session.next_repeat = Some(now + limits::FLIGHT_BACKOFF.first);
                 self.state = State::Established(session);
                 events.push_back(DtlsEvent::Connected);
                 events.extend(early.into_iter().map(DtlsEvent::Data));

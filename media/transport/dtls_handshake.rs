@@ -286,7 +286,7 @@ impl Handshake {
         if !sent.is_empty() {
             self.flight = sent;
             self.repeats = 0;
-            self.repeat_at = Some(now + limits::FLIGHT_REPEAT);
+            self.repeat_at = Some(now + limits::FLIGHT_BACKOFF.first);
         }
     }
 
@@ -302,9 +302,8 @@ impl Handshake {
         }
         if self.repeat_at.is_some_and(|at| at <= now) {
             self.repeats += 1;
-            let interval = limits::FLIGHT_REPEAT.saturating_mul(1 << self.repeats.min(16));
-            self.repeat_at =
-                (self.repeats < limits::FLIGHT_REPEATS).then(|| now + interval.min(limits::FLIGHT_REPEAT_MAX));
+            let interval = limits::FLIGHT_BACKOFF.pause(self.repeats + 1);
+            self.repeat_at = (self.repeats < limits::FLIGHT_REPEATS).then(|| now + interval);
             out.extend(self.flight.iter().cloned());
         }
         let Some(endpoint) = &mut self.endpoint else { return Outcome::Pending };

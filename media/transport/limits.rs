@@ -1,5 +1,6 @@
 //! Limits and intervals of a transport, each with its unit and its reason.
 
+use starling_backoff::Backoff;
 use std::time::Duration;
 
 /// Authenticated paths of one peer; a new one replaces the path that was unused for longest. A browser tries a handful
@@ -45,10 +46,8 @@ pub const HANDSHAKE_ERRORS: u32 = 8;
 pub const LATE_HANDSHAKE_DATAGRAMS: u32 = 32;
 /// Datagrams kept until the client's fingerprint arrives: a ClientHello in two fragments and its retransmission.
 pub const EARLY_DATAGRAMS: usize = 4;
-/// First retransmission interval of an unanswered flight; it doubles up to [`FLIGHT_REPEAT_MAX`].
-pub const FLIGHT_REPEAT: Duration = Duration::from_millis(100);
-/// Longest retransmission interval of a flight.
-pub const FLIGHT_REPEAT_MAX: Duration = Duration::from_millis(1_600);
+/// Retransmission intervals of an unanswered flight.
+pub const FLIGHT_BACKOFF: Backoff = Backoff::from_millis(100, 1_600);
 /// Retransmissions of one flight, about 17 s in all.
 pub const FLIGHT_REPEATS: u32 = 14;
 /// Flight interval of rtc-dtls. Its 7 retransmissions take longer than a browser waits, so that the intervals above

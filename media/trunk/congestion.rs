@@ -2,6 +2,7 @@
 //! of congestion, because long paths have it at any rate.
 
 use super::message::Feedback;
+use starling_backoff::Backoff;
 use std::time::{Duration, Instant};
 
 /// Time over which feedback is judged. The burst of a key frame passes within it.
@@ -19,8 +20,7 @@ const OVERFLOW_LOSS: f64 = 0.05;
 /// Lost datagrams in a window below which their share is chance.
 const LOST_MIN: u64 = 5;
 /// Time without congestion before layers are restored. It doubles after each failed attempt.
-const WAIT_MIN: Duration = Duration::from_secs(3);
-const WAIT_MAX: Duration = Duration::from_secs(24);
+const WAITS: Backoff = Backoff::from_secs(3, 24);
 /// Congestion within this time after an attempt means that the attempt has failed.
 const ATTEMPT_TIME: Duration = Duration::from_secs(6);
 
@@ -63,7 +63,7 @@ impl Congestion {
             settled_at: now,
             calm_since: now,
             increased_at: None,
-            wait: WAIT_MIN,
+            wait: WAITS.first,
         }
     }
 
@@ -108,7 +108,7 @@ impl Congestion {
         }
         (now >= self.calm_since + self.wait).then(|| {
             if self.increased_at.replace(now).is_some() {
-                self.wait = WAIT_MIN;
+                self.wait = WAITS.first;
             }
             self.calm_since = now;
             Advice::Increase
@@ -117,7 +117,7 @@ impl Congestion {
 
     fn reduce(&mut self, now: Instant, round_trip: Duration) {
         if self.increased_at.take().is_some_and(|at| now < at + ATTEMPT_TIME) {
-            self.wait = (self.wait * 2).min(WAIT_MAX);
+            self.wait = WAITS.next(self.wait);
         }
         self.settled_at = now + round_trip + WINDOW * 2;
         (self.calm_since, self.lowest_queue_us) = (now, None);

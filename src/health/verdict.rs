@@ -1,16 +1,15 @@
 //! Decides how long a fault counts, and whether the cluster can do without this node. Pure.
 
 use super::addresses::hosts_rooms;
+use starling_backoff::Backoff;
 use starling_cluster::View;
 use starling_cluster::member::{Fault, Health, Member};
 use std::time::{Duration, Instant};
 
 /// Time between publishing a fault and going out of service, in which nodes that fail together receive each other's faults.
 const NOTICE: Duration = Duration::from_millis(200);
-/// Time for which a node has to work before it returns. It doubles with each relapse.
-const PROBATION_MIN: Duration = Duration::from_secs(10);
-/// Longest probation. A fault within this time after a return is a relapse.
-const PROBATION_MAX: Duration = Duration::from_secs(600);
+/// Time for which a node has to work before it returns. It doubles with each relapse: a fault within the longest time after a return.
+const PROBATION: Backoff = Backoff::from_secs(10, 600);
 
 #[derive(Clone, Copy, Debug)]
 struct Outage {
@@ -34,8 +33,8 @@ impl Verdict {
             (Some(Fault::Isolated), _) => return Health { fault: found, is_out_of_service: false },
             (Some(fault), Some(outage)) => self.outage = Some(Outage { fault, last_seen: now, ..outage }),
             (Some(fault), None) => {
-                let is_relapse = self.returned_at.is_some_and(|at| now < at + PROBATION_MAX);
-                self.probation = if is_relapse { (self.probation * 2).min(PROBATION_MAX) } else { PROBATION_MIN };
+                let is_relapse = self.returned_at.is_some_and(|at| now < at + PROBATION.max);
+                self.probation = if is_relapse { PROBATION.next(self.probation) } else { PROBATION.first };
                 self.outage = Some(Outage { fault, began: now, last_seen: now });
             }
             (None, Some(outage)) if now >= outage.last_seen + self.probation => {

@@ -2,14 +2,13 @@
 
 use crate::calls::wire::{Attempt, HostReply, RoomAnswer, RoomCall};
 use starling_actor_types::unavailable::{REQUEST_WAIT_MAX, Unavailable};
+use starling_backoff::Backoff;
 use starling_cluster_types::member::MemberId;
 use starling_placement::{Epoch, Located};
 use std::time::{Duration, Instant};
 
-/// Pause before the room is located again, doubled with each failed attempt.
-const RETRY_PAUSE: Duration = Duration::from_millis(5);
-/// Longest pause.
-const RETRY_PAUSE_MAX: Duration = Duration::from_millis(250);
+/// Pauses before the room is located again.
+const RETRY_BACKOFF: Backoff = Backoff::from_millis(5, 250);
 
 /// Result of a [`CallStep`].
 #[derive(Clone, Debug, PartialEq)]
@@ -145,7 +144,7 @@ impl CallRoute {
             CallEvent::Replied(reply) => self.replied(reply, now),
             CallEvent::OlderHostAnswered(RoomAnswer::Nothing) if self.doubted != self.epoch => {
                 self.doubted.clone_from(&self.epoch);
-                self.locate(RETRY_PAUSE_MAX, None)
+                self.locate(RETRY_BACKOFF.max, None)
             }
             CallEvent::OlderHostAnswered(answer) => CallStep::Finish(Ok(answer)),
             CallEvent::Unreachable { was_sent } => {
@@ -184,9 +183,8 @@ impl CallRoute {
     }
 
     fn locate_again(&mut self, failed_host: Option<MemberId>) -> CallStep {
-        let pause = RETRY_PAUSE.saturating_mul(2_u32.saturating_pow(self.failures)).min(RETRY_PAUSE_MAX);
         self.failures += 1;
-        self.locate(pause, failed_host)
+        self.locate(RETRY_BACKOFF.pause(self.failures), failed_host)
     }
 
     fn locate(&self, pause: Duration, failed_host: Option<MemberId>) -> CallStep {

@@ -1,6 +1,7 @@
 //! The room's dispatches of agents, with their jobs.
 
 use crate::agents::AgentKind;
+use starling_backoff::Backoff;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::JobStatus;
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,8 +14,8 @@ pub(crate) const DISPATCHES_MAX: usize = 64;
 pub(crate) const AGENT_RETURN_TIME: Duration = Duration::from_secs(5);
 /// Time for an agent to leave after its dispatch was deleted: LiveKit's value.
 pub(crate) const AGENT_LEAVE_TIME: Duration = Duration::from_secs(3);
-/// Pause before a failed job starts again; it doubles with each failure up to the second value.
-const RESTART_PAUSES: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(60));
+/// Pauses before a failed job starts again.
+const RESTART_BACKOFF: Backoff = Backoff::from_secs(1, 60);
 
 /// Dispatches of agents, and jobs that have to start again.
 #[derive(Debug, Default)]
@@ -75,9 +76,7 @@ impl Agents {
     pub(crate) fn restart_later(&mut self, job_id: &str, now: Instant) {
         let failures = self.failures.entry(job_id.into()).or_default();
         *failures = failures.saturating_add(1);
-        let (first, last) = RESTART_PAUSES;
-        let pause = first.saturating_mul(1 << (*failures - 1).min(16)).min(last);
-        self.failed.insert(job_id.into(), now + pause);
+        self.failed.insert(job_id.into(), now + RESTART_BACKOFF.pause(*failures));
     }
 
     pub(crate) fn next_deadline(&self) -> Option<Instant> {

@@ -2,7 +2,7 @@
 
 use crate::effect::MoveCause;
 use crate::epoch::{Epoch, RoomHints};
-use crate::limits::{MOVE_BACKOFF, MOVE_BACKOFF_MAX, RESCUE_EXTENSION};
+use crate::limits::{MOVE_BACKOFF, RESCUE_EXTENSION};
 use crate::membership::Membership;
 use crate::message::Locate;
 use starling_cluster_types::member::MemberId;
@@ -37,9 +37,8 @@ pub(crate) struct Entry {
 impl Entry {
     /// Postpones the next migration after a failed one, longer each time.
     pub(crate) fn back_off(&mut self, now: Instant) {
-        let back_off = MOVE_BACKOFF * 2_u32.saturating_pow(self.failed_moves.min(8));
         self.failed_moves = self.failed_moves.saturating_add(1);
-        self.next_move_at = Some(now + back_off.min(MOVE_BACKOFF_MAX));
+        self.next_move_at = Some(now + MOVE_BACKOFF.pause(self.failed_moves));
     }
 }
 

@@ -5,14 +5,14 @@
 //! a later event. If the receiver takes that one, the failing event is set aside.
 
 use crate::queue::{EarlierEvents, RoomStage};
+use starling_backoff::Backoff;
 use starling_media_types::id::RoomKey;
 use std::collections::{BTreeSet, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// Pause after the first failed attempt. It doubles up to [`PAUSE_MAX`].
-const PAUSE_MIN: Duration = Duration::from_millis(500);
-const PAUSE_MAX: Duration = Duration::from_secs(15);
+/// Pauses after failed attempts.
+const BACKOFF: Backoff = Backoff::from_millis(500, 15_000);
 /// Errors after which later events are tried: the attempts after which LiveKit drops an event.
 const ERRORS_MAX: u32 = 5;
 /// Interval at which a new room checks whether its predecessor on another node still has events.
@@ -188,7 +188,7 @@ impl Queue {
         let at = self.position(id)?;
         let entry = &mut self.entries[at];
         entry.failures = entry.failures.saturating_add(1);
-        let pause = PAUSE_MIN.saturating_mul(1 << (entry.failures - 1).min(16)).min(PAUSE_MAX);
+        let pause = BACKOFF.pause(entry.failures);
         let pause = match failure {
             Failure::Unavailable(wanted) => {
                 self.retry_at = self.retry_at.max(Some(now + pause.max(wanted.unwrap_or_default())));

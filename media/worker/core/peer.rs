@@ -11,6 +11,7 @@ use crate::ingress::Ingress;
 use crate::packet::EncryptRtp;
 use crate::transport::{RtpEncryptor, Transport};
 use crate::worker::arena::Destination;
+use starling_backoff::Backoff;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
@@ -18,9 +19,7 @@ use std::time::{Duration, Instant};
 pub(super) const TICK: Duration = Duration::from_millis(5);
 /// First pause before the lowest layers are sent again to a subscriber with tracks that congestion has paused. The
 /// pause doubles after each failure.
-const ATTEMPT_PAUSE: Duration = Duration::from_secs(5);
-/// Longest such pause.
-const ATTEMPT_PAUSE_MAX: Duration = Duration::from_secs(60);
+const ATTEMPT_BACKOFF: Backoff = Backoff::from_secs(5, 60);
 /// Length of an attempt. The estimate triples in this time if the path carries the lowest layer.
 const ATTEMPT_TIME: Duration = Duration::from_secs(6);
 
@@ -206,7 +205,7 @@ impl ResumeAttempt {
     /// Updates the schedule with the result of an allocation outside an attempt.
     pub(super) fn update(&mut self, now: Instant, paused: bool) {
         if paused {
-            let wait = ATTEMPT_PAUSE.saturating_mul(1 << self.failures.min(10)).min(ATTEMPT_PAUSE_MAX);
+            let wait = ATTEMPT_BACKOFF.pause(self.failures.saturating_add(1));
             self.next.get_or_insert(now + wait);
         } else {
             *self = Self::default();

@@ -8,15 +8,16 @@ use crate::settings::RoomSettings;
 use crate::subrooms::link::{HEARTBEAT_INTERVAL, Link};
 use crate::subrooms::record::RemoteRecord;
 use crate::subrooms::wire::{ANY_ATTACHMENT, Command, Item, Origin, SharedRoom, SubroomMessage};
+use starling_backoff::Backoff;
 use starling_cluster_types::member::MemberId;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use std::collections::BTreeMap;
-use std::time::{Duration, Instant};
+use std::time::Instant;
 
-/// Pause before the root is located again. It doubles with each failure up to the second value.
-const LOCATE_PAUSES: (Duration, Duration) = (Duration::from_millis(10), Duration::from_secs(1));
+/// Pauses before the root is located again.
+const LOCATE_BACKOFF: Backoff = Backoff::from_millis(15, 1_000);
 
 impl RoomState {
     pub(super) fn root_located(&mut self, host: Option<MemberId>, now: Instant) {
@@ -43,8 +44,7 @@ impl RoomState {
     /// The subroom goes on with the participants that it knows, and their media.
     pub(super) fn detach_from_root(&mut self, suspects_node: bool, now: Instant) {
         let Some(subroom) = &mut self.subroom else { return };
-        let (first, last) = LOCATE_PAUSES;
-        let pause = first.saturating_mul((1 << subroom.failures.min(16)) - 1).min(last);
+        let pause = LOCATE_BACKOFF.pause(subroom.failures);
         let failed_host = subroom.link.take().map(|link| link.node).filter(|_| suspects_node);
         (subroom.locate, subroom.failures) = (Some((now + pause, failed_host)), subroom.failures.saturating_add(1));
     }
