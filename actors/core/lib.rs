@@ -1,8 +1,8 @@
 //! The core of a room as state machines: input and time go in, effects come out. This crate depends on neither tokio nor ractor, not
 //! even indirectly. The actors in `actors/rooms` and the simulation in `chaos/sim` run the same code.
 //!
-//! [`HostedRoom`] is the entry: a room at its host, with [`RoomInput`]s and [`RoomEffect`]s. It contains the decisions of `room`, whose
-//! data are in `state`, and the replication and migration of `continuity`. Each member of a room has an `endpoint`.
+//! [`HostedRoom`] is the entry: a room at its host, with [`RoomInput`]s and [`RoomEffect`]s. It contains the decisions of `room`, with
+//! its `state` and `subjects`, and the replication and migration of `continuity`. Each member of a room has an `endpoint`.
 
 mod agents;
 mod calls;
@@ -23,6 +23,7 @@ mod settings;
 pub mod signal;
 mod snapshot;
 mod state;
+mod subjects;
 mod subrooms;
 #[cfg(test)]
 mod tests;
@@ -65,12 +66,12 @@ pub use recording::{
     streams,
 };
 pub use room::RoomState;
-pub use room::auto_egress::check_auto_egress;
 pub use room::entry::is_waiting;
 pub use room::info::{attributes_bytes, initial_metadata, server_info};
 pub use room::join::{first_record, refused_resume};
 pub use settings::{MediaSettings, RoomSettings, sync_streams};
 pub use snapshot::{ParticipantQuality, ParticipantSnapshot, RoomSnapshot, RoomsSnapshot};
+pub use subjects::auto_egress::check_auto_egress;
 pub use subrooms::routing::{Routing, Surroundings, Ticket};
 pub use subrooms::wire::{SubroomEvent, SubroomMessage};
 pub use token_values::TokenValues;

@@ -400,3 +400,8 @@ pub(crate) fn retain(tail: &mut VecDeque<ReliableMessage>, bytes: &mut usize, me
     }
     dropped_ms
 }
+
+/// The readable messages of a record.
+pub(crate) fn read_all<M: prost::Message + Default>(blobs: &BTreeMap<String, Blob>) -> BTreeMap<String, M> {
+    blobs.iter().filter_map(|(id, blob)| Some((id.clone(), blob.read().ok()?))).collect()
+}

@@ -111,13 +111,17 @@ impl HostedRoom {
             }
             RoomInput::Applied { request, id, answer } => self.call_applied(request, id, answer, now),
             RoomInput::Forward(message) => self.room.handle_forward(message, now),
-            RoomInput::Agent(AgentEvent::Kinds(kinds)) => self.room.set_agent_kinds(kinds, now),
-            RoomInput::Agent(AgentEvent::Report(report)) => self.room.job_reported(report, now),
+            RoomInput::Agent(AgentEvent::Kinds(kinds)) => self.room.with_agents(now, |it, cx| it.set_kinds(kinds, cx)),
+            RoomInput::Agent(AgentEvent::Report(report)) => {
+                self.room.with_agents(now, |it, cx| it.job_reported(report, cx))
+            }
             RoomInput::AcceptJob { request, acceptance: JobAcceptance { job_id, worker_id, identity } } => {
-                let is_waiting = self.room.job_accepted(&job_id, worker_id, identity, now);
+                let is_waiting = self.room.with_agents(now, |it, cx| it.job_accepted(&job_id, worker_id, identity, cx));
                 self.reply_after_commit(request, RoomReply::Done(is_waiting));
             }
-            RoomInput::Recording { info, updates, epoch } => self.room.recording_reported(*info, updates, epoch, now),
+            RoomInput::Recording { info, updates, epoch } => {
+                self.room.with_recordings(now, |it, _| it.reported(*info, updates, epoch))
+            }
             RoomInput::RecordingWebhook(event) if !self.room.is_retired() => self.room.push_webhook(*event),
             RoomInput::RecordingWebhook(event) => self.emit(RoomEffect::KeepRecordingWebhook(event)),
             RoomInput::WebhookDelivered { id, url } => self.room.webhook_delivered(&id, &url),

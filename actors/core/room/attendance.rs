@@ -6,7 +6,6 @@ use serde_json::json;
 use starling_actor_types::report::Report;
 use starling_meeting::Reply;
 use starling_protocol::livekit as lk;
-use starling_protocol::subroom::public_name;
 use std::time::Instant;
 
 /// Path of the request with which a host reads the attendance of a running room.
@@ -26,17 +25,17 @@ impl RoomState {
         Some(self.recorded_report()).filter(|report| !report.participants.is_empty())
     }
 
-    /// The room, unless it is a subroom, and its report as last recorded.
+    /// The room, if this part decides for it, and its report as last recorded.
     #[must_use]
     pub fn report_so_far(&self) -> (Option<lk::Room>, Report) {
-        (self.subroom.is_none().then(|| self.info()), self.recorded_report())
+        (self.part.decides().then(|| self.info()), self.recorded_report())
     }
 
     fn recorded_report(&self) -> Report {
         let (participants, started_ms) = (self.attendances.participants(), self.room.creation_time_ms);
         Report {
             sid: self.room.sid.clone(),
-            room: public_name(&self.room.name).into(),
+            room: self.room.public_name().into(),
             started_ms,
             ended_ms: participants.values().map(|attendance| attendance.left_ms).max().unwrap_or(started_ms),
             participants: participants.values().cloned().collect(),
@@ -47,14 +46,10 @@ impl RoomState {
     /// Counts the time of the participants that may have changed or are due; with `all`, of everybody.
     pub(super) fn record_attendances(&mut self, now: Instant, all: bool) {
         let mut sids = self.members.take_touched();
-        if self.is_large() {
-            self.sharing.touched.extend(sids.iter().cloned());
+        self.part.touch(&sids);
+        sids.append(&mut self.speakers.take_changed());
+        if self.part.decides() {
+            self.attendances.record(sids, (&self.members, &self.speakers), (now, self.calendar.unix_ms(now)), all);
         }
-        sids.append(&mut self.speakers.changed);
-        // The root has the attendance of everybody.
-        if self.subroom.is_some() {
-            return;
-        }
-        self.attendances.record(sids, (&self.members, &self.speakers), (now, self.calendar.unix_ms(now)), all);
     }
 }

@@ -36,7 +36,7 @@ impl RoomState {
 
     /// Gives the places of viewers who have left or got a role to the members of the audience who joined first.
     pub(super) fn fill_viewer_places(&mut self, now: Instant) {
-        while !self.closed && self.subroom.is_none() && self.has_viewer_place() {
+        while !self.closed && self.part.decides() && self.has_viewer_place() {
             let Some(sid) = self.members.with_listing(Listing::Unlisted).1.cloned() else { return };
             self.set_listing(&sid, Listing::Viewer, None);
             if self.members.get(&sid).is_some_and(|member| member.remote().is_some()) {
@@ -80,13 +80,6 @@ impl RoomState {
             self.send_batch(now);
         }
         self.send_delayed_data();
-    }
-
-    pub(super) fn has_viewer_place(&mut self) -> bool {
-        if let Some(subroom) = &self.subroom {
-            return subroom.terms.has_viewer_place;
-        }
-        self.members.with_listing(Listing::Viewer).0 < self.config.room.listed_max
     }
 
     /// Whether one more member can be listed for this reason, if necessary in place of the one that was active longest ago.

@@ -26,7 +26,7 @@ impl RoomState {
             RoomSettings::of_token(claims, &rules.presets).except_chosen(&self.room.settings, &rules.defaults);
         let is_set = settings != RoomSettings::default();
         let agents = self.apply_settings(settings, TagSource::Token);
-        self.dispatch_configured(agents, now);
+        self.with_agents(now, |it, cx| it.dispatch_configured(agents, cx));
         if is_set {
             self.restart_empty_timeout(self.calendar.at);
         }
@@ -38,7 +38,7 @@ impl RoomState {
         let agents = self.apply_settings(RoomSettings::of_request(request), TagSource::Api(self.calendar.unix_ms(now)));
         self.report_start(now);
         if !self.room.is_configured || !agents.is_empty() {
-            self.dispatch_configured(agents, now);
+            self.with_agents(now, |it, cx| it.dispatch_configured(agents, cx));
         }
         if request.empty_timeout > 0 {
             self.restart_empty_timeout(now);

@@ -8,6 +8,7 @@ use crate::effect::RoomEffect;
 use crate::legacy;
 use crate::room::RoomState;
 use crate::state::member::Member;
+use crate::subjects::rules;
 use bytes::Bytes;
 use prost::Message as _;
 use starling_actor_types::blob::Blob;
@@ -119,7 +120,7 @@ impl RoomState {
                 return Err(DropReason::Repeated);
             }
         }
-        if self.answers_server(sid, &packet, now) {
+        if self.server_calls.answered(&mut self.log, sid, &packet, now) {
             self.log.sequence_used(sid, sequence, Blob::default());
             return Ok(());
         }
@@ -144,8 +145,8 @@ impl RoomState {
             false => Err(DropReason::Repeated),
         });
         let destinations = destinations.and_then(|to| {
-            let is_allowed =
-                self.allows_message(sid, (&kind, &packet.participant_identity), (&to.identities, &to.sids));
+            let (message, receivers) = ((&kind, &*packet.participant_identity), (&*to.identities, &*to.sids));
+            let is_allowed = rules::allows_message(&self.members, &self.meeting, sid, message, receivers);
             if is_allowed { Ok(to) } else { Err(DropReason::Locked) }
         });
         match destinations {

@@ -6,9 +6,8 @@ use crate::continuity::document::Listing;
 use crate::endpoint::message::ToEndpoint;
 use crate::error::JoinError;
 use crate::permission;
-use crate::room::{RoomState, meeting};
+use crate::room::RoomState;
 use crate::state::member::Member;
-use crate::subrooms::wire::Command;
 use starling_meeting::{Caller, People, TagSource};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::State;
@@ -59,7 +58,7 @@ impl RoomState {
 
     /// Permission of a participant who joins, and whether it waits. Its token's permission applies when it is admitted.
     pub(crate) fn enter(&mut self, join: &Join, now: Instant) -> Result<(lk::ParticipantPermission, bool), JoinError> {
-        if self.subroom.is_some() {
+        if !self.part.decides() {
             let waits = join.routing.ticket.as_ref().is_some_and(|ticket| ticket.waits);
             return Ok((if waits { waiting_permission() } else { permission::from_grants(&join.claims.video) }, waits));
         }
@@ -97,7 +96,7 @@ impl RoomState {
     pub(super) fn people_among(&self, members: &[&Member]) -> People {
         let entered = members.iter().filter(|member| member.takes_place());
         let present: BTreeMap<String, Caller> =
-            entered.map(|member| (member.info.identity.clone(), meeting::caller(member))).collect();
+            entered.map(|member| (member.info.identity.clone(), member.caller())).collect();
         let max = self.room.settings.max_participants as usize;
         let free_places = (max > 0).then(|| (max.saturating_sub(self.members.counts().places), max));
         let connecting = members.iter().filter(|member| member.info.state() != State::Active);
@@ -108,7 +107,7 @@ impl RoomState {
     pub(crate) fn admit(&mut self, identity: &str, now: Instant) {
         let Some(member) = self.members.by_identity(identity) else { return };
         if member.remote().is_some() {
-            return self.command(&member.info.sid.clone(), Command::Admit);
+            return self.admit_remote(&member.info.sid.clone());
         }
         let permission = permission::from_grants(&member.claims().video);
         self.grant(identity, permission, now);
@@ -134,12 +133,6 @@ impl RoomState {
             member.info.attributes.remove(ENTRY_ATTRIBUTE);
         }
         true
-    }
-
-    /// Starts what the room does for each participant that enters.
-    pub(crate) fn entered(&mut self, sid: &str, now: Instant) {
-        self.start_configured_recording(now);
-        self.create_jobs(Some(sid), now);
     }
 
     /// Shows those who wait the reason.
@@ -173,7 +166,7 @@ impl RoomState {
 
     /// Makes participants and records agree after the records of another host were added.
     pub(crate) fn settle_entries(&mut self, now: Instant) {
-        if self.subroom.is_some() {
+        if !self.part.decides() {
             return;
         }
         for sid in self.members.sids() {

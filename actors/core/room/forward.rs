@@ -142,7 +142,7 @@ impl RoomState {
             self.members.insert(member);
         } else if let Some(member) = self.members.get_mut(&sid) {
             member.endpoint = Endpoint::Forwarded { source, node };
-            self.sharing.sources_of = None;
+            self.part.publisher_moved();
             member.info = lk::ParticipantInfo { version: member.info.version, ..info };
         }
         let ended: Vec<String> = self.members.get(&sid).map_or(Vec::new(), |member| {

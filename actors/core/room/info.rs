@@ -6,9 +6,9 @@ use crate::client_codecs::DisabledCodecs;
 use crate::config::{Limits, RoomsConfig, enabled_codecs};
 use crate::continuity::document::Listing;
 use crate::endpoint::message::ToEndpoint;
+use crate::room::RoomState;
 use crate::room::entry::ENTRY_ATTRIBUTE;
-use crate::room::{RoomState, rules};
-use crate::state::member::Member;
+use crate::subjects::rules;
 use crate::{legacy, permission, signal};
 use starling_actor_types::blob::Blob;
 use starling_protocol::join::{Dialect, JoinParameters};
@@ -182,12 +182,15 @@ impl RoomState {
 
     /// Updates the numbers in the room's info. Clients receive changed numbers after a delay, and a changed recording status at once.
     pub(super) fn count_participants(&mut self, now: Instant) {
-        // A subroom has the numbers from its root.
-        if self.subroom.is_some() {
+        if !self.part.decides() {
             return;
         }
         let counts = self.members.counts();
-        let counted = (counts.visible, counts.publishers, counts.recorders > 0 || self.is_recorded());
+        let counted = (
+            counts.visible,
+            counts.publishers,
+            counts.recorders > 0 || self.room.recordings.at_work().next().is_some(),
+        );
         let before = std::mem::replace(&mut self.counted, counted);
         if (counted.0, counted.1) != (before.0, before.1) {
             let delay = ROOM_UPDATE_SHARE.saturating_mul(u32::try_from(counts.participants).unwrap_or(u32::MAX));
@@ -195,14 +198,6 @@ impl RoomState {
         }
         if counted.2 != before.2 {
             self.broadcast_room();
-        }
-    }
-
-    /// Takes a session that has left a subroom out of the numbers, which its webhook needs before the root's arrive.
-    pub(super) fn uncount(&mut self, member: &Member) {
-        if self.subroom.is_some() && member.visible() {
-            self.counted.0 = self.counted.0.saturating_sub((!member.dependent).into());
-            self.counted.1 = self.counted.1.saturating_sub(member.info.is_publisher.into());
         }
     }
 

@@ -133,7 +133,7 @@ impl RoomState {
             exceeds_standby: false,
             worker,
             participants: participants.collect(),
-            recordings: self.room.recordings.keys().cloned().collect(),
+            recordings: self.room.recordings.running().keys().cloned().collect(),
         }
     }
 

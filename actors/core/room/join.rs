@@ -12,11 +12,12 @@ use crate::effect::RoomEffect;
 use crate::endpoint::message::{Resume, SessionOrigin, SessionStart, ToEndpoint};
 use crate::endpoint::{Endpoint, Session};
 use crate::error::JoinError;
-use crate::room::{RoomState, info, rules};
+use crate::room::{RoomState, info};
 use crate::settings::{MediaSettings, RoomSettings};
 use crate::signal::Message;
 use crate::state::inbox::Inbox;
 use crate::state::member::Member;
+use crate::subjects::rules;
 use crate::{permission, signal};
 use starling_actor_types::ids::is_sid;
 use starling_media_types::codec::FIRST_LOCAL_PREFERENCE;
@@ -41,8 +42,7 @@ impl RoomState {
         if self.closed || self.retired {
             return Err(JoinError::Unavailable { reason: "room is closing".into() });
         }
-        // The root has checked the join of a subroom.
-        if self.subroom.is_some() {
+        if !self.part.decides() {
             return Ok(());
         }
         if self.meeting.is_barred(&join.claims.sub) {
@@ -72,7 +72,7 @@ impl RoomState {
             self.rebuild(&join, now);
             return Ok(self.resume(&join, websocket, now).unwrap_or_else(refused_resume));
         }
-        if self.subroom.is_none() {
+        if self.part.decides() {
             self.configure(&join.claims, now);
             self.report_start(now);
         }
@@ -100,9 +100,7 @@ impl RoomState {
         let subscriber_primary = session.record.subscriber_primary;
         let member = self.new_member(&sid, join, session, now)?;
         let (info, waits) = (member.info.clone(), member.waits);
-        if self.may_have_events_elsewhere(join) {
-            self.sharing.returned.insert(sid.clone());
-        }
+        self.order_events_of(&sid, join);
         self.members.insert(member);
         self.start_session(&sid, SessionOrigin::Joined { websocket: websocket.number, rejoins: join.rejoins });
         self.update_closing_time(now);
@@ -150,7 +148,7 @@ impl RoomState {
             ..Default::default()
         };
         self.members.session_mut(&sid)?.attach(websocket);
-        self.schedule_speaker_resync(&sid, now);
+        self.speakers.schedule_resync(&sid, now);
         let updates = self.resume_updates(&sid, &self.roster_updates());
         let resume = Box::new(Resume { claims: join.claims.clone(), parameters: join.parameters.clone(), updates });
         self.effects.push_back(RoomEffect::ResumeSession { sid, websocket: websocket.number, resume });
@@ -161,7 +159,7 @@ impl RoomState {
     /// participants see it once its tracks are known.
     pub(super) fn rebuild(&mut self, join: &Join, now: Instant) -> Option<()> {
         let sid = &join.parameters.participant_sid;
-        let is_young = self.subroom.is_none() && now.saturating_duration_since(self.calendar.at) < REBUILD_AGE;
+        let is_young = self.part.decides() && now.saturating_duration_since(self.calendar.at) < REBUILD_AGE;
         // An outdated replica can have an earlier session of the same identity, to which no client has returned.
         let earlier = self.members.by_identity(&join.claims.sub);
         let is_free = !self.members.contains(sid) && earlier.is_none_or(|it| it.awaits_resume() && !self.has_migrated);
@@ -214,7 +212,9 @@ impl RoomState {
     fn new_member(&mut self, sid: &str, join: &Join, session: Session, now: Instant) -> Result<Member, JoinError> {
         let (permission, waits) = self.enter(join, now)?;
         let mut info = info::participant(sid, join, &permission, &self.config, self.calendar.unix_ms(now));
-        self.restore_omitted_values(&join.claims, &mut info);
+        if !self.room.omitted_values.is_empty() {
+            self.room.omitted_values.give_back(&join.claims, &mut info);
+        }
         self.mark_waiting(&mut info, waits);
         let mut member = Member::new(info, Endpoint::Session(Box::new(session)));
         (member.waits, member.dependent) = (waits, permission::is_dependent(&join.claims));

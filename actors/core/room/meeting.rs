@@ -4,9 +4,11 @@
 use crate::effect::RoomEffect;
 use crate::room::RoomState;
 use crate::room::attendance::ATTENDANCE_STATE_PATH;
-use crate::room::live::LIVE_STATE_PATH;
-use crate::room::people::PEOPLE_SEARCH_PATH;
 use crate::state::member::Member;
+use crate::subjects::files::Files;
+use crate::subjects::live::{LIVE_STATE_PATH, LiveState};
+use crate::subjects::people::{PEOPLE_SEARCH_PATH, search_people};
+use crate::subjects::rules;
 use starling_media_types::codec::Channel;
 use starling_meeting::internal::FILE_ACCESS;
 use starling_meeting::{Caller, Meeting, MeetingEffect, Reply, TOPIC, WEBINAR_PREVIEW};
@@ -14,14 +16,13 @@ use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::data_packet::Value;
 use starling_protocol::livekit::leave_request::Action;
-use starling_protocol::livekit::participant_info::Kind;
 use std::time::{Duration, Instant};
 
 impl RoomState {
     /// Performs a request of a meeting page. `None` if its sender is not in the room.
     pub(crate) fn meeting_request(&mut self, from: &Caller, path: &str, body: &[u8], now: Instant) -> Option<Reply> {
         if path == FILE_ACCESS {
-            return Some(self.file_access(from, body));
+            return Some(self.files().file_access(from, body));
         }
         if path == WEBINAR_PREVIEW {
             return Some(Reply::json(&serde_json::json!({ "viewer": self.meeting.is_viewer(from) })));
@@ -29,16 +30,16 @@ impl RoomState {
         let member = self.members.by_identity(&from.identity);
         // People in breakout rooms, and applications with a host's token, are not in this room.
         let absent = || self.meeting.away(&from.identity).or_else(|| from.is_host.then(|| from.clone()));
-        let mut caller = member.map(caller).or_else(absent)?;
+        let mut caller = member.map(Member::caller).or_else(absent)?;
         caller.is_host |= from.is_host;
         if path == ATTENDANCE_STATE_PATH && caller.is_host {
             return Some(self.attendance_state(now));
         }
         if path == LIVE_STATE_PATH {
-            return Some(Reply::json(&self.live_state()));
+            return Some(Reply::json(&LiveState::of(&self.room.recordings, &self.members)));
         }
         if path == PEOPLE_SEARCH_PATH {
-            return Some(self.search_people(&caller, body));
+            return Some(search_people(&mut self.members, &self.meeting, &caller, body));
         }
         if Meeting::needs_only_caller(&caller, path) {
             self.meeting.set_people(self.people_among(member.as_slice()));
@@ -52,8 +53,8 @@ impl RoomState {
 
     /// Shows the meeting a reliable message that other participants receive.
     pub(crate) fn observe_message(&mut self, sid: &str, packet: &lk::DataPacket, now: Instant) {
-        let Some(member) = self.members.get(sid).filter(|_| self.subroom.is_none()) else { return };
-        self.meeting.observe(&caller(member), packet, self.calendar.unix_ms(now));
+        let Some(member) = self.members.get(sid).filter(|_| self.part.decides()) else { return };
+        self.meeting.observe(&member.caller(), packet, self.calendar.unix_ms(now));
         self.apply_meeting_effects(now);
     }
 
@@ -70,7 +71,7 @@ impl RoomState {
         for message in self.log.messages() {
             let Some(member) = self.members.get(&message.sender) else { continue };
             if let Ok(packet) = message.payload.read() {
-                self.meeting.observe_again(&caller(member), &packet);
+                self.meeting.observe_again(&member.caller(), &packet);
             }
         }
     }
@@ -123,14 +124,25 @@ impl RoomState {
             lk::DataPacket { destination_identities: to, value: Some(Value::User(user)), ..Default::default() };
         self.send_data(&packet, Channel::Reliable, now);
     }
-}
 
-pub(crate) fn caller(member: &Member) -> Caller {
-    Caller {
-        identity: member.info.identity.clone(),
-        name: member.info.name.clone(),
-        is_host: member.is_host(),
-        may_write: member.permission.can_publish_data,
-        is_service: member.dependent || member.info.kind() == Kind::Ingress,
+    /// Updates the attributes of all participants after a change of rules or roles.
+    pub(crate) fn apply_rules(&mut self, now: Instant) {
+        for sid in self.members.select(|member| member.session().is_some()) {
+            if self.members.get_mut(&sid).is_some_and(|member| rules::mark(&self.meeting, member)) {
+                self.announce(&sid, false, now);
+                self.send_own_info(&sid);
+            }
+        }
+    }
+
+    pub(crate) fn files(&self) -> Files<'_> {
+        Files { members: &self.members, meeting: &self.meeting, attendances: &self.attendances }
+    }
+
+    pub(super) fn announce_live_state(&mut self, now: Instant) {
+        let state = LiveState::of(&self.room.recordings, &self.members);
+        if !self.closed && self.announced_live.announce(state, &mut self.meeting) {
+            self.apply_meeting_effects(now);
+        }
     }
 }

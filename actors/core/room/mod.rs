@@ -1,38 +1,27 @@
-//! The decisions of one room: its members, their subscriptions, data messages, speakers and timeouts. Each file adds the methods of
-//! one subject. The actor of a session owns its connections and published tracks; the room stores what has been announced.
+//! The decisions of one room: its members, their subscriptions, data messages, speakers and timeouts. These files connect the
+//! `subjects` with the members. The actor of a session owns its connections and published tracks; the room stores what has been announced.
 
-mod agent_jobs;
-mod agents;
 mod attendance;
 mod audience;
-pub(crate) mod auto_egress;
 mod changes;
 mod configure;
 pub(crate) mod data;
 mod data_tracks;
 mod dynacast;
 pub(crate) mod entry;
-mod files;
 mod forward;
 pub(crate) mod info;
 mod inspect;
 pub(crate) mod join;
 mod leave;
-mod live;
 mod meeting;
 mod merge;
-mod microphones;
-mod omitted_values;
-mod people;
-mod quality;
-mod recording;
 mod reorder_buffer;
 mod replay;
 mod reservations;
 mod restore;
-mod rules;
 pub(crate) mod server_api;
-mod server_rpc;
+mod services;
 mod subrooms;
 mod subscription;
 #[cfg(test)]
@@ -46,27 +35,30 @@ use crate::continuity::document::RoomRecord;
 use crate::effect::RoomEffect;
 use crate::endpoint::Delivery;
 use crate::endpoint::message::{FromEndpoint, ToEndpoint};
+use crate::room::subrooms::state::Part;
 use crate::signal::Message;
 use crate::state::attendances::Attendances;
 use crate::state::delayed_data::DelayedData;
 use crate::state::members::Members;
 use crate::state::message_log::MessageLog;
 use crate::state::room_data::{RoomData, Tracked};
-use crate::state::server_calls::{ServerCall, ServerCalls};
-use crate::state::speakers::Speakers;
 use crate::state::updates::Updates;
-use crate::subrooms::state::{Root, Sharing, Subroom};
+use crate::subjects::auto_egress::AutoEgress;
+use crate::subjects::context::Outgoing;
+use crate::subjects::live::LiveState;
+use crate::subjects::microphones::Microphones;
+use crate::subjects::quality;
+use crate::subjects::server_calls::ServerCalls;
+use crate::subjects::speakers::Speakers;
 use starling_actor_types::calendar::Calendar;
 use starling_actor_types::ids::{Ids, Numbers};
-use starling_cluster_types::member::MemberId;
 use starling_media_types::id::RoomKey;
 use starling_meeting::Meeting;
-use starling_placement::Epoch;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::response::EncodedResponse;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -90,12 +82,7 @@ pub struct RoomState {
     replicated_room: RoomRecord,
 
     // State that ends with this host.
-    /// This node, and the room's epoch here.
-    host: Option<(MemberId, Epoch)>,
-    /// A large room has one of these two.
-    root: Option<Box<Root>>,
-    subroom: Option<Box<Subroom>>,
-    sharing: Sharing,
+    part: Part,
     /// Whether the former host is alive, and receives the media of each session until that continues here.
     has_migrated: bool,
     config: Arc<RoomsConfig>,
@@ -106,20 +93,15 @@ pub struct RoomState {
     /// Participants, publishers and whether the room is recorded, as clients were or are about to be sent them.
     counted: (usize, usize, bool),
     /// The state that the meeting pages were last sent.
-    announced_live: live::LiveState,
-    /// Updates of the layout or the destinations that this node's egress service was sent, by the id of the egress.
-    recording_updates: BTreeMap<String, u32>,
+    announced_live: LiveState,
     server_calls: ServerCalls,
-    /// Responses of clients to calls of the server API, by the call's id, until the host has taken them.
-    finished_rpcs: Vec<(String, lk::RpcResponse)>,
     /// Handle of the data track that was published last.
     last_data_handle: u16,
     speakers: Speakers,
-    /// By track sid.
-    microphone_uses: BTreeMap<String, microphones::MicrophoneUse>,
+    microphones: Microphones,
     updates: Updates,
     delayed_data: DelayedData,
-    auto_egress: auto_egress::AutoEgress,
+    auto_egress: AutoEgress,
     quality_at: Instant,
     room_update_at: Option<Instant>,
     /// Time at which a deserted room closes.
@@ -157,10 +139,7 @@ impl RoomState {
             ..RoomData::default()
         };
         let mut state = Self {
-            host: None,
-            root: None,
-            subroom: None,
-            sharing: Sharing::default(),
+            part: Part::default(),
             has_migrated: false,
             closes_at: Some(now + Duration::from_secs(room.settings.empty_timeout_s.into())),
             room: Tracked::new(room),
@@ -175,16 +154,14 @@ impl RoomState {
             numbers,
             calendar,
             counted: (0, 0, false),
-            announced_live: live::LiveState::default(),
-            recording_updates: BTreeMap::new(),
-            server_calls: ServerCalls::new(),
-            finished_rpcs: Vec::new(),
+            announced_live: LiveState::default(),
+            server_calls: ServerCalls::new(calendar),
             last_data_handle: 0,
             speakers: Speakers::default(),
-            microphone_uses: BTreeMap::new(),
+            microphones: Microphones::default(),
             updates: Updates::default(),
             delayed_data: DelayedData::default(),
-            auto_egress: auto_egress::AutoEgress::default(),
+            auto_egress: AutoEgress::default(),
             quality_at: now + QUALITY_INTERVAL,
             room_update_at: None,
             closed: false,
@@ -193,7 +170,7 @@ impl RoomState {
             answers: VecDeque::new(),
             effects: VecDeque::new(),
         };
-        state.start_subroom();
+        state.choose_role();
         state
     }
 
@@ -215,9 +192,9 @@ impl RoomState {
             self.room.agents.next_deadline(),
             self.room.reservations.next_deadline(),
             self.next_meeting_deadline(),
-            self.omitted_values_deadline(),
+            self.room.omitted_values.deadline(self.calendar),
             self.next_parts_deadline(),
-            self.server_calls.values().map(ServerCall::deadline).min(),
+            self.server_calls.poll_timeout(),
         ];
         deadlines.into_iter().flatten().min().filter(|_| !self.retired)
     }
@@ -241,18 +218,21 @@ impl RoomState {
             self.expire_awaited_tracks(&sid, now);
             self.lower_qualities(&sid, now);
         }
-        self.expire_omitted_values(now);
-        self.expire_server_calls(now);
+        self.room.omitted_values.expire(self.calendar, now);
+        self.server_calls.expire(&mut self.log, &self.members, now);
         self.room.reservations.expire(now);
-        self.handle_agent_timeouts(now);
+        if self.room.agents.next_deadline().is_some_and(|at| at <= now) {
+            self.with_agents(now, |it, cx| it.handle_timeout(cx));
+        }
         self.update_meeting(now);
         self.handle_parts_timeout(now);
-        self.end_simulated_speakers(now);
-        self.resync_speakers(now);
+        let mut outgoing = self.speakers.end_simulated(&mut self.members, now);
+        outgoing.extend(self.speakers.resync(&self.members, now));
         if self.quality_at <= now {
             self.quality_at = now + QUALITY_INTERVAL;
-            self.send_quality_changes();
+            outgoing.extend(quality::changes(&mut self.members));
         }
+        self.send_all(outgoing);
     }
 
     /// Handles a message of a member's endpoint. Messages of members that have left are ignored.
@@ -285,16 +265,23 @@ impl RoomState {
             FromEndpoint::UpdateDataSubscription(request) => self.update_data_subscription(sid, request),
             FromEndpoint::StoreDataBlob(request) => self.store_blob(sid, request),
             FromEndpoint::GetDataBlob(request) => self.get_blob(sid, request),
-            FromEndpoint::Quality { quality, score } => self.set_quality(sid, quality, score),
+            FromEndpoint::Quality { quality, score } => {
+                self.members.get_mut(sid).into_iter().for_each(|member| member.quality = (quality, score));
+            }
             FromEndpoint::VideoShed { track_sid } => self.lower_quality_now(&track_sid, now),
-            FromEndpoint::StreamPaused { track, paused } => self.stream_paused(sid, track, paused),
+            FromEndpoint::StreamPaused { track, paused } => {
+                self.send_all(quality::stream_paused(&self.members, sid, track, paused))
+            }
             FromEndpoint::Record { record, .. } => {
                 if let Some(session) = self.members.session_mut(sid) {
                     session.record = *record;
                 }
             }
             FromEndpoint::Rebuilt { tracks } => self.publish_rebuilt(sid, tracks, now),
-            FromEndpoint::SimulateSpeaker { seconds } => self.simulate_speaker(sid, seconds, now),
+            FromEndpoint::SimulateSpeaker { seconds } => {
+                let outgoing = self.speakers.simulate(&mut self.members, sid, seconds, now);
+                self.send_all(outgoing);
+            }
         }
         self.check();
     }
@@ -328,6 +315,10 @@ impl RoomState {
         }
     }
 
+    fn send_all(&mut self, outgoing: Outgoing) {
+        outgoing.into_iter().for_each(|(sid, message)| self.to(&sid, message));
+    }
+
     /// Sends a message to all members but those who wait to be admitted.
     fn broadcast(&mut self, message: &EncodedResponse, except: Option<&str>) {
         if !self.closed {
@@ -348,7 +339,7 @@ impl RoomState {
 
     fn check(&self) {
         debug_assert!(
-            self.closed || self.root.is_some() || self.is_deserted() == self.closes_at.is_some(),
+            self.closed || self.has_subrooms() || self.is_deserted() == self.closes_at.is_some(),
             "a deserted room has a closing time"
         );
     }

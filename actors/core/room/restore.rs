@@ -43,16 +43,16 @@ impl RoomState {
         self.meeting = Meeting::restore(meeting);
         self.restore_parts(now);
         self.restore_remote_members(&mut sessions, now);
-        self.restore_server_calls(now);
+        self.server_calls.restore(&self.log, now);
         self.resend_webhooks();
         let restored = self.restore_sessions(sessions, now);
-        self.continue_recordings();
-        self.continue_jobs(now);
+        self.with_recordings(now, |it, cx| it.resume(cx));
+        self.with_agents(now, |it, cx| it.continue_jobs(cx));
         self.repeat_recent_messages();
         restored.iter().for_each(|sid| self.reconcile_subscriber(sid));
         let empty_timeout = Duration::from_secs(self.room.settings.empty_timeout_s.into());
         let wait =
-            if self.room.is_configured || self.subroom.is_some() { self.departure_timeout() } else { empty_timeout };
+            if self.room.is_configured || !self.part.decides() { self.departure_timeout() } else { empty_timeout };
         self.closes_at = self.is_deserted().then(|| now + wait);
         restored.iter().for_each(|sid| self.update_forwards(sid));
         self.check();
@@ -104,9 +104,10 @@ impl RoomState {
         {
             return false;
         }
-        member.waits = match self.subroom {
-            Some(_) => is_waiting(&member.info, &member.permission),
-            None => self.meeting.is_waiting(identity),
+        member.waits = if self.part.decides() {
+            self.meeting.is_waiting(identity)
+        } else {
+            is_waiting(&member.info, &member.permission)
         };
         member.info.version = member.info.version.saturating_add(RESTORED_VERSION_STEP);
         self.members.insert(member);
@@ -171,7 +172,7 @@ impl RoomState {
             let channels = open_channels.into_iter().filter_map(|number| CHANNELS.get(usize::from(number)));
             session.channels = channels.map(|channel| (*channel, data_peer)).collect();
             session.inbox.doubt(if is_rescued { RESCUED_REPLAY_AGE } else { IN_FLIGHT_REPLAY_AGE });
-            self.schedule_speaker_resync(&sid, now);
+            self.speakers.schedule_resync(&sid, now);
             self.replay(&sid, now);
         }
     }

@@ -1,6 +1,5 @@
 //! Calls of the server API: performs each once, and logs the changes with their answers.
 
-use crate::calls::call_log::LoggedCall;
 use crate::calls::wire::{Attempt, CallRefusal, HostReply, RoomAnswer, RoomCall};
 use crate::continuity::wire::CHANNELS;
 use crate::endpoint::Endpoint;
@@ -10,7 +9,8 @@ use crate::room::RoomState;
 use crate::state::member::Member;
 use prost::Message;
 use starling_actor_types::blob::Blob;
-use starling_actor_types::encoding::{decode, encode};
+use starling_actor_types::encoding::decode;
+use starling_media_types::codec::Channel;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
@@ -98,9 +98,30 @@ impl RoomState {
 
     /// Logs a change with its answer.
     pub(crate) fn log_call(&mut self, id: String, answer: &RoomAnswer, now: Instant) {
-        // An answer that cannot be encoded cannot be sent to another node either.
-        let answer = encode(answer).map(Blob::from).unwrap_or_default();
-        self.log.log_call(LoggedCall { id, at_ms: self.calendar.unix_ms(now), answer, awaits: None });
+        self.log.log_answer(id, answer, self.calendar.unix_ms(now));
+    }
+
+    pub(crate) fn awaits_client(&self, call: &str) -> bool {
+        self.server_calls.awaits_client(call)
+    }
+
+    pub(crate) fn take_finished_rpcs(&mut self) -> Vec<(String, lk::RpcResponse)> {
+        self.server_calls.take_finished()
+    }
+
+    pub(super) fn perform_rpc(
+        &mut self,
+        call: &str,
+        request: lk::PerformRpcRequest,
+        now: Instant,
+    ) -> Result<(), CallRefusal> {
+        let sid = self.sid(&request.destination_identity)?;
+        self.require_sdk(&request.destination_identity)?;
+        if let Some(packet) = self.server_calls.start(&mut self.log, call, sid, request, now) {
+            // Like other reliable messages, it reaches a client whose connection arrives here a moment after the room.
+            self.send_data_once(&packet.participant_identity, &packet, Channel::Reliable, now);
+        }
+        Ok(())
     }
 
     fn read(&self, call: &RoomCall) -> Result<RoomAnswer, CallRefusal> {
@@ -112,9 +133,10 @@ impl RoomState {
             }
             RoomCall::Participant { identity } => RoomAnswer::of(&self.participant(identity)?.info),
             RoomCall::Dispatches { id } => {
-                RoomAnswer::of(&lk::ListAgentDispatchResponse { agent_dispatches: self.dispatches(id) })
+                let agent_dispatches = self.room.agents.dispatches(id, &self.info(), &self.members);
+                RoomAnswer::of(&lk::ListAgentDispatchResponse { agent_dispatches })
             }
-            RoomCall::MayWrite { identity } => RoomAnswer::done(self.may_upload(identity)?),
+            RoomCall::MayWrite { identity } => RoomAnswer::done(self.files().may_upload(identity)?),
             // The media workers answer `Quality`.
             _ => return Err(CallRefusal::Unreadable),
         })
@@ -144,20 +166,21 @@ impl RoomState {
             RoomCall::UpdateParticipant(request) => return Ok(RoomAnswer::of(&self.update_participant(request, now)?)),
             RoomCall::Record { info, reuse } => {
                 let info: lk::EgressInfo = read(&info)?;
-                let running =
-                    self.room.recordings.values().find(|running| reuse && running.request == info.request).cloned();
-                return Ok(RoomAnswer::of(
-                    &running.or_else(|| self.request_recording(info, now)).ok_or(CallRefusal::TooMany)?,
-                ));
+                let running = self.room.recordings.running().values().find(|it| reuse && it.request == info.request);
+                let info = running.cloned().or_else(|| self.with_recordings(now, |it, cx| it.request(info, cx)));
+                return Ok(RoomAnswer::of(&info.ok_or(CallRefusal::TooMany)?));
             }
             RoomCall::OrderRecording { id, order } => {
-                return Ok(RoomAnswer::done(self.order_recording(&id, order, now)?));
+                return self.with_recordings(now, |it, cx| it.order(&id, order, cx)).map(RoomAnswer::done);
             }
             RoomCall::CreateDispatch { request } => {
-                return Ok(RoomAnswer::of(&self.create_dispatch(read(&request)?, now).ok_or(CallRefusal::TooMany)?));
+                let request = read(&request)?;
+                let dispatch = self.with_agents(now, |it, cx| it.create_dispatch(request, cx));
+                return Ok(RoomAnswer::of(&dispatch.ok_or(CallRefusal::TooMany)?));
             }
             RoomCall::DeleteDispatch { id } => {
-                return Ok(RoomAnswer::of(&self.delete_dispatch(&id, now).ok_or(CallRefusal::NoDispatch)?));
+                let dispatch = self.with_agents(now, |it, cx| it.delete_dispatch(&id, cx));
+                return Ok(RoomAnswer::of(&dispatch.ok_or(CallRefusal::NoDispatch)?));
             }
             RoomCall::Meeting { from, path, body } => {
                 return self
@@ -198,7 +221,7 @@ impl RoomState {
             RoomCall::Reserve { identity, takes_place, participant } => {
                 self.reserve(identity, takes_place, now)?;
                 if let Some(Ok(info)) = participant.map(|info| info.read()) {
-                    self.keep_omitted_values(&info, &Claims::default(), now);
+                    self.room.omitted_values.keep(&info, &Claims::default(), self.calendar.unix_ms(now));
                 }
             }
             RoomCall::CancelReservation { identity } => self.end_reservation(&identity),

@@ -1,10 +1,12 @@
-//! Published tracks.
+//! Published tracks, and the microphones among them that automatic subscription covers.
 
 use crate::endpoint::message::ToEndpoint;
 use crate::permission;
 use crate::room::RoomState;
 use crate::state::member::{Member, RoomTrack};
+use crate::subjects::microphones::{Places, is_microphone};
 use crate::track::TrackFacts;
+use starling_media_types::measurement::SpeakerLevel;
 use std::time::Instant;
 
 impl RoomState {
@@ -40,7 +42,7 @@ impl RoomState {
             }
             let is_first = self.members.get(sid).is_some_and(|member| member.tracks().len() == 1);
             self.start_auto_egress(sid, &track_sid, is_first, now);
-            self.create_jobs(Some(sid), now);
+            self.create_jobs(sid, now);
             self.reconcile_track(sid, &track_sid);
         } else {
             self.update_subscribers(&facts);
@@ -90,5 +92,74 @@ impl RoomState {
             }
         }
         self.microphone_ended(track_sid);
+    }
+
+    /// Handles the current speakers of the whole room.
+    pub(crate) fn speakers(&mut self, levels: &[SpeakerLevel], now: Instant) {
+        if self.part.decides() {
+            for track_sid in self.microphones.spoke(&self.members, levels, now) {
+                self.cover_microphone(&track_sid, now);
+            }
+        }
+        let outgoing = self.speakers.measured(&mut self.members, levels);
+        self.send_all(outgoing);
+    }
+
+    /// Handles a track that was published or unmuted, before its subscriptions are updated.
+    pub(super) fn microphone_opened(&mut self, track: &TrackFacts, is_new: bool, now: Instant) {
+        if !is_microphone(track) {
+            return;
+        }
+        let (track_sid, decides) = (&track.info.sid, self.part.decides());
+        self.microphones.opened(track_sid, now);
+        if is_new && !self.free_microphone_place(track_sid, decides && !track.info.muted, now) {
+            self.room.idle_microphones.insert(track_sid.clone());
+        } else if decides {
+            self.cover_microphone(track_sid, now);
+        }
+    }
+
+    fn microphone_ended(&mut self, track_sid: &str) {
+        self.microphones.ended(track_sid);
+        if !self.closed
+            && !self.room.idle_microphones.is_empty()
+            && !self.room.idle_microphones.remove(track_sid)
+            && self.part.decides()
+            && let Some(next) = self.microphones.successor(&self.places(), track_sid)
+        {
+            self.set_microphone_idle(&next, false);
+        }
+    }
+
+    fn cover_microphone(&mut self, track_sid: &str, now: Instant) {
+        if self.room.idle_microphones.contains(track_sid) && self.free_microphone_place(track_sid, true, now) {
+            self.set_microphone_idle(track_sid, false);
+        }
+    }
+
+    /// Whether this microphone can be covered; with `displaces`, if necessary in place of another one.
+    fn free_microphone_place(&mut self, track_sid: &str, displaces: bool, now: Instant) -> bool {
+        if self.places().has_one_for(track_sid) {
+            return true;
+        }
+        let displaced =
+            displaces.then(|| self.microphones.displaced_by(track_sid, &self.places(), &self.speakers, now));
+        displaced.flatten().inspect(|displaced| self.set_microphone_idle(displaced, true)).is_some()
+    }
+
+    fn places(&self) -> Places<'_> {
+        Places { members: &self.members, idle: &self.room.idle_microphones, limit: self.config.room.microphones_max }
+    }
+
+    pub(super) fn set_microphone_idle(&mut self, track_sid: &str, is_idle: bool) {
+        if is_idle {
+            self.room.idle_microphones.insert(track_sid.into());
+        } else {
+            self.room.idle_microphones.remove(track_sid);
+        }
+        if let Some(owner) = self.members.publisher_of(track_sid).cloned() {
+            self.reconcile_track(&owner, track_sid);
+            self.part.touch([&owner]);
+        }
     }
 }

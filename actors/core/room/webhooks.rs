@@ -1,13 +1,11 @@
 //! The room's webhook events, with LiveKit's names and contents.
 
-use crate::client::Join;
 use crate::effect::RoomEffect;
 use crate::room::RoomState;
 use crate::webhook::{PendingWebhook, mark_delivered};
 use starling_actor_types::blob::Blob;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::State;
-use starling_protocol::subroom::public_name;
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -27,12 +25,6 @@ impl RoomState {
 
     pub(crate) fn report_finish(&mut self, now: Instant) {
         self.add_webhook("room_finished", None, None, now);
-    }
-
-    /// Whether another part of the room may still have events of an earlier session with the identity of a join.
-    pub(crate) fn may_have_events_elsewhere(&self, join: &Join) -> bool {
-        let was_here = || self.room.parts.has_grown && self.attendances.participants().contains_key(&join.claims.sub);
-        self.subroom.as_ref().and(join.routing.ticket.as_ref()).map_or_else(was_here, |ticket| ticket.returns)
     }
 
     pub(crate) fn report_connected(&mut self, sid: &str, now: Instant) {
@@ -77,18 +69,14 @@ impl RoomState {
         now: Instant,
     ) {
         self.report_start(now);
-        let has_returned = participant.as_ref().is_some_and(|info| self.sharing.returned.remove(&info.sid));
+        let follows_other_parts = self.follows_other_parts(event, participant.as_ref());
         if self.config.webhook_urls.get().is_empty() || self.retired {
             return;
         }
-        let (sid, name) = (self.room.sid.clone(), public_name(&self.room.name).to_owned());
+        let (sid, name) = (self.room.sid.clone(), self.room.public_name().to_owned());
         // As in LiveKit, events of tracks only name their room.
         let is_short = track.is_some() && !self.config.room.full_room_in_webhooks;
         let room = if is_short { lk::Room { sid, name, ..Default::default() } } else { self.info() };
-        let follows_other_parts = match &mut self.subroom {
-            Some(subroom) => !std::mem::replace(&mut subroom.has_reported, true),
-            None => event == "room_finished" && self.room.parts.has_grown,
-        };
         let id = self.ids.sid("EV_");
         let event = lk::WebhookEvent {
             event: event.into(),
@@ -102,7 +90,7 @@ impl RoomState {
         self.push_webhook(PendingWebhook {
             id,
             event: Blob::of(&event),
-            follows_other_parts: follows_other_parts || has_returned,
+            follows_other_parts,
             at_ms: (self.is_large() || self.room.parts.has_grown).then(|| self.calendar.unix_ms(now)),
             ..PendingWebhook::default()
         });

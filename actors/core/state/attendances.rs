@@ -3,7 +3,7 @@
 use crate::continuity::document::DOCUMENT_SESSIONS_MAX;
 use crate::state::member::Member;
 use crate::state::members::Members;
-use crate::state::speakers::Speakers;
+use crate::subjects::speakers::Speakers;
 use starling_actor_types::report::{Attendance, merge_attendances};
 use starling_media_types::measurement::Quality;
 use starling_protocol::livekit::TrackSource;

@@ -14,6 +14,7 @@ use starling_cluster_types::member::MemberId;
 use starling_media_types::codec::{Channel, Kind};
 use starling_media_types::id::PeerId;
 use starling_media_types::measurement::Quality;
+use starling_meeting::Caller;
 use starling_meeting::OtherStreams;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::Kind as ParticipantKind;
@@ -254,6 +255,17 @@ impl Member {
     /// Whether all parts of a large room need the member.
     pub(crate) fn is_shared(&self) -> bool {
         self.is_listed() || !self.tracks.is_empty()
+    }
+
+    /// The member as the meeting sees it.
+    pub(crate) fn caller(&self) -> Caller {
+        Caller {
+            identity: self.info.identity.clone(),
+            name: self.info.name.clone(),
+            is_host: self.is_host(),
+            may_write: self.permission.can_publish_data,
+            is_service: self.dependent || self.info.kind() == lk::participant_info::Kind::Ingress,
+        }
     }
 
     pub(crate) fn is_host(&self) -> bool {

@@ -2,11 +2,13 @@
 //! standby.
 
 use crate::calls::call_log::{CallLog, LoggedCall};
+use crate::calls::wire::RoomAnswer;
 use crate::continuity::document::{Change, Document, RELIABLE_CACHE_BYTES, RELIABLE_TAIL_AGE, retain};
 use crate::continuity::position::{Cursor, Position};
 use crate::continuity::reliable_message::{ReliableMessage, ReliableMessageBody};
 use starling_actor_types::blob::Blob;
 use starling_actor_types::calendar::millis;
+use starling_actor_types::encoding::encode;
 use starling_protocol::livekit as lk;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -137,6 +139,13 @@ impl MessageLog {
         if sequence > 0 || !nonce.is_empty() {
             self.record(0, Change::SequenceUsed { sid: sid.into(), sequence, nonce, call: None });
         }
+    }
+
+    /// Logs a change with its answer.
+    pub(crate) fn log_answer(&mut self, id: String, answer: &RoomAnswer, at_ms: i64) {
+        // An answer that cannot be encoded cannot be sent to another node either.
+        let answer = encode(answer).map(Blob::from).unwrap_or_default();
+        self.log_call(LoggedCall { id, at_ms, answer, awaits: None });
     }
 
     /// Adds a call that changed the room.

@@ -1,7 +1,6 @@
 //! The parts of a room's state. Those that are replicated record their own changes: [`room_data::Tracked`], [`members::Members`],
 //! [`message_log::MessageLog`] and [`attendances::Attendances`].
 
-pub(crate) mod agents;
 pub(crate) mod attendances;
 pub(crate) mod delayed_data;
 pub(crate) mod dynacast;
@@ -14,6 +13,4 @@ pub(crate) mod reorder_buffer;
 mod replicated_record;
 pub(crate) mod reservations;
 pub(crate) mod room_data;
-pub(crate) mod server_calls;
-pub(crate) mod speakers;
 pub(crate) mod updates;

@@ -1,9 +1,11 @@
 //! The replicated state of a room apart from its members, messages and attendance.
 
-use crate::continuity::document::{OmittedValues, RoomRecord};
+use crate::continuity::document::RoomRecord;
 use crate::settings::RoomSettings;
-use crate::state::agents::{AGENT_LEAVE_TIME, Agents};
 use crate::state::reservations::Reservations;
+use crate::subjects::agents::Agents;
+use crate::subjects::omitted_values::KeptValues;
+use crate::subjects::recordings::Recordings;
 use crate::subrooms::record::PartsRecord;
 use crate::webhook::PendingWebhook;
 use starling_actor_types::blob::Blob;
@@ -64,16 +66,10 @@ pub(crate) struct RoomData {
     pub start_is_unreported: bool,
     /// LiveKit's `sif_trailer`: clients with end-to-end encryption do not decrypt frames that end with these bytes.
     pub sif_trailer: Vec<u8>,
-    /// Recordings by `EG_…`.
-    pub recordings: BTreeMap<String, lk::EgressInfo>,
-    /// Paused recordings.
-    pub paused: BTreeSet<String>,
-    /// Highest epoch of the room's recorders. Those of the next host begin above it, or their segments would have the same names.
-    pub recorder_epoch: Option<u32>,
+    pub recordings: Recordings,
     /// Undelivered webhook events, oldest first.
     pub webhooks: Vec<PendingWebhook>,
-    /// Values of participants who have left with a token that lacks them, oldest first.
-    pub omitted_values: Vec<OmittedValues>,
+    pub omitted_values: KeptValues,
     /// Rooms to which participants are forwarded, by identity.
     pub forwards: BTreeMap<String, BTreeSet<String>>,
     /// Track sids of the microphones that automatic subscription leaves out.
@@ -84,11 +80,16 @@ pub(crate) struct RoomData {
 }
 
 impl RoomData {
+    /// The name that clients and applications know.
+    pub(crate) fn public_name(&self) -> &str {
+        public_name(&self.name)
+    }
+
     /// The room for clients, without the numbers that follow from its members.
     pub(crate) fn info(&self) -> lk::Room {
         lk::Room {
             sid: self.sid.clone(),
-            name: public_name(&self.name).into(),
+            name: self.public_name().into(),
             creation_time: self.creation_time_ms / 1_000,
             creation_time_ms: self.creation_time_ms,
             enabled_codecs: self.codecs.clone(),
@@ -97,34 +98,33 @@ impl RoomData {
     }
 
     pub(crate) fn record(&self) -> RoomRecord {
-        RoomRecord {
+        let mut record = RoomRecord {
             room: Blob::of(&self.info()),
             is_settled: self.is_configured,
             start_is_unreported: self.start_is_unreported,
             sif_trailer: self.sif_trailer.clone().into(),
-            recordings: self.recordings.iter().map(|(id, info)| (id.clone(), Blob::of(info))).collect(),
-            paused: self.paused.clone(),
-            recorder_epoch: self.recorder_epoch,
             egress: Blob::of(&self.settings.egress),
             webhooks: self.webhooks.clone(),
             media: self.settings.media,
-            omitted_values: self.omitted_values.clone(),
+            omitted_values: self.omitted_values.record(),
             idle_microphones: self.idle_microphones.clone(),
             forwards: self.forwards.clone(),
             reservations: self.reservations.record(),
             logs_calls: true,
             parts: self.parts.clone(),
-            dispatches: self.agents.dispatches.iter().map(|(id, it)| (id.clone(), Blob::of(it))).collect(),
-            dismissed_agents: self.agents.dismissed.keys().cloned().collect(),
-        }
+            ..RoomRecord::default()
+        };
+        self.recordings.write(&mut record);
+        self.agents.write(&mut record);
+        record
     }
 
     /// The data of a record; `None` if it describes no room. Timers start again.
     pub(crate) fn restore(name: &str, record: RoomRecord, now: Instant) -> Option<Self> {
         let info = record.room.read::<lk::Room>().ok().filter(|info| !info.sid.is_empty())?;
-        let dispatches = read_all(record.dispatches);
-        let dismissed = record.dismissed_agents.into_iter().map(|sid| (sid, now + AGENT_LEAVE_TIME)).collect();
         Some(Self {
+            agents: Agents::restore(&record, now),
+            recordings: Recordings::restore(&record),
             settings: RoomSettings::of_room(&info, record.media, record.egress.read().unwrap_or_default()),
             sid: info.sid,
             name: name.into(),
@@ -133,20 +133,12 @@ impl RoomData {
             is_configured: record.is_settled,
             start_is_unreported: record.start_is_unreported,
             sif_trailer: record.sif_trailer.bytes().to_vec(),
-            recordings: read_all(record.recordings),
-            paused: record.paused,
-            recorder_epoch: record.recorder_epoch,
             webhooks: record.webhooks,
-            omitted_values: record.omitted_values,
+            omitted_values: KeptValues::restore(record.omitted_values),
             idle_microphones: record.idle_microphones,
             forwards: record.forwards,
             parts: record.parts,
             reservations: Reservations::restore(record.reservations, now),
-            agents: Agents { dispatches, dismissed, ..Agents::default() },
         })
     }
-}
-
-fn read_all<M: prost::Message + Default>(blobs: BTreeMap<String, Blob>) -> BTreeMap<String, M> {
-    blobs.into_iter().filter_map(|(id, blob)| Some((id, blob.read().ok()?))).collect()
 }

@@ -5,5 +5,4 @@
 pub(crate) mod link;
 pub(crate) mod record;
 pub(crate) mod routing;
-pub(crate) mod state;
 pub(crate) mod wire;

@@ -27,7 +27,7 @@ impl RoomState {
     /// Whether the answer could be wrong, because a subroom has not attached since the root came to this host, or has yet to report
     /// the participant.
     pub(crate) fn lacks_members_for(&self, call: &RoomCall) -> bool {
-        let Some(root) = &self.root else { return false };
+        let Some(root) = self.part.role.root() else { return false };
         let identity = match call {
             RoomCall::Participants => return root.lacks_members(),
             RoomCall::MayWrite { identity } | RoomCall::ForwardParticipant { identity, .. } => Some(identity.clone()),
@@ -48,9 +48,9 @@ impl RoomState {
         let home = match self.members.by_identity(&identity) {
             Some(member) => &member.remote()?.home,
             // The client may have joined, and its subroom's report may be on its way.
-            None => &self.root.as_ref()?.admissions.get(&identity)?.subroom,
+            None => &self.part.role.root()?.admissions.get(&identity)?.subroom,
         };
-        Some(match self.root {
+        Some(match self.part.role.root() {
             Some(_) => RoomAnswer::Delegated(name(&self.room.name, home)),
             None => RoomAnswer::Refused(CallRefusal::NoParticipant),
         })

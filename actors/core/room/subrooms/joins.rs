@@ -2,13 +2,13 @@
 
 use super::id_of;
 use super::root::SUBROOMS_MAX;
+use super::state::Admission;
 use crate::client::{Join, has_fixed_address};
 use crate::error::JoinError;
 use crate::permission;
 use crate::room::RoomState;
 use crate::state::member::Member;
 use crate::subrooms::routing::{BUSY_PERCENT, Routing, Surroundings, Ticket};
-use crate::subrooms::state::Admission;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::livekit::participant_info::Kind;
@@ -36,14 +36,14 @@ enum Destination {
 impl RoomState {
     /// Whether a join has to wait for an attachment.
     pub(crate) fn holds_back(&self, join: &Join) -> bool {
-        let as_root = self.root.as_ref().is_some_and(|root| root.awaits_until.is_some())
+        let as_root = self.part.role.root().is_some_and(|root| root.awaits_until.is_some())
             && !(join.parameters.reconnect && self.has_session_of(join));
-        as_root || self.subroom.as_ref().is_some_and(|subroom| subroom.awaits_until.is_some())
+        as_root || self.part.role.subroom().is_some_and(|subroom| subroom.awaits_until.is_some())
     }
 
     /// Returns the ticket of a join or resume that belongs in a subroom, or `None` if this part handles it.
     pub(crate) fn route_join(&mut self, join: &mut Join, now: Instant) -> Result<Option<Ticket>, JoinError> {
-        if self.subroom.is_some() {
+        if !self.part.decides() {
             return self.check_ticket(join, now).map(|()| None);
         }
         if join.parameters.reconnect {
@@ -71,7 +71,9 @@ impl RoomState {
         let ticket = Ticket { waits, participants, returns, cursor, ..self.ticket(&id) };
         self.end_reservation(identity);
         let admission = Admission { subroom: id, takes_place, until: now + ADMISSION_KEPT };
-        self.become_root(now).admissions.insert(identity.clone(), admission);
+        if let Some(root) = self.part.role.root_mut() {
+            root.admissions.insert(identity.clone(), admission);
+        }
         Ok(Some(ticket))
     }
 
@@ -88,12 +90,12 @@ impl RoomState {
     /// An unknown session may be in a subroom that has not attached. Its resume has placement start that subroom if it is gone, so
     /// that it attaches, and the root need not wait for it until its time is over.
     fn route_resume(&self, join: &Join) -> Option<Ticket> {
-        let (root, identity) = (self.root.as_ref()?, &join.claims.sub);
+        let (root, identity) = (self.part.role.root()?, &join.claims.sub);
         let is_unknown = !self.has_session_of(join) && !root.admissions.contains_key(identity);
         let missing = root.subrooms.iter().find(|(_, branch)| is_unknown && !branch.is_known);
         let ticket = self.ticket(missing.map(|(id, _)| id.as_str()).or_else(|| self.home_of(identity))?);
         // A subroom that has never attached may have run all the same.
-        let last_host = ticket.last_host.clone().or_else(|| self.host.as_ref().map(|(me, _)| me.clone()));
+        let last_host = ticket.last_host.clone().or_else(|| self.part.host.as_ref().map(|(me, _)| me.clone()));
         Some(Ticket { last_host, is_tentative: is_unknown, ..ticket })
     }
 
@@ -109,7 +111,7 @@ impl RoomState {
         self.report_start(now);
         self.restore_role(&mut join.claims);
         self.validate(join)?;
-        if self.root.as_ref().is_some_and(|root| root.admissions.len() >= ADMISSIONS_MAX) {
+        if self.part.role.root().is_some_and(|root| root.admissions.len() >= ADMISSIONS_MAX) {
             return Err(JoinError::Unavailable {
                 reason: format!("{ADMISSIONS_MAX} people are joining the room").into(),
             });
@@ -146,7 +148,7 @@ impl RoomState {
             return Destination::Root;
         }
         let region = surroundings.far_region.as_ref().unwrap_or(&self.config.node.region);
-        let may_grow = self.root.as_ref().is_none_or(|root| {
+        let may_grow = self.part.role.root().is_none_or(|root| {
             root.subrooms.len() < SUBROOMS_MAX && root.no_growth_until.is_none_or(|until| until <= now)
         });
         match self.fullest_subroom(region, size, now) {
@@ -158,7 +160,7 @@ impl RoomState {
 
     /// Filling the fullest subroom first lets the others run empty, so that the room shrinks.
     fn fullest_subroom(&self, region: &str, size: usize, now: Instant) -> Option<&String> {
-        let root = self.root.as_ref()?;
+        let root = self.part.role.root()?;
         let in_region = |id: &String| self.room.parts.subrooms.get(id).is_some_and(|record| record.region == region);
         let open = root
             .subrooms
@@ -176,7 +178,8 @@ impl RoomState {
 
     /// Sends no joins for a while to the node of the subroom that has just refused this one.
     fn note_refusal(&mut self, join: &Join, now: Instant) {
-        let Some((id, root)) = join.routing.refused_by.last().and_then(|it| id_of(it)).zip(self.root.as_mut()) else {
+        let Some((id, root)) = join.routing.refused_by.last().and_then(|it| id_of(it)).zip(self.part.role.root_mut())
+        else {
             return;
         };
         root.admissions.remove(&join.claims.sub);
@@ -225,29 +228,29 @@ impl RoomState {
 
     /// Id of the subroom in which a participant is, or to which it is on its way.
     fn home_of(&self, identity: &str) -> Option<&str> {
-        let admitted = self.root.as_ref()?.admissions.get(identity).map(|admission| admission.subroom.as_str());
+        let admitted = self.part.role.root()?.admissions.get(identity).map(|admission| admission.subroom.as_str());
         admitted.or_else(|| Some(self.members.by_identity(identity)?.remote()?.home.as_str()))
     }
 
     /// Returns whether the participant had a ticket for this subroom.
     pub(super) fn end_admission(&mut self, id: &str, identity: &str) -> bool {
-        let Some(root) = &mut self.root else { return false };
+        let Some(root) = self.part.role.root_mut() else { return false };
         root.admissions.get(identity).is_some_and(|it| it.subroom == id) && root.admissions.remove(identity).is_some()
     }
 
     /// Number of places that are kept for other identities on their way to a subroom.
     pub(crate) fn admitted_except(&self, identity: &str) -> usize {
-        let admissions = self.root.iter().flat_map(|root| &root.admissions);
+        let admissions = self.part.role.root().into_iter().flat_map(|root| &root.admissions);
         admissions.filter(|(other, admission)| admission.takes_place && *other != identity).count()
     }
 
     /// Whether participants of a subroom may be missing at this root.
     fn lacks_members(&self) -> bool {
-        self.root.as_ref().is_some_and(|root| root.lacks_members())
+        self.part.role.root().is_some_and(|root| root.lacks_members())
     }
 
     /// Whether people are on their way to a subroom, or may be in one that has not attached.
-    pub(crate) fn expects_members(&self) -> bool {
-        self.lacks_members() || self.root.as_ref().is_some_and(|root| !root.admissions.is_empty())
+    pub(super) fn expects_members(&self) -> bool {
+        self.lacks_members() || self.part.role.root().is_some_and(|root| !root.admissions.is_empty())
     }
 }

@@ -95,7 +95,7 @@ impl RoomState {
             return;
         }
         if channel == Channel::Reliable
-            && let Some(packet) = self.root.as_ref().and_then(|_| message.payload.read().ok())
+            && let Some(packet) = self.part.role.root().and_then(|_| message.payload.read().ok())
         {
             self.observe_message(&message.sender, &packet, now);
         }
@@ -103,7 +103,7 @@ impl RoomState {
             self.skip_late_message(&message);
         }
         self.deliver_in_turn(&message, channel, now);
-        if self.root.is_some() {
+        if self.has_subrooms() {
             self.share_member(&message.sender);
             self.pass_on(Some(from), SharedMessage { message: message.clone(), ..shared });
         }
@@ -129,7 +129,7 @@ impl RoomState {
     /// Sends a packet of a data track to the other parts, each of which has its own handle for the track.
     pub(crate) fn share_frame(&mut self, sid: &str, packet: &Bytes) {
         let Some(member) = self.members.get(sid).filter(|_| self.is_large()) else { return };
-        let from = member.remote().map(|remote| if self.root.is_some() { remote.home.clone() } else { ROOT.into() });
+        let from = member.remote().map(|remote| if self.has_subrooms() { remote.home.clone() } else { ROOT.into() });
         self.share_item(from.as_deref(), &Item::Frame { sid: sid.into(), packet: packet.clone().into() });
     }
 

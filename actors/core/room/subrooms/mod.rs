@@ -4,17 +4,18 @@
 //! This file has the steps that root and subroom have in common. A room without subrooms leaves each of them at its first line.
 
 mod calls;
+mod hooks;
 mod joins;
 mod messages;
 mod remote_members;
 mod root;
 mod root_members;
+pub(super) mod state;
 mod subroom;
 
 use crate::effect::RoomEffect;
 use crate::room::RoomState;
 use crate::subrooms::link::Link;
-use crate::subrooms::state::{Root, Subroom};
 use crate::subrooms::wire::{Item, SubroomEvent, SubroomMessage};
 use starling_actor_types::encoding::decode;
 use starling_cluster_types::member::MemberId;
@@ -22,8 +23,8 @@ use starling_media_types::id::TrackKey;
 use starling_media_types::measurement::SpeakerLevel;
 use starling_placement::Epoch;
 use starling_protocol::livekit::DisconnectReason;
-use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::subroom::{name, root_of};
+use state::{Role, Root, Subroom};
 use std::collections::BTreeMap;
 use std::time::Instant;
 
@@ -43,11 +44,11 @@ impl RoomState {
     /// Whether this is a root with subrooms, or a subroom.
     #[must_use]
     pub fn is_large(&self) -> bool {
-        self.root.is_some() || self.subroom.is_some()
+        !matches!(self.part.role, Role::Alone)
     }
 
     pub(crate) fn has_subrooms(&self) -> bool {
-        self.root.is_some()
+        matches!(self.part.role, Role::Root(_))
     }
 
     /// Names of the room's subrooms.
@@ -57,13 +58,13 @@ impl RoomState {
     }
 
     pub(crate) fn set_host(&mut self, me: MemberId, epoch: Epoch) {
-        self.host = Some((me, epoch));
+        self.part.host = Some((me, epoch));
     }
 
     /// Makes a new room a subroom if it has such a name.
-    pub(super) fn start_subroom(&mut self) {
+    pub(super) fn choose_role(&mut self) {
         let Some(id) = id_of(&self.room.name) else { return };
-        self.subroom = Some(Box::new(Subroom::new(id.into(), self.calendar.at)));
+        self.part.role = Role::Subroom(Box::new(Subroom::new(id.into(), self.calendar.at)));
         (self.room.parts.instance, self.room.start_is_unreported) = (self.ids.seed(), false);
         self.room.settings = crate::RoomSettings::default();
         self.members.keep_track_keys();
@@ -72,7 +73,7 @@ impl RoomState {
 
     /// Continues as the root or subroom that the room's record describes.
     pub(super) fn restore_parts(&mut self, now: Instant) {
-        if let Some(subroom) = &mut self.subroom {
+        if let Some(subroom) = self.part.role.subroom_mut() {
             subroom.awaits_until = subroom.awaits_until.filter(|_| !self.room.is_configured);
             self.counted = self.room.parts.counted;
         } else if !self.room.parts.subrooms.is_empty() {
@@ -80,12 +81,12 @@ impl RoomState {
         }
     }
 
-    fn become_root(&mut self, now: Instant) -> &mut Root {
-        if self.root.is_none() {
+    fn become_root(&mut self, now: Instant) {
+        if !self.is_large() {
             self.members.keep_track_keys();
-            self.sharing.touched.extend(self.members.sids());
+            self.part.sharing.touched.extend(self.members.sids());
+            self.part.role = Role::Root(Box::new(Root::new(self.room.parts.subrooms.keys(), now)));
         }
-        self.root.get_or_insert_with(|| Box::new(Root::new(self.room.parts.subrooms.keys(), now)))
     }
 
     pub(crate) fn handle_subroom_event(&mut self, event: SubroomEvent, now: Instant) {
@@ -102,7 +103,7 @@ impl RoomState {
     }
 
     fn part_message(&mut self, from: MemberId, mut message: SubroomMessage, now: Instant) {
-        let Some(id) = id_of(&message.subroom).filter(|_| message.is_for_root == self.subroom.is_none()) else {
+        let Some(id) = id_of(&message.subroom).filter(|_| message.is_for_root == self.part.decides()) else {
             return;
         };
         let id = if message.is_for_root { id.to_owned() } else { ROOT.to_owned() };
@@ -158,16 +159,18 @@ impl RoomState {
 
     /// The link to the subroom with this id; in a subroom, the link to the root.
     fn link(&mut self, id: &str) -> Option<&mut Link> {
-        match &mut self.subroom {
-            Some(subroom) => subroom.link.as_mut(),
-            None => self.root.as_mut()?.link(id),
+        match &mut self.part.role {
+            Role::Alone => None,
+            Role::Root(root) => root.link(id),
+            Role::Subroom(subroom) => subroom.link.as_mut(),
         }
     }
 
     /// The links that carry changes, each with the id of its other end.
     fn links(&mut self) -> impl Iterator<Item = (&str, &mut Link)> {
-        let to_root = self.subroom.iter_mut().filter_map(|subroom| Some((ROOT, subroom.link.as_mut()?)));
-        to_root.chain(self.root.iter_mut().flat_map(|root| root.attached()).map(|(id, link)| (id.as_str(), link)))
+        let (root, subroom) = self.part.role.either();
+        let to_root = subroom.into_iter().filter_map(|subroom| Some((ROOT, subroom.link.as_mut()?)));
+        to_root.chain(root.into_iter().flat_map(Root::attached).map(|(id, link)| (id.as_str(), link)))
     }
 
     /// Sends an item to the subroom with this id; in a subroom, to the root.
@@ -194,34 +197,27 @@ impl RoomState {
 
     /// Ends all attachments, because the room continues at another host.
     pub(super) fn retire_links(&mut self) {
-        let branches = self.root.iter_mut().flat_map(|root| root.subrooms.values_mut()).map(|branch| &mut branch.link);
-        let links = branches.chain(self.subroom.iter_mut().map(|subroom| &mut subroom.link));
+        let (root, subroom) = self.part.role.either();
+        let branches = root.into_iter().flat_map(|root| root.subrooms.values_mut()).map(|branch| &mut branch.link);
+        let links = branches.chain(subroom.map(|subroom| &mut subroom.link));
         self.effects.extend(links.filter_map(Option::take).map(Link::end));
-    }
-
-    /// Tells the other parts that this one has closed. Subrooms close with their root.
-    pub(super) fn share_closing(&mut self, reason: DisconnectReason, action: Action) {
-        self.share_item(None, &Item::Closed { reason: reason as i32, action: action as i32 });
     }
 
     /// Handles the speakers among this part's own participants.
     pub(crate) fn levels_measured(&mut self, levels: &[SpeakerLevel], now: Instant) {
         let own = || levels.iter().map(|level| (level.track, level.level)).collect();
-        if let Some(root) = &mut self.root {
+        if let Some(root) = self.part.role.root_mut() {
             root.levels.insert(ROOT.into(), own());
             root.has_new_levels = true;
         } else if let Some(link) = self.link(ROOT) {
             link.push(Item::Speakers(own()).encoded());
         } else {
-            if self.subroom.is_none() {
-                self.microphones_spoke(levels, now);
-            }
-            self.speakers(levels);
+            self.speakers(levels, now);
         }
     }
 
     pub(super) fn next_parts_deadline(&self) -> Option<Instant> {
-        self.root.as_ref().and_then(|root| root.poll_timeout()).or_else(|| self.subroom.as_ref()?.poll_timeout())
+        self.part.role.root().and_then(|root| root.poll_timeout()).or_else(|| self.part.role.subroom()?.poll_timeout())
     }
 
     pub(super) fn handle_parts_timeout(&mut self, now: Instant) {
@@ -235,7 +231,7 @@ impl RoomState {
         if !self.is_large() {
             return;
         }
-        for sid in std::mem::take(&mut self.sharing.touched) {
+        for sid in std::mem::take(&mut self.part.sharing.touched) {
             self.share_member(&sid);
         }
         self.update_sources();
@@ -245,15 +241,15 @@ impl RoomState {
 
     fn update_sources(&mut self) {
         let changes = Some(self.members.track_changes());
-        let Some((me, _)) = self.host.as_ref().filter(|_| self.sharing.sources_of != changes) else { return };
-        self.sharing.sources_of = changes;
+        let Some((me, _)) = self.part.host.as_ref().filter(|_| self.part.sharing.sources_of != changes) else { return };
+        self.part.sharing.sources_of = changes;
         let mut sources = BTreeMap::new();
         for publisher in self.members.publishers().filter(|publisher| !self.is_arriving(publisher)) {
             let node = publisher.media_node(me);
             sources.extend(publisher.tracks().values().filter_map(|track| Some((track.facts.key, node?.clone()))));
         }
-        if sources != self.sharing.sources {
-            self.sharing.sources.clone_from(&sources);
+        if sources != self.part.sharing.sources {
+            self.part.sharing.sources.clone_from(&sources);
             self.effects.push_back(RoomEffect::TrackSources(sources));
         }
     }

@@ -26,33 +26,33 @@ impl RoomState {
     /// Sends a member to the other parts if it has changed. A subroom reports all of its own; the root sends the shared ones.
     pub(super) fn share_member(&mut self, sid: &str) {
         let Some(member) = self.members.get(sid).filter(|member| member.endpoint.is_participant()) else { return };
-        if self.subroom.is_some() && member.remote().is_some() {
+        if !self.part.decides() && member.remote().is_some() {
             return;
         }
         let home = member.remote().map(|remote| remote.home.clone());
-        if self.root.is_some() && !member.is_shared() {
+        if self.has_subrooms() && !member.is_shared() {
             return self.share_departure(sid, home.as_deref(), DisconnectReason::UnknownReason);
         }
         let mut record = member.remote_record();
         let has_tracks = !record.tracks.is_empty();
         record.is_arriving = has_tracks && self.is_arriving(member);
-        if self.root.is_some() {
+        if self.has_subrooms() {
             record.tracks.iter_mut().for_each(|track| track.is_idle = self.room.idle_microphones.contains(&track.sid));
             // Clients receive the quality of publishers only.
             record.quality = record.quality.filter(|_| has_tracks);
             if home.is_none() && has_tracks {
-                record.node = self.host.as_ref().and_then(|(me, _)| member.media_node(me)).cloned();
+                record.node = self.part.host.as_ref().and_then(|(me, _)| member.media_node(me)).cloned();
             }
         }
         let item = Item::Member(Box::new(record)).encoded();
-        if self.sharing.records.get(sid) != Some(&item) {
+        if self.part.sharing.records.get(sid) != Some(&item) {
             if has_tracks {
-                self.sharing.sources_of = None;
+                self.part.sharing.sources_of = None;
             }
             // The member's own subroom needs to know which of its microphones are idle.
             let receivers = self.links().filter(|(id, _)| has_tracks || Some(*id) != home.as_deref());
             receivers.for_each(|(_, link)| link.push(item.clone()));
-            self.sharing.records.insert(sid.into(), item);
+            self.part.sharing.records.insert(sid.into(), item);
         }
     }
 
@@ -62,8 +62,8 @@ impl RoomState {
     }
 
     /// Has the other parts remove a member, if they have it.
-    pub(crate) fn share_departure(&mut self, sid: &str, home: Option<&str>, reason: DisconnectReason) {
-        if self.sharing.records.remove(sid).is_some() {
+    pub(super) fn share_departure(&mut self, sid: &str, home: Option<&str>, reason: DisconnectReason) {
+        if self.part.sharing.records.remove(sid).is_some() {
             self.share_item(home, &Item::Left { sid: sid.into(), reason: reason as i32 });
         }
     }
@@ -86,8 +86,8 @@ impl RoomState {
     }
 
     /// Sends a decision of the root to a member's subroom.
-    pub(crate) fn command(&mut self, sid: &str, command: Command) {
-        if self.root.is_some() {
+    pub(super) fn command(&mut self, sid: &str, command: Command) {
+        if self.has_subrooms() {
             if command == Command::Admit {
                 self.send_home(sid, &Item::Cursor { sid: sid.into(), cursor: self.log.end() });
             }
@@ -97,7 +97,7 @@ impl RoomState {
 
     fn send_home(&mut self, sid: &str, item: &Item) {
         if let Some(home) = self.members.get(sid).and_then(Member::remote).map(|remote| remote.home.clone()) {
-            self.send_item(if self.root.is_some() { &home } else { ROOT }, item);
+            self.send_item(if self.has_subrooms() { &home } else { ROOT }, item);
         }
     }
 
@@ -148,7 +148,7 @@ impl RoomState {
         let RemoteRecord { home, node, is_host, may_record, .. } = record;
         let node = member.remote().filter(|_| record.is_arriving).and_then(|remote| remote.node.clone()).or(node);
         if member.remote().is_some_and(|remote| remote.node != node) {
-            self.sharing.sources_of = None;
+            self.part.sharing.sources_of = None;
         }
         member.endpoint = Endpoint::Remote(Remote { home, node, is_host, may_record });
         (member.dependent, member.concealed, member.waits) = (record.is_dependent, record.is_concealed, record.waits);

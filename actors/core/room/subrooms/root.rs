@@ -1,12 +1,12 @@
 //! The root's side: subrooms that attach, detach and end, and the state of the room that it sends them.
 
 use super::speaker_levels;
+use super::state::{Branch, Role, Sharing};
 use crate::effect::RoomEffect;
 use crate::room::RoomState;
 use crate::room::audience::ACTIVE_LISTED_MAX;
 use crate::subrooms::link::{HEARTBEAT_INTERVAL, Link};
 use crate::subrooms::record::SubroomRecord;
-use crate::subrooms::state::{Branch, Sharing};
 use crate::subrooms::wire::{ANY_ATTACHMENT, Item, Origin, SharedRoom, SubroomMessage, Terms};
 use starling_actor_types::blob::Blob;
 use starling_cluster_types::member::MemberId;
@@ -30,7 +30,10 @@ const ACTIVE_LISTED_SHARE_MIN: usize = 25;
 impl RoomState {
     /// Adds a subroom, which the root has just named or has not known.
     pub(super) fn add_subroom(&mut self, id: &str, region: String, now: Instant) {
-        self.become_root(now).subrooms.insert(id.into(), Branch::new(true, now));
+        self.become_root(now);
+        if let Some(root) = self.part.role.root_mut() {
+            root.subrooms.insert(id.into(), Branch::new(true, now));
+        }
         self.room.parts.has_grown = true;
         self.room.parts.subrooms.insert(id.into(), SubroomRecord { region, ..SubroomRecord::default() });
     }
@@ -49,7 +52,7 @@ impl RoomState {
         if !subrooms.contains_key(id) && subrooms.len() < 2 * SUBROOMS_MAX {
             self.add_subroom(id, origin.region, now);
         }
-        let Some(branch) = self.root.as_mut().and_then(|root| root.subrooms.get_mut(id)) else { return };
+        let Some(branch) = self.part.role.root_mut().and_then(|root| root.subrooms.get_mut(id)) else { return };
         if branch.link.is_some() && branch.epoch.as_ref() > Some(&origin.epoch) {
             return;
         }
@@ -75,10 +78,10 @@ impl RoomState {
     /// The whole state of a subroom has arrived: answers with that of the room.
     fn complete_attachment(&mut self, id: &str, now: Instant) {
         let Some(named) = self.link(id).and_then(|link| link.named.clone()) else { return };
-        let branch = self.root.as_mut().and_then(|root| root.subrooms.get_mut(id));
+        let branch = self.part.role.root_mut().and_then(|root| root.subrooms.get_mut(id));
         let was_lost = branch.is_some_and(|branch| std::mem::take(&mut branch.was_lost));
         self.remove_members_of(id, &named, was_lost, now);
-        for sid in std::mem::take(&mut self.sharing.touched) {
+        for sid in std::mem::take(&mut self.part.sharing.touched) {
             self.share_member(&sid);
         }
         let changes = self.meeting.rules().into_iter().map(|(key, record)| (key, Some(record))).collect();
@@ -86,10 +89,10 @@ impl RoomState {
         let mut items = vec![self.room_item(true).encoded(), Item::Rules { changes, is_whole: true }.encoded()];
         let is_needed =
             |sid: &String| !self.is_behind(id, sid) || self.members.get(sid).is_some_and(|it| !it.tracks().is_empty());
-        items.extend(self.sharing.records.iter().filter(|(sid, _)| is_needed(sid)).map(|(_, item)| item.clone()));
+        items.extend(self.part.sharing.records.iter().filter(|(sid, _)| is_needed(sid)).map(|(_, item)| item.clone()));
         items.push(Item::Complete.encoded());
         items.extend(self.recent_messages(id, now));
-        let Some(root) = &mut self.root else { return };
+        let Some(root) = self.part.role.root_mut() else { return };
         root.has_new_levels = true;
         let Some(Branch { link: Some(link), is_known, .. }) = root.subrooms.get_mut(id) else { return };
         (link.named, *is_known) = (None, true);
@@ -118,7 +121,7 @@ impl RoomState {
 
     /// The subroom's participants stay until it attaches again or its time is over.
     pub(super) fn detach_subroom(&mut self, id: &str, now: Instant) {
-        if let Some(branch) = self.root.as_mut().and_then(|root| root.subrooms.get_mut(id)) {
+        if let Some(branch) = self.part.role.root_mut().and_then(|root| root.subrooms.get_mut(id)) {
             (branch.link, branch.detached_at) = (None, now);
         }
         self.set_levels(id, Vec::new());
@@ -135,14 +138,14 @@ impl RoomState {
             }
         }
         self.room.parts.subrooms.remove(id);
-        if let Some(root) = &mut self.root {
+        if let Some(root) = self.part.role.root_mut() {
             root.subrooms.remove(id);
             root.admissions.retain(|_, admission| admission.subroom != id);
         }
     }
 
     fn set_levels(&mut self, id: &str, levels: Vec<(TrackKey, f32)>) {
-        let Some(root) = &mut self.root else { return };
+        let Some(root) = self.part.role.root_mut() else { return };
         root.has_new_levels = true;
         if levels.is_empty() {
             root.levels.remove(id)
@@ -152,24 +155,23 @@ impl RoomState {
     }
 
     fn merge_speakers(&mut self, now: Instant) {
-        let Some(root) = self.root.as_mut().filter(|root| root.has_new_levels && root.merge_from <= now) else {
+        let Some(root) = self.part.role.root_mut().filter(|root| root.has_new_levels && root.merge_from <= now) else {
             return;
         };
         (root.has_new_levels, root.merge_from) = (false, now + MERGE_INTERVAL);
         let mut levels: Vec<(TrackKey, f32)> = root.levels.values().flatten().copied().collect();
         levels.sort_by(|one, other| other.1.total_cmp(&one.1));
         levels.truncate(SPEAKERS_MAX);
-        let merged = speaker_levels(&levels);
-        self.microphones_spoke(&merged, now);
-        self.speakers(&merged);
+        self.speakers(&speaker_levels(&levels), now);
         self.share_item(None, &Item::Speakers(levels));
     }
 
     /// This part's share of the members that are listed for one kind of activity.
     pub(crate) fn active_listed_max(&self) -> usize {
-        let share = self.subroom.as_ref().map_or(ACTIVE_LISTED_MAX / (self.room.parts.subrooms.len() + 1), |subroom| {
-            subroom.terms.active_listed_max
-        });
+        let share =
+            self.part.role.subroom().map_or(ACTIVE_LISTED_MAX / (self.room.parts.subrooms.len() + 1), |subroom| {
+                subroom.terms.active_listed_max
+            });
         share.max(ACTIVE_LISTED_SHARE_MIN)
     }
 
@@ -189,7 +191,7 @@ impl RoomState {
 
     /// Has the subrooms send their clients the room's info.
     pub(crate) fn share_room(&mut self) {
-        if self.root.is_some() {
+        if self.has_subrooms() {
             let item = self.room_item(true);
             self.share_item(None, &item);
         }
@@ -197,7 +199,7 @@ impl RoomState {
 
     fn share_rules(&mut self) {
         let version = Some(self.meeting.rules_version());
-        let Some(root) = self.root.as_mut().filter(|root| root.rules.0 != version) else { return };
+        let Some(root) = self.part.role.root_mut().filter(|root| root.rules.0 != version) else { return };
         let (_, before) = std::mem::replace(&mut root.rules, (version, self.meeting.rules()));
         let removed = before.keys().filter(|key| !root.rules.1.contains_key(*key)).map(|key| (key.clone(), None));
         let changed = root.rules.1.iter().filter(|(key, record)| before.get(*key) != Some(record));
@@ -206,7 +208,7 @@ impl RoomState {
     }
 
     pub(super) fn handle_root_timeout(&mut self, now: Instant) {
-        let Some(root) = &mut self.root else { return };
+        let Some(root) = self.part.role.root_mut() else { return };
         root.awaits_until.take_if(|until| *until <= now);
         if now < root.tick_at {
             return;
@@ -228,18 +230,18 @@ impl RoomState {
     }
 
     pub(super) fn sync_root(&mut self, now: Instant) {
-        if self.root.is_none() {
+        if !self.has_subrooms() {
             return;
         }
         self.announce_new_host();
         self.merge_speakers(now);
         self.share_rules();
         let terms = Some(self.terms());
-        if self.root.as_mut().is_some_and(|root| std::mem::replace(&mut root.terms, terms) != terms) {
+        if self.part.role.root_mut().is_some_and(|root| std::mem::replace(&mut root.terms, terms) != terms) {
             let item = self.room_item(false);
             self.share_item(None, &item);
         }
-        let Some(root) = &mut self.root else { return };
+        let Some(root) = self.part.role.root_mut() else { return };
         if !root.lacks_members() {
             root.awaits_until = None;
         }
@@ -250,7 +252,7 @@ impl RoomState {
             }
         }
         if root.subrooms.is_empty() {
-            (self.root, self.sharing) = (None, Sharing::default());
+            (self.part.role, self.part.sharing) = (Role::Alone, Sharing::default());
             self.effects.push_back(RoomEffect::TrackSources(BTreeMap::new()));
         }
         if !self.closed {
@@ -260,7 +262,7 @@ impl RoomState {
 
     /// Has the subrooms attach at once. They would not notice that a frozen host was replaced.
     fn announce_new_host(&mut self) {
-        if self.root.as_mut().is_none_or(|root| std::mem::replace(&mut root.is_announced, true)) {
+        if self.part.role.root_mut().is_none_or(|root| std::mem::replace(&mut root.is_announced, true)) {
             return;
         }
         for (id, record) in &self.room.parts.subrooms {

@@ -1,7 +1,7 @@
 //! Participants that subrooms report to the root. Each report is checked against the root's state, so that a lost command is repeated.
 
 use crate::continuity::document::Listing;
-use crate::room::{RoomState, meeting};
+use crate::room::RoomState;
 use crate::state::member::Member;
 use crate::subrooms::record::RemoteRecord;
 use crate::subrooms::wire::{Command, Item};
@@ -44,7 +44,7 @@ impl RoomState {
             self.microphone_opened(&track, is_published, now);
             if is_published {
                 self.start_auto_egress(&sid, &track.info.sid, is_first, now);
-                self.create_jobs(Some(&sid), now);
+                self.create_jobs(&sid, now);
                 self.reconcile_track(&sid, &track.info.sid);
             }
         }
@@ -88,7 +88,7 @@ impl RoomState {
         let command = Command::Disconnect { reason: reason as i32, action: action as i32 };
         self.send_item(id, &Item::Command { sid: info.sid.clone(), command });
         // The subroom has skipped the other session, because it had one with this identity.
-        if let Some((item, link)) = self.sharing.records.get(&other_sid).cloned().zip(self.link(id)) {
+        if let Some((item, link)) = self.part.sharing.records.get(&other_sid).cloned().zip(self.link(id)) {
             link.push(item);
         }
         false
@@ -97,7 +97,7 @@ impl RoomState {
     /// Makes the meeting's records and a participant agree on whether it waits and is a co-host.
     fn settle_entry(&mut self, sid: &str, is_first_report: bool, has_joined: bool, now: Instant) {
         let Some(member) = self.members.get(sid) else { return };
-        let (who, waits, now_ms) = (meeting::caller(member), member.waits, self.calendar.unix_ms(now));
+        let (who, waits, now_ms) = (member.caller(), member.waits, self.calendar.unix_ms(now));
         if is_first_report && (has_joined || waits || who.is_host) {
             if who.is_host && self.meeting.awaits_host() {
                 self.meeting.set_people(self.people());

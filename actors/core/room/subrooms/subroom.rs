@@ -21,7 +21,8 @@ const LOCATE_BACKOFF: Backoff = Backoff::from_millis(15, 1_000);
 
 impl RoomState {
     pub(super) fn root_located(&mut self, host: Option<MemberId>, now: Instant) {
-        let Some(((_, epoch), node)) = self.host.clone().zip(host).filter(|_| !self.closed && !self.retired) else {
+        let Some(((_, epoch), node)) = self.part.host.clone().zip(host).filter(|_| !self.closed && !self.retired)
+        else {
             return self.detach_from_root(false, now);
         };
         for sid in self.members.sids() {
@@ -33,17 +34,17 @@ impl RoomState {
         if self.room.is_configured {
             link.push(Item::LastKnown { room: self.shared_room(false), rules: self.meeting.rules() }.encoded());
         }
-        self.sharing.records.values().for_each(|item| link.push(item.clone()));
+        self.part.sharing.records.values().for_each(|item| link.push(item.clone()));
         link.push(Item::Complete.encoded());
         self.recent_messages(ROOT, now).into_iter().for_each(|item| link.push(item));
-        if let Some(subroom) = &mut self.subroom {
+        if let Some(subroom) = self.part.role.subroom_mut() {
             (subroom.link, subroom.locate, subroom.tick_at) = (Some(link), None, now + HEARTBEAT_INTERVAL);
         }
     }
 
     /// The subroom goes on with the participants that it knows, and their media.
     pub(super) fn detach_from_root(&mut self, suspects_node: bool, now: Instant) {
-        let Some(subroom) = &mut self.subroom else { return };
+        let Some(subroom) = self.part.role.subroom_mut() else { return };
         let pause = LOCATE_BACKOFF.pause(subroom.failures);
         let failed_host = subroom.link.take().map(|link| link.node).filter(|_| suspects_node);
         (subroom.locate, subroom.failures) = (Some((now + pause, failed_host)), subroom.failures.saturating_add(1));
@@ -51,7 +52,9 @@ impl RoomState {
 
     /// Handles a message from outside the attachment, with which a root may announce its new host.
     pub(super) fn root_has_moved(&mut self, from: &MemberId, message: &SubroomMessage, now: Instant) {
-        let Some(subroom) = self.subroom.as_mut().filter(|_| message.attachment == ANY_ATTACHMENT) else { return };
+        let Some(subroom) = self.part.role.subroom_mut().filter(|_| message.attachment == ANY_ATTACHMENT) else {
+            return;
+        };
         if subroom.link.as_ref().map_or(subroom.locate.is_some(), |link| link.node != *from) {
             subroom.failures = 0;
             self.detach_from_root(false, now);
@@ -59,7 +62,7 @@ impl RoomState {
     }
 
     pub(super) fn handle_subroom_timeout(&mut self, now: Instant) {
-        let Some(subroom) = &mut self.subroom else { return };
+        let Some(subroom) = self.part.role.subroom_mut() else { return };
         subroom.awaits_until.take_if(|until| *until <= now);
         match &mut subroom.link {
             Some(link) if link.is_silent(now) => self.detach(ROOT, true, now),
@@ -73,7 +76,7 @@ impl RoomState {
 
     /// Changes go to the root at once, so that they are there before the answer to the call that has made them.
     pub(super) fn sync_subroom(&mut self, now: Instant) {
-        let Some(subroom) = &mut self.subroom else { return };
+        let Some(subroom) = self.part.role.subroom_mut() else { return };
         if let Some(link) = subroom.link.as_mut().filter(|link| link.has_items()) {
             link.flush(&mut self.effects);
         }
@@ -86,7 +89,7 @@ impl RoomState {
         match item {
             Item::Member(record) => self.mirror_member(*record, now),
             Item::Complete => self.root_state_complete(now),
-            Item::Speakers(levels) => self.speakers(&speaker_levels(&levels)),
+            Item::Speakers(levels) => self.speakers(&speaker_levels(&levels), now),
             Item::Room(room) => self.mirror_room(&room),
             Item::Rules { changes, is_whole } => {
                 let reason = self.meeting.waiting_reason();
@@ -110,7 +113,7 @@ impl RoomState {
     }
 
     fn root_state_complete(&mut self, now: Instant) {
-        let Some(subroom) = &mut self.subroom else { return };
+        let Some(subroom) = self.part.role.subroom_mut() else { return };
         let Some(named) = subroom.link.as_mut().and_then(|link| link.named.take()) else { return };
         (subroom.failures, subroom.awaits_until, self.room.is_configured) = (0, None, true);
         let gone = self.members.everybody().filter(|it| it.remote().is_some() && !named.contains(&it.info.sid));
@@ -127,7 +130,7 @@ impl RoomState {
         self.room.parts.counted = self.counted;
         // A replica that is found later must not replace the root's metadata.
         self.metadata_changed = true;
-        if let Some(subroom) = &mut self.subroom {
+        if let Some(subroom) = self.part.role.subroom_mut() {
             subroom.terms = room.terms;
         }
         if room.is_announced || without_numbers(info) != before {
@@ -146,7 +149,10 @@ impl RoomState {
     }
 
     fn mirror_member(&mut self, record: RemoteRecord, now: Instant) {
-        let (Ok(info), Some(subroom)) = (record.info.read::<lk::ParticipantInfo>(), &mut self.subroom) else { return };
+        let (Ok(info), Some(subroom)) = (record.info.read::<lk::ParticipantInfo>(), self.part.role.subroom_mut())
+        else {
+            return;
+        };
         let (sid, is_own) = (info.sid.clone(), record.home == subroom.id);
         if let Some(named) = subroom.link.as_mut().and_then(|link| link.named.as_mut()) {
             named.insert(sid.clone());

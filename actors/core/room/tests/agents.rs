@@ -3,6 +3,8 @@
 use crate::agents::{AgentCommand, AgentKind, JobReport};
 use crate::effect::RoomEffect;
 use crate::room::tests::*;
+use crate::subjects::agents::Agents;
+use starling_actor_types::blob::Blob;
 use starling_protocol::livekit::{JobStatus, JobType};
 use std::collections::BTreeSet;
 
@@ -15,6 +17,10 @@ fn kinds(kinds: &[(JobType, &str)]) -> Arc<BTreeSet<AgentKind>> {
         ..AgentKind::default()
     };
     Arc::new(kinds.iter().map(kind).collect())
+}
+
+fn dispatches(state: &RoomState) -> Vec<lk::AgentDispatch> {
+    state.room.agents.dispatches("", &state.info(), &state.members)
 }
 
 impl Room {
@@ -35,10 +41,10 @@ impl Room {
     fn with_agent() -> (Self, String, String) {
         let mut room = Self::new();
         room.configure(serde_json::json!({}));
-        room.state.set_agent_kinds(kinds(&[(JobType::JtRoom, "")]), room.now);
+        room.state.with_agents(room.now, |it, cx| it.set_kinds(kinds(&[(JobType::JtRoom, "")]), cx));
         let job = room.jobs().0.remove(0).id;
         room.join("ada");
-        assert!(room.state.job_accepted(&job, "AW_1".into(), "agent".into(), room.now));
+        assert!(room.state.with_agents(room.now, |it, cx| it.job_accepted(&job, "AW_1".into(), "agent".into(), cx)));
         let sid = room.agent_joins();
         (room, job, sid)
     }
@@ -50,7 +56,7 @@ impl Room {
     }
 
     fn report(&mut self, report: JobReport) -> (Vec<lk::Job>, Vec<String>) {
-        self.state.job_reported(report, self.now);
+        self.state.with_agents(self.now, |it, cx| it.job_reported(report, cx));
         self.jobs()
     }
 
@@ -60,8 +66,8 @@ impl Room {
     }
 
     fn delete_dispatch(&mut self) {
-        let dispatch = self.state.dispatches("").pop().unwrap().id;
-        self.state.delete_dispatch(&dispatch, self.now).unwrap();
+        let dispatch = dispatches(&self.state).pop().unwrap().id;
+        self.state.with_agents(self.now, |it, cx| it.delete_dispatch(&dispatch, cx)).unwrap();
     }
 
     fn status(&self, job: &str) -> JobStatus {
@@ -84,7 +90,7 @@ fn each_kind_of_agent_gets_its_jobs_once() {
     room.configure(serde_json::json!({}));
     assert!(room.jobs().0.is_empty(), "there are no workers");
     let all = [(JobType::JtRoom, ""), (JobType::JtParticipant, ""), (JobType::JtPublisher, ""), (JobType::JtRoom, "x")];
-    room.state.set_agent_kinds(kinds(&all), room.now);
+    room.state.with_agents(room.now, |it, cx| it.set_kinds(kinds(&all), cx));
     let of = |jobs: &[lk::Job]| -> Vec<(JobType, Option<String>)> {
         jobs.iter().map(|job| (job.r#type(), job.participant.clone().map(|it| it.identity))).collect()
     };
@@ -94,7 +100,7 @@ fn each_kind_of_agent_gets_its_jobs_once() {
     room.state.handle_endpoint(&ada, FromEndpoint::TrackChanged(Box::new(facts(&ada, 1, Kind::Audio))), room.now);
     room.state.handle_endpoint(&ada, FromEndpoint::TrackChanged(Box::new(facts(&ada, 2, Kind::Video))), room.now);
     assert_eq!(of(&room.jobs().0), [(JobType::JtPublisher, Some("ada".into()))]);
-    room.state.set_agent_kinds(kinds(&all), room.now);
+    room.state.with_agents(room.now, |it, cx| it.set_kinds(kinds(&all), cx));
     room.agent_joins();
     assert!(room.jobs().0.is_empty());
 }
@@ -104,7 +110,8 @@ fn agents_of_the_tokens_room_configuration_replace_those_without_a_name() {
     let mut room = Room::new();
     let config = serde_json::json!({ "agents": [{ "agentName": "x", "metadata": "m" }, { "agentName": 7 }] });
     room.configure(config);
-    room.state.set_agent_kinds(kinds(&[(JobType::JtRoom, ""), (JobType::JtRoom, "x")]), room.now);
+    room.state
+        .with_agents(room.now, |it, cx| it.set_kinds(kinds(&[(JobType::JtRoom, ""), (JobType::JtRoom, "x")]), cx));
     let jobs = room.jobs().0;
     assert_eq!(jobs.iter().map(|job| (&*job.agent_name, &*job.metadata)).collect::<Vec<_>>(), [("x", "m")]);
     assert_eq!(jobs[0].room.as_ref().unwrap().name, "room");
@@ -113,7 +120,7 @@ fn agents_of_the_tokens_room_configuration_replace_those_without_a_name() {
 #[test]
 fn job_is_given_to_one_worker() {
     let (mut room, job, _) = Room::with_agent();
-    assert!(!room.state.job_accepted(&job, "AW_2".into(), "agent".into(), room.now));
+    assert!(!room.state.with_agents(room.now, |it, cx| it.job_accepted(&job, "AW_2".into(), "agent".into(), cx)));
     assert_eq!(room.report(ended(&job, JobStatus::JsSuccess)), Default::default());
     assert_eq!(room.status(&job), JobStatus::JsSuccess);
 }
@@ -181,7 +188,7 @@ fn failed_job_starts_again_with_growing_pauses() {
         assert!(room.jobs().0.is_empty());
         room.pass(Duration::from_millis(1));
         job = room.jobs().0.pop().unwrap().id;
-        assert!(room.state.job_accepted(&job, "AW_1".into(), "agent".into(), room.now));
+        assert!(room.state.with_agents(room.now, |it, cx| it.job_accepted(&job, "AW_1".into(), "agent".into(), cx)));
     }
     assert_eq!(room.state.room.agents.jobs().count(), 1);
 }
@@ -190,7 +197,11 @@ fn failed_job_starts_again_with_growing_pauses() {
 fn lost_agent_is_not_replaced_if_its_dispatch_forbids_it() {
     let (mut room, job, sid) = Room::with_agent();
     let never = lk::JobRestartPolicy::JrpNever as i32;
-    room.state.room.agents.dispatches.values_mut().for_each(|dispatch| dispatch.restart_policy = never);
+    let mut record = room.state.room.record();
+    for dispatch in record.dispatches.values_mut() {
+        *dispatch = Blob::of(&lk::AgentDispatch { restart_policy: never, ..dispatch.read().unwrap() });
+    }
+    room.state.room.agents = Agents::restore(&record, room.now);
     assert_eq!(room.leave(&sid, DisconnectReason::ConnectionTimeout), (vec![], vec![job.clone()]));
     assert_eq!(room.status(&job), JobStatus::JsFailed);
 }
@@ -219,9 +230,9 @@ fn hung_agent_is_removed_3_s_after_its_dispatch_also_on_a_new_host() {
 fn dismissed_agent_does_not_end_a_later_job_with_its_identity() {
     let (mut room, _, sid) = Room::with_agent();
     room.delete_dispatch();
-    room.state.create_dispatch(lk::CreateAgentDispatchRequest::default(), room.now);
+    room.state.with_agents(room.now, |it, cx| it.create_dispatch(lk::CreateAgentDispatchRequest::default(), cx));
     let job = room.jobs().0.remove(0).id;
-    assert!(room.state.job_accepted(&job, "AW_1".into(), "agent".into(), room.now));
+    assert!(room.state.with_agents(room.now, |it, cx| it.job_accepted(&job, "AW_1".into(), "agent".into(), cx)));
     assert_eq!(room.leave(&sid, DisconnectReason::ClientInitiated), Default::default());
     let next = room.agent_joins();
     room.pass(RETURN_TIME);
@@ -232,17 +243,20 @@ fn dismissed_agent_does_not_end_a_later_job_with_its_identity() {
 fn job_for_a_participant_who_has_left_neither_starts_nor_restarts() {
     let mut room = Room::new();
     room.configure(serde_json::json!({}));
-    room.state.set_agent_kinds(kinds(&[(JobType::JtParticipant, "")]), room.now);
+    room.state.with_agents(room.now, |it, cx| it.set_kinds(kinds(&[(JobType::JtParticipant, "")]), cx));
     let mut visit = |identity: &str, is_assigned: bool| {
         let sid = room.try_join(identity, |_| {}).unwrap().sid;
         let job = room.jobs().0.remove(0).id;
-        assert!(!is_assigned || room.state.job_accepted(&job, "AW_1".into(), "agent".into(), room.now));
+        assert!(
+            !is_assigned
+                || room.state.with_agents(room.now, |it, cx| it.job_accepted(&job, "AW_1".into(), "agent".into(), cx))
+        );
         room.leave(&sid, DisconnectReason::ClientInitiated);
         job
     };
     let waiting = visit("ada", false);
     let running = (0..150).map(|_| visit("bob", true)).collect::<Vec<_>>().pop().unwrap();
-    assert!(!room.state.job_accepted(&waiting, "AW_1".into(), "agent".into(), room.now));
+    assert!(!room.state.with_agents(room.now, |it, cx| it.job_accepted(&waiting, "AW_1".into(), "agent".into(), cx)));
     assert_eq!(room.state.room.agents.jobs().count(), 100, "the list of past jobs is limited");
     room.report(ended(&running, JobStatus::JsFailed));
     room.pass(RETURN_TIME);
@@ -252,7 +266,7 @@ fn job_for_a_participant_who_has_left_neither_starts_nor_restarts() {
 #[test]
 fn jobs_of_a_configuration_have_its_settings_and_each_of_its_agents() {
     let mut room = Room::new();
-    room.state.set_agent_kinds(kinds(&[(JobType::JtRoom, "x")]), room.now);
+    room.state.with_agents(room.now, |it, cx| it.set_kinds(kinds(&[(JobType::JtRoom, "x")]), cx));
     let agent = |metadata: &str| lk::RoomAgentDispatch {
         agent_name: "x".into(),
         metadata: metadata.into(),
@@ -270,17 +284,20 @@ fn deleted_default_dispatch_does_not_return_with_the_first_token() {
     room.state.create(&lk::CreateRoomRequest::default(), room.now);
     room.delete_dispatch();
     room.configure(serde_json::json!({}));
-    assert!(room.state.dispatches("").is_empty());
+    assert!(dispatches(&room.state).is_empty());
 }
 
 #[test]
 fn deleted_dispatch_and_closed_room_end_their_jobs() {
     let (mut room, job, _) = Room::with_agent();
-    let dispatch = room.state.dispatches("").pop().unwrap().id;
-    let deleted = room.state.delete_dispatch(&dispatch, room.now).unwrap();
+    let dispatch = dispatches(&room.state).pop().unwrap().id;
+    let deleted = room.state.with_agents(room.now, |it, cx| it.delete_dispatch(&dispatch, cx)).unwrap();
     assert!(deleted.state.unwrap().deleted_at > 0);
     assert_eq!(room.jobs().1, [job]);
-    assert!(room.state.delete_dispatch(&dispatch, room.now).is_none() && room.state.dispatches("").is_empty());
+    assert!(
+        room.state.with_agents(room.now, |it, cx| it.delete_dispatch(&dispatch, cx)).is_none()
+            && dispatches(&room.state).is_empty()
+    );
 
     let (mut room, job, _) = Room::with_agent();
     room.state.close(DisconnectReason::RoomDeleted, lk::leave_request::Action::Disconnect, room.now);
@@ -290,12 +307,14 @@ fn deleted_dispatch_and_closed_room_end_their_jobs() {
 #[test]
 fn dispatches_and_jobs_survive_their_host() {
     let (mut room, job, _) = Room::with_agent();
-    room.state.set_agent_kinds(kinds(&[(JobType::JtRoom, ""), (JobType::JtParticipant, "")]), room.now);
+    room.state.with_agents(room.now, |it, cx| {
+        it.set_kinds(kinds(&[(JobType::JtRoom, ""), (JobType::JtParticipant, "")]), cx)
+    });
     let waiting = room.jobs().0.remove(0).id;
     let (config, calendar) = (Arc::clone(&room.state.config), Calendar { at: room.now, unix_ms: 2_000_000 });
     let document = room.state.document();
     let mut state = RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).restore(document);
-    assert_eq!(state.dispatches("").len(), 1);
+    assert_eq!(dispatches(&state).len(), 1);
     let commands = std::iter::from_fn(|| state.poll_effect()).filter_map(|effect| match effect {
         RoomEffect::Agent(AgentCommand::Start { job, .. }) => Some(("start", job.id)),
         RoomEffect::Agent(AgentCommand::Watch { job_id, .. }) => Some(("watch", job_id)),
@@ -307,6 +326,10 @@ fn dispatches_and_jobs_survive_their_host() {
 #[test]
 fn room_refuses_too_many_dispatches() {
     let mut room = Room::new();
-    let mut create = || room.state.create_dispatch(lk::CreateAgentDispatchRequest::default(), room.now).is_some();
+    let mut create = || {
+        room.state
+            .with_agents(room.now, |it, cx| it.create_dispatch(lk::CreateAgentDispatchRequest::default(), cx))
+            .is_some()
+    };
     assert_eq!((0..100).filter(|_| create()).count(), 64);
 }

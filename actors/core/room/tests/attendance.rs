@@ -25,10 +25,10 @@ fn report_counts_presence_and_speech_across_hosts() {
     pass(&mut room, 0);
     room.publish(&alice, 1, Kind::Audio);
     pass(&mut room, 10);
-    room.state.speakers(&[SpeakerLevel { track: TrackKey(1), level: 0.5 }]);
+    room.state.speakers(&[SpeakerLevel { track: TrackKey(1), level: 0.5 }], room.now);
     pass(&mut room, 0);
     pass(&mut room, 4);
-    room.state.speakers(&[]);
+    room.state.speakers(&[], room.now);
     let bob = room.join("bob");
     pass(&mut room, 0);
     pass(&mut room, 10);

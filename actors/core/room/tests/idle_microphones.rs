@@ -1,7 +1,7 @@
 //! Microphones beyond `room.microphones_max`.
 
 use super::*;
-use crate::room::microphones::SPEAKER_KEPT;
+use crate::subjects::microphones::SPEAKER_KEPT;
 
 fn microphone(room: &mut Room, sid: &str, key: u64, muted: bool) {
     let mut facts = facts(sid, key, Kind::Audio);
@@ -20,8 +20,7 @@ fn meeting() -> (Room, String, [String; 3]) {
 
 fn speak(room: &mut Room, keys: &[u64]) {
     let levels: Vec<_> = keys.iter().map(|key| SpeakerLevel { track: TrackKey(*key), level: 0.5 }).collect();
-    room.state.microphones_spoke(&levels, room.now);
-    room.state.speakers(&levels);
+    room.state.speakers(&levels, room.now);
 }
 
 fn heard<'a>(room: &'a Room, sid: &str) -> Vec<&'a str> {

@@ -209,7 +209,7 @@ fn every_setting_of_a_preset_reaches_the_room_and_its_next_host() {
     room.state.create(&request, room.now);
     let next = super::change_tracker::restored(&room, room.state.document());
     assert_eq!(next.state.room.settings, RoomSettings { agents: Vec::new(), tags: [].into(), ..preset.clone() });
-    assert_eq!((next.state.dispatches("").len(), next.state.meeting.entry_mode().name()), (1, "waiting"));
+    assert_eq!((next.state.document().room.dispatches.len(), next.state.meeting.entry_mode().name()), (1, "waiting"));
 
     let tags = [("a".to_owned(), "b".to_owned())].into();
     let merged =

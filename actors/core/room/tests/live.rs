@@ -1,16 +1,17 @@
 //! The signs "Live" and "Recording" of the meeting page.
 
 use super::*;
+use crate::recording::RecordingControl;
 use serde_json::{Value, json};
 use starling_meeting::Caller;
 use starling_protocol::livekit::EgressStatus;
 
 /// Starts an egress that becomes active with these results.
 fn activate(room: &mut Room, results: Value) -> String {
-    let started = room.state.start_recording(lk::EgressInfo::default(), room.now).unwrap();
+    let started = room.state.with_recordings(room.now, |it, cx| it.start(lk::EgressInfo::default(), cx)).unwrap();
     let (egress_id, status) = (started.egress_id, EgressStatus::EgressActive as i32);
     let active = lk::EgressInfo { egress_id: egress_id.clone(), status, ..serde_json::from_value(results).unwrap() };
-    room.state.recording_updated(active, room.now);
+    room.state.with_recordings(room.now, |it, _| it.reported(active, 0, 0));
     room.state.finish_input(room.now);
     egress_id
 }
@@ -38,7 +39,7 @@ fn only_streams_are_live_and_files_and_images_are_recordings() {
         let id = activate(&mut room, results.clone());
         assert_eq!(signs(&mut room), expected, "{results}");
         assert!(room.state.info().active_recording, "{results}");
-        room.state.stop_recording(&id, room.now);
+        room.order_recording(&id, RecordingControl::Stop);
         assert_eq!(signs(&mut room), (false, false), "{results}");
     }
 }
@@ -53,7 +54,7 @@ fn changes_are_sent_only_in_rooms_with_streams() {
     let stream = activate(&mut room, json!({"streamResults": [{}]}));
     room.state.finish_input(room.now);
     assert_eq!(sent(&room), 1);
-    room.state.stop_recording(&stream, room.now);
+    room.order_recording(&stream, RecordingControl::Stop);
     room.state.finish_input(room.now);
     assert_eq!(sent(&room), 2);
 }

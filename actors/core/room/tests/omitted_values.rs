@@ -50,7 +50,7 @@ fn kept_values_are_replicated_limited_and_expire() {
     }
     let kept: Vec<String> = room.state.document().room.omitted_values.into_iter().map(|it| it.identity).collect();
     assert_eq!(kept, ["bob", "cy"]);
-    let deadline = room.state.omitted_values_deadline().unwrap();
+    let deadline = room.state.room.omitted_values.deadline(room.state.calendar).unwrap();
     assert!(deadline > room.now + Duration::from_secs(100));
     room.state.handle_timeout(deadline);
     assert!(room.state.room.omitted_values.is_empty());

@@ -13,9 +13,10 @@ fn roster(effects: &[RoomEffect]) -> Option<&Roster> {
 }
 
 fn recorded(room: &mut Room) -> lk::EgressInfo {
-    let info = room.state.start_recording(lk::EgressInfo::default(), room.now).expect("a recording");
+    let info =
+        room.state.with_recordings(room.now, |it, cx| it.start(lk::EgressInfo::default(), cx)).expect("a recording");
     let active = lk::EgressInfo { status: EgressStatus::EgressActive as i32, ..info };
-    room.state.recording_updated(active.clone(), room.now);
+    room.state.with_recordings(room.now, |it, _| it.reported(active.clone(), 0, 0));
     active
 }
 
@@ -46,8 +47,8 @@ fn recording_is_shown_to_clients_and_recorder_gets_roster() {
     room.state.finish_input(room.now);
     assert_eq!(roster(&room.effects()).expect("a roster").participants.len(), 2);
 
-    assert!(room.state.stop_recording(&info.egress_id, room.now));
-    assert!(!room.state.stop_recording(&info.egress_id, room.now));
+    assert!(room.order_recording(&info.egress_id, RecordingControl::Stop));
+    assert!(!room.order_recording(&info.egress_id, RecordingControl::Stop));
     assert!(!room.state.info().active_recording);
 }
 
@@ -56,8 +57,8 @@ fn recording_continues_on_next_host() {
     let mut room = Room::new();
     room.join("ada");
     let info = recorded(&mut room);
-    room.state.recording_reported(info.clone(), 0, 1_001, room.now);
-    assert!(room.state.pause_recording(&info.egress_id, true, room.now));
+    room.state.with_recordings(room.now, |it, _| it.reported(info.clone(), 0, 1_001));
+    assert!(room.order_recording(&info.egress_id, RecordingControl::Pause));
     let calendar = Calendar { at: room.now, unix_ms: 2_000_000 };
     let config = Arc::clone(&room.state.config);
     let document = room.state.document();
@@ -76,7 +77,7 @@ fn recording_of_encrypted_tracks_alone_is_refused() {
         let request = lk::RoomCompositeEgressRequest { room_name: "room".into(), ..Default::default() };
         let request = Some(egress_info::Request::RoomComposite(request));
         let info = lk::EgressInfo { request, ..Default::default() };
-        let info = room.state.request_recording(info, room.now).expect("a status");
+        let info = room.state.with_recordings(room.now, |it, cx| it.request(info, cx)).expect("a status");
         (info.status(), info.error)
     };
     assert_eq!(record(&mut room).0, EgressStatus::EgressStarting, "nothing is published");
@@ -133,7 +134,9 @@ fn paused_recording_is_not_shown_to_clients() {
     for is_paused in [true, false] {
         room.effects();
         for _ in 0..2 {
-            assert!(room.state.pause_recording(&id, is_paused, room.now));
+            assert!(
+                room.order_recording(&id, if is_paused { RecordingControl::Pause } else { RecordingControl::Resume })
+            );
         }
         let order = if is_paused { RecordingControl::Pause } else { RecordingControl::Resume };
         let is_expected =
@@ -141,25 +144,27 @@ fn paused_recording_is_not_shown_to_clients() {
         let orders = room.effects().into_iter().filter(is_expected);
         assert_eq!((orders.count(), room.state.info().active_recording), (1, !is_paused));
     }
-    assert!(!room.state.pause_recording("EG_x", true, room.now));
+    assert!(!room.order_recording("EG_x", RecordingControl::Pause));
 }
 
 #[test]
 fn second_of_two_racing_stream_updates_is_refused() {
     let mut room = Room::new();
     let request = serde_json::json!({ "roomComposite": { "streamOutputs": [{ "urls": ["rtmp://a/live/k"] }] } });
-    let before = room.state.start_recording(serde_json::from_value(request).unwrap(), room.now).unwrap();
+    let before =
+        room.state.with_recordings(room.now, |it, cx| it.start(serde_json::from_value(request).unwrap(), cx)).unwrap();
     let add = |room: &mut Room| {
         let change = crate::StreamChange { add: vec!["rtmp://b/live/k".into()], remove: Vec::new() };
-        room.state.order_recording(&before.egress_id, RecordingControl::UpdateStream(change), room.now)
+        room.state
+            .with_recordings(room.now, |it, cx| it.order(&before.egress_id, RecordingControl::UpdateStream(change), cx))
     };
     assert_eq!(add(&mut room), Ok(true));
-    room.state.recording_reported(before.clone(), 0, 0, room.now);
+    room.state.with_recordings(room.now, |it, _| it.reported(before.clone(), 0, 0));
     assert_eq!(add(&mut room), Err(crate::CallRefusal::StreamChanged), "an earlier status does not undo the update");
     let mut stored: lk::EgressInfo = room.state.document().room.recordings[&before.egress_id].read().unwrap();
     assert_eq!(stored.stream_results.len(), 2, "the next host has the new destination");
     crate::streams::end_stream(&mut stored, &"rtmp://b/live/k".parse().unwrap(), Some("refused".into()), 1);
-    room.state.recording_reported(stored, 1, 0, room.now);
+    room.state.with_recordings(room.now, |it, _| it.reported(stored, 1, 0));
     assert_eq!(add(&mut room), Ok(true), "the destination has failed");
 }
 
@@ -202,4 +207,10 @@ fn automatic_egress_ends_with_its_participant_or_track() {
     assert_eq!(started_and_stopped(&mut room), (vec![], 1));
     room.state.remove(&ada, lk::DisconnectReason::ClientInitiated, room.now);
     assert_eq!(started_and_stopped(&mut room), (vec![], 2), "the other track and the participant");
+}
+
+impl Room {
+    pub(super) fn order_recording(&mut self, id: &str, order: RecordingControl) -> bool {
+        self.state.with_recordings(self.now, |it, cx| it.order(id, order, cx)).unwrap()
+    }
 }

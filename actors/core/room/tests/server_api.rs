@@ -146,9 +146,9 @@ fn two_operators_start_one_recording() {
     let mut room = Room::new();
     let first = room.call("first", None, record(true));
     assert_eq!(room.call("second", None, record(true)), first);
-    assert_eq!(room.state.room.recordings.len(), 1);
+    assert_eq!(room.state.room.recordings.running().len(), 1);
     room.call("of an application", None, record(false));
-    assert_eq!(room.state.room.recordings.len(), 2);
+    assert_eq!(room.state.room.recordings.running().len(), 2);
 }
 
 #[test]

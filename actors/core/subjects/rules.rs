@@ -3,24 +3,23 @@
 
 use crate::permission;
 use crate::permission::{HOST_ATTRIBUTE, LOCKS_ATTRIBUTE, MUTED_ATTRIBUTE, VIEWER_ATTRIBUTE};
-use crate::room::{RoomState, meeting};
 use crate::state::member::Member;
+use crate::state::members::Members;
 use starling_meeting::{Meeting, MessageKind};
 use starling_protocol::livekit as lk;
-use std::time::Instant;
 
 /// Sets or removes all attributes of the rules, which a token may have brought from another room. Returns whether one has changed.
 pub(crate) fn mark(meeting: &Meeting, member: &mut Member) -> bool {
     let claims = member.claims();
     let may_unmute =
-        claims.video.room_admin || permission::is_dependent(claims) || meeting.may_unmute(&meeting::caller(member));
+        claims.video.room_admin || permission::is_dependent(claims) || meeting.may_unmute(&member.caller());
     let is_changed = set_attribute(&mut member.info, MUTED_ATTRIBUTE, if may_unmute { "" } else { "true" });
     mark_role(meeting, member) || is_changed
 }
 
 /// Sets or removes the attributes that not even the server API may change. Returns whether one has changed.
 pub(crate) fn mark_role(meeting: &Meeting, member: &mut Member) -> bool {
-    let who = meeting::caller(member);
+    let who = member.caller();
     let is_host = who.is_host && meeting.has_page();
     let is_changed = set_attribute(&mut member.info, HOST_ATTRIBUTE, if is_host { "true" } else { "" });
     let is_viewer = meeting.is_viewer(&who);
@@ -38,34 +37,23 @@ fn set_attribute(info: &mut lk::ParticipantInfo, name: &str, value: &str) -> boo
     }
 }
 
-impl RoomState {
-    /// Updates the attributes of all participants after a change of rules or roles.
-    pub(crate) fn apply_rules(&mut self, now: Instant) {
-        for sid in self.members.select(|member| member.session().is_some()) {
-            if self.members.get_mut(&sid).is_some_and(|member| mark(&self.meeting, member)) {
-                self.announce(&sid, false, now);
-                self.send_own_info(&sid);
-            }
-        }
+/// Whether the rules let a participant send a message to these destinations.
+pub(crate) fn allows_message(
+    members: &Members,
+    meeting: &Meeting,
+    sid: &str,
+    (kind, author): (&MessageKind, &str),
+    (identities, sids): (&[String], &[String]),
+) -> bool {
+    if *kind == MessageKind::Other {
+        return true;
     }
-
-    /// Whether the rules let a participant send a message to these destinations.
-    pub(crate) fn allows_message(
-        &self,
-        sid: &str,
-        (kind, author): (&MessageKind, &str),
-        (identities, sids): (&[String], &[String]),
-    ) -> bool {
-        if *kind == MessageKind::Other {
-            return true;
-        }
-        let locks = self.members.get(sid).map(|sender| permission::locks(&sender.info)).unwrap_or_default();
-        // A destination that is not in the room may join while the message is still replayed.
-        let is_private = || {
-            let named = identities.iter().map(|identity| self.members.by_identity(identity));
-            let mut receivers = named.chain(sids.iter().map(|sid| self.members.get(sid)));
-            receivers.any(|receiver| receiver.is_none_or(|receiver| !receiver.is_host()))
-        };
-        self.meeting.allows_message(kind, author, locks, is_private)
-    }
+    let locks = members.get(sid).map(|sender| permission::locks(&sender.info)).unwrap_or_default();
+    // A destination that is not in the room may join while the message is still replayed.
+    let is_private = || {
+        let named = identities.iter().map(|identity| members.by_identity(identity));
+        let mut receivers = named.chain(sids.iter().map(|sid| members.get(sid)));
+        receivers.any(|receiver| receiver.is_none_or(|receiver| !receiver.is_host()))
+    };
+    meeting.allows_message(kind, author, locks, is_private)
 }

@@ -1,4 +1,4 @@
-//! State of a root and of a subroom that ends with their host.
+//! A room's role, and the state of that role, which ends with its host.
 
 use crate::subrooms::link::{HEARTBEAT_INTERVAL, Link};
 use crate::subrooms::wire::Terms;
@@ -11,13 +11,76 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 /// Time for which joins and calls wait for the subrooms of a root that has a new host, and joins for the root of a new subroom.
-pub(crate) const ATTACH_WAIT: Duration = Duration::from_secs(3);
+pub(super) const ATTACH_WAIT: Duration = Duration::from_secs(3);
 /// Time for which an empty subroom waits for further joins.
-pub(crate) const EMPTY_SUBROOM_KEPT: Duration = Duration::from_secs(10);
+pub(super) const EMPTY_SUBROOM_KEPT: Duration = Duration::from_secs(10);
+
+/// A room as one part of a large one. Only the files of this folder can look inside.
+#[derive(Debug, Default)]
+pub(crate) struct Part {
+    pub(super) role: Role,
+    pub(super) sharing: Sharing,
+    /// This node, and the room's epoch here.
+    pub(super) host: Option<(MemberId, Epoch)>,
+}
+
+impl Part {
+    /// Whether this part decides for the whole room: on entries, places, microphones, attendance and the meeting.
+    pub(crate) fn decides(&self) -> bool {
+        !matches!(self.role, Role::Subroom(_))
+    }
+
+    pub(crate) fn publisher_moved(&mut self) {
+        self.sharing.sources_of = None;
+    }
+
+    /// Notes members that the other parts may have to receive again.
+    pub(crate) fn touch<'a>(&mut self, sids: impl IntoIterator<Item = &'a String>) {
+        if !matches!(self.role, Role::Alone) {
+            self.sharing.touched.extend(sids.into_iter().cloned());
+        }
+    }
+}
+
+/// A room becomes a root with its first subroom, and is alone again after its last. A subroom never changes its role.
+#[derive(Debug, Default)]
+pub(super) enum Role {
+    #[default]
+    Alone,
+    Root(Box<Root>),
+    Subroom(Box<Subroom>),
+}
+
+impl Role {
+    pub(super) fn root(&self) -> Option<&Root> {
+        if let Self::Root(root) = self { Some(root) } else { None }
+    }
+
+    pub(super) fn root_mut(&mut self) -> Option<&mut Root> {
+        if let Self::Root(root) = self { Some(root) } else { None }
+    }
+
+    pub(super) fn subroom(&self) -> Option<&Subroom> {
+        if let Self::Subroom(subroom) = self { Some(subroom) } else { None }
+    }
+
+    pub(super) fn subroom_mut(&mut self) -> Option<&mut Subroom> {
+        if let Self::Subroom(subroom) = self { Some(subroom) } else { None }
+    }
+
+    /// The state of a root and that of a subroom, of which at most one exists.
+    pub(super) fn either(&mut self) -> (Option<&mut Root>, Option<&mut Subroom>) {
+        match self {
+            Self::Alone => (None, None),
+            Self::Root(root) => (Some(root), None),
+            Self::Subroom(subroom) => (None, Some(subroom)),
+        }
+    }
+}
 
 /// State that roots and subrooms have alike.
 #[derive(Debug, Default)]
-pub(crate) struct Sharing {
+pub(super) struct Sharing {
     /// The encoded `Item::Member` that the other side has, by sid.
     pub records: BTreeMap<String, Blob>,
     /// Members that may have changed since.
@@ -32,7 +95,7 @@ pub(crate) struct Sharing {
 
 /// A room with subrooms.
 #[derive(Debug)]
-pub(crate) struct Root {
+pub(super) struct Root {
     /// By id.
     pub subrooms: BTreeMap<String, Branch>,
     /// Tickets whose participants no subroom has reported yet, by identity.
@@ -57,7 +120,7 @@ pub(crate) struct Root {
 
 impl Root {
     /// A root at a new host, with the ids of the subrooms in its document.
-    pub(crate) fn new<'a>(ids: impl Iterator<Item = &'a String>, now: Instant) -> Self {
+    pub(super) fn new<'a>(ids: impl Iterator<Item = &'a String>, now: Instant) -> Self {
         let subrooms: BTreeMap<_, _> = ids.map(|id| (id.clone(), Branch::new(false, now))).collect();
         Self {
             awaits_until: (!subrooms.is_empty()).then_some(now + ATTACH_WAIT),
@@ -76,21 +139,21 @@ impl Root {
     }
 
     /// Whether the participants of a subroom may be missing.
-    pub(crate) fn lacks_members(&self) -> bool {
+    pub(super) fn lacks_members(&self) -> bool {
         self.subrooms.values().any(|branch| !branch.is_known)
     }
 
-    pub(crate) fn link(&mut self, id: &str) -> Option<&mut Link> {
+    pub(super) fn link(&mut self, id: &str) -> Option<&mut Link> {
         self.subrooms.get_mut(id)?.link.as_mut()
     }
 
     /// The links that carry changes, by the subroom's id.
-    pub(crate) fn attached(&mut self) -> impl Iterator<Item = (&String, &mut Link)> {
+    pub(super) fn attached(&mut self) -> impl Iterator<Item = (&String, &mut Link)> {
         let links = self.subrooms.iter_mut().filter_map(|(id, branch)| Some((id, branch.link.as_mut()?)));
         links.filter(|(_, link)| link.is_complete())
     }
 
-    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
+    pub(super) fn poll_timeout(&self) -> Option<Instant> {
         let links = || self.subrooms.values().filter_map(|branch| branch.link.as_ref());
         let own = [
             Some(self.tick_at),
@@ -104,7 +167,7 @@ impl Root {
 
 /// A subroom as its root sees it.
 #[derive(Debug)]
-pub(crate) struct Branch {
+pub(super) struct Branch {
     pub link: Option<Link>,
     /// Epoch of the host that attached last; `None` if none has attached here.
     pub epoch: Option<Epoch>,
@@ -119,12 +182,12 @@ pub(crate) struct Branch {
 }
 
 impl Branch {
-    pub(crate) fn new(is_known: bool, now: Instant) -> Self {
+    pub(super) fn new(is_known: bool, now: Instant) -> Self {
         Self { link: None, epoch: None, detached_at: now, is_known, was_lost: false, full_until: None }
     }
 
     /// Whether it is attached, or new.
-    pub(crate) fn takes_joins(&self, now: Instant) -> bool {
+    pub(super) fn takes_joins(&self, now: Instant) -> bool {
         let is_new = self.is_known && self.epoch.is_none();
         (self.link.is_some() || is_new) && self.full_until.is_none_or(|until| until <= now)
     }
@@ -132,7 +195,7 @@ impl Branch {
 
 /// A participant on the way to a subroom.
 #[derive(Debug)]
-pub(crate) struct Admission {
+pub(super) struct Admission {
     pub subroom: String,
     /// Whether the participant adds to those with one of the room's places.
     pub takes_place: bool,
@@ -141,7 +204,7 @@ pub(crate) struct Admission {
 
 /// A subroom.
 #[derive(Debug)]
-pub(crate) struct Subroom {
+pub(super) struct Subroom {
     pub id: String,
     pub link: Option<Link>,
     /// Time at which the root is located next, with the node that it may have been lost with.
@@ -157,7 +220,7 @@ pub(crate) struct Subroom {
 }
 
 impl Subroom {
-    pub(crate) fn new(id: String, now: Instant) -> Self {
+    pub(super) fn new(id: String, now: Instant) -> Self {
         let (locate, awaits_until) = (Some((now, None)), Some(now + ATTACH_WAIT));
         Self {
             id,
@@ -171,7 +234,7 @@ impl Subroom {
         }
     }
 
-    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
+    pub(super) fn poll_timeout(&self) -> Option<Instant> {
         let of_link = self.link.iter().flat_map(|link| [Some(self.tick_at), link.poll_timeout()]);
         of_link.chain([self.locate.as_ref().map(|(at, _)| *at), self.awaits_until]).flatten().min()
     }

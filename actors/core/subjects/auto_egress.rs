@@ -3,61 +3,61 @@
 
 use crate::recording::plan::Plan;
 use crate::recording::plan_error::PlanError;
-use crate::room::RoomState;
+use crate::state::member::Member;
+use crate::state::members::Members;
+use crate::subjects::recordings::Recordings;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
 use starling_protocol::livekit::{
     auto_participant_egress, auto_track_egress, direct_file_output, participant_egress_request,
 };
 use std::collections::BTreeSet;
-use std::time::Instant;
 
 /// State of automatic egress.
 #[derive(Debug, Default)]
-pub(super) struct AutoEgress {
+pub(crate) struct AutoEgress {
     /// Recordings whose participant or track was in the room at the last check.
     present: BTreeSet<String>,
     /// Participants whose recording was started automatically. It does not start again after it was stopped.
-    pub started: BTreeSet<String>,
+    started: BTreeSet<String>,
 }
 
-impl RoomState {
-    /// Starts the configured recordings for a newly published track and its participant.
-    pub(crate) fn start_auto_egress(&mut self, sid: &str, track_sid: &str, is_first: bool, now: Instant) {
-        if self.room.settings.egress.participant.is_none() && self.room.settings.egress.tracks.is_none() {
-            return;
+impl AutoEgress {
+    /// The configured recordings for a newly published track and its participant.
+    pub(crate) fn requests(
+        &mut self,
+        egress: &lk::RoomEgress,
+        room: &str,
+        member: &Member,
+        track_sid: &str,
+        is_first: bool,
+    ) -> Vec<Request> {
+        if !member.visible() || member.dependent {
+            return Vec::new();
         }
-        let Some(member) = self.members.get(sid).filter(|member| member.visible() && !member.dependent) else { return };
-        let identity = member.info.identity.clone();
-        let room_name = self.room.name.clone();
-        let participant = self
-            .room
-            .settings
-            .egress
-            .participant
-            .clone()
-            .filter(|_| is_first && self.auto_egress.started.insert(sid.into()));
-        let track = self.room.settings.egress.tracks.clone();
-        let requests = [
-            participant.map(|template| participant_request(template, room_name.clone(), identity)),
-            track.map(|template| track_request(template, room_name, track_sid.into())),
-        ];
-        for request in requests.into_iter().flatten() {
-            self.start_auto_recording(request, now);
-        }
+        let participant =
+            egress.participant.clone().filter(|_| is_first && self.started.insert(member.info.sid.clone()));
+        let participant =
+            participant.map(|template| participant_request(template, room.into(), member.info.identity.clone()));
+        let track = egress.tracks.clone().map(|template| track_request(template, room.into(), track_sid.into()));
+        participant.into_iter().chain(track).collect()
     }
 
-    /// Stops recordings whose participant has left or whose track has ended.
-    pub(crate) fn stop_ended_auto_egress(&mut self, now: Instant) {
-        let has = |track: &str| self.members.publisher_of(track).is_some();
+    pub(crate) fn member_left(&mut self, sid: &str) {
+        self.started.remove(sid);
+    }
+
+    /// Ids of the recordings whose participant has left or whose track has ended.
+    pub(crate) fn ended(&mut self, recordings: &Recordings, members: &Members) -> Vec<String> {
+        let has = |track: &str| members.publisher_of(track).is_some();
         let mut ended = Vec::new();
-        for (id, info) in &self.room.recordings {
+        for (id, info) in recordings.running() {
             let is_there = match &info.request {
-                Some(Request::Participant(request)) => self.members.has_identity(&request.identity),
+                Some(Request::Participant(request)) => members.has_identity(&request.identity),
                 Some(Request::TrackComposite(request)) => has(&request.audio_track_id) || has(&request.video_track_id),
                 Some(Request::Track(request)) => has(&request.track_id),
                 Some(request @ Request::Egress(_)) => {
-                    let has_identity = |identity: &str| self.members.has_identity(identity);
+                    let has_identity = |identity: &str| members.has_identity(identity);
                     let plan = Plan::of_request(Some(request)).ok();
                     let Some(is_there) = plan.and_then(|plan| plan.selection.is_present(has_identity, has)) else {
                         continue;
@@ -67,15 +67,13 @@ impl RoomState {
                 _ => continue,
             };
             if is_there {
-                self.auto_egress.present.insert(id.clone());
-            } else if self.auto_egress.present.remove(id) {
+                self.present.insert(id.clone());
+            } else if self.present.remove(id) {
                 ended.push(id.clone());
             }
         }
-        self.auto_egress.present.retain(|id| self.room.recordings.contains_key(id));
-        for id in ended {
-            self.stop_recording(&id, now);
-        }
+        self.present.retain(|id| recordings.running().contains_key(id));
+        ended
     }
 }
 

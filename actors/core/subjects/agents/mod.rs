@@ -1,9 +1,14 @@
 //! The room's dispatches of agents, with their jobs.
 
+mod dispatches;
+mod jobs;
+
 use crate::agents::AgentKind;
+use crate::continuity::document::{RoomRecord, read_all};
+use starling_actor_types::blob::Blob;
 use starling_backoff::Backoff;
 use starling_protocol::livekit as lk;
-use starling_protocol::livekit::JobStatus;
+use starling_protocol::livekit::{DisconnectReason, JobStatus};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -21,41 +26,61 @@ const RESTART_BACKOFF: Backoff = Backoff::from_secs(1, 60);
 #[derive(Debug, Default)]
 pub(crate) struct Agents {
     /// By `AD_…`. Their jobs have no room, and of the participant only identity and sid.
-    pub dispatches: BTreeMap<String, lk::AgentDispatch>,
+    dispatches: BTreeMap<String, lk::AgentDispatch>,
     /// Kinds of agents for which the cluster has workers.
-    pub kinds: Arc<BTreeSet<AgentKind>>,
+    kinds: Arc<BTreeSet<AgentKind>>,
     /// Jobs without a connection to their worker, with the time at which another worker gets the job if the agent is not
     /// in the room.
-    pub lost: BTreeMap<String, Instant>,
+    lost: BTreeMap<String, Instant>,
     /// Jobs whose agent has left the room, with the time until which their worker can still report a failure.
-    pub left: BTreeMap<String, Instant>,
+    left: BTreeMap<String, Instant>,
     /// Failed jobs, with the time at which they start again.
-    pub failed: BTreeMap<String, Instant>,
+    failed: BTreeMap<String, Instant>,
     /// Number of failures of each job.
-    pub failures: BTreeMap<String, u32>,
+    failures: BTreeMap<String, u32>,
     /// Jobs that their worker has reported as running.
-    pub reported: BTreeSet<String>,
+    reported: BTreeSet<String>,
     /// Sids of agents whose dispatch was deleted, with the time at which they are removed.
-    pub dismissed: BTreeMap<String, Instant>,
+    dismissed: BTreeMap<String, Instant>,
     /// Whether the room has had the dispatches of a configuration, or the default one.
-    pub is_configured: bool,
+    is_configured: bool,
+    /// Sids of agents that the room has yet to disconnect.
+    removals: Vec<(String, DisconnectReason)>,
 }
 
 impl Agents {
+    pub(crate) fn restore(record: &RoomRecord, now: Instant) -> Self {
+        let dismissed = record.dismissed_agents.iter().map(|sid| (sid.clone(), now + AGENT_LEAVE_TIME)).collect();
+        Self { dispatches: read_all(&record.dispatches), dismissed, ..Self::default() }
+    }
+
+    pub(crate) fn write(&self, record: &mut RoomRecord) {
+        record.dispatches = self.dispatches.iter().map(|(id, it)| (id.clone(), Blob::of(it))).collect();
+        record.dismissed_agents = self.dismissed.keys().cloned().collect();
+    }
+
+    pub(crate) fn has_workers(&self) -> bool {
+        !self.kinds.is_empty()
+    }
+
+    pub(crate) fn take_removals(&mut self) -> Vec<(String, DisconnectReason)> {
+        std::mem::take(&mut self.removals)
+    }
+
     pub(crate) fn jobs(&self) -> impl Iterator<Item = &lk::Job> {
         self.dispatches.values().flat_map(jobs_of)
     }
 
-    pub(crate) fn job(&self, id: &str) -> Option<&lk::Job> {
+    fn job(&self, id: &str) -> Option<&lk::Job> {
         self.jobs().find(|job| job.id == id)
     }
 
-    pub(crate) fn state_mut(&mut self, job_id: &str) -> Option<&mut lk::JobState> {
+    fn state_mut(&mut self, job_id: &str) -> Option<&mut lk::JobState> {
         let states = self.dispatches.values_mut().filter_map(|dispatch| dispatch.state.as_mut());
         states.flat_map(|state| state.jobs.iter_mut()).find(|job| job.id == job_id)?.state.as_mut()
     }
 
-    pub(crate) fn remove_job(&mut self, job: &lk::Job) {
+    fn remove_job(&mut self, job: &lk::Job) {
         self.forget(&job.id);
         self.failures.remove(&job.id);
         if let Some(state) = self.dispatches.get_mut(&job.dispatch_id).and_then(|dispatch| dispatch.state.as_mut()) {
@@ -64,7 +89,7 @@ impl Agents {
     }
 
     /// The running job whose agent has this identity.
-    pub(crate) fn job_of_agent(&self, identity: &str) -> Option<&lk::Job> {
+    fn job_of_agent(&self, identity: &str) -> Option<&lk::Job> {
         let is_its = |job: &&lk::Job| {
             let state = job.state.as_ref();
             state.is_some_and(|state| state.status() == JobStatus::JsRunning && state.participant_identity == identity)
@@ -73,7 +98,7 @@ impl Agents {
     }
 
     /// Counts a failure of the job, and sets the time at which it starts again.
-    pub(crate) fn restart_later(&mut self, job_id: &str, now: Instant) {
+    fn restart_later(&mut self, job_id: &str, now: Instant) {
         let failures = self.failures.entry(job_id.into()).or_default();
         *failures = failures.saturating_add(1);
         self.failed.insert(job_id.into(), now + RESTART_BACKOFF.pause(*failures));
@@ -84,7 +109,7 @@ impl Agents {
     }
 
     /// Removes the timers of a job.
-    pub(crate) fn forget(&mut self, job_id: &str) {
+    fn forget(&mut self, job_id: &str) {
         self.lost.remove(job_id);
         self.left.remove(job_id);
         self.failed.remove(job_id);
@@ -92,15 +117,15 @@ impl Agents {
     }
 }
 
-pub(crate) fn jobs_of(dispatch: &lk::AgentDispatch) -> &[lk::Job] {
+fn jobs_of(dispatch: &lk::AgentDispatch) -> &[lk::Job] {
     dispatch.state.as_ref().map_or(&[], |state| &state.jobs)
 }
 
-pub(crate) fn state_of(job: &lk::Job) -> lk::JobState {
+fn state_of(job: &lk::Job) -> lk::JobState {
     job.state.clone().unwrap_or_default()
 }
 
 /// Removes and returns the keys whose time has come.
-pub(crate) fn due(timers: &mut BTreeMap<String, Instant>, now: Instant) -> Vec<String> {
+fn due(timers: &mut BTreeMap<String, Instant>, now: Instant) -> Vec<String> {
     timers.extract_if(.., |_, at| *at <= now).map(|(key, _)| key).collect()
 }

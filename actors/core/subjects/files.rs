@@ -1,10 +1,18 @@
 //! Access to the room's chat files. `starling_meeting` has the rules.
 
 use crate::calls::wire::CallRefusal;
-use crate::room::{RoomState, meeting};
-use starling_meeting::{Caller, FileRequest, Presence, Reply};
+use crate::state::attendances::Attendances;
+use crate::state::members::Members;
+use starling_meeting::{Caller, FileRequest, Meeting, Presence, Reply};
 
-impl RoomState {
+/// The parts of a room that show who is or was in it.
+pub(crate) struct Files<'a> {
+    pub members: &'a Members,
+    pub meeting: &'a Meeting,
+    pub attendances: &'a Attendances,
+}
+
+impl Files<'_> {
     /// Checks whether the holder of a token may download or upload a file.
     pub(crate) fn file_access(&self, from: &Caller, body: &[u8]) -> Reply {
         let (who, presence) = self.presence(from);
@@ -26,7 +34,7 @@ impl RoomState {
 
     fn presence(&self, from: &Caller) -> (Caller, Presence) {
         if let Some(member) = self.members.by_identity(&from.identity) {
-            return (meeting::caller(member), Presence::Connected);
+            return (member.caller(), Presence::Connected);
         }
         if let Some(away) = self.meeting.away(&from.identity) {
             return (Caller { may_write: from.may_write, ..away }, Presence::Connected);

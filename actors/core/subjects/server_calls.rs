@@ -1,20 +1,36 @@
 //! Remote procedure calls of the server API: the room calls a method of a participant's client through its data channel.
 
 use crate::calls::call_log::LoggedCall;
-use crate::calls::wire::{CallRefusal, RoomAnswer};
-use crate::room::RoomState;
-use crate::state::server_calls::{RPC_ACK_TIMEOUT, SERVER_CALLS_MAX, ServerCall};
+use crate::calls::wire::RoomAnswer;
+use crate::state::members::Members;
+use crate::state::message_log::MessageLog;
 use starling_actor_types::blob::Blob;
-use starling_media_types::codec::Channel;
+use starling_actor_types::calendar::Calendar;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::data_packet::Value;
 use starling_protocol::livekit::rpc_response;
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 /// Version of the RPC messages.
 const RPC_VERSION: u32 = 1;
 /// Start of the id that a client receives; the id of the call follows.
 const RPC_PREFIX: &str = "RPC_";
+/// Time for the client's acknowledgement: LiveKit's value.
+const RPC_ACK_TIMEOUT: Duration = Duration::from_secs(2);
+/// Unanswered calls of one room. Further ones are refused.
+const SERVER_CALLS_MAX: usize = 1_024;
+
+/// One call.
+#[derive(Debug)]
+struct ServerCall {
+    /// Sid of the called participant.
+    sid: String,
+    /// Latest time for the acknowledgement; `None` once it has arrived.
+    acknowledge_by: Option<Instant>,
+    /// Latest time for the response.
+    respond_by: Instant,
+}
 
 /// Errors of LiveKit's SDKs, by code.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -38,25 +54,41 @@ impl RpcFailure {
     }
 }
 
-impl RoomState {
-    /// Calls a method of a participant for the call with this id.  The response
-    /// follows in [`RoomState::take_finished_rpcs`].
-    pub(crate) fn perform_rpc(
+#[derive(Debug)]
+pub(crate) struct ServerCalls {
+    calendar: Calendar,
+    /// By the id that the client has received.
+    open: BTreeMap<String, ServerCall>,
+    /// Responses by the call's id, until the host has taken them.
+    finished: Vec<(String, lk::RpcResponse)>,
+}
+
+impl ServerCalls {
+    pub(crate) fn new(calendar: Calendar) -> Self {
+        Self { calendar, open: BTreeMap::new(), finished: Vec::new() }
+    }
+
+    pub(crate) fn poll_timeout(&self) -> Option<Instant> {
+        self.open.values().flat_map(|call| call.acknowledge_by.into_iter().chain([call.respond_by])).min()
+    }
+
+    /// Returns the packet that calls a method of a participant. The response follows in [`ServerCalls::take_finished`].
+    pub(crate) fn start(
         &mut self,
+        log: &mut MessageLog,
         call: &str,
+        sid: String,
         request: lk::PerformRpcRequest,
         now: Instant,
-    ) -> Result<(), CallRefusal> {
+    ) -> Option<lk::DataPacket> {
         let lk::PerformRpcRequest { destination_identity, method, payload, response_timeout_ms, .. } = request;
-        let sid = self.sid(&destination_identity)?;
-        self.require_sdk(&destination_identity)?;
         let id = rpc_id(call);
-        if self.server_calls.len() >= SERVER_CALLS_MAX {
-            self.finish_rpc(RpcFailure::SendFailed.response(&id), now);
-            return Ok(());
+        if self.open.len() >= SERVER_CALLS_MAX {
+            self.finish(log, RpcFailure::SendFailed.response(&id), now);
+            return None;
         }
         let (at_ms, awaits) = (self.calendar.unix_ms(now), Some((sid.clone(), response_timeout_ms)));
-        self.log.log_call(LoggedCall { id: call.into(), at_ms, answer: Blob::default(), awaits });
+        log.log_call(LoggedCall { id: call.into(), at_ms, answer: Blob::default(), awaits });
         let request = lk::RpcRequest {
             id: id.clone(),
             method,
@@ -72,48 +104,46 @@ impl RoomState {
             value: Some(Value::RpcRequest(request)),
             ..Default::default()
         };
-        // Like other reliable messages, it reaches a client whose connection arrives here a moment after the room.
-        self.send_data_once(&id, &packet, Channel::Reliable, now);
         let respond_by = now + Duration::from_millis(response_timeout_ms.into());
         let call = ServerCall { sid, acknowledge_by: Some(now + RPC_ACK_TIMEOUT), respond_by };
-        self.server_calls.insert(id, call);
-        Ok(())
+        self.open.insert(id, call);
+        Some(packet)
     }
 
     /// Whether the call with this id waits for a client's response.
     pub(crate) fn awaits_client(&self, call: &str) -> bool {
-        self.server_calls.contains_key(&rpc_id(call))
+        self.open.contains_key(&rpc_id(call))
     }
 
     /// Waits for the responses to the previous host's calls. That host may have received their acknowledgements.
-    pub(crate) fn restore_server_calls(&mut self, now: Instant) {
-        for call in self.log.calls().calls() {
+    pub(crate) fn restore(&mut self, log: &MessageLog, now: Instant) {
+        for call in log.calls().calls() {
             let Some((sid, timeout_ms)) = call.awaits.clone() else { continue };
             let respond_by = now + Duration::from_millis(timeout_ms.into());
-            self.server_calls.insert(rpc_id(&call.id), ServerCall { sid, acknowledge_by: None, respond_by });
+            self.open.insert(rpc_id(&call.id), ServerCall { sid, acknowledge_by: None, respond_by });
         }
     }
 
     /// Handles a participant's acknowledgement of, or response to a call of the server. Returns whether the packet was one.
-    pub(crate) fn answers_server(&mut self, sid: &str, packet: &lk::DataPacket, now: Instant) -> bool {
+    pub(crate) fn answered(&mut self, log: &mut MessageLog, sid: &str, packet: &lk::DataPacket, now: Instant) -> bool {
         let id = match &packet.value {
             Some(Value::RpcAck(ack)) => &ack.request_id,
             Some(Value::RpcResponse(response)) => &response.request_id,
             _ => return false,
         };
-        let Some(call) = self.server_calls.get_mut(id).filter(|call| call.sid == sid) else { return false };
+        let Some(call) = self.open.get_mut(id).filter(|call| call.sid == sid) else { return false };
         match &packet.value {
-            Some(Value::RpcResponse(response)) => self.finish_rpc(response.clone(), now),
+            Some(Value::RpcResponse(response)) => self.finish(log, response.clone(), now),
             _ => call.acknowledge_by = None,
         }
         true
     }
 
     /// Ends the calls whose participant has left or is too late.
-    pub(crate) fn expire_server_calls(&mut self, now: Instant) {
-        let failures = self.server_calls.iter().filter_map(|(id, call)| {
+    pub(crate) fn expire(&mut self, log: &mut MessageLog, members: &Members, now: Instant) {
+        let failures = self.open.iter().filter_map(|(id, call)| {
             let failure = match call.acknowledge_by {
-                _ if !self.members.contains(&call.sid) => RpcFailure::RecipientDisconnected,
+                _ if !members.contains(&call.sid) => RpcFailure::RecipientDisconnected,
                 Some(by) if by <= now => RpcFailure::ConnectionTimeout,
                 _ if call.respond_by <= now => RpcFailure::ResponseTimeout,
                 _ => return None,
@@ -121,20 +151,20 @@ impl RoomState {
             Some(failure.response(id))
         });
         for response in failures.collect::<Vec<_>>() {
-            self.finish_rpc(response, now);
+            self.finish(log, response, now);
         }
     }
 
-    fn finish_rpc(&mut self, response: lk::RpcResponse, now: Instant) {
-        self.server_calls.remove(&response.request_id);
+    fn finish(&mut self, log: &mut MessageLog, response: lk::RpcResponse, now: Instant) {
+        self.open.remove(&response.request_id);
         let call = response.request_id.strip_prefix(RPC_PREFIX).unwrap_or_default().to_owned();
-        self.log_call(call.clone(), &RoomAnswer::of(&response), now);
-        self.finished_rpcs.push((call, response));
+        log.log_answer(call.clone(), &RoomAnswer::of(&response), self.calendar.unix_ms(now));
+        self.finished.push((call, response));
     }
 
     /// The responses that have arrived, or the errors in their place, by the call's id.
-    pub(crate) fn take_finished_rpcs(&mut self) -> Vec<(String, lk::RpcResponse)> {
-        std::mem::take(&mut self.finished_rpcs)
+    pub(crate) fn take_finished(&mut self) -> Vec<(String, lk::RpcResponse)> {
+        std::mem::take(&mut self.finished)
     }
 }
 

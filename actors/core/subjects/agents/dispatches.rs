@@ -1,36 +1,34 @@
 //! Dispatches of agents. A dispatch creates a job for the room, for each participant, or for each publisher, depending on the
 //! kinds of agents for which the cluster has workers.
 
+use super::{Agents, DISPATCHES_MAX, jobs_of, state_of};
 use crate::agents::{AgentCommand, AgentKind, check_deployment};
 use crate::effect::RoomEffect;
-use crate::room::RoomState;
-use crate::state::agents::{DISPATCHES_MAX, jobs_of, state_of};
 use crate::state::member::Member;
+use crate::state::members::Members;
+use crate::subjects::context::Context;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::{JobStatus, JobType};
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::time::Instant;
 
-impl RoomState {
+impl Agents {
     /// Creates the dispatches of the room's configuration. Without any, agents without a name join, as in LiveKit.
-    pub(crate) fn dispatch_configured(&mut self, agents: Vec<lk::RoomAgentDispatch>, now: Instant) {
-        let is_first =
-            !std::mem::replace(&mut self.room.agents.is_configured, true) && self.room.agents.dispatches.is_empty();
+    pub(crate) fn dispatch_configured(&mut self, agents: Vec<lk::RoomAgentDispatch>, cx: &mut Context<'_>) {
+        let is_first = !std::mem::replace(&mut self.is_configured, true) && self.dispatches.is_empty();
         let agents = if is_first && agents.is_empty() { vec![lk::RoomAgentDispatch::default()] } else { agents };
         // A repeated configuration adds nothing, but one configuration may name an agent twice.
-        let known: BTreeSet<String> =
-            self.room.agents.dispatches.values().map(|known| known.agent_name.clone()).collect();
+        let known: BTreeSet<String> = self.dispatches.values().map(|known| known.agent_name.clone()).collect();
         for agent in agents.into_iter().filter(|agent| !known.contains(&agent.agent_name)) {
             let lk::RoomAgentDispatch { agent_name, metadata, restart_policy, deployment, attributes } = agent;
             if let Err(error) = check_deployment(&deployment) {
                 tracing::warn!(agent = agent_name, %error, "an agent of the room's configuration is not dispatched");
                 continue;
             }
-            let room = self.room.name.clone();
+            let room = cx.room.name.clone();
             let request =
                 lk::CreateAgentDispatchRequest { agent_name, room, metadata, restart_policy, deployment, attributes };
-            if self.create_dispatch(request, now).is_none() {
+            if self.create_dispatch(request, cx).is_none() {
                 tracing::warn!("the room's configuration names more than {DISPATCHES_MAX} agents");
                 break;
             }
@@ -41,46 +39,46 @@ impl RoomState {
     pub(crate) fn create_dispatch(
         &mut self,
         request: lk::CreateAgentDispatchRequest,
-        now: Instant,
+        cx: &mut Context<'_>,
     ) -> Option<lk::AgentDispatch> {
-        if self.room.agents.dispatches.len() >= DISPATCHES_MAX {
+        if self.dispatches.len() >= DISPATCHES_MAX {
             return None;
         }
-        let id = self.ids.sid("AD_");
+        let id = cx.ids.sid("AD_");
         let dispatch = lk::AgentDispatch {
             id: id.clone(),
             agent_name: request.agent_name,
-            room: self.room.name.clone(),
+            room: cx.room.name.clone(),
             metadata: request.metadata,
-            state: Some(lk::AgentDispatchState { created_at: self.unix_ns(now), ..Default::default() }),
+            state: Some(lk::AgentDispatchState { created_at: cx.unix_ns, ..Default::default() }),
             restart_policy: request.restart_policy,
             deployment: request.deployment,
             attributes: request.attributes,
         };
-        self.room.agents.dispatches.insert(id.clone(), dispatch);
-        self.create_jobs(None, now);
-        self.dispatches(&id).pop()
+        self.dispatches.insert(id.clone(), dispatch);
+        self.create_jobs(None, cx);
+        self.dispatches(&id, &cx.room, cx.members).pop()
     }
 
     /// Deletes a dispatch and ends its jobs.
-    pub(crate) fn delete_dispatch(&mut self, id: &str, now: Instant) -> Option<lk::AgentDispatch> {
-        let jobs = jobs_of(self.room.agents.dispatches.get(id)?).to_vec();
-        let mut deleted = self.dispatches(id).pop()?;
-        jobs.iter().for_each(|job| self.cancel_job(job, now));
-        self.room.agents.dispatches.remove(id);
+    pub(crate) fn delete_dispatch(&mut self, id: &str, cx: &mut Context<'_>) -> Option<lk::AgentDispatch> {
+        let jobs = jobs_of(self.dispatches.get(id)?).to_vec();
+        let mut deleted = self.dispatches(id, &cx.room, cx.members).pop()?;
+        jobs.iter().for_each(|job| self.cancel_job(job, cx));
+        self.dispatches.remove(id);
         if let Some(state) = &mut deleted.state {
-            state.deleted_at = self.unix_ns(now);
+            state.deleted_at = cx.unix_ns;
         }
         Some(deleted)
     }
 
     /// The dispatch with this id, or all. As in LiveKit, a job is listed once it has a worker.
-    pub(crate) fn dispatches(&self, id: &str) -> Vec<lk::AgentDispatch> {
-        let found = self.room.agents.dispatches.values().filter(|dispatch| id.is_empty() || dispatch.id == id);
+    pub(crate) fn dispatches(&self, id: &str, room: &lk::Room, members: &Members) -> Vec<lk::AgentDispatch> {
+        let found = self.dispatches.values().filter(|dispatch| id.is_empty() || dispatch.id == id);
         let complete = found.cloned().map(|mut dispatch| {
             if let Some(state) = &mut dispatch.state {
                 let assigned = state.jobs.drain(..).filter(|job| state_of(job).status() != JobStatus::JsPending);
-                state.jobs = assigned.map(|job| self.complete_job(job)).collect();
+                state.jobs = assigned.map(|job| complete_job(job, room, members)).collect();
             }
             dispatch
         });
@@ -88,49 +86,49 @@ impl RoomState {
     }
 
     /// Sets the kinds of agents for which the cluster has workers.
-    pub(crate) fn set_agent_kinds(&mut self, kinds: Arc<BTreeSet<AgentKind>>, now: Instant) {
-        self.room.agents.kinds = kinds;
-        self.create_jobs(None, now);
+    pub(crate) fn set_kinds(&mut self, kinds: Arc<BTreeSet<AgentKind>>, cx: &mut Context<'_>) {
+        self.kinds = kinds;
+        self.create_jobs(None, cx);
     }
 
     /// Creates the jobs that the dispatches do not have yet: all, or those for one participant.
-    pub(crate) fn create_jobs(&mut self, sid: Option<&str>, now: Instant) {
-        if self.room.agents.kinds.is_empty() || self.closed || self.retired {
+    pub(crate) fn create_jobs(&mut self, sid: Option<&str>, cx: &mut Context<'_>) {
+        if !cx.is_open {
             return;
         }
         let missing: Vec<lk::Job> =
-            self.room.agents.dispatches.values().flat_map(|dispatch| self.missing_jobs(dispatch, sid)).collect();
+            self.dispatches.values().flat_map(|dispatch| self.missing_jobs(dispatch, sid, cx)).collect();
         for job in missing {
-            self.add_job(job, now);
+            self.add_job(job, cx);
         }
     }
 
     /// Adds a job to its dispatch under a new id, which is returned, and starts it.
-    pub(crate) fn add_job(&mut self, mut job: lk::Job, now: Instant) -> String {
-        let id = self.ids.sid("AJ_");
+    pub(super) fn add_job(&mut self, mut job: lk::Job, cx: &mut Context<'_>) -> String {
+        let id = cx.ids.sid("AJ_");
         job.id.clone_from(&id);
-        job.state = Some(lk::JobState { updated_at: self.unix_ns(now), ..Default::default() });
-        let dispatch = self.room.agents.dispatches.get_mut(&job.dispatch_id);
+        job.state = Some(lk::JobState { updated_at: cx.unix_ns, ..Default::default() });
+        let dispatch = self.dispatches.get_mut(&job.dispatch_id);
         if let Some(state) = dispatch.and_then(|dispatch| dispatch.state.as_mut()) {
             state.jobs.push(job.clone());
         }
-        self.start_job(job);
+        start_job(job, cx);
         id
     }
 
-    fn missing_jobs(&self, dispatch: &lk::AgentDispatch, sid: Option<&str>) -> Vec<lk::Job> {
+    fn missing_jobs(&self, dispatch: &lk::AgentDispatch, sid: Option<&str>, cx: &Context<'_>) -> Vec<lk::Job> {
         let is_for = |kind: &&AgentKind| kind.name == dispatch.agent_name && kind.deployment == dispatch.deployment;
         let mut missing = Vec::new();
-        for kind in self.room.agents.kinds.iter().filter(is_for) {
+        for kind in self.kinds.iter().filter(is_for) {
             let job = |participant: Option<lk::ParticipantInfo>| new_job(dispatch, kind, participant);
             let wanted: Vec<lk::Job> = match (JobType::try_from(kind.job_type), sid) {
                 (Ok(JobType::JtRoom), _) => vec![job(None)],
                 (Ok(job_type), Some(sid)) => {
-                    let member = self.members.get(sid).filter(|member| needs_agent(member, job_type));
+                    let member = cx.members.get(sid).filter(|member| needs_agent(member, job_type));
                     member.map(|member| job(Some(slim(&member.info)))).into_iter().collect()
                 }
                 (Ok(job_type), None) => {
-                    let members = self.members.everybody().filter(|member| needs_agent(member, job_type));
+                    let members = cx.members.everybody().filter(|member| needs_agent(member, job_type));
                     members.map(|member| job(Some(slim(&member.info)))).collect()
                 }
                 (Err(_), _) => Vec::new(),
@@ -140,36 +138,19 @@ impl RoomState {
         missing
     }
 
-    /// Passes a job to the agent service, which looks for a worker.
-    fn start_job(&mut self, job: lk::Job) {
-        let job = Box::new(self.complete_job(job));
-        self.effects.push_back(RoomEffect::Agent(AgentCommand::Start { room: self.key, job }));
-    }
-
-    /// The job with the current information about its room and participant.
-    fn complete_job(&self, job: lk::Job) -> lk::Job {
-        let member = job.participant.as_ref().and_then(|participant| self.members.get(&participant.sid));
-        let participant = member.map(|member| member.info.clone()).or(job.participant);
-        lk::Job { room: Some(self.info()), participant, ..job }
-    }
-
     /// Continues the jobs of a room that another node hosted. Call it after the sessions are restored.
-    pub(super) fn continue_jobs(&mut self, now: Instant) {
-        for job in self.room.agents.jobs().cloned().collect::<Vec<_>>() {
+    pub(crate) fn continue_jobs(&mut self, cx: &mut Context<'_>) {
+        for job in self.jobs().cloned().collect::<Vec<_>>() {
             match state_of(&job).status() {
-                JobStatus::JsPending => self.start_job(job),
+                JobStatus::JsPending => start_job(job, cx),
                 JobStatus::JsRunning => {
-                    let watch = AgentCommand::Watch { room: self.key, job_id: job.id };
-                    self.effects.push_back(RoomEffect::Agent(watch));
+                    let watch = AgentCommand::Watch { room: cx.key, job_id: job.id };
+                    cx.effects.push_back(RoomEffect::Agent(watch));
                 }
-                JobStatus::JsFailed if self.may_restart(&job) => self.room.agents.restart_later(&job.id, now),
+                JobStatus::JsFailed if self.may_restart(&job, cx.members) => self.restart_later(&job.id, cx.now),
                 JobStatus::JsSuccess | JobStatus::JsFailed => {}
             }
         }
-    }
-
-    pub(crate) fn unix_ns(&self, now: Instant) -> i64 {
-        self.calendar.unix_ms(now).saturating_mul(1_000_000)
     }
 }
 
@@ -201,4 +182,17 @@ fn new_job(dispatch: &lk::AgentDispatch, kind: &AgentKind, participant: Option<l
 fn is_same(known: &lk::Job, other: &lk::Job) -> bool {
     let sid = |job: &lk::Job| job.participant.as_ref().map(|participant| participant.sid.clone());
     known.r#type == other.r#type && known.namespace == other.namespace && sid(known) == sid(other)
+}
+
+/// The job with the current information about its room and participant.
+fn complete_job(job: lk::Job, room: &lk::Room, members: &Members) -> lk::Job {
+    let member = job.participant.as_ref().and_then(|participant| members.get(&participant.sid));
+    let participant = member.map(|member| member.info.clone()).or(job.participant);
+    lk::Job { room: Some(room.clone()), participant, ..job }
+}
+
+/// Passes a job to the agent service, which looks for a worker.
+fn start_job(job: lk::Job, cx: &mut Context<'_>) {
+    let job = Box::new(complete_job(job, &cx.room, cx.members));
+    cx.effects.push_back(RoomEffect::Agent(AgentCommand::Start { room: cx.key, job }));
 }

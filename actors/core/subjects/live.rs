@@ -2,20 +2,21 @@
 //! difference and receive its changes. It is derived from the room's egresses, which continue on the next host.
 
 use crate::recording::streams;
-use crate::room::RoomState;
+use crate::state::members::Members;
+use crate::subjects::recordings::Recordings;
 use serde::Serialize;
+use starling_meeting::Meeting;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::stream_info::Status;
-use std::time::Instant;
 
 /// Path of the pages' request for the [`LiveState`].
-pub(super) const LIVE_STATE_PATH: &str = "live/state";
+pub(crate) const LIVE_STATE_PATH: &str = "live/state";
 /// Type of the event with a changed [`LiveState`].
 const EVENT: &str = "live";
 
 /// Summary of a room's egresses for all participants; it names no destination.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
-pub(super) struct LiveState {
+pub(crate) struct LiveState {
     /// Whether an egress has outputs other than files, also while it starts.
     has_streams: bool,
     /// Whether an active egress sends to a server or as HLS.
@@ -35,31 +36,26 @@ fn is_live(info: &lk::EgressInfo) -> bool {
     !info.segment_results.is_empty() || info.stream_results.iter().any(|result| result.status() == Status::Active)
 }
 
-impl RoomState {
-    pub(super) fn live_state(&self) -> LiveState {
-        let mut state = LiveState { recording: self.members.counts().recorders > 0, ..LiveState::default() };
-        for (id, info) in &self.room.recordings {
-            let has_streams = has_streams(info);
-            state.has_streams |= has_streams;
-            if info.status() == lk::EgressStatus::EgressActive && !self.room.paused.contains(id) {
-                state.live |= is_live(info);
-                state.recording |= !has_streams || !info.file_results.is_empty() || !info.image_results.is_empty();
-            }
+impl LiveState {
+    pub(crate) fn of(recordings: &Recordings, members: &Members) -> Self {
+        let writes =
+            |it: &lk::EgressInfo| !has_streams(it) || !it.file_results.is_empty() || !it.image_results.is_empty();
+        Self {
+            has_streams: recordings.running().values().any(has_streams),
+            live: recordings.at_work().any(is_live),
+            recording: members.counts().recorders > 0 || recordings.at_work().any(writes),
         }
-        state
     }
 
     /// Sends the pages a changed state. A room without streams sends none: there `active_recording` is exact, and the clients of other
     /// applications should not receive a message for each recording.
-    pub(super) fn announce_live_state(&mut self, now: Instant) {
-        if self.closed || (self.room.recordings.is_empty() && !self.announced_live.has_streams) {
-            return;
+    /// Returns whether the meeting has an event to send.
+    pub(crate) fn announce(&mut self, state: Self, meeting: &mut Meeting) -> bool {
+        let before = std::mem::replace(self, state);
+        let is_news = state != before && (state.has_streams || before.has_streams);
+        if is_news {
+            meeting.announce(EVENT, &state);
         }
-        let state = self.live_state();
-        let before = std::mem::replace(&mut self.announced_live, state);
-        if state != before && (state.has_streams || before.has_streams) {
-            self.meeting.announce(EVENT, &state);
-            self.apply_meeting_effects(now);
-        }
+        is_news
     }
 }
