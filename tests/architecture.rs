@@ -43,7 +43,7 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it. All may use the first.
-const CRATES: [(&str, &str); 33] = [
+const CRATES: [(&str, &str); 34] = [
     ("protocol/backoff", ""),
     ("protocol", ""),
     ("cluster/types", "protocol"),
@@ -79,8 +79,9 @@ const CRATES: [(&str, &str); 33] = [
         "actors/node",
         "agents certificates cluster core egress media meeting objects placement protocol revocation rooms runtime storage trunks",
     ),
-    ("chaos/client", "media protocol"),
-    ("chaos/load", "certificates client protocol"),
+    ("media/client", "media protocol"),
+    ("media/crowd", "client media protocol"),
+    ("media/load", "certificates crowd protocol"),
     ("actors/ingress", "client cluster core live media node protocol recording registry rooms rtmp runtime"),
     (".", ANY),
 ];
@@ -114,13 +115,15 @@ const STATE_MACHINES: [&str; 11] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 58] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 61] = [
     ("protocol", &["starling_"]),
+    ("protocol/backoff", EFFECTS),
     ("cluster/types", EFFECTS),
     ("cluster/heartbeats", EFFECTS),
     ("media/types", EFFECTS),
     ("actors/types", EFFECTS),
     ("actors/core", EFFECTS),
+    ("actors/core/subjects", &["RoomState", "crate::room", "subroom"]),
     ("actors/scaling", EFFECTS),
     ("actors/registry", &["axum", "starling_rooms::"]),
     ("actors/objects", &["axum", "starling_rooms::"]),
@@ -162,8 +165,9 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 58] = [
     ("actors/node", &["axum"]),
     ("src", &["HostedRoom", "starling_media::transport"]),
     ("src/http", &["HostedRoom", "starling_media::transport"]),
-    ("chaos/client", &["starling_rooms", "starling_node", "starling_media::transport", "str0m"]),
-    ("chaos/load", &["starling_rooms", "starling_node", "starling_media"]),
+    ("media/client", &["starling_rooms", "starling_node"]),
+    ("media/crowd", &["starling_rooms", "starling_node", "starling_media::transport"]),
+    ("media/load", &["starling_rooms", "starling_node", "starling_media"]),
     ("chaos/bot", &["crate::fault"]),
     ("chaos/testbed", &["crate::invariant"]),
     ("chaos/fault", &["crate::invariant"]),
@@ -265,7 +269,7 @@ fn no_circle_of_modules_exceeds_five_files() {
 #[test]
 fn third_party_crates_stay_in_their_layer() {
     let fences: [(&str, &[&str]); 8] = [
-        ("rtc-", &["media", "media/turn", "chaos/client"]),
+        ("rtc-", &["media", "media/turn"]),
         ("axum", &["."]),
         ("ractor", &["actors/runtime", "actors/rooms", "actors/egress", "actors/agents", "actors/node", "cluster"]),
         ("ractor_cluster", &["cluster"]),

@@ -5,7 +5,8 @@
 //! - `request`, `encoding`: LiveKit's requests, and the tracks that follow from them
 //! - `table`: the ingresses, which every node has and stores
 //! - `service`, `running`, `calls`: the API, the senders at this node, and those at other nodes
-//! - `signalling`, `whip`, `whep`: sessions with one offer and one answer
+//! - `signalling`: the channel to the room
+//! - `whip`, `whep`: sessions with one offer and one answer
 //! - `rtmp`, `reservations`: the RTMP port, ffmpeg and its CPU, and a WebRTC connection to the room's host
 
 mod calls;

@@ -1,4 +1,5 @@
-//! A participant's session in a room, for a sender or viewer that has no signalling of its own.
+//! A participant's signal channel inside the node, in place of a WebSocket. It carries the messages of the client of an RTMP sender, or the
+//! offer of a WHIP or WHEP peer.
 
 use crate::error::IngressError;
 use crate::running::End;
@@ -28,6 +29,7 @@ pub(crate) struct Ended {
     pub(crate) reason: lk::DisconnectReason,
     /// Whether another join is expected to work.
     pub(crate) may_return: bool,
+    pub(crate) may_resume: bool,
 }
 
 impl From<Ended> for End {
@@ -61,6 +63,7 @@ impl std::fmt::Display for Ended {
 pub(crate) struct Signalling {
     service: Arc<Ingress>,
     participant: ParticipantKey,
+    remote: SocketAddr,
     session: Session,
     /// Attaches the session at its next host. It is a task, because a second attempt would be refused.
     successor: Option<JoinHandle<Option<Session>>>,
@@ -70,28 +73,29 @@ pub(crate) struct Signalling {
 }
 
 impl Signalling {
-    /// With `follows_moves`, the caller's connection can switch to the address of another host.
+    /// Joins for a WHIP or WHEP peer, which cannot switch to the address of another host.
+    pub(crate) async fn join_for_peer(
+        service: &Arc<Ingress>,
+        claims: Claims,
+        remote: SocketAddr,
+    ) -> Result<Self, IngressError> {
+        let client = lk::ClientInfo { other_sdks: WHIP_CLIENT.into(), protocol: PROTOCOL, ..Default::default() };
+        let request = lk::JoinRequest {
+            client_info: Some(client),
+            connection_settings: Some(Default::default()),
+            ..Default::default()
+        };
+        Self::join(service, claims, remote, request).await
+    }
+
     pub(crate) async fn join(
         service: &Arc<Ingress>,
         claims: Claims,
         remote: SocketAddr,
-        follows_moves: bool,
+        request: lk::JoinRequest,
     ) -> Result<Self, IngressError> {
-        let (sdk, other_sdks) =
-            if follows_moves { (lk::client_info::Sdk::Rust, "") } else { (lk::client_info::Sdk::Unknown, WHIP_CLIENT) };
-        let client = lk::ClientInfo {
-            sdk: sdk as i32,
-            other_sdks: other_sdks.into(),
-            protocol: PROTOCOL,
-            address: remote.ip().to_string(),
-            ..Default::default()
-        };
-        let parameters = JoinParameters { dialect: Dialect::SinglePeer, client, ..JoinParameters::default() };
         let participant = (claims.video.room.clone(), claims.sub.clone());
-        let session = service
-            .rooms
-            .join(Join { claims, parameters, remote, rejoins: false, routing: Default::default() })
-            .await?;
+        let session = service.rooms.join(join_of(claims, remote, request)).await?;
         let Some(Response::Join(joined)) = session.first.message() else {
             return Err(Unavailable::new("the room is moving").into());
         };
@@ -99,12 +103,20 @@ impl Signalling {
         Ok(Self {
             service: Arc::clone(service),
             participant,
+            remote,
             session,
             successor: None,
             joined,
             offers: 0,
             _stream: service.rooms.count_stream(),
         })
+    }
+
+    /// Replaces the channel, and returns its first message.
+    pub(crate) async fn resume(&mut self, claims: Claims, request: lk::JoinRequest) -> Option<Response> {
+        self.session = self.service.rooms.join(join_of(claims, self.remote, request)).await.ok()?;
+        self.successor = None;
+        self.session.first.message()
     }
 
     /// If the session has ended, [`Self::next`] says so.
@@ -114,7 +126,7 @@ impl Signalling {
 
     /// The next message of the room. The future may be dropped at any time.
     pub(crate) async fn next(&mut self) -> Result<Response, Ended> {
-        let moved = || Ended { reason: lk::DisconnectReason::Migration, may_return: true };
+        let moved = || Ended { reason: lk::DisconnectReason::Migration, may_return: true, may_resume: true };
         loop {
             if let Some(successor) = &mut self.successor {
                 let session = successor.await.ok().flatten();
@@ -126,7 +138,11 @@ impl Signalling {
                     Some(Response::Leave(leave)) => {
                         let may_return = leave.action() != Action::Disconnect
                             || leave.reason() == lk::DisconnectReason::ServerShutdown;
-                        return Err(Ended { reason: leave.reason(), may_return });
+                        return Err(Ended {
+                            reason: leave.reason(),
+                            may_return,
+                            may_resume: leave.action() == Action::Resume,
+                        });
                     }
                     Some(message) => return Ok(message),
                     None => {}
@@ -140,8 +156,21 @@ impl Signalling {
         }
     }
 
-    /// Announces tracks, and sends an offer.
-    pub(crate) fn offer(&mut self, tracks: Vec<lk::AddTrackRequest>, sdp: &str) {
+    /// Skips all messages until the session ends.
+    pub(crate) async fn ended(&mut self) -> Ended {
+        loop {
+            if let Err(ended) = self.next().await {
+                return ended;
+            }
+        }
+    }
+
+    /// Announces tracks, sends an offer, and returns the answer.
+    pub(crate) async fn negotiate(
+        &mut self,
+        tracks: Vec<lk::AddTrackRequest>,
+        sdp: &str,
+    ) -> Result<lk::SessionDescription, IngressError> {
         tracks.into_iter().for_each(|track| self.send(Request::AddTrack(track)));
         self.offers += 1;
         self.send(Request::Offer(lk::SessionDescription {
@@ -150,18 +179,17 @@ impl Signalling {
             id: self.offers,
             ..Default::default()
         }));
+        self.answer(|_| {}).await
     }
 
-    /// Like [`Self::offer`], and returns the answer.
-    pub(crate) async fn negotiate(
+    /// Waits for the answer to an offer. `seen` gets it, and each message before it.
+    pub(crate) async fn answer(
         &mut self,
-        tracks: Vec<lk::AddTrackRequest>,
-        sdp: &str,
+        mut seen: impl FnMut(&Response),
     ) -> Result<lk::SessionDescription, IngressError> {
-        self.offer(tracks, sdp);
         let answered = async {
             loop {
-                match self.next().await.map_err(|ended| Unavailable::new(ended.to_string()))? {
+                match self.next().await.inspect(&mut seen).map_err(|ended| Unavailable::new(ended.to_string()))? {
                     Response::Answer(answer) => return Ok(answer),
                     Response::RequestResponse(refusal) if refusal.reason != 0 => {
                         return Err(IngressError::NotReady(format!("the room refuses a track: {}", refusal.message)));
@@ -194,4 +222,10 @@ impl Drop for Signalling {
             sessions.swap_remove(index);
         }
     }
+}
+
+fn join_of(claims: Claims, remote: SocketAddr, request: lk::JoinRequest) -> Join {
+    let mut parameters = JoinParameters::from_request(Dialect::SinglePeer, request);
+    parameters.client.address = remote.ip().to_string();
+    Join { claims, parameters, remote, rejoins: false, routing: Default::default() }
 }

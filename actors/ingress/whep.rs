@@ -40,7 +40,7 @@ impl Ingress {
         claims.jti = Some(claims.sub.clone());
         claims.sub = Ids::random().sid(&format!("{}#", claims.sub));
         claims.video.can_publish = Some(false);
-        let mut signalling = Signalling::join(self, claims, remote, false).await?;
+        let mut signalling = Signalling::join_for_peer(self, claims, remote).await?;
         let (publisher, track_sids) =
             choose(&signalling.joined.other_participants, identity, &kinds).ok_or_else(|| {
                 IngressError::NotReady(if identity.is_empty() {

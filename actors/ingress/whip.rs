@@ -80,7 +80,7 @@ impl Ingress {
         let (answer, mut resource) = self.open_resource(&signalling, sdp);
         tokio::spawn(async move {
             tokio::select! {
-                () = async { while signalling.next().await.is_ok() {} } => {}
+                _ = signalling.ended() => {}
                 _ = &mut resource.stopped => {}
             }
             drop(resource);
@@ -95,7 +95,7 @@ impl Ingress {
         (offer, media): (&str, &[OfferedMedia]),
         remote: SocketAddr,
     ) -> Result<(Signalling, String), IngressError> {
-        let mut signalling = Signalling::join(self, claims, remote, false).await?;
+        let mut signalling = Signalling::join_for_peer(self, claims, remote).await?;
         let tracks = media.iter().enumerate().map(|(index, media)| track(info, index, media)).collect();
         let answer = signalling.negotiate(tracks, offer).await?.sdp;
         if answer.matches("\na=recvonly").count() < media.len() {

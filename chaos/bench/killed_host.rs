@@ -9,7 +9,7 @@ use clap::Args;
 use starling_chaos::bot::{BotOptions, BotPool, GAP_MS, LoadBalancer, MediaKind};
 use starling_chaos::fault_cost::percentile;
 use starling_chaos::testbed::{Signal, Testbed, TestbedOptions};
-use starling_client::allow_open_files;
+use starling_crowd::allow_open_files;
 use std::error::Error;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;

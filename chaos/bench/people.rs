@@ -2,8 +2,8 @@
 //! video and a microphone that always speaks.
 #![expect(clippy::disallowed_methods, reason = "people run in real time")]
 
-use starling_client::{
-    Behaviour, ClientOptions, Counts, Crowd, Entrances, Guest, Layer, Microphone, Sample, Tile, allow_open_files,
+use starling_crowd::{
+    Behaviour, Counts, Crowd, Entrances, Equipment, Guest, Layer, Microphone, Sample, Tile, allow_open_files,
 };
 use starling_protocol::keys::Secret;
 use std::error::Error;
@@ -56,12 +56,10 @@ impl People {
 
     /// Adds a person, behind a simulated line of `line_bps` if that is given.
     pub(crate) fn add(&mut self, identity: String, token: String, publishes: Publishes, line_bps: Option<u32>) {
-        let client = ClientOptions {
+        let client = Equipment {
             identity,
             microphone: publishes.microphone.then_some(MICROPHONE),
             camera: if publishes.camera { CAMERA } else { &[] },
-            has_feedback: true,
-            is_migratable: true,
         };
         let tiles = [Tile { width: 1_280, height: 720 }].into();
         let behaviour = Behaviour { tiles, layers: CAMERA, line_bps, ..Behaviour::default() };

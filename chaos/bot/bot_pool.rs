@@ -7,7 +7,7 @@ use super::load_balancer::LoadBalancer;
 use super::options::BotOptions;
 use super::session::run_bot;
 use serde::{Deserialize, Serialize};
-use starling_client::DtlsIdentity;
+use starling_client::Certificate;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -71,8 +71,7 @@ impl BotPool {
     /// # Errors
     /// [`BotPoolError`] if the thread or the certificate cannot be created.
     pub fn start(clock: Clock, load_balancer: Arc<LoadBalancer>) -> Result<Self, BotPoolError> {
-        let identity =
-            Arc::new(DtlsIdentity::generate().map_err(|error| BotPoolError::Certificate(error.to_string()))?);
+        let identity = Arc::new(Certificate::generate().map_err(|error| BotPoolError::Certificate(error.to_string()))?);
         let runtime = Builder::new_current_thread().enable_all().build()?;
         let (handle, stalls) = (runtime.handle().clone(), Arc::new(Mutex::new(Vec::new())));
         let (end, ended) = oneshot::channel();

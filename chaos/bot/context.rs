@@ -3,7 +3,7 @@
 
 use super::load_balancer::LoadBalancer;
 use super::options::BotOptions;
-use starling_client::DtlsIdentity;
+use starling_client::Certificate;
 use starling_protocol::keys::Secret;
 use starling_protocol::token::{Claims, VideoGrants, sign};
 use std::sync::Arc;
@@ -53,7 +53,7 @@ impl Clock {
 pub(super) struct BotContext {
     pub(super) clock: Clock,
     pub(super) load_balancer: Arc<LoadBalancer>,
-    pub(super) identity: Arc<DtlsIdentity>,
+    pub(super) identity: Arc<Certificate>,
     pub(super) chat_interval: Duration,
     pub(super) update_bytes_max: usize,
 }

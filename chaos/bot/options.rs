@@ -1,6 +1,7 @@
 //! Options of a bot.
 
-use starling_client::{ClientOptions, Layer, MediaKind, Microphone};
+use starling_client::{ClientOptions, Feedback, MediaKind};
+use starling_crowd::{Equipment, Layer, Microphone};
 
 /// Options of a bot.
 #[derive(Clone, Debug)]
@@ -21,12 +22,11 @@ impl BotOptions {
     pub(super) fn client(&self) -> ClientOptions {
         const CAMERA: &[Layer] = &[Layer { width: 320, height: 180, bitrate: 16_000, fps: 10 }];
         let microphone = Microphone { bitrate: 4_800, has_red: false, speaks: true };
-        ClientOptions {
+        let equipment = Equipment {
             identity: self.identity.clone(),
             microphone: self.tracks.contains(&MediaKind::Audio).then_some(microphone),
             camera: if self.tracks.contains(&MediaKind::Video) { CAMERA } else { &[] },
-            has_feedback: false,
-            is_migratable: self.is_migratable,
-        }
+        };
+        ClientOptions { feedback: Feedback::None, is_migratable: self.is_migratable, ..equipment.client() }
     }
 }

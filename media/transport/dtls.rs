@@ -140,10 +140,17 @@ impl Dtls {
     }
 
     /// Sends the ClientHello, if this side is the DTLS client and has not sent it yet.
-    pub(super) fn connect(&mut self, now: Instant, events: &mut VecDeque<DtlsEvent>) {
+    pub(super) fn connect(&mut self, now: Instant, profile: SrtpProfile, events: &mut VecDeque<DtlsEvent>) {
         if let State::Handshake(handshake) = &mut self.state {
-            let outcome = handshake.connect(now, &mut self.out);
+            let outcome = handshake.connect(now, profile, &mut self.out);
             self.apply_outcome(now, outcome, events);
+        }
+    }
+
+    /// Sends an unanswered flight again, because the remote side has another address.
+    pub(super) fn repeat_flight(&mut self, now: Instant) {
+        if let State::Handshake(handshake) = &mut self.state {
+            handshake.repeat_flight(now, &mut self.out);
         }
     }
 

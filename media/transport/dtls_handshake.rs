@@ -115,13 +115,15 @@ impl Handshake {
         }
     }
 
-    /// Begins the handshake as the client, with the SRTP profile that every endpoint has.
-    pub(super) fn connect(&mut self, now: Instant, out: &mut VecDeque<Vec<u8>>) -> Outcome {
+    /// Begins the handshake as the client.
+    pub(super) fn connect(&mut self, now: Instant, profile: SrtpProfile, out: &mut VecDeque<Vec<u8>>) -> Outcome {
         let (Some(fingerprint), true, None) = (&self.fingerprint, self.is_client, &self.endpoint) else {
             return Outcome::Pending;
         };
         let mut endpoint = Endpoint::new(VIRTUAL_PEER, TransportProtocol::UDP, None);
-        let config = self.config(&[], fingerprint.clone());
+        let gcm =
+            (profile == SrtpProfile::AeadAes128Gcm).then_some(SrtpProtectionProfile::Srtp_Aead_Aes_128_Gcm as u16);
+        let config = self.config(gcm.as_slice(), fingerprint.clone());
         if config.and_then(|config| endpoint.connect(now, VIRTUAL_PEER, Arc::new(config), None)).is_err() {
             return Outcome::Ended(PeerEnd::HandshakeFailed);
         }
@@ -288,6 +290,11 @@ impl Handshake {
             self.repeats = 0;
             self.repeat_at = Some(now + limits::FLIGHT_BACKOFF.first);
         }
+    }
+
+    pub(super) fn repeat_flight(&mut self, now: Instant, out: &mut VecDeque<Vec<u8>>) {
+        out.extend(self.flight.iter().cloned());
+        self.keep_flight(now, self.flight.clone());
     }
 
     pub(super) fn poll_timeout(&self) -> Option<Instant> {

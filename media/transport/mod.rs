@@ -6,6 +6,7 @@
 
 mod certificate;
 mod classify;
+pub mod client;
 mod dcep;
 mod dtls;
 mod dtls_client_hello;
@@ -164,7 +165,8 @@ impl Transport {
         if !self.ended {
             self.ice.handle(now, path, datagram);
             if self.path().is_some() {
-                self.dtls.connect(now, &mut self.dtls_events);
+                // Every endpoint has this profile.
+                self.dtls.connect(now, SrtpProfile::Aes128CmSha1_80, &mut self.dtls_events);
                 self.handle_dtls_events(None);
             }
             self.flush(now);

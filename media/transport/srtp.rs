@@ -114,7 +114,7 @@ pub(super) struct Source {
     last_packet: u64,
 }
 
-/// Receive state of all sources, sorted by SSRC. Only authenticated packets add sources, up to [`limits::MAX_SOURCES`].
+/// Receive state of all sources, sorted by SSRC. Only authenticated packets add sources, up to [`Srtp::max_sources`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(super) struct Sources {
     pub(super) entries: Vec<Source>,
@@ -130,8 +130,8 @@ impl Sources {
     }
 
     /// Whether the table has a place for `ssrc`.
-    fn has_room(&self, ssrc: u32) -> bool {
-        self.entries.len() < limits::MAX_SOURCES || self.window(ssrc).is_some() || self.idle_source().is_some()
+    fn has_room(&self, ssrc: u32, max: usize) -> bool {
+        self.entries.len() < max || self.window(ssrc).is_some() || self.idle_source().is_some()
     }
 
     /// The source that was idle for longest, if it may be replaced.
@@ -140,7 +140,7 @@ impl Sources {
         (self.decrypted.saturating_sub(source.last_packet) >= limits::SOURCE_IDLE_PACKETS).then_some(at)
     }
 
-    fn accept(&mut self, ssrc: u32, index: u64) {
+    fn accept(&mut self, ssrc: u32, index: u64, max: usize) {
         self.decrypted += 1;
         let last_packet = self.decrypted;
         match self.entries.binary_search_by_key(&ssrc, |source| source.ssrc) {
@@ -149,7 +149,7 @@ impl Sources {
                 self.entries[at].window.accept(index);
             }
             Err(_) => {
-                if self.entries.len() >= limits::MAX_SOURCES {
+                if self.entries.len() >= max {
                     let Some(at) = self.idle_source() else { return };
                     self.entries.remove(at);
                 }
@@ -184,6 +184,7 @@ pub(super) struct Srtp {
     outbound: Keys,
     pub(super) rtp_sources: Sources,
     pub(super) rtcp_sources: Sources,
+    pub(super) max_sources: usize,
     /// Index of the next outgoing SRTCP packet; all SSRCs of the server share one counter.
     pub(super) next_rtcp_index: u32,
     /// Range of SRTCP indices that no checkpoint uses.
@@ -200,6 +201,7 @@ impl Srtp {
             outbound: server,
             rtp_sources: Sources::default(),
             rtcp_sources: Sources::default(),
+            max_sources: limits::MAX_SOURCES,
             next_rtcp_index: 1,
             reserved: Reservation::default(),
         }
@@ -218,7 +220,7 @@ impl Srtp {
         }
         let ssrc = ssrc_at(packet, 8).ok_or(SrtpError::TooShort(length))?;
         let sequence = u16::from_be_bytes([packet[2], packet[3]]);
-        if !self.rtp_sources.has_room(ssrc) {
+        if !self.rtp_sources.has_room(ssrc, self.max_sources) {
             return Err(SrtpError::TooManySources);
         }
         let window = self.rtp_sources.window(ssrc);
@@ -228,7 +230,7 @@ impl Srtp {
         }
         let (header, payload) = packet.split_at_mut(header_length);
         self.inbound_rtp.decrypt_rtp(header, payload, ssrc, index)?;
-        self.rtp_sources.accept(ssrc, index);
+        self.rtp_sources.accept(ssrc, index, self.max_sources);
         Ok(plain)
     }
 
@@ -250,7 +252,7 @@ impl Srtp {
         if word & ENCRYPTED == 0 {
             return Err(SrtpError::NotEncrypted);
         }
-        if !self.rtcp_sources.has_room(ssrc) {
+        if !self.rtcp_sources.has_room(ssrc, self.max_sources) {
             return Err(SrtpError::TooManySources);
         }
         let index = u64::from(word & !ENCRYPTED);
@@ -258,7 +260,7 @@ impl Srtp {
             return Err(SrtpError::Replayed);
         }
         self.inbound_rtcp.decrypt_rtcp(packet, plain, ssrc, word)?;
-        self.rtcp_sources.accept(ssrc, index);
+        self.rtcp_sources.accept(ssrc, index, self.max_sources);
         Ok(plain)
     }
 

@@ -171,7 +171,7 @@ fn forged_sources_are_not_stored_and_others_are_limited() {
     assert_eq!(ours.decrypt_rtp(&mut more, HEADER), Err(SrtpError::TooManySources));
     // Only source 0 continues, so that one of the others is replaced.
     for index in 2..2 + limits::SOURCE_IDLE_PACKETS {
-        ours.rtp_sources.accept(0, index);
+        ours.rtp_sources.accept(0, index, limits::MAX_SOURCES);
     }
     let mut more = encrypted(&theirs, &rtp(1, limit, b"x"), 1);
     assert!(ours.decrypt_rtp(&mut more, HEADER).is_ok());

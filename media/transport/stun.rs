@@ -61,9 +61,6 @@ pub(super) struct Message<'a> {
     pub(super) use_candidate: bool,
     pub(super) controlling: Option<u64>,
     pub(super) controlled: Option<u64>,
-    /// PRIORITY and NOMINATION of a request. Only tests read them: the server's choice of a path does not depend on
-    /// them.
-    #[cfg(test)]
     pub(super) priority: Option<u32>,
     #[cfg(test)]
     pub(super) nomination: Option<u32>,
@@ -116,7 +113,6 @@ impl<'a> Message<'a> {
             use_candidate: false,
             controlling: None,
             controlled: None,
-            #[cfg(test)]
             priority: None,
             #[cfg(test)]
             nomination: None,
@@ -141,8 +137,7 @@ impl<'a> Message<'a> {
             USE_CANDIDATE => self.use_candidate = true,
             ICE_CONTROLLING => self.controlling = Some(u64::from_be_bytes(value.try_into().ok()?)),
             ICE_CONTROLLED => self.controlled = Some(u64::from_be_bytes(value.try_into().ok()?)),
-            #[cfg(test)]
-            PRIORITY => self.priority = Some(u32::from_be_bytes(value.try_into().ok()?)),
+            PRIORITY => self.priority = value.try_into().ok().map(u32::from_be_bytes),
             #[cfg(test)]
             NOMINATION => self.nomination = Some(u32::from_be_bytes(value.try_into().ok()?)),
             ERROR_CODE => {
@@ -208,9 +203,13 @@ impl Writer {
         self.attribute(PRIORITY, &priority.to_be_bytes())
     }
 
+    pub(super) fn use_candidate(self) -> Self {
+        self.attribute(USE_CANDIDATE, &[])
+    }
+
     /// Adds USE-CANDIDATE, and NOMINATION for clients that support renomination.
     pub(super) fn nominate(self, nomination: u32) -> Self {
-        self.attribute(USE_CANDIDATE, &[]).attribute(NOMINATION, &nomination.to_be_bytes())
+        self.use_candidate().attribute(NOMINATION, &nomination.to_be_bytes())
     }
 
     pub(super) fn controlling(self, tie_breaker: u64) -> Self {

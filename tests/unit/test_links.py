@@ -76,7 +76,7 @@ def test_formats_lists_every_topic_between_nodes():
         ),
         pytest.param(
             r"connect_async(_with_config)?\(|generate_request\(|ws_connect\(|new WebSocket\(.*/rtc|websockets\.sync\.client",
-            ["chaos/client/signal/websocket.rs", "tests/browser/lib/cluster.mjs", "tests/python/signal_client.py"]
+            ["media/client/signal/websocket.rs", "tests/browser/lib/cluster.mjs", "tests/python/signal_client.py"]
             # The comparison with LiveKit runs hundreds of clients in one event loop.
             + ["tests/conformance/clients/plain.py", "tests/conformance/clients/worker.py"],
             id="open a WebSocket",

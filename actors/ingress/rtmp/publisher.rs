@@ -1,16 +1,15 @@
-//! Publishes the media of an RTMP sender. It joins the room again when that has lost the session.
+//! Publishes the media of an RTMP sender. It resumes like any client, and joins again when the room has lost the session.
 
 use super::source::{Shape, Source};
 use super::tracks::Tracks;
 use crate::error::IngressError;
 use crate::running::{End, Running};
-use crate::signalling::Signalling;
-use starling_client::{DtlsIdentity, MediaPacket, Outbox, Uplink};
+use crate::signalling::{Ended, Signalling};
+use starling_client::{Certificate, ClientOptions, Event, Feedback, MediaPacket, Outbox, Session, SignalError};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::signal_request::Message as Request;
 use starling_protocol::livekit::signal_response::Message as Response;
 use starling_rtmp::{Media, Metadata};
-use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use std::collections::VecDeque;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -18,7 +17,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::net::UdpSocket;
 use tokio::sync::mpsc;
-use tokio::time::sleep_until;
+use tokio::time::{sleep_until, timeout};
 
 /// Length of the stream, and number of tags, after which a missing track is no longer waited for.
 const PROBE_MS: u64 = 500;
@@ -33,6 +32,8 @@ const ATTEMPTS_MAX: u32 = 10;
 /// Time between the answer and the first packet of a late track. A media worker reads its sockets before its commands, so it would drop a
 /// key frame that follows the answer at once, and no NACK asks for packets before the first one.
 const LATE_TRACK_DELAY: Duration = Duration::from_millis(200);
+/// Wait for the room's reason after the connection has ended. A sender that was removed must not return.
+const REASON_WAIT: Duration = Duration::from_secs(2);
 const NO_CODEC: &str = "room.enabled_codecs lacks H.264 or Opus";
 
 pub(super) enum Input {
@@ -128,7 +129,10 @@ pub(super) async fn run(running: &mut Running, inputs: mpsc::Receiver<Input>, re
 /// One session in the room.
 struct Publisher {
     signalling: Signalling,
-    uplink: Uplink,
+    has_channel: bool,
+    session: Session,
+    /// Time of the join or the last resume.
+    began: Instant,
     socket: UdpSocket,
     outbox: Outbox,
     tracks: Tracks,
@@ -144,23 +148,29 @@ impl Publisher {
     async fn join(running: &mut Running, feed: &mut Feed, remote: SocketAddr) -> Result<Self, Exit> {
         feed.probe().await?;
         let mut tracks = Tracks::new(&running.info).map_err(failed)?;
-        let mut added = tracks.follow(&feed.source, &running.info, &running.service).map_err(failed)?;
-        added.iter_mut().for_each(|track| track.muted = running.is_muted(track.r#type()));
-        let mut uplink = Uplink::new(Arc::new(DtlsIdentity::generate().map_err(failed)?));
-        let mut signalling = Signalling::join(&running.service, running.claims(), remote, true).await?;
-        let answer = signalling.negotiate(added, &tracks.streams.offer(uplink.local())).await?.sdp;
-        if !tracks.streams.is_accepted(&answer) {
-            return Err(failed(NO_CODEC));
-        }
-        let addresses = uplink.handle_answer(&answer, clock::now());
-        let addresses =
-            addresses.ok_or_else(|| IngressError::from(Unavailable::new("the room's answer cannot be read")))?;
+        let identity = running.info.participant_identity.clone();
+        let options = ClientOptions {
+            identity,
+            tracks: Vec::new(),
+            subscribes: false,
+            feedback: Feedback::Nack,
+            is_migratable: true,
+        };
+        let mut session = Session::new(options, Arc::new(Certificate::generate().map_err(failed)?), clock::now());
+        tracks.follow(&feed.source, running, &mut session.client).map_err(failed)?;
+        let request = session.poll_dial().map(|dial| *dial.request).unwrap_or_default();
+        let mut signalling = Signalling::join(&running.service, running.claims(), remote, request).await?;
+        session.handle_signal(&Response::Join(signalling.joined.clone()), clock::now());
+        signalling.answer(|message| session.handle_signal(message, clock::now())).await?;
+        let addresses = session.client.transport().candidates();
         let socket = UdpSocket::bind((local_address(&addresses), 0)).await.map_err(failed)?;
         running.state.room_id = signalling.room_sid();
         feed.source.describe(&mut running.state);
         Ok(Self {
             signalling,
-            uplink,
+            has_channel: true,
+            session,
+            began: clock::now(),
             socket,
             outbox: Outbox::default(),
             tracks,
@@ -172,33 +182,35 @@ impl Publisher {
 
     async fn run(mut self, running: &mut Running, feed: &mut Feed) -> Exit {
         let mut datagram = vec![0; 2_048];
-        let (mut ticks, mut count, began) = (tokio::time::interval(TICK), 0_u32, clock::now());
+        let (mut ticks, mut count) = (tokio::time::interval(TICK), 0_u32);
         ticks.set_missed_tick_behavior(tokio::time::MissedTickBehavior::Delay);
         loop {
             let step = tokio::select! {
                 end = running.superseded() => Err(Exit::Ended(end)),
                 message = self.signalling.next() => match message {
-                    Ok(message) => self.handle_signal(&message, running).await,
-                    Err(ended) if ended.may_return => Err(Exit::Lost(ended.to_string())),
-                    Err(ended) => Err(Exit::Ended(ended.into())),
+                    Ok(message) => {
+                        self.session.handle_signal(&message, clock::now());
+                        running.seen(self.signalling.own(&message)).await.map_err(Exit::Ended)
+                    }
+                    Err(ended) => self.handle_end(ended),
                 },
                 received = self.socket.recv_from(&mut datagram) => {
                     if let Ok((length, from)) = received
-                        && let Some(MediaPacket::Rtcp(compound)) = self.uplink.handle_datagram(from, &mut datagram[..length], clock::now())
+                        && let Some(MediaPacket::Rtcp(compound)) = self.session.client.handle_datagram(from, &mut datagram[..length], clock::now())
                     {
-                        self.tracks.streams.feedback(compound, |packet| self.uplink.send_media(packet, &mut self.outbox));
+                        self.tracks.streams.feedback(compound, sender(&mut self.session, &mut self.outbox));
                     }
                     Ok(())
                 }
-                media = feed.next(), if self.uplink.is_connected() && self.held.is_none() => {
+                media = feed.next(), if self.session.client.transport().is_connected() && self.held.is_none() => {
                     media.and_then(|media| self.handle_media(media, &feed.source, running))
                 }
-                () = sleep_until(self.release_at.unwrap_or(began).into()), if self.release_at.is_some() => {
+                () = sleep_until(self.release_at.unwrap_or(self.began).into()), if self.release_at.is_some() => {
                     self.release_at = None;
                     self.held.take().map_or(Ok(()), |(media, _)| self.handle_media(media, &feed.source, running))
                 }
                 encoded = self.tracks.encoded() => {
-                    self.tracks.send_encoded(encoded, |packet| self.uplink.send_media(packet, &mut self.outbox)).map_err(failed)
+                    self.tracks.send_encoded(encoded, sender(&mut self.session, &mut self.outbox)).map_err(failed)
                 }
                 _ = ticks.tick() => {
                     count = count.wrapping_add(1);
@@ -206,48 +218,79 @@ impl Publisher {
                         feed.source.describe(&mut running.state);
                         running.report().await;
                     }
-                    self.tick(count < FIRST_REPORT_TICKS || count.is_multiple_of(10), began)
+                    self.tick(clock::now() < self.began + FIRST_REPORT_TICKS * TICK || count.is_multiple_of(10))
                 }
             };
             if let Err(exit) = step {
                 return exit;
             }
-            self.uplink.transmit(&mut self.outbox);
-            for (to, datagram) in self.outbox.iter() {
-                // The host may have addresses that this socket cannot reach.
-                let _ = self.socket.send_to(datagram, to).await;
+            if let Err(exit) = self.flush(running).await {
+                return exit;
             }
-            self.outbox.clear();
         }
     }
 
-    async fn handle_signal(&mut self, message: &Response, running: &mut Running) -> Result<(), Exit> {
-        match message {
-            Response::Trickle(trickle) => self.uplink.handle_trickle(trickle, clock::now()),
-            Response::Answer(answer) if self.held.is_some() => {
-                if !self.tracks.streams.is_accepted(&answer.sdp) {
-                    return Err(failed(NO_CODEC));
+    fn handle_end(&mut self, ended: Ended) -> Result<(), Exit> {
+        if !ended.may_resume {
+            return Err(if ended.may_return { Exit::Lost(ended.to_string()) } else { Exit::Ended(ended.into()) });
+        }
+        self.has_channel = false;
+        self.session.handle_signal_error(SignalError::Closed, clock::now());
+        Ok(())
+    }
+
+    /// Handles the client's events, and sends its requests and datagrams.
+    async fn flush(&mut self, running: &Running) -> Result<(), Exit> {
+        while let Some(event) = self.session.poll_event(clock::now()) {
+            match (event, self.session.client.accepts_tracks()) {
+                (Event::Negotiated, Some(false)) => return Err(failed(NO_CODEC)),
+                (Event::Negotiated, Some(true)) if self.held.is_some() => {
+                    self.release_at = Some(clock::now() + LATE_TRACK_DELAY)
                 }
-                self.release_at = Some(clock::now() + LATE_TRACK_DELAY);
+                (Event::SignalLost(_), _) => self.resume(running).await?,
+                (Event::Reconnecting(reason), _) => return Err(Exit::Lost(reason)),
+                _ => {}
             }
-            _ => {}
         }
-        running.seen(self.signalling.own(message)).await.map_err(Exit::Ended)
+        while let Some(request) = self.session.client.poll_request() {
+            self.signalling.send(request);
+        }
+        self.session.client.transmit(&mut self.outbox);
+        for (to, datagram) in self.outbox.iter() {
+            // The host may have addresses that this socket cannot reach.
+            let _ = self.socket.send_to(datagram, to).await;
+        }
+        self.outbox.clear();
+        Ok(())
     }
 
-    fn tick(&mut self, is_report_due: bool, began: Instant) -> Result<(), Exit> {
+    async fn resume(&mut self, running: &Running) -> Result<(), Exit> {
+        if self.has_channel
+            && let Ok(ended) = timeout(REASON_WAIT, self.signalling.ended()).await
+        {
+            self.handle_end(ended)?;
+        }
+        let request = self.session.poll_dial().map(|dial| *dial.request).unwrap_or_default();
+        let first = self.signalling.resume(running.claims(), request).await;
+        let first = first.ok_or_else(|| Exit::Lost("a node that carried the stream has stopped".into()))?;
+        (self.has_channel, self.began) = (true, clock::now());
+        self.session.handle_signal(&first, self.began);
+        Ok(())
+    }
+
+    fn tick(&mut self, is_report_due: bool) -> Result<(), Exit> {
         let now = clock::now();
-        self.uplink.handle_timeout(now);
+        self.session.client.handle_timeout(now);
         if let Some((at_ms, since)) = self.latest.filter(|_| is_report_due) {
             let at_ms = at_ms.wrapping_add((now - since).as_millis() as u32);
-            self.tracks.streams.report(at_ms, |packet| self.uplink.send_media(packet, &mut self.outbox));
+            self.tracks.streams.report(at_ms, sender(&mut self.session, &mut self.outbox));
         }
         if self.held.as_ref().is_some_and(|(_, since)| now > *since + SILENCE_MAX) {
             return Err(Exit::Lost("the room does not answer the offer".into()));
         }
-        let is_silent =
-            self.uplink.silence(now).filter(|_| self.uplink.is_connected()).unwrap_or(now - began) > SILENCE_MAX;
-        if is_silent {
+        let transport = self.session.client.transport();
+        let silence = transport.silence(now).filter(|_| transport.is_connected()).unwrap_or(Duration::MAX);
+        if silence.min(now - self.began) > SILENCE_MAX {
             Err(Exit::Lost("this node does not reach the media port of the room's host".into()))
         } else {
             Ok(())
@@ -259,22 +302,26 @@ impl Publisher {
             return Ok(());
         }
         if source.shape != self.tracks.shape {
-            let added = self.tracks.follow(source, &running.info, &running.service).map_err(failed)?;
+            let has_new = self.tracks.follow(source, running, &mut self.session.client).map_err(failed)?;
             source.describe(&mut running.state);
             let (width, height) = self.tracks.sizes(source).pop().unwrap_or_default();
             let videos = running.state.tracks.iter().filter(|track| track.r#type() == lk::TrackType::Video);
             for track_sid in videos.map(|track| track.sid.clone()) {
                 self.signalling.send(Request::UpdateVideoTrack(lk::UpdateLocalVideoTrack { track_sid, width, height }));
             }
-            if !added.is_empty() {
-                self.signalling.offer(added, &self.tracks.streams.offer(self.uplink.local()));
+            if has_new {
                 self.held = Some((media, clock::now()));
                 return Ok(());
             }
         }
         self.latest = Some((media.at_ms, clock::now()));
-        self.tracks.take(&media, source, |packet| self.uplink.send_media(packet, &mut self.outbox)).map_err(failed)
+        self.tracks.take(&media, source, sender(&mut self.session, &mut self.outbox)).map_err(failed)
     }
+}
+
+/// Without a connection, packets are lost.
+fn sender(session: &mut Session, outbox: &mut Outbox) -> impl FnMut(&[u8]) {
+    |packet| _ = session.client.send_media(packet, outbox)
 }
 
 /// An address from which the host's can be reached, with IPv4 if the host has that.

@@ -5,7 +5,9 @@ use super::streams::Streams;
 use super::transcoder::{Encoded, Transcoder};
 use crate::encoding::{self, AudioEncoding, VideoEncoding, track_request};
 use crate::reservations::Reservation;
+use crate::running::Running;
 use crate::service::Ingress;
+use starling_client::{Client, Codec, Publication};
 use starling_protocol::livekit as lk;
 use starling_rtmp::{Media, MediaKind};
 use std::future::pending;
@@ -31,7 +33,7 @@ impl Tracks {
     /// No tracks yet.
     pub(super) fn new(info: &lk::IngressInfo) -> Result<Self, String> {
         Ok(Self {
-            streams: Streams::new(rand::random_range(1..1 << 31)),
+            streams: Streams::new(),
             shape: Shape::default(),
             audio: encoding::audio(info.audio.as_ref()).map_err(|error| error.to_string())?,
             requested_video: encoding::video(info.video.as_ref()).map_err(|error| error.to_string())?,
@@ -41,13 +43,8 @@ impl Tracks {
         })
     }
 
-    /// Adopts the shape of the stream. Returns the announcements of new tracks.
-    pub(super) fn follow(
-        &mut self,
-        source: &Source,
-        info: &lk::IngressInfo,
-        service: &Ingress,
-    ) -> Result<Vec<lk::AddTrackRequest>, String> {
+    /// Adopts the shape of the stream, and publishes new tracks. Returns whether there are any.
+    pub(super) fn follow(&mut self, source: &Source, running: &Running, client: &mut Client) -> Result<bool, String> {
         let (before, shape) = (std::mem::replace(&mut self.shape, source.shape), source.shape);
         let like_source = || shape.needs_transcoding.then(|| VideoEncoding::like_source(source.metadata.frame_rate));
         let video = self.requested_video.clone().or_else(like_source).filter(|_| shape.has_video);
@@ -55,21 +52,20 @@ impl Tracks {
         for (index, transcoder) in self.transcoders.iter_mut().enumerate() {
             transcoder.take_if(|_| before.formats[index] != shape.formats[index]);
         }
-        self.reserve(service)?;
-        let mut added = Vec::new();
-        if shape.has_audio && !before.has_audio {
-            self.streams.add(MediaKind::Audio, 1);
-            added.push(audio_track(info, self.audio));
-        }
-        if shape.has_video && !before.has_video {
-            let sizes = self.sizes(source);
-            self.streams.add(MediaKind::Video, sizes.len());
-            added.push(video_track(info, &sizes));
+        self.reserve(&running.service)?;
+        let added = [
+            (shape.has_audio && !before.has_audio).then(|| (Codec::Opus, audio_track(&running.info, self.audio))),
+            (shape.has_video && !before.has_video)
+                .then(|| (Codec::H264, video_track(&running.info, &self.sizes(source)))),
+        ];
+        for (codec, mut request) in added.iter().flatten().cloned() {
+            request.muted = running.is_muted(request.r#type());
+            self.streams.add(&client.publish(Publication { codec, request }).ok_or("the stream has too many tracks")?);
         }
         if let Some(config) = source.configs[1].as_ref().filter(|_| self.video.is_none()) {
             self.streams.picture(0, 0, &config.body, |_| {}).map_err(|error| error.to_string())?;
         }
-        Ok(added)
+        Ok(added.iter().any(Option::is_some))
     }
 
     /// The sizes of the video's layers, from the lowest.

@@ -60,7 +60,7 @@ impl Agents {
         worker: String,
         status: JobStatus,
         error: String,
-        cx: &mut Context<'_>,
+        cx: &Context<'_>,
     ) {
         let current = state_of(job).status();
         let is_open = current == JobStatus::JsRunning || self.left.contains_key(&job.id);
