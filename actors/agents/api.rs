@@ -125,12 +125,15 @@ impl Agents {
 
     /// Calls the agent service of any node.
     pub(crate) async fn call(&self, node: &MemberId, call: AgentCall) -> AgentAnswer {
+        self.try_call(node, call).await.unwrap_or(AgentAnswer::Nothing)
+    }
+
+    pub(crate) async fn try_call(&self, node: &MemberId, call: AgentCall) -> Option<AgentAnswer> {
         if *node == self.context.me {
-            return self.answer_call(node, call).await;
+            return Some(self.answer_call(node, call).await);
         }
         let timeout = if matches!(call, AgentCall::Ask { .. }) { ASK_TIMEOUT + CALL_TIMEOUT } else { CALL_TIMEOUT };
-        let answer = node_calls::call_node(&*self.context.cluster, node, &NodeCall::Agents { call }, timeout).await;
-        answer.unwrap_or(AgentAnswer::Nothing)
+        node_calls::call_node(&*self.context.cluster, node, &NodeCall::Agents { call }, timeout).await
     }
 }
 

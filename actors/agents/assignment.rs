@@ -5,7 +5,6 @@ use crate::api::Agents;
 use crate::message::AgentMessage;
 use crate::state::JOB_LOAD;
 use crate::wire::{AgentAnswer, AgentCall, WorkerOffer};
-use futures_util::future::join_all;
 use ractor::ActorRef;
 use starling_cluster::member::MemberId;
 use starling_core::{AgentEvent, AgentKind, JobAcceptance, JobReport, RoomInput, Termination};
@@ -15,7 +14,7 @@ use starling_rooms::RoomMessage;
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::ask;
 use starling_runtime::clock;
-use starling_runtime::node_calls::other_nodes;
+use starling_runtime::node_calls::{call_all, other_nodes};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Result of [`Agents::ask_worker`].
@@ -72,13 +71,14 @@ impl Agents {
     /// Workers that can take the job, the least loaded first.
     async fn offers(&self, job: &lk::Job, nodes: &[MemberId]) -> Vec<(MemberId, String)> {
         let kind = AgentKind::of(job);
-        let calls = nodes.iter().map(|node| async {
-            match self.call(node, AgentCall::Offers { kind: kind.clone() }).await {
-                AgentAnswer::Offers(offers) => offers.into_iter().map(|offer| (node.clone(), offer)).collect(),
-                _ => Vec::new(),
+        let mut offers: Vec<(MemberId, WorkerOffer)> = Vec::new();
+        for (node, answer) in
+            call_all(nodes, |node| self.try_call(node, AgentCall::Offers { kind: kind.clone() })).await.answered
+        {
+            if let AgentAnswer::Offers(own) = answer {
+                offers.extend(own.into_iter().map(|offer| (node.clone(), offer)));
             }
-        });
-        let mut offers: Vec<(MemberId, WorkerOffer)> = join_all(calls).await.into_iter().flatten().collect();
+        }
         offers.sort_by(|(_, one), (_, other)| rank(one, &job.id).total_cmp(&rank(other, &job.id)));
         offers.into_iter().map(|(node, offer)| (node, offer.worker_id)).collect()
     }
@@ -119,7 +119,8 @@ impl Agents {
         nodes.push(self.context.me.clone());
         for any_of in [None, Some(kind)] {
             let call = AgentCall::Terminate { worker_id: worker_id.clone(), job_id: job_id.clone(), any_of };
-            if join_all(nodes.iter().map(|node| self.call(node, call.clone()))).await.contains(&AgentAnswer::Done) {
+            let answers = call_all(&nodes, |node| self.try_call(node, call.clone())).await;
+            if answers.answered.iter().any(|(_, answer)| *answer == AgentAnswer::Done) {
                 return;
             }
         }

@@ -11,12 +11,13 @@ use crate::resolver::Certificates;
 use crate::state::{ChallengeKind, Effect, Input, State};
 use crate::store::Store;
 use crate::wire::{CertificateAnswer, CertificateCall, Challenge, NodeCall, NodeStatus, PemCertificate, Subject};
-use futures_util::future::{BoxFuture, join_all};
+use futures_util::FutureExt;
+use futures_util::future::BoxFuture;
 use instant_acme::{CertificateIdentifier, Error as AcmeError};
 use starling_cluster::member::{MemberId, NodeId};
 use starling_cluster::messaging::{CallError, ClusterHandle};
 use starling_runtime::encoding;
-use starling_runtime::node_calls::{RELAY, other_nodes};
+use starling_runtime::node_calls::{RELAY, call_all, other_nodes};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -125,10 +126,10 @@ impl Issuer {
         let mut nodes = other_nodes(cluster);
         unsupported.retain(|node| nodes.contains(node));
         nodes.retain(|node| !unsupported.contains(node));
-        let answers = call_nodes(cluster, &nodes, &call).await;
+        let answers = call_all(&nodes, |node| call_node(cluster, node, &call).map(Some)).await;
         let mut statuses = BTreeMap::new();
         let mut has_received = false;
-        for (node, answer) in nodes.into_iter().zip(answers) {
+        for (node, answer) in answers.answered {
             match answer {
                 Ok(CertificateAnswer::Status(status)) => {
                     self.0.accounts.adopt(status.account.as_ref());
@@ -155,7 +156,7 @@ impl Issuer {
         tracing::info!(domains = ?settings.domains, server = settings.url, ?kind, "ordering a certificate");
         let publish = |challenge: Challenge| -> BoxFuture<'_, ()> {
             certificates.add_challenge(challenge.clone());
-            Box::pin(async move { call_all(cluster, &CertificateCall::Challenge(challenge)).await })
+            Box::pin(async move { tell_all(cluster, &CertificateCall::Challenge(challenge)).await })
         };
         let ordered = acme::order(settings, accounts, self.identifier(), &mut kind, &publish).await;
         let result = if ordered.is_ok() { "issued" } else { "failed" };
@@ -173,7 +174,7 @@ impl Issuer {
         }
         tracing::info!(domains = ?settings.domains, "certificate issued");
         let (subject, account) = (self.subject(), accounts.record());
-        call_all(cluster, &CertificateCall::Install { subject, certificate, account }).await;
+        tell_all(cluster, &CertificateCall::Install { subject, certificate, account }).await;
         self.installed().unwrap_or(Input::Failed)
     }
 
@@ -263,26 +264,11 @@ impl Issuer {
 }
 
 /// Calls all other nodes. Those that do not answer ask for the certificate themselves.
-async fn call_all(cluster: &dyn ClusterHandle, call: &CertificateCall) {
+async fn tell_all(cluster: &dyn ClusterHandle, call: &CertificateCall) {
     let nodes = other_nodes(cluster);
-    for (node, answer) in nodes.iter().zip(call_nodes(cluster, &nodes, call).await) {
-        if let Err(error) = answer {
-            tracing::debug!(%node, %error, "a node has not received the challenge or certificate");
-        }
+    for node in call_all(&nodes, |node| call_node(cluster, node, call).map(Result::ok)).await.silent {
+        tracing::debug!(%node, "a node has not received the challenge or certificate");
     }
-}
-
-/// Calls nodes at the same time.
-async fn call_nodes(
-    cluster: &dyn ClusterHandle,
-    nodes: &[MemberId],
-    call: &CertificateCall,
-) -> Vec<Result<CertificateAnswer, CallError>> {
-    let mut calls = Vec::new();
-    for node in nodes {
-        calls.push(call_node(cluster, node, call));
-    }
-    join_all(calls).await
 }
 
 async fn call_node(

@@ -7,13 +7,13 @@ use crate::hls::Followed;
 use crate::live::Composer;
 use crate::message::{EgressMessage, EgressQuery};
 use crate::node_calls::is_older;
-use crate::node_calls::{call_living_node, call_node, try_call_node};
+use crate::node_calls::{call_living_node, try_call_node};
 use crate::progress::RecordingWork;
 use crate::recorder::RecorderMessage;
 use crate::replication::replicate_to;
 use crate::shared_store::{FirstScan, read_result};
 use crate::wire::{EgressAnswer, EgressCall};
-use futures_util::future::join_all;
+use futures_util::FutureExt;
 use ractor::{Actor, ActorRef, SpawnErr};
 use starling_cluster::member::MemberId;
 use starling_core::{CallRefusal, Plan, PlanError};
@@ -23,7 +23,7 @@ use starling_rooms::NodeContext;
 use starling_runtime::address::AddressRefused;
 use starling_runtime::calls::{Unavailable, ask, ask_within};
 use starling_runtime::inspection::{ACTOR_ANSWER_TIMEOUT, InspectedActor};
-use starling_runtime::node_calls::other_nodes;
+use starling_runtime::node_calls::{call_all, other_nodes};
 use starling_storage::{ObjectPart, check_host};
 use starling_streams::{Streams, StreamsConfig};
 use std::collections::BTreeMap;
@@ -207,7 +207,7 @@ impl Egress {
     pub async fn stop_copies(&self, id: &str) {
         let (call, others) = (EgressCall::Stopped { id: id.into() }, other_nodes(&*self.shared.cluster));
         self.answer_call(&self.shared.me, call.clone()).await;
-        join_all(others.iter().map(|member| call_node(&self.shared, member, call.clone()))).await;
+        call_all(&others, |node| try_call_node(&self.shared, node, call.clone()).map(Result::ok)).await;
     }
 
     /// Sends a request to this node, then to one node after the other, until one can answer it.
@@ -274,10 +274,10 @@ impl Egress {
     pub async fn recording_work(&self) -> BTreeMap<String, Vec<(RecordingWork, String)>> {
         let me = &self.shared.me;
         let others = other_nodes(&*self.shared.cluster);
-        let calls = others.iter().map(|member| call_node(&self.shared, member, EgressCall::Work));
-        let (own, answers) = (self.answer_call(me, EgressCall::Work).await, join_all(calls).await);
+        let calls = call_all(&others, |node| try_call_node(&self.shared, node, EgressCall::Work).map(Result::ok));
+        let (own, answers) = (self.answer_call(me, EgressCall::Work).await, calls.await);
         let mut by_recording: BTreeMap<String, Vec<(RecordingWork, String)>> = BTreeMap::new();
-        for (member, answer) in [me].into_iter().chain(&others).zip([own].into_iter().chain(answers)) {
+        for (member, answer) in [(me.clone(), own)].into_iter().chain(answers.answered) {
             let EgressAnswer::Work(recordings) = answer else { continue };
             for (id, work) in recordings {
                 by_recording.entry(id).or_default().push((work, member.node_id.to_string()));

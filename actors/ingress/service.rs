@@ -6,7 +6,6 @@ use crate::request;
 use crate::reservations::Reservations;
 use crate::running::{End, NODE_STOPPED};
 use crate::table::{Entry, Table};
-use futures_util::future::join_all;
 use starling_cluster::messaging::Unreadable;
 use starling_core::PendingWebhook;
 use starling_node::{ParticipantKey, Rooms};
@@ -17,7 +16,7 @@ use starling_registry::{Calls, Registry, Table as _, next_version};
 use starling_runtime::blob::Blob;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::ids::Ids;
-use starling_runtime::node_calls::{answer, other_nodes};
+use starling_runtime::node_calls::{answer, call_all, other_nodes};
 use starling_runtime::{clock, encoding};
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -230,9 +229,9 @@ impl Ingress {
     /// Whether another node answers the call with yes.
     async fn any_other_node(&self, call: &Call) -> Result<bool, Unavailable> {
         let others = other_nodes(&*self.rooms.context().cluster);
-        let answers = join_all(others.iter().map(|other| call.send(&*self.rooms.context().cluster, other))).await;
-        let is_yes = answers.contains(&Some(true));
-        if is_yes || !answers.contains(&None) { Ok(is_yes) } else { Err(Unavailable::new("a node does not answer")) }
+        let answers = call_all(&others, |other| call.send(&*self.rooms.context().cluster, other)).await;
+        let is_yes = answers.answered.iter().any(|(_, is_yes)| *is_yes);
+        if is_yes || answers.silent.is_empty() { Ok(is_yes) } else { Err(Unavailable::new("a node does not answer")) }
     }
 
     /// Sends a webhook without the stream key.

@@ -7,11 +7,13 @@ use crate::rooms::Rooms;
 use ractor::ActorId;
 use starling_cluster::View;
 use starling_cluster::limits::SMALL_CLUSTER_MAX;
+use starling_cluster::member::MemberId;
 use starling_cluster::member::{Member, RecordingLoad};
 use starling_media::id::RoomKey;
 use starling_protocol::id::NodeId;
 use starling_protocol::subroom::{is_subroom, public_name, root_of};
 use starling_runtime::clock;
+use starling_runtime::node_calls::{Answers, call_all, ids};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -34,14 +36,11 @@ pub struct ClusterCensus {
 }
 
 impl ClusterCensus {
-    fn of(answers: impl Iterator<Item = (NodeId, Option<Census>)>, is_partial: bool) -> Self {
+    fn of(answers: Answers<Census>, is_partial: bool) -> Self {
         let (mut expected, mut served) = (Self::default(), BTreeMap::<String, usize>::new());
         let mut roots = BTreeSet::new();
-        for (node, census) in answers {
-            let Some(census) = census else {
-                expected.missing_nodes.push(node);
-                continue;
-            };
+        expected.missing_nodes.extend(answers.silent.into_iter().map(|node| node.node_id));
+        for (_, census) in answers.answered {
             expected.participants.extend(census.participants);
             roots.extend(census.roots);
             for room in census.rooms {
@@ -132,17 +131,14 @@ impl Rooms {
         let view = Arc::clone(&self.view().borrow());
         let asked = asked_members(&view, clock::calendar().unix_ms.unsigned_abs() / TURN_MS);
         let is_partial = asked.len() < view.living().count();
-        let answers = asked.into_iter().map(|member| {
-            let (node, call) = (member.id.node_id.clone(), NodeCall::Census { signal_node: self.me() });
-            async move {
-                let census = match self.call_node(node.as_str(), call).await {
-                    Ok(NodeAnswer::Census(census)) => Some(census),
-                    _ => None,
-                };
-                (node, census)
-            }
-        });
-        ClusterCensus::of(futures_util::future::join_all(answers).await.into_iter(), is_partial)
+        let ask = async |node: &MemberId| match self
+            .call_node(node.node_id.as_str(), NodeCall::Census { signal_node: self.me() })
+            .await
+        {
+            Ok(NodeAnswer::Census(census)) => Some(census),
+            _ => None,
+        };
+        ClusterCensus::of(call_all(&ids(asked), &ask).await, is_partial)
     }
 
     /// Lists this node's rooms, and the participants in them whose WebSocket is at node `entry`.
@@ -189,6 +185,15 @@ impl Rooms {
 mod tests {
     use super::*;
 
+    fn split(answers: &[(NodeId, Option<Census>)]) -> Answers<Census> {
+        let id = |node: &NodeId| MemberId {
+            node_id: node.clone(),
+            boot_id: starling_cluster::member::BootId::after(None, 1),
+        };
+        let answered = answers.iter().filter_map(|(node, census)| Some((id(node), census.clone()?))).collect();
+        Answers { answered, silent: answers.iter().filter(|it| it.1.is_none()).map(|it| id(&it.0)).collect() }
+    }
+
     #[test]
     fn a_large_cluster_asks_three_hosts_at_a_time_and_all_in_turn() {
         use starling_cluster::member::{LinkState, MemberState};
@@ -230,10 +235,10 @@ mod tests {
             (NodeId::try_from(node.to_owned()).expect("node id"), Some(census))
         };
         let answers = [census("a", &["hall", "standup", subroom], &["hall"]), census("b", &[subroom], &[])];
-        let partial = ClusterCensus::of(answers.clone().into_iter(), true);
+        let partial = ClusterCensus::of(split(&answers), true);
         assert_eq!((partial.only_rooms, partial.duplicate_rooms), (Some(names(&["standup"])), names(&[subroom])));
         assert_eq!(Vec::from_iter(partial.participants), [("standup".into(), "ada".into())]);
-        assert_eq!(ClusterCensus::of(answers.into_iter(), false).participants.len(), 3);
+        assert_eq!(ClusterCensus::of(split(&answers), false).participants.len(), 3);
     }
 
     #[test]
@@ -252,7 +257,7 @@ mod tests {
             (node("b"), None),
             (node("c"), census(&["r"], &[("r", "bob")])),
         ];
-        let expected = ClusterCensus::of(answers.into_iter(), false);
+        let expected = ClusterCensus::of(split(&answers), false);
         let participants: Vec<&str> = expected.participants.iter().map(|(_, who)| who.as_str()).collect();
         assert_eq!((participants, expected.missing_nodes), (vec!["ada", "bob"], vec![node("b")]));
         assert_eq!(expected.duplicate_rooms, BTreeSet::from(["r".to_owned()]));

@@ -2,13 +2,14 @@
 
 use crate::relay;
 use crate::rooms::Rooms;
-use futures_util::future::join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use starling_cluster::member::LinkState;
+use starling_cluster::member::MemberId;
 use starling_core::{RoomCall, RoomsSnapshot, Survey};
 use starling_placement::RoomHints;
 use starling_protocol::livekit as lk;
 use starling_runtime::calls::{REQUEST_WAIT_MAX, Unavailable};
+use starling_runtime::node_calls::{call_all, ids};
 use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
@@ -93,16 +94,13 @@ impl Rooms {
             // A member without metadata stays, and counts as silent.
             Arc::make_mut(&mut view).members.retain(|_, member| !member.predates_subrooms());
         }
-        let asked = view.living().filter(|member| !is_subroom || member.runs_subrooms()).map(|member| async move {
-            let name = name.map(str::to_owned);
-            let held = match member.link {
-                LinkState::Own => self.actors.held_rooms(name).await,
-                LinkState::Up => relay::held_rooms(&*self.context().cluster, &member.id, name).await,
-                LinkState::Down | LinkState::Closed | LinkState::Silent | LinkState::Unresponsive => None,
-            };
-            Some((member.id.clone(), held?))
-        });
-        Survey::of(&view, join_all(asked).await.into_iter().flatten().collect())
+        let asked = ids(view.living().filter(|member| !is_subroom || member.runs_subrooms()));
+        let ask = async |node: &MemberId| match view.alive(node)?.link {
+            LinkState::Own => self.actors.held_rooms(name.map(str::to_owned)).await,
+            LinkState::Up => relay::held_rooms(&*self.context().cluster, node, name.map(str::to_owned)).await,
+            LinkState::Down | LinkState::Closed | LinkState::Silent | LinkState::Unresponsive => None,
+        };
+        Survey::of(&view, call_all(&asked, &ask).await.answered.into_iter().collect())
     }
 }
 

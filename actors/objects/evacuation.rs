@@ -7,8 +7,8 @@ use crate::entry::{Content, CopyState, Entry};
 use crate::keys::Kind;
 use crate::service::{CHUNK, Objects};
 use crate::wire::{STAYING, StorageAnswer, StorageCall};
-use futures_util::future::join_all;
 use starling_cluster::member::{MemberId, MemberState};
+use starling_runtime::node_calls::{call_all, ids};
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering;
 
@@ -79,12 +79,9 @@ impl Objects {
     /// The other nodes that store objects and do not leave, by their own word.
     async fn staying_nodes(&self) -> Vec<MemberId> {
         let view = self.nodes().view;
-        let asked =
-            view.living().filter(|it| it.id != self.me && it.state == MemberState::Serving).map(|member| async {
-                let answer = self.call(&member.id, StorageCall::List { folder: STAYING.into() }).await;
-                matches!(answer, Some(StorageAnswer::Objects(_))).then(|| member.id.clone())
-            });
-        join_all(asked).await.into_iter().flatten().collect()
+        let asked = ids(view.living().filter(|it| it.id != self.me && it.state == MemberState::Serving));
+        let answers = call_all(&asked, |node| self.call(node, StorageCall::List { folder: STAYING.into() })).await;
+        answers.answered.into_iter().filter(|it| matches!(it.1, StorageAnswer::Objects(_))).map(|it| it.0).collect()
     }
 
     /// A claim is not enough: its node may just have started with an empty disk.

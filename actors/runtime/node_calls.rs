@@ -3,9 +3,10 @@
 use crate::calls::{CALL_TIMEOUT, REQUEST_WAIT_MAX, Unavailable};
 use crate::encoding;
 use bytes::Bytes;
+use futures_util::future::join_all;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
-use starling_cluster::member::MemberId;
+use starling_cluster::member::{Member, MemberId};
 use starling_cluster::messaging::{ClusterHandle, Topic, Unreadable};
 use std::sync::Arc;
 use std::time::Duration;
@@ -20,7 +21,45 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// All other living nodes.
 pub fn other_nodes(cluster: &dyn ClusterHandle) -> Vec<MemberId> {
     let view = Arc::clone(&cluster.view().borrow());
-    view.living().filter(|member| member.id != view.me).map(|member| member.id.clone()).collect()
+    ids(view.living().filter(|member| member.id != view.me))
+}
+
+/// The result of [`call_all`], in the order of the nodes.
+#[derive(Clone, Debug)]
+pub struct Answers<A> {
+    /// The nodes that have answered.
+    pub answered: Vec<(MemberId, A)>,
+    /// The others.
+    pub silent: Vec<MemberId>,
+}
+
+impl<A> Answers<A> {
+    /// Ids of the silent nodes, for operators.
+    #[must_use]
+    pub fn missing(&self) -> Vec<String> {
+        self.silent.iter().map(|node| node.node_id.to_string()).collect()
+    }
+}
+
+/// Calls nodes at the same time. `call` has its own time limit, and returns `None` without a usable answer.
+pub async fn call_all<'a, A, F: Future<Output = Option<A>>>(
+    nodes: &'a [MemberId],
+    call: impl FnMut(&'a MemberId) -> F,
+) -> Answers<A> {
+    let calls: Vec<F> = nodes.iter().map(call).collect();
+    let (results, mut answers) = (join_all(calls).await, Answers { answered: Vec::new(), silent: Vec::new() });
+    for (node, result) in nodes.iter().cloned().zip(results) {
+        match result {
+            Some(answer) => answers.answered.push((node, answer)),
+            None => answers.silent.push(node),
+        }
+    }
+    answers
+}
+
+/// The ids of members.
+pub fn ids<'a>(members: impl IntoIterator<Item = &'a Member>) -> Vec<MemberId> {
+    members.into_iter().map(|member| member.id.clone()).collect()
 }
 
 /// Calls a service of another node; `None` if it does not answer in time.

@@ -5,12 +5,11 @@
 use crate::queue::{EarlierEvents, OrderQuery, RoomStage, WebhookMessage};
 use crate::service::{WEBHOOK, Webhooks};
 use crate::state::Phase;
-use futures_util::future::join_all;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CallError, Unreadable};
 use starling_runtime::encoding::{decode, encode};
-use starling_runtime::node_calls::{Reply, answer, other_nodes};
+use starling_runtime::node_calls::{Reply, answer, call_all, other_nodes};
 use std::collections::BTreeSet;
 use std::time::Duration;
 use tokio::sync::oneshot;
@@ -36,18 +35,17 @@ impl Webhooks {
         }
         let living = other_nodes(&*self.cluster);
         if !awaited.is_empty() {
-            let answers = join_all(awaited.iter().map(|node| self.ask_node(node, query))).await;
+            let answers = call_all(awaited, |node| self.ask_node(node, query)).await;
             // A living node that had such events still has them if it does not answer in time.
-            let still_waits = |(node, answer): (&MemberId, &Option<OrderAnswer>)| {
-                answer.as_ref().map_or(living.contains(node), |answer| answer.earlier == EarlierEvents::Waiting)
-            };
-            if awaited.iter().zip(&answers).any(still_waits) {
+            if answers.silent.iter().any(|node| living.contains(node))
+                || answers.answered.iter().any(|(_, answer)| answer.earlier == EarlierEvents::Waiting)
+            {
                 return EarlierEvents::Waiting;
             }
         }
         let nodes: Vec<MemberId> = living.into_iter().chain([self.me.clone()]).collect();
-        let answers = join_all(nodes.iter().map(|node| self.ask_node(node, query))).await;
-        let answered = || nodes.iter().zip(&answers).filter_map(|(node, answer)| Some((node, answer.as_ref()?)));
+        let answers = call_all(&nodes, |node| self.ask_node(node, query)).await;
+        let answered = || answers.answered.iter();
         let with_events = answered().filter(|(_, answer)| answer.earlier != EarlierEvents::None);
         *awaited = with_events.map(|(node, _)| node.clone()).collect();
         // The events of a silent node are adopted once it counts as dead.

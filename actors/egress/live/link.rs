@@ -6,7 +6,6 @@ use crate::message::{EgressEvent, EgressMessage};
 use crate::node_selection::is_available;
 use crate::recorder::RecorderMessage;
 use crate::wire::{EgressAnswer, EgressCall, NodeCall};
-use futures_util::future::join_all;
 use ractor::ActorRef;
 use starling_cluster::member::{Member, MemberId, Role};
 use starling_core::streams::{stream_result, stream_urls};
@@ -15,6 +14,7 @@ use starling_placement::ranked;
 use starling_protocol::livekit as lk;
 use starling_rooms::NodeContext;
 use starling_runtime::blob::Blob;
+use starling_runtime::node_calls::call_all;
 use starling_runtime::stream_url::StreamUrl;
 use starling_runtime::{clock, node_calls};
 use starling_streams::{CutsStatus, StreamAnswer, StreamCall};
@@ -99,10 +99,10 @@ impl Link {
     /// The node that has the stream and can keep it, or else one that accepts it. A draining node keeps it until another one does.
     async fn find_or_start(&self) -> Result<MemberId, String> {
         let nodes = transcoders(&self.shared, &self.id);
-        let answers = join_all(nodes.iter().map(|node| self.call(node, StreamCall::Find))).await;
-        let running = nodes.iter().zip(&answers).filter(|(_, answer)| **answer == Some(StreamAnswer::Running));
+        let answers = call_all(&nodes, |node| self.call(node, StreamCall::Find)).await;
+        let running = answers.answered.iter().filter(|(_, answer)| *answer == StreamAnswer::Running);
         let running: Vec<&MemberId> = running.map(|(node, _)| node).collect();
-        let answering = nodes.iter().zip(&answers).filter(|(_, answer)| answer.is_some()).map(|(node, _)| node);
+        let answering = answers.answered.iter().map(|(node, _)| node);
         let (mut found, mut refusal) = (running.iter().copied().find(|node| self.can_compose(node)), None);
         let egress = Blob::of(&*self.egress.borrow());
         for node in answering.filter(|node| self.can_compose(node)) {
@@ -121,7 +121,8 @@ impl Link {
         let found = found.or(running.first().copied());
         let found =
             found.ok_or_else(|| refusal.unwrap_or_else(|| "none has the role transcode and answers".to_owned()))?;
-        join_all(running.into_iter().filter(|node| *node != found).map(|node| self.call(node, StreamCall::Stop))).await;
+        let others: Vec<MemberId> = running.into_iter().filter(|node| *node != found).cloned().collect();
+        call_all(&others, |node| self.call(node, StreamCall::Stop)).await;
         Ok(found.clone())
     }
 
@@ -194,26 +195,24 @@ pub(crate) fn transcoders(shared: &NodeContext, id: &str) -> Vec<MemberId> {
 /// Ends a stream on whichever node has it.
 pub(crate) async fn stop_everywhere(shared: Arc<NodeContext>, composer: Arc<Composer>, id: String) {
     let nodes = transcoders(&shared, &id);
-    join_all(nodes.iter().map(|node| call_node(&shared, &composer, node, &id, StreamCall::Stop))).await;
+    call_all(&nodes, |node| call_node(&shared, &composer, node, &id, StreamCall::Stop)).await;
 }
 
 /// Ends a stream with segments or images, and waits for their last uploads. Returns their status, if a node has them.
 pub(crate) async fn finish_everywhere(shared: &NodeContext, composer: &Composer, id: &str) -> Option<Box<CutsStatus>> {
     let (mut nodes, mut status, deadline) = (transcoders(shared, id), None, clock::now() + FINISH_MAX);
     while !nodes.is_empty() && clock::now() < deadline {
-        let answers =
-            join_all(nodes.iter().map(|node| call_node(shared, composer, node, id, StreamCall::Finish))).await;
-        let mut unfinished = Vec::new();
-        for (node, answer) in nodes.into_iter().zip(answers) {
+        let answers = call_all(&nodes, |node| call_node(shared, composer, node, id, StreamCall::Finish)).await;
+        nodes = answers.silent;
+        nodes.retain(|node| shared.cluster.view().borrow().alive(node).is_some());
+        for (node, answer) in answers.answered {
             match answer {
-                Some(StreamAnswer::Finishing(cuts)) if cuts.is_finished => return Some(cuts),
-                Some(StreamAnswer::Finishing(cuts)) => status = Some(cuts),
-                None if shared.cluster.view().borrow().alive(&node).is_some() => {}
+                StreamAnswer::Finishing(cuts) if cuts.is_finished => return Some(cuts),
+                StreamAnswer::Finishing(cuts) => status = Some(cuts),
                 _ => continue,
             }
-            unfinished.push(node);
+            nodes.push(node);
         }
-        nodes = unfinished;
         tokio::time::sleep(FINISH_INTERVAL).await;
     }
     status

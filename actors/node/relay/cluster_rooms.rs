@@ -6,9 +6,9 @@ use starling_cluster::member::MemberId;
 use starling_cluster::messaging::ClusterHandle;
 use starling_core::{HeldRoom, RoomSnapshot, RoomsSnapshot};
 use starling_runtime::encoding;
+use starling_runtime::node_calls::{call_all, other_nodes};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::task::JoinSet;
 
 /// Time limit for one page of a member.
 pub(crate) const ROOMS_PAGE_TIMEOUT: Duration = Duration::from_secs(1);
@@ -47,22 +47,9 @@ pub(crate) fn page_of_names(mut held: Vec<HeldRoom>, after: Option<&str>) -> Roo
 
 /// Adds the rooms of all other living members to the rooms of this node.
 pub(crate) async fn cluster_rooms(cluster: Arc<dyn ClusterHandle>, mut all: RoomsSnapshot) -> RoomsSnapshot {
-    let view = Arc::clone(&cluster.view().borrow());
-    let mut calls = JoinSet::new();
-    for member in view.living().filter(|member| member.id != view.me) {
-        let (cluster, id) = (Arc::clone(&cluster), member.id.clone());
-        calls.spawn(async move {
-            let rooms = all_pages(&*cluster, &id, None).await.map(|all| all.rooms);
-            (id.node_id, rooms)
-        });
-    }
-    while let Some(answer) = calls.join_next().await {
-        match answer {
-            Ok((_, Some(rooms))) => all.rooms.extend(rooms),
-            Ok((node_id, None)) => all.missing.push(node_id),
-            Err(error) => tracing::error!(%error, "reading the rooms of a node failed"),
-        }
-    }
+    let answers = call_all(&other_nodes(&*cluster), |node| all_pages(&*cluster, node, None)).await;
+    all.rooms.extend(answers.answered.into_iter().flat_map(|(_, pages)| pages.rooms));
+    all.missing.extend(answers.silent.into_iter().map(|node| node.node_id));
     all.rooms.sort_by(|one, other| (&one.name, &one.host).cmp(&(&other.name, &other.host)));
     all.missing.sort();
     all

@@ -1,6 +1,7 @@
 //! Requests of the admin API that change something. Any node accepts them for the whole cluster, repeating one is
 //! harmless, and the journal records each with the user's name.
 
+use super::all_nodes::ask_all;
 use super::answer::{COMMON, answer};
 use super::body::{
     Done, DrainBody, DrainRequest, Empty, ForgottenBody, MoveRequest, MovedBody, RecordingBody, RolesBody, RolesRequest,
@@ -16,6 +17,7 @@ use starling_node::{DrainPlan, ForgetOutcome, NodeAnswer, NodeCall, OperatorErro
 use starling_protocol::id::NodeId;
 use starling_protocol::livekit as lk;
 use starling_runtime::journal::EventFacts;
+use starling_runtime::node_calls::ids;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -90,21 +92,14 @@ async fn forget_everywhere(state: &HttpState, name: &str) -> Result<Vec<String>,
     if view.members.get(&node).is_some_and(Member::is_alive) {
         return Err(OperatorError::Alive { node, by: view.me.node_id.clone() }.into());
     }
-    let asked = view.living().map(|member| {
-        let (by, call) = (&member.id.node_id, NodeCall::Forget { node: node.clone() });
-        async move { (by, services.rooms.call_node(by.as_str(), call).await) }
-    });
-    let (mut missing, mut was_listed) = (Vec::new(), false);
-    for (by, answer) in futures_util::future::join_all(asked).await {
-        match answer {
-            Ok(NodeAnswer::Forgotten(ForgetOutcome::Alive)) => {
-                return Err(OperatorError::Alive { node, by: by.clone() }.into());
-            }
-            Ok(NodeAnswer::Forgotten(done)) => was_listed |= done == ForgetOutcome::Done,
-            Ok(_) | Err(_) => missing.push(by.to_string()),
-        }
+    let read = |answer| if let NodeAnswer::Forgotten(it) = answer { Some(it) } else { None };
+    let call = |_: &_| Some(NodeCall::Forget { node: node.clone() });
+    let answers = ask_all(&*services.rooms, ids(view.living()), call, read).await;
+    if let Some((by, _)) = answers.answered.iter().find(|(_, outcome)| *outcome == ForgetOutcome::Alive) {
+        return Err(OperatorError::Alive { node, by: by.node_id.clone() }.into());
     }
-    if was_listed { Ok(missing) } else { Err(Refusal::Unknown("node")) }
+    let was_listed = answers.answered.iter().any(|(_, outcome)| *outcome == ForgetOutcome::Done);
+    if was_listed { Ok(answers.missing()) } else { Err(Refusal::Unknown("node")) }
 }
 
 /// Moves a room to the given node, or to the best one. A room that is already there stays. The name of a large room

@@ -1,14 +1,15 @@
 //! Routes that show whether the nodes have enough copies of each object, and the same settings.
 
+use super::all_nodes::ask_all;
 use super::answer::{COMMON, answer};
 use super::authentication::Viewer;
 use crate::http::state::HttpState;
 use axum::extract::State;
 use axum::response::Response;
-use futures_util::future::join_all;
 use serde::Serialize;
 use starling_node::{NodeAnswer, NodeCall};
 use starling_objects::Shortage;
+use starling_runtime::node_calls::ids;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use utoipa::ToSchema;
@@ -84,25 +85,13 @@ pub(super) async fn settings(_: Viewer, State(state): State<Arc<HttpState>>) -> 
     let result = async {
         let services = state.services()?;
         let view = Arc::clone(&services.view.borrow());
-        let asked = view.living().map(|member| async {
-            let node = member.id.node_id.to_string();
-            (
-                if member.predates_catalog() {
-                    None
-                } else {
-                    services.rooms.call_node(&node, NodeCall::Settings).await.ok()
-                },
-                node,
-            )
-        });
-        let (mut values, mut missing) = (BTreeMap::<String, BTreeMap<String, Vec<String>>>::new(), Vec::new());
-        for (reply, node) in join_all(asked).await {
-            let Some(NodeAnswer::Settings(hashes)) = reply else {
-                missing.push(node);
-                continue;
-            };
+        let read = |answer| if let NodeAnswer::Settings(it) = answer { Some(it) } else { None };
+        let call = |node: &_| (!view.alive(node)?.predates_catalog()).then_some(NodeCall::Settings);
+        let answers = ask_all(&*services.rooms, ids(view.living()), call, read).await;
+        let (mut values, missing) = (BTreeMap::<String, BTreeMap<String, Vec<String>>>::new(), answers.missing());
+        for (node, hashes) in answers.answered {
             for (setting, hash) in hashes {
-                values.entry(setting).or_default().entry(hash).or_default().push(node.clone());
+                values.entry(setting).or_default().entry(hash).or_default().push(node.node_id.to_string());
             }
         }
         let sorted = |groups: BTreeMap<String, Vec<String>>| Vec::from_iter(BTreeSet::from_iter(groups.into_values()));

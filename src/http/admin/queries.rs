@@ -1,5 +1,6 @@
 //! Requests of the admin API that only read.
 
+use super::all_nodes::ask_all;
 use super::answer::{COMMON, answer};
 use super::authentication::Viewer;
 use super::body::{
@@ -18,6 +19,7 @@ use starling_cluster::View;
 use starling_node::{NodeAnswer, NodeCall, RoomCall, Unavailable};
 use starling_protocol::subroom::public_name;
 use starling_runtime::journal::{EventKind, JournalEntry};
+use starling_runtime::node_calls::ids;
 use starling_scaling::Advice;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -131,20 +133,11 @@ pub(super) async fn trunks(_: Viewer, State(state): State<Arc<HttpState>>) -> Re
         let services = state.services()?;
         let view = Arc::clone(&services.view.borrow());
         // Nodes of earlier versions have no trunks, and cannot read the request.
-        let asked = view.living().filter(|member| member.runs_subrooms()).map(|member| {
-            let node = member.id.node_id.clone();
-            async move {
-                let reply = services.rooms.call_node(node.as_str(), NodeCall::Trunks).await;
-                (node, reply)
-            }
-        });
-        let (mut answers, mut missing) = (Vec::new(), Vec::new());
-        for (node, reply) in futures_util::future::join_all(asked).await {
-            match reply {
-                Ok(NodeAnswer::Trunks(of_node)) => answers.push((node, of_node)),
-                _ => missing.push(node.to_string()),
-            }
-        }
+        let asked = ids(view.living().filter(|member| member.runs_subrooms()));
+        let read = |answer| if let NodeAnswer::Trunks(it) = answer { Some(it) } else { None };
+        let answers = ask_all(&*services.rooms, asked, |_| Some(NodeCall::Trunks), read).await;
+        let missing = answers.missing();
+        let answers: Vec<_> = answers.answered.into_iter().map(|(node, trunks)| (node.node_id, trunks)).collect();
         Ok(TrunksBody::of(&answers, missing))
     };
     answer(result.await)
@@ -189,23 +182,17 @@ pub(super) async fn journal(
     known: &mut BTreeMap<starling_cluster::member::MemberId, u64>,
     room: Option<&String>,
 ) -> (Vec<JournalEntry>, Vec<String>) {
-    let (mut entries, mut missing) = (Vec::new(), Vec::new());
     known.retain(|member, _| view.alive(member).is_some());
-    let asked = view.living().map(|member| {
-        let after = known.get(&member.id).copied().unwrap_or(0);
-        let (node, call) = (member.id.node_id.to_string(), NodeCall::Events { after, room: room.cloned() });
-        async move { (&member.id, rooms.call_node(&node, call).await) }
-    });
-    for (member, answer) in futures_util::future::join_all(asked).await {
-        let Ok(NodeAnswer::Events(answer)) = answer else {
-            missing.push(member.node_id.to_string());
-            continue;
-        };
+    let read = |answer| if let NodeAnswer::Events(it) = answer { Some(it) } else { None };
+    let call = |node: &_| Some(NodeCall::Events { after: known.get(node).copied().unwrap_or(0), room: room.cloned() });
+    let answers = ask_all(rooms, ids(view.living()), call, read).await;
+    let (mut entries, missing) = (Vec::new(), answers.missing());
+    for (member, answer) in answers.answered {
         if let Some(last) = answer.last() {
             known.insert(member.clone(), last.number);
         }
         // Every node records changes of the members: return only those that this node recorded.
-        let own = *member == view.me;
+        let own = member == view.me;
         entries.extend(answer.into_iter().filter(|entry| own || entry.kind != EventKind::Member));
     }
     entries.sort_by(|one, other| (one.at_ms, &one.node, one.number).cmp(&(other.at_ms, &other.node, other.number)));
