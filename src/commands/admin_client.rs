@@ -2,18 +2,16 @@
 
 use crate::commands::key_flags::NoKey;
 use crate::commands::operator_cli::Access;
-use crate::commands::tls_client::{self, TlsError};
-use axum::body::{Body, HttpBody, to_bytes};
-use axum::http::{Method, Request, Uri, header};
-use hyper::client::conn::http1;
-use hyper_util::rt::TokioIo;
+use axum::body::{Body, to_bytes};
+use axum::http::{Response, header};
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+use reqwest::{Url, redirect};
 use serde_json::Value;
 use starling::config::AdminRole;
+use starling_certificates::http_client;
 use starling_protocol::keys::Secret;
 use starling_protocol::token::{Claims, sign};
 use std::time::Duration;
-use tokio::io::{AsyncRead, AsyncWrite};
-use tokio::net::TcpStream;
 use tokio::time::timeout;
 
 /// Time limit of a request; longer than the 5 s that a node waits for the answers of other nodes.
@@ -35,13 +33,11 @@ pub(crate) enum AdminError {
     #[error("--url {0:?} is neither http://HOST:PORT nor https://HOST[:PORT]")]
     Url(String),
     #[error("cannot connect to {url}")]
-    Connect { url: String, source: std::io::Error },
+    Connect { url: String, source: reqwest::Error },
     #[error("{url} does not answer within {REQUEST_TIMEOUT:?}")]
     Timeout { url: String },
-    #[error("no trusted TLS connection to {url}")]
-    Tls { url: String, source: TlsError },
     #[error("HTTP request to {url} failed")]
-    Http { url: String, source: hyper::Error },
+    Http { url: String, source: reqwest::Error },
     #[error("{url} answered {status}: {text}{}", secret_hint(text))]
     Status { url: String, status: u16, text: String },
     #[error("the answer of {url} is not JSON")]
@@ -99,9 +95,34 @@ impl AdminClient {
     }
 
     /// Sends a request, a `POST` if it has a content type and a body. Returns the body of a successful response.
-    pub(crate) async fn open(&self, path: &str, body: Option<(&str, Body)>) -> Result<Body, AdminError> {
-        let token = self.signer.as_ref().map(RequestSigner::token).transpose()?;
-        answer(&self.url, path, token.as_deref(), body).await
+    pub(crate) async fn open(&self, path: &str, body: Option<(&str, reqwest::Body)>) -> Result<Body, AdminError> {
+        let failed = |error: reqwest::Error| match (self.url.clone(), error.without_url()) {
+            (url, source) if source.is_connect() => AdminError::Connect { url, source },
+            (url, source) => AdminError::Http { url, source },
+        };
+        let target = self.target(path).ok_or_else(|| AdminError::Url(self.url.clone()))?;
+        let client = http_client().no_proxy().redirect(redirect::Policy::none()).build().map_err(failed)?;
+        let mut request = match body {
+            Some((content_type, body)) => client.post(target).header(header::CONTENT_TYPE, content_type).body(body),
+            None => client.get(target),
+        };
+        if let Some(signer) = &self.signer {
+            request = request.bearer_auth(signer.token()?);
+        }
+        let response = Response::from(request.send().await.map_err(failed)?);
+        let (status, body) = (response.status(), Body::new(response.into_body()));
+        if status.is_success() {
+            return Ok(body);
+        }
+        let text = String::from_utf8_lossy(&to_bytes(body, ANSWER_BYTES_MAX).await.unwrap_or_default()).into_owned();
+        Err(AdminError::Status { url: self.url.clone(), status: status.as_u16(), text })
+    }
+
+    fn target(&self, path: &str) -> Option<String> {
+        let mut base = Url::parse(&self.url).ok().filter(|it| ["http", "https", "ws", "wss"].contains(&it.scheme()))?;
+        base.set_scheme(&base.scheme().replace("ws", "http")).ok()?;
+        let path: Vec<_> = path.split('/').map(protect_dots).collect();
+        Some(format!("{}{}{}", base.origin().ascii_serialization(), base.path().trim_end_matches('/'), path.join("/")))
     }
 
     pub(crate) async fn read_json(&self, body: Body) -> Result<Value, AdminError> {
@@ -112,15 +133,13 @@ impl AdminClient {
 
 /// Percent-encodes a name for one segment of a path, or for a query.
 pub(crate) fn encode_segment(name: &str) -> String {
-    let mut part = String::new();
-    for byte in name.bytes() {
-        if byte.is_ascii_alphanumeric() || b"-_.~".contains(&byte) {
-            part.push(char::from(byte));
-        } else {
-            part.push_str(&format!("%{byte:02X}"));
-        }
-    }
-    part
+    const RESERVED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+    utf8_percent_encode(name, RESERVED).to_string()
+}
+
+/// URLs cannot have the segments `.` and `..`, so the admin API takes these names with a `$` in front.
+fn protect_dots(segment: &str) -> String {
+    if matches!(segment.split('?').next(), Some("." | "..")) { format!("${segment}") } else { segment.into() }
 }
 
 impl RequestSigner {
@@ -131,62 +150,6 @@ impl RequestSigner {
         let claims = Claims { exp, sub: user, admin: self.role.claim().to_owned(), ..Claims::default() };
         Ok(sign(&claims, &self.key, &self.secret)?)
     }
-}
-
-async fn answer(url: &str, path: &str, token: Option<&str>, body: Option<(&str, Body)>) -> Result<Body, AdminError> {
-    let wrong_url = || AdminError::Url(url.to_owned());
-    let uri: Uri = url.parse().map_err(|_| wrong_url())?;
-    let default_port = match uri.scheme_str() {
-        Some("http" | "ws") => 80,
-        Some("https" | "wss") => 443,
-        _ => return Err(wrong_url()),
-    };
-    let host = uri.host().ok_or_else(wrong_url)?.trim_start_matches('[').trim_end_matches(']');
-    let authority = uri.authority().map(ToString::to_string).unwrap_or_default();
-    let connected = TcpStream::connect((host, uri.port_u16().unwrap_or(default_port))).await;
-    let stream = connected.map_err(|source| AdminError::Connect { url: url.to_owned(), source })?;
-    let failed = |source| AdminError::Http { url: url.to_owned(), source };
-    let mut sender = if default_port == 443 {
-        let secured = tls_client::secure(stream, host).await;
-        start_http(secured.map_err(|source| AdminError::Tls { url: url.to_owned(), source })?).await
-    } else {
-        start_http(stream).await
-    }
-    .map_err(failed)?;
-    let method = if body.is_some() { Method::POST } else { Method::GET };
-    let mut request = Request::builder()
-        .method(method)
-        .uri(format!("{}{path}", uri.path().trim_end_matches('/')))
-        .header(header::HOST, authority);
-    if let Some(token) = token {
-        request = request.header(header::AUTHORIZATION, format!("Bearer {token}"));
-    }
-    if let Some((content_type, body)) = &body {
-        request = request.header(header::CONTENT_TYPE, *content_type);
-        // hyper's client adds no Content-Length.
-        request = match body.size_hint().exact() {
-            Some(length) => request.header(header::CONTENT_LENGTH, length),
-            None => request.header(header::TRANSFER_ENCODING, "chunked"),
-        };
-    }
-    let request = request.body(body.unwrap_or_default().1).map_err(|_| wrong_url())?;
-    let response = sender.send_request(request).await.map_err(failed)?;
-    let (status, body) = (response.status(), Body::new(response.into_body()));
-    if status.is_success() {
-        return Ok(body);
-    }
-    let text = String::from_utf8_lossy(&to_bytes(body, ANSWER_BYTES_MAX).await.unwrap_or_default()).into_owned();
-    Err(AdminError::Status { url: url.to_owned(), status: status.as_u16(), text })
-}
-
-/// Starts an HTTP client on a connection, which closes when the returned sender is dropped.
-async fn start_http<T>(stream: T) -> Result<http1::SendRequest<Body>, hyper::Error>
-where
-    T: AsyncRead + AsyncWrite + Unpin + Send + 'static,
-{
-    let (sender, connection) = http1::handshake(TokioIo::new(stream)).await?;
-    tokio::spawn(connection);
-    Ok(sender)
 }
 
 /// An addition to an error whose cause is a wrong signature; otherwise empty.

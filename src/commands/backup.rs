@@ -5,7 +5,6 @@ use crate::commands::operate::{print_answer, run};
 use crate::commands::operator_cli::ApiFlags;
 use crate::commands::output::report;
 use crate::commands::status::{list, text};
-use axum::body::Body;
 use bytes::{Bytes, BytesMut};
 use clap::Args;
 use futures_util::StreamExt;
@@ -60,7 +59,7 @@ pub(crate) fn restore(BackupFile { file, flags }: &BackupFile, now_s: fn() -> i6
     let answer = run(flags, now_s, async |client| {
         client.get("/admin/api/v1/storage").await?;
         verify(read(file, "verified")?, |_| ()).await.map_err(at(file))?;
-        let archive = Body::from_stream(read(file, "restored")?);
+        let archive = reqwest::Body::wrap_stream(read(file, "restored")?);
         let answer = client.open("/admin/api/v1/restore", Some(("application/x-tar", archive))).await;
         client.read_json(answer.inspect_err(|_| report("the restore may be partial, and can be repeated"))?).await
     })?;

@@ -30,5 +30,4 @@ mod setup;
 mod status;
 mod storage_status;
 mod stream;
-mod tls_client;
 mod token;

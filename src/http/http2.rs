@@ -42,6 +42,7 @@ pub(super) async fn serve(
             request.headers_mut().insert(header::HOST, host);
         }
         *request.uri_mut() = request.uri().path_and_query().cloned().map(Uri::from).unwrap_or_default();
+        super::dot_names::restore(request.uri_mut());
         routes.call(request)
     });
     let mut connection = pin!(http.serve_connection(TokioIo::new(connection), service));

@@ -287,6 +287,7 @@ async fn serve_http1(
     let routes = TowerToHyperService::new(routes);
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(ConnectInfo(remote));
+        super::dot_names::restore(request.uri_mut());
         routes.call(request)
     });
     let mut connection = pin!(http.serve_connection(TokioIo::new(connection), service).with_upgrades());

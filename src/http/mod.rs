@@ -8,6 +8,7 @@ mod client_address;
 mod clock;
 mod cookies;
 mod development;
+mod dot_names;
 mod download;
 mod egress;
 mod encoding;

@@ -5,6 +5,8 @@ from livekit import api
 from node import token
 from participant import joined, until
 
+from cluster import command
+
 NAMES = [
     "a/b?c=d&e#f",
     "100 % ../../etc",
@@ -31,3 +33,12 @@ async def test_rooms_and_identities_work_whatever_they_contain(node, room_name):
                 assert found.identity == name
                 await livekit.room.delete_room(api.DeleteRoomRequest(room=room))
                 await until("the client is disconnected", lambda client=client: "disconnected" in client.events)
+
+
+@pytest.mark.gate
+@pytest.mark.parametrize("name", [".", "..", "$.."])
+async def test_commands_reach_names_that_urls_would_lose(node, name):
+    async with joined(f"ws://{node.address}", token(name, name)) as client:
+        done = command(node, "participant", "remove", name, name)
+        assert done.returncode == 0, done.stderr
+        await until("the client is disconnected", lambda: "disconnected" in client.events)

@@ -1,5 +1,6 @@
 // Connection to the cluster: a live stream and requests. They use the node that served the page or, if it fails,
 // another one, where a ticket from the stream authenticates the page.
+import { protectDots } from './core/route';
 import { originsToTry } from './core/origins';
 import { recordLoad, type History } from './core/history';
 import { basePath } from '../shared/base-path';
@@ -84,7 +85,7 @@ export class Connection {
     const headers: Record<string, string> = body === undefined ? {} : { 'content-type': 'application/json' };
     const isOtherNode = this.origin !== OWN;
     if (isOtherNode) headers['authorization'] = `Bearer ${this.ticket}`;
-    const response = await fetch(`${this.origin}/admin/api/v1${path}`, {
+    const response = await fetch(`${this.origin}/admin/api/v1${protectDots(path)}`, {
       method,
       headers,
       cache: 'no-store',

@@ -17,6 +17,7 @@ mod machine;
 mod probe;
 mod questions;
 mod settings;
+mod tls_client;
 mod udp_buffers;
 
 pub(crate) use flags::Setup;

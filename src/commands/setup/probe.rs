@@ -3,7 +3,7 @@
 #![expect(clippy::disallowed_methods, reason = "the self-test measures clocks and waits for the node")]
 
 use super::findings::{Certificate, Clock, Domain, Facts, Place, Port, Server};
-use crate::commands::tls_client::{self, TlsError};
+use super::tls_client::{self, TlsError};
 use axum::http::Uri;
 use futures_util::future::join_all;
 use starling::config::{Config, PortRange};

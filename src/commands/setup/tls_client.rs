@@ -1,4 +1,4 @@
-//! TLS client of the commands, which verifies a node or its proxy with the root certificates of this machine.
+//! TLS client of the checks, which verifies a node or its proxy with the root certificates of this machine.
 
 use starling_certificates::{RootsError, root_certificates, tls_client};
 use std::sync::Arc;

@@ -40,15 +40,20 @@ export function pathOf(route: Route): string {
     case 'files':
       return `${basePath}/admin/${route.view}`;
     case 'room':
-      return `${basePath}/admin/rooms/${encodeURIComponent(publicName(route.name))}`;
+      return protectDots(`${basePath}/admin/rooms/${encodeURIComponent(publicName(route.name))}`);
     case 'node':
       return `${basePath}/admin/nodes/${encodeURIComponent(route.name)}`;
   }
 }
 
+/** Browsers remove the segments `.` and `..` from a path, so these names get a `$` in front. */
+export function protectDots(path: string): string {
+  return path.replace(/\/(?=\.\.?(?:[/?]|$))/g, '/$$');
+}
+
 function decode(part: string | undefined): string {
   try {
-    return decodeURIComponent(part ?? '');
+    return decodeURIComponent(part?.replace(/^\$(?=\.\.?$)/, '') ?? '');
   } catch {
     return '';
   }
