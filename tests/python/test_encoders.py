@@ -10,8 +10,9 @@ from node import KEY, SECRET, Node, token
 from participant import joined, participants, until
 from rtmp_sender import AUDIO, DATA, VIDEO, encoded, rtmp_sender, text
 from test_ingress import OFFER, PLAIN, ROOMY, SDP, STATE, create, receives, sender, state
+from test_webhooks import move
 
-from cluster import request
+from cluster import Cluster, request, rooms
 
 pytestmark = pytest.mark.timeout(600)
 
@@ -87,6 +88,26 @@ async def test_calls_on_an_ingress_take_effect_or_are_refused(room_name):
                 permission = {"can_publish": True, "can_publish_sources": ["SCREEN_SHARE"]}
                 await client.room.update_participant(api.UpdateParticipantRequest(permission=permission, **who))
                 await state(node, info, STATE.ENDPOINT_INACTIVE)
+
+
+@pytest.mark.gate
+async def test_an_rtmp_sender_resumes_without_its_connection_but_not_after_a_removal(room_name):
+    with Cluster((*ROOMY, "--set", "rtc.handover=false")) as cluster:
+        edge = cluster.start("edge", "--roles", "record")
+        a, _, _ = (cluster.start(name) for name in "abc")
+        cluster.await_all()
+        info = await create(edge, room_name, "obs")
+        async with participants(a, room_name, True, "ada") as (ada,), api.LiveKitAPI(f"http://{a.address}", KEY, SECRET) as client:
+            with sender(PLAIN, f"{info.url}/{info.stream_key}"):
+                await receives(ada, "obs")
+                sid, target = ada.room.remote_participants["obs"].sid, "c" if rooms(a)[room_name]["host"] == "b" else "b"
+                for fault in (lambda: move(a, room_name, target), cluster.nodes[target].kill):
+                    fault()
+                    await receives(ada, "obs")
+                    await receives(ada, "obs")
+                    assert ada.room.remote_participants["obs"].sid == sid
+                await client.room.remove_participant(api.RoomParticipantIdentity(room=room_name, identity="obs"))
+                await state(a, info, STATE.ENDPOINT_INACTIVE)
 
 
 @pytest.mark.gate
