@@ -1,6 +1,6 @@
 #!/usr/bin/env node
 // Runs the browser stories one after the other against one shared node and one shared Chromium.
-// usage: run.mjs [--json FILE] [--list] [--gate] [part of a story's name or file]…
+// usage: run.mjs [--json FILE] [--list] [--gate] [--file NAME] [part of a story's name or file]…
 // --gate: only the stories, and of these only the modes, that are listed in the `gate` of their files
 import { mkdirSync, readdirSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
@@ -16,10 +16,10 @@ const STORY_MS = 300_000; // timeout of a story without `limitMs`
 const CLEAN_UP_MS = 60_000;
 const UNTIL_MS = 1_000 * (process.env.STARLING_TESTS_UNTIL ?? Infinity); // seconds since the Unix epoch; later stories are skipped
 
-async function load(filters, gate) {
+async function load(filters, gate, only) {
   const stories = [];
   for (const file of readdirSync(path.join(HERE, 'stories'))
-    .filter(name => name.endsWith('.mjs'))
+    .filter(name => (only ? name === only : name.endsWith('.mjs')))
     .sort()) {
     const { default: story } = await import(pathToFileURL(path.join(HERE, 'stories', file)));
     for (const mode of gate ? (story.gate ?? []) : (story.modes ?? ['v0', 'v1'])) {
@@ -85,7 +85,8 @@ const args = process.argv.slice(2);
 const json = args.includes('--json') ? args.splice(args.indexOf('--json'), 2)[1] : null;
 const list = args.includes('--list') && args.splice(args.indexOf('--list'), 1);
 const gate = args.includes('--gate') && args.splice(args.indexOf('--gate'), 1);
-const stories = await load(args, gate);
+const only = args.includes('--file') ? args.splice(args.indexOf('--file'), 2)[1] : null;
+const stories = await load(args, gate, only);
 if (list) {
   for (const story of stories) console.log(`${story.file}\t${story.name}`);
   process.exit(0);

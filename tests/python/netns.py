@@ -25,7 +25,7 @@ def need(tool: str, package: str) -> None:
         return
     if shutil.which("apt-get"):
         run("apt-get", "update", "-qq", check=False)
-        run("apt-get", "install", "-y", "-qq", "--no-install-recommends", package, check=False)
+        run("apt-get", "install", "-y", "-oDPkg::Lock::Timeout=300", "-qq", "--no-install-recommends", package, check=False)
     if not shutil.which(tool):
         pytest.skip(f"needs {tool} (Debian package {package})")
 

@@ -54,6 +54,7 @@ def test_a_restarted_node_rejoins_with_dead_seeds():
         cluster.await_all()
 
 
+@pytest.mark.gate
 def test_all_nodes_return_the_same_members_and_rooms():
     with cluster_of("one", "two", "three") as cluster:
         nodes = list(cluster.nodes.values())

@@ -28,6 +28,7 @@ def three():
         yield cluster
 
 
+@pytest.mark.gate
 def test_simultaneous_joins_through_two_nodes_create_one_room(three):
     nodes = list(three.nodes.values())
     gate = threading.Barrier(2)
@@ -138,6 +139,7 @@ def test_a_session_can_be_resumed_through_another_node(three):
             assert (participants["ada"]["sid"], participants["ada"]["entry"]) == (sid, "two")
 
 
+@pytest.mark.gate
 def test_a_join_without_any_room_node_is_refused_with_the_reason():
     with cluster_of("records", "composes", args=("--roles", "record,transcode")) as cluster:
         for node in cluster.nodes.values():

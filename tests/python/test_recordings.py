@@ -321,6 +321,7 @@ async def test_a_host_without_the_record_role_uses_another_node(say, room_name, 
 GAP_S = 4.0
 
 
+@pytest.mark.gate("disks")
 async def test_a_recording_survives_the_crash_of_its_node_as_one_file(say, room_name, storage, tmp_path):
     with cluster_of("one", "two", "three", args=storage.args) as cluster:
         async with participants(cluster.nodes["one"], room_name, True, "holder"):

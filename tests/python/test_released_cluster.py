@@ -148,6 +148,7 @@ async def ids(participants: dict[str, Participant]) -> dict[str, dict]:
 
 
 @pytest.mark.parametrize("release", releases_with("starling.xz"))
+@pytest.mark.gate
 async def test_participants_meet_across_versions(mixed):
     for host, entry in ((OLD[0], NEW), (NEW, OLD[0])):
         room = await asyncio.to_thread(mixed.empty_room, host)

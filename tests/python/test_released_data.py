@@ -24,6 +24,7 @@ def data(release: Release, tmp_path) -> Path:
 
 
 @pytest.mark.parametrize("release", releases_with("data.tar.xz"))
+@pytest.mark.gate
 def test_a_released_data_folder_is_served_completely(data, tmp_path):
     saved = json.loads((data / "node.json").read_text())
     recordings = {path.parent.name: json.loads(path.read_text())["egress"] for path in data.glob("recordings/*/egress.json")}

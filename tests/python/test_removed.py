@@ -45,6 +45,7 @@ def assert_refused(cluster, text: str, sid: str) -> None:
             assert response.status_code == 401 and b"revoked" in response.body, response
 
 
+@pytest.mark.gate
 def test_a_participant_removed_while_disconnected_needs_a_new_token(three):
     one, two = three.nodes["one"], three.nodes["two"]
     room, holder = hosted(three, "three")
@@ -59,6 +60,7 @@ def test_a_participant_removed_while_disconnected_needs_a_new_token(three):
             assert [each.identity for each in again.join.other_participants] == ["holder"]
 
 
+@pytest.mark.gate
 def test_a_closed_room_needs_new_tokens_even_after_its_host_crashes(three):
     one, two = three.nodes["one"], three.nodes["two"]
     room, holder = hosted(three, "three")

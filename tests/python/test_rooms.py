@@ -56,6 +56,7 @@ def sid(session: Session) -> str:
     return session.join.participant.sid
 
 
+@pytest.mark.gate
 def test_a_room_crash_sends_a_reason_and_affects_no_other_room(node, room_name):
     with Session(node, token(room_name, "ada")) as ada, Session(node, token(f"{room_name}-whole", "eve")) as eve:
         crash(node, room_name)

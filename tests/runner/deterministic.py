@@ -3,7 +3,6 @@
 import json
 import re
 
-from .install import install_python
 from .result import Part, Result, Status
 from .shell import OUTPUT, ROOT, TESTS, VENV, stream
 from .stories import read_junit
@@ -56,9 +55,6 @@ def run_pages(part: Part) -> None:
 
 def run_tools(part: Part) -> None:
     """Runs the unit tests of the test tools."""
-    if not install_python():
-        part.results.append(Result("the Python environment in tests/.venv", Status.FAILED, "it could not be installed"))
-        return
     report = OUTPUT / "tools.xml"
     report.unlink(missing_ok=True)
     code, _ = stream([str(VENV / "bin/python"), "-m", "pytest", "-q", "--no-header", f"--junitxml={report}", "unit"], TESTS)

@@ -21,7 +21,7 @@ class Status(Enum):
 
 @dataclass
 class Result:
-    """Result of one test. `again` runs the test a second time, alone; deterministic tests have none."""
+    """Result of one test. `again` runs the test a second time, alone; deterministic tests and invariants have none."""
 
     name: str
     status: Status
@@ -31,7 +31,7 @@ class Result:
 
 @dataclass
 class Part:
-    """One part of a run, such as the browser stories. `passed` counts tests that are not in `results`."""
+    """One part of a run, such as "browser: 01-meeting.mjs". `passed` counts tests that are not in `results`."""
 
     title: str
     seconds: float = 0.0
@@ -82,9 +82,12 @@ class Report:
 
     def __str__(self) -> str:
         lines = [f"{'part':<40} {'time':>6} {'passed':>7} {'failed':>7} {'skipped':>8}"]
+        suites: dict[str, list[Part]] = {}
         for part in self.parts:
-            passed, failed, skipped = (part.count(status) for status in Status)
-            lines.append(f"{part.title:<40} {clock(part.seconds):>6} {passed:>7} {failed:>7} {skipped:>8}")
+            suites.setdefault(part.title.split(":")[0], []).append(part)
+        for suite, parts in suites.items():
+            passed, failed, skipped = (sum(part.count(status) for part in parts) for status in Status)
+            lines.append(f"{suite:<40} {clock(sum(part.seconds for part in parts)):>6} {passed:>7} {failed:>7} {skipped:>8}")
         lines.append(f"{'in all':<40} {clock(time.monotonic() - self.started):>6}")
         results = [result for part in self.parts for result in part.results]
         lines += [f"skipped: {result.name}: {shortened(result.reason)}" for result in results if result.status is Status.SKIPPED]

@@ -3,7 +3,10 @@
 import os
 import re
 import subprocess
+import threading
 import time
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 TESTS = Path(__file__).resolve().parents[1]
@@ -11,6 +14,17 @@ ROOT = TESTS.parent
 OUTPUT = ROOT / "target/e2e"
 VENV = TESTS / ".venv"
 TIME_IS_UP = "skipped: the time limit of --minutes was over"
+_thread = threading.local()
+
+
+@contextmanager
+def collected_output() -> Iterator[list[str]]:
+    """Has `stream` collect this thread's output instead of printing it."""
+    _thread.lines = []
+    try:
+        yield _thread.lines
+    finally:
+        del _thread.lines
 
 
 def stream(command: list[str], cwd: Path = ROOT, hide: str | None = None, **environment: str) -> tuple[int, list[str]]:
@@ -28,7 +42,11 @@ def stream(command: list[str], cwd: Path = ROOT, hide: str | None = None, **envi
     lines: list[str] = []
     for line in process.stdout or ():
         lines.append(line.rstrip("\n"))
-        if not (hide and re.search(hide, line)):
+        if hide and re.search(hide, line):
+            continue
+        if hasattr(_thread, "lines"):
+            _thread.lines.append(line)
+        else:
             print(line, end="", flush=True)
     return process.wait(), lines
 

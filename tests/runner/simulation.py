@@ -1,10 +1,12 @@
 """Simulated clusters with new random seeds each time. The first seed is printed, so that a failure can be reproduced."""
 
 import re
+from collections.abc import Iterator
 
 from .result import Result, Status
-from .shell import TIME_IS_UP, stream, time_is_up
-from .stories import Choice
+from .schedule import Job, Lane
+from .shell import stream
+from .stories import Choice, job
 
 CLUSTERS = ["--release", "-p", "starling-sim", "--", "--from", "random"]
 CAMPAIGNS = {
@@ -14,15 +16,13 @@ CAMPAIGNS = {
 }
 
 
-def run_simulation(_choice: Choice) -> list[Result]:
-    """Runs the simulation; each seed that violates an invariant is a failed test."""
-    return [result for title, arguments in CAMPAIGNS.items() for result in run_campaign(title, arguments)]
+def simulation_jobs(_choice: Choice) -> Iterator[Job]:
+    """Each seed that violates an invariant is a failed test."""
+    return (job(f"simulation: {title}", Lane.BACKGROUND, run_campaign, title, arguments) for title, arguments in CAMPAIGNS.items())
 
 
 def run_campaign(title: str, arguments: list[str]) -> list[Result]:
     """Runs one kind of cluster from a random first seed."""
-    if time_is_up():
-        return [Result(title, Status.SKIPPED, TIME_IS_UP)]
     code, lines = stream(["cargo", "run", *arguments])
     matches = [match for line in lines if (match := re.match(r"(seed \d+): (.*)", line))]
     failed = [Result(f"{match[1]} of {title}", Status.FAILED, match[2]) for match in matches]

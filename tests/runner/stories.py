@@ -1,4 +1,4 @@
-"""Stories: tests with real nodes, browsers and SDKs. Each suite can run a single story again."""
+"""Stories: tests with real nodes, browsers and SDKs. A failed story can run again, but a broken invariant cannot."""
 
 import functools
 import json
@@ -10,13 +10,20 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from .install import install_agents, install_npm, install_python
 from .result import Result, Status
-from .shell import OUTPUT, ROOT, TESTS, TIME_IS_UP, VENV, stream, time_is_up
+from .schedule import Job, Lane
+from .shell import OUTPUT, ROOT, TESTS, VENV, stream
 
 CHROMIUM = shutil.which("chromium") or "/usr/bin/chromium"
 PYTHON = str(VENV / "bin/python")
 CHAOS = {"smoke": (3, 3, 60), "returns": (2, 2, 12)}  # scenario: nodes, rooms, seconds
+GATE_FAILOVER = "1,5"
+# Files whose results depend on the machine's load.
+ALONE = {"test_overload.py", "test_load_test.py", "60-meet-busy.mjs", "70-move.mjs", "70-move-one-port.mjs"}
+# Files whose failures are broken invariants.
+INVARIANTS = {"test_api_under_faults.py", "test_removed.py"}
+# Python code that changes the machine's network or cgroups, or needs them unchanged.
+USES_MACHINE = re.compile(r"Namespaces\(|ip netns add|chromium|CHROMIUM|from (systemd|scarcity) ")
 PYTEST_NOTHING_CHOSEN = 5
 # pytest's totals of single files would hide the totals at the end.
 PYTEST_SUMMARY = r"^=* ?\d+ (passed|failed|skipped|error|deselected).* in [\d.]+s|^-+ generated xml|^=+ slowest durations|durations < .* hidden"
@@ -30,7 +37,8 @@ class Choice:
     names: tuple[str, ...] = field(default=())
 
 
-Suite = Callable[[Choice], list[Result]]
+def job(name: str, lane: Lane, run: Callable[..., list[Result]], *arguments: object) -> Job:
+    return Job(name, lane, lambda part: part.results.extend(run(*arguments)))
 
 
 @dataclass(frozen=True)
@@ -70,19 +78,25 @@ def alone(name: str, run: Callable[[], list[Result]]) -> Callable[[], Result]:
     return again
 
 
-def run_python(choice: Choice) -> list[Result]:
-    """Runs the tests with the Python SDK, signaling clients and clusters. Each file has a process of its own, because
+def python_jobs(choice: Choice) -> Iterator[Job]:
+    """The tests with the Python SDK, signaling clients and clusters. Each file has a process of its own, because
     some server errors make the SDK abort, which would end the other files."""
-    if not (install_python() and install_agents()):
-        return [Result("the Python environments in tests", Status.FAILED, "it could not be installed")]
     chosen = ["--gate"] if choice.gate else []
     chosen += ["-k", " or ".join(choice.names)] if choice.names else []
-    results = []
     for file in sorted((TESTS / "python").glob("test_*.py")):
-        if choice.gate and "pytest.mark.gate" not in file.read_text():
-            continue
-        results += [Result(file.name, Status.SKIPPED, TIME_IS_UP)] if time_is_up() else _pytest(file, file.name, chosen)
-    return results
+        if not choice.gate or "pytest.mark.gate" in file.read_text():
+            lane = Lane.ALONE if file.name in ALONE else Lane.MAIN if _uses_machine(file, set()) else Lane.SIDE
+            yield job(f"python: {file.name}", lane, _pytest, file, file.name, chosen)
+
+
+def _uses_machine(file: Path, seen: set[Path]) -> bool:
+    """Searches a file and the neighbours that it imports."""
+    if file in seen or not file.exists():
+        return False
+    seen.add(file)
+    text = file.read_text()
+    imported = re.findall(r"^(?:from|import) (\w+)", text, re.MULTILINE)
+    return bool(USES_MACHINE.search(text)) or any(_uses_machine(file.with_stem(name), seen) for name in imported)
 
 
 def _pytest(file: Path, what: str, chosen: list[str]) -> list[Result]:
@@ -102,24 +116,25 @@ def _pytest(file: Path, what: str, chosen: list[str]) -> list[Result]:
     results = []
     for case in read_junit(report):
         test = f"{file.name}::{case.name}"
-        results.append(Result(test, case.status, case.reason, alone(test, functools.partial(_pytest, file, test, []))))
+        again = None if file.name in INVARIANTS else alone(test, functools.partial(_pytest, file, test, []))
+        results.append(Result(test, case.status, case.reason, again))
     return results
 
 
-def run_browser(choice: Choice) -> list[Result]:
-    """Runs the stories with participants in Chromium."""
-    if not install_npm(TESTS / "browser") or not install_python():
-        return [Result("packages of the browser stories", Status.FAILED, "they could not be installed")]
-    return _with_runner("browser", ["node", "run.mjs"], [*(["--gate"] if choice.gate else []), *choice.names])
+def browser_jobs(choice: Choice) -> Iterator[Job]:
+    """The stories with participants in Chromium, by file."""
+    gate = ["--gate"] if choice.gate else []
+    code, lines = stream(["node", "run.mjs", "--list", *gate, *choice.names], TESTS / "browser", hide="\t")
+    if code != 0:
+        yield job("browser", Lane.MAIN, lambda: [Result("browser stories", Status.FAILED, "they could not be listed")])
+    for file in sorted({line.split("\t")[0] for line in lines if "\t" in line}):
+        command = ["node", "run.mjs", "--file", file]
+        yield job(f"browser: {file}", Lane.ALONE if file in ALONE else Lane.MAIN, _with_runner, "browser", command, [*gate, *choice.names])
 
 
-def run_conformance(choice: Choice) -> list[Result]:
+def conformance_jobs(choice: Choice) -> Iterator[Job]:
     """Compares three nodes with the stored observations of LiveKit's server."""
-    if time_is_up():
-        return [Result("conformance stories", Status.SKIPPED, TIME_IS_UP)]
-    if not install_npm(TESTS / "browser") or not install_python():
-        return [Result("packages of the conformance stories", Status.FAILED, "they could not be installed")]
-    return _with_runner("conformance", [PYTHON, "run.py"], list(choice.names))
+    yield job("conformance", Lane.ALONE, _with_runner, "conformance", [PYTHON, "run.py"], list(choice.names))
 
 
 def _with_runner(suite: str, command: list[str], chosen: list[str]) -> list[Result]:
@@ -137,11 +152,9 @@ def _with_runner(suite: str, command: list[str], chosen: list[str]) -> list[Resu
     ]
 
 
-def run_failover(_choice: Choice) -> list[Result]:
-    """Runs each scenario of `make failover` once, small, and without goals for times."""
-    if not install_npm(TESTS / "browser") or not install_python():
-        return [Result("packages of the failover scenarios", Status.FAILED, "they could not be installed")]
-    return _failover([])
+def failover_jobs(choice: Choice) -> Iterator[Job]:
+    """The scenarios of `make failover` once, small, and without goals for times."""
+    yield job("failover", Lane.ALONE, _failover, ["--only", GATE_FAILOVER, "--versions", "v1"] if choice.gate else [])
 
 
 def _failover(chosen: list[str]) -> list[Result]:
@@ -153,22 +166,17 @@ def _failover(chosen: list[str]) -> list[Result]:
         return [Result("failover scenarios", Status.FAILED, f"their runner ended with {code} before it could report")]
     results = []
     for scenario in json.loads(report.read_text())["results"]:
-        name, number = f"failover {scenario['name']}", re.split(r"\D", scenario["name"])[0]
         status = Status.SKIPPED if scenario["skipped"] else Status.FAILED if scenario["missed"] else Status.PASSED
-        results.append(
-            Result(name, status, scenario["skipped"] or "; ".join(scenario["missed"]), alone(name, functools.partial(_failover, ["--only", number])))
-        )
+        results.append(Result(f"failover {scenario['name']}", status, scenario["skipped"] or "; ".join(scenario["missed"])))
     return results
 
 
-def run_chaos(_choice: Choice) -> list[Result]:
-    """Runs short scenarios with a fixed seed and extended time limits; `make chaos` runs them at length."""
-    return [result for scenario in CHAOS for result in _chaos(scenario)]
+def chaos_jobs(choice: Choice) -> Iterator[Job]:
+    """Short scenarios with a fixed seed and extended time limits; `make chaos` runs them at length."""
+    return (job(f"chaos: {scenario}", Lane.ALONE, _chaos, scenario) for scenario in (["smoke"] if choice.gate else CHAOS))
 
 
 def _chaos(scenario: str) -> list[Result]:
-    if time_is_up():
-        return [Result(f"chaos {scenario}", Status.SKIPPED, TIME_IS_UP)]
     nodes, rooms, seconds = CHAOS[scenario]
     folder = OUTPUT / "chaos" / scenario
     report = folder / "verdicts.json"
@@ -201,5 +209,5 @@ def _chaos(scenario: str) -> list[Result]:
     results = [Result("chaos: partitions and loss", Status.SKIPPED, found["left_out"])] if found["left_out"] and scenario == "smoke" else []
     for verdict in found["verdicts"]:
         name, status = f"chaos {scenario} {verdict['name']}", Status.FAILED if verdict["broken"] else Status.PASSED
-        results.append(Result(name, status, "; ".join(verdict["broken"]), alone(name, functools.partial(_chaos, scenario))))
+        results.append(Result(name, status, "; ".join(verdict["broken"])))
     return results

@@ -84,7 +84,7 @@ def test_formats_lists_every_topic_between_nodes():
     ],
 )
 def test_stories_start_nodes_and_join_through_the_harnesses(pattern, files):
-    sources = [f"{folder}/*.{ending}" for folder in ("tests", "chaos") for ending in ("py", "js", "mjs", "go", "rs")]
+    sources = [f"{folder}/*.{ending}" for folder in ("tests", "chaos", "media") for ending in ("py", "js", "mjs", "go", "rs")]
     command = ["git", "grep", "--untracked", "-lE", "-e", pattern, "--", *sources, "tests/cluster", ":!tests/unit"]
     found = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True).stdout.split()
     assert sorted(found) == sorted(files), "see 'Writing a story' in docs/development.md"

@@ -77,6 +77,7 @@ async function move(stage, worker) {
 export const moveStory = ports => ({
   name: `a room migrates between three media workers ${ports === 1 ? 'at one port ' : ''}without packet loss`,
   node: ['--set', `rtc.udp_port=${FIRST_PORT}-${FIRST_PORT + ports - 1}`, '--set', 'rtc.workers=3'],
+  gate: ports === 1 ? [] : ['v1'],
   async run(stage) {
     const [ada, bob] = await Promise.all([stage.join('ada'), stage.join('bob')]);
     for (const participant of [ada, bob]) await participant.do(me => me.publishTone(440, 0.3));

@@ -26,6 +26,7 @@ const NOTICED = ['signalReconnecting', 'reconnecting', 'disconnected', 'particip
 export default {
   name: 'a crash of one room affects no other room',
   node: [],
+  gate: ['v1'],
   async run(stage) {
     const rooms = { broken: `${stage.room}-broken`, whole: `${stage.room}-whole` };
     const join = (identity, room) => stage.join(identity, { token: stage.token(identity, { room }) });
