@@ -92,7 +92,7 @@ async def test_calls_on_an_ingress_take_effect_or_are_refused(room_name):
 
 @pytest.mark.gate
 async def test_an_rtmp_sender_resumes_without_its_connection_but_not_after_a_removal(room_name):
-    with Cluster((*ROOMY, "--set", "rtc.handover=false")) as cluster:
+    with Cluster((*ROOMY, "--set", "cluster.handover=false")) as cluster:
         edge = cluster.start("edge", "--roles", "record")
         a, _, _ = (cluster.start(name) for name in "abc")
         cluster.await_all()
