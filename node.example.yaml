@@ -171,6 +171,7 @@ rtc:
   #   low_quality: 500ms
   #   mid_quality: 1s
   #   high_quality: 1s
+  # Adaptation of video to the bandwidth of each subscriber.
   congestion_control:
     # Whether clients with little bandwidth receive lower layers.
     enabled: true
@@ -186,6 +187,7 @@ rtc:
 
 # Ports of the built-in TURN server besides the HTTPS port, which serves TURN without these settings.
 turn:
+  # Whether the node opens these ports.
   enabled: false
   # Port of TURN over UDP, such as 3478; 0 = off. It needs no certificate.
   udp_port: 0
@@ -318,6 +320,7 @@ egress:
     prefix: ""
     # Whether locations are presigned URLs, valid for a week.
     generate_presigned_url: false
+    # Amazon S3, or a compatible server; see docs/uploads.md.
     s3:
       bucket: ""
       region: ""
@@ -329,9 +332,11 @@ egress:
       metadata: {}
       tagging: ""
       content_disposition: ""
+    # Google Cloud Storage, with the JSON key of a service account.
     gcp:
       bucket: ""
       credentials_json: ""
+    # Azure Blob Storage.
     azure:
       account_name: ""
       account_key: ""
@@ -409,10 +414,12 @@ meetings:
   openid:
     # URL of the provider, without /.well-known/openid-configuration; empty = no such login.
     issuer: ""
+    # Id of the client that is registered at the provider.
     client_id: ""
     # The secret, or a file with it to which other users must have no access; both empty for public clients.
     client_secret: ""
     client_secret_file: ""
+    # Scopes that a login requests.
     scopes: [openid, profile, email]
     # Only users with an email address of these domains, such as [example.org]; empty = all.
     domains: []
@@ -434,6 +441,7 @@ meetings:
 # Port of /metrics; 0 = off. LiveKit's older name of prometheus.port, which overrides it when set.
 prometheus_port: 0
 prometheus:
+  # Port of /metrics; 0 = off.
   port: 0
   # Basic authentication for /metrics; empty = none.
   username: ""
@@ -441,8 +449,11 @@ prometheus:
 
 # Events about rooms and recordings for your application, signed like LiveKit's.
 webhook:
-  urls: []            # such as ["https://app.example.org/livekit"]; empty: no webhooks
-  api_key: ""         # one of `keys`; its secret signs the events
+  # Receivers, such as ["https://app.example.org/livekit"]; empty = no webhooks.
+  urls: []
+  # One of `keys`; its secret signs the events.
+  api_key: ""
+  # Events to send, such as [room_started, room_finished] (empty = all), or to leave out.
   filter_params:
-    include_events: [] # only these, such as [room_started, room_finished]; empty: all
+    include_events: []
     exclude_events: []
