@@ -10,7 +10,7 @@ SEQUENCES ?= 2000
 
 UI_SOURCES := $(shell find admin-ui -type f -not -path '*/node_modules/*' -not -path '*/dist/*' 2>/dev/null)
 
-.PHONY: run package cluster test test-all bench bench-cluster capacity overload failover quality conformance gallery chaos fmt lint node release aws-lc ui fuzz
+.PHONY: run package cluster test test-all bench bench-cluster capacity overload failover quality conformance gallery reference chaos fmt lint node release aws-lc ui fuzz
 
 ## runs a development node with its web pages: make run ARGS="--port 8880"
 run: node
@@ -99,6 +99,11 @@ gallery: admin-ui/node_modules/.package-lock.json
 	tests/run --install-only
 	cd admin-ui && $(NPM) run build:demo --silent
 	node tests/browser/gallery.mjs $(ONLY) $(ARGS)
+
+## writes the settings, commands and routes in docs/reference; STARLING_BINARY=FILE skips the build
+reference: $(if $(STARLING_BINARY),,node)
+	tests/run --install-only
+	STARLING_BINARY="$(abspath $(or $(STARLING_BINARY),target/release/starling))" PYTHONPATH=tests/python:tests tests/.venv/bin/python -m reference
 
 fmt:
 	$(CARGO) fmt --all

@@ -1,0 +1,9 @@
+"""Writes the pages in docs/reference: `make reference`."""
+
+from node import Node
+
+from .pages import generate
+
+with Node() as node:
+    for path, text in generate(node.address).items():
+        path.write_text(text, encoding="utf-8")
