@@ -8,7 +8,7 @@ use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
 use reqwest::{Url, redirect};
 use serde_json::Value;
 use starling::config::AdminRole;
-use starling_certificates::http_client;
+use starling_certificates::{RootsError, http_client, root_certificates};
 use starling_protocol::keys::Secret;
 use starling_protocol::token::{Claims, sign};
 use std::time::Duration;
@@ -36,6 +36,8 @@ pub(crate) enum AdminError {
     Connect { url: String, source: reqwest::Error },
     #[error("{url} does not answer within {REQUEST_TIMEOUT:?}")]
     Timeout { url: String },
+    #[error("no trusted TLS connection to {url}")]
+    Tls { url: String, source: RootsError },
     #[error("HTTP request to {url} failed")]
     Http { url: String, source: reqwest::Error },
     #[error("{url} answered {status}: {text}{}", secret_hint(text))]
@@ -101,6 +103,9 @@ impl AdminClient {
             (url, source) => AdminError::Http { url, source },
         };
         let target = self.target(path).ok_or_else(|| AdminError::Url(self.url.clone()))?;
+        if target.starts_with("https") {
+            root_certificates().map_err(|source| AdminError::Tls { url: self.url.clone(), source })?;
+        }
         let client = http_client().no_proxy().redirect(redirect::Policy::none()).build().map_err(failed)?;
         let mut request = match body {
             Some((content_type, body)) => client.post(target).header(header::CONTENT_TYPE, content_type).body(body),
