@@ -183,7 +183,8 @@ mod tests {
     fn crates_of_a_node_can_be_selected() {
         let manifest = include_str!("../../Cargo.toml");
         let named = manifest.lines().filter_map(|line| line.strip_suffix(".workspace = true"));
-        for name in named.filter(|name| name.starts_with("starling-")) {
+        // That crate logs nothing.
+        for name in named.filter(|name| name.starts_with("starling-") && *name != "starling-backoff") {
             assert!(log_filter(&format!("{}=debug", name.replace('-', "_"))).is_ok(), "{name}");
         }
     }

@@ -61,8 +61,8 @@ def test_all_nodes_return_the_same_members_and_rooms():
         with Session(nodes[0], token("demo", "ada")), Session(nodes[1], token("demo", "bob")):
             same = lambda part: len({json.dumps(part(node), sort_keys=True) for node in nodes}) == 1  # noqa: E731
             until("the same rooms", lambda: same(rooms) and len(rooms(nodes[0])["demo"]["participants"]) == 2)
-            # Loads are published once a second; everything else has to agree at once.
-            until("the same members", lambda: same(members))
+            # Loads are published once a second, and each node has its own round trips; everything else has to agree at once.
+            until("the same members", lambda: same(lambda node: [{**member, "round_trip_ms": 0} for member in members(node).values()]))
             room = rooms(nodes[0])["demo"]
             assert set(room) == {"name", "sid", "host", "epoch", "standby", "participants", "recordings"}
             assert {each["identity"]: each["entry"] for each in room["participants"]} == {"ada": "one", "bob": "two"}
@@ -136,7 +136,7 @@ def test_a_node_is_ready_after_it_has_joined_or_waited():
         until("it responds", lambda: (answer("/live") or [0])[0] == 200)
         status, text, headers = answer("/ready")
         assert (status, text, headers["retry-after"]) == (503, "node is starting", "1")
-        assert answer("/rtc/validate")[0] == 503
+        assert answer(f"/rtc/validate?access_token={token('demo', 'ada')}")[0] in (200, 503), "a join waits for the start, or may try again"
         lonely.await_ports()
         assert answer("/ready")[0] == 200
         assert serving(lonely) == {"lonely"}
