@@ -42,7 +42,7 @@ def run_job(job: Job) -> Part:
     if time_is_up():
         part.results.append(Result(job.name, Status.SKIPPED, TIME_IS_UP))
         return part
-    print(f"started: {job.name}", flush=True)
+    print(f"started: {job.name}\n", end="", flush=True)
     with collected_output() as lines:
         try:
             job.run(part)
