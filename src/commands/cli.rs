@@ -90,7 +90,7 @@ pub(crate) enum Command {
     },
     /// Write one archive with everything that a running cluster has stored.
     Backup(BackupFile),
-    /// Merge such an archive into a running cluster of any size.
+    /// Merge an archive of `starling backup` into a running cluster of any size.
     Restore(BackupFile),
     /// Start, list and stop live streams.
     Stream {

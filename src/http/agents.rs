@@ -27,6 +27,7 @@ const PING_INTERVAL: Duration = Duration::from_secs(5);
 /// Workers answer pings and report their load every 2.5 s. After this silence, the connection is lost.
 const SILENCE_MAX: Duration = Duration::from_secs(15);
 
+/// WebSocket of an agent worker. Needs the grant `agent`.
 /// `/agent`.
 pub(super) async fn connect(
     State(state): State<Arc<HttpState>>,

@@ -21,6 +21,7 @@ const BUILT_ASSETS: &str = "\"../assets/";
 /// Title of the built pages, except the admin page.
 const BUILT_TITLE: &str = "<title>Starling</title>";
 
+/// The meeting page.
 /// `/meet`.
 pub(super) async fn meet(State(state): State<Arc<HttpState>>) -> Response {
     let origins = &state.meetings.embed_origins;
@@ -44,6 +45,7 @@ pub(super) async fn admin(State(state): State<Arc<HttpState>>) -> Response {
     html(page("admin/index.html", &state.path_prefix))
 }
 
+/// Scripts, styles and other files of the web pages.
 /// `/assets/…`.
 pub(super) async fn file(Path(path): Path<String>, headers: HeaderMap) -> Response {
     let content_type = mime_guess::from_path(&path).first_raw().unwrap_or("application/octet-stream");

@@ -25,6 +25,7 @@ struct TokenRequest {
     name: String,
 }
 
+/// Issues a token to anybody.
 /// `GET /meet/token?room=R&identity=I&name=N`.
 pub(super) async fn token_by_query(State(state): State<Arc<HttpState>>, uri: Uri, headers: HeaderMap) -> Response {
     let query = access::query(&uri);

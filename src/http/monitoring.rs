@@ -53,6 +53,7 @@ pub(super) async fn ready(State(state): State<Arc<HttpState>>) -> Response {
     }
 }
 
+/// Metrics in Prometheus's text format.
 /// `/metrics`.
 pub(super) async fn metrics(State(state): State<Arc<HttpState>>, headers: HeaderMap) -> Response {
     if !state.metrics_user.is_empty() {

@@ -19,6 +19,7 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
     Router::new().route("/meet/nodes", get(list).options(preflight)).layer(from_fn(open_to_pages))
 }
 
+/// URLs of the other nodes.
 /// `{"nodes": ["https://n2.example.org"]}`, for a token that may join a room.
 async fn list(State(state): State<Arc<HttpState>>, uri: Uri, headers: HeaderMap) -> Response {
     answer(&state, &uri, &headers).unwrap_or_else(|refusal| refusal.response())

@@ -92,6 +92,7 @@ async fn watch(
     Ok(created(&state, &headers, service(&state, &headers).await?.whep(claims, &identity, &offer, remote).await))
 }
 
+/// Ends a WHIP or WHEP session.
 async fn stop(State(state): State<Arc<HttpState>>, Path(resource): Path<String>) -> Response {
     match async { Ok(state.ingress.service()?.stop(&resource).await?) }.await {
         Ok(true) => text(StatusCode::OK, ""),
@@ -107,6 +108,7 @@ async fn session(State(state): State<Arc<HttpState>>, Path(resource): Path<Strin
     if exists { Ok(StatusCode::NO_CONTENT) } else { Err(Refusal::Unknown("session").response()) }
 }
 
+/// Accepts trickled candidates.
 /// A client's candidates are not needed, because its ICE checks show its addresses.
 async fn trickle(
     state: State<Arc<HttpState>>,

@@ -60,7 +60,7 @@ impl Drop for OpenPage {
     }
 }
 
-/// Live stream, a WebSocket: a snapshot, followed by numbered changes. A page that sends the feed and the last number
+/// Feed of changes, a WebSocket: a snapshot, followed by numbered changes. A page that sends the feed and the last number
 /// it received gets only the changes it missed. Pages without a cookie send a ticket as the subprotocol `ticket.…`.
 #[utoipa::path(get, path = "/live", tag = "look",
     params(("feed" = Option<String>, Query, description = "Feed of the last snapshot"),

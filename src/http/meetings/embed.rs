@@ -4,6 +4,7 @@ use crate::http::assets;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, header};
 use axum::response::Response;
 
+/// The script that embeds the meeting page in another site.
 /// `GET /meet/embed.js`.
 pub(super) async fn script(headers: HeaderMap) -> Response {
     shared("meet/embed.js", &headers, "text/javascript; charset=utf-8")

@@ -44,6 +44,7 @@ pub(super) struct JoinRequest {
     title: Option<String>,
 }
 
+/// Issues an access token for a meeting.
 /// `{"token": "…", "url": "wss://…", "role": "guest", "title": "Maths 7B"}`.
 pub(super) async fn join(
     State(state): State<Arc<HttpState>>,

@@ -56,6 +56,7 @@ pub(super) struct WithdrawRequest {
     link: Option<String>,
 }
 
+/// Creates a link to a meeting.
 /// `POST /meet/links`: `{"url": "https://…/m/ROOM/LINK", "path": "/m/ROOM/LINK", "role": "guest", "expires_at": 1800000000}`.
 pub(super) async fn create(
     State(state): State<Arc<HttpState>>,

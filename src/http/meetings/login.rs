@@ -97,6 +97,7 @@ pub(super) async fn log_in(
     }
 }
 
+/// Clears the login cookie.
 /// `DELETE /meet/session`.
 pub(super) async fn log_out(State(state): State<Arc<HttpState>>, headers: HeaderMap) -> Response {
     let mut response = StatusCode::NO_CONTENT.into_response();

@@ -10,6 +10,7 @@ use std::sync::Arc;
 /// An SVG that is opened as a page runs no script, loads nothing, and has an origin of its own.
 const POLICY: &str = "default-src 'none'; style-src 'unsafe-inline'; img-src data:; font-src data:; sandbox";
 
+/// The picture in `meetings.logo`.
 pub(super) async fn logo(State(state): State<Arc<HttpState>>) -> Response {
     let Some(logo) = &state.meetings.logo else { return Refusal::Unknown("logo").response() };
     let headers = [

@@ -26,6 +26,7 @@ use std::sync::Arc;
 /// Time for which a meeting is listed with the same link, seconds. The link is then valid for at least as long again.
 const SAME_LINK_S: i64 = VALIDITY_MAX_S / 2;
 
+/// Lists the meetings of the logged-in user.
 /// `GET /meet/meetings`.
 pub(super) async fn list(State(state): State<Arc<HttpState>>, headers: HeaderMap) -> Result<Response, MeetingRefusal> {
     let owner = owner(&state, &headers)?;
@@ -57,6 +58,7 @@ pub(super) async fn create(
     Ok(json(StatusCode::OK, &body(&state, &headers, &meeting)?))
 }
 
+/// Changes a meeting's title, entry rules or locks.
 /// `PATCH /meet/meetings/{room}`.
 pub(super) async fn change(
     State(state): State<Arc<HttpState>>,

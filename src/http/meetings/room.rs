@@ -33,6 +33,7 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
         .layer(from_fn(open_to_pages))
 }
 
+/// Passes a request for polls, chat or another feature to the token's room.
 async fn perform(
     State(state): State<Arc<HttpState>>,
     Path((feature, method)): Path<(String, String)>,

@@ -32,6 +32,7 @@ pub(crate) fn is_served(info: &lk::EgressInfo) -> bool {
     Plan::of_request(info.request.as_ref()).is_ok_and(|plan| plan.cuts.is_served())
 }
 
+/// A playlist or segment of a live stream.
 /// `GET /hls/{id}/{link}/{file}` and `GET /hls/{id}/{file}`: 503 before the stream has started, and 410 after its last parts are gone.
 pub(super) async fn file(State(state): State<Arc<HttpState>>, Path(address): Path<Address>, uri: Uri) -> Response {
     answer(&state, address, &uri).await.unwrap_or_else(|refusal| refusal.response())

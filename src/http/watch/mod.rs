@@ -75,6 +75,7 @@ pub(super) fn recording_path(state: &HttpState, id: &str) -> Result<String, Refu
     Ok(format!("/r/{id}/{}", new_link(state, id, VALIDITY_S, None)?.0))
 }
 
+/// Creates a link to a recording.
 /// `POST /recordings/{id}/links`: `{"url": "https://…/r/ID/LINK", "path": "/r/ID/LINK", "expires_at": 1800000000}`, for a token that may
 /// record the room. The recording may still be running. For HLS that the nodes serve, the link leads to the watch page `/w/ID/LINK`, and
 /// `playlist` has the URL for other players.
@@ -113,6 +114,7 @@ async fn create(
     Ok(json(StatusCode::OK, &answer))
 }
 
+/// Progress of a recording.
 /// `GET /recordings/{id}/status?link=…`: `{"room": "weekly-board", "status": "EGRESS_ENDING", "percent": 40, …}`.
 async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri: Uri) -> Response {
     if !has_link(&state, &uri, &id) {
