@@ -33,11 +33,12 @@ impl World {
         self.acknowledged.retain(|change| change.room != room || change.fact.sid() != Some(sid));
     }
 
-    /// A room ended normally at its last host: its changes need not survive.
+    /// A room ended normally: its changes need not survive. If a partition has given it a second host, that one keeps its own metadata.
     pub(crate) fn drop_room_facts(&mut self, room: &str) {
-        if !self.nodes.iter().any(|node| node.up && node.rooms.contains_key(room)) {
-            self.acknowledged.retain(|change| change.room != room);
-        }
+        let hosts = self.nodes.iter().filter(|node| node.up).filter_map(|node| node.rooms.get(room));
+        let others: Vec<Replica> = hosts.map(|actor| actor.core.document()).collect();
+        let stays = |fact: &Fact| others.iter().any(|other| fact.sid().is_some() || other.has(fact));
+        self.acknowledged.retain(|change| change.room != room || stays(&change.fact));
     }
 
     /// One of two hosts retires the room. Its sessions continue, but the winner's room metadata and its state of shared
