@@ -56,7 +56,11 @@ def assert_served(node, objects: dict[str, bytes]) -> None:
 
 def stored(folder) -> dict[Path, bytes]:
     paths = (path for pattern in ("result", "*.txt", "RM_*.json") for path in Path(folder).rglob(pattern))
-    return {path: path.read_bytes() for path in paths}
+    try:
+        return {path: path.read_bytes() for path in paths}
+    except FileNotFoundError:
+        # A node is deleting files.
+        return stored(folder)
 
 
 def await_copies(node, objects: int) -> None:
