@@ -172,7 +172,8 @@ describe('routes and other nodes', () => {
       { view: 'node', name: 'n1' },
     ];
     for (const route of routes) expect(routeOf(pathOf(route))).toEqual(route);
-    for (const name of ['.', '..', '$..']) expect(routeOf(new URL(pathOf({ view: 'room', name }), 'http://localhost').pathname)).toEqual({ view: 'room', name });
+    for (const name of ['.', '..', '$..'])
+      expect(routeOf(new URL(pathOf({ view: 'room', name }), 'http://localhost').pathname)).toEqual({ view: 'room', name });
     expect(routeOf('/admin/rooms/%E0%A4%A')).toEqual({ view: 'rooms' });
   });
 

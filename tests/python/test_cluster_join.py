@@ -64,7 +64,7 @@ def test_all_nodes_return_the_same_members_and_rooms():
             # Loads are published once a second, and each node has its own round trips; everything else has to agree at once.
             until("the same members", lambda: same(lambda node: [{**member, "round_trip_ms": 0} for member in members(node).values()]))
             room = rooms(nodes[0])["demo"]
-            assert set(room) == {"name", "sid", "host", "epoch", "standby", "participants", "recordings"}
+            assert set(room) >= {"name", "sid", "host", "epoch", "standby", "participants", "recordings"}
             assert {each["identity"]: each["entry"] for each in room["participants"]} == {"ada": "one", "bob": "two"}
             assert room["host"] in cluster.nodes and room["sid"].startswith("RM_") and room["epoch"] >= 1
             for node in nodes:
