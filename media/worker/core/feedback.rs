@@ -83,6 +83,7 @@ impl WorkerCore {
             RtcpItem::Pli { media_ssrc } => {
                 self.counters.from_subscribers.plis += 1;
                 self.handle_key_frame_request(now, index, media_ssrc);
+                self.replay_if_ignored(now, index, media_ssrc);
             }
             RtcpItem::Fir { ssrc, .. } => {
                 self.counters.from_subscribers.firs += 1;
@@ -224,6 +225,16 @@ impl WorkerCore {
     pub(super) fn request_key_frame(&mut self, now: Instant, peer: PeerId, ssrc: u32) {
         if let Some(&index) = self.by_id.get(&peer) {
             self.handle_key_frame_request(now, index, ssrc);
+        }
+    }
+
+    fn replay_if_ignored(&mut self, now: Instant, index: usize, ssrc: u32) {
+        let Some(subscription) = self.subscription(index, ssrc) else { return };
+        let track = &mut self.tracks[subscription.track];
+        if let Ok(place) = track.place_of(index, subscription.ssrc)
+            && track.subscribers[place].picture_lost(now, &track.sources)
+        {
+            self.allocate(now, index);
         }
     }
 

@@ -12,6 +12,10 @@ use std::time::{Duration, Instant};
 
 /// Time for which a subscriber waits for the key frame that it has requested.
 const REQUEST_WAIT: Duration = Duration::from_millis(550);
+/// A receiver without a key frame asks every 200 ms. Those that ask by habit leave longer gaps than this.
+const REQUEST_GAP_MAX: Duration = Duration::from_millis(450);
+/// Time after which a publisher has ignored such requests, which reach it once a second at least.
+const IGNORED_AFTER: Duration = Duration::from_millis(1_300);
 const SPEED: u32 = 4;
 /// Age beyond which a key frame is not shown.
 pub(super) const KEY_FRAME_AGE_MAX: Duration = Duration::from_secs(30);
@@ -30,6 +34,25 @@ pub(super) struct Replay {
     /// Timestamp at which the replay meets the stream.
     meets_at: u32,
     is_still: bool,
+    requests: Requests,
+}
+
+/// A subscriber's requests for a key frame.
+#[derive(Clone, Copy, Debug, Default)]
+struct Requests {
+    /// First packet of the source's key frame, and the first and latest request in a row since then.
+    row: Option<(u64, Instant, Instant)>,
+    has_restarted: bool,
+}
+
+impl Requests {
+    /// Returns whether the subscriber should start again. It does so once, or an overloaded path would get replays over and over.
+    fn add(&mut self, key_frame: u64, now: Instant) -> bool {
+        let row = self.row.filter(|(known, _, latest)| *known == key_frame && now <= *latest + REQUEST_GAP_MAX);
+        let first = row.map_or(now, |(_, first, _)| first);
+        self.row = Some((key_frame, first, now));
+        now >= first + IGNORED_AFTER && !std::mem::replace(&mut self.has_restarted, true)
+    }
 }
 
 impl Replay {
@@ -51,6 +74,20 @@ impl Replay {
 }
 
 impl Subscriber {
+    /// Handles a PLI. Returns whether the subscriber waits for a replay now: the key frame may have overtaken its SDP answer.
+    pub(super) fn picture_lost(&mut self, now: Instant, sources: &[Source]) -> bool {
+        let layer = self.subscription.newest_source().map(|(layer, _)| layer);
+        let source = sources.iter().find(|source| Some(source.layer) == layer && Some(source.codec) == self.codec);
+        let Some(key_frame) = source.and_then(|source| source.history.key_frame()) else { return false };
+        let replay = self.replay.get_or_insert_default();
+        let restarts = replay.requests.add(key_frame.first, now);
+        if restarts {
+            (replay.start, replay.next, replay.waiting_since) = (None, None, now.checked_sub(REQUEST_WAIT));
+            self.subscription.stop_until_key_frame();
+        }
+        restarts
+    }
+
     /// Starts a replay if the subscriber has waited too long for a key frame, and the last one is not older than `age_max`.
     pub(super) fn replay_if_due(&mut self, now: Instant, sources: &[Source], age_max: Duration, is_congested: bool) {
         let layer = self.subscription.awaited_layer();
@@ -75,7 +112,8 @@ impl Subscriber {
         let mut missing = (key_frame.first..*newest).filter(|sequence| history.get(*sequence).is_none());
         let is_still = is_congested || missing.nth(MISSING_MAX).is_some();
         let meets_at = live.wrapping_add(age / (SPEED - 1));
-        **replay = Replay { waiting_since: None, start: found, next: Some(key_frame.first), meets_at, is_still };
+        **replay =
+            Replay { waiting_since: None, start: found, next: Some(key_frame.first), meets_at, is_still, ..**replay };
     }
 
     /// Sends the packets of a running replay that are due. Returns their number, or `None` if the subscriber takes the `arrived` ones.
@@ -109,5 +147,24 @@ impl Subscriber {
         }
         replay.next = Some(next).filter(|next| replay.is_still || next <= newest);
         Some(sent)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "a base for virtual time")]
+    fn only_urgent_and_ignored_requests_restart_a_subscriber_and_only_once() {
+        let restarts = |gap_ms: usize, key_frame_interval_ms: u64| -> Vec<u64> {
+            let (mut requests, start) = (Requests::default(), Instant::now());
+            let asks = |at_ms: &u64| requests.add(at_ms / key_frame_interval_ms, start + Duration::from_millis(*at_ms));
+            (0..20_000).step_by(gap_ms).filter(asks).collect()
+        };
+        assert_eq!(
+            [restarts(200, 10_000), restarts(200, 1_000), restarts(1_000, 10_000)],
+            [vec![1_400], vec![], vec![]]
+        );
     }
 }
