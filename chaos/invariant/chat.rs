@@ -1,13 +1,15 @@
 //! Chat messages arrive in order and without duplicates, and none is lost if at most one node fails at a time.
-//! Partitions may lose messages.
+//! Partitions may lose messages, and so may a connection whose host has failed.
 
 use crate::bot::{BotEvent, BotLog, Message};
-use crate::history::History;
+use crate::history::{FaultClass, History};
 
 /// Time until a message has arrived, milliseconds.
 const ARRIVED_MS: u64 = 3_000;
 /// Time until a client has followed its room to another host, if datagrams are lost.
 const MIGRATION_MS: u64 = 2_000;
+/// Time until the standby has a message.
+const REPLICATED_MS: u64 = 50;
 /// Lost messages of one pair that are listed.
 const LISTED_MAX: usize = 3;
 
@@ -63,6 +65,7 @@ fn lost(history: &History, sender: &BotLog, receiver: &BotLog) -> Vec<(u32, u64)
                 && !has_left(receiver, *at_ms + ARRIVED_MS)
                 && !history.exceeds_single_failure(*at_ms, *at_ms + ARRIVED_MS)
                 && !is_lost_in_migration(history, sender, *at_ms)
+                && !is_lost_in_flight(history, sender, *at_ms)
         })
         .collect()
 }
@@ -85,6 +88,18 @@ fn is_lost_in_migration(history: &History, sender: &BotLog, at_ms: u64) -> bool 
     sender.events.iter().any(moves) && history.faults_at(at_ms, at_ms).any(|fault| loses(&fault.kind))
 }
 
+/// True for a message to a failed host whose standby then took over the connection. SDKs send messages again only when they resume.
+fn is_lost_in_flight(history: &History, sender: &BotLog, at_ms: u64) -> bool {
+    let faults = history.faults_at(at_ms, at_ms + history.with_slack(REPLICATED_MS));
+    faults.filter(|fault| fault.class == FaultClass::NodeFailure).any(|fault| {
+        let mut since = sender.events.iter().filter(|(event_ms, _)| *event_ms >= fault.from_ms);
+        let reaction =
+            since.find(|(_, event)| matches!(event, BotEvent::AddressChanged { .. } | BotEvent::Resumed { .. }));
+        matches!(reaction, Some((moved_ms, BotEvent::AddressChanged { .. }))
+    if at_ms <= moved_ms + REPLICATED_MS && *moved_ms < fault.from_ms + history.with_slack(MIGRATION_MS))
+    })
+}
+
 fn has_left(log: &BotLog, by_ms: u64) -> bool {
     log.events.iter().any(|(at_ms, event)| *event == BotEvent::Left && *at_ms <= by_ms)
 }
@@ -92,7 +107,6 @@ fn has_left(log: &BotLog, by_ms: u64) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::FaultClass;
     use crate::invariant::sample::{assert_detected_by, fault, valid_history};
 
     fn lose(history: &mut History) {
@@ -111,6 +125,15 @@ mod tests {
             let received = history.bot_logs[0].received_chat.get_mut("bob").expect("messages of bob");
             received.insert(5, received[4]);
         });
+    }
+
+    #[test]
+    fn a_takeover_may_lose_only_messages_in_its_gap() {
+        let mut history = valid_history();
+        history.faults = vec![fault("freeze", FaultClass::NodeFailure, "n2", 19_000, 26_000)];
+        history.bot_logs[0].events = vec![(19_400, BotEvent::AddressChanged { to: "127.0.0.1:1".into() })];
+        let is_excused = |at_ms| is_lost_in_flight(&history, &history.bot_logs[0], at_ms);
+        assert_eq!([18_500, 19_200, 19_600].map(is_excused), [false, true, false]);
     }
 
     #[test]

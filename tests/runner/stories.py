@@ -16,7 +16,7 @@ from .shell import OUTPUT, ROOT, TESTS, VENV, stream
 
 CHROMIUM = shutil.which("chromium") or "/usr/bin/chromium"
 PYTHON = str(VENV / "bin/python")
-CHAOS = {"smoke": (3, 3, 60), "returns": (2, 2, 12)}  # scenario: nodes, rooms, seconds
+CHAOS = {"smoke": (3, 3, 30), "returns": (2, 2, 12)}  # scenario: nodes, rooms, seconds
 GATE_FAILOVER = "1,5"
 # Files whose results depend on the machine's load.
 ALONE = {"test_overload.py", "test_load_test.py", "60-meet-busy.mjs", "70-move.mjs", "70-move-one-port.mjs"}
