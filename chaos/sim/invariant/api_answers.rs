@@ -92,7 +92,8 @@ impl World {
             ))
         };
         let is_replicated = || others.flat_map(held).any(|it| it.has_call(&number.to_string()));
-        let is_contested = self.nodes.iter().filter(|node| node.rooms.contains_key(room)).count() > 1;
+        // A standby that becomes a second host gives up its replica, while its acknowledgement may be on its way.
+        let is_contested = had_two_hosts || self.nodes.iter().filter(|node| node.rooms.contains_key(room)).count() > 1;
         if times > 1 && !had_two_hosts {
             self.report_violation(BrokenInvariant::AppliedTwice(format!("{room} has message {number} {times} times")));
         } else if is_calm
