@@ -237,5 +237,23 @@ impl Relay {
 
 /// Queues a response for the WebSocket. A full queue closes the session.
 fn forward_response(output: &mpsc::Sender<SessionOutput>, frame: &Blob) -> Result<(), &'static str> {
-    output.try_send(SessionOutput::Signal(EncodedResponse(frame.bytes()))).map_err(|_| "overflow")
+    match output.try_send(SessionOutput::Signal(EncodedResponse(frame.bytes()))) {
+        Err(mpsc::error::TrySendError::Full(_)) => Err("overflow"),
+        // The session of a closed WebSocket ends after its last requests, of which one may be a `Leave`.
+        Ok(()) | Err(mpsc::error::TrySendError::Closed(_)) => Ok(()),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_response_to_a_closed_websocket_does_not_end_its_session() {
+        let (output, responses) = mpsc::channel(1);
+        let forward = || forward_response(&output, &Blob::default());
+        assert_eq!([forward(), forward()], [Ok(()), Err("overflow")]);
+        drop(responses);
+        assert_eq!(forward(), Ok(()));
+    }
 }
