@@ -117,6 +117,20 @@ def test_the_participant_limit_holds_on_every_node(three):
             assert refused.value.response.status_code == 429
 
 
+@pytest.mark.gate
+def test_people_who_leave_together_and_hang_up_at_once_are_all_gone(three):
+    def leave(session):
+        with session:
+            session.send(leave=proto.LeaveRequest())
+
+    for _ in range(5):
+        room, holder = hosted(three, "three")
+        with holder, ThreadPoolExecutor(12) as pool:
+            guests = [Session(node, token(room, f"{name}-{number}")) for number in range(4) for name, node in three.nodes.items()]
+            list(pool.map(leave, guests))
+            until("only the first one is listed", lambda room=room: len(rooms(three.nodes["three"])[room]["participants"]) == 1, 8)
+
+
 def test_a_second_session_on_another_node_replaces_the_first(three):
     room = f"twice-{time.monotonic_ns()}"
     with Session(three.nodes["one"], token(room, "ada")) as old, Session(three.nodes["two"], token(room, "ada")) as new:

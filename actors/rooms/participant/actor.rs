@@ -411,7 +411,8 @@ impl RunningParticipant {
             self.migration.queue_output(output);
             return;
         };
-        if sender.try_send(output).is_err() {
+        // The end of a WebSocket arrives as a message, after the client's last requests.
+        if let Err(mpsc::error::TrySendError::Full(_)) = sender.try_send(output) {
             metrics::counter!("starling_actors_sinks_overflowed_total").increment(1);
             let websocket = *websocket;
             self.websocket = None;

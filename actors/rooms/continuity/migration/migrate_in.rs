@@ -137,15 +137,13 @@ impl RunningRoom {
         let actor = self.participants.get(&sid)?.clone();
         let (output, responses) = mpsc::channel(SESSION_RESPONSES_MAX);
         let websocket = self.context.numbers.next();
+        // If the participant answers too late, dropping this closes the WebSocket.
+        let requests = SessionInput::new(actor.clone(), websocket);
         let message = |reply| ParticipantMessage::AttachWebSocket { websocket, output, ticket, reply };
         ask_within(&actor, PACK_TIMEOUT, message).await.filter(|is_attached| *is_attached)?;
         self.input(RoomInput::WebSocketAttached { sid, websocket: WebSocket { number: websocket, signal_node } });
         // A [`Session`] needs a first message; this one is not sent to the client.
-        Some(Session {
-            first: signal::Message::Pong(0).into(),
-            requests: SessionInput::new(actor, websocket),
-            responses,
-        })
+        Some(Session { first: signal::Message::Pong(0).into(), requests, responses })
     }
 }
 
