@@ -44,6 +44,7 @@ def test_guest_joins_with_the_token_of_a_link(room_name):
 def test_withdrawn_links_are_refused_after_the_death_and_restart_of_all_nodes():
     with cluster_of("one", "two", args=LINKS) as cluster:
         one, two = cluster.nodes.values()
+        assert len({new_link(one, "many") for _ in range(32)}) == 32, "links of one second differ"
         single, other, kept = (new_link(one, room) for room in ("Weekly board", "weekly board", "daily"))
         assert [join(two, path)[0] for path in (single, other, kept)] == [200] * 3, "each node accepts each link"
         assert command(one, "meeting", "withdraw", "weekly board", f"https://meet.example.org{single}").returncode == 0

@@ -5,7 +5,7 @@
 //! | 32 | creation, seconds since the epoch |
 //! | 25 | validity, seconds |
 //! | 2 | role: 0 = guest, 1 = host |
-//! | 5 | random number, which distinguishes links of the same second |
+//! | 5 | number, which distinguishes links of the same second |
 //! | 64 | HMAC-SHA256 of the fields above and the name of the room, truncated |
 
 use super::role::Role;
@@ -36,7 +36,7 @@ pub(super) struct MeetingLink {
     /// Validity, seconds; at most [`VALIDITY_MAX_S`].
     pub(super) validity_s: i64,
     pub(super) role: Role,
-    /// Random number below 32.
+    /// Number below 32.
     pub(super) number: u8,
 }
 

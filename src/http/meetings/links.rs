@@ -19,7 +19,6 @@ use axum::body::Bytes;
 use axum::extract::{ConnectInfo, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
-use rand::Rng;
 use serde::Deserialize;
 use serde_json::json;
 use starling_meeting::Lock;
@@ -27,7 +26,11 @@ use starling_protocol::token::VideoGrants;
 use starling_revocation::Revocation;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::atomic::{AtomicU8, Ordering};
+use std::sync::{Arc, LazyLock};
+
+/// Keeps up to 32 links of one second apart, so that each can be withdrawn alone. Nodes start at random numbers.
+static NEXT_NUMBER: LazyLock<AtomicU8> = LazyLock::new(|| AtomicU8::new(rand::random()));
 
 /// Validity of a link whose request has none, seconds: 7 days.
 const VALIDITY_S: i64 = 7 * 24 * 3_600;
@@ -80,7 +83,7 @@ pub(super) async fn create(
     }
     // A link that is created right after all links of the room were withdrawn is valid.
     let created_at = clock::now_s().max(state.services()?.rooms.links_withdrawn_until(&room) + 1);
-    let link = MeetingLink { created_at, validity_s, role, number: rand::rng().random_range(0..32) };
+    let link = MeetingLink { created_at, validity_s, role, number: NEXT_NUMBER.fetch_add(1, Ordering::Relaxed) % 32 };
     let path = link_path(&state, &room, &link, access::request_key(&state, &headers).as_deref())?;
     state.services()?.rooms.note_link(&room, created_at).await;
     tracing::info!(who, room, ?role, validity_s, "meeting link created");
