@@ -1,4 +1,4 @@
-//! What a client publishes and receives.
+//! Options of a client: its tracks, codecs and feedback.
 
 use serde::{Deserialize, Serialize};
 use starling_protocol::livekit::AddTrackRequest;

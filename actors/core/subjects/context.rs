@@ -1,4 +1,4 @@
-//! What a room lends to a subject, and what it gets back.
+//! The parts of a room that a subject may use, and the messages that it returns.
 
 use crate::effect::RoomEffect;
 use crate::endpoint::message::ToEndpoint;

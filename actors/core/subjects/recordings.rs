@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 /// Recordings of one room at a time. Further requests are refused.
 const RECORDINGS_MAX: usize = 64;
 
-/// What recorders lack because they have just started.
+/// State that newly started recorders have yet to receive.
 #[derive(Debug, Default)]
 pub(crate) struct RecorderNeeds {
     pub roster: bool,
