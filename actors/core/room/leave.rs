@@ -67,13 +67,16 @@ impl RoomState {
         let info = member.info.clone();
         self.forwarding_ended(&member, reason);
         self.share_removal(&member, reason, now);
+        let is_removed = reason == DisconnectReason::ParticipantRemoved;
         if let Some(session) = member.session() {
+            if is_removed {
+                self.room.remember_removal(sid);
+            }
             self.room.omitted_values.keep(&member.info, &session.record.claims, self.calendar.unix_ms(now));
             self.effects.push_back(RoomEffect::SessionEnded { sid: sid.into() });
         }
         // The same participant has joined again.
         if reason != DisconnectReason::DuplicateIdentity && self.part.decides() {
-            let is_removed = reason == DisconnectReason::ParticipantRemoved;
             self.meeting.leave(&info.identity, is_removed, self.calendar.unix_ms(now));
             self.apply_meeting_effects(now);
         }

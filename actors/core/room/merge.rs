@@ -38,8 +38,8 @@ impl RoomState {
         self.merge(document, now);
     }
 
-    /// Merges the document of the losing host: its sessions as disconnected, its messages, and the stricter
-    /// permissions. Sessions that are connected here stay as they are. Repeating the merge changes nothing.
+    /// Merges the document of the losing host: its sessions as disconnected, its messages, its removals, and the stricter
+    /// permissions. Other sessions that are connected here stay as they are. Repeating the merge changes nothing.
     pub(super) fn merge(&mut self, mut document: Document, now: Instant) {
         let end = self.log.adopt(&mut document);
         let Document { room, sessions, reliable_messages, attendances, meeting, calls, .. } = document;
@@ -49,13 +49,18 @@ impl RoomState {
         self.record_attendances(now, true);
         self.attendances.merge(attendances);
         self.meeting.merge(meeting);
+        for sid in &room.removed {
+            if self.members.get(sid).is_some_and(|member| member.session().is_some()) {
+                self.disconnect(sid, DisconnectReason::ParticipantRemoved, Action::Disconnect, now);
+            }
+        }
         let mut theirs = BTreeMap::new();
         // The other parts of a large room report their members themselves.
         for (sid, record) in sessions.into_iter().filter(|(_, record)| record.remote.is_none()) {
             self.merge_cursor(&record, &end);
             if self.members.contains(&sid) {
                 self.merge_session(&sid, record, now);
-            } else if self.yields_identity(&record, now) {
+            } else if !self.room.removed.contains(&sid) && self.yields_identity(&record, now) {
                 theirs.insert(sid, record);
             }
         }

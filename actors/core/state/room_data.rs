@@ -1,6 +1,6 @@
 //! The replicated state of a room apart from its members, messages and attendance.
 
-use crate::continuity::document::RoomRecord;
+use crate::continuity::document::{REMOVED_MAX, RoomRecord};
 use crate::settings::RoomSettings;
 use crate::state::reservations::Reservations;
 use crate::subjects::agents::Agents;
@@ -11,7 +11,7 @@ use crate::webhook::PendingWebhook;
 use starling_actor_types::blob::Blob;
 use starling_protocol::livekit as lk;
 use starling_protocol::subroom::public_name;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::ops::{Deref, DerefMut};
 use std::time::Instant;
 
@@ -74,6 +74,7 @@ pub(crate) struct RoomData {
     pub forwards: BTreeMap<String, BTreeSet<String>>,
     /// Track sids of the microphones that automatic subscription leaves out.
     pub idle_microphones: BTreeSet<String>,
+    pub removed: VecDeque<String>,
     pub reservations: Reservations,
     pub agents: Agents,
     pub parts: PartsRecord,
@@ -97,6 +98,11 @@ impl RoomData {
         }
     }
 
+    pub(crate) fn remember_removal(&mut self, sid: &str) {
+        self.removed.push_back(sid.into());
+        self.removed.drain(..self.removed.len().saturating_sub(REMOVED_MAX));
+    }
+
     pub(crate) fn record(&self) -> RoomRecord {
         let mut record = RoomRecord {
             room: Blob::of(&self.info()),
@@ -108,6 +114,7 @@ impl RoomData {
             media: self.settings.media,
             omitted_values: self.omitted_values.record(),
             idle_microphones: self.idle_microphones.clone(),
+            removed: self.removed.clone(),
             forwards: self.forwards.clone(),
             reservations: self.reservations.record(),
             logs_calls: true,
@@ -136,6 +143,7 @@ impl RoomData {
             webhooks: record.webhooks,
             omitted_values: KeptValues::restore(record.omitted_values),
             idle_microphones: record.idle_microphones,
+            removed: record.removed,
             forwards: record.forwards,
             parts: record.parts,
             reservations: Reservations::restore(record.reservations, now),

@@ -147,7 +147,7 @@ proptest! {
         let mut sids: Vec<String> = room.state.members.sids();
         room.state.merge(document.clone(), room.now);
         let once = room.state.document();
-        sids.retain(|sid| !room.state.members.contains(sid));
+        sids.retain(|sid| !room.state.members.contains(sid) && !document.room.removed.contains(sid));
         prop_assert!(sids.is_empty(), "connected sessions stay: {:?}", sids);
         let again = room.merge(document);
         prop_assert!(again.is_empty());

@@ -32,6 +32,18 @@ fn merge_adds_sessions_and_messages_of_other_host() {
     assert_eq!(room.state.document().reliable_messages.len(), 2);
 }
 
+#[test]
+fn removal_at_either_host_outlasts_a_failover_and_the_merge() {
+    let mut room = Room::new();
+    let [alice, bob, carol] = ["alice", "bob", "carol"].map(|identity| room.join(identity));
+    let mut other = restored(&room, room.state.document());
+    room.state.remove(&alice, lk::DisconnectReason::ParticipantRemoved, room.now);
+    other.state.remove(&bob, lk::DisconnectReason::ParticipantRemoved, other.now);
+    let mut room = restored(&room, room.state.document());
+    room.merge(other.state.document());
+    assert_eq!(room.state.members.sids(), [carol]);
+}
+
 /// Without this check, a client that joined again received a 28 seconds old message that only the other host still had.
 #[test]
 fn merge_does_not_repeat_expired_messages() {
