@@ -7,7 +7,8 @@ use crate::wire::AccountRecord;
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use instant_acme::{Account, AccountBuilder, Error as AcmeError, ExternalAccountKey, NewAccount};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use parking_lot::Mutex;
+use std::sync::Arc;
 
 /// Key with which a new account is bound to a customer of the certificate authority (RFC 8555 §7.3.4).
 #[derive(Clone)]
@@ -57,12 +58,12 @@ impl Accounts {
     }
 
     pub(crate) fn record(&self) -> Option<AccountRecord> {
-        self.current().clone()
+        self.current.lock().clone()
     }
 
     /// Uses the account of another node, unless this node has one.
     pub(crate) fn adopt(&self, offered: Option<&AccountRecord>) {
-        let mut current = self.current();
+        let mut current = self.current.lock();
         if let Some(offered) = offered.filter(|offered| current.is_none() && offered.fits(&self.settings)) {
             *current = Some(offered.clone());
             let (store, offered) = (Arc::clone(&self.store), offered.clone());
@@ -72,7 +73,7 @@ impl Accounts {
 
     /// Removes an account that the ACME server does not know.
     pub(crate) fn remove(&self) {
-        *self.current() = None;
+        *self.current.lock() = None;
         self.store.remove_account();
     }
 
@@ -104,11 +105,7 @@ impl Accounts {
 
     fn save(&self, record: AccountRecord) {
         self.store.save_account(&record);
-        *self.current() = Some(record);
-    }
-
-    fn current(&self) -> MutexGuard<'_, Option<AccountRecord>> {
-        self.current.lock().unwrap_or_else(PoisonError::into_inner)
+        *self.current.lock() = Some(record);
     }
 }
 

@@ -14,13 +14,14 @@ use crate::wire::{CertificateAnswer, CertificateCall, Challenge, NodeCall, NodeS
 use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use instant_acme::{CertificateIdentifier, Error as AcmeError};
+use parking_lot::Mutex;
 use starling_cluster::member::{MemberId, NodeId};
 use starling_cluster::messaging::{CallError, ClusterHandle};
 use starling_runtime::encoding;
 use starling_runtime::node_calls::{RELAY, call_all, other_nodes};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::sleep;
@@ -74,7 +75,7 @@ impl Issuer {
         let mut unsupported = BTreeSet::new();
         let mut input = self.installed().unwrap_or(Input::Woken);
         loop {
-            let effect = self.state().handle(input, unix_time());
+            let effect = self.0.state.lock().handle(input, unix_time());
             input = match effect {
                 Effect::Sleep(pause) => tokio::select! {
                     () = sleep(pause) => Input::Woken,
@@ -96,13 +97,17 @@ impl Issuer {
                 CertificateAnswer::Done
             }
             CertificateCall::Status { subject, issued_at } if subject == self.subject() => {
-                let current = self.current().clone();
+                let current = self.0.current.lock().clone();
                 let newer = current.filter(|(_, certificate)| certificate.validity.start.as_secs() > issued_at);
                 let (certificate, account) = (newer.map(|(pem, _)| pem), self.0.accounts.record());
-                if self.state().join_renewal(issued_at) {
+                if self.0.state.lock().join_renewal(issued_at) {
                     self.0.wake.notify_one();
                 }
-                CertificateAnswer::Status(NodeStatus { certificate, account, ..self.state().status(unix_time()) })
+                CertificateAnswer::Status(NodeStatus {
+                    certificate,
+                    account,
+                    ..self.0.state.lock().status(unix_time())
+                })
             }
             CertificateCall::Install { subject, certificate, account } if subject == self.subject() => {
                 self.0.accounts.adopt(account.as_ref());
@@ -121,7 +126,8 @@ impl Issuer {
 
     /// Asks the other nodes for their states, and uses the newest certificate.
     async fn compare(&self, cluster: &dyn ClusterHandle, unsupported: &mut BTreeSet<MemberId>) -> Input {
-        let issued_at = self.current().as_ref().map_or(0, |(_, certificate)| certificate.validity.start.as_secs());
+        let issued_at =
+            self.0.current.lock().as_ref().map_or(0, |(_, certificate)| certificate.validity.start.as_secs());
         let call = CertificateCall::Status { subject: self.subject(), issued_at };
         let mut nodes = other_nodes(cluster);
         unsupported.retain(|node| nodes.contains(node));
@@ -198,7 +204,7 @@ impl Issuer {
             _ => "check that this node reaches tls.acme_url",
         };
         let cause = acme::with_causes(error);
-        let pause = ORDER_BACKOFF.pause(self.state().failures() + 1);
+        let pause = ORDER_BACKOFF.pause(self.0.state.lock().failures() + 1);
         let domains = &self.0.settings.domains;
         tracing::warn!(?domains, error = cause, next_order_in = ?pause, "no certificate was issued: {check}");
     }
@@ -228,7 +234,7 @@ impl Issuer {
         let Ok(certificate) = Certificate::from_pem(&pem.0, &pem.0) else { return false };
         let has_domain = |domain| certificate.domains.contains(domain);
         let start = certificate.validity.start;
-        let mut current = self.current();
+        let mut current = self.0.current.lock();
         let is_newer = current.as_ref().is_none_or(|(current_pem, current)| match age {
             Age::JustIssued => current.validity.start <= start && current_pem != pem,
             Age::Unknown => current.validity.start < start,
@@ -247,19 +253,11 @@ impl Issuer {
     }
 
     fn installed(&self) -> Option<Input> {
-        self.current().as_ref().map(|(_, certificate)| Input::Installed(certificate.issued()))
+        self.0.current.lock().as_ref().map(|(_, certificate)| Input::Installed(certificate.issued()))
     }
 
     fn identifier(&self) -> Option<CertificateIdentifier<'static>> {
-        self.current().as_ref().and_then(|(_, certificate)| certificate.identifier())
-    }
-
-    fn current(&self) -> MutexGuard<'_, Option<(PemCertificate, Certificate)>> {
-        self.0.current.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.current.lock().as_ref().and_then(|(_, certificate)| certificate.identifier())
     }
 }
 

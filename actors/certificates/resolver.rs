@@ -3,7 +3,8 @@
 use crate::certificate::{Certificate, Validity};
 use crate::challenges::Challenges;
 use crate::wire::Challenge;
-use std::sync::{Arc, PoisonError, RwLock};
+use parking_lot::RwLock;
+use std::sync::Arc;
 use tokio_rustls::rustls::ServerConfig;
 use tokio_rustls::rustls::crypto::aws_lc_rs;
 use tokio_rustls::rustls::server::{ClientHello, ResolvesServerCert};
@@ -30,23 +31,23 @@ impl Certificates {
         let Validity { start, end } = certificate.validity;
         metrics::gauge!("starling_tls_certificate_lifetime_seconds").set(end.saturating_sub(start).as_secs_f64());
         metrics::gauge!("starling_tls_certificate_expiry_seconds").set(end.as_secs_f64());
-        *self.0.current.write().unwrap_or_else(PoisonError::into_inner) = Some(certificate);
+        *self.0.current.write() = Some(certificate);
     }
 
     /// The certificate, if there is one.
     #[must_use]
     pub fn current(&self) -> Option<Certificate> {
-        self.0.current.read().unwrap_or_else(PoisonError::into_inner).clone()
+        self.0.current.read().clone()
     }
 
     /// Response to an HTTP challenge of the certificate authority (RFC 8555 §8.3).
     #[must_use]
     pub fn challenge_response(&self, token: &str) -> Option<String> {
-        self.0.challenges.read().unwrap_or_else(PoisonError::into_inner).response(token)
+        self.0.challenges.read().response(token)
     }
 
     pub(crate) fn add_challenge(&self, challenge: Challenge) {
-        self.0.challenges.write().unwrap_or_else(PoisonError::into_inner).add(challenge);
+        self.0.challenges.write().add(challenge);
     }
 
     /// Configuration of a server for HTTP/2, HTTP/1.1 and TURN over TLS 1.2 and 1.3.
@@ -66,7 +67,7 @@ impl Certificates {
 impl ResolvesServerCert for Certificates {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
         if hello.alpn().is_some_and(|mut protocols| protocols.any(|protocol| protocol == CHALLENGE_PROTOCOL)) {
-            let challenges = self.0.challenges.read().unwrap_or_else(PoisonError::into_inner);
+            let challenges = self.0.challenges.read();
             return challenges.certificate(hello.server_name()?);
         }
         Some(self.current()?.key)

@@ -2,12 +2,12 @@
 //! so that only the owner of the files can read them.
 
 use crate::wire::AccountRecord;
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write as _};
 use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::{Path, PathBuf};
-use std::sync::{Mutex, PoisonError};
 
 const FOLDER: &str = "tls";
 const CERTIFICATE_FILE: &str = "certificate.pem";
@@ -65,7 +65,7 @@ impl Store {
     fn read(&self, name: &'static str) -> Option<Vec<u8>> {
         let path = match self {
             Self::Folder(folder) => folder.join(name),
-            Self::Memory(files) => return files.lock().unwrap_or_else(PoisonError::into_inner).get(name).cloned(),
+            Self::Memory(files) => return files.lock().get(name).cloned(),
         };
         let read = fs::read(&path);
         if let Err(error) = &read
@@ -84,7 +84,7 @@ impl Store {
                 }
             }
             Self::Memory(files) => {
-                files.lock().unwrap_or_else(PoisonError::into_inner).insert(name, content.to_vec());
+                files.lock().insert(name, content.to_vec());
             }
         }
     }

@@ -3,6 +3,7 @@
 use crate::recording::Recording;
 use crate::synced_files::{create_folder, replace_file, sync_with_name};
 use crate::wire::PART_BYTES_MAX;
+use parking_lot::Mutex;
 use rustix::fs::{Access, access};
 use starling_recording::compose::OUTPUTS_FOLDER;
 use starling_recording::log::{SegmentName, segment_files};
@@ -15,7 +16,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// [`Recording`] as JSON.
@@ -94,14 +95,12 @@ impl DiskStore {
     }
 
     pub(crate) fn write_failed(&self) {
-        if let Ok(mut failed_at) = self.failed_at.lock() {
-            *failed_at = Some(clock::now());
-        }
+        *self.failed_at.lock() = Some(clock::now());
     }
 
     /// Whether the disk is neither full nor read-only, and has not just failed.
     pub(crate) fn is_writable(&self) -> bool {
-        let has_failed = self.failed_at.lock().is_ok_and(|at| at.is_some_and(|at| clock::now() < at + FAILED_FOR));
+        let has_failed = self.failed_at.lock().is_some_and(|at| clock::now() < at + FAILED_FOR);
         let may_write =
             self.root.ancestors().find(|it| it.exists()).is_none_or(|it| access(it, Access::WRITE_OK).is_ok());
         !has_failed && may_write && self.free_bytes() >= FULL_BYTES

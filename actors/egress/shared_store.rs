@@ -6,6 +6,7 @@ use crate::disk_store::{DiskStore, RESULT, RecordingFile, write_segment};
 use crate::recording::{Recording, Stage};
 use crate::wire::PART_BYTES_MAX;
 use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
 use starling_objects::Entry;
@@ -15,7 +16,6 @@ use starling_rooms::NodeContext;
 use starling_storage::{ObjectError, ObjectPart, Store, log_failure};
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
-use std::sync::Mutex;
 use std::sync::atomic::AtomicBool;
 
 const RECORDINGS: &str = "recordings";
@@ -69,11 +69,11 @@ impl UploadedRecordings {
     }
 
     fn get(&self, id: &str) -> Option<UploadedRecording> {
-        self.by_id.lock().ok()?.get(id).cloned()
+        self.by_id.lock().get(id).cloned()
     }
 
     fn set(&self, id: &str, uploaded: Option<UploadedRecording>) {
-        let Ok(mut by_id) = self.by_id.lock() else { return };
+        let mut by_id = self.by_id.lock();
         match uploaded {
             Some(uploaded) => by_id.insert(id.into(), uploaded),
             None => by_id.remove(id),

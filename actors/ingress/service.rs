@@ -6,6 +6,7 @@ use crate::request;
 use crate::reservations::Reservations;
 use crate::running::{End, NODE_STOPPED};
 use crate::table::{Entry, Table};
+use parking_lot::Mutex;
 use starling_cluster::messaging::Unreadable;
 use starling_core::PendingWebhook;
 use starling_node::{ParticipantKey, Rooms};
@@ -19,7 +20,7 @@ use starling_runtime::ids::Ids;
 use starling_runtime::node_calls::{answer, call_all, other_nodes};
 use starling_runtime::{clock, encoding};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::task::JoinSet;
@@ -30,10 +31,6 @@ const INGRESSES_MAX: usize = 10_000;
 const OF_ONE_ROOM_MAX: usize = 100;
 /// Longest pause between two searches for the senders of dead nodes.
 const SEARCH_INTERVAL: Duration = Duration::from_secs(1);
-
-pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
-    mutex.lock().unwrap_or_else(PoisonError::into_inner)
-}
 /// Time in which the ends of sessions reach their hosts, and the alerts of these the clients.
 const CLOSING_TIME: Duration = Duration::from_millis(300);
 /// Time in which a starting node meets all others.
@@ -76,13 +73,13 @@ impl Ingress {
 
     /// The participants whose signalling ends here without a WebSocket.
     pub fn participants(&self) -> Vec<ParticipantKey> {
-        lock(&self.sessions).clone()
+        self.sessions.lock().clone()
     }
 
     /// Ends the WHIP and WHEP sessions that depend on this node with a DTLS alert, on which OBS connects again. After a timeout it would not.
     pub async fn close_sessions(&self) {
         let had_relays = self.rooms.context().datagram_relays.close_lasting(self.rooms.context());
-        let sessions = std::mem::take(&mut *lock(&self.resources));
+        let sessions = std::mem::take(&mut *self.resources.lock());
         if had_relays || !sessions.is_empty() {
             sessions.into_values().for_each(|stop| drop(stop.send(End::Failed(NODE_STOPPED.into()))));
             sleep(CLOSING_TIME).await;
@@ -92,8 +89,8 @@ impl Ingress {
     async fn answer_calls(self: Arc<Self>, mut calls: Calls) {
         while let Some(message) = calls.recv().await {
             let has_session = match encoding::decode(&message.body) {
-                Ok(Call::Stop { resource }) => lock(&self.resources).remove(&resource).is_some(),
-                Ok(Call::Has { resource }) => lock(&self.resources).contains_key(&resource),
+                Ok(Call::Stop { resource }) => self.resources.lock().remove(&resource).is_some(),
+                Ok(Call::Has { resource }) => self.resources.lock().contains_key(&resource),
                 Err(_) => {
                     self.registry.serve(message);
                     continue;
@@ -213,7 +210,7 @@ impl Ingress {
     /// # Errors
     /// [`Unavailable`] if a node that may have it does not answer.
     pub async fn stop(&self, resource: &str) -> Result<bool, Unavailable> {
-        let was_here = lock(&self.resources).remove(resource).is_some();
+        let was_here = self.resources.lock().remove(resource).is_some();
         Ok(was_here || self.any_other_node(&Call::Stop { resource: resource.to_owned() }).await?)
     }
 
@@ -222,7 +219,7 @@ impl Ingress {
     /// # Errors
     /// [`Unavailable`] if a node that may have it does not answer.
     pub async fn has_session(&self, resource: &str) -> Result<bool, Unavailable> {
-        let is_here = lock(&self.resources).contains_key(resource);
+        let is_here = self.resources.lock().contains_key(resource);
         Ok(is_here || self.any_other_node(&Call::Has { resource: resource.to_owned() }).await?)
     }
 

@@ -3,7 +3,7 @@
 
 use crate::error::IngressError;
 use crate::running::End;
-use crate::service::{Ingress, lock};
+use crate::service::Ingress;
 use starling_core::{Join, WHIP_CLIENT};
 use starling_node::{ParticipantKey, StreamGuard};
 use starling_protocol::join::{Dialect, JoinParameters};
@@ -99,7 +99,7 @@ impl Signalling {
         let Some(Response::Join(joined)) = session.first.message() else {
             return Err(Unavailable::new("the room is moving").into());
         };
-        lock(&service.sessions).push(participant.clone());
+        service.sessions.lock().push(participant.clone());
         Ok(Self {
             service: Arc::clone(service),
             participant,
@@ -217,7 +217,7 @@ impl Signalling {
 impl Drop for Signalling {
     fn drop(&mut self) {
         self.send(Request::Leave(lk::LeaveRequest::default()));
-        let mut sessions = lock(&self.service.sessions);
+        let mut sessions = self.service.sessions.lock();
         if let Some(index) = sessions.iter().position(|known| *known == self.participant) {
             sessions.swap_remove(index);
         }

@@ -3,7 +3,7 @@
 use crate::encoding::track_request;
 use crate::error::{IngressError, invalid};
 use crate::running::{End, Running};
-use crate::service::{Ingress, lock};
+use crate::service::Ingress;
 use crate::signalling::Signalling;
 use starling_media::codec::Kind;
 use starling_media::sdp::{OfferedMedia, media_of_offer};
@@ -34,7 +34,7 @@ pub(crate) struct Resource {
 
 impl Drop for Resource {
     fn drop(&mut self) {
-        lock(&self.service.resources).remove(&self.name);
+        self.service.resources.lock().remove(&self.name);
     }
 }
 
@@ -109,7 +109,7 @@ impl Ingress {
     pub(crate) fn open_resource(self: &Arc<Self>, signalling: &Signalling, sdp: String) -> (Answer, Resource) {
         let (mut ids, (stop, stopped)) = (Ids::random(), oneshot::channel());
         let name = ids.sid("WH_") + &ids.sid("");
-        lock(&self.resources).insert(name.clone(), stop);
+        self.resources.lock().insert(name.clone(), stop);
         let answer = Answer { sdp, resource: name.clone(), ice_servers: signalling.joined.ice_servers.clone() };
         (answer, Resource { service: Arc::clone(self), name, stopped })
     }

@@ -1,12 +1,13 @@
 //! Moves rooms to this node that receive participants of its rooms.
 
 use crate::rooms::Rooms;
+use parking_lot::Mutex;
 use ractor::ActorRef;
 use starling_core::{ForwardMessage, RoomInput};
 use starling_media::id::RoomKey;
 use starling_rooms::{RoomMessage, WantedRoom};
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::broadcast::error::RecvError;
 
@@ -29,19 +30,15 @@ pub(crate) async fn run(rooms: Rooms) {
             Err(RecvError::Lagged(_)) => continue,
             Err(RecvError::Closed) => return,
         };
-        if !lock(&moving).insert(wanted.room.clone()) {
+        if !moving.lock().insert(wanted.room.clone()) {
             continue;
         }
         let (rooms, moving) = (rooms.clone(), Arc::clone(&moving));
         tokio::spawn(async move {
             bring(&rooms, &wanted).await;
-            lock(&moving).remove(&wanted.room);
+            moving.lock().remove(&wanted.room);
         });
     }
-}
-
-fn lock(moving: &Mutex<BTreeSet<String>>) -> std::sync::MutexGuard<'_, BTreeSet<String>> {
-    moving.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Moves a room here, and has the other room forward its participants again.

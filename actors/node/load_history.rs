@@ -1,9 +1,9 @@
 //! Load of this node over the last day, for the charts of the admin page. Pure.
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::Load;
 use std::collections::VecDeque;
-use std::sync::{Mutex, PoisonError};
 
 /// Minutes that are kept: a day, in about 35 kB.
 const MINUTES_MAX: usize = 24 * 60;
@@ -30,7 +30,7 @@ pub(crate) struct LoadHistory(Mutex<VecDeque<LoadMinute>>);
 impl LoadHistory {
     /// Adds a load that was measured at `now_s`, seconds since the epoch.
     pub(crate) fn add(&self, load: &Load, now_s: u64) {
-        let mut minutes = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut minutes = self.0.lock();
         let at_s = now_s / 60 * 60;
         if minutes.back().is_none_or(|last| last.at_s != at_s) {
             minutes.push_back(LoadMinute { at_s, ..LoadMinute::default() });
@@ -47,7 +47,7 @@ impl LoadHistory {
     }
 
     pub(crate) fn minutes(&self) -> Vec<LoadMinute> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner).iter().copied().collect()
+        self.0.lock().iter().copied().collect()
     }
 }
 

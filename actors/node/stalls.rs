@@ -1,8 +1,9 @@
 //! Delays and stalls of this process. While it stood still, other nodes may have continued its rooms, and it learns of that only later.
 
+use parking_lot::Mutex;
 use starling_runtime::clock;
+use std::sync::Weak;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Mutex, PoisonError, Weak};
 use std::time::{Duration, Instant};
 
 /// Interval at which the process notes that it runs.
@@ -23,7 +24,7 @@ pub(crate) struct Stalls {
 impl Stalls {
     /// Notes that the process runs. Returns whether it has stalled recently.
     pub(crate) fn beat(&self, now: Instant) -> bool {
-        let (beat, stall) = &mut *self.times.lock().unwrap_or_else(PoisonError::into_inner);
+        let (beat, stall) = &mut *self.times.lock();
         if beat.replace(now).is_some_and(|before| now.saturating_duration_since(before) > GAP_MAX) {
             *stall = Some(now);
         }

@@ -3,7 +3,7 @@
 use crate::entry::{BUCKET, CopyState, Entry, Person};
 use crate::keys::{Kind, parent, status_key};
 use crate::own_copies::Depth;
-use crate::service::{CHUNK, Objects, locked, now_ms};
+use crate::service::{CHUNK, Objects, now_ms};
 use crate::wire::{NodeCall, StorageAnswer, StorageCall, to_json};
 use futures_util::future::try_join_all;
 use futures_util::{StreamExt, TryStreamExt, stream};
@@ -136,7 +136,7 @@ impl Objects {
 
     pub(crate) async fn remove_own(&self, entry: &Entry) -> Result<(), Unavailable> {
         let Some(disk) = self.disk(entry.kind()) else { return Ok(()) };
-        locked(&self.verified).remove(&entry.id);
+        self.verified.lock().remove(&entry.id);
         remove(disk, entry).await.map_err(|error| failure("delete", &entry.id, &error))
     }
 

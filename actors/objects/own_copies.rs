@@ -3,7 +3,7 @@
 use crate::entry::{BUCKET, Content, CopyState, Entry};
 use crate::plan::{Measured, Verdict, judge};
 use crate::reads::Source;
-use crate::service::{CHUNK, Objects, Verified, locked, now_ms};
+use crate::service::{CHUNK, Objects, Verified, now_ms};
 use crate::wire::PART_BYTES_MAX;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
@@ -24,7 +24,7 @@ impl Objects {
     pub(crate) async fn measure(&self, entry: &Entry, depth: Depth) -> Result<Option<Measured>, ObjectError> {
         let Some(disk) = self.disk(entry.kind()) else { return Ok(None) };
         let Some(file) = disk.info(&entry.key).await? else { return Ok(None) };
-        let known = locked(&self.verified).get(&entry.id).copied();
+        let known = self.verified.lock().get(&entry.id).copied();
         let unchanged = known.filter(|it| it.written_ms == file.written_ms && it.measured.0 == file.bytes);
         match (unchanged, depth, entry.state_at(self.name())) {
             (Some(known), Depth::Length, _) => return Ok(Some(known.measured)),
@@ -39,7 +39,8 @@ impl Objects {
             _ => {}
         }
         let Some(measured) = checksum(disk, &entry.key).await? else { return Ok(None) };
-        locked(&self.verified)
+        self.verified
+            .lock()
             .insert(entry.id.clone(), Verified { measured, written_ms: file.written_ms, at: clock::now() });
         Ok(Some(measured))
     }
@@ -125,7 +126,7 @@ impl Objects {
         }
         let moved = self.entry(id).unwrap_or_default().claimed(BUCKET, CopyState::Accepted, now_ms());
         self.apply(moved.claimed(self.name(), CopyState::Missing, now_ms()));
-        locked(&self.verified).remove(id);
+        self.verified.lock().remove(id);
         disk.delete(&entry.key).await.map_err(failed)
     }
 }

@@ -3,7 +3,7 @@
 use crate::entry::{BUCKET, Content, CopyState, Description, Entry, Person};
 use crate::keys::{Kind, recording_key, status_key};
 use crate::own_copies::{Depth, checksum};
-use crate::service::{Objects, locked, now_ms};
+use crate::service::{Objects, now_ms};
 use base64::prelude::{BASE64_STANDARD, Engine};
 use serde_json::json;
 use starling_protocol::livekit::{EgressInfo, EgressStatus};
@@ -101,7 +101,7 @@ impl Objects {
             let version = length_version(&info)
                 + now_ms().max(known.content.map_or(0, |it| it.version % VERSIONS_PER_SECOND + 1));
             entry.content = Some(Content { version, bytes, checksum: Some(checksum), erasures: 0 });
-            locked(&self.verified).remove(id);
+            self.verified.lock().remove(id);
         }
         if let Some(bucket) = self.storage.shared().filter(|_| entry.content.is_some() && !known.is_held_by(BUCKET))
             && bucket.length(&entry.key).await.map_err(failed)? == Some(entry.bytes())

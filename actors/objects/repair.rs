@@ -4,7 +4,7 @@ use crate::entry::Entry;
 use crate::keys::{Kind, room_tag};
 use crate::own_copies::Depth;
 use crate::plan::{Shortage, Work};
-use crate::service::{Objects, locked, now_ms};
+use crate::service::{Objects, now_ms};
 use futures_util::future::BoxFuture;
 use starling_runtime::clock::{self, millis};
 use std::collections::BTreeSet;
@@ -128,7 +128,7 @@ impl Objects {
     }
 
     fn is_scrub_due(&self, entry: &Entry) -> bool {
-        let verified = locked(&self.verified).get(&entry.id).map(|it| it.at);
+        let verified = self.verified.lock().get(&entry.id).map(|it| it.at);
         entry.is_held_by(self.name()) && verified.is_none_or(|at| at + SCRUB_AGE <= clock::now())
     }
 

@@ -7,6 +7,7 @@ use crate::keys::Kind;
 use crate::plan::{Measured, Nodes};
 use crate::wire::{NODE_CALL_TIMEOUT, NodeCall, StorageAnswer, StorageCall};
 use futures_util::future::BoxFuture;
+use parking_lot::{Mutex, MutexGuard};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{ClusterHandle, IncomingMessage};
 use starling_protocol::livekit::EgressInfo;
@@ -18,7 +19,7 @@ use starling_storage::{Storage, Store};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::sync::atomic::{AtomicBool, AtomicUsize};
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError, Weak};
+use std::sync::{Arc, OnceLock, Weak};
 use std::time::{Duration, Instant};
 use tokio::sync::{Notify, OwnedMutexGuard, watch};
 
@@ -165,7 +166,7 @@ impl Objects {
     }
 
     pub(crate) fn nodes(&self) -> Nodes {
-        let (view, mut nodes) = (Arc::clone(&self.cluster.view().borrow()), locked(&self.nodes));
+        let (view, mut nodes) = (Arc::clone(&self.cluster.view().borrow()), self.nodes.lock());
         nodes.update(view, clock::now());
         if nodes.older().next().is_some() {
             self.import.send_modify(|import| import.older_node = Some(clock::now()));
@@ -187,7 +188,7 @@ impl Objects {
     /// Held while this node's file and its claim change. Reads take no lock, so two nodes never wait for each other.
     pub(crate) async fn lock(&self, id: &str) -> OwnedMutexGuard<()> {
         let lock = {
-            let mut locks = locked(&self.locks);
+            let mut locks = self.locks.lock();
             locks.retain(|_, lock| lock.strong_count() > 0);
             let lock = locks.get(id).and_then(Weak::upgrade).unwrap_or_default();
             locks.insert(id.into(), Arc::downgrade(&lock));
@@ -202,14 +203,14 @@ impl Objects {
         let id = entry.id.clone();
         let has_changed = !is_known && self.registry.merge(vec![entry]);
         if has_changed {
-            locked(&self.unannounced).insert(id);
+            self.unannounced.lock().insert(id);
         }
         has_changed
     }
 
     /// Sends the changes of requests that have failed or were cancelled before their announcement.
     pub(crate) async fn announce_remaining(&self) {
-        let ids = Vec::from_iter(locked(&self.unannounced).iter().cloned());
+        let ids = Vec::from_iter(self.unannounced.lock().iter().cloned());
         for some in ids.chunks(CHUNK) {
             self.announce(some).await;
         }
@@ -218,7 +219,7 @@ impl Objects {
     /// Sends entries to the other nodes and the bucket.
     pub(crate) async fn announce(&self, ids: &[impl AsRef<str> + Sync]) {
         for id in ids {
-            locked(&self.unannounced).remove(id.as_ref());
+            self.unannounced.lock().remove(id.as_ref());
         }
         if !ids.is_empty() {
             let entries: Vec<Entry> = ids.iter().filter_map(|id| self.entry(id.as_ref())).collect();
@@ -234,9 +235,4 @@ impl Objects {
 
 pub(crate) fn now_ms() -> i64 {
     clock::calendar().unix_ms
-}
-
-/// Locks state that stays valid if a holder panics.
-pub(crate) fn locked<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
-    state.lock().unwrap_or_else(PoisonError::into_inner)
 }

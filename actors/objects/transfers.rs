@@ -5,16 +5,16 @@ use crate::keys::Kind;
 use crate::own_copies::Depth;
 use crate::plan::{COPIES, Work};
 use crate::reads::Source;
-use crate::service::{Objects, locked, now_ms};
+use crate::service::{Objects, now_ms};
 use crate::wire::{NodeCall, StorageAnswer, StorageCall, from_json, to_json};
 use futures_util::{StreamExt, stream};
+use parking_lot::Mutex;
 use starling_cluster::limits::CALL_TIMEOUT_MAX;
 use starling_cluster::member::MemberId;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_runtime::node_calls::call_node;
 use std::collections::BTreeMap;
-use std::sync::Mutex;
 use std::time::Duration;
 use tokio::time::timeout;
 
@@ -44,15 +44,15 @@ impl Objects {
             for node in nodes.targets(&entry) {
                 let key = (node.clone(), entry.kind());
                 if !accepts_holders && entry.is_held_by(node.node_id.as_str())
-                    || locked(failures).get(&key) >= Some(&FAILURES_MAX)
+                    || failures.lock().get(&key) >= Some(&FAILURES_MAX)
                 {
                     continue;
                 }
                 if self.copy_to(&entry, &node).await {
-                    locked(failures).remove(&key);
+                    failures.lock().remove(&key);
                     return Some((entry, node));
                 }
-                *locked(failures).entry(key).or_default() += 1;
+                *failures.lock().entry(key).or_default() += 1;
             }
             tokio::task::consume_budget().await;
             None

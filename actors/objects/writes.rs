@@ -2,7 +2,7 @@
 
 use crate::entry::{BUCKET, Content, CopyState, Entry};
 use crate::keys::Kind;
-use crate::service::{Objects, locked, now_ms};
+use crate::service::{Objects, now_ms};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
 use starling_runtime::calls::Unavailable;
@@ -86,7 +86,7 @@ impl Objects {
             .into());
         }
         upload.finish().await.map_err(failed)?;
-        locked(&self.verified).remove(&entry.id);
+        self.verified.lock().remove(&entry.id);
         // These let an older version, or a node that has lost the catalog, use the copy.
         if entry.kind() == Kind::Recording {
             self.write_status(store, &entry).await.map_err(failed)?;

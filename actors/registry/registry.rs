@@ -5,6 +5,7 @@ use crate::persistence::Persistence;
 use crate::replica::Replica;
 use crate::table::Table;
 use futures_util::future::join_all;
+use parking_lot::{Mutex, MutexGuard};
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CallError, ClusterHandle, IncomingMessage, Unreadable};
@@ -13,8 +14,8 @@ use starling_runtime::node_calls::{answer, other_nodes};
 use starling_runtime::{clock, encoding};
 use starling_storage::Storage;
 use std::collections::BTreeSet;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use tokio::time::{sleep, timeout};
@@ -83,7 +84,7 @@ impl<T: Table> Registry<T> {
 
     /// The table, to read it. Changes go through [`Self::merge`] or [`Self::publish`].
     pub fn table(&self) -> MutexGuard<'_, Replica<T>> {
-        self.table.lock().unwrap_or_else(PoisonError::into_inner)
+        self.table.lock()
     }
 
     /// Changes with the table.
@@ -91,13 +92,9 @@ impl<T: Table> Registry<T> {
         self.changes.subscribe()
     }
 
-    fn exchange(&self) -> MutexGuard<'_, Exchange> {
-        self.exchange.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Takes the result of reading the storage. Returns whether the storage or another node has provided the whole table.
     pub(crate) fn record_read(&self, is_whole: bool) -> bool {
-        let mut exchange = self.exchange();
+        let mut exchange = self.exchange.lock();
         exchange.was_read |= is_whole;
         self.changes.send_replace(());
         (exchange.was_read || exchange.was_sent) && !self.persistence.lacks_source()
@@ -106,17 +103,17 @@ impl<T: Table> Registry<T> {
     /// Waits until the storage has been read.
     pub async fn read(&self) {
         let mut changes = self.changes();
-        while !self.exchange().was_read && changes.changed().await.is_ok() {}
+        while !self.exchange.lock().was_read && changes.changed().await.is_ok() {}
     }
 
     /// Has the table compared with all other nodes.
     pub(crate) fn sync_again(&self) {
-        self.exchange().synced.clear();
+        self.exchange.lock().synced.clear();
     }
 
     /// Whether this node has the whole table, so that an entry which it lacks does not exist.
     pub fn is_complete(&self) -> bool {
-        let mut exchange = self.exchange();
+        let mut exchange = self.exchange.lock();
         if !exchange.is_complete && !self.persistence.lacks_source() {
             let has_all = other_nodes(&*self.cluster).iter().all(|other| exchange.received.contains(other));
             let is_late = clock::now() > self.started + ALL_TABLES_WAIT;
@@ -180,7 +177,7 @@ impl<T: Table> Registry<T> {
         };
         let others = other_nodes(&*self.cluster);
         // A node that is missing only for a moment may be back before the next sync looks at the view.
-        self.exchange().synced.retain(|member| others.contains(member));
+        self.exchange.lock().synced.retain(|member| others.contains(member));
         join_all(others.into_iter().map(send)).await;
     }
 
@@ -199,7 +196,7 @@ impl<T: Table> Registry<T> {
             }
             Call::Compare { digest } => {
                 let own = self.digest();
-                encoding::encode(&self.exchange().transfer.request(&from, &digest, &own, clock::now())).ok()
+                encoding::encode(&self.exchange.lock().transfer.request(&from, &digest, &own, clock::now())).ok()
             }
         });
         answer(reply, body.ok_or_else(|| Unreadable { why: format!("unknown call about {}", T::NAME) }));
@@ -207,7 +204,7 @@ impl<T: Table> Registry<T> {
 
     fn receive(&self, from: MemberId, entries: Vec<T::Entry>, is_last: bool) {
         let is_changed = self.merge_found(entries);
-        let mut exchange = self.exchange();
+        let mut exchange = self.exchange.lock();
         exchange.transfer.received(&from, is_last, clock::now());
         if is_changed {
             exchange.writers.insert(from.clone());
@@ -238,7 +235,7 @@ impl<T: Table> Registry<T> {
     async fn sync(&self) {
         let mut others = other_nodes(&*self.cluster);
         {
-            let mut exchange = self.exchange();
+            let mut exchange = self.exchange.lock();
             if exchange.writers.iter().any(|writer| !others.contains(writer)) {
                 self.persistence.request();
                 exchange.writers.clear();
@@ -297,7 +294,7 @@ impl<T: Table> Registry<T> {
             Ok(_) => true,
             // Older versions do not have this table, or have a call of their own for it.
             Err(CallError::Unreadable { .. }) => {
-                self.exchange().received.insert(to.clone());
+                self.exchange.lock().received.insert(to.clone());
                 let Some(call) = T::legacy_call(entries) else { return true };
                 let answer = self.cluster.call(to, T::TOPIC, call, CALL_TIMEOUT).await;
                 matches!(answer, Ok(_) | Err(CallError::Unreadable { .. }))
@@ -321,7 +318,7 @@ struct Delivery<'a> {
 impl Drop for Delivery<'_> {
     fn drop(&mut self) {
         if !self.is_acknowledged {
-            self.exchange.lock().unwrap_or_else(PoisonError::into_inner).synced.remove(self.to);
+            self.exchange.lock().synced.remove(self.to);
         }
     }
 }

@@ -1,9 +1,9 @@
 //! The clients that have recently joined or resumed on this node, for the logs of their connections.
 
+use parking_lot::Mutex;
 use starling_core::Join;
 use starling_media::id::RoomKey;
 use starling_runtime::clock;
-use std::sync::Mutex;
 
 /// Notes that wait to be taken; further ones are dropped.
 const NOTES_MAX: usize = 10_000;
@@ -40,15 +40,14 @@ impl JoinNotes {
             .map(|(name, version)| format!("{name} {version}").trim().to_owned());
         let client = Vec::from_iter(named).join(", ").chars().take(CLIENT_CHARS_MAX).collect();
         let (identity, is_resume) = (join.claims.identity().to_owned(), join.parameters.reconnect);
-        if let Ok(mut notes) = self.0.lock()
-            && notes.len() < NOTES_MAX
-        {
+        let mut notes = self.0.lock();
+        if notes.len() < NOTES_MAX {
             notes.push(JoinNote { room, identity, client, is_resume, at_ms: clock::calendar().unix_ms });
         }
     }
 
     /// The notes since the last call.
     pub fn take(&self) -> Vec<JoinNote> {
-        self.0.lock().map(|mut notes| std::mem::take(&mut *notes)).unwrap_or_default()
+        std::mem::take(&mut *self.0.lock())
     }
 }

@@ -2,11 +2,11 @@
 //! memory; the node that an operator asks combines them.
 
 use crate::clock;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use starling_protocol::id::NodeId;
 use starling_protocol::subroom::root_of;
 use std::collections::VecDeque;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Entries in a node's journal, about 400 bytes each. Beyond the limit, the oldest are dropped.
 pub(crate) const JOURNAL_ENTRIES_MAX: usize = 2_000;
@@ -132,7 +132,7 @@ impl Journal {
     /// Adds an entry. A full journal drops its oldest one.
     pub fn record(&self, kind: EventKind, facts: EventFacts) {
         let at_ms = clock::calendar().unix_ms;
-        let mut kept = self.kept();
+        let mut kept = self.kept.lock();
         kept.last += 1;
         kept.refused_rooms = kept.refused_rooms.wrapping_add(u32::from(kind == EventKind::Refused));
         let facts = EventFacts { why: facts.why.map(bounded), action: facts.action.map(bounded), ..facts };
@@ -147,7 +147,7 @@ impl Journal {
     /// page.
     #[must_use]
     pub fn after(&self, after: u64, room: Option<&str>) -> Vec<JournalEntry> {
-        let kept = self.kept();
+        let kept = self.kept.lock();
         let is_meant =
             |entry: &&JournalEntry| entry.number > after && room.is_none_or(|room| entry.facts.is_about(room));
         let found = kept.entries.iter().filter(is_meant);
@@ -158,11 +158,7 @@ impl Journal {
     /// Number of entries of the kind [`EventKind::Refused`], including dropped ones.
     #[must_use]
     pub fn refused_rooms(&self) -> u32 {
-        self.kept().refused_rooms
-    }
-
-    fn kept(&self) -> MutexGuard<'_, Kept> {
-        self.kept.lock().unwrap_or_else(PoisonError::into_inner)
+        self.kept.lock().refused_rooms
     }
 }
 

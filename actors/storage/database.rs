@@ -2,14 +2,15 @@
 
 use crate::directory::Directory;
 use crate::failures::failure;
+use parking_lot::Mutex;
 use redb::backends::InMemoryBackend;
 use redb::{Builder, Error, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition, TableError};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::simulation::blocking;
 use std::io::{self, ErrorKind};
 use std::path::Path;
+use std::sync::Arc;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, Mutex, PoisonError};
 
 const FILE: &str = "tables.redb";
 /// The file until it is a valid database.
@@ -96,7 +97,7 @@ impl Database {
         work: impl FnOnce(&mut DatabaseFile) -> Result<T, Error> + Send + 'static,
     ) -> Result<T, Unavailable> {
         let file = Arc::clone(&self.file);
-        let done = blocking(move || work(&mut file.lock().unwrap_or_else(PoisonError::into_inner))).await;
+        let done = blocking(move || work(&mut file.lock())).await;
         done.unwrap_or_else(|error| Err(io::Error::other(error).into()))
             .map_err(|error| failure(operation, FILE, &error))
     }

@@ -3,6 +3,7 @@
 use crate::attempts::Attempts;
 use crate::sender::Sender;
 use crate::wire::{OutputState, OutputStatus, StreamAnswer};
+use parking_lot::Mutex;
 use starling_live::flv::{FlvWriter, Tag};
 use starling_live::{Engine, EngineEvent, Feed, VideoEncoder};
 use starling_recording::compose::Composition;
@@ -10,7 +11,7 @@ use starling_runtime::address::AllowedAddresses;
 use starling_runtime::blob::Blob;
 use starling_runtime::clock;
 use std::path::PathBuf;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Instant;
 use tokio::sync::{broadcast, watch};
 
@@ -31,23 +32,19 @@ struct TagsState {
 }
 
 impl Tags {
-    fn lock(&self) -> MutexGuard<'_, TagsState> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// The tags from now on; `None` once the stream has ended.
     pub(crate) fn subscribe(&self) -> Option<(FlvWriter, broadcast::Receiver<Tag>)> {
-        let state = self.lock();
+        let state = self.0.lock();
         Some((FlvWriter::new(state.headers.clone()), state.channel.as_ref().ok()?.subscribe()))
     }
 
     /// A writer that has the headers so far.
     pub(crate) fn writer(&self) -> FlvWriter {
-        FlvWriter::new(self.lock().headers.clone())
+        FlvWriter::new(self.0.lock().headers.clone())
     }
 
     fn handle(&self, event: EngineEvent) {
-        let mut state = self.lock();
+        let mut state = self.0.lock();
         match event {
             EngineEvent::Tag(tag) => {
                 if tag.is_header() && state.headers.len() < HEADERS_MAX {
@@ -87,7 +84,7 @@ impl Stream {
 
     /// Takes records, and starts and ends destinations.
     pub(crate) fn feed(&mut self, feed: Feed, urls: Vec<(Blob, bool)>, allowed: &AllowedAddresses) -> StreamAnswer {
-        if let Err(error) = &self.tags.lock().channel {
+        if let Err(error) = &self.tags.0.lock().channel {
             return StreamAnswer::Refused(error.clone());
         }
         self.fed_at = clock::now();

@@ -3,6 +3,7 @@
 use crate::cutter::Cutter;
 use crate::stream::Stream;
 use crate::wire::StreamAnswer;
+use parking_lot::Mutex;
 use starling_live::{Feed, VideoEncoder};
 use starling_recording::compose::{Composition, Layout};
 use starling_runtime::address::AllowedAddresses;
@@ -10,7 +11,6 @@ use starling_runtime::blob::Blob;
 use starling_runtime::clock;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 use tokio::sync::OnceCell;
 
@@ -57,18 +57,14 @@ impl Streams {
         Self { config, video_encoder: OnceCell::new(), streams: Mutex::default() }
     }
 
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, Stream>> {
-        self.streams.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Ids of the streams, each with the CPU that it has reserved.
     pub fn reservations(&self) -> Vec<(String, u32)> {
-        self.lock().iter().map(|(id, stream)| (id.clone(), stream.millicores)).collect()
+        self.streams.lock().iter().map(|(id, stream)| (id.clone(), stream.millicores)).collect()
     }
 
     /// Whether this node composes a stream.
     pub fn find(&self, id: &str) -> StreamAnswer {
-        if self.lock().contains_key(id) { StreamAnswer::Running } else { StreamAnswer::Unknown }
+        if self.streams.lock().contains_key(id) { StreamAnswer::Running } else { StreamAnswer::Unknown }
     }
 
     /// Starts a stream if it fits, with the others, into the CPU that the node's meetings leave.
@@ -77,7 +73,7 @@ impl Streams {
             Ok(encoder) => *encoder,
             Err(error) => return StreamAnswer::Refused(error),
         };
-        let mut streams = self.lock();
+        let mut streams = self.streams.lock();
         if streams.contains_key(id) {
             return StreamAnswer::Running;
         }
@@ -98,7 +94,7 @@ impl Streams {
 
     /// Passes records to a stream. One whose encoder has ended is removed.
     pub fn feed(&self, id: &str, feed: Feed, urls: Vec<(Blob, bool)>) -> StreamAnswer {
-        let mut streams = self.lock();
+        let mut streams = self.streams.lock();
         let answer = streams.get_mut(id).map_or(StreamAnswer::Unknown, |it| it.feed(feed, urls, &self.config.allowed));
         if matches!(answer, StreamAnswer::Refused(_)) {
             streams.remove(id);
@@ -108,18 +104,18 @@ impl Streams {
 
     /// Subscribes to a stream, to cut it.
     pub fn cutter(&self, id: &str) -> Option<Cutter> {
-        Cutter::new(&self.lock().get(id)?.tags)
+        Cutter::new(&self.streams.lock().get(id)?.tags)
     }
 
     /// Ends a stream.
     pub fn stop(&self, id: &str) -> StreamAnswer {
-        self.lock().remove(id).into_iter().for_each(Stream::finish);
+        self.streams.lock().remove(id).into_iter().for_each(Stream::finish);
         StreamAnswer::Unknown
     }
 
     /// Ends the streams that nobody feeds.
     pub fn stop_unfed(&self) {
-        self.lock().retain(|_, stream| clock::now() < stream.fed_at + UNFED_MAX);
+        self.streams.lock().retain(|_, stream| clock::now() < stream.fed_at + UNFED_MAX);
     }
 }
 

@@ -14,6 +14,7 @@ pub use starling_media::trunk::TrunkTraffic;
 
 use bytes::Bytes;
 use message::{Close, Open, Opened};
+use parking_lot::Mutex;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{ClusterHandle, Unreadable, Urgency};
 use starling_media::command::MediaCommand;
@@ -25,7 +26,7 @@ use starling_runtime::encoding::{decode, encode};
 use starling_runtime::node_calls::count_dropped;
 use state::{Effect, TrunksState};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::oneshot;
 
@@ -65,7 +66,7 @@ impl Trunks {
     /// Replaces a room's list of tracks with the node of each publisher. Tracks of this node need no trunk. If rooms disagree
     /// about a track, the latest change counts.
     pub fn set_sources(&self, room: RoomKey, sources: BTreeMap<TrackKey, MemberId>) {
-        let mut guarded = self.0.lock();
+        let mut guarded = self.0.guarded.lock();
         if guarded.state.sources.set(room, sources) {
             self.0.update(&mut guarded);
         }
@@ -79,14 +80,14 @@ impl Trunks {
     /// State of the trunks with each other node, as measured twice per second.
     #[must_use]
     pub fn reports(&self) -> Vec<TrunkReport> {
-        self.0.lock().state.reports()
+        self.0.guarded.lock().state.reports()
     }
 
     /// Whether this node has trunks, and none of them works. That is the case if a firewall blocks media between the nodes.
     #[must_use]
     pub fn are_all_down(&self) -> bool {
         let view = Arc::clone(&self.0.cluster.view().borrow());
-        self.0.lock().state.is_cut_off(now(), |node| view.alive(node).is_some())
+        self.0.guarded.lock().state.is_cut_off(now(), |node| view.alive(node).is_some())
     }
 
     /// Answers another node's call, which opens a trunk.
@@ -96,7 +97,7 @@ impl Trunks {
     pub fn serve(&self, from: &MemberId, body: &[u8]) -> Result<Bytes, Unreadable> {
         let refuse = |why: &dyn std::fmt::Display| Unreadable { why: why.to_string() };
         let Open { trunk, keys, worker: remote_worker } = decode(body).map_err(|error| refuse(&error))?;
-        let mut guarded = self.0.lock();
+        let mut guarded = self.0.guarded.lock();
         let worker = guarded.state.accept(now(), from, trunk).ok_or_else(|| refuse(&"the trunk's id is in use"))?;
         let is_open = self.0.send(worker, TrunkCommand::OpenOutgoing { trunk, keys, remote_worker });
         self.0.update(&mut guarded);
@@ -108,15 +109,11 @@ impl Trunks {
     /// Handles another node's cast, which closes a trunk.
     pub fn receive(&self, from: &MemberId, body: &[u8]) {
         let Ok(Close { trunk }) = decode(body) else { return count_dropped("unreadable") };
-        self.0.lock().state.lose(from, trunk);
+        self.0.guarded.lock().state.lose(from, trunk);
     }
 }
 
 impl Shared {
-    fn lock(&self) -> MutexGuard<'_, Guarded> {
-        self.guarded.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Returns whether the worker has accepted the command. The next tick notices and repairs a refusal.
     fn send(&self, worker: usize, command: TrunkCommand) -> bool {
         let sent = self.media.send(worker, MediaCommand::Trunk(command));
@@ -134,7 +131,7 @@ impl Shared {
                     let shared = Arc::clone(self);
                     tokio::spawn(async move {
                         if shared.connect(&node, &open).await.is_none() {
-                            shared.lock().state.lose(&node, trunk);
+                            shared.guarded.lock().state.lose(&node, trunk);
                         }
                     });
                 }
@@ -174,7 +171,7 @@ async fn tick(shared: Weak<Shared>) {
         tokio::time::sleep(TICK).await;
         let Some(shared) = shared.upgrade() else { return };
         let (workers, asked_at) = {
-            let guarded = shared.lock();
+            let guarded = shared.guarded.lock();
             (guarded.state.workers(), now())
         };
         for worker in workers {
@@ -182,10 +179,10 @@ async fn tick(shared: Weak<Shared>) {
             if shared.send(worker, TrunkCommand::Report(reply))
                 && let Ok(Ok(snapshots)) = tokio::time::timeout(TICK, answer).await
             {
-                shared.lock().state.measure(asked_at, worker, &snapshots, report::count);
+                shared.guarded.lock().state.measure(asked_at, worker, &snapshots, report::count);
             }
         }
-        let mut guarded = shared.lock();
+        let mut guarded = shared.guarded.lock();
         shared.update(&mut guarded);
         report::publish(&guarded.state.reports());
         if guarded.state.is_empty() && guarded.sent.is_some() {

@@ -1,10 +1,11 @@
 //! Undelivered webhook events, and the queue from the rooms to the webhook sender.
 
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use starling_core::PendingWebhook;
 use starling_media_types::id::RoomKey;
 use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use tokio::sync::{mpsc, oneshot};
 
 /// Stage of its room at which an event happens. The parts of a large room send their events from different nodes, in this order.
@@ -111,6 +112,6 @@ impl WebhookQueue {
 
     /// The receiving end; `None` after the first call.
     pub fn take_receiver(&self) -> Option<mpsc::UnboundedReceiver<WebhookMessage>> {
-        self.receiver.lock().unwrap_or_else(PoisonError::into_inner).take()
+        self.receiver.lock().take()
     }
 }

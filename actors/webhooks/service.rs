@@ -3,6 +3,7 @@
 use crate::queue::{WebhookMessage, WebhookQueue};
 use crate::state::{Effects, Members, Outbox, Phase};
 use crate::table::{Entry, EventTable};
+use parking_lot::{Mutex, MutexGuard};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{ClusterHandle, IncomingMessage, Topic, Urgency};
 use starling_core::PendingWebhook;
@@ -12,7 +13,7 @@ use starling_runtime::encoding::{decode, encode};
 use starling_runtime::ids::Numbers;
 use starling_runtime::node_calls::count_dropped;
 use starling_storage::Storage;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::{sleep, timeout};
@@ -82,7 +83,7 @@ impl Webhooks {
     }
 
     pub(crate) fn outbox(&self) -> MutexGuard<'_, Outbox> {
-        self.outbox.lock().unwrap_or_else(PoisonError::into_inner)
+        self.outbox.lock()
     }
 
     /// Keeps the table up to date, and never returns.

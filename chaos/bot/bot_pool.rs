@@ -6,10 +6,11 @@ use super::context::{BotContext, Clock};
 use super::load_balancer::LoadBalancer;
 use super::options::BotOptions;
 use super::session::run_bot;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use starling_client::Certificate;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::oneshot;
@@ -135,7 +136,7 @@ impl BotPool {
     /// Calls `visit` with the log of every bot.
     pub fn for_each_log(&self, mut visit: impl FnMut(&BotLog)) {
         for bot in self.bots.values() {
-            visit(&bot.log.lock().unwrap_or_else(PoisonError::into_inner));
+            visit(&bot.log.lock());
         }
     }
 
@@ -150,7 +151,7 @@ impl BotPool {
     /// Periods in which the bots' thread did not run.
     #[must_use]
     pub fn stalls(&self) -> Vec<Stall> {
-        self.stalls.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.stalls.lock().clone()
     }
 }
 
@@ -182,7 +183,7 @@ async fn measure_stalls(clock: Clock, stalls: Arc<Mutex<Vec<Stall>>>) {
         let now = Instant::now();
         let (from_ms, to_ms) = (clock.ms(last), clock.ms(now));
         if to_ms - from_ms > STALL_MS {
-            let mut stalls = stalls.lock().unwrap_or_else(PoisonError::into_inner);
+            let mut stalls = stalls.lock();
             if stalls.len() < STALLS_MAX {
                 stalls.push(Stall { from_ms, to_ms });
             }

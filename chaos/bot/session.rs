@@ -6,10 +6,11 @@ use super::context::BotContext;
 use super::media;
 use super::options::BotOptions;
 use super::roster::Roster;
+use parking_lot::Mutex;
 use starling_client::{Dial, Dialer, Event, MediaPacket, Outbox, Rosters, Session, SignalConnection, SignalError};
 use starling_protocol::livekit::signal_response::Message as Response;
 use std::pin::Pin;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::net::UdpSocket;
 use tokio::sync::oneshot;
@@ -92,7 +93,7 @@ pub(super) async fn run_bot(
         }
     }
     {
-        let mut log = lock(&bot.log);
+        let mut log = bot.log.lock();
         log.is_joined = false;
         log.note(bot.context.clock.now_ms(), BotEvent::Left);
     }
@@ -100,10 +101,6 @@ pub(super) async fn run_bot(
         // Without the message the node notices the closed WebSocket.
         let _ = timeout(ATTEMPT_TIMEOUT, connection.leave()).await;
     }
-}
-
-fn lock(log: &Mutex<BotLog>) -> MutexGuard<'_, BotLog> {
-    log.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Bot {
@@ -149,7 +146,7 @@ impl Bot {
                 self.roster.handle_signal(
                     &message,
                     self.session.client.sid(),
-                    &mut lock(&self.log),
+                    &mut self.log.lock(),
                     self.context.clock.ms(now),
                 );
             }
@@ -163,7 +160,7 @@ impl Bot {
     fn handle_events(&mut self, now: Instant) {
         let (now_ms, millis) = (self.context.clock.ms(now), |took: Duration| took.as_millis() as u64);
         while let Some(event) = self.session.poll_event(now) {
-            let (mut log, node) = (lock(&self.log), self.node.clone());
+            let (mut log, node) = (self.log.lock(), self.node.clone());
             match event {
                 Event::Joined { .. } | Event::Resumed { .. } => log.is_joined = true,
                 Event::SignalLost(_) | Event::Reconnecting(_) => log.is_joined = false,
@@ -201,7 +198,7 @@ impl Bot {
 
     fn receive(&mut self, socket: &UdpSocket, buffer: &mut [u8]) {
         let now = Instant::now();
-        let (now_ms, mut log) = (self.context.clock.ms(now), lock(&self.log));
+        let (now_ms, mut log) = (self.context.clock.ms(now), self.log.lock());
         for _ in 0..DATAGRAMS_MAX {
             // Errors are ICMP messages about a closed port, which the client notices as silence.
             let Ok((length, from)) = socket.try_recv_from(buffer) else { return };
@@ -218,7 +215,7 @@ impl Bot {
     /// Runs the timers, and sends packets and chat. A packet that cannot be sent now is lost, like that of a microphone.
     fn tick(&mut self) {
         let now = Instant::now();
-        let (now_ms, mut log, client) = (self.context.clock.ms(now), lock(&self.log), &mut self.session.client);
+        let (now_ms, mut log, client) = (self.context.clock.ms(now), self.log.lock(), &mut self.session.client);
         client.handle_timeout(now);
         for index in 0..client.local_tracks().len() {
             let (kind, ssrc) = (client.local_tracks()[index].kind, client.local_tracks()[index].ssrcs[0].0);

@@ -5,10 +5,11 @@ use futures_util::FutureExt;
 use object_store::memory::InMemory;
 use object_store::path::Path;
 use object_store::{ObjectStore, ObjectStoreExt, PutMode};
+use parking_lot::{Mutex, MutexGuard};
 use rand::Rng;
 use std::collections::BTreeMap;
 use std::io::{self, ErrorKind};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 pub(crate) const PAGE: usize = 4_096;
 const SECTOR: usize = 512;
@@ -55,13 +56,9 @@ pub(crate) struct State {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Disk(Arc<Mutex<State>>);
 
-pub(crate) fn locked<T>(state: &Mutex<T>) -> MutexGuard<'_, T> {
-    state.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 impl Disk {
     pub(crate) fn state(&self) -> MutexGuard<'_, State> {
-        locked(&self.0)
+        self.0.lock()
     }
 
     pub(crate) fn has_power(&self) -> bool {

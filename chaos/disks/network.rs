@@ -1,7 +1,8 @@
 //! The processes of the nodes, their views of each other, and the calls between them.
 
-use crate::disk::{Bug, Disk, locked};
+use crate::disk::{Bug, Disk};
 use bytes::Bytes;
+use parking_lot::Mutex;
 use rand::Rng;
 use rand::rngs::StdRng;
 use starling_cluster::member::{LinkState, MemberId, NodeId, NodeMetadata, Role};
@@ -11,7 +12,7 @@ use starling_objects::{CATALOG, Objects, ObjectsConfig, StorageCall, UploadLimit
 use starling_runtime::encoding::{decode, encode};
 use starling_storage::{Database, Storage, Store};
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
@@ -48,7 +49,7 @@ impl Network {
         let objects = Objects::new(config, Arc::new(storage), Arc::new(handle));
         let running = Arc::clone(&objects);
         let tasks = JoinSet::from_iter([async move { running.run(Box::new(|| Box::pin(async { None }))).await }]);
-        locked(network).processes.insert(me.node_id, Process { objects, tasks, disk, view });
+        network.lock().processes.insert(me.node_id, Process { objects, tasks, disk, view });
     }
 
     /// Lets each node see the nodes that it can reach.
@@ -101,10 +102,10 @@ struct Handle {
 impl Handle {
     /// The way of one message; `None` if it is lost.
     async fn travel(&self, to: &MemberId) -> Option<()> {
-        let delay_ms = locked(&*self.network.upgrade()?).random.random_range(1..20);
+        let delay_ms = self.network.upgrade()?.lock().random.random_range(1..20);
         sleep(Duration::from_millis(delay_ms)).await;
         let network = self.network.upgrade()?;
-        let network = &mut *locked(&network);
+        let network = &mut *network.lock();
         (network.connects(&self.me, to) && !network.random.random_bool(network.loss)).then_some(())
     }
 }
@@ -134,7 +135,9 @@ impl ClusterHandle for Handle {
         let exchange = async move {
             let (reply, answer) = oneshot::channel();
             self.travel(to).await?;
-            locked(&*self.network.upgrade()?)
+            self.network
+                .upgrade()?
+                .lock()
                 .deliver(to, IncomingMessage { from: self.me.clone(), topic, body, reply: Some(reply) })?;
             let answer = answer.await.ok()?.ok();
             self.travel(to).await.and(answer)

@@ -1,17 +1,18 @@
 //! One seed: random requests and faults, a quiet time, and the checks.
 
-use crate::disk::{Bug, Disk, PAGE, locked};
+use crate::disk::{Bug, Disk, PAGE};
 use crate::network::Network;
 use crate::promises::{Promise, TABLE, stored_entries};
 use futures_util::FutureExt;
 use object_store::ObjectStoreExt;
+use parking_lot::Mutex;
 use rand::prelude::*;
 use starling_cluster::member::{BootId, MemberId, NodeId};
 use starling_objects::{Entry, Evacuation, Objects, Unsecured};
 use starling_runtime::{clock, simulation};
 use starling_storage::Database;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::time::sleep;
 
@@ -88,12 +89,12 @@ impl World {
                 println!("{} n{node} {action} {detail:?}, bucket: {}", clock::calendar().unix_ms, self.has_bucket);
             }
             if self.random.random_ratio(3, 4) {
-                locked(&self.network).update_views();
+                self.network.lock().update_views();
             }
             sleep(Duration::from_millis([2, 20, 100, 500, 4_000][self.random.random_range(0..5)])).await;
         }
         self.heal().await;
-        let mut promises = locked(&self.acknowledged).clone();
+        let mut promises = self.acknowledged.lock().clone();
         promises.retain(|promise| !self.requested.iter().any(|other| other.ends(promise)));
         let wanted_copies = if self.has_bucket { 1 } else { self.nodes.len().min(2) };
         for objects in (0..self.nodes.len()).filter_map(|node| self.objects(node)) {
@@ -120,7 +121,7 @@ impl World {
     }
 
     fn objects(&self, node: usize) -> Option<Arc<Objects>> {
-        locked(&self.network).processes.get(&self.nodes[node]).map(|process| Arc::clone(&process.objects))
+        self.network.lock().processes.get(&self.nodes[node]).map(|process| Arc::clone(&process.objects))
     }
 
     fn request(&mut self, node: usize, step: usize) -> &'static str {
@@ -133,13 +134,13 @@ impl World {
             _ => Promise::File(format!("uploads/{:032}/FI_{step:020}/a.txt", 0)),
         };
         let (mut network, disk, acknowledged) =
-            (locked(&self.network), self.disks[node].clone(), Arc::clone(&self.acknowledged));
+            (self.network.lock(), self.disks[node].clone(), Arc::clone(&self.acknowledged));
         let Some(process) = network.processes.get_mut(&self.nodes[node]) else { return "nothing" };
         let objects = Arc::clone(&process.objects);
         self.requested.push(promise.clone());
         process.tasks.spawn(async move {
             if promise.request(&objects).await.is_some() && disk.has_power() {
-                locked(&acknowledged).insert(promise);
+                acknowledged.lock().insert(promise);
             }
         });
         "request"
@@ -160,11 +161,11 @@ impl World {
                 "full disk"
             }
             9..11 => {
-                locked(&self.network).apart.insert(self.nodes[node].clone());
+                self.network.lock().apart.insert(self.nodes[node].clone());
                 "partition"
             }
             11..14 => {
-                locked(&self.network).apart.clear();
+                self.network.lock().apart.clear();
                 self.disks.iter().for_each(|disk| disk.state().is_full = false);
                 self.snapshots = self.disks.iter().map(Disk::snapshot).collect();
                 "relief"
@@ -242,7 +243,7 @@ impl World {
 
     fn stop(&mut self, node: usize) {
         self.disks[node] = self.disks[node].crash(&mut self.random);
-        locked(&self.network).processes.remove(&self.nodes[node]);
+        self.network.lock().processes.remove(&self.nodes[node]);
     }
 
     async fn start_nodes(&mut self, share: f64) {
@@ -278,7 +279,7 @@ impl World {
         }
         self.start_nodes(1.0).await;
         {
-            let mut network = locked(&self.network);
+            let mut network = self.network.lock();
             (network.apart, network.loss) = (BTreeSet::new(), 0.0);
             network.update_views();
         }

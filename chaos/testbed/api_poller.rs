@@ -3,8 +3,9 @@
 use super::http_client::{HttpError, call_room_service};
 use crate::bot::Clock;
 use crate::history::{ApiAnswers, MissingAnswer};
+use parking_lot::Mutex;
 use serde_json::{Value, json};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::{JoinHandle, JoinSet};
 use tokio::time::sleep;
@@ -36,7 +37,7 @@ impl ApiPoller {
     #[must_use]
     pub fn stop(self) -> ApiAnswers {
         self.task.abort();
-        self.answers.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.answers.lock().clone()
     }
 }
 
@@ -55,7 +56,7 @@ async fn poll(
                 let names = if has_name { vec![&room] } else { Vec::new() };
                 let (body, from_ms) = (json!({ "room": room, "identity": identity, "names": names }), clock.now_ms());
                 let response = call_room_service(&address, method, &body, TIMEOUT).await;
-                let mut answers = answers.lock().unwrap_or_else(PoisonError::into_inner);
+                let mut answers = answers.lock();
                 match is_found(response, &room, &identity) {
                     Some(true) => answers.found += 1,
                     Some(false) => {

@@ -2,6 +2,7 @@
 //! ends, and passes them to the node's next process (sd_listen_fds(3)).
 
 use command_fds::{CommandFdExt, FdMapping, FdMappingCollision};
+use parking_lot::Mutex;
 use rustix::net::{RecvAncillaryBuffer, RecvAncillaryMessage, RecvFlags, recvmsg};
 use std::io::{self, IoSliceMut};
 use std::mem::MaybeUninit;
@@ -10,7 +11,7 @@ use std::os::fd::OwnedFd;
 use std::os::unix::net::UnixDatagram;
 use std::path::{Path, PathBuf};
 use std::process::Command;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 
 /// Most descriptors in a store.
 const CAPACITY: usize = 4_096;
@@ -45,7 +46,7 @@ impl FdStore {
 
     /// Command that starts a process with the stored descriptors.
     pub(super) fn command(&self, arguments: &[String]) -> Result<Command, FdMappingCollision> {
-        let descriptors = std::mem::take(&mut *lock(&self.stored));
+        let descriptors = std::mem::take(&mut *self.stored.lock());
         let mut command = if descriptors.is_empty() {
             Command::new(&arguments[0])
         } else {
@@ -68,10 +69,6 @@ impl Drop for FdStore {
     }
 }
 
-fn lock(stored: &Stored) -> MutexGuard<'_, Vec<OwnedFd>> {
-    stored.lock().unwrap_or_else(PoisonError::into_inner)
-}
-
 /// Handles one message; returns its length.
 fn handle_message(socket: &UnixDatagram, stored: &Stored) -> io::Result<usize> {
     let mut text = [0; 1_024];
@@ -84,7 +81,7 @@ fn handle_message(socket: &UnixDatagram, stored: &Stored) -> io::Result<usize> {
     });
     let text = String::from_utf8_lossy(&text[..message.bytes]);
     if text.lines().any(|line| line == "FDSTORE=1") {
-        let mut stored = lock(stored);
+        let mut stored = stored.lock();
         let room = CAPACITY.saturating_sub(stored.len());
         stored.extend(descriptors.take(room));
     } else {
@@ -108,7 +105,7 @@ mod tests {
         let fd_store = FdStore::open(&folder).expect("store");
         let arguments = |script: &str| ["sh", "-c", script].map(str::to_owned);
         let (mut ours, theirs) = io::pipe().expect("pipe");
-        lock(&fd_store.stored).push(theirs.as_fd().try_clone_to_owned().expect("descriptor"));
+        fd_store.stored.lock().push(theirs.as_fd().try_clone_to_owned().expect("descriptor"));
         drop(theirs);
         let script = "test \"$LISTEN_PID\" = $$ && echo $LISTEN_FDS >&3";
         let status = fd_store.command(&arguments(script)).expect("command").status().expect("process");

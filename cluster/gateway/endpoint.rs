@@ -10,8 +10,9 @@ use crate::member::MemberId;
 use crate::messaging::{CallError, CastError, IncomingMessage, MessageHandler, Topic, Urgency};
 use crate::metrics;
 use bytes::Bytes;
+use parking_lot::{Mutex, MutexGuard};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::{Notify, mpsc, oneshot};
 
@@ -204,7 +205,7 @@ impl LinkEndpoint {
 
     fn lock(&self) -> MutexGuard<'_, Inner> {
         // A panic under the lock has ended the task that held it. The state is still good enough to close the link.
-        self.inner.lock().unwrap_or_else(PoisonError::into_inner)
+        self.inner.lock()
     }
 }
 
@@ -280,8 +281,8 @@ mod tests {
                 Some(reply) if inbound.body.is_empty() => drop(reply),
                 Some(reply) => drop(reply.send(Ok(inbound.body))),
                 None => {
-                    let first = self.received.lock().unwrap().is_empty();
-                    self.received.lock().unwrap().push(inbound.body.clone());
+                    let first = self.received.lock().is_empty();
+                    self.received.lock().push(inbound.body.clone());
                     if first {
                         self.endpoint.get().unwrap().cast(TOPIC, Urgency::Needed, inbound.body).unwrap();
                     }
@@ -323,8 +324,8 @@ mod tests {
         connect(&left, &right);
         connect(&right, &left);
         assert_eq!(answer.await.unwrap(), Ok(Bytes::from_static(b"echo")));
-        assert_eq!(right_handler.received.lock().unwrap().first(), Some(&Bytes::from_static(b"early")));
-        assert_eq!(left_handler.received.lock().unwrap().first(), Some(&Bytes::from_static(b"early")));
+        assert_eq!(right_handler.received.lock().first(), Some(&Bytes::from_static(b"early")));
+        assert_eq!(left_handler.received.lock().first(), Some(&Bytes::from_static(b"early")));
     }
 
     #[tokio::test(start_paused = true)]

@@ -4,9 +4,10 @@ use crate::gateway::endpoint::LinkEndpoint;
 use crate::gateway::transport::{RemoteGateway, Transport};
 use crate::gateway::{LinkStatus, StatusChange};
 use crate::member::MemberId;
+use parking_lot::RwLock;
 use ractor::ActorId;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::Arc;
 use tokio::sync::mpsc;
 
 /// ractor's scope in which peers look for a node's gateway. Part of the protocol.
@@ -120,10 +121,10 @@ impl Endpoints {
     }
 
     fn read<T>(&self, read: impl FnOnce(&Table) -> T) -> T {
-        read(&self.table.read().unwrap_or_else(PoisonError::into_inner))
+        read(&self.table.read())
     }
 
     fn write<T>(&self, change: impl FnOnce(&mut Table) -> T) -> T {
-        change(&mut self.table.write().unwrap_or_else(PoisonError::into_inner))
+        change(&mut self.table.write())
     }
 }

@@ -8,8 +8,9 @@ use crate::link::handshake::{self, AuthenticatedStream, HandshakeError};
 use crate::link::handshake_limiter::{HandshakeLimiter, LimitReached};
 use crate::link::tls::Tls;
 use crate::metrics;
+use parking_lot::Mutex;
 use std::net::{IpAddr, SocketAddr};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::mpsc;
@@ -98,17 +99,17 @@ struct HandshakeSlot {
 
 impl HandshakeSlot {
     fn acquire(limiter: &Arc<Mutex<HandshakeLimiter>>, ip: IpAddr) -> Result<Self, LimitReached> {
-        limiter.lock().unwrap_or_else(PoisonError::into_inner).acquire(ip)?;
+        limiter.lock().acquire(ip)?;
         Ok(Self { limiter: Arc::clone(limiter), ip })
     }
 
     fn may_log_wrong_key(&self) -> bool {
-        self.limiter.lock().unwrap_or_else(PoisonError::into_inner).may_log_wrong_key(clock::now())
+        self.limiter.lock().may_log_wrong_key(clock::now())
     }
 }
 
 impl Drop for HandshakeSlot {
     fn drop(&mut self) {
-        self.limiter.lock().unwrap_or_else(PoisonError::into_inner).release(self.ip);
+        self.limiter.lock().release(self.ip);
     }
 }

@@ -12,9 +12,10 @@ use crate::metrics;
 use async_trait::async_trait;
 use chitchat::transport::{Socket, Transport};
 use chitchat::{Chitchat, ChitchatMessage, Deserializable, Serializable};
+use parking_lot::Mutex;
 use std::collections::BTreeMap;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, OnceLock};
 use tokio::sync::{mpsc, watch};
 
 /// The fastest zstd level that still removes the repetitions of digests.
@@ -88,7 +89,7 @@ pub(super) fn compress(message: &[u8]) -> std::io::Result<Vec<u8>> {
 #[async_trait]
 impl Transport for ChannelTransport {
     async fn open(&self, _listen: SocketAddr) -> anyhow::Result<Box<dyn Socket>> {
-        let socket = self.0.lock().unwrap_or_else(PoisonError::into_inner).take();
+        let socket = self.0.lock().take();
         Ok(Box::new(socket.ok_or_else(|| anyhow::anyhow!("chitchat opened a second socket"))?))
     }
 }

@@ -8,6 +8,7 @@ use crate::ffmpeg::{self, VideoEncoder};
 use crate::flv::Tag;
 use crate::nut::NutReader;
 use crate::picture::{Picture, Size};
+use parking_lot::Mutex;
 use starling_recording::compose::Composition;
 use starling_recording::ffmpeg::{Log, last_lines, start_error};
 use starling_recording::layout::Canvas;
@@ -16,9 +17,9 @@ use std::collections::BTreeMap;
 use std::io::{self, BufReader, Write};
 use std::path::PathBuf;
 use std::process::{Child, ChildStdin};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::mpsc::{Receiver, SyncSender, TrySendError, sync_channel};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
@@ -93,7 +94,7 @@ impl Engine {
 
     /// Sizes and key frames that the composer needed at its last frame.
     pub fn demand(&self) -> Demand {
-        self.shared.demand.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.shared.demand.lock().clone()
     }
 }
 
@@ -122,7 +123,7 @@ impl Shell {
             let wait = u64::try_from(composer.deadline_us() - now_us()).ok().map(Duration::from_micros);
             let input = wait.and_then(|wait| inputs.recv_timeout(wait).ok()).unwrap_or(Input::Tick);
             if matches!(input, Input::Tick) {
-                *shared.demand.lock().unwrap_or_else(PoisonError::into_inner) = composer.demand();
+                *shared.demand.lock() = composer.demand();
                 if shared.is_stopped.load(Ordering::Relaxed) {
                     ends_us = ends_us.min(now_us() + DELAY_US);
                 }

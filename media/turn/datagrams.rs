@@ -1,15 +1,16 @@
 //! Clients that use UDP. Their datagrams arrive at a socket of the caller, which also sends the responses.
 #![expect(clippy::disallowed_methods, reason = "the sessions get the system time")]
 
-use crate::server::{CONNECTIONS_MAX, DATAGRAM_BYTES_MAX, Relay, Shared, TurnServer, lock, readable, unix_s};
+use crate::server::{CONNECTIONS_MAX, DATAGRAM_BYTES_MAX, Relay, Shared, TurnServer, readable, unix_s};
 use crate::session::{Effect, INSUFFICIENT_CAPACITY, Now, Session};
 use aws_lc_rs::hmac;
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt};
+use parking_lot::Mutex;
 use std::collections::HashMap;
 use std::fmt::Write as _;
 use std::net::SocketAddr;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 use std::time::Instant;
 use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::sleep_until;
@@ -87,7 +88,7 @@ impl Clients {
         if datagram.get(TRANSACTION) == Some(&client.transaction[..]) {
             return (self.send)(path, &client.response);
         }
-        let effect = lock(&client.session).handle(datagram, now);
+        let effect = client.session.lock().handle(datagram, now);
         match effect {
             Some(Effect::Forward { peer, payload }) => client.relay.forward(peer, &payload),
             Some(Effect::Reply(response)) => (self.send)(path, &response),
@@ -144,12 +145,12 @@ impl Clients {
 async fn relay_to_client(client: Arc<Client>, path: ClientPath, send: SendToClient) -> ClientPath {
     let (mut message, mut datagram) = (Vec::new(), vec![0; DATAGRAM_BYTES_MAX]);
     loop {
-        let deadline = lock(&client.session).deadline();
+        let deadline = client.session.lock().deadline();
         tokio::select! {
             () = readable(Some(&client.relay)) => {}
             () = sleep_until(deadline.into()) => {
                 // The client may have refreshed its allocation meanwhile.
-                if lock(&client.session).deadline() <= deadline {
+                if client.session.lock().deadline() <= deadline {
                     return path;
                 }
             }
@@ -157,7 +158,7 @@ async fn relay_to_client(client: Arc<Client>, path: ClientPath, send: SendToClie
         for _ in 0..DATAGRAMS_PER_TURN {
             let Some((length, peer)) = client.relay.receive(&mut datagram) else { break };
             message.clear();
-            lock(&client.session).append_from_peer(&mut message, peer, &datagram[..length], Instant::now());
+            client.session.lock().append_from_peer(&mut message, peer, &datagram[..length], Instant::now());
             if !message.is_empty() {
                 send(path, &message);
             }

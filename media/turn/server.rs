@@ -5,10 +5,11 @@ use crate::credentials::Credentials;
 use crate::message::read_message;
 use crate::peers::Peers;
 use crate::session::{Effect, INSUFFICIENT_CAPACITY, Now, QUOTA_REACHED, Refusal, Session};
+use parking_lot::Mutex;
 use rtc_crypto::RTCCryptoProvider;
 use std::collections::HashMap;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt};
 use tokio::net::UdpSocket;
@@ -127,10 +128,10 @@ impl TurnServer {
     ) -> Option<()> {
         let mut relay: Option<Arc<Relay>> = None;
         loop {
-            let deadline = lock(session).deadline();
+            let deadline = session.lock().deadline();
             let message = timeout_at(deadline.into(), read_message(&mut reader)).await.ok()??;
             let now = Now { instant: Instant::now(), unix_s: unix_s() };
-            let effect = lock(session).handle(&message, now);
+            let effect = session.lock().handle(&message, now);
             let response = match effect {
                 None => continue,
                 Some(Effect::Forward { peer, payload }) => {
@@ -146,7 +147,7 @@ impl TurnServer {
                     if let Some(relay) = &relay {
                         outgoing.send(Outgoing::Relay(relay.clone())).await.ok()?;
                     }
-                    lock(session).relay_opened(request, address, Instant::now())
+                    session.lock().relay_opened(request, address, Instant::now())
                 }
                 Some(Effect::Reply(response)) => response,
                 Some(Effect::Close(response)) => {
@@ -180,7 +181,7 @@ impl TurnServer {
                 && batch.len() < BATCH_BYTES
                 && let Some((length, peer)) = relay.receive(&mut datagram)
             {
-                lock(session).append_from_peer(&mut batch, peer, &datagram[..length], Instant::now());
+                session.lock().append_from_peer(&mut batch, peer, &datagram[..length], Instant::now());
             }
             if !batch.is_empty() {
                 let written = async {
@@ -220,7 +221,7 @@ impl Shared {
 
     /// Counts a relay. Returns `false` if the user has [`RELAYS_PER_USER_MAX`].
     fn reserve(&self, username: &str) -> bool {
-        let mut users = self.users.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut users = self.users.lock();
         let count = users.entry(username.to_owned()).or_default();
         let is_free = *count < RELAYS_PER_USER_MAX;
         *count += usize::from(is_free);
@@ -228,7 +229,7 @@ impl Shared {
     }
 
     fn release(&self, username: &str) {
-        let mut users = self.users.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut users = self.users.lock();
         if let Some(count) = users.get_mut(username) {
             *count -= 1;
             if *count == 0 {
@@ -247,10 +248,6 @@ pub(crate) async fn readable(relay: Option<&Relay>) {
         }
         None => std::future::pending().await,
     }
-}
-
-pub(crate) fn lock(session: &Mutex<Session>) -> MutexGuard<'_, Session> {
-    session.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 pub(crate) fn unix_s() -> u64 {
@@ -335,10 +332,10 @@ pub(crate) mod tests {
         peer.send_to(b"from the peer", relay).await.unwrap();
         let received = read_message(&mut client).await.expect("a Data indication");
         assert!(received.windows(13).any(|part| part == b"from the peer"));
-        assert_eq!(server.0.users.lock().unwrap().get(USERNAME), Some(&1));
+        assert_eq!(server.0.users.lock().get(USERNAME), Some(&1));
         drop(client);
         serving.await.unwrap();
-        assert!(server.0.users.lock().unwrap().is_empty(), "the relay is closed");
+        assert!(server.0.users.lock().is_empty(), "the relay is closed");
     }
 
     #[test]

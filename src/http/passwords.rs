@@ -4,9 +4,9 @@ use super::login_attempts::LoginAttempts;
 use argon2::Argon2;
 use argon2::password_hash::PasswordVerifier;
 use argon2::password_hash::phc::PasswordHash;
+use parking_lot::Mutex;
 use starling_protocol::keys::Secret;
 use std::net::IpAddr;
-use std::sync::Mutex;
 use std::time::Instant;
 use tokio::sync::Semaphore;
 
@@ -35,14 +35,12 @@ impl Passwords {
     /// Counts a login before it is checked; false after too many failed ones.
     #[expect(clippy::disallowed_methods, reason = "the limit gets the system time")]
     pub(super) fn allow(&self, from: IpAddr) -> bool {
-        self.attempts.lock().is_ok_and(|mut attempts| attempts.allow(from, Instant::now()))
+        self.attempts.lock().allow(from, Instant::now())
     }
 
     /// Forgets the failed logins of an address after a successful one.
     pub(super) fn succeeded(&self, from: IpAddr) {
-        if let Ok(mut attempts) = self.attempts.lock() {
-            attempts.succeeded(from);
-        }
+        self.attempts.lock().succeeded(from);
     }
 
     /// Whether the password has this hash. Without a hash the user is unknown.

@@ -14,6 +14,7 @@ use crate::derived_keys::derive;
 use crate::room_backend::RoomBackend;
 use crate::stored_meetings::StoredMeetings;
 use metrics_exporter_prometheus::PrometheusHandle;
+use parking_lot::Mutex;
 use starling_cluster::View;
 use starling_cluster::member::Fault;
 use starling_cluster::messaging::ClusterHandle;
@@ -25,8 +26,8 @@ use starling_protocol::response::EncodedResponse;
 use starling_registry::Calls;
 use starling_runtime::live_setting::LiveSetting;
 use starling_storage::Storage;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 use tokio::sync::{SetOnce, mpsc, watch};
 use tokio::task::JoinSet;
@@ -162,9 +163,7 @@ impl HttpState {
     /// Refuses new sessions from now on.
     pub fn stop(&self) {
         self.stopped.store(true, Ordering::Release);
-        if let Ok(mut guard) = self.session_guard.lock() {
-            *guard = None;
-        }
+        *self.session_guard.lock() = None;
     }
 
     /// Waits until the node accepts sessions.
@@ -211,22 +210,20 @@ impl HttpState {
     /// Whether this participant recently received the request to rejoin. Returns true only once.
     #[expect(clippy::disallowed_methods, reason = "the list gets the system time")]
     pub(super) fn take_pending_rejoin(&self, participant: &ParticipantKey) -> bool {
-        self.pending_rejoins.lock().is_ok_and(|mut rejoins| rejoins.take(participant, Instant::now()))
+        self.pending_rejoins.lock().take(participant, Instant::now())
     }
 
     /// Remembers the participant if the response requests the client to rejoin.
     #[expect(clippy::disallowed_methods, reason = "the list gets the system time")]
     pub(super) fn record_pending_rejoin(&self, response: &EncodedResponse, participant: &ParticipantKey) {
-        if is_rejoin_request(response)
-            && let Ok(mut rejoins) = self.pending_rejoins.lock()
-        {
-            rejoins.add(participant.clone(), Instant::now());
+        if is_rejoin_request(response) {
+            self.pending_rejoins.lock().add(participant.clone(), Instant::now());
         }
     }
 
     /// Registers a WebSocket; `None` while the node stops.
     pub(super) fn register_websocket(&self, participant: &ParticipantKey) -> Option<Registration> {
-        let guard = self.session_guard.lock().ok().and_then(|guard| guard.clone())?;
+        let guard = self.session_guard.lock().clone()?;
         Some(self.connected.register(participant.clone(), guard))
     }
 }

@@ -123,9 +123,7 @@ pub(crate) async fn watch(state: Arc<HttpState>, rooms: Rooms) {
             let differs = u8::from(audit.found.contains_key(check));
             metrics::gauge!("starling_audit_mismatch", "of" => check).set(f64::from(differs));
         }
-        if let Ok(mut reported) = state.admin.audit.lock() {
-            *reported = report(&observation, &audit);
-        }
+        *state.admin.audit.lock() = report(&observation, &audit);
     }
 }
 

@@ -1,9 +1,10 @@
 //! The scaling advice of this node: runs the advisor over the view each second, and publishes its numbers as gauges.
 
+use parking_lot::Mutex;
 use starling_cluster::View;
 use starling_runtime::clock;
 use starling_scaling::{Advice, Advisor, Policy};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 
@@ -28,10 +29,10 @@ impl ScalingState {
 
     /// The advice of the last sample. Without pools or before the first sample, it takes one of `view`.
     pub(crate) fn advice(&self, view: Arc<View>) -> Option<Advice> {
-        let advice = self.advisor().advice().filter(|advice| !advice.pools.is_empty());
+        let advice = self.advisor.lock().advice().filter(|advice| !advice.pools.is_empty());
         advice.or_else(|| {
             self.sample(view);
-            self.advisor().advice()
+            self.advisor.lock().advice()
         })
     }
 
@@ -47,7 +48,7 @@ impl ScalingState {
 
     fn sample(&self, view: Arc<View>) {
         let (policy, now) = (Arc::clone(&self.policy.borrow()), clock::calendar());
-        let mut advisor = self.advisor();
+        let mut advisor = self.advisor.lock();
         advisor.update(policy, view, now.at, now.unix_ms);
         for (pool, size) in advisor.sizes() {
             metrics::gauge!("starling_nodes_wanted", "pool" => pool.to_owned()).set(size.wanted);
@@ -55,9 +56,5 @@ impl ScalingState {
             metrics::gauge!("starling_nodes_needed", "pool" => pool.to_owned()).set(size.needed);
             metrics::gauge!("starling_scaling_held", "pool" => pool.to_owned()).set(u8::from(size.is_held));
         }
-    }
-
-    fn advisor(&self) -> MutexGuard<'_, Advisor> {
-        self.advisor.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -6,12 +6,12 @@ use crate::api::{Egress, EgressFilter};
 use crate::live::{call_node, transcoders};
 use futures_util::StreamExt;
 use futures_util::stream::FuturesUnordered;
+use parking_lot::Mutex;
 use starling_cluster::member::MemberId;
 use starling_protocol::livekit::EgressStatus;
 use starling_runtime::clock;
 use starling_streams::{HlsUpdate, StreamAnswer, StreamCall};
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::{Duration, Instant};
 use tokio::sync::watch;
 
@@ -29,12 +29,8 @@ const SEARCH_INTERVAL: Duration = Duration::from_millis(500);
 pub(crate) struct Followed(Mutex<BTreeMap<String, (watch::Receiver<Window>, Instant)>>);
 
 impl Followed {
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<String, (watch::Receiver<Window>, Instant)>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn is_watched(&self, id: &str) -> bool {
-        self.lock().get(id).is_some_and(|(_, requested_at)| clock::now() < *requested_at + UNWATCHED_MAX)
+        self.0.lock().get(id).is_some_and(|(_, requested_at)| clock::now() < *requested_at + UNWATCHED_MAX)
     }
 }
 
@@ -57,7 +53,7 @@ impl Egress {
     }
 
     fn followed_window(&self, id: &str) -> Option<watch::Receiver<Window>> {
-        let mut followed = self.followed.lock();
+        let mut followed = self.followed.0.lock();
         if let Some((window, requested_at)) = followed.get_mut(id) {
             *requested_at = clock::now();
             return Some(window.clone());
@@ -69,7 +65,7 @@ impl Egress {
         followed.insert(id.clone(), (window.clone(), clock::now()));
         tokio::spawn(async move {
             egress.follow(&id, &sender).await;
-            egress.followed.lock().remove(&id);
+            egress.followed.0.lock().remove(&id);
         });
         Some(window)
     }

@@ -2,6 +2,7 @@
 
 use crate::config::DeliveryConfig;
 use crate::cuts::RunningCuts;
+use parking_lot::Mutex;
 use starling_cluster::member::Role;
 use starling_core::Plan;
 use starling_protocol::livekit as lk;
@@ -9,7 +10,7 @@ use starling_rooms::NodeContext;
 use starling_runtime::clock;
 use starling_streams::{StreamAnswer, StreamCall, Streams};
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
 /// Time after the end of an egress in which its last uploads may succeed, and viewers can fetch its last parts.
@@ -31,35 +32,32 @@ impl Composer {
         Self { streams, delivery, cuts: Mutex::default() }
     }
 
-    fn cuts(&self) -> MutexGuard<'_, BTreeMap<String, RunningCuts>> {
-        self.cuts.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Ends the streams that nobody feeds, and drops the cuts of streams that have ended.
     pub(crate) fn expire(&self) {
         self.streams.stop_unfed();
         let is_running = |id: &str| self.streams.find(id) == StreamAnswer::Running;
-        self.cuts()
+        self.cuts
+            .lock()
             .retain(|id, cuts| cuts.finished_at().map_or_else(|| is_running(id), |at| clock::now() < at + FINISH_MAX));
     }
 
     pub(crate) async fn answer(&self, shared: &NodeContext, id: &str, call: StreamCall) -> StreamAnswer {
-        let window = || self.cuts().get(id).and_then(|cuts| cuts.window.clone());
+        let window = || self.cuts.lock().get(id).and_then(|cuts| cuts.window.clone());
         match call {
             StreamCall::Find => self.streams.find(id),
             StreamCall::Feed { feed, urls } => {
                 let mut answer = self.streams.feed(id, feed, urls);
                 if let StreamAnswer::Fed { cuts, .. } = &mut answer {
-                    *cuts = self.cuts().get(id).map(|cuts| Box::new(cuts.status()));
+                    *cuts = self.cuts.lock().get(id).map(|cuts| Box::new(cuts.status()));
                 }
                 answer
             }
             StreamCall::Stop => {
-                self.cuts().remove(id);
+                self.cuts.lock().remove(id);
                 self.streams.stop(id)
             }
             StreamCall::Finish => {
-                let status = self.cuts().get(id).inspect(|cuts| cuts.finish()).map(RunningCuts::status);
+                let status = self.cuts.lock().get(id).inspect(|cuts| cuts.finish()).map(RunningCuts::status);
                 self.streams.stop(id);
                 status.map_or(StreamAnswer::Unknown, |status| StreamAnswer::Finishing(Box::new(status)))
             }
@@ -94,7 +92,7 @@ impl Composer {
         let answer = self.streams.start(id, composition, free).await;
         if answer == StreamAnswer::Running && is_new && !cuts.is_empty() {
             let cuts = RunningCuts::start(egress, cuts, &encoding, &self.delivery, || self.streams.cutter(id));
-            self.cuts().insert(id.to_owned(), cuts);
+            self.cuts.lock().insert(id.to_owned(), cuts);
         }
         answer
     }

@@ -6,6 +6,7 @@ use crate::message::{EgressEvent, EgressMessage};
 use crate::node_selection::is_available;
 use crate::recorder::RecorderMessage;
 use crate::wire::{EgressAnswer, EgressCall, NodeCall};
+use parking_lot::Mutex;
 use ractor::ActorRef;
 use starling_cluster::member::{Member, MemberId, Role};
 use starling_core::streams::{stream_result, stream_urls};
@@ -18,7 +19,7 @@ use starling_runtime::node_calls::call_all;
 use starling_runtime::stream_url::StreamUrl;
 use starling_runtime::{clock, node_calls};
 use starling_streams::{CutsStatus, StreamAnswer, StreamCall};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
@@ -51,7 +52,7 @@ pub(crate) struct RunningLink {
 
 impl RunningLink {
     pub(crate) fn push(&self, record: Record) {
-        lock(&self.buffer).push(record);
+        self.buffer.lock().push(record);
     }
 }
 
@@ -59,10 +60,6 @@ impl Drop for RunningLink {
     fn drop(&mut self) {
         self.task.abort();
     }
-}
-
-fn lock(buffer: &Mutex<FeedBuffer>) -> MutexGuard<'_, FeedBuffer> {
-    buffer.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 impl Link {
@@ -76,9 +73,9 @@ impl Link {
                 searches.tick().await;
                 match self.find_or_start().await {
                     Ok(node) => {
-                        lock(&records).open(clock::calendar().unix_ms.unsigned_abs());
+                        records.lock().open(clock::calendar().unix_ms.unsigned_abs());
                         self.feed(&node, &records, &recorder).await;
-                        lock(&records).close();
+                        records.lock().close();
                     }
                     Err(why) => self.report(StreamUpdate::Waiting(why)),
                 }
@@ -150,7 +147,7 @@ impl Link {
                 urls = destinations(self.egress.borrow_and_update().clone());
             }
             let sent = urls.iter().map(|(url, was_live)| (url.reveal().as_bytes().to_vec().into(), *was_live));
-            let call = StreamCall::Feed { feed: lock(records).take(), urls: sent.collect() };
+            let call = StreamCall::Feed { feed: records.lock().take(), urls: sent.collect() };
             let (demand, outputs, cuts) = match self.call(node, call).await {
                 Some(StreamAnswer::Fed { demand, outputs, cuts }) => (demand, outputs, cuts),
                 Some(StreamAnswer::Refused(why)) => return self.report(StreamUpdate::Waiting(why)),

@@ -4,13 +4,14 @@ use super::state::{Drain, DrainStage, TransitClients};
 use super::{DrainPlan, DrainProgress, PlannedMove, RemainingRoom};
 use crate::drain::data::{DataLeft, Evacuation};
 use crate::rooms::Rooms;
+use parking_lot::Mutex;
 use starling_cluster::member::MemberId;
 use starling_placement::{HostedRoom, PlacementSnapshot, preview};
 use starling_rooms::PlacementMessage;
 use starling_runtime::calls::ask;
 use starling_runtime::clock;
 use starling_runtime::journal::{EventFacts, EventKind};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
 use tokio::task::AbortHandle;
@@ -59,17 +60,11 @@ impl Default for DrainController {
     }
 }
 
-impl DrainController {
-    fn running(&self) -> MutexGuard<'_, Option<Running>> {
-        self.running.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-}
-
 impl Rooms {
     /// Starts to drain this node. If it is draining already, the deadline starts again.
     pub fn drain(&self, plan: DrainPlan) {
         let now = clock::now();
-        let mut running = self.drain_controller.running();
+        let mut running = self.drain_controller.running.lock();
         if let Some(running) = running.as_mut() {
             running.drain.restart(plan, now);
             self.drain_controller.stage.send_replace(running.drain.stage);
@@ -89,7 +84,7 @@ impl Rooms {
 
     /// Cancels the drain: this node accepts rooms again, and keeps those that it still has.
     pub fn undrain(&self) {
-        let Some(running) = self.drain_controller.running().take() else { return };
+        let Some(running) = self.drain_controller.running.lock().take() else { return };
         running.task.abort();
         tracing::info!("the drain is cancelled");
         metrics::counter!("starling_drain_ended_total", "result" => "cancelled").increment(1);
@@ -130,7 +125,8 @@ impl Rooms {
             datagram_relays: self.context().datagram_relays.active_peers(),
         };
         self.drain_controller
-            .running()
+            .running
+            .lock()
             .as_ref()
             .is_some_and(|running| running.drain.must_wait_for_clients(clients, clock::now()))
     }
@@ -158,7 +154,7 @@ impl Rooms {
             let has_rooms = !self.placement_snapshot().await.rooms.is_empty();
             self.logs.finish(self.context()).await;
             let data = self.drain_controller.evacuation.lock().await.pass(self.objects(), self.egress()).await;
-            match self.drain_controller.running().as_mut() {
+            match self.drain_controller.running.lock().as_mut() {
                 Some(running) => running.drain.data = Some(data).filter(|data| !has_rooms || !data.is_empty()),
                 None => return,
             }
@@ -178,20 +174,21 @@ impl Rooms {
     }
 
     fn data_left(&self) -> Option<DataLeft> {
-        self.drain_controller.running().as_ref().and_then(|running| running.drain.data)
+        self.drain_controller.running.lock().as_ref().and_then(|running| running.drain.data)
     }
 
     /// Counts the remaining rooms and updates the stage until the drain is cancelled. The placement core moves the
     /// rooms.
     async fn run_drain(&self) {
         loop {
-            if self.drain_controller.running().as_ref().is_some_and(|running| running.drain.disconnects_clients()) {
+            if self.drain_controller.running.lock().as_ref().is_some_and(|running| running.drain.disconnects_clients())
+            {
                 self.relay.redirect_clients();
             }
             let placed = self.placement_snapshot().await;
             let left = placed.rooms.len() + placed.prepared;
             let stage = {
-                let mut running = self.drain_controller.running();
+                let mut running = self.drain_controller.running.lock();
                 let Some(running) = running.as_mut() else { return };
                 let now = clock::now();
                 running.drain.streams = self.streams_left();
@@ -261,7 +258,7 @@ impl Rooms {
             entries: self.relayed().0,
             data: self.data_left(),
             streams: self.streams_left(),
-            is_scale_in: Some(self.drain_controller.running().as_ref().is_some_and(|it| it.drain.is_scale_in())),
+            is_scale_in: Some(self.drain_controller.running.lock().as_ref().is_some_and(|it| it.drain.is_scale_in())),
         }
     }
 

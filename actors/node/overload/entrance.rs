@@ -9,7 +9,6 @@ use starling_core::{Join, JoinError};
 use starling_placement::Input;
 use starling_runtime::clock;
 use std::hash::{BuildHasher, BuildHasherDefault, DefaultHasher};
-use std::sync::PoisonError;
 use std::time::{Duration, Instant};
 use tokio::sync::broadcast::error::RecvError;
 use tokio::sync::oneshot;
@@ -107,8 +106,7 @@ impl Rooms {
             admission.count_refusal();
         }
         let client = BuildHasherDefault::<DefaultHasher>::new().hash_one((&join.claims.video.room, &join.claims.sub));
-        let delay =
-            self.overload.refusals.lock().unwrap_or_else(PoisonError::into_inner).delay(client, began, clock::now());
+        let delay = self.overload.refusals.lock().delay(client, began, clock::now());
         if !delay.is_zero() {
             tokio::time::sleep(delay).await;
         }

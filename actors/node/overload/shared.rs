@@ -3,9 +3,10 @@
 use super::admission::{Admission, Verdict};
 use super::refusals::Refusals;
 use crate::pending_rejoins::PendingRejoins;
+use parking_lot::{Mutex, MutexGuard};
 use starling_runtime::clock;
+use std::sync::OnceLock;
 use std::sync::atomic::AtomicU8;
-use std::sync::{Mutex, MutexGuard, OnceLock, PoisonError};
 use tokio::sync::{Notify, oneshot};
 
 type JoinQueue = Admission<oneshot::Sender<Verdict>>;
@@ -27,15 +28,15 @@ pub(crate) struct Overload {
 
 impl Overload {
     pub(super) fn admission(&self) -> Option<MutexGuard<'_, JoinQueue>> {
-        self.admission.get().map(|admission| admission.lock().unwrap_or_else(PoisonError::into_inner))
+        self.admission.get().map(|admission| admission.lock())
     }
 
     pub(super) fn expected(&self) -> MutexGuard<'_, PendingRejoins> {
-        self.expected.lock().unwrap_or_else(PoisonError::into_inner)
+        self.expected.lock()
     }
 
     pub(super) fn departed(&self) -> MutexGuard<'_, PendingRejoins> {
-        self.departed.lock().unwrap_or_else(PoisonError::into_inner)
+        self.departed.lock()
     }
 
     /// Answers the waiting joins that are decided. Returns the number of the others.

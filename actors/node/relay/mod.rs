@@ -31,6 +31,7 @@ pub(crate) use node_call::call_node;
 pub(crate) use room_call::send_attempt;
 pub(crate) use signal_node::{attach_remote, join_remote, validate_remote};
 
+use parking_lot::{Mutex, MutexGuard};
 use retry_queue::RetryQueue;
 use session_table::SessionTable;
 use starling_cluster::member::MemberId;
@@ -41,8 +42,8 @@ use starling_protocol::livekit::leave_request::Action;
 use starling_rooms::{SessionInput, SessionOutput};
 use starling_runtime::{clock, encoding};
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Notify, mpsc};
 use tokio::task::AbortHandle;
 use wire::Cast;
@@ -156,9 +157,9 @@ impl Relay {
         Self { cluster, session_numbers: AtomicU64::new(0), tables: Mutex::new(tables), retry_added: Notify::new() }
     }
 
-    /// A panic in another thread leaves the tables consistent, so that a poisoned lock can be used.
+    /// A panic in another thread leaves the tables consistent, so that the lock needs no poisoning.
     fn tables(&self) -> MutexGuard<'_, Tables> {
-        self.tables.lock().unwrap_or_else(PoisonError::into_inner)
+        self.tables.lock()
     }
 
     fn next_session(&self) -> u64 {

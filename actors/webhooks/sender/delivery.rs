@@ -4,6 +4,7 @@ use super::queue::Failure;
 use super::receiver::Receiver;
 use super::signature::authorization;
 use crate::config::Webhook;
+use parking_lot::Mutex;
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, LOCATION, RETRY_AFTER, USER_AGENT};
 use reqwest::redirect::Policy;
 use reqwest::{Client, Response, StatusCode, Url};
@@ -11,7 +12,7 @@ use starling_protocol::keys::KeyRing;
 use starling_runtime::clock;
 use starling_runtime::live_setting::LiveSetting;
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
 
@@ -54,7 +55,7 @@ impl DeliveryClient {
     /// Limits the requests to a configured URL. Those that requests name are too many for a list.
     fn permits(&self, url: &str) -> Option<Arc<Semaphore>> {
         let config = self.config.get();
-        let mut permits = self.permits.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut permits = self.permits.lock();
         permits.retain(|url, _| config.urls.contains(url));
         let is_configured = config.urls.iter().any(|configured| configured == url);
         let new = || Arc::new(Semaphore::new(REQUESTS_MAX));

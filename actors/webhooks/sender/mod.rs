@@ -14,6 +14,7 @@ use crate::queue::{EarlierEvents, OrderQuery, WebhookMessage};
 use crate::service::Webhooks;
 use crate::table::State;
 use delivery::{DeliveryClient, loggable};
+use parking_lot::Mutex;
 use queue::{Entry, Event, Queue};
 use receiver::Receiver;
 use starling_core::{PendingWebhook, webhook_room_name};
@@ -23,7 +24,7 @@ use starling_protocol::{json, livekit as lk};
 use starling_runtime::clock;
 use starling_runtime::live_setting::LiveSetting;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinHandle;
 
@@ -104,7 +105,7 @@ impl WebhookSender {
     pub async fn flush(&self) {
         loop {
             tokio::time::sleep(FLUSH_POLL_INTERVAL).await;
-            if !self.queues().values().any(Queue::is_flowing) {
+            if !self.queues.lock().values().any(Queue::is_flowing) {
                 return;
             }
         }
@@ -116,7 +117,7 @@ impl WebhookSender {
             WebhookMessage::Stop { room_name, ids } => {
                 ids.iter().for_each(|id| self.webhooks.outbox().end(id, State::HandedOver));
                 self.webhooks.has_changed.notify_one();
-                let mut queues = self.queues();
+                let mut queues = self.queues.lock();
                 let of_room = queues.iter_mut().filter(|(key, _)| key.room_name == room_name);
                 of_room.for_each(|(_, queue)| queue.remove(&ids));
             }
@@ -128,13 +129,9 @@ impl WebhookSender {
         }
     }
 
-    fn queues(&self) -> MutexGuard<'_, BTreeMap<QueueKey, Queue>> {
-        self.queues.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     fn earlier_events(&self, OrderQuery { room_name, url, created_ms, stage, at_ms }: &OrderQuery) -> EarlierEvents {
         let receiver = Receiver { url: url.clone(), api_key: String::new() };
-        let queues = self.queues();
+        let queues = self.queues.lock();
         let from = queues.range(QueueKey { room_name: room_name.clone(), receiver, is_aside: false }..);
         let of_url = from.take_while(|(key, _)| key.room_name == *room_name && key.receiver.url == *url);
         let in_order = of_url.filter(|(key, _)| !key.is_aside);
@@ -198,7 +195,7 @@ impl WebhookSender {
             tokio::spawn(Arc::clone(self).send_queue(key.clone()));
             Queue::default()
         };
-        let dropped = self.queues().entry(key.clone()).or_insert_with(start).push(entry);
+        let dropped = self.queues.lock().entry(key.clone()).or_insert_with(start).push(entry);
         for entry in dropped {
             let (url, room) = (loggable(&key.receiver.url), &key.room_name);
             tracing::warn!(url, room, id = entry.event.id, "a webhook is dropped: too many wait for the receiver");

@@ -33,7 +33,7 @@ impl WebhookSender {
 
     /// The next step of a queue. An empty queue is removed.
     fn next(&self, key: &QueueKey) -> Option<Step> {
-        let mut queues = self.queues();
+        let mut queues = self.queues.lock();
         let step = queues.get_mut(key)?.next(clock::now());
         if step.is_none() {
             queues.remove(key);
@@ -42,7 +42,7 @@ impl WebhookSender {
     }
 
     fn change<T>(&self, key: &QueueKey, change: impl FnOnce(&mut Queue) -> Option<T>) -> Option<T> {
-        self.queues().get_mut(key).and_then(change)
+        self.queues.lock().get_mut(key).and_then(change)
     }
 
     /// Whether an event may be sent: no other node has events of an earlier room with this name, or of an earlier stage.

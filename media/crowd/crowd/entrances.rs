@@ -1,10 +1,11 @@
 //! The URLs by which people enter a cluster.
 
+use parking_lot::Mutex;
 use starling_client::{Dialer, Rosters, SignalConnection, SignalError};
 use starling_protocol::livekit::JoinRequest;
 use starling_protocol::livekit::signal_response::Message as Response;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
-use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 use tokio::time::timeout;
 use tokio_rustls::rustls::ClientConfig;
@@ -45,14 +46,14 @@ impl Entrances {
     /// The named URLs.
     #[must_use]
     pub fn named(&self) -> Vec<String> {
-        self.named.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.named.lock().clone()
     }
 
     /// Replaces the named URLs. If all given ones have TLS, those without it are left out: they would expose the tokens.
     pub fn set_named(&self, mut urls: Vec<String>) {
         let is_secure = |url: &String| url.starts_with("https:") || url.starts_with("wss:");
         urls.retain(|url| is_secure(url) || !self.given.iter().all(is_secure));
-        *self.named.lock().unwrap_or_else(PoisonError::into_inner) = urls;
+        *self.named.lock() = urls;
     }
 
     /// The URLs in the order in which attempt number `turn` tries them.

@@ -1,5 +1,6 @@
 //! The operator's command, which starts and ends machines.
 
+use parking_lot::Mutex;
 use starling_cluster::member::Role;
 use starling_scaling::autoscaler::Call;
 use std::io::Read;
@@ -7,7 +8,7 @@ use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::oneshot;
 use tokio::time::timeout;
@@ -62,7 +63,7 @@ impl Program {
             }
         };
         let _ = timeout(ERROR_WAIT, closed).await;
-        let errors = String::from_utf8_lossy(&errors.lock().unwrap_or_else(PoisonError::into_inner)).into_owned();
+        let errors = String::from_utf8_lossy(&errors.lock()).into_owned();
         let errors =
             errors.split(char::is_control).filter(|line| !line.trim().is_empty()).collect::<Vec<_>>().join(" | ");
         Err(if errors.is_empty() { failure } else { format!("{failure}: {errors}") })
@@ -95,7 +96,7 @@ impl Program {
 fn keep_end(mut pipe: impl Read, kept: &Mutex<Vec<u8>>) {
     let mut buffer = [0; 4_096];
     while let Ok(length @ 1..) = pipe.read(&mut buffer) {
-        let mut kept = kept.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut kept = kept.lock();
         kept.extend_from_slice(&buffer[..length]);
         let excess = kept.len().saturating_sub(ERROR_BYTES_MAX);
         kept.drain(..excess);

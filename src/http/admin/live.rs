@@ -204,7 +204,7 @@ async fn read_cluster(
     update_rooms(rooms, &overview);
     let listed = view.members.values().filter(|member| member.is_listed());
     let nodes = listed.map(|member| (member.id.node_id.to_string(), json!(MemberBody::of(member))));
-    let audit = state.admin.audit.lock().map(|audit| audit.clone()).unwrap_or_default();
+    let audit = state.admin.audit.lock().clone();
     let cluster = ClusterState {
         nodes: nodes.collect(),
         rooms: by_name_and_host(rooms),

@@ -1,10 +1,11 @@
 //! State of the cluster for the live stream: the last snapshot, and numbered changes, so that a page that reconnects
 //! receives only the changes it missed. Pure.
 
+use parking_lot::{Mutex, MutexGuard};
 use serde_json::{Map, Value, json};
 use std::collections::{BTreeMap, VecDeque};
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, AtomicUsize};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::{Notify, broadcast};
 
 /// Most stored changes. A page that missed more receives a snapshot.
@@ -42,7 +43,7 @@ impl Default for Live {
 
 impl Live {
     pub(super) fn feed(&self) -> MutexGuard<'_, Option<Feed>> {
-        self.feed.lock().unwrap_or_else(PoisonError::into_inner)
+        self.feed.lock()
     }
 }
 

@@ -3,10 +3,10 @@
 use super::live_feed::Live;
 use crate::config::Admin as AdminConfig;
 use crate::monitoring::scaling::ScalingState;
+use parking_lot::Mutex;
 use serde_json::Value;
 use starling_runtime::live_setting::LiveSetting;
 use starling_scaling::Policy;
-use std::sync::Mutex;
 
 /// State of the admin API.
 #[derive(Debug)]

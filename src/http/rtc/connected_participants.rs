@@ -1,8 +1,9 @@
 //! Participants with a WebSocket at this node.
 
+use parking_lot::Mutex;
 use starling_node::ParticipantKey;
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use tokio::sync::mpsc;
 
 /// Participants, and their number of WebSockets: two while a client resumes.
@@ -12,23 +13,19 @@ pub(crate) struct ConnectedParticipants(Arc<Mutex<BTreeMap<ParticipantKey, usize
 impl ConnectedParticipants {
     /// All participants.
     pub(crate) fn participants(&self) -> BTreeSet<ParticipantKey> {
-        self.lock().keys().cloned().collect()
+        self.0.lock().keys().cloned().collect()
     }
 
     /// Number of all WebSockets.
     pub(crate) fn websockets(&self) -> usize {
-        self.lock().values().sum()
+        self.0.lock().values().sum()
     }
 
     /// Registers a WebSocket until the returned value is dropped. The stopping node waits until every `guard` is
     /// dropped.
     pub(crate) fn register(&self, participant: ParticipantKey, guard: mpsc::Sender<()>) -> Registration {
-        *self.lock().entry(participant.clone()).or_default() += 1;
+        *self.0.lock().entry(participant.clone()).or_default() += 1;
         Registration { connected: self.clone(), participant, _guard: guard }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, BTreeMap<ParticipantKey, usize>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -42,7 +39,7 @@ pub(crate) struct Registration {
 
 impl Drop for Registration {
     fn drop(&mut self) {
-        let mut participants = self.connected.lock();
+        let mut participants = self.connected.0.lock();
         if let Some(sockets) = participants.get_mut(&self.participant) {
             *sockets -= 1;
             if *sockets == 0 {

@@ -1,12 +1,12 @@
 //! Handoff of WebSockets from a stopping process to the node's next process.
 
 use super::client::Client;
+use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use starling_rooms::Successor;
 use std::collections::BTreeMap;
 use std::io::{Read, Write};
 use std::net::{SocketAddr, TcpStream};
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// Longest accepted record of all WebSockets, bytes. A longer one is read in part and refused as damaged; its clients
 /// resume.
@@ -106,7 +106,7 @@ struct Collected {
 impl HandoffQueue {
     /// Accepts this number of WebSockets from now on.
     pub(crate) fn open(&self, places: usize) {
-        self.collected().free = places;
+        self.0.lock().free = places;
     }
 
     /// Whether the node stops and collects WebSockets.
@@ -116,7 +116,7 @@ impl HandoffQueue {
 
     /// Reserves a place for one WebSocket; false if there is none.
     pub(super) fn reserve(&self) -> bool {
-        let mut collected = self.collected();
+        let mut collected = self.0.lock();
         let has_room = collected.free > 0;
         collected.free = collected.free.saturating_sub(1);
         has_room
@@ -124,22 +124,18 @@ impl HandoffQueue {
 
     pub(super) fn put(&self, tcp: tokio::net::TcpStream, session: DetachedSession) {
         match tcp.into_std() {
-            Ok(stream) => self.collected().websockets.sessions.push((stream, session)),
+            Ok(stream) => self.0.lock().websockets.sessions.push((stream, session)),
             Err(error) => tracing::warn!(%error, "cannot leave a WebSocket to the next process, its client resumes"),
         }
     }
 
     /// Stops accepting WebSockets and returns the collected ones.
     pub(crate) fn close(&self) -> DetachedWebSockets {
-        std::mem::take(&mut *self.collected()).websockets
+        std::mem::take(&mut *self.0.lock()).websockets
     }
 
     /// Whether all places are reserved.
     pub(crate) fn is_full(&self) -> bool {
-        self.collected().free == 0
-    }
-
-    fn collected(&self) -> MutexGuard<'_, Collected> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        self.0.lock().free == 0
     }
 }

@@ -1,9 +1,9 @@
 //! Checkpoints that this node stores as a standby, and its decisions as a witness.
 
+use parking_lot::{Mutex, MutexGuard};
 use starling_cluster::member::MemberId;
 use starling_core::{CheckpointStore, Side, Witness};
 use starling_runtime::clock;
-use std::sync::{Mutex, MutexGuard, PoisonError};
 
 /// The checkpoints that this node stores, and its decisions as witness.
 #[derive(Debug, Default)]
@@ -13,13 +13,13 @@ pub struct Checkpoints {
 }
 
 impl Checkpoints {
-    /// A poisoned lock is safe to use: the store is consistent after every statement that could panic.
+    /// The lock needs no poisoning: the store is consistent after every statement that could panic.
     pub(crate) fn store(&self) -> MutexGuard<'_, CheckpointStore> {
-        self.store.lock().unwrap_or_else(PoisonError::into_inner)
+        self.store.lock()
     }
 
     pub(crate) fn decide(&self, host: MemberId, term: u64, side: Side) -> Option<Side> {
-        let mut witness = self.witness.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut witness = self.witness.lock();
         witness.decide(host, term, side, clock::now())
     }
 

@@ -7,6 +7,7 @@ use crate::participant::message::ParticipantMessage;
 use bytes::Bytes;
 use dashmap::DashMap;
 use futures_util::FutureExt;
+use parking_lot::{Mutex, MutexGuard};
 use ractor::ActorRef;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CastError, Urgency};
@@ -19,7 +20,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::future::poll_fn;
 use std::net::SocketAddr;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::{Duration, Instant};
 use tokio::sync::mpsc;
@@ -61,9 +62,9 @@ struct ArrivedPeers {
 }
 
 impl DatagramRelays {
-    /// A poisoned lock is safe to use: the tables are consistent after every statement that could panic.
+    /// The lock needs no poisoning: the tables are consistent after every statement that could panic.
     fn arrived(&self) -> MutexGuard<'_, ArrivedPeers> {
-        self.arrived.lock().unwrap_or_else(PoisonError::into_inner)
+        self.arrived.lock()
     }
 
     /// Number of peers that another node serves, and whose clients are about to switch to its address.
