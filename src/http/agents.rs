@@ -34,19 +34,15 @@ pub(super) async fn connect(
     uri: Uri,
     headers: HeaderMap,
     upgrade: WebSocketUpgrade,
-) -> Response {
-    match admit(&state, &uri, &headers).await {
-        Ok((agents, api_key)) => {
-            let server_info = lk::ServerInfo { agent_protocol: AGENT_PROTOCOL, ..agents.server_info() };
-            let message_bytes = state.limits.get().agent_message_bytes();
-            let upgrade = upgrade.max_message_size(message_bytes).max_frame_size(message_bytes);
-            upgrade.on_upgrade(move |socket| async move {
-                let socket = WorkerSocket { socket, encoding: Encoding::default() };
-                socket.serve(&agents, api_key, server_info).await;
-            })
-        }
-        Err(refusal) => refusal.response(),
-    }
+) -> Result<Response, Refusal> {
+    let (agents, api_key) = admit(&state, &uri, &headers).await?;
+    let server_info = lk::ServerInfo { agent_protocol: AGENT_PROTOCOL, ..agents.server_info() };
+    let message_bytes = state.limits.get().agent_message_bytes();
+    let upgrade = upgrade.max_message_size(message_bytes).max_frame_size(message_bytes);
+    Ok(upgrade.on_upgrade(move |socket| async move {
+        let socket = WorkerSocket { socket, encoding: Encoding::default() };
+        socket.serve(&agents, api_key, server_info).await;
+    }))
 }
 
 /// Checks the worker's token. Returns its API key.

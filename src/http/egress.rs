@@ -147,43 +147,33 @@ async fn download(
     method: Method,
     uri: Uri,
     headers: HeaderMap,
-) -> Response {
+) -> Result<Response, Refusal> {
     let has_link = has_link(&state, &uri, &id);
     let grants = record_grants(&state, &uri, &headers).filter(|_| !has_link);
-    if grants.is_none()
-        && !has_link
-        && let Err(refusal) = may_look(&state, remote, &headers)
-    {
-        return refusal.response();
+    if grants.is_none() && !has_link {
+        may_look(&state, remote, &headers)?;
     }
-    let rooms = match state.services() {
-        Ok(services) => Arc::clone(&services.rooms),
-        Err(refusal) => return refusal.response(),
-    };
-    let info = match find(&*rooms, &id).await {
-        Ok(info) => info.unwrap_or_default(),
-        Err(refusal) => return refusal.response(),
-    };
+    let rooms = Arc::clone(&state.services()?.rooms);
+    let info = find(&*rooms, &id).await?.unwrap_or_default();
     if grants.is_some_and(|grants| may_record_room(&grants, &info.room_name).is_err()) {
-        return Refusal::Unknown("recording").response();
+        return Err(Refusal::Unknown("recording"));
     }
     let size = info.file_results.first().map_or(0, |file| file.size.unsigned_abs());
     let Some(ObjectPart { length, bytes }) = rooms.read_recording(&id, size, 0).await else {
-        return match info.status() {
+        return Err(match info.status() {
             _ if info.file_results.is_empty() && (!info.stream_results.is_empty() || has_cuts(&info)) => {
                 Refusal::Unknown("recording")
             }
             lk::EgressStatus::EgressComplete => Refusal::from(Unavailable::new("no node with the file answers")),
             _ => Refusal::Unknown("recording"),
-        }
-        .response();
+        });
     };
     let name = info.file_results.into_iter().next().map(|file| file.filename).unwrap_or_default();
     let file = Download { name: &name, length, content_type: content_type(&bytes), is_shown: true };
-    file.answer(&method, &headers, move |at| {
+    Ok(file.answer(&method, &headers, move |at| {
         let (rooms, id) = (Arc::clone(&rooms), id.clone());
         async move { rooms.read_recording(&id, length, at).await }
-    })
+    }))
 }
 
 /// Type of a recording by its first bytes: the names of older recordings may have the ending of another format.

@@ -75,18 +75,11 @@ async fn download(
     method: Method,
     uri: Uri,
     headers: HeaderMap,
-) -> Response {
-    let found = async {
-        let file = find(&state, &participant(&state, &uri, &headers)?, &id).await?;
-        let rooms = Arc::clone(&state.services()?.rooms);
-        // Once the response has begun, a failure can only break it off.
-        let first = rooms.read_file(&file, 0).await.ok_or_else(|| Unavailable::new("the file cannot be read"))?;
-        Ok::<_, Refusal>((rooms, Arc::new(file), first))
-    };
-    let (rooms, file, first) = match found.await {
-        Ok(found) => found,
-        Err(refusal) => return refusal.response(),
-    };
+) -> Result<Response, Refusal> {
+    let file = Arc::new(find(&state, &participant(&state, &uri, &headers)?, &id).await?);
+    let rooms = Arc::clone(&state.services()?.rooms);
+    // Once the response has begun, a failure can only break it off.
+    let first = rooms.read_file(&file, 0).await.ok_or_else(|| Unavailable::new("the file cannot be read"))?;
     let content_type = "application/octet-stream";
     let download = Download { name: &file.name, length: file.bytes, content_type, is_shown: false };
     let reader = Arc::clone(&file);
@@ -96,7 +89,7 @@ async fn download(
         async move { if first.is_some() { first } else { rooms.read_file(&file, at).await } }
     });
     response.headers_mut().insert(header::CACHE_CONTROL, HeaderValue::from_static("private, no-store"));
-    response
+    Ok(response)
 }
 
 /// A file of the token's room that its holder may download. Participants of a meeting's breakout room also have those of the main room.

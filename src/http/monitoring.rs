@@ -74,24 +74,22 @@ pub(super) async fn metrics(State(state): State<Arc<HttpState>>, headers: Header
 }
 
 /// `/debug/rooms`: rooms, participants and media workers. Needs the grant roomList, except in development mode.
-pub(super) async fn rooms(State(state): State<Arc<HttpState>>, uri: Uri, headers: HeaderMap) -> Response {
+pub(super) async fn rooms(
+    State(state): State<Arc<HttpState>>,
+    uri: Uri,
+    headers: HeaderMap,
+) -> Result<Response, Refusal> {
     if !state.development {
-        match access::claims(&headers, &access::query(&uri), &state.keys.get(), clock::now_s()) {
-            Ok(Some(claims)) if claims.video.room_list => {}
-            Ok(_) => return Refusal::Permission.response(),
-            Err(refusal) => return refusal.response(),
-        }
+        let claims = access::claims(&headers, &access::query(&uri), &state.keys.get(), clock::now_s())?;
+        claims.filter(|claims| claims.video.room_list).ok_or(Refusal::Permission)?;
     }
-    let mut answer = match state.services() {
-        Ok(services) => services.rooms.node_snapshot().await,
-        Err(refusal) => return refusal.response(),
-    };
+    let mut answer = state.services()?.rooms.node_snapshot().await;
     let mut workers = Vec::new();
     for worker in 0..state.media.worker_count() {
         workers.push(inspect(&state, worker).await);
     }
     answer["workers"] = serde_json::json!(workers);
-    json(StatusCode::OK, &answer)
+    Ok(json(StatusCode::OK, &answer))
 }
 
 async fn inspect(state: &HttpState, worker: usize) -> Option<WorkerSnapshot> {

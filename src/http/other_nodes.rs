@@ -21,16 +21,12 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
 
 /// URLs of the other nodes.
 /// `{"nodes": ["https://n2.example.org"]}`, for a token that may join a room.
-async fn list(State(state): State<Arc<HttpState>>, uri: Uri, headers: HeaderMap) -> Response {
-    answer(&state, &uri, &headers).unwrap_or_else(|refusal| refusal.response())
-}
-
-fn answer(state: &HttpState, uri: &Uri, headers: &HeaderMap) -> Result<Response, Refusal> {
-    let claims = access::claims(headers, &access::query(uri), &state.keys.get(), clock::now_s())?;
+async fn list(State(state): State<Arc<HttpState>>, uri: Uri, headers: HeaderMap) -> Result<Response, Refusal> {
+    let claims = access::claims(&headers, &access::query(&uri), &state.keys.get(), clock::now_s())?;
     if !claims.is_some_and(|claims| claims.video.room_join) {
         return Err(Refusal::Permission);
     }
-    other_nodes(state)
+    other_nodes(&state)
 }
 
 /// The list, for a request whose permission has been checked.

@@ -2,7 +2,7 @@
 
 use super::response::text;
 use axum::http::{HeaderValue, StatusCode, header};
-use axum::response::Response;
+use axum::response::{IntoResponse, Response};
 use starling_core::JoinError;
 use starling_egress::EgressError;
 use starling_meeting::Reply;
@@ -156,6 +156,12 @@ impl Refusal {
             response.headers_mut().insert(header::RETRY_AFTER, HeaderValue::from_static(RETRY_AFTER_SECONDS));
         }
         response
+    }
+}
+
+impl IntoResponse for Refusal {
+    fn into_response(self) -> Response {
+        self.response()
     }
 }
 

@@ -12,9 +12,9 @@ pub(super) const COMMON: &str = "Refused, with a reason as text: 400 invalid req
     503 starting, stopping or no capacity, 504 another node did not answer";
 
 /// JSON response, or the refusal.
-pub(super) fn answer(result: Result<impl Serialize, Refusal>) -> Response {
-    match result {
-        Ok(body) => json(StatusCode::OK, &serde_json::to_value(body).unwrap_or_default()),
-        Err(refusal) => refusal.response(),
-    }
+pub(super) type Answer = Result<Response, Refusal>;
+
+/// Answers with status 200 and this body.
+pub(super) fn answer(body: impl Serialize) -> Answer {
+    Ok(json(StatusCode::OK, &serde_json::to_value(body).unwrap_or_default()))
 }

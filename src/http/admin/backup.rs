@@ -1,6 +1,6 @@
 //! Backup and restore.
 
-use super::answer::{COMMON, answer};
+use super::answer::{Answer, COMMON, answer};
 use super::authentication::{Administrator, Operator};
 use crate::backup::export::export;
 use crate::backup::import::{Restored, import};
@@ -21,14 +21,11 @@ const TAR: &str = "application/x-tar";
 /// One archive with all stored meetings, withdrawn links, ingresses, recordings, chat files and reports. Only for operators.
 #[utoipa::path(get, path = "/backup", tag = "act",
     responses((status = 200, description = "A tar archive, whose last file names what it lacks"), (status = "default", description = COMMON)))]
-pub(super) async fn backup(Operator(who): Operator, State(state): State<Arc<HttpState>>) -> Response {
-    let result = async {
-        let keys = state.keys.get().iter().map(|(key, _)| key.to_owned()).collect();
-        let archive = export(state.node()?.clone(), &tables(&state).await?, keys).await?;
-        record(&state, who, "backup")?;
-        Ok::<_, Refusal>(([(header::CONTENT_TYPE, TAR)], Body::from_stream(archive)).into_response())
-    };
-    result.await.unwrap_or_else(|refusal| refusal.response())
+pub(super) async fn backup(Operator(who): Operator, State(state): State<Arc<HttpState>>) -> Result<Response, Refusal> {
+    let keys = state.keys.get().iter().map(|(key, _)| key.to_owned()).collect();
+    let archive = export(state.node()?.clone(), &tables(&state).await?, keys).await?;
+    record(&state, who, "backup")?;
+    Ok(([(header::CONTENT_TYPE, TAR)], Body::from_stream(archive)).into_response())
 }
 
 /// Merges a backup into the cluster. The body is the archive, with the type `application/x-tar`.
@@ -39,20 +36,17 @@ pub(super) async fn restore(
     State(state): State<Arc<HttpState>>,
     headers: HeaderMap,
     body: Body,
-) -> Response {
-    let result = async {
-        // A form of another site cannot send this type.
-        if headers.get(header::CONTENT_TYPE).is_none_or(|it| it != TAR) {
-            return Err(Refusal::Body(format!("content-type must be {TAR}")));
-        }
-        let input = body.into_data_stream().map_err(std::io::Error::other).boxed();
-        match import(state.node()?.objects(), &tables(&state).await?, &state.keys.get(), input).await {
-            Ok(restored) => record(&state, who, "restore").map(|()| restored),
-            Err(PutError::Body(error)) => Err(Refusal::Body(error.to_string())),
-            Err(PutError::Storage(error)) => Err(error.into()),
-        }
-    };
-    answer(result.await)
+) -> Answer {
+    // A form of another site cannot send this type.
+    if headers.get(header::CONTENT_TYPE).is_none_or(|it| it != TAR) {
+        return Err(Refusal::Body(format!("content-type must be {TAR}")));
+    }
+    let input = body.into_data_stream().map_err(std::io::Error::other).boxed();
+    match import(state.node()?.objects(), &tables(&state).await?, &state.keys.get(), input).await {
+        Ok(restored) => record(&state, who, "restore").and_then(|()| answer(restored)),
+        Err(PutError::Body(error)) => Err(Refusal::Body(error.to_string())),
+        Err(PutError::Storage(error)) => Err(error.into()),
+    }
 }
 
 async fn tables(state: &HttpState) -> Result<[&dyn ExportedTable; 3], Refusal> {

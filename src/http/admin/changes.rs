@@ -2,14 +2,13 @@
 //! harmless, and the journal records each with the user's name.
 
 use super::all_nodes::ask_all;
-use super::answer::{COMMON, answer};
+use super::answer::{Answer, COMMON, answer};
 use super::body::{
     Done, DrainBody, DrainRequest, Empty, ForgottenBody, MoveRequest, MovedBody, RecordingBody, RolesBody, RolesRequest,
 };
 use super::change_request::{ChangeRequest, node_facts};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use axum::response::Response;
 use starling_cluster::member::Member;
 use starling_core::RecordingControl;
 use starling_egress::EgressFilter;
@@ -26,62 +25,56 @@ use std::time::Duration;
 #[utoipa::path(post, path = "/nodes/{node}/drain", tag = "act", request_body = DrainRequest,
     params(("node" = String, Path, description = "Node id")),
     responses((status = 200, body = DrainBody), (status = "default", description = COMMON)))]
-pub(super) async fn drain(change: ChangeRequest<DrainRequest>) -> Response {
+pub(super) async fn drain(change: ChangeRequest<DrainRequest>) -> Answer {
     let deadline = change.body.deadline_s.map_or(change.state.drain_deadline, Duration::from_secs);
     let plan = DrainPlan { deadline, notice: None, keeps_websockets: false, is_scale_in: change.body.scale_in };
-    answer(change.call_node(NodeCall::Drain(plan), "drain").await)
+    answer(change.call_node(NodeCall::Drain(plan), "drain").await?)
 }
 
 /// Cancels a drain: the node accepts rooms again, and keeps those that have not moved.
 #[utoipa::path(post, path = "/nodes/{node}/undrain", tag = "act", request_body = Empty,
     params(("node" = String, Path, description = "Node id")),
     responses((status = 200, body = DrainBody), (status = "default", description = COMMON)))]
-pub(super) async fn undrain(change: ChangeRequest<Empty>) -> Response {
-    answer(change.call_node(NodeCall::Undrain, "undrain").await)
+pub(super) async fn undrain(change: ChangeRequest<Empty>) -> Answer {
+    answer(change.call_node(NodeCall::Undrain, "undrain").await?)
 }
 
 /// Keeps a node from accepting new rooms; its rooms stay.
 #[utoipa::path(post, path = "/nodes/{node}/cordon", tag = "act", request_body = Empty,
     params(("node" = String, Path, description = "Node id")),
     responses((status = 200, body = DrainBody), (status = "default", description = COMMON)))]
-pub(super) async fn cordon(change: ChangeRequest<Empty>) -> Response {
-    answer(change.call_node(NodeCall::Cordon(true), "cordon").await)
+pub(super) async fn cordon(change: ChangeRequest<Empty>) -> Answer {
+    answer(change.call_node(NodeCall::Cordon(true), "cordon").await?)
 }
 
 /// Lets a cordoned node accept new rooms again.
 #[utoipa::path(post, path = "/nodes/{node}/uncordon", tag = "act", request_body = Empty,
     params(("node" = String, Path, description = "Node id")),
     responses((status = 200, body = DrainBody), (status = "default", description = COMMON)))]
-pub(super) async fn uncordon(change: ChangeRequest<Empty>) -> Response {
-    answer(change.call_node(NodeCall::Cordon(false), "uncordon").await)
+pub(super) async fn uncordon(change: ChangeRequest<Empty>) -> Answer {
+    answer(change.call_node(NodeCall::Cordon(false), "uncordon").await?)
 }
 
 /// Sets the roles of a node until its process ends. Without the role `room` it gets no new rooms; its rooms stay.
 #[utoipa::path(post, path = "/nodes/{node}/roles", tag = "act", request_body = RolesRequest,
     params(("node" = String, Path, description = "Node id")),
     responses((status = 200, body = RolesBody), (status = "default", description = COMMON)))]
-pub(super) async fn roles(change: ChangeRequest<RolesRequest>) -> Response {
-    let result = async {
-        let roles = change.body.roles.clone().ok_or_else(|| Refusal::Body("roles are missing".into()))?;
-        let wanted = roles.iter().map(|role| (*role).into()).collect();
-        let names = roles.iter().map(|role| role.as_str()).collect::<Vec<_>>().join(", ");
-        change.call_node(NodeCall::Roles(wanted), &format!("roles {names}")).await?;
-        Ok(RolesBody { node_id: change.target.clone(), roles })
-    };
-    answer(result.await)
+pub(super) async fn roles(change: ChangeRequest<RolesRequest>) -> Answer {
+    let roles = change.body.roles.clone().ok_or_else(|| Refusal::Body("roles are missing".into()))?;
+    let wanted = roles.iter().map(|role| (*role).into()).collect();
+    let names = roles.iter().map(|role| role.as_str()).collect::<Vec<_>>().join(", ");
+    change.call_node(NodeCall::Roles(wanted), &format!("roles {names}")).await?;
+    answer(RolesBody { node_id: change.target.clone(), roles })
 }
 
 /// Removes a node that is dead or has left from the list of members of every living node. A living node is refused.
 #[utoipa::path(post, path = "/nodes/{node}/forget", tag = "act", request_body = Empty,
     params(("node" = String, Path, description = "Node id")),
     responses((status = 200, body = ForgottenBody), (status = "default", description = COMMON)))]
-pub(super) async fn forget(change: ChangeRequest<Empty>) -> Response {
-    let result = async {
-        let missing = forget_everywhere(&change.state, &change.target).await?;
-        change.record("forget", node_facts(&change.target));
-        Ok(ForgottenBody { node_id: change.target.clone(), missing })
-    };
-    answer(result.await)
+pub(super) async fn forget(change: ChangeRequest<Empty>) -> Answer {
+    let missing = forget_everywhere(&change.state, &change.target).await?;
+    change.record("forget", node_facts(&change.target));
+    answer(ForgottenBody { node_id: change.target.clone(), missing })
 }
 
 /// Removes a node from the lists of all living members; returns those that may still list it.
@@ -107,47 +100,38 @@ async fn forget_everywhere(state: &HttpState, name: &str) -> Result<Vec<String>,
 #[utoipa::path(post, path = "/rooms/{room}/move", tag = "act", request_body = MoveRequest,
     params(("room" = String, Path, description = "Room name")),
     responses((status = 200, body = MovedBody), (status = "default", description = COMMON)))]
-pub(super) async fn move_room(change: ChangeRequest<MoveRequest>) -> Response {
-    let result = async {
-        let room = change.target.clone();
-        let moved = change.state.services()?.rooms.move_room(&room, change.body.to.as_deref()).await?;
-        let host = moved.host.to_string();
-        change.record("move", EventFacts { room: Some(room.clone()), ..node_facts(&host) });
-        Ok(MovedBody { room, host, epoch: moved.epoch })
-    };
-    answer(result.await)
+pub(super) async fn move_room(change: ChangeRequest<MoveRequest>) -> Answer {
+    let room = change.target.clone();
+    let moved = change.state.services()?.rooms.move_room(&room, change.body.to.as_deref()).await?;
+    let host = moved.host.to_string();
+    change.record("move", EventFacts { room: Some(room.clone()), ..node_facts(&host) });
+    answer(MovedBody { room, host, epoch: moved.epoch })
 }
 
 /// Closes a room and disconnects its participants.
 #[utoipa::path(post, path = "/rooms/{room}/close", tag = "act", request_body = Empty,
     params(("room" = String, Path, description = "Room name")),
     responses((status = 200, body = Done), (status = "default", description = COMMON)))]
-pub(super) async fn close_room(change: ChangeRequest<Empty>) -> Response {
-    let result = async {
-        if !change.state.services()?.rooms.close_room(&change.target).await? {
-            return Err(Refusal::Unknown("room"));
-        }
-        change.record("close room", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
-        Ok(Done { done: "closed".into() })
-    };
-    answer(result.await)
+pub(super) async fn close_room(change: ChangeRequest<Empty>) -> Answer {
+    if !change.state.services()?.rooms.close_room(&change.target).await? {
+        return Err(Refusal::Unknown("room"));
+    }
+    change.record("close room", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
+    answer(Done { done: "closed".into() })
 }
 
 /// Removes a participant from a room.
 #[utoipa::path(post, path = "/rooms/{room}/participants/{identity}/remove", tag = "act", request_body = Empty,
     params(("room" = String, Path, description = "Room name"), ("identity" = String, Path, description = "Identity of the participant")),
     responses((status = 200, body = Done), (status = "default", description = COMMON)))]
-pub(super) async fn remove_participant(change: ChangeRequest<Empty, (String, String)>) -> Response {
-    let result = async {
-        let (room, identity) = change.target.clone();
-        if !change.state.services()?.rooms.remove_participant(&room, &identity).await? {
-            return Err(Refusal::Unknown("participant"));
-        }
-        let facts = EventFacts { room: Some(room), why: Some(identity), ..EventFacts::default() };
-        change.record("remove participant", facts);
-        Ok(Done { done: "removed".into() })
-    };
-    answer(result.await)
+pub(super) async fn remove_participant(change: ChangeRequest<Empty, (String, String)>) -> Answer {
+    let (room, identity) = change.target.clone();
+    if !change.state.services()?.rooms.remove_participant(&room, &identity).await? {
+        return Err(Refusal::Unknown("participant"));
+    }
+    let facts = EventFacts { room: Some(room), why: Some(identity), ..EventFacts::default() };
+    change.record("remove participant", facts);
+    answer(Done { done: "removed".into() })
 }
 
 /// Starts to record a room, with all participants in a grid. If the room is already being recorded that way, returns
@@ -155,48 +139,45 @@ pub(super) async fn remove_participant(change: ChangeRequest<Empty, (String, Str
 #[utoipa::path(post, path = "/rooms/{room}/record", tag = "act", request_body = Empty,
     params(("room" = String, Path, description = "Room name")),
     responses((status = 200, body = RecordingBody), (status = "default", description = COMMON)))]
-pub(super) async fn record(change: ChangeRequest<Empty>) -> Response {
-    let result = async {
-        let request = lk::RoomCompositeEgressRequest { room_name: change.target.clone(), ..Default::default() };
-        let request = lk::egress_info::Request::RoomComposite(request);
-        let rooms = &change.state.services()?.rooms;
-        let of_room = EgressFilter { room: change.target.clone(), active: true, ..EgressFilter::default() };
-        // Stopped recordings are listed as active until their file is composed.
-        let is_same = |info: &lk::EgressInfo| {
-            info.request.as_ref() == Some(&request) && info.status() < lk::EgressStatus::EgressEnding
-        };
-        if let Some(same) = rooms.recordings(of_room).await?.into_iter().find(is_same) {
-            return Ok(RecordingBody::of(same));
-        }
-        let info = rooms.record_once(request).await?;
-        change.record("record", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
-        Ok(RecordingBody::of(info))
+pub(super) async fn record(change: ChangeRequest<Empty>) -> Answer {
+    let request = lk::RoomCompositeEgressRequest { room_name: change.target.clone(), ..Default::default() };
+    let request = lk::egress_info::Request::RoomComposite(request);
+    let rooms = &change.state.services()?.rooms;
+    let of_room = EgressFilter { room: change.target.clone(), active: true, ..EgressFilter::default() };
+    // Stopped recordings are listed as active until their file is composed.
+    let is_same = |info: &lk::EgressInfo| {
+        info.request.as_ref() == Some(&request) && info.status() < lk::EgressStatus::EgressEnding
     };
-    answer(result.await)
+    if let Some(same) = rooms.recordings(of_room).await?.into_iter().find(is_same) {
+        return answer(RecordingBody::of(same));
+    }
+    let info = rooms.record_once(request).await?;
+    change.record("record", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
+    answer(RecordingBody::of(info))
 }
 
 /// Stops a recording; its file is composed afterwards.
 #[utoipa::path(post, path = "/recordings/{id}/stop", tag = "act", request_body = Empty,
     params(("id" = String, Path, description = "Id of the recording")),
     responses((status = 200, body = RecordingBody), (status = "default", description = COMMON)))]
-pub(super) async fn stop_recording(change: ChangeRequest<Empty>) -> Response {
-    answer(control(change, RecordingControl::Stop, "stop recording").await)
+pub(super) async fn stop_recording(change: ChangeRequest<Empty>) -> Answer {
+    answer(control(change, RecordingControl::Stop, "stop recording").await?)
 }
 
 /// Pauses a recording; its file leaves out the paused time.
 #[utoipa::path(post, path = "/recordings/{id}/pause", tag = "act", request_body = Empty,
     params(("id" = String, Path, description = "Id of the recording")),
     responses((status = 200, body = RecordingBody), (status = "default", description = COMMON)))]
-pub(super) async fn pause_recording(change: ChangeRequest<Empty>) -> Response {
-    answer(control(change, RecordingControl::Pause, "pause recording").await)
+pub(super) async fn pause_recording(change: ChangeRequest<Empty>) -> Answer {
+    answer(control(change, RecordingControl::Pause, "pause recording").await?)
 }
 
 /// Resumes a paused recording.
 #[utoipa::path(post, path = "/recordings/{id}/resume", tag = "act", request_body = Empty,
     params(("id" = String, Path, description = "Id of the recording")),
     responses((status = 200, body = RecordingBody), (status = "default", description = COMMON)))]
-pub(super) async fn resume_recording(change: ChangeRequest<Empty>) -> Response {
-    answer(control(change, RecordingControl::Resume, "resume recording").await)
+pub(super) async fn resume_recording(change: ChangeRequest<Empty>) -> Answer {
+    answer(control(change, RecordingControl::Resume, "resume recording").await?)
 }
 
 async fn control(
@@ -213,24 +194,18 @@ async fn control(
 #[utoipa::path(post, path = "/recordings/{id}/retry", tag = "act", request_body = Empty,
     params(("id" = String, Path, description = "Id of the recording")),
     responses((status = 200, body = Done), (status = "default", description = COMMON)))]
-pub(super) async fn retry_recording(change: ChangeRequest<Empty>) -> Response {
-    let result = async {
-        change.state.services()?.rooms.retry_recording(&change.target).await?;
-        change.record("retry recording", EventFacts { why: Some(change.target.clone()), ..EventFacts::default() });
-        Ok(Done { done: "queued".into() })
-    };
-    answer(result.await)
+pub(super) async fn retry_recording(change: ChangeRequest<Empty>) -> Answer {
+    change.state.services()?.rooms.retry_recording(&change.target).await?;
+    change.record("retry recording", EventFacts { why: Some(change.target.clone()), ..EventFacts::default() });
+    answer(Done { done: "queued".into() })
 }
 
 /// Deletes a finished recording on every reachable node.
 #[utoipa::path(post, path = "/recordings/{id}/delete", tag = "act", request_body = Empty,
     params(("id" = String, Path, description = "Id of the recording")),
     responses((status = 200, body = Done), (status = "default", description = COMMON)))]
-pub(super) async fn delete_recording(change: ChangeRequest<Empty>) -> Response {
-    let result = async {
-        change.state.services()?.rooms.delete_recording(&change.target).await?;
-        change.record("delete recording", EventFacts { why: Some(change.target.clone()), ..EventFacts::default() });
-        Ok(Done { done: "deleted".into() })
-    };
-    answer(result.await)
+pub(super) async fn delete_recording(change: ChangeRequest<Empty>) -> Answer {
+    change.state.services()?.rooms.delete_recording(&change.target).await?;
+    change.record("delete recording", EventFacts { why: Some(change.target.clone()), ..EventFacts::default() });
+    answer(Done { done: "deleted".into() })
 }

@@ -1,11 +1,10 @@
 //! Routes that show whether the nodes have enough copies of each object, and the same settings.
 
 use super::all_nodes::ask_all;
-use super::answer::{COMMON, answer};
+use super::answer::{Answer, COMMON, answer};
 use super::authentication::Viewer;
 use crate::http::state::HttpState;
 use axum::extract::State;
-use axum::response::Response;
 use serde::Serialize;
 use starling_node::{NodeAnswer, NodeCall};
 use starling_objects::Shortage;
@@ -43,31 +42,26 @@ struct ObjectAtRisk {
 
 /// The objects that have too few copies.
 #[utoipa::path(get, path = "/storage", tag = "look", responses((status = 200, body = StorageBody), (status = "default", description = COMMON)))]
-pub(super) async fn storage(_: Viewer, State(state): State<Arc<HttpState>>) -> Response {
-    let result = async {
-        let objects = state.node()?.objects();
-        objects.complete().await?;
-        let view = Arc::clone(&state.services()?.view.borrow());
-        let status = objects.copy_status().await;
-        let [no_copy, one_copy] = [Shortage::NoCopy, Shortage::OneCopy].map(|shortage| status.count(shortage));
-        let at_risk = status.short.into_iter().take(NAMED_MAX).filter_map(|(shortage, id)| {
-            let entry = objects.entry(&id)?;
-            Some(ObjectAtRisk {
-                id,
-                copies: shortage as u8,
-                nodes: entry
-                    .holders()
-                    .filter(|node| {
-                        shortage == Shortage::NoCopy || view.living().any(|it| it.id.node_id.as_str() == *node)
-                    })
-                    .map(str::to_owned)
-                    .collect(),
-                room: entry.about.room,
-            })
-        });
-        Ok(StorageBody { objects: status.objects, bytes: status.bytes, no_copy, one_copy, at_risk: at_risk.collect() })
-    };
-    answer(result.await)
+pub(super) async fn storage(_: Viewer, State(state): State<Arc<HttpState>>) -> Answer {
+    let objects = state.node()?.objects();
+    objects.complete().await?;
+    let view = Arc::clone(&state.services()?.view.borrow());
+    let status = objects.copy_status().await;
+    let [no_copy, one_copy] = [Shortage::NoCopy, Shortage::OneCopy].map(|shortage| status.count(shortage));
+    let at_risk = status.short.into_iter().take(NAMED_MAX).filter_map(|(shortage, id)| {
+        let entry = objects.entry(&id)?;
+        Some(ObjectAtRisk {
+            id,
+            copies: shortage as u8,
+            nodes: entry
+                .holders()
+                .filter(|node| shortage == Shortage::NoCopy || view.living().any(|it| it.id.node_id.as_str() == *node))
+                .map(str::to_owned)
+                .collect(),
+            room: entry.about.room,
+        })
+    });
+    answer(StorageBody { objects: status.objects, bytes: status.bytes, no_copy, one_copy, at_risk: at_risk.collect() })
 }
 
 /// Settings that differ between nodes and must not.
@@ -81,28 +75,25 @@ struct SettingsBody {
 
 /// Compares the settings of all living members.
 #[utoipa::path(get, path = "/settings", tag = "look", responses((status = 200, body = SettingsBody), (status = "default", description = COMMON)))]
-pub(super) async fn settings(_: Viewer, State(state): State<Arc<HttpState>>) -> Response {
-    let result = async {
-        let services = state.services()?;
-        let view = Arc::clone(&services.view.borrow());
-        let read = |answer| if let NodeAnswer::Settings(it) = answer { Some(it) } else { None };
-        let call = |node: &_| (!view.alive(node)?.predates_catalog()).then_some(NodeCall::Settings);
-        let answers = ask_all(&*services.rooms, ids(view.living()), call, read).await;
-        let (mut values, missing) = (BTreeMap::<String, BTreeMap<String, Vec<String>>>::new(), answers.missing());
-        for (node, hashes) in answers.answered {
-            for (setting, hash) in hashes {
-                values.entry(setting).or_default().entry(hash).or_default().push(node.node_id.to_string());
-            }
+pub(super) async fn settings(_: Viewer, State(state): State<Arc<HttpState>>) -> Answer {
+    let services = state.services()?;
+    let view = Arc::clone(&services.view.borrow());
+    let read = |answer| if let NodeAnswer::Settings(it) = answer { Some(it) } else { None };
+    let call = |node: &_| (!view.alive(node)?.predates_catalog()).then_some(NodeCall::Settings);
+    let answers = ask_all(&*services.rooms, ids(view.living()), call, read).await;
+    let (mut values, missing) = (BTreeMap::<String, BTreeMap<String, Vec<String>>>::new(), answers.missing());
+    for (node, hashes) in answers.answered {
+        for (setting, hash) in hashes {
+            values.entry(setting).or_default().entry(hash).or_default().push(node.node_id.to_string());
         }
-        let sorted = |groups: BTreeMap<String, Vec<String>>| Vec::from_iter(BTreeSet::from_iter(groups.into_values()));
-        Ok(SettingsBody {
-            differing: values
-                .into_iter()
-                .filter(|it| it.1.len() > 1)
-                .map(|(name, groups)| (name, sorted(groups)))
-                .collect(),
-            missing,
-        })
-    };
-    answer(result.await)
+    }
+    let sorted = |groups: BTreeMap<String, Vec<String>>| Vec::from_iter(BTreeSet::from_iter(groups.into_values()));
+    answer(SettingsBody {
+        differing: values
+            .into_iter()
+            .filter(|it| it.1.len() > 1)
+            .map(|(name, groups)| (name, sorted(groups)))
+            .collect(),
+        missing,
+    })
 }

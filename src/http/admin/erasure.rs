@@ -1,11 +1,10 @@
 //! Erases a meeting or a person from every copy, and names what remains.
 
-use super::answer::{COMMON, answer};
+use super::answer::{Answer, COMMON, answer};
 use super::change_request::ChangeRequest;
 use super::object_search::involves;
 use crate::http::meetings::removal::delete_stored;
 use crate::http::refusal::Refusal;
-use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::{Member, MemberState};
 use starling_meeting::breakouts::{ROOMS_MAX, room_name};
@@ -65,19 +64,7 @@ impl Erasure {
 #[utoipa::path(post, path = "/meetings/{room}/erase", tag = "act", request_body = ErasureRequest,
     params(("room" = String, Path, description = "Room name")),
     responses((status = 200, body = Erasure), (status = "default", description = COMMON)))]
-pub(super) async fn erase_meeting(change: ChangeRequest<ErasureRequest>) -> Response {
-    answer(meeting(&change).await)
-}
-
-/// Removes a participant from all reports, and deletes the chat files that they sent. Recordings stay, and are named.
-#[utoipa::path(post, path = "/people/{identity}/erase", tag = "act", request_body = ErasureRequest,
-    params(("identity" = String, Path, description = "Identity")),
-    responses((status = 200, body = Erasure), (status = "default", description = COMMON)))]
-pub(super) async fn erase_person(change: ChangeRequest<ErasureRequest>) -> Response {
-    answer(person(&change).await)
-}
-
-async fn meeting(change: &ChangeRequest<ErasureRequest>) -> Result<Erasure, Refusal> {
+pub(super) async fn erase_meeting(change: ChangeRequest<ErasureRequest>) -> Answer {
     let (rooms, room) = (change.state.node()?, &change.target);
     let names: Vec<String> = (1..=ROOMS_MAX).map(|number| room_name(room, number)).chain([room.clone()]).collect();
     if let Some(running) = rooms.complete_rooms().await?.rooms.iter().find(|it| names.contains(&it.name))
@@ -102,10 +89,14 @@ async fn meeting(change: &ChangeRequest<ErasureRequest>) -> Result<Erasure, Refu
         rooms.objects().delete(entries).await?;
         change.record("erase meeting", EventFacts::default());
     }
-    Ok(erasure)
+    answer(erasure)
 }
 
-async fn person(change: &ChangeRequest<ErasureRequest>) -> Result<Erasure, Refusal> {
+/// Removes a participant from all reports, and deletes the chat files that they sent. Recordings stay, and are named.
+#[utoipa::path(post, path = "/people/{identity}/erase", tag = "act", request_body = ErasureRequest,
+    params(("identity" = String, Path, description = "Identity")),
+    responses((status = 200, body = Erasure), (status = "default", description = COMMON)))]
+pub(super) async fn erase_person(change: ChangeRequest<ErasureRequest>) -> Answer {
     let (rooms, identity) = (change.state.node()?, &change.target);
     let (objects, person) = (rooms.objects(), Person::with_identity(identity));
     let running = rooms.complete_rooms().await?.rooms;
@@ -146,7 +137,7 @@ async fn person(change: &ChangeRequest<ErasureRequest>) -> Result<Erasure, Refus
         result?;
         change.record("erase person", EventFacts::default());
     }
-    Ok(erasure)
+    answer(erasure)
 }
 
 /// Completes the catalog, and returns the recordings that it cannot have yet.

@@ -71,20 +71,18 @@ pub(super) async fn live(
     State(state): State<Arc<HttpState>>,
     uri: Uri,
     upgrade: Result<WebSocketUpgrade, axum::extract::ws::rejection::WebSocketUpgradeRejection>,
-) -> Response {
-    if let Err(refusal) = state.services() {
-        return refusal.response();
-    }
-    let Ok(upgrade) = upgrade else { return Refusal::WebSocket.response() };
+) -> Result<Response, Refusal> {
+    state.services()?;
+    let Ok(upgrade) = upgrade else { return Err(Refusal::WebSocket) };
     let query = access::query(&uri);
     let feed = query.get("feed").cloned().unwrap_or_default();
     let sequence = query.get("sequence").and_then(|text| text.parse().ok());
     let upgrade = upgrade.protocols(["starling.admin"]).max_message_size(MESSAGE_BYTES_MAX);
-    upgrade.on_upgrade(move |socket| async move {
+    Ok(upgrade.on_upgrade(move |socket| async move {
         let Some(_page) = OpenPage::take(&state) else { return };
         // An error means that the page has closed.
         let _ = serve_page(&state, administrator, socket, &feed, sequence).await;
-    })
+    }))
 }
 
 /// Sends messages to one page until it closes, the node stops, or the login expires.

@@ -25,18 +25,11 @@ pub(super) async fn log_in(
     ConnectInfo(remote): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
     body: Bytes,
-) -> Response {
-    let result = async {
-        let login: Login = read(&headers, &body)?;
-        identify(&state, remote, login).await
-    };
-    let administrator = match result.await {
-        Ok(administrator) => administrator,
-        Err(refusal) => return refusal.response(),
-    };
+) -> Result<Response, Refusal> {
+    let administrator = identify(&state, remote, read(&headers, &body)?).await?;
     tracing::info!(user = administrator.name, rank = ?administrator.role, %remote, "login to the admin page");
     note(&state, Some(&administrator.name), format!("as {}", administrator.role.claim()));
-    match administrator.token(&state, administrator.until) {
+    Ok(match administrator.token(&state, administrator.until) {
         Some(token) => {
             let age = administrator.until - clock::now_s();
             let mut response = json(StatusCode::OK, &identity_body(&administrator));
@@ -44,7 +37,7 @@ pub(super) async fn log_in(
             response
         }
         None => StatusCode::INTERNAL_SERVER_ERROR.into_response(),
-    }
+    })
 }
 
 /// Logs out: deletes the cookie of this browser.

@@ -1,6 +1,6 @@
 //! Stored meetings of all owners.
 
-use super::answer::{COMMON, answer};
+use super::answer::{Answer, COMMON, answer};
 use super::authentication::Viewer;
 use super::body::{Done, Empty};
 use super::change_request::ChangeRequest;
@@ -11,7 +11,6 @@ use crate::http::state::HttpState;
 use crate::stored_meetings::StoredMeeting;
 use axum::extract::{Query, State};
 use axum::http::Uri;
-use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use starling_runtime::journal::EventFacts;
 use std::sync::Arc;
@@ -65,12 +64,8 @@ impl MeetingBody {
 /// Stored meetings, in the order of their rooms' names.
 #[utoipa::path(get, path = "/meetings", tag = "look", params(MeetingsQuery),
     responses((status = 200, body = MeetingsBody), (status = "default", description = COMMON)))]
-pub(super) async fn meetings(_: Viewer, State(state): State<Arc<HttpState>>, uri: Uri) -> Response {
-    answer(page(&state, &uri).await)
-}
-
-async fn page(state: &HttpState, uri: &Uri) -> Result<MeetingsBody, Refusal> {
-    let Query(query) = Query::<MeetingsQuery>::try_from_uri(uri).map_err(|error| Refusal::Query(error.body_text()))?;
+pub(super) async fn meetings(_: Viewer, State(state): State<Arc<HttpState>>, uri: Uri) -> Answer {
+    let Query(query) = Query::<MeetingsQuery>::try_from_uri(&uri).map_err(|error| Refusal::Query(error.body_text()))?;
     let limit = page_size(query.limit.unwrap_or(PAGE_DEFAULT))?;
     let search = query.search.unwrap_or_default().to_lowercase();
     let period = query.since_ms.unwrap_or(i64::MIN)..query.before_ms.unwrap_or(i64::MAX);
@@ -80,18 +75,15 @@ async fn page(state: &HttpState, uri: &Uri) -> Result<MeetingsBody, Refusal> {
     };
     let found = state.stored_meetings().await?.page(&query.after.unwrap_or_default(), limit + 1, is_wanted);
     let next = (found.len() > limit).then(|| found[limit - 1].room.clone());
-    Ok(MeetingsBody { meetings: found.into_iter().take(limit).map(MeetingBody::of).collect(), next })
+    answer(MeetingsBody { meetings: found.into_iter().take(limit).map(MeetingBody::of).collect(), next })
 }
 
 /// Withdraws the links of a stored meeting and deletes it. Its participants, reports and recordings stay.
 #[utoipa::path(post, path = "/meetings/{room}/delete", tag = "act", request_body = Empty,
     params(("room" = String, Path, description = "Room name")),
     responses((status = 200, body = Done), (status = "default", description = COMMON)))]
-pub(super) async fn delete_meeting(change: ChangeRequest<Empty>) -> Response {
-    let result = async {
-        delete_stored(&change.state, &change.target, |_| true).await?;
-        change.record("delete meeting", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
-        Ok(Done { done: "deleted".into() })
-    };
-    answer(result.await)
+pub(super) async fn delete_meeting(change: ChangeRequest<Empty>) -> Answer {
+    delete_stored(&change.state, &change.target, |_| true).await?;
+    change.record("delete meeting", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
+    answer(Done { done: "deleted".into() })
 }

@@ -1,6 +1,6 @@
 //! Recordings, reports of past meetings, and chat files.
 
-use super::answer::{COMMON, answer};
+use super::answer::{Answer, COMMON, answer};
 use super::authentication::Viewer;
 use super::body::{
     ConnectionsBody, Done, Empty, FileBody, FilesBody, RecordingBody, RecordingsBody, ReportBody, ReportSummary,
@@ -12,7 +12,6 @@ use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use axum::extract::{Path, State};
 use axum::http::Uri;
-use axum::response::Response;
 use starling_egress::EgressFilter;
 use starling_objects::{Entry, Kind};
 use starling_runtime::journal::EventFacts;
@@ -21,35 +20,31 @@ use std::sync::Arc;
 /// Recordings and live streams, the newest first, with the nodes that capture and compose them.
 #[utoipa::path(get, path = "/recordings", tag = "look", params(ObjectQuery),
     responses((status = 200, body = RecordingsBody), (status = "default", description = COMMON)))]
-pub(super) async fn recordings(_: Viewer, State(state): State<Arc<HttpState>>, uri: Uri) -> Response {
-    let result = async {
-        let (search, rooms) = (Search::new(&state, &uri).await?, &state.services()?.rooms);
-        let recent = rooms.recordings(EgressFilter { skips_archive: true, ..EgressFilter::default() }).await?;
-        let work = rooms.recording_work().await;
-        let (entries, next) =
-            search.page(Kind::Recording, recent.iter().map(Entry::of_recording).collect(), usize::MAX);
-        let body = |it: &Entry| {
-            Some(RecordingBody::with(it.egress()?, search.title(it), work.get(&it.id).map_or(&[], Vec::as_slice)))
-        };
-        Ok(RecordingsBody { recordings: entries.iter().filter_map(body).collect(), next })
+pub(super) async fn recordings(_: Viewer, State(state): State<Arc<HttpState>>, uri: Uri) -> Answer {
+    let (search, rooms) = (Search::new(&state, &uri).await?, &state.services()?.rooms);
+    let recent = rooms.recordings(EgressFilter { skips_archive: true, ..EgressFilter::default() }).await?;
+    let work = rooms.recording_work().await;
+    let (entries, next) = search.page(Kind::Recording, recent.iter().map(Entry::of_recording).collect(), usize::MAX);
+    let body = |it: &Entry| {
+        Some(RecordingBody::with(it.egress()?, search.title(it), work.get(&it.id).map_or(&[], Vec::as_slice)))
     };
-    answer(result.await)
+    answer(RecordingsBody { recordings: entries.iter().filter_map(body).collect(), next })
 }
 
 /// Reports of the rooms that have ended, the newest first.
 #[utoipa::path(get, path = "/reports", tag = "look", params(ObjectQuery),
     responses((status = 200, body = ReportsBody), (status = "default", description = COMMON)))]
-pub(super) async fn reports(_: Viewer, State(state): State<Arc<HttpState>>, uri: Uri) -> Response {
-    answer(
-        page(&state, &uri, Kind::Report, ReportSummary::of).await.map(|(reports, next)| ReportsBody { reports, next }),
-    )
+pub(super) async fn reports(_: Viewer, State(state): State<Arc<HttpState>>, uri: Uri) -> Answer {
+    let (reports, next) = page(&state, &uri, Kind::Report, ReportSummary::of).await?;
+    answer(ReportsBody { reports, next })
 }
 
 /// Files that participants have sent to chats, the newest first.
 #[utoipa::path(get, path = "/files", tag = "look", params(ObjectQuery),
     responses((status = 200, body = FilesBody), (status = "default", description = COMMON)))]
-pub(super) async fn files(_: Viewer, State(state): State<Arc<HttpState>>, uri: Uri) -> Response {
-    answer(page(&state, &uri, Kind::File, FileBody::of).await.map(|(files, next)| FilesBody { files, next }))
+pub(super) async fn files(_: Viewer, State(state): State<Arc<HttpState>>, uri: Uri) -> Answer {
+    let (files, next) = page(&state, &uri, Kind::File, FileBody::of).await?;
+    answer(FilesBody { files, next })
 }
 
 async fn page<T>(
@@ -67,11 +62,8 @@ async fn page<T>(
 /// Report of a room that has ended: participants with their times, speaking time and connection quality.
 #[utoipa::path(get, path = "/reports/{sid}", tag = "look", params(("sid" = String, Path, description = "Session id of the room, `RM_…`")),
     responses((status = 200, body = ReportBody), (status = "default", description = COMMON)))]
-pub(super) async fn report(_: Viewer, State(state): State<Arc<HttpState>>, Path(sid): Path<String>) -> Response {
-    answer(
-        async { state.services()?.rooms.report(&sid).await?.map(ReportBody::of).ok_or(Refusal::Unknown("report")) }
-            .await,
-    )
+pub(super) async fn report(_: Viewer, State(state): State<Arc<HttpState>>, Path(sid): Path<String>) -> Answer {
+    answer(state.services()?.rooms.report(&sid).await?.map(ReportBody::of).ok_or(Refusal::Unknown("report"))?)
 }
 
 /// Loss, round trip and bit rate of one participant over the time of a past meeting, with transports, resumes and moves.
@@ -82,29 +74,26 @@ pub(super) async fn connections(
     _: Viewer,
     State(state): State<Arc<HttpState>>,
     Path((sid, identity)): Path<(String, String)>,
-) -> Response {
-    let result = async {
-        let whole = state.services()?.rooms.report(&sid).await?.ok_or(Refusal::Unknown("report"))?;
-        whole.participants.iter().find(|it| it.identity == identity).ok_or(Refusal::Unknown("participant"))?;
-        Ok(ConnectionsBody::of(&state.node()?.objects().connections(&sid, &identity).await?))
-    };
-    answer(result.await)
+) -> Answer {
+    let whole = state.services()?.rooms.report(&sid).await?.ok_or(Refusal::Unknown("report"))?;
+    whole.participants.iter().find(|it| it.identity == identity).ok_or(Refusal::Unknown("participant"))?;
+    answer(ConnectionsBody::of(&state.node()?.objects().connections(&sid, &identity).await?))
 }
 
 /// Deletes the report of a past meeting from every copy.
 #[utoipa::path(post, path = "/reports/{sid}/delete", tag = "act", request_body = Empty,
     params(("sid" = String, Path, description = "Session id of the room")),
     responses((status = 200, body = Done), (status = "default", description = COMMON)))]
-pub(super) async fn delete_report(change: ChangeRequest<Empty>) -> Response {
-    answer(delete(&change, Kind::Report, "report").await)
+pub(super) async fn delete_report(change: ChangeRequest<Empty>) -> Answer {
+    answer(delete(&change, Kind::Report, "report").await?)
 }
 
 /// Deletes a chat file from every copy.
 #[utoipa::path(post, path = "/files/{id}/delete", tag = "act", request_body = Empty,
     params(("id" = String, Path, description = "Id of the file, `FI_…`")),
     responses((status = 200, body = Done), (status = "default", description = COMMON)))]
-pub(super) async fn delete_file(change: ChangeRequest<Empty>) -> Response {
-    answer(delete(&change, Kind::File, "file").await)
+pub(super) async fn delete_file(change: ChangeRequest<Empty>) -> Answer {
+    answer(delete(&change, Kind::File, "file").await?)
 }
 
 async fn delete(change: &ChangeRequest<Empty>, kind: Kind, noun: &'static str) -> Result<Done, Refusal> {

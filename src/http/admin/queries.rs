@@ -1,7 +1,7 @@
 //! Requests of the admin API that only read.
 
 use super::all_nodes::ask_all;
-use super::answer::{COMMON, answer};
+use super::answer::{Answer, COMMON, answer};
 use super::authentication::Viewer;
 use super::body::{
     ActorsBody, ClusterBody, DrainBody, EventBody, EventsBody, LoadHistoryBody, PersonQuality, PreviewBody,
@@ -13,7 +13,6 @@ use crate::http::state::HttpState;
 use crate::room_backend::RoomBackend;
 use axum::extract::{Path, State};
 use axum::http::Uri;
-use axum::response::Response;
 use serde_json::Value;
 use starling_cluster::View;
 use starling_node::{NodeAnswer, NodeCall, RoomCall, Unavailable};
@@ -32,32 +31,27 @@ const ROOM_LOOKUPS_MAX: usize = 3;
 /// All members of the cluster, as this node sees them.
 #[utoipa::path(get, path = "/cluster", tag = "look",
     responses((status = 200, body = ClusterBody), (status = "default", description = COMMON)))]
-pub(super) async fn cluster(_: Viewer, State(state): State<Arc<HttpState>>) -> Response {
-    answer(state.services().map(|services| ClusterBody::of(&services.view.borrow())))
+pub(super) async fn cluster(_: Viewer, State(state): State<Arc<HttpState>>) -> Answer {
+    answer(ClusterBody::of(&state.services()?.view.borrow()))
 }
 
 /// How many nodes each pool wants, why, and which node can go next.
 #[utoipa::path(get, path = "/scaling", tag = "look",
     responses((status = 200, body = Advice), (status = "default", description = COMMON)))]
-pub(super) async fn scaling(_: Viewer, State(state): State<Arc<HttpState>>) -> Response {
-    answer(state.services().and_then(|services| {
-        let view = Arc::clone(&services.view.borrow());
-        state.admin.scaling.advice(view).ok_or_else(|| Unavailable::new("the node has no advice yet").into())
-    }))
+pub(super) async fn scaling(_: Viewer, State(state): State<Arc<HttpState>>) -> Answer {
+    let view = Arc::clone(&state.services()?.view.borrow());
+    answer(state.admin.scaling.advice(view).ok_or_else(|| Unavailable::new("the node has no advice yet"))?)
 }
 
 /// Rooms of all living members.
 #[utoipa::path(get, path = "/rooms", tag = "look",
     responses((status = 200, body = RoomsBody), (status = "default", description = COMMON)))]
-pub(super) async fn rooms(_: Viewer, State(state): State<Arc<HttpState>>) -> Response {
-    let result = async {
-        let services = state.services()?;
-        let overview = services.rooms.complete_rooms().await?;
-        let view = Arc::clone(&services.view.borrow());
-        let missing = overview.missing.iter().map(ToString::to_string).collect();
-        Ok(RoomsBody { rooms: RoomBody::all(&overview.rooms, &view), missing })
-    };
-    answer(result.await)
+pub(super) async fn rooms(_: Viewer, State(state): State<Arc<HttpState>>) -> Answer {
+    let services = state.services()?;
+    let overview = services.rooms.complete_rooms().await?;
+    let view = Arc::clone(&services.view.borrow());
+    let missing = overview.missing.iter().map(ToString::to_string).collect();
+    answer(RoomsBody { rooms: RoomBody::all(&overview.rooms, &view), missing })
 }
 
 /// One room.
@@ -66,40 +60,32 @@ pub(super) async fn rooms(_: Viewer, State(state): State<Arc<HttpState>>) -> Res
         ("search" = Option<String>, Query, description = "Only participants with this text in their identity or name"),
         ("limit" = Option<usize>, Query, description = "Most participants; publishers come first")),
     responses((status = 200, body = RoomBody), (status = "default", description = COMMON)))]
-pub(super) async fn room(
-    _: Viewer,
-    State(state): State<Arc<HttpState>>,
-    Path(room): Path<String>,
-    uri: Uri,
-) -> Response {
-    let result = async {
-        let query = access::query(&uri);
-        let Ok(limit) = query.get("limit").map(|text| text.parse::<usize>()).transpose() else {
-            return Err(Refusal::Body("limit must be a number".into()));
-        };
-        let search = query.get("search").map(String::as_str);
-        let services = state.services()?;
-        let rooms = &services.rooms;
-        for _ in 0..ROOM_LOOKUPS_MAX {
-            let overview = rooms.cluster_rooms().await;
-            let view = Arc::clone(&services.view.borrow());
-            let parts = overview.rooms.iter().filter(|other| public_name(&other.name) == room);
-            // After a partition a room may have two hosts: return the later placement.
-            let found = RoomBody::all(parts, &view).into_iter().max_by_key(|other| other.epoch);
-            if let Some(mut found) = found {
-                if search.is_some() || limit.is_some() {
-                    found.select(search.unwrap_or_default(), limit.unwrap_or(usize::MAX));
-                }
-                return Ok(found);
-            }
-            // The call waits for a room that is moving or has lost its host.
-            if !rooms.call_room(&room, RoomCall::Room).await?.is_done() {
-                return Err(Refusal::Unknown("room"));
-            }
-        }
-        Err(Unavailable::new("the room is moving").into())
+pub(super) async fn room(_: Viewer, State(state): State<Arc<HttpState>>, Path(room): Path<String>, uri: Uri) -> Answer {
+    let query = access::query(&uri);
+    let Ok(limit) = query.get("limit").map(|text| text.parse::<usize>()).transpose() else {
+        return Err(Refusal::Body("limit must be a number".into()));
     };
-    answer(result.await)
+    let search = query.get("search").map(String::as_str);
+    let services = state.services()?;
+    let rooms = &services.rooms;
+    for _ in 0..ROOM_LOOKUPS_MAX {
+        let overview = rooms.cluster_rooms().await;
+        let view = Arc::clone(&services.view.borrow());
+        let parts = overview.rooms.iter().filter(|other| public_name(&other.name) == room);
+        // After a partition a room may have two hosts: return the later placement.
+        let found = RoomBody::all(parts, &view).into_iter().max_by_key(|other| other.epoch);
+        if let Some(mut found) = found {
+            if search.is_some() || limit.is_some() {
+                found.select(search.unwrap_or_default(), limit.unwrap_or(usize::MAX));
+            }
+            return answer(found);
+        }
+        // The call waits for a room that is moving or has lost its host.
+        if !rooms.call_room(&room, RoomCall::Room).await?.is_done() {
+            return Err(Refusal::Unknown("room"));
+        }
+    }
+    Err(Unavailable::new("the room is moving").into())
 }
 
 /// Media quality of a room's participants: round trips, losses, bit rates, layers.
@@ -112,35 +98,29 @@ pub(super) async fn quality(
     State(state): State<Arc<HttpState>>,
     Path(room): Path<String>,
     uri: Uri,
-) -> Response {
+) -> Answer {
     let sids = access::query(&uri).remove("sids");
-    let result = async {
-        let mut qualities = state.services()?.rooms.room_quality(&room).await?.ok_or(Refusal::Unknown("room"))?;
-        if let Some(sids) = &sids {
-            let sids: BTreeSet<&str> = sids.split(',').collect();
-            qualities.retain(|person| sids.contains(person.sid.as_str()));
-        }
-        Ok(QualityBody { room, participants: qualities.into_iter().map(PersonQuality::of).collect() })
-    };
-    answer(result.await)
+    let mut qualities = state.services()?.rooms.room_quality(&room).await?.ok_or(Refusal::Unknown("room"))?;
+    if let Some(sids) = &sids {
+        let sids: BTreeSet<&str> = sids.split(',').collect();
+        qualities.retain(|person| sids.contains(person.sid.as_str()));
+    }
+    answer(QualityBody { room, participants: qualities.into_iter().map(PersonQuality::of).collect() })
 }
 
 /// Trunks between all living members, with their traffic and loss. All rooms of two nodes share their trunks.
 #[utoipa::path(get, path = "/trunks", tag = "look",
     responses((status = 200, body = TrunksBody), (status = "default", description = COMMON)))]
-pub(super) async fn trunks(_: Viewer, State(state): State<Arc<HttpState>>) -> Response {
-    let result = async {
-        let services = state.services()?;
-        let view = Arc::clone(&services.view.borrow());
-        // Nodes of earlier versions have no trunks, and cannot read the request.
-        let asked = ids(view.living().filter(|member| member.runs_subrooms()));
-        let read = |answer| if let NodeAnswer::Trunks(it) = answer { Some(it) } else { None };
-        let answers = ask_all(&*services.rooms, asked, |_| Some(NodeCall::Trunks), read).await;
-        let missing = answers.missing();
-        let answers: Vec<_> = answers.answered.into_iter().map(|(node, trunks)| (node.node_id, trunks)).collect();
-        Ok(TrunksBody::of(&answers, missing))
-    };
-    answer(result.await)
+pub(super) async fn trunks(_: Viewer, State(state): State<Arc<HttpState>>) -> Answer {
+    let services = state.services()?;
+    let view = Arc::clone(&services.view.borrow());
+    // Nodes of earlier versions have no trunks, and cannot read the request.
+    let asked = ids(view.living().filter(|member| member.runs_subrooms()));
+    let read = |answer| if let NodeAnswer::Trunks(it) = answer { Some(it) } else { None };
+    let answers = ask_all(&*services.rooms, asked, |_| Some(NodeCall::Trunks), read).await;
+    let missing = answers.missing();
+    let answers: Vec<_> = answers.answered.into_iter().map(|(node, trunks)| (node.node_id, trunks)).collect();
+    answer(TrunksBody::of(&answers, missing))
 }
 
 /// Events from the journals of all living members, the oldest first. If there are too many, the newest ones.
@@ -150,28 +130,25 @@ pub(super) async fn trunks(_: Viewer, State(state): State<Arc<HttpState>>) -> Re
         ("kind" = Option<String>, Query, description = "Only of this kind"),
         ("after_ms" = Option<i64>, Query, description = "Only later than this, milliseconds since the epoch")),
     responses((status = 200, body = EventsBody), (status = "default", description = COMMON)))]
-pub(super) async fn events(_: Viewer, State(state): State<Arc<HttpState>>, uri: Uri) -> Response {
-    let result = async {
-        let query = access::query(&uri);
-        let after_ms = match query.get("after_ms").map(|text| text.parse::<i64>()) {
-            Some(Err(_)) => return Err(Refusal::Body("after_ms must be a number".into())),
-            Some(Ok(after_ms)) => after_ms,
-            None => i64::MIN,
-        };
-        let services = state.services()?;
-        let view = Arc::clone(&services.view.borrow());
-        let (entries, missing) = journal(&*services.rooms, &view, &mut BTreeMap::new(), query.get("room")).await;
-        let is = |name: &str, value: Option<&String>| query.get(name).is_none_or(|wanted| value == Some(wanted));
-        let of_room = entries.iter().filter(|entry| query.get("room").is_none_or(|room| entry.facts.is_about(room)));
-        let mut events: Vec<EventBody> = of_room.map(EventBody::of).collect();
-        events.retain(|event| {
-            let of_node = is("node", event.from.as_ref()) || is("node", event.to.as_ref());
-            is("kind", Some(&event.kind)) && of_node && event.at_ms > after_ms
-        });
-        let skip = events.len().saturating_sub(EVENTS_MAX);
-        Ok(EventsBody { events: events.split_off(skip), missing })
+pub(super) async fn events(_: Viewer, State(state): State<Arc<HttpState>>, uri: Uri) -> Answer {
+    let query = access::query(&uri);
+    let after_ms = match query.get("after_ms").map(|text| text.parse::<i64>()) {
+        Some(Err(_)) => return Err(Refusal::Body("after_ms must be a number".into())),
+        Some(Ok(after_ms)) => after_ms,
+        None => i64::MIN,
     };
-    answer(result.await)
+    let services = state.services()?;
+    let view = Arc::clone(&services.view.borrow());
+    let (entries, missing) = journal(&*services.rooms, &view, &mut BTreeMap::new(), query.get("room")).await;
+    let is = |name: &str, value: Option<&String>| query.get(name).is_none_or(|wanted| value == Some(wanted));
+    let of_room = entries.iter().filter(|entry| query.get("room").is_none_or(|room| entry.facts.is_about(room)));
+    let mut events: Vec<EventBody> = of_room.map(EventBody::of).collect();
+    events.retain(|event| {
+        let of_node = is("node", event.from.as_ref()) || is("node", event.to.as_ref());
+        is("kind", Some(&event.kind)) && of_node && event.at_ms > after_ms
+    });
+    let skip = events.len().saturating_sub(EVENTS_MAX);
+    answer(EventsBody { events: events.split_off(skip), missing })
 }
 
 /// Reads the journals of all living members, sorted by time, and optionally only the entries of one room. `known` holds
@@ -209,15 +186,12 @@ pub(super) async fn actors(
     State(state): State<Arc<HttpState>>,
     Path(node): Path<String>,
     uri: Uri,
-) -> Response {
+) -> Answer {
     let search = access::query(&uri).remove("search").unwrap_or_default();
-    let result = async {
-        match state.services()?.rooms.call_node(&node, NodeCall::Actors { search }).await? {
-            NodeAnswer::Actors { kinds, found } => Ok(ActorsBody::of(node, kinds, found)),
-            _ => Err(Refusal::Unreadable),
-        }
-    };
-    answer(result.await)
+    match state.services()?.rooms.call_node(&node, NodeCall::Actors { search }).await? {
+        NodeAnswer::Actors { kinds, found } => answer(ActorsBody::of(node, kinds, found)),
+        _ => Err(Refusal::Unreadable),
+    }
 }
 
 /// State of one actor.
@@ -228,52 +202,43 @@ pub(super) async fn actor(
     _: Viewer,
     State(state): State<Arc<HttpState>>,
     Path((node, id)): Path<(String, String)>,
-) -> Response {
-    let result = async {
-        match state.services()?.rooms.call_node(&node, NodeCall::Actor { id }).await? {
-            NodeAnswer::Actor(answer) => {
-                let answer = answer.ok_or(Refusal::Unknown("actor"))?;
-                let state: Option<Value> = serde_json::from_str(&answer).map_err(|_| Refusal::Unreadable)?;
-                Ok(StateBody { node_id: node, answers: state.is_some(), state: state.unwrap_or_default() })
-            }
-            _ => Err(Refusal::Unreadable),
+) -> Answer {
+    match state.services()?.rooms.call_node(&node, NodeCall::Actor { id }).await? {
+        NodeAnswer::Actor(json) => {
+            let json = json.ok_or(Refusal::Unknown("actor"))?;
+            let state: Option<Value> = serde_json::from_str(&json).map_err(|_| Refusal::Unreadable)?;
+            answer(StateBody { node_id: node, answers: state.is_some(), state: state.unwrap_or_default() })
         }
-    };
-    answer(result.await)
+        _ => Err(Refusal::Unreadable),
+    }
 }
 
 /// Load of a node over the last day.
 #[utoipa::path(get, path = "/nodes/{node}/load", tag = "look", params(("node" = String, Path, description = "Node id")),
     responses((status = 200, body = LoadHistoryBody), (status = "default", description = COMMON)))]
-pub(super) async fn load(_: Viewer, State(state): State<Arc<HttpState>>, Path(node): Path<String>) -> Response {
-    let result = async {
-        match state.services()?.rooms.call_node(&node, NodeCall::LoadHistory).await? {
-            NodeAnswer::LoadHistory(minutes) => Ok(LoadHistoryBody::of(node, minutes)),
-            _ => Err(Refusal::Unreadable),
-        }
-    };
-    answer(result.await)
+pub(super) async fn load(_: Viewer, State(state): State<Arc<HttpState>>, Path(node): Path<String>) -> Answer {
+    match state.services()?.rooms.call_node(&node, NodeCall::LoadHistory).await? {
+        NodeAnswer::LoadHistory(minutes) => answer(LoadHistoryBody::of(node, minutes)),
+        _ => Err(Refusal::Unreadable),
+    }
 }
 
 /// Progress of a node's drain.
 #[utoipa::path(get, path = "/nodes/{node}/drain", tag = "look", params(("node" = String, Path, description = "Node id")),
     responses((status = 200, body = DrainBody), (status = "default", description = COMMON)))]
-pub(super) async fn progress(_: Viewer, State(state): State<Arc<HttpState>>, Path(node): Path<String>) -> Response {
-    answer(drain_of(&state, &node, NodeCall::Progress).await)
+pub(super) async fn progress(_: Viewer, State(state): State<Arc<HttpState>>, Path(node): Path<String>) -> Answer {
+    answer(drain_of(&state, &node, NodeCall::Progress).await?)
 }
 
 /// Target of every room if the node were drained now.
 #[utoipa::path(get, path = "/nodes/{node}/drain/preview", tag = "look",
     params(("node" = String, Path, description = "Node id")),
     responses((status = 200, body = PreviewBody), (status = "default", description = COMMON)))]
-pub(super) async fn preview(_: Viewer, State(state): State<Arc<HttpState>>, Path(node): Path<String>) -> Response {
-    let result = async {
-        match state.services()?.rooms.call_node(&node, NodeCall::Preview).await? {
-            NodeAnswer::Preview(planned) => Ok(PreviewBody::of(&node, &planned)),
-            _ => Err(Refusal::Unreadable),
-        }
-    };
-    answer(result.await)
+pub(super) async fn preview(_: Viewer, State(state): State<Arc<HttpState>>, Path(node): Path<String>) -> Answer {
+    match state.services()?.rooms.call_node(&node, NodeCall::Preview).await? {
+        NodeAnswer::Preview(planned) => answer(PreviewBody::of(&node, &planned)),
+        _ => Err(Refusal::Unreadable),
+    }
 }
 
 /// Sends a request to a node whose answer is the progress of its drain.

@@ -1,13 +1,12 @@
 //! Starts a live stream, and makes links to its watch page. A stream is listed and stopped like a recording.
 
-use super::answer::{COMMON, answer};
+use super::answer::{Answer, COMMON, answer};
 use super::body::{Empty, RecordingBody};
 use super::change_request::ChangeRequest;
 use crate::http::clock;
 use crate::http::recording_link::{self, RECORDING_LINKS};
 use crate::http::refusal::Refusal;
 use crate::http::watch::{find, is_served};
-use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use starling_protocol::livekit as lk;
 use starling_runtime::journal::EventFacts;
@@ -65,28 +64,22 @@ impl StreamRequest {
 #[utoipa::path(post, path = "/rooms/{room}/stream", tag = "act", request_body = StreamRequest,
     params(("room" = String, Path, description = "Room name")),
     responses((status = 200, body = StreamBody), (status = "default", description = COMMON)))]
-pub(super) async fn stream(change: ChangeRequest<StreamRequest>) -> Response {
-    let result = async {
-        let request = change.body.egress_request(&change.target)?;
-        let info = change.state.services()?.rooms.record_once(request).await?;
-        change.record("stream", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
-        let watch_path = change.body.hls.then(|| watch_path(&change, &info.egress_id)).flatten();
-        Ok(StreamBody { stream: RecordingBody::of(info), watch_path })
-    };
-    answer(result.await)
+pub(super) async fn stream(change: ChangeRequest<StreamRequest>) -> Answer {
+    let request = change.body.egress_request(&change.target)?;
+    let info = change.state.services()?.rooms.record_once(request).await?;
+    change.record("stream", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
+    let watch_path = change.body.hls.then(|| watch_path(&change, &info.egress_id)).flatten();
+    answer(StreamBody { stream: RecordingBody::of(info), watch_path })
 }
 
 /// Makes a link to a stream that the cluster serves as HLS, valid for 30 days.
 #[utoipa::path(post, path = "/recordings/{id}/link", tag = "act", request_body = Empty,
     params(("id" = String, Path, description = "Id of the stream")),
     responses((status = 200, body = LinkBody), (status = "default", description = COMMON)))]
-pub(super) async fn link(change: ChangeRequest<Empty>) -> Response {
-    let result = async {
-        let info = find(&*change.state.services()?.rooms, &change.target).await?;
-        info.filter(is_served).ok_or(Refusal::Unknown("stream"))?;
-        Ok(LinkBody { watch_path: watch_path(&change, &change.target).ok_or(Refusal::Starting)? })
-    };
-    answer(result.await)
+pub(super) async fn link(change: ChangeRequest<Empty>) -> Answer {
+    let info = find(&*change.state.services()?.rooms, &change.target).await?;
+    info.filter(is_served).ok_or(Refusal::Unknown("stream"))?;
+    answer(LinkBody { watch_path: watch_path(&change, &change.target).ok_or(Refusal::Starting)? })
 }
 
 fn watch_path<Body>(change: &ChangeRequest<Body>, id: &str) -> Option<String> {

@@ -82,19 +82,11 @@ pub(super) async fn log_in(
     ConnectInfo(remote): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
     body: Bytes,
-) -> Response {
-    let result = async {
-        let login: Login = read_json(&headers, &body)?;
-        verify(&state, remote, login).await
-    };
-    match result.await {
-        Ok(user) => {
-            let mut response = StatusCode::NO_CONTENT.into_response();
-            set_cookie(&state, &headers, &user, &mut response);
-            response
-        }
-        Err(refusal) => refusal.response(),
-    }
+) -> Result<Response, Refusal> {
+    let user = verify(&state, remote, read_json(&headers, &body)?).await?;
+    let mut response = StatusCode::NO_CONTENT.into_response();
+    set_cookie(&state, &headers, &user, &mut response);
+    Ok(response)
 }
 
 /// Clears the login cookie.

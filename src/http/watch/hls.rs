@@ -35,7 +35,7 @@ pub(crate) fn is_served(info: &lk::EgressInfo) -> bool {
 /// A playlist or segment of a live stream.
 /// `GET /hls/{id}/{link}/{file}` and `GET /hls/{id}/{file}`: 503 before the stream has started, and 410 after its last parts are gone.
 pub(super) async fn file(State(state): State<Arc<HttpState>>, Path(address): Path<Address>, uri: Uri) -> Response {
-    answer(&state, address, &uri).await.unwrap_or_else(|refusal| refusal.response())
+    answer(&state, address, &uri).await.into_response()
 }
 
 async fn answer(state: &HttpState, Address { id, link, file }: Address, uri: &Uri) -> Result<Response, Refusal> {

@@ -85,24 +85,22 @@ async fn create(
     uri: Uri,
     headers: HeaderMap,
     body: Bytes,
-) -> Result<Response, Response> {
-    let refused = |refusal: Refusal| refusal.response();
-    let LinkRequest { expires_s } = read_json(&headers, &body).map_err(refused)?;
-    let claims = access::claims(&headers, &query(&uri), &state.keys.get(), clock::now_s()).map_err(refused)?;
-    let (grants, key) = claims.map(|it| (it.video, it.iss)).ok_or_else(|| refused(Refusal::Permission))?;
+) -> Result<Response, Refusal> {
+    let LinkRequest { expires_s } = read_json(&headers, &body)?;
+    let claims = access::claims(&headers, &query(&uri), &state.keys.get(), clock::now_s())?;
+    let (grants, key) = claims.map(|it| (it.video, it.iss)).ok_or(Refusal::Permission)?;
     if !grants.room_record {
-        return Err(refused(Refusal::Grant { grant: "roomRecord" }));
+        return Err(Refusal::Grant { grant: "roomRecord" });
     }
-    let rooms = Arc::clone(&state.services().map_err(refused)?.rooms);
-    let recording =
-        find(&*rooms, &id).await.map_err(refused)?.filter(|info| may_record_room(&grants, &info.room_name).is_ok());
-    let recording = recording.ok_or_else(|| refused(Refusal::Unknown("recording")))?;
+    let rooms = Arc::clone(&state.services()?.rooms);
+    let recording = find(&*rooms, &id).await?.filter(|info| may_record_room(&grants, &info.room_name).is_ok());
+    let recording = recording.ok_or(Refusal::Unknown("recording"))?;
     let validity_s = expires_s.unwrap_or(VALIDITY_S);
     if !(1..=VALIDITY_MAX_S).contains(&validity_s) {
         let error = format!("expires_s is {validity_s}, but must be from 1 to {VALIDITY_MAX_S} (366 days)");
-        return Err(refused(Refusal::Body(error)));
+        return Err(Refusal::Body(error));
     }
-    let (link, expires_at) = new_link(&state, &id, validity_s, Some(&key)).map_err(refused)?;
+    let (link, expires_at) = new_link(&state, &id, validity_s, Some(&key))?;
     let is_live = is_served(&recording);
     let path = format!("/{}/{id}/{link}", if is_live { "w" } else { "r" });
     tracing::info!(recording = id, room = recording.room_name, validity_s, "link to a recording created");
@@ -116,18 +114,12 @@ async fn create(
 
 /// Progress of a recording.
 /// `GET /recordings/{id}/status?link=…`: `{"room": "weekly-board", "status": "EGRESS_ENDING", "percent": 40, …}`.
-async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri: Uri) -> Response {
+async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri: Uri) -> Result<Response, Refusal> {
     if !has_link(&state, &uri, &id) {
-        return Refusal::Permission.response();
+        return Err(Refusal::Permission);
     }
-    let rooms = match state.services() {
-        Ok(services) => Arc::clone(&services.rooms),
-        Err(refusal) => return refusal.response(),
-    };
-    let info = match find(&*rooms, &id).await.and_then(|found| found.ok_or(Refusal::Unknown("recording"))) {
-        Ok(info) => info,
-        Err(refusal) => return refusal.response(),
-    };
+    let rooms = Arc::clone(&state.services()?.rooms);
+    let info = find(&*rooms, &id).await?.ok_or(Refusal::Unknown("recording"))?;
     let work = match info.status() {
         EgressStatus::EgressEnding => rooms.recording_work().await.remove(&id).unwrap_or_default(),
         _ => Vec::new(),
@@ -149,7 +141,7 @@ async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri
         "duration_ms": file.map(|file| file.duration / 1_000_000),
         "bytes": file.map(|file| file.size),
     });
-    json(StatusCode::OK, &answer)
+    Ok(json(StatusCode::OK, &answer))
 }
 
 /// The recording with this id.
