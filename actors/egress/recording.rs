@@ -15,10 +15,11 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 
 /// Progress of a recording on this node. Each `rename` is the word in `egress.json`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(crate) enum Stage {
     /// A recorder captures the room, or did when the node's previous process ended.
     #[serde(rename = "recording")]
+    #[default]
     Capturing,
     /// The room continues on another node, which also continues the recording. That node's composer fetches the segments from here.
     #[serde(rename = "elsewhere")]
@@ -85,7 +86,7 @@ pub fn download_path(id: &str) -> String {
 pub(crate) type AnnouncedState = (EgressStatus, bool);
 
 /// State of a recording. The fields without `skip` are stored as `egress.json` beside its segments.
-#[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct Recording {
     pub(crate) stage: Stage,
     /// Failed attempts to compose it.
@@ -194,35 +195,7 @@ pub(crate) fn keep_stopped(copy: Option<&Recording>, mut received: lk::EgressInf
 
 impl Recording {
     pub(crate) fn new(stage: Stage, egress: lk::EgressInfo) -> Self {
-        Self {
-            announced: Some((egress.status(), false)),
-            stage,
-            attempts: 0,
-            egress,
-            delivery: None,
-            origin: None,
-            node_lost_at: None,
-            composing_node: None,
-            requested_by: None,
-            replicated: None,
-            archived_at: None,
-            has_new_file: false,
-            room: None,
-            webhook_room: None,
-            has_recorder: false,
-            next_stage: None,
-            recorder_failures: 0,
-            epoch: 0,
-            last_epoch: 0,
-            status_requested_at: 0,
-            is_unknown_elsewhere: false,
-            is_capture_deleted: false,
-            is_paused: false,
-            updates: 0,
-            have_cuts_failed: false,
-            are_cuts_finished: false,
-            log_node: None,
-        }
+        Self { announced: Some((egress.status(), false)), stage, egress, ..Self::default() }
     }
 
     /// Whether this node stores the log of another node's recorder.

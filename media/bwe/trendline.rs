@@ -44,7 +44,7 @@ struct Group {
 }
 
 /// The over-use detector.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Trendline {
     current: Option<Group>,
     previous: Option<Group>,
@@ -67,20 +67,7 @@ pub(super) struct Trendline {
 
 impl Trendline {
     pub(super) fn new() -> Self {
-        Self {
-            current: None,
-            previous: None,
-            origin: 0,
-            points: [(0.0, 0.0); GROUPS],
-            count: 0,
-            accumulated: 0.0,
-            smoothed: 0.0,
-            threshold: THRESHOLD_START,
-            trend: 0.0,
-            over_for: 0.0,
-            over_count: 0,
-            usage: Usage::Normal,
-        }
+        Self { threshold: THRESHOLD_START, ..Self::default() }
     }
 
     pub(super) fn usage(&self) -> Usage {

@@ -25,7 +25,7 @@ const MAX_OFFERS_WITHOUT_SECTIONS: u8 = 3;
 
 /// Negotiation state of a peer connection on which the client makes the offers: the v0 publisher connection, or the
 /// single connection of v1.
-#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Answerer {
     #[serde(skip)]
     policy: CodecPolicy,
@@ -59,36 +59,8 @@ impl Answerer {
     /// `single`: one peer connection for both directions (v1), so that subscriptions use the client's receiving
     /// sections.
     #[must_use]
-    pub const fn new(policy: CodecPolicy, single: bool) -> Self {
-        Self {
-            policy,
-            single,
-            tracks: Vec::new(),
-            subscriptions: Vec::new(),
-            sections: Vec::new(),
-            remote: None,
-            extensions: ExtensionIds {
-                mid: None,
-                rid: None,
-                repaired_rid: None,
-                transport_cc: None,
-                abs_send_time: None,
-                audio_level: None,
-                dependency_descriptor: None,
-                video_orientation: None,
-                abs_capture_time: None,
-                playout_delay: None,
-            },
-            data: false,
-            requested: (0, 0),
-            offer_requested: false,
-            offers_without_sections: 0,
-            resumed: BTreeMap::new(),
-            previous_streams: BTreeMap::new(),
-            session_id: None,
-            version: 1,
-            avoids_section_reuse: false,
-        }
+    pub fn new(policy: CodecPolicy, single: bool) -> Self {
+        Self { policy, single, version: 1, ..Self::default() }
     }
 
     /// Gives each subscription a section of its own until the connection has [`MAX_SECTIONS`]. Safari loses tracks in sections

@@ -8,7 +8,7 @@ use crate::sdp::subscribed_tracks::Receiving;
 use crate::sdp::{PublishedSection, SubscribedTrack};
 
 /// One section of the client's last offer and of its answer.
-#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub(super) struct AnsweredSection {
     pub(super) mid: String,
     /// Kind of media; `None` for data and for rejected sections.
@@ -37,12 +37,7 @@ impl AnsweredSection {
             },
             kind: old.media.kind(),
             mid: old.mid,
-            usable: Vec::new(),
-            publishing: Publishing::default(),
-            payloads: Vec::new(),
-            rids: Vec::new(),
-            ssrcs: Vec::new(),
-            flexfec: None,
+            ..Self::default()
         }
     }
 

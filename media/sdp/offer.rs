@@ -16,7 +16,7 @@ use crate::sdp::{
 use std::collections::BTreeMap;
 
 /// One section of the server's offers. Sections are never removed and keep their kind.
-#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 struct OfferedSection {
     mid: String,
     media: Media,
@@ -48,7 +48,7 @@ struct OfferedSection {
 }
 
 /// Negotiation state of the v0 subscriber connection, on which the server makes the offers.
-#[derive(Clone, Debug, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Debug, Default, serde::Serialize, serde::Deserialize)]
 pub struct Offerer {
     #[serde(skip)]
     policy: CodecPolicy,
@@ -75,20 +75,8 @@ impl Offerer {
     /// Creates the state for a new connection. The first offer has a data section and all tracks that are subscribed by
     /// then.
     #[must_use]
-    pub const fn new(policy: CodecPolicy) -> Self {
-        Self {
-            policy,
-            sections: Vec::new(),
-            waiting: Vec::new(),
-            refused: Vec::new(),
-            remote: None,
-            outstanding: false,
-            changed: false,
-            resumed: false,
-            session_id: None,
-            version: 1,
-            avoids_section_reuse: false,
-        }
+    pub fn new(policy: CodecPolicy) -> Self {
+        Self { policy, version: 1, ..Self::default() }
     }
 
     /// Gives each track a section of its own until the connection has [`MAX_SECTIONS`]. Safari loses tracks in sections that
@@ -393,19 +381,7 @@ fn reused_stream_id(track: &SubscribedTrack) -> String {
 
 impl OfferedSection {
     fn new(index: usize, media: Media) -> Self {
-        Self {
-            mid: index.to_string(),
-            media,
-            track: None,
-            payloads: Vec::new(),
-            needs_inactive: false,
-            offered_sending: false,
-            offered_track: false,
-            accepted: Vec::new(),
-            rejected: false,
-            reused: false,
-            previous_track: None,
-        }
+        Self { mid: index.to_string(), media, ..Self::default() }
     }
 
     /// A section of the offer before a resume.

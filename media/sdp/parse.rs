@@ -139,18 +139,8 @@ impl Reader {
             media_name: media_name.to_owned(),
             protocol: protocol.to_owned(),
             rejected: port == 0,
-            mid: String::new(),
             direction: self.session_direction,
-            formats: Vec::new(),
-            feedback: Vec::new(),
-            extensions: Vec::new(),
-            rids: Vec::new(),
-            simulcast: Vec::new(),
-            msids: Vec::new(),
-            ssrcs: Vec::new(),
-            ssrc_groups: Vec::new(),
-            transport: TransportAttributes::default(),
-            sctp_port: None,
+            ..Section::default()
         };
         if section.is_rtp() {
             for (index, word) in words.enumerate() {

@@ -4,11 +4,12 @@ use crate::codec::{IceCredentials, Kind, RemoteTransport, Setup};
 use crate::sdp::SdpError;
 
 /// The media type of a section.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub(super) enum Media {
     Audio,
     Video,
     Application,
+    #[default]
     Other,
 }
 
@@ -92,7 +93,7 @@ pub(super) struct Format {
 }
 
 /// One `m=` section.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(super) struct Section {
     pub(super) media: Media,
     /// Media type as written, for the answer to a section of unknown type.

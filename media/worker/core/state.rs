@@ -32,7 +32,7 @@ const EVENTS_SOFT_MAX: usize = 65_536;
 const DATA_EVENTS_MAX: usize = 65_536;
 
 /// Configuration of one core.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub(crate) struct CoreConfig {
     pub(crate) hold: Duration,
     pub(crate) allow_pause: bool,
@@ -73,6 +73,7 @@ pub(crate) struct TurnTraffic {
 }
 
 /// Peers, tracks and subscriptions of one worker.
+#[derive(Default)]
 pub(crate) struct WorkerCore {
     pub(super) config: CoreConfig,
     pub(super) peers: Slab<Peer>,
@@ -115,36 +116,7 @@ pub(crate) struct WorkerCore {
 
 impl WorkerCore {
     pub(crate) fn new(config: CoreConfig) -> Self {
-        Self {
-            routes: WorkerRoutes::default(),
-            turn_requests: VecDeque::new(),
-            config,
-            peers: Slab::new(),
-            peer_senders: Vec::new(),
-            by_id: HashMap::new(),
-            by_ufrag: HashMap::new(),
-            by_path: HashMap::new(),
-            by_room: BTreeSet::new(),
-            tracks: Slab::new(),
-            track_by_key: HashMap::new(),
-            rooms: BTreeMap::new(),
-            forwarding: ForwardingQueue::default(),
-            pacing: Pacers::default(),
-            migrated_peers: MigratedPeers::default(),
-            backlog_budget: BacklogBudget::default(),
-            backlog: Backlog::default(),
-            cascade: Cascade::default(),
-            events: VecDeque::new(),
-            data_events: 0,
-            counters: Counters::default(),
-            turn_start: TurnTraffic::default(),
-            lag: Duration::ZERO,
-            pressure: PressureMeter::default(),
-            shedding: Shedding::NONE,
-            next_tick: None,
-            next_urgent_tick: None,
-            rtcp: Vec::with_capacity(1500),
-        }
+        Self { config, shedding: Shedding::NONE, rtcp: Vec::with_capacity(1500), ..Self::default() }
     }
 
     /// Drops the whole state after a panic and reports the end of every peer to the control plane.

@@ -4,7 +4,7 @@ use starling_protocol::livekit as lk;
 use std::time::Instant;
 
 /// Progress of a client's return to a session that was restored from its record.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct ClientReturn {
     /// The session had no record. Other participants are notified of it once the client's tracks are known.
     pub is_rebuilt: bool,
@@ -28,18 +28,7 @@ pub(crate) struct ClientReturn {
 impl ClientReturn {
     /// No peer is open yet. `subscriber_open`: the session has no subscriber connection to open.
     pub(crate) fn new(is_rebuilt: bool, subscriber_open: bool) -> Self {
-        Self {
-            is_rebuilt,
-            publisher_open: false,
-            subscriber_open,
-            is_synced: false,
-            is_late: false,
-            sync_by: None,
-            offer: None,
-            offer_by: None,
-            first_offer: true,
-            reopened_at: None,
-        }
+        Self { is_rebuilt, subscriber_open, first_offer: true, ..Self::default() }
     }
 
     /// Whether this offer has to contain all announced tracks.
