@@ -2,8 +2,8 @@
 
 use crate::bot::{BotOptions, MediaKind};
 use crate::fault::{
-    ClockJump, Crash, Drain, DuplicateNode, Fault, Freeze, FullDisk, JoinBurst, Latency, LowBandwidth, Migration,
-    PacketLoss, Partition, PowerLoss, Restart, RestartMode, RoomGrowth, Rush, SlowDisk, Throttle, UsageBaseline,
+    Crash, Drain, DuplicateNode, Fault, Freeze, FullDisk, JoinBurst, Latency, LowBandwidth, Migration, PacketLoss,
+    Partition, PowerLoss, Restart, RestartMode, SlowDisk, Throttle,
 };
 use crate::history::RECOVERY_MS;
 use rand::rngs::StdRng;
@@ -196,32 +196,6 @@ pub fn initial_bots(size: Size) -> Vec<BotOptions> {
 pub fn recorded_rooms(size: Size) -> impl Iterator<Item = String> {
     (0..size.rooms).step_by(5).map(room_name)
 }
-
-macro_rules! into_fault {
-    ($($name:ident),*) => { $(impl From<$name> for Fault { fn from(fault: $name) -> Self { Self::$name(fault) } })* };
-}
-
-into_fault!(
-    Partition,
-    Crash,
-    PowerLoss,
-    Throttle,
-    Drain,
-    Latency,
-    Freeze,
-    FullDisk,
-    RoomGrowth,
-    ClockJump,
-    Restart,
-    PacketLoss,
-    Migration,
-    Rush,
-    SlowDisk,
-    JoinBurst,
-    LowBandwidth,
-    DuplicateNode,
-    UsageBaseline
-);
 
 #[cfg(test)]
 mod tests {

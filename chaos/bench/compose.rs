@@ -4,6 +4,7 @@
 
 use crate::load::Window;
 use crate::process_usage::{self, children_cpu};
+use crate::room::median;
 use crate::run::{Forwarder, Setting, measure};
 use clap::Args;
 use serde_json::json;
@@ -103,7 +104,7 @@ fn measure_live_room(recording: &Recording, rounds: usize) -> Result<String, Box
          | | delay p50 | delay p99 | loss |\n|---|---|---|---|\n"
     );
     for (name, windows) in [("alone", &alone), ("while ffmpeg composes", &with)] {
-        let figure = |pick: fn(&Window) -> f64| median(windows, pick);
+        let figure = |pick: fn(&Window) -> f64| median(windows.iter().map(pick).collect()).unwrap_or_default();
         text += &format!(
             "| {name} | {:.2} ms | {:.2} ms | {:.3} % |\n",
             figure(|window| window.delay_p50_us) / 1e3,
@@ -118,12 +119,6 @@ fn measure_window() -> Result<Vec<Window>, Box<dyn Error>> {
     let setting =
         Setting { rates: &[RATE], decrypting_subscribers: SUBSCRIBERS, seconds: WINDOW_S, stop_at_loss: false };
     Ok(measure(Forwarder::Starling, SUBSCRIBERS, setting)?)
-}
-
-fn median(windows: &[Window], pick: fn(&Window) -> f64) -> f64 {
-    let mut values: Vec<f64> = windows.iter().map(pick).collect();
-    values.sort_by(f64::total_cmp);
-    values.get(values.len() / 2).copied().unwrap_or_default()
 }
 
 impl Recording {

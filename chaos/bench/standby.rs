@@ -5,6 +5,7 @@
 #![expect(clippy::disallowed_methods, reason = "the benchmark measures real time")]
 
 use crate::process_usage::{self, usage};
+use crate::room::median;
 use clap::Args;
 use starling_chaos::bot::{BotOptions, MediaKind};
 use starling_chaos::testbed::http_client::request;
@@ -72,7 +73,8 @@ pub(crate) fn run(arguments: &StandbyArguments) -> Result<(), Box<dyn Error>> {
         without.push(runtime.block_on(round(arguments, false))?);
     }
     let participants = arguments.participants as f64;
-    let each = |rounds: &[Round], pick: fn(&Round) -> f64| median(rounds.iter().map(pick).collect());
+    let each =
+        |rounds: &[Round], pick: fn(&Round) -> f64| median(rounds.iter().map(pick).collect()).unwrap_or_default();
     let cpu = [&with, &without].map(|rounds| each(rounds, |round| round.cpu_ms));
     let line = format!(
         "\nStandbys of {participants} participants with camera and microphone on {NODES} nodes, medians of {} rounds: {:.0} of them could continue on another \
@@ -178,9 +180,4 @@ async fn read_counters(testbed: &Testbed) -> Result<Round, Box<dyn Error>> {
         all.protected_sessions += sum("starling_spares_kept ");
     }
     Ok(all)
-}
-
-fn median(mut values: Vec<f64>) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values.get(values.len() / 2).copied().unwrap_or_default()
 }

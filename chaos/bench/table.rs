@@ -1,6 +1,7 @@
 //! The result table: medians of both forwarders, their ratio, and the goals.
 
 use crate::load::Window;
+use crate::room::median;
 
 /// Largest loss of a window that counts as lossless.
 const LOSSLESS: f64 = 0.001;
@@ -72,8 +73,8 @@ impl Report {
     }
 
     fn rows(&self) -> Vec<Row> {
-        let fast = |field: fn(&Window) -> f64| self.both(|figures| median(&figures.fast, field));
-        let slow = |field: fn(&Window) -> f64| self.both(|figures| median(&figures.slow, field));
+        let fast = |field: fn(&Window) -> f64| self.both(|figures| median(figures.fast.iter().map(field).collect()));
+        let slow = |field: fn(&Window) -> f64| self.both(|figures| median(figures.slow.iter().map(field).collect()));
         let row = |name, unit, goal, digits, values| Row { name, unit, goal, digits, values };
         vec![
             row("CPU per forwarded packet, 1000/s in", "µs", "≤ 2.0 and ≤ 0.65 ×", 2, fast(|w| w.cpu_us_per_packet)),
@@ -107,12 +108,6 @@ impl Row {
         };
         format!("| {} | {} | {} | {ratio} | {} |\n", self.name, value(starling), value(str0m), self.goal)
     }
-}
-
-fn median(windows: &[Window], field: impl Fn(&Window) -> f64) -> Option<f64> {
-    let mut values: Vec<f64> = windows.iter().map(field).collect();
-    values.sort_by(f64::total_cmp);
-    values.get(values.len() / 2).copied()
 }
 
 #[cfg(test)]

@@ -11,8 +11,10 @@ pub(super) trait InjectableFault {
     const CLASS: FaultClass;
     /// Description for the report.
     fn description(&self) -> String;
-    /// Numbers of the affected nodes.
-    fn nodes(&self) -> Vec<usize>;
+    /// Numbers of the affected nodes; none by default.
+    fn nodes(&self) -> Vec<usize> {
+        Vec::new()
+    }
     /// Injects the fault; `id` is its number in this run.
     async fn inject(&self, id: usize, testbed: &mut Testbed) -> Result<(), TestbedError>;
     /// Reverts the fault.

@@ -30,10 +30,6 @@ impl InjectableFault for JoinBurst {
         format!("{} participants join {} at once, and leave", self.participants, self.room)
     }
 
-    fn nodes(&self) -> Vec<usize> {
-        Vec::new()
-    }
-
     async fn inject(&self, _: usize, testbed: &mut Testbed) -> Result<(), TestbedError> {
         for identity in self.identities() {
             testbed.bots.join(BotOptions {

@@ -52,6 +52,8 @@ macro_rules! faults {
         #[expect(missing_docs, reason = "the file of each fault describes it")]
         pub enum Fault { $($name($name)),* }
 
+        $(impl From<$name> for Fault { fn from(fault: $name) -> Self { Self::$name(fault) } })*
+
         impl Fault {
             /// Entry for the history of a run.
             #[must_use]

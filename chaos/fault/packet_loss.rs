@@ -19,10 +19,6 @@ impl InjectableFault for PacketLoss {
         format!("{} % of all datagrams are lost", self.percent)
     }
 
-    fn nodes(&self) -> Vec<usize> {
-        Vec::new()
-    }
-
     async fn inject(&self, id: usize, testbed: &mut Testbed) -> Result<(), TestbedError> {
         (0..testbed.nodes.len())
             .try_for_each(|node| testbed.set_drop_rules(id, node, vec![DropRule::Random(self.percent)]))

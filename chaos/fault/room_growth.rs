@@ -28,10 +28,6 @@ impl InjectableFault for RoomGrowth {
         format!("{} more participants join {}, one after the other", self.participants, self.room)
     }
 
-    fn nodes(&self) -> Vec<usize> {
-        Vec::new()
-    }
-
     async fn inject(&self, _: usize, testbed: &mut Testbed) -> Result<(), TestbedError> {
         for number in 0..self.participants {
             let identity = format!("{}-{number}", self.name);

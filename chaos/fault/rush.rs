@@ -34,10 +34,6 @@ impl InjectableFault for Rush {
         )
     }
 
-    fn nodes(&self) -> Vec<usize> {
-        Vec::new()
-    }
-
     async fn inject(&self, _: usize, testbed: &mut Testbed) -> Result<(), TestbedError> {
         let start_ms = testbed.clock.now_ms();
         for number in 0..self.participants {

@@ -17,10 +17,6 @@ impl InjectableFault for UsageBaseline {
         "the present resource usage becomes the baseline".into()
     }
 
-    fn nodes(&self) -> Vec<usize> {
-        Vec::new()
-    }
-
     async fn inject(&self, _: usize, testbed: &mut Testbed) -> Result<(), TestbedError> {
         testbed.baseline = testbed.resource_usage().await;
         Ok(())

@@ -107,23 +107,18 @@ impl Node {
             None if self.has_namespace => Ports::in_namespace(self.number, DUPLICATE_PORT_OFFSET),
             None => Ports::free()?,
         };
-        let (name, folder, faketime) = (self.name.clone(), self.folder.join("twin"), self.faketime.clone());
-        let number = place.unwrap_or(self).number;
-        let (has_namespace, slow_disk_library, settings) =
-            (self.has_namespace, self.slow_disk_library.clone(), self.settings.clone());
-        let (fd_store, child, is_stopping) = (None, None, false);
         let duplicate = Self {
-            name,
-            number,
-            has_namespace,
-            faketime,
-            slow_disk_library,
-            folder,
-            settings,
+            name: self.name.clone(),
+            number: place.unwrap_or(self).number,
+            has_namespace: self.has_namespace,
+            faketime: self.faketime.clone(),
+            slow_disk_library: self.slow_disk_library.clone(),
+            folder: self.folder.join("twin"),
+            settings: self.settings.clone(),
             ports,
-            fd_store,
-            child,
-            is_stopping,
+            fd_store: None,
+            child: None,
+            is_stopping: false,
         };
         fs::create_dir_all(duplicate.data_folder())?;
         for file in ["node.json", "members.json"] {
