@@ -9,7 +9,7 @@ use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
-use starling_objects::Entry;
+use starling_objects::{Entry, status_key};
 use starling_protocol::livekit as lk;
 use starling_recording::log::SegmentName;
 use starling_rooms::NodeContext;
@@ -146,11 +146,6 @@ async fn stored_files(store: &Store, id: &str) -> Result<BTreeMap<String, u64>, 
 /// Key of a segment or of the composed file.
 fn file_key(id: &str, name: &str) -> String {
     if name == RESULT { format!("{RECORDINGS}/{id}/{RESULT}") } else { format!("{RECORDINGS}/{id}/raw/{name}") }
-}
-
-/// Key of a [`StoredRecording`].
-fn status_key(id: &str) -> String {
-    format!("{RECORDINGS}/{id}/egress.json")
 }
 
 /// Reads all recordings in the store, except those in `ended`. `None` if the store lists nothing or lets nothing be read; single

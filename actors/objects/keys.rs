@@ -59,7 +59,7 @@ pub(crate) fn recording_key(id: &str) -> String {
 }
 
 /// The key of the status beside a recording's file.
-pub(crate) fn status_key(id: &str) -> String {
+pub fn status_key(id: &str) -> String {
     format!("{RECORDINGS}/{id}/egress.json")
 }
 

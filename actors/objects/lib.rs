@@ -37,7 +37,7 @@ pub use catalog::{CATALOG, Catalog, Position};
 pub use entry::{Content, Description, Entry, Person};
 pub use evacuation::{Evacuation, Unsecured};
 pub use files::{ChatFile, FileBody, FileError, NewFile, UploadLimits};
-pub use keys::{Kind, room_tag};
+pub use keys::{Kind, room_tag, status_key};
 pub use plan::Shortage;
 pub use recordings::EndedRecording;
 pub use repair::{CopyStatus, RunningRooms};

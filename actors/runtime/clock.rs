@@ -9,6 +9,14 @@ pub fn now() -> Instant {
     tokio::time::Instant::now().into_std()
 }
 
+/// Waits until a deadline; forever without one.
+pub async fn due(at: Option<Instant>) {
+    match at {
+        Some(at) => tokio::time::sleep_until(at.into()).await,
+        None => std::future::pending().await,
+    }
+}
+
 /// The time of day at this moment.
 pub fn calendar() -> Calendar {
     if let Some((start, unix_ms)) = crate::simulation::START.get() {

@@ -29,34 +29,19 @@ pub(crate) struct Point {
 
 impl Point {
     pub(crate) fn new(at: Duration, figures: &Figures) -> Self {
-        let Figures {
-            connected,
-            loss_percent,
-            delay_ms,
-            audio,
-            video,
-            frames_percent,
-            layers_percent,
-            received_mbps,
-            sent_mbps,
-            server_cores,
-            generator_cores,
-            ..
-        } = *figures;
-        let second = at.as_secs_f64();
         Self {
-            second,
-            connected,
-            loss_percent,
-            delay_ms,
-            audio,
-            video,
-            frames_percent,
-            layers_percent,
-            received_mbps,
-            sent_mbps,
-            server_cores,
-            generator_cores,
+            second: at.as_secs_f64(),
+            connected: figures.connected,
+            loss_percent: figures.loss_percent,
+            delay_ms: figures.delay_ms,
+            audio: figures.audio,
+            video: figures.video,
+            frames_percent: figures.frames_percent,
+            layers_percent: figures.layers_percent,
+            received_mbps: figures.received_mbps,
+            sent_mbps: figures.sent_mbps,
+            server_cores: figures.server_cores,
+            generator_cores: figures.generator_cores,
         }
     }
 }

@@ -10,7 +10,8 @@ pub fn process_cpu_time() -> Duration {
 }
 
 /// CPU time of the calling thread.
-pub(super) fn thread_cpu_time() -> Duration {
+#[must_use]
+pub fn thread_cpu_time() -> Duration {
     read(libc::CLOCK_THREAD_CPUTIME_ID)
 }
 

@@ -40,7 +40,7 @@ mod worker_channels;
 pub use address_updater::AddressUpdater;
 pub use capture::{CAPTURE_BYTES_MAX, Capture, CaptureWriter, Packets, capture};
 pub use config::{MediaConfig, MediaStartError, TurnRequest};
-pub use cpu_time::process_cpu_time;
+pub use cpu_time::{process_cpu_time, thread_cpu_time};
 pub use external::external_ips;
 pub use handle::{CONTROL_TO_WORKER_CAPACITY, MediaPlane, SendCommandError, WORKER_TO_CONTROL_CAPACITY};
 pub use relocate::Relocation;

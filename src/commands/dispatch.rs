@@ -1,7 +1,6 @@
 //! Selects the command to run.
 
 use crate::commands::cli::{Cli, Command, ConfigCommand, TokenCommand};
-use crate::commands::clock::now_s;
 use crate::commands::error::AnyError;
 use crate::commands::key_flags::new_api_key;
 use crate::commands::livekit_flags::with_settings;
@@ -11,6 +10,7 @@ use crate::commands::{
     stream, token,
 };
 use clap::Parser;
+use starling::http::clock::now_s;
 
 /// Runs the command that the arguments of this process name.
 pub(crate) fn run() -> Result<(), AnyError> {

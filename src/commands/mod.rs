@@ -4,7 +4,6 @@ mod admin_client;
 mod autoscale;
 mod backup;
 mod cli;
-mod clock;
 mod config;
 pub(crate) mod dispatch;
 mod error;

@@ -1,13 +1,13 @@
 //! `starling serve`: loads the configuration, and runs the node until a signal stops it.
 
 use crate::commands::cli::{Cli, Command, Serve, TokenCommand};
-use crate::commands::clock::now_s;
 use crate::commands::error::AnyError;
 use crate::commands::key_flags::DEV_KEY;
 use crate::commands::{config, open_files, reload, token};
 use clap::Parser;
 use starling::config::{Config, Loaded};
 use starling::fd_store::{self, FdStore, Inherited};
+use starling::http::clock::now_s;
 use starling::{Node, start_warnings, telemetry};
 use starling_protocol::keys::KeyRing;
 use std::io::{IsTerminal as _, Write as _};

@@ -5,7 +5,7 @@ pub(crate) mod admin;
 mod agents;
 mod assets;
 mod client_address;
-mod clock;
+pub mod clock;
 mod cookies;
 mod development;
 mod dot_names;

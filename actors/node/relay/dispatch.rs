@@ -18,7 +18,6 @@ use starling_rooms::SessionOutput;
 use starling_runtime::encoding::WireError;
 use starling_runtime::node_calls::{Reply, answer, count_dropped};
 use starling_runtime::{clock, encoding};
-use std::time::Instant;
 
 /// Rooms of one silent host that are reported at a time. If the host stays silent, the next report follows after
 /// [`SILENT_HOST_RETRY_INTERVAL`](crate::relay::silent_hosts::SILENT_HOST_RETRY_INTERVAL), without the rooms that have
@@ -37,11 +36,11 @@ pub(crate) async fn run(rooms: Rooms, mut inbox: InboxReceiver) {
         let retry_at = relay.tables().retries.next_deadline();
         tokio::select! {
             biased;
-            () = sleep_until(retry_at) => {
+            () = clock::due(retry_at) => {
                 let due = relay.tables().retries.due(clock::now());
                 due.into_iter().for_each(|(to, cast)| relay.send_or_retry(to, cast));
             }
-            () = sleep_until(silent_hosts.next_deadline()) => {
+            () = clock::due(silent_hosts.next_deadline()) => {
                 report_silent_hosts(&rooms, silent_hosts.due(clock::now()));
             }
             Ok(()) = view.changed() => {
@@ -83,13 +82,6 @@ fn report_silent_hosts(rooms: &Rooms, silent: Vec<MemberId>) {
                 }
             });
         }
-    }
-}
-
-async fn sleep_until(at: Option<Instant>) {
-    match at {
-        Some(at) => tokio::time::sleep_until(at.into()).await,
-        None => std::future::pending().await,
     }
 }
 

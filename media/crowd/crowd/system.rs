@@ -1,15 +1,7 @@
-//! CPU time of a thread, and the limit of open files.
-#![expect(unsafe_code, reason = "clock_gettime and setrlimit have no safe wrapper")]
+//! The limit of open files.
+#![expect(unsafe_code, reason = "setrlimit has no safe wrapper")]
 
 use std::io;
-use std::time::Duration;
-
-pub(super) fn thread_cpu_time() -> Duration {
-    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: `time` outlives the call.
-    unsafe { libc::clock_gettime(libc::CLOCK_THREAD_CPUTIME_ID, &raw mut time) };
-    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
-}
 
 /// Allows this process and its future children at least so many open files. A person needs two.
 ///

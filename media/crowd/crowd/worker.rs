@@ -3,12 +3,12 @@
 
 use super::entrances::Entrances;
 use super::signal_task::{LEAVE_TIMEOUT, SignalTask, Signalled};
-use super::system::thread_cpu_time;
 use super::udp::{Inbox, Socket};
 use crate::counts::{Counts, Sample};
 use crate::options::{Behaviour, Equipment};
 use crate::person::{Person, Turn};
 use starling_client::{Certificate, Outbox};
+use starling_media::worker::thread_cpu_time;
 use starling_protocol::keys::Secret;
 use starling_protocol::livekit::LeaveRequest;
 use starling_protocol::livekit::signal_request::Message as Request;

@@ -16,7 +16,7 @@ use starling_protocol::frame::{Encoding, FrameError, decode_binary, decode_text}
 use starling_protocol::livekit::SignalRequest;
 use starling_protocol::response::EncodedResponse;
 use starling_rooms::{SessionError, SessionOutput, Successor};
-use starling_runtime::clock::calendar;
+use starling_runtime::clock::{calendar, due};
 use std::time::{Duration, Instant};
 use tokio::io::AsyncWriteExt;
 use tokio::time::{Interval, MissedTickBehavior, interval, sleep_until, timeout};
@@ -398,13 +398,6 @@ pub(super) async fn prompt_to_resume(mut socket: Socket, client: &Client) {
         return hang_up(socket).await;
     }
     close(&mut socket, 1012, End::Moved.to_string()).await;
-}
-
-async fn due(at: Option<Instant>) {
-    match at {
-        Some(at) => sleep_until(at.into()).await,
-        None => std::future::pending().await,
-    }
 }
 
 /// Ends the TCP connection without a Close frame.
