@@ -3,6 +3,7 @@
 
 use crate::people::{People, Publishes};
 use crate::process_usage::{self, usage};
+use crate::results::append;
 use clap::Args;
 use starling_chaos::bot::{development_token, join_claims};
 use starling_chaos::testbed::Server;
@@ -105,10 +106,7 @@ pub(crate) fn run(arguments: &CaptureArguments) -> Result<(), Box<dyn Error>> {
         process_usage::machine(),
     );
     println!("{line}");
-    if let Some(path) = &arguments.output {
-        let before = fs::read_to_string(path).unwrap_or_default();
-        fs::write(path, format!("{before}{line}\n"))?;
-    }
+    append(arguments.output.as_deref(), &format!("{line}\n"))?;
     Ok(())
 }
 

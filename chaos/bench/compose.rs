@@ -4,7 +4,7 @@
 
 use crate::load::Window;
 use crate::process_usage::{self, children_cpu};
-use crate::room::median;
+use crate::results::{append, median};
 use crate::run::{Forwarder, Setting, measure};
 use clap::Args;
 use serde_json::json;
@@ -72,10 +72,7 @@ pub(crate) fn run(arguments: &ComposeArguments) -> Result<(), Box<dyn Error>> {
         text += &measure_live_room(&recording, arguments.rounds)?;
     }
     println!("{text}");
-    if let Some(path) = &arguments.output {
-        let before = fs::read_to_string(path).unwrap_or_default();
-        fs::write(path, format!("{before}{text}"))?;
-    }
+    append(arguments.output.as_deref(), &text)?;
     Ok(())
 }
 

@@ -2,6 +2,7 @@
 //! complete node.
 #![expect(clippy::disallowed_methods, reason = "the benchmark measures real time")]
 
+use crate::results::append;
 use crate::webrtc_client::Client;
 use clap::{Args, ValueEnum};
 use starling_chaos::bot::join_claims;
@@ -86,10 +87,7 @@ pub(crate) fn run(arguments: &JoinArguments) -> Result<(), Box<dyn Error>> {
         percentile(1.0),
     );
     println!("{line}");
-    if let Some(path) = &arguments.output {
-        let before = std::fs::read_to_string(path).unwrap_or_default();
-        std::fs::write(path, format!("{before}{line}\n"))?;
-    }
+    append(arguments.output.as_deref(), &format!("{line}\n"))?;
     Ok(())
 }
 

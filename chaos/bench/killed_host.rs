@@ -5,6 +5,7 @@
 //! not, so the speaker and a few *probes*, further listeners, run on a thread of their own.
 
 use crate::process_usage;
+use crate::results::append;
 use clap::Args;
 use starling_chaos::bot::{BotOptions, BotPool, GAP_MS, LoadBalancer, MediaKind};
 use starling_chaos::fault_cost::percentile;
@@ -55,10 +56,7 @@ pub(crate) fn run(arguments: &KilledHostArguments) -> Result<(), Box<dyn Error>>
     let line = runtime.block_on(measure(arguments, &folder));
     let line = line.map_err(|error| format!("{error}; the logs are in {}", folder.display()))?;
     println!("{line}");
-    if let Some(path) = &arguments.output {
-        let before = std::fs::read_to_string(path).unwrap_or_default();
-        std::fs::write(path, format!("{before}{line}\n"))?;
-    }
+    append(arguments.output.as_deref(), &format!("{line}\n"))?;
     // Ignore errors: nodes may still write into the folder while they end.
     let _ = std::fs::remove_dir_all(&folder);
     Ok(())

@@ -6,6 +6,7 @@
 
 use crate::join::{ParticipantTask, connect};
 use crate::process_usage::{self, usage};
+use crate::results::append;
 use clap::Args;
 use starling_chaos::bot::access_token;
 use starling_chaos::testbed::Server;
@@ -123,10 +124,7 @@ pub(crate) fn run(arguments: &ListenersArguments) -> Result<(), Box<dyn Error>> 
         "\n{failures}The last {joins} joins before each size, without idle CPU, whose variation gives the ±. {machine}; load average {load}."
     )?;
     println!("{table}");
-    if let Some(path) = &arguments.output {
-        let before = std::fs::read_to_string(path).unwrap_or_default();
-        std::fs::write(path, format!("{before}{table}\n"))?;
-    }
+    append(arguments.output.as_deref(), &format!("{table}\n"))?;
     if failures.is_empty() { Ok(()) } else { Err(failures.into()) }
 }
 

@@ -15,6 +15,7 @@ mod load_client;
 mod one_port;
 mod people;
 mod process_usage;
+mod results;
 mod room;
 mod room_floor;
 mod run;

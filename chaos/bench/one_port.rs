@@ -3,7 +3,8 @@
 #![expect(clippy::disallowed_methods, reason = "the benchmark measures real time")]
 
 use crate::process_usage;
-use crate::room::{Measurement, SCENARIOS, Scenario, measure, median, start_starling};
+use crate::results::median;
+use crate::room::{Measurement, SCENARIOS, Scenario, measure, start_starling};
 use clap::Args;
 use std::error::Error;
 use std::net::UdpSocket;

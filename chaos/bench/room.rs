@@ -3,13 +3,13 @@
 
 use crate::people::{People, Publishes};
 use crate::process_usage::{self, usage};
+use crate::results::{append, median};
 use crate::room_floor;
 use clap::Args;
 use starling_chaos::bot::access_token;
 use starling_chaos::testbed::Server;
 use std::error::Error;
 use std::fmt::Write as _;
-use std::fs;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -186,10 +186,7 @@ pub(crate) fn run(arguments: &RoomArguments) -> Result<(), Box<dyn Error>> {
     }
     write!(table, "\n{}; load average {}.", process_usage::machine(), process_usage::load_average())?;
     println!("{table}");
-    if let Some(path) = &arguments.output {
-        let before = fs::read_to_string(path).unwrap_or_default();
-        fs::write(path, format!("{before}{table}\n"))?;
-    }
+    append(arguments.output.as_deref(), &format!("{table}\n"))?;
     Ok(())
 }
 
@@ -287,11 +284,6 @@ fn row(scenario: &Scenario, runs: &Runs) -> String {
         us(of(baseline, |run| run.cpu_us)),
         text(ratio(baseline.iter().map(|run| run.cpu_us).collect()), 2, " ×"),
     )
-}
-
-pub(crate) fn median(mut values: Vec<f64>) -> Option<f64> {
-    values.sort_by(f64::total_cmp);
-    values.get(values.len() / 2).copied()
 }
 
 #[cfg(test)]

@@ -5,9 +5,10 @@ use crate::load::Window;
 use crate::process_usage;
 use crate::table::{Figures, Report};
 use clap::Args;
+use starling_chaos::testbed::Process;
 use std::io::{self, BufRead, BufReader};
 use std::path::PathBuf;
-use std::process::{Child, Command, Stdio};
+use std::process::{Command, Stdio};
 
 /// CPU cores of the forwarder and of the load.
 const SFU_CORE: usize = 0;
@@ -137,21 +138,10 @@ fn print_report(arguments: &RunArguments, report: &Report) -> io::Result<()> {
     std::fs::write(&arguments.output, text)
 }
 
-/// A child process that is killed when this value is dropped.
-struct ChildProcess(Child);
-
-impl Drop for ChildProcess {
-    fn drop(&mut self) {
-        // Killing fails if the process has already ended.
-        let _ = self.0.kill();
-        let _ = self.0.wait();
-    }
-}
-
-fn start(arguments: &[String]) -> io::Result<(ChildProcess, impl BufRead + use<>)> {
+fn start(arguments: &[String]) -> io::Result<(Process, impl BufRead + use<>)> {
     let mut child = Command::new(std::env::current_exe()?).args(arguments).stdout(Stdio::piped()).spawn()?;
     let output = child.stdout.take().ok_or_else(|| io::Error::other("child process has no standard output"))?;
-    Ok((ChildProcess(child), BufReader::new(output)))
+    Ok((Process(child), BufReader::new(output)))
 }
 
 /// Starts a forwarder and its load, and returns the measured windows.

@@ -5,7 +5,7 @@
 #![expect(clippy::disallowed_methods, reason = "the benchmark measures real time")]
 
 use crate::process_usage::{self, usage};
-use crate::room::median;
+use crate::results::{append, median};
 use clap::Args;
 use starling_chaos::bot::{BotOptions, MediaKind};
 use starling_chaos::testbed::http_client::request;
@@ -91,10 +91,7 @@ pub(crate) fn run(arguments: &StandbyArguments) -> Result<(), Box<dyn Error>> {
         process_usage::load_average(),
     );
     println!("{line}");
-    if let Some(path) = &arguments.output {
-        let before = std::fs::read_to_string(path).unwrap_or_default();
-        std::fs::write(path, format!("{before}{line}\n"))?;
-    }
+    append(arguments.output.as_deref(), &format!("{line}\n"))?;
     Ok(())
 }
 

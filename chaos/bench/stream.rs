@@ -2,6 +2,7 @@
 #![expect(clippy::disallowed_methods, reason = "the benchmark measures real time")]
 
 use crate::process_usage::{self, children_cpu};
+use crate::results::append;
 use clap::Args;
 use starling_live::{Engine, EngineEvent, Feed, Record, VideoEncoder};
 use starling_recording::compose::{Canvas, Composition, Layout};
@@ -41,9 +42,7 @@ pub(crate) fn run(arguments: &StreamArguments) -> Result<(), Box<dyn Error>> {
     std::fs::remove_dir_all(&folder)?;
     let text = text?;
     println!("{text}");
-    if let Some(path) = &arguments.output {
-        std::fs::write(path, std::fs::read_to_string(path).unwrap_or_default() + &text)?;
-    }
+    append(arguments.output.as_deref(), &text)?;
     Ok(())
 }
 

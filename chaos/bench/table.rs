@@ -1,7 +1,7 @@
 //! The result table: medians of both forwarders, their ratio, and the goals.
 
 use crate::load::Window;
-use crate::room::median;
+use crate::results::median;
 
 /// Largest loss of a window that counts as lossless.
 const LOSSLESS: f64 = 0.001;

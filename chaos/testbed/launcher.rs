@@ -43,7 +43,7 @@ impl Ports {
 
 /// A process that is killed when this value is dropped.
 #[derive(Debug)]
-pub(super) struct Process(pub(super) Child);
+pub struct Process(pub Child);
 
 impl Drop for Process {
     fn drop(&mut self) {

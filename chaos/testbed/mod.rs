@@ -14,7 +14,7 @@ mod throttling;
 
 pub use api_poller::ApiPoller;
 pub use delay::LinkDelay;
-pub use launcher::Server;
+pub use launcher::{Process, Server};
 pub use namespaces::{DropRule, Namespaces};
 pub use node::{Node, Signal};
 
