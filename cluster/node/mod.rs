@@ -21,7 +21,7 @@ use crate::link::{LinkConfig, Links};
 use crate::member::{Health, Load, MediaAddresses, MemberId, NodeId, NodeMetadata, Role};
 use crate::messaging::{BoxFuture, CallError, CastError, ClusterHandle, MessageHandler, Topic, Urgency};
 use crate::metrics;
-use crate::node_metadata::{ChitchatMetadata, GossipConfig, MetadataGossip as _, MetadataTooLarge, encode};
+use crate::node_metadata::{ChitchatMetadata, GossipConfig, MetadataGossip as _, encode};
 use crate::single_node::SingleNode;
 use crate::view::View;
 use bytes::Bytes;
@@ -128,19 +128,6 @@ impl Cluster {
     /// Publishes the addresses at which clients send media to this node.
     pub fn set_media(&self, media: Vec<MediaAddresses>) {
         self.change(|metadata| metadata.media = media);
-    }
-
-    /// Publishes the URL at which other nodes reach this node's HTTP port.
-    ///
-    /// # Errors
-    /// [`MetadataTooLarge`]: the earlier URL stays in force.
-    pub fn set_http(&self, http: String) -> Result<(), MetadataTooLarge> {
-        let bytes = http.len();
-        if bytes > crate::limits::METADATA_VALUE_BYTES_MAX {
-            return Err(MetadataTooLarge { key: "http", bytes });
-        }
-        self.change(|metadata| metadata.http = http);
-        Ok(())
     }
 
     /// Waits until an earlier process with this node's id is found: a machine was restored from an image, or its data
@@ -337,20 +324,5 @@ mod tests {
         assert_eq!(view.borrow().generation, generation + 1);
         assert!(view.borrow().living().all(|member| member.state == MemberState::Draining));
         cluster.leave().await;
-    }
-
-    #[tokio::test]
-    async fn a_url_above_the_limit_is_refused() {
-        let cluster =
-            Cluster::start(without_keys(), Arc::new(IgnoreMessages)).await.expect("a single node always starts");
-        let bytes = crate::limits::METADATA_VALUE_BYTES_MAX + 1;
-        assert_eq!(cluster.set_http("x".repeat(bytes)), Err(MetadataTooLarge { key: "http", bytes }));
-        assert!(
-            cluster
-                .view()
-                .borrow()
-                .living()
-                .all(|member| member.metadata.as_ref().is_some_and(|it| it.http.is_empty()))
-        );
     }
 }
