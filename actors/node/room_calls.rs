@@ -14,7 +14,12 @@ use starling_rooms::RoomMessage;
 use starling_runtime::calls::{REQUEST_WAIT_MAX, Unavailable, ask, ask_within};
 use starling_runtime::clock;
 use starling_runtime::ids::Ids;
-use tokio::time::{sleep, timeout_at};
+use std::time::Duration;
+use tokio::time::{sleep, timeout, timeout_at};
+
+/// Longest wait for the directory node to forget a deleted room. One that is slow does so when it continues.
+const UNREGISTER_TIMEOUT: Duration = Duration::from_millis(500);
+const UNREGISTER_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Reason why a call has no answer.
 #[derive(Debug, thiserror::Error)]
@@ -182,7 +187,22 @@ impl Rooms {
         let perform = |reply| RoomMessage::Call { attempt: attempt.clone(), call: call.clone(), reply };
         match ask_within(&actor, limit, perform).await {
             Some(HostReply::Answered(RoomAnswer::Delegated(subroom))) => self.delegate(&subroom, call, &attempt).await,
+            Some(reply @ HostReply::Answered(_)) if matches!(call, RoomCall::Delete | RoomCall::Close) => {
+                let _ = timeout(UNREGISTER_TIMEOUT, self.await_unregistered(room, &actor)).await;
+                reply
+            }
             reply => reply.unwrap_or(HostReply::Interrupted),
+        }
+    }
+
+    /// Waits until the directory node has forgotten a closed room, which it would start again if this node died.
+    async fn await_unregistered(&self, room: &str, closed: &ActorRef<RoomMessage>) {
+        let context = self.context();
+        let is_reopened = || context.served.get(room).is_some_and(|actor| actor.get_id() != closed.get_id());
+        while !is_reopened()
+            && self.locate_room(room, RoomHints::default(), false, None).await.is_ok_and(|it| it.host == context.me)
+        {
+            sleep(UNREGISTER_POLL_INTERVAL).await;
         }
     }
 

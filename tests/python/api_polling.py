@@ -164,11 +164,11 @@ class Application:
         status, answer = await self.request("POST", "/twirp/livekit.RoomService/PerformRpc", token(MEETING, "app", {"roomAdmin": True}), body)
         self.expect(status == 408 or answer == {"payload": value}, f"PerformRpc answered {status} {answer}")
 
-    async def repeat(self, check, stop: asyncio.Event) -> None:
+    async def repeat(self, check, stop: asyncio.Event, pause_s: float = PAUSE_S) -> None:
         while not stop.is_set():
             with contextlib.suppress(NoAnswer):
                 await check()
-            await asyncio.sleep(random.uniform(0, 2 * PAUSE_S))
+            await asyncio.sleep(random.uniform(0, 2 * pause_s))
 
     @contextlib.asynccontextmanager
     async def polling(self):
@@ -256,4 +256,23 @@ async def poll_during_faults(binary, moves: int, kills: int, freezes: int) -> Co
                             await asyncio.to_thread(fault, number)
             finally:
                 await application.ada.leave()
+            return application.counts
+
+
+async def delete_during_kills(binary, kills: int) -> Counts:
+    """Creates and deletes rooms without a pause, so that each kill meets some of them at every step."""
+    with Cluster(SETTINGS) as cluster:
+        for name in (ENTRY, *OTHERS):
+            cluster.start(name, binary=binary)
+        async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=REQUEST_S)) as http:
+            application = Application(cluster, http)
+            for name in itertools.islice(itertools.cycle(OTHERS), kills):
+                await asyncio.to_thread(cluster.await_all, RECOVERY_S)
+                application.victim, stop, enough = name, asyncio.Event(), application.counts.answers + 200
+                tasks = [asyncio.create_task(application.repeat(application.short_lived_room, stop, pause_s=0)) for _ in range(20)]
+                await asyncio.to_thread(until, "rooms come and go", lambda enough=enough: application.counts.answers > enough, RECOVERY_S)
+                cluster.nodes[name].kill()
+                stop.set()
+                await asyncio.gather(*tasks)
+                await asyncio.to_thread(cluster.start, name, binary=binary)
             return application.counts

@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 import requests
-from api_polling import poll_during_faults
+from api_polling import delete_during_kills, poll_during_faults
 from livekit import api
 from node import BINARY, KEY, SECRET, token
 from participant import Participant
@@ -27,6 +27,13 @@ async def test_api_gives_no_false_answer(moves, kills, freezes, say):
         say(f"{times} unavailable in {reason}")
     assert not counts.false, "\n".join(counts.false)
     assert counts.unavailable.total() * 20 < counts.answers, "calls wait for their rooms"
+
+
+@pytest.mark.timeout(300)
+async def test_deleted_room_stays_deleted_when_its_host_dies(say):
+    counts = await delete_during_kills(BINARY, kills=12)
+    say(str(counts))
+    assert not counts.false, "\n".join(counts.false)
 
 
 @pytest.mark.skipif(not FAULTY_RELEASE.exists(), reason=f"needs {FAULTY_RELEASE}")

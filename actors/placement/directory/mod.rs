@@ -174,6 +174,10 @@ impl Directory {
         context.floors.raise(room, &epoch.counter);
         if self.entries.get(room).is_some_and(|entry| entry.host == *from && entry.epoch <= *epoch) {
             self.entries.remove(room);
+            // The report of its former host's loss would start the room again.
+            if self.orphans.get(room).is_some_and(|orphan| orphan.epoch < *epoch) {
+                self.orphans.remove(room);
+            }
             self.abort_migrations(context, &MoveRefusal::NoSuchRoom, |of, _| of == room);
         }
     }

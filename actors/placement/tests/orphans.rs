@@ -94,6 +94,20 @@ fn a_room_without_a_host_is_placed_at_its_replica_at_once() {
 }
 
 #[test]
+fn a_room_that_ends_right_after_its_failover_is_not_placed_again() {
+    let [a, b, c, d] = four_nodes();
+    let room = room_of(&a, &[&a, &b, &c, &d]);
+    let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
+    directory.receive(&b, registered(&room, &epoch(3, &a), &c));
+    directory.set_members(&[&c, &d]);
+    assert_eq!(assigned(&a, &directory.receive(&c, orphaned(&room, &epoch(3, &a), &b))).len(), 1);
+    directory.receive(&c, Message::AssignAck { room: room.clone(), epoch: epoch(4, &a) });
+    directory.receive(&c, Message::Unregister { room: room.clone(), epoch: epoch(4, &a) });
+    assert!(assigned(&a, &directory.receive(&d, asked(&d, &room, false))).is_empty());
+    assert!(assigned(&a, &directory.advance(1_500)).is_empty());
+}
+
+#[test]
 fn a_new_directory_node_waits_only_if_a_later_epoch_is_recorded() {
     let [a, b, c, d] = four_nodes();
     let room = room_of(&a, &[&a, &b, &c, &d]);
