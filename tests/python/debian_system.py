@@ -41,6 +41,8 @@ exec unshare --mount --pid --fork --kill-child=SIGKILL --uts --ipc --cgroup sh -
   exec env -i PATH=/usr/sbin:/usr/bin:/sbin:/bin container=test /lib/systemd/systemd --unit=basic.target
 ' "$1" "$2"
 """
+# The variables of this machine may name files that the system lacks.
+ENVIRONMENT = {"PATH": "/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "DEBIAN_FRONTEND": "noninteractive"}
 ENTER_CGROUP = 'echo $$ > "$0/cgroup.procs" && exec "$@"'
 
 
@@ -100,7 +102,7 @@ class DebianSystem:
     def run(self, *command: str, check: bool = True) -> subprocess.CompletedProcess:
         """Runs a command in the system."""
         inside = ["nsenter", "--target", str(self.first()), "--mount", "--pid", "--uts", "--ipc", "--net", "--cgroup", *command]
-        done = subprocess.run(inside, capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=COMMAND_S, check=False)
+        done = subprocess.run(inside, env=ENVIRONMENT, capture_output=True, text=True, stdin=subprocess.DEVNULL, timeout=COMMAND_S, check=False)
         assert not check or done.returncode == 0, f"{' '.join(command)}: {done.stdout}{done.stderr}"
         return done
 
@@ -109,7 +111,7 @@ class DebianSystem:
         target = f"/var/tmp/{package.name}"
         shutil.copy(package, self.path(target))
         done = self.run("apt-get", "install", "-y", "-q", "--no-install-recommends", "--reinstall", "--allow-downgrades", target, check=False)
-        assert not check or done.returncode == 0, f"{done.stderr}\n{self.run('journalctl', '--no-pager', '-o', 'cat', '-n', '30').stdout}"
+        assert not check or done.returncode == 0, f"{done.stdout}{done.stderr}\n{self.run('journalctl', '--no-pager', '-o', 'cat', '-n', '30').stdout}"
         return done
 
     def path(self, path: str) -> Path:
