@@ -41,6 +41,14 @@ def test_guest_joins_with_the_token_of_a_link(room_name):
 
 
 @pytest.mark.gate
+def test_withdrawal_covers_the_name_as_it_was_typed():
+    with Node(LINKS) as node:
+        links = [new_link(node, "Board Room", *flags) for flags in ((), ("--exact",))]
+        assert command(node, "meeting", "withdraw", "Board Room").returncode == 0
+        assert [join(node, link)[0] for link in links] == [410, 410]
+
+
+@pytest.mark.gate
 def test_withdrawn_links_are_refused_after_the_death_and_restart_of_all_nodes():
     with cluster_of("one", "two", args=LINKS) as cluster:
         one, two = cluster.nodes.values()
