@@ -3,7 +3,7 @@
 
 use crate::commands::admin_client::encode_segment;
 use crate::commands::list_flags::ListFlags;
-use crate::commands::operate::post;
+use crate::commands::operate::{post, print_answer, run as request};
 use crate::commands::operator_cli::ApiFlags;
 use crate::commands::output::println;
 use crate::commands::status::{list, text};
@@ -13,6 +13,10 @@ use starling_egress::PAUSED;
 use starling_recording::compose::{Canvas, Composition, Layout, compose};
 use starling_recording::remux::remux;
 use std::path::{Path, PathBuf};
+use std::time::Duration;
+
+/// Time after which `start` checks that a node could begin the recording.
+const START_CHECK_DELAY: Duration = Duration::from_millis(300);
 
 #[derive(Subcommand)]
 pub(crate) enum RecordingCommand {
@@ -60,20 +64,16 @@ type AnyError = Box<dyn std::error::Error + Send + Sync>;
 
 /// Runs a `starling recording` command.
 pub(crate) fn run(command: &RecordingCommand, now_s: fn() -> i64) -> Result<(), AnyError> {
-    let order = |flags: &ApiFlags, path: &str, words: &dyn Fn(&Value) -> String| {
-        post(flags, now_s, &format!("/admin/api/v1/{path}"), words)
-    };
     let one = |OneRecording { id, flags }: &OneRecording, what: &str, result: &str| {
-        order(flags, &format!("recordings/{}/{what}", encode_segment(id)), &|_| format!("{id} {result}"))
+        post(flags, now_s, &format!("/admin/api/v1/recordings/{}/{what}", encode_segment(id)), |_| {
+            format!("{id} {result}")
+        })
     };
     match command {
         RecordingCommand::List(flags) => {
             flags.print(now_s, "recordings", &["ID", "ROOM", "STATE", "SECONDS", "BYTES", "FILE"], row)
         }
-        RecordingCommand::Start { room, flags } => {
-            let words = |begun: &Value| format!("{room} is recorded as {}", text(&begun["id"]));
-            order(flags, &format!("rooms/{}/record", encode_segment(room)), &words)
-        }
+        RecordingCommand::Start { room, flags } => start(room, flags, now_s),
         RecordingCommand::Stop(recording) => one(recording, "stop", "has stopped, its file is being composed"),
         RecordingCommand::Pause(recording) => one(recording, "pause", "is paused"),
         RecordingCommand::Resume(recording) => one(recording, "resume", "is recording again"),
@@ -81,6 +81,22 @@ pub(crate) fn run(command: &RecordingCommand, now_s: fn() -> i64) -> Result<(), 
         RecordingCommand::Delete(recording) => one(recording, "delete", "is deleted"),
         RecordingCommand::Compose { folder, layout, size } => compose_here(folder, *layout, *size),
     }
+}
+
+fn start(room: &str, flags: &ApiFlags, now_s: fn() -> i64) -> Result<(), AnyError> {
+    let (begun, listed) = request(flags, now_s, async |client| {
+        let begun = client.post(&format!("/admin/api/v1/rooms/{}/record", encode_segment(room)), &json!({})).await?;
+        tokio::time::sleep(START_CHECK_DELAY).await;
+        // The room has accepted the recording, even if the list is unavailable.
+        let listed = client.get(&format!("/admin/api/v1/recordings?search={}", text(&begun["id"]))).await;
+        Ok((begun, listed.unwrap_or_default()))
+    })?;
+    let id = text(&begun["id"]);
+    if let Some(failed) = list(&listed["recordings"]).iter().find(|it| it["id"] == id && it["status"] == "failed") {
+        return Err(format!("recording {id} has failed: {}", text(&failed["error"])).into());
+    }
+    print_answer(flags, &begun, &format!("{room} is recorded as {id}"));
+    Ok(())
 }
 
 fn compose_here(folder: &Path, layout: Layout, size: Canvas) -> Result<(), AnyError> {
@@ -107,7 +123,11 @@ fn row(one: &Value) -> Vec<String> {
     let state = if one["details"] == PAUSED { &one["details"] } else { &one["status"] };
     let destination = |stream: &Value| format!("{} ({})", text(&stream["url"]), text(&stream["state"]));
     let streams = json!(list(&one["streams"]).iter().map(destination).collect::<Vec<_>>().join(", "));
-    let output = if one["file"].is_null() && streams != "" { &streams } else { &one["file"]["name"] };
+    let output = match &one["file"] {
+        Value::Null if streams != "" => &streams,
+        Value::Null if state == "failed" => &one["error"],
+        file => &file["name"],
+    };
     let cells = [&one["id"], &one["room"], state, &seconds, &one["file"]["bytes"], output];
     cells.map(text).to_vec()
 }

@@ -65,3 +65,11 @@ def test_the_printed_playlist_plays(room_name):
         until("the playlist has parts", lambda: "EXT-X-PART:" in get(node, playlist.removeprefix(f"http://{node.address}"))[1])
         listed = command(node, "stream", "list").stdout.split()[-2]
         assert "EXT-X-PART:" in get(node, listed.removeprefix(f"http://{node.address}"))[1], listed
+
+
+def test_a_recording_that_cannot_begin_fails_its_command_with_the_reason(room_name):
+    with Node(("--set", "data_dir=")) as node:
+        call(node, "CreateRoom", room_name, name=room_name)
+        started = command(node, "recording", "start", room_name)
+        assert started.returncode == 1 and "no data_dir" in started.stderr, started
+        assert "no data_dir" in command(node, "recording", "list").stdout
