@@ -56,6 +56,12 @@ pub fn load(sources: &Sources) -> Loaded {
             consequence: "clients negotiate the parameters of a codec themselves".to_owned(),
         });
     }
+    if !config.ingress.rtmp_base_url.is_empty() && config.ingress.rtmp_port == 0 && !config.development {
+        warnings.push(Warning {
+            setting: "ingress.rtmp_base_url".to_owned(),
+            consequence: "this node accepts no RTMP until ingress.rtmp_port is set".to_owned(),
+        });
+    }
     add_keys(sources, &mut config, &mut errors);
     config.keys.link_key.clone_from(&config.link_key);
     errors.extend(read_client_secret(sources, &mut config).err());

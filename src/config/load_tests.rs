@@ -127,6 +127,7 @@ fn livekit_configuration_loads_and_each_setting_without_effect_is_explained() {
         "rtc.packet_buffer_size",
         "signal_relay",
         "room.enabled_codecs.fmtp_line",
+        "ingress.rtmp_base_url",
     ];
     assert_eq!(settings, expected);
 }
