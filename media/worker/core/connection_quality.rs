@@ -36,7 +36,8 @@ impl WorkerCore {
                 octets += total.saturating_sub(std::mem::replace(&mut subscriber.evaluated_octets, total));
             }
         }
-        let path = peer.transport.selected_path().filter(|_| peer.transport.is_connected())?;
+        // The relay of a former host is not the client's own path.
+        let path = peer.transport.selected_path().filter(|path| peer.transport.is_connected() && !path.is_relayed())?;
         Some(LinkSample {
             packets: [up.iter().map(|it| it.expected).sum(), down.map_or(0, |it| it.expected)],
             lost: [up.iter().map(|it| it.lost + it.recovered).sum(), down.map_or(0, |it| it.lost)],
