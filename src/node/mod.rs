@@ -202,7 +202,7 @@ impl Node {
         let may_drain = config.cluster.drain_on_fault;
         tasks.push(tokio::spawn(health::run(cluster.clone(), media.plane, rooms.clone(), calls.health, may_drain)));
         tasks.extend(certificate.renew(Arc::new(cluster.clone())));
-        tracing::info!(node = %metadata.member, http = ?http_servers.http_addresses, https = ?http_servers.https_addresses, cluster = ?cluster.address(), "node started");
+        tracing::info!(node = %metadata.member, version = env!("CARGO_PKG_VERSION"), commit = crate::COMMIT, http = ?http_servers.http_addresses, https = ?http_servers.https_addresses, cluster = ?cluster.address(), "node started");
         Ok(Self {
             metadata,
             http_servers,

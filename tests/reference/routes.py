@@ -65,8 +65,8 @@ def read(file: Path) -> Iterator[tuple[Handler, str]]:
 
 def meaning(handler: Handler) -> str:
     comment = CLOSURES.get((handler.file.name, handler.name)) or rust.function(handler.file, handler.name).comment
-    # Many comments begin with the route, which has its own column. One with a query says more than that column.
-    text = re.sub(r"^(`([A-Z]+ )?/[^`?]*`( and | or )?)+(: |\.$)", "", comment)
+    # Many comments repeat the route, which has its own column. One with a query says more than that column.
+    text = re.sub(r"(^|(?<=\. ))(`([A-Z]+ )?/[^`?]*`( and | or )?)+(: |\.$)", "", comment).strip()
     return prose(text[:1].upper() + text[1:])
 
 
