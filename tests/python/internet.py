@@ -42,7 +42,8 @@ class Internet:
         commands = [
             [dns, "-dnsserver", ":53", "-management", f":{DNS_CONTROL_PORT}", "-defaultIPv4", "", "-defaultIPv6", "", *unused],
             [pebble, "-config", folder / "pebble.json", "-dnsserver", f"{self.address}:53"],
-            [Path(sys.executable).parent / "moto_server", "-H", "0.0.0.0", "-p", str(S3_PORT)],
+            # Otherwise moto takes the s3 of s3.example.org for the name of a bucket.
+            ["env", "S3_IGNORE_SUBDOMAIN_BUCKETNAME=true", Path(sys.executable).parent / "moto_server", "-H", "0.0.0.0", "-p", str(S3_PORT)],
         ]
         self.logs = [folder / f"server{number}.log" for number in range(len(commands))]
         for command, log in zip(commands, self.logs, strict=True):

@@ -25,6 +25,7 @@ async def test_the_report_shows_uplink_loss_and_a_move(room_name):
         sent, received = admin(node, f"{path}/ada"), admin(node, f"{path}/bob")
         events = [(each["kind"], each["detail"]) for each in sent["events"]]
         assert events[:3] == [("joined", room["host"]), ("transport", "udp"), ("moved", moved_to)] and "python SDK" in sent["clients"][0]
+        assert ("transport", "tcp") not in events and all(each["up_kbps"] for each in sent["samples"][1:]), sent
         bad, good = sent["samples"][1], sent["samples"][-1]
         assert bad["at_ms"] < moved_ms < good["at_ms"] and 18 < bad["loss_up_percent"] < 42 and good["loss_up_percent"] < 3, sent
         assert good["up_kbps"] > 10 and good["down_kbps"] == 0 and received["samples"][-1]["down_kbps"] > 10, received

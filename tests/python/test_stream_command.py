@@ -3,7 +3,7 @@
 import json
 import subprocess
 
-from node import BINARY, Node
+from node import BINARY, KEY, SECRET, Node
 from stream_servers import Nginx
 from test_agent_protocol import call
 from test_streams import ROOMY
@@ -67,8 +67,12 @@ def test_the_printed_playlist_plays(room_name):
         assert "EXT-X-PART:" in get(node, listed.removeprefix(f"http://{node.address}"))[1], listed
 
 
+class NodeWithoutData(Node):
+    MODE = ("--keys", f"{KEY}: {SECRET}", "--bind", "127.0.0.1", "--set", "rtc.node_ip=127.0.0.1")
+
+
 def test_a_recording_that_cannot_begin_fails_its_command_with_the_reason(room_name):
-    with Node(("--set", "data_dir=")) as node:
+    with NodeWithoutData() as node:
         call(node, "CreateRoom", room_name, name=room_name)
         started = command(node, "recording", "start", room_name)
         assert started.returncode == 1 and "no data_dir" in started.stderr, started

@@ -312,3 +312,18 @@ def test_a_released_node_and_a_current_one_exchange_their_tables(release, writer
         assert_whole(second, links)
         assert command(first, "meeting", "withdraw", "board").returncode == 0
         assert join(second, links[0])[0] == 410
+
+
+@pytest.mark.parametrize("release", releases_with("starling.xz", among=("d07deba",)))
+def test_a_single_node_keeps_its_tables_in_a_rollback_beside_a_second_one(release):
+    with Cluster(LINKS) as cluster:
+        links = fill(cluster.start("single"))
+        second = cluster.start("second")
+        cluster.await_all()
+        cluster.nodes["single"].stop()
+        old = cluster.start("single", binary=release.binary())
+        until("the withdrawal arrives", lambda: status_of(old, links[1]) == 410)
+        assert_whole(old, links)
+        second.stop()
+        old.stop()
+        assert_whole(cluster.start("single", binary=release.binary()), links)
