@@ -101,7 +101,8 @@ export class Node {
     if (this.external) skip('needs /debug/rooms of Starling');
     const response = await fetch(`${this.url}/debug/rooms`);
     if (!response.ok) throw new Error(`/debug/rooms answered ${response.status}`);
-    return response.json();
+    // Track keys have 64 bits, which a number would round.
+    return JSON.parse((await response.text()).replace(/"track":\s*(\d+)/g, '"track":"$1"'));
   }
 
   /** Snapshots of the media workers, found by their shape anywhere in the debug document. */
