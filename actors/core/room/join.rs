@@ -164,7 +164,12 @@ impl RoomState {
         let earlier = self.members.by_identity(&join.claims.sub);
         let is_free = !self.members.contains(sid) && earlier.is_none_or(|it| it.awaits_resume() && !self.has_migrated);
         let earlier = earlier.map(|member| member.info.sid.clone());
-        if !is_young || !is_free || !is_sid(sid, "PA_") || self.validate(join).is_err() {
+        if !is_young
+            || !is_free
+            || self.room.removed.contains(sid)
+            || !is_sid(sid, "PA_")
+            || self.validate(join).is_err()
+        {
             return None;
         }
         self.configure_rebuilt(join, now)?;

@@ -184,6 +184,8 @@ fn young_room_rebuilds_unknown_session_with_its_tracks() {
     assert!(room.state.rebuild(&back("alice", "PA_mnopqrstuvwx"), room.now).is_none(), "the identity is taken");
     assert!(room.state.rebuild(&back("carol", sid), room.now).is_none(), "the sid is taken");
     assert!(room.state.rebuild(&back("carol", "PA_short"), room.now).is_none(), "not a valid sid");
+    room.state.remove(sid, lk::DisconnectReason::ParticipantRemoved, room.now);
+    assert!(room.state.rebuild(&back("alice", sid), room.now).is_none(), "the session was removed");
     let now = room.now + REBUILD_AGE;
     assert!(room.state.rebuild(&back("carol", "PA_mnopqrstuvwx"), now).is_none(), "the room is too old");
 }
