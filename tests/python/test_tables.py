@@ -319,7 +319,7 @@ def test_a_single_node_keeps_its_tables_in_a_rollback_beside_a_second_one(releas
     with Cluster(LINKS) as cluster:
         links = fill(cluster.start("single"))
         second = cluster.start("second")
-        cluster.await_all()
+        assert_whole(second, links)
         cluster.nodes["single"].stop()
         old = cluster.start("single", binary=release.binary())
         until("the withdrawal arrives", lambda: status_of(old, links[1]) == 410)
