@@ -62,6 +62,12 @@ pub fn load(sources: &Sources) -> Loaded {
             consequence: "this node accepts no RTMP until ingress.rtmp_port is set".to_owned(),
         });
     }
+    if config.ingress.whip_base_url.trim_end_matches('/').ends_with("/w") {
+        warnings.push(Warning {
+            setting: "ingress.whip_base_url".to_owned(),
+            consequence: "nodes accept WHIP at /whip of their HTTP port, not at /w".to_owned(),
+        });
+    }
     add_keys(sources, &mut config, &mut errors);
     config.keys.link_key.clone_from(&config.link_key);
     errors.extend(read_client_secret(sources, &mut config).err());

@@ -143,6 +143,7 @@ fn warning_depends_on_the_value() {
         ("audio: {update_interval: 100}", "audio.update_interval: clients receive speaker updates every 500 ms"),
         ("redis: {address: \"redis:6379\"}", "redis: not needed"),
         ("redis: {address: \"\"}\nsip:\nrtc: {turn_servers: []}", ""),
+        ("ingress: {whip_base_url: \"https://example.org/w\"}", "ingress.whip_base_url: nodes accept WHIP at /whip"),
         ("psrpc: {timeout: 500ms}", "psrpc: not needed"),
         ("rtc: {pli_throttle: {low_quality: 500ms, mid_quality: 1s}}", ""),
         ("rtc: {pli_throttle: {low_quality: 2s}}", "rtc.pli_throttle: "),

@@ -26,10 +26,6 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
         .route("/whip", open(post(with_key)))
         .route("/whip/", open(post(with_key)))
         .route("/whip/{key}", open(post(with_key)))
-        // The path of LiveKit's ingress service.
-        .route("/w", open(post(with_key)))
-        .route("/w/", open(post(with_key)))
-        .route("/w/{key}", open(post(with_key)))
         .route("/whip/v1", open(post(with_token)))
         .route("/whip/v1/{resource}", delete(stop).patch(trickle).get(session).options(empty))
         .route("/whep", open(post(watch)))

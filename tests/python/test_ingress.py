@@ -234,7 +234,6 @@ async def test_wrong_senders_and_callers_are_refused_with_the_reason(room_name):
         viewer = {**SDP, "Authorization": f"Bearer {token(room_name, 'viewer')}"}
         for path, headers, offer, status, reason in (
             ("/whip/wrong", SDP, OFFER, 401, "stream key is wrong"),
-            ("/w/wrong", SDP, OFFER, 401, "stream key is wrong"),
             (f"/whip/{other.stream_key}", SDP, OFFER, 409, "disabled"),
             (f"/whip/{own['stream_key']}", {}, OFFER, 415, "application/sdp"),
             (f"/whip/{own['stream_key']}", SDP, "hello", 400, "session description"),
