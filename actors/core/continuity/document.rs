@@ -329,7 +329,7 @@ impl Document {
             }
             Change::ReliableMessage(message) => {
                 let mut bytes = self.reliable_messages.iter().map(|kept| kept.payload.len()).sum();
-                retain(&mut self.reliable_messages, &mut bytes, *message);
+                retain(&mut self.reliable_messages, &mut bytes, *message, |_| {});
             }
             Change::SequenceUsed { call: Some(call), .. } => self.calls.push(*call),
             Change::SequenceUsed { call: None, .. } => {}
@@ -388,22 +388,25 @@ pub(crate) fn record_nonce(nonces: &mut VecDeque<Blob>, nonce: &Blob) -> bool {
 }
 
 /// Appends a reliable message to `tail`, whose payloads have `bytes`, and drops messages that are too old or exceed the limits.
-/// Returns the time of the newest dropped one. Ages are relative to the appended message, so that replicas drop the same
+/// Passes each of them to `dropped`. Ages are relative to the appended message, so that replicas drop the same
 /// messages at another time.
-pub(crate) fn retain(tail: &mut VecDeque<ReliableMessage>, bytes: &mut usize, message: ReliableMessage) -> Option<i64> {
+pub(crate) fn retain(
+    tail: &mut VecDeque<ReliableMessage>,
+    bytes: &mut usize,
+    message: ReliableMessage,
+    mut dropped: impl FnMut(&ReliableMessage),
+) {
     let oldest_ms = message.at_ms.saturating_sub(millis(RELIABLE_TAIL_AGE));
     *bytes += message.payload.len();
     tail.push_back(message);
     let is_over = |tail: &VecDeque<ReliableMessage>, bytes: usize| {
         tail.len() > RELIABLE_CACHE_MESSAGES || bytes > RELIABLE_CACHE_BYTES
     };
-    let mut dropped_ms = None;
     while let Some(first) = tail.front().filter(|first| first.at_ms < oldest_ms || is_over(tail, *bytes)) {
         *bytes -= first.payload.len();
-        dropped_ms = dropped_ms.max(Some(first.at_ms));
+        dropped(first);
         tail.pop_front();
     }
-    dropped_ms
 }
 
 /// The readable messages of a record.

@@ -28,6 +28,8 @@ pub(crate) struct MessageLog {
     restored: Cursor,
     /// Unix time in milliseconds of the newest message that has been dropped from the list.
     dropped_ms: i64,
+    /// The end of the dropped messages. Another part's copy of one has a later time if it arrived later there.
+    dropped: Cursor,
     calls: CallLog,
     /// Changes that are not replicated yet, and the size of their payloads.
     changes: Vec<Change>,
@@ -104,7 +106,7 @@ impl MessageLog {
 
     /// Whether the log has the message, or may have had it.
     pub(crate) fn has_seen(&self, message: &ReliableMessage) -> bool {
-        message.at_ms <= self.dropped_ms || self.contains(message)
+        message.at_ms <= self.dropped_ms || message.is_before(&self.dropped) || self.contains(message)
     }
 
     pub(crate) fn contains(&self, message: &ReliableMessage) -> bool {
@@ -130,8 +132,12 @@ impl MessageLog {
     /// Adds a reliable message.
     pub(crate) fn keep(&mut self, message: ReliableMessage) {
         self.record(message.payload.len(), Change::ReliableMessage(Box::new(message.clone())));
-        let dropped_ms = retain(&mut self.messages, &mut self.bytes, message);
-        self.dropped_ms = self.dropped_ms.max(dropped_ms.unwrap_or_default());
+        retain(&mut self.messages, &mut self.bytes, message, |dropped| {
+            self.dropped_ms = self.dropped_ms.max(dropped.at_ms);
+            if let Some(position) = dropped.position {
+                self.dropped.pass(position);
+            }
+        });
     }
 
     /// Records sequence number and nonce of a message that is not kept, which takes less space than the sender's whole record.
@@ -227,6 +233,18 @@ fn order(messages: &mut [ReliableMessage]) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn later_copy_of_a_dropped_message_is_recognised() {
+        let message = |number, at_ms| {
+            let position = Some(Position { origin: 7, number });
+            ReliableMessage::from(ReliableMessageBody { position, at_ms, ..Default::default() })
+        };
+        let mut log = MessageLog::default();
+        log.keep(message(1, 500));
+        log.keep(message(3, 501 + millis(RELIABLE_TAIL_AGE)));
+        assert!(log.has_seen(&message(1, 503)) && !log.has_seen(&message(2, 503)));
+    }
 
     #[test]
     fn merge_keeps_the_messages_of_a_sender_in_order() {
