@@ -113,6 +113,7 @@ impl World {
             // A rebuilt session has the metadata of its token, and has lost all later changes. A subroom may still have the original.
             let room = self.clients[client].session.part.clone();
             self.drop_session_facts(&room, &sid);
+            self.clients[client].session.joined_at = self.now;
         }
         let member = self.nodes[host].member();
         let Client { session, part, .. } = &mut self.clients[client];
