@@ -42,9 +42,9 @@ def node_with(*args: str):
         node.stop()
 
 
-def end_room(node, room: str) -> str:
+def end_room(node, room: str, identity: str = "ada") -> str:
     """Has a participant join a room, and closes it. Returns the room's host."""
-    with Session(node, token(room, "ada")) as session:
+    with Session(node, token(room, identity)) as session:
         assert session.answers()
         host = rooms(node)[room]["host"]
         operate(node, f"rooms/{room}/close")

@@ -121,7 +121,8 @@ def test_webhooks_from_the_bucket_precede_those_of_a_new_room(store):  # noqa: F
             end_room(node, "talk")
         webhooks.is_down = False
         with Node((*store.args, *webhooks.flags)) as node:
-            end_room(node, "talk")
+            # Within the same second, ada would get the token that the end of the room has revoked.
+            end_room(node, "talk", "bob")
             until("the events of both rooms arrive", lambda: len(webhooks.events) == 6, 30)
         created = [each.room.creation_time_ms for each in webhooks.events]
         assert created == sorted(created)
