@@ -100,9 +100,10 @@ pub struct ImportedSession {
 }
 
 /// The host that a merged document comes from.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
 pub enum MergeSource {
     /// A host that lost the conflict after a partition.
+    #[default]
     LosingHost,
     /// The host before this one: a later replica than the one from which the room started.
     FormerHost,

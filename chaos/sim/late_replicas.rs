@@ -32,7 +32,9 @@ impl World {
     pub(crate) fn request_late_replicas(&mut self, node: usize) {
         let now = self.now;
         let this = &mut self.nodes[node];
-        this.late_searches.retain(|room, late| now < late.ends_at && this.rooms.contains_key(room));
+        this.late_searches.retain(|room, late| {
+            now < late.ends_at && (this.rooms.contains_key(room) || late.replicas.moved_to.is_some())
+        });
         if this.late_searches.is_empty() {
             return;
         }
@@ -68,13 +70,24 @@ impl World {
             return;
         };
         let age = theirs.as_ref().map(|replica| (replica.age().0.clone(), replica.age().1));
+        let moved_to = late.replicas.moved_to.clone();
         if late.replicas.answered(peer, age)
             && let Some(replica) = theirs
         {
             self.report.merged_late += 1;
-            self.with_room(node, room, |core, now| {
-                core.request(RoomRequest::Merge { source: MergeSource::FormerHost, replica, number: MERGE_CALLS }, now)
-            });
+            match moved_to.filter(|_| !self.nodes[node].rooms.contains_key(room)) {
+                None => self.merge_late(node, room, replica),
+                Some(host) => {
+                    let Some(peer) = self.nodes.iter().position(|peer| peer.node_id == host.node_id) else { return };
+                    self.relay(node, peer, host.boot_id.number(), Payload::MergeLate { room: room.into(), replica });
+                }
+            }
         }
+    }
+
+    pub(crate) fn merge_late(&mut self, node: usize, room: &str, replica: Replica) {
+        self.with_room(node, room, |core, now| {
+            core.request(RoomRequest::Merge { source: MergeSource::FormerHost, replica, number: MERGE_CALLS }, now)
+        });
     }
 }

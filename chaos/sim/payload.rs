@@ -30,6 +30,8 @@ pub(crate) enum Payload {
     FetchEnds { room: String, epoch: Epoch, is_last: bool },
     /// The loser of a conflict sends its participants to the winner.
     Merge { from: MemberId, call: u64, room: String, replica: Replica },
+    /// A late replica of a room that has moved since its start.
+    MergeLate { room: String, replica: Replica },
     /// The answer to [`Payload::Merge`], or its timeout.
     Merged { call: u64 },
 }

@@ -26,6 +26,9 @@ impl World {
         }
         let Some(actor) = self.nodes[node].rooms.remove(room) else { return };
         self.note_rival(room, winner);
+        if let Some(late) = self.nodes[node].late_searches.get_mut(room) {
+            late.replicas.moved_to.get_or_insert_with(|| winner.clone());
+        }
         let (number, room) = (self.next_call(), room.to_owned());
         let is_migration = actor.core.hosted().is_frozen();
         if let Some(counts) = self.report.subrooms.of(actor.core.hosted().room()) {

@@ -40,7 +40,8 @@ const FOUND: [(u64, &str); 21] = [
 /// Seeds with subrooms in `make test`. `make test-all` runs 20,000.
 const SUBROOM_SEEDS: u64 = 10;
 /// Like [`FOUND`], for plans with subrooms.
-const FOUND_WITH_SUBROOMS: [(u64, &str); 41] = [
+const FOUND_WITH_SUBROOMS: [(u64, &str); 42] = [
+    (679_954_461_134, "a move ended the search for the replica of a subroom that had started without it"),
     (493_671_626_580, "the invariant overlooked a rebuilt session whose host froze before it answered"),
     (588_150_803_013, "the invariant owed a client messages from between its removal and its rebuilt session"),
     (572_330_433_826, "a merge repeated a message that the root had just dropped from its log"),

@@ -18,12 +18,14 @@ pub struct LateReplicas {
     /// Epoch and version of the latest replica in the room's state.
     latest: Option<(Epoch, u64)>,
     answered: BTreeSet<MemberId>,
+    /// The node to which the room has moved since its start. That node does not search, so this one goes on.
+    pub moved_to: Option<MemberId>,
 }
 
 impl LateReplicas {
     /// The room started from the replica `latest` under the placement `started`. The nodes in `answered` have none that is later.
     pub fn new(started: Epoch, latest: Option<(Epoch, u64)>, answered: BTreeSet<MemberId>) -> Self {
-        Self { started, latest, answered }
+        Self { started, latest, answered, moved_to: None }
     }
 
     /// The placement under which the room started.
@@ -39,8 +41,9 @@ impl LateReplicas {
     /// Records the answer of a node: epoch and version of its replica, if it has one. Returns whether to merge the replica.
     pub fn answered(&mut self, node: MemberId, replica: Option<(Epoch, u64)>) -> bool {
         self.answered.insert(node);
-        // Replicas of the started epoch come from this host itself.
-        let is_later = replica.as_ref().is_some_and(|(epoch, _)| *epoch != self.started) && replica > self.latest;
+        // Replicas of the started epoch come from this host itself, and after a move higher ones come from the next.
+        let is_former = |epoch: &Epoch| *epoch < self.started || (*epoch > self.started && self.moved_to.is_none());
+        let is_later = replica.as_ref().is_some_and(|(epoch, _)| is_former(epoch)) && replica > self.latest;
         if is_later {
             self.latest = replica;
         }
@@ -77,5 +80,8 @@ mod tests {
         assert!(!late.answered(member("ND_c"), Some((epoch(3), 1))), "this host's own replica");
         assert!(late.answered(member("ND_d"), Some((epoch(2), 12))));
         assert!(!late.answered(member("ND_e"), Some((epoch(2), 11))), "a later one was merged");
+        late.moved_to = Some(member("ND_a"));
+        assert!(!late.answered(member("ND_f"), Some((epoch(4), 1))), "the next host's own replica");
+        assert!(late.answered(member("ND_g"), Some((epoch(2), 13))));
     }
 }

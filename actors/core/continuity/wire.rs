@@ -3,6 +3,7 @@
 #![expect(missing_docs, reason = "the documentation of a variant explains its fields")]
 
 use crate::continuity::document::{Change, Document};
+use crate::input::MergeSource;
 use serde::{Deserialize, Serialize};
 use starling_media_types::codec::Channel;
 use starling_placement::Epoch;
@@ -57,8 +58,14 @@ pub enum Call {
         #[serde(default)]
         started: Option<Epoch>,
     },
-    /// Loser to winner of a conflict: add the participants that only this document has. The reply is a `bool`.
-    Merge { room: String, epoch: Epoch, document: Box<Document> },
+    /// To a room's host: add the participants that only this document has. The reply is a `bool`.
+    Merge {
+        room: String,
+        epoch: Epoch,
+        document: Box<Document>,
+        #[serde(default)]
+        source: MergeSource,
+    },
 }
 
 impl Message {

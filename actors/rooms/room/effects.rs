@@ -12,8 +12,8 @@ use crate::room::worker_assignment;
 use crate::session::{Opened, Session};
 use starling_cluster::member::MemberId;
 use starling_core::{
-    AgentCommand, Document, EgressCommand, ForwardMessage, ForwardedParticipant, HostReply, RequestId, RoomAnswer,
-    RoomEffect, RoomInput, RoomReply, ToEndpoint,
+    AgentCommand, Document, EgressCommand, ForwardMessage, ForwardedParticipant, HostReply, MergeSource, RequestId,
+    RoomAnswer, RoomEffect, RoomInput, RoomReply, ToEndpoint,
 };
 use starling_objects::Report;
 use starling_placement::Epoch;
@@ -165,7 +165,7 @@ impl RunningRoom {
     fn merge_into(&self, winner: MemberId, epoch: Epoch, document: Box<Document>) {
         let (context, room, myself) = (Arc::clone(&self.context), self.name(), self.myself.clone());
         tokio::spawn(async move {
-            merge_into(&context, &winner, room, epoch, document).await;
+            merge_into(&context, &winner, room, epoch, document, MergeSource::LosingHost).await;
             let _ = myself.cast(RoomMessage::Input(RoomInput::Depart { transferred: BTreeSet::new() }));
         });
     }

@@ -169,8 +169,13 @@ impl Supervisor {
         let Some(epochs) = self.state.starting.remove(name) else { return };
         let Some(greatest) = epochs.iter().max().cloned() else { return };
         let runs = self.start(name, greatest, (document, is_rescued), myself).await;
-        if let Some(late) = late.filter(|_| runs) {
-            tokio::spawn(merge_late_replicas(Arc::clone(&self.context), name.to_owned(), late));
+        if let Some((late, slot)) = late.zip(self.state.rooms.get(name)) {
+            tokio::spawn(merge_late_replicas(
+                Arc::clone(&self.context),
+                name.to_owned(),
+                late,
+                slot.moved_to.subscribe(),
+            ));
         }
         for epoch in epochs {
             self.report_start(name, epoch, runs);
@@ -187,19 +192,14 @@ impl Supervisor {
             // The replica store lives as long as the rooms.
             let _ = self.replica_store.cast(ReplicaStoreMessage::KeepDeparted(Box::new(departed)));
         }
-        let context = Arc::clone(&self.context);
+        let (context, source) = (Arc::clone(&self.context), MergeSource::LosingHost);
         tokio::spawn(async move {
             match running {
                 // The room has moved back to this node.
                 Some(room) => {
-                    ask_within(&room, MERGE_TIMEOUT, |reply| RoomMessage::Merge {
-                        document,
-                        source: MergeSource::LosingHost,
-                        reply,
-                    })
-                    .await;
+                    ask_within(&room, MERGE_TIMEOUT, |reply| RoomMessage::Merge { document, source, reply }).await;
                 }
-                None => merge_into(&context, &winner, name, epoch, document).await,
+                None => merge_into(&context, &winner, name, epoch, document, source).await,
             }
         });
     }
@@ -248,7 +248,7 @@ impl Supervisor {
             return false;
         };
         self.context.served.insert(name.into(), actor.clone());
-        self.state.rooms.insert(name.into(), RoomSlot { key, actor });
+        self.state.rooms.insert(name.into(), RoomSlot { key, actor, moved_to: watch::Sender::default() });
         // Delivers messages that arrived before the room. The replica store lives as long as the rooms.
         let _ = self.replica_store.cast(ReplicaStoreMessage::RoomStarted { room: name.into() });
         true
@@ -276,6 +276,7 @@ impl Supervisor {
         }
         if let Some(slot) = self.state.rooms.remove(name) {
             self.context.served.remove(name);
+            slot.moved_to.send_replace(Some(winner.clone()));
             self.state.retired.insert(slot.actor.get_id(), slot.key);
             if slot.actor.cast(RoomMessage::Input(RoomInput::ServedElsewhere { winner, epoch })).is_err() {
                 self.actor_ended(slot.actor.get_id(), None);

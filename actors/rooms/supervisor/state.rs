@@ -8,12 +8,15 @@ use starling_core::HeldRoom;
 use starling_media::id::RoomKey;
 use starling_placement::Epoch;
 use std::collections::BTreeMap;
+use tokio::sync::watch;
 
 /// A running room.
 #[derive(Clone, Debug)]
 pub(crate) struct RoomSlot {
     pub key: RoomKey,
     pub actor: ActorRef<RoomMessage>,
+    /// Tells the search for late replicas the room's next host.
+    pub moved_to: watch::Sender<Option<MemberId>>,
 }
 
 #[derive(Debug, Default)]

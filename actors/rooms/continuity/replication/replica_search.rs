@@ -1,7 +1,7 @@
 //! Search for the latest replica of a room whose host was lost, before and after the room starts on this node.
 
 use crate::continuity::replication::message::MERGE_TIMEOUT;
-use crate::continuity::replication::send::REPLICATION;
+use crate::continuity::replication::send::{REPLICATION, merge_into};
 use crate::node_context::NodeContext;
 use crate::room::message::RoomMessage;
 use futures_util::future::join_all;
@@ -87,21 +87,27 @@ pub(crate) async fn search(
 }
 
 /// Asks nodes that appear after the start of a room for their replicas, and merges later ones into the room. Ends after
-/// [`LATE_REPLICA_SEARCH`], or once the room has left this node.
-pub(crate) async fn merge_late_replicas(context: Arc<NodeContext>, room: String, mut late: LateReplicas) {
+/// [`LATE_REPLICA_SEARCH`], or with the room: `moved_to` then closes without a value.
+pub(crate) async fn merge_late_replicas(
+    context: Arc<NodeContext>,
+    room: String,
+    mut late: LateReplicas,
+    moved_to: watch::Receiver<Option<MemberId>>,
+) {
     let mut view = context.cluster.view();
     let search = async {
-        while context.served.contains_key(&room) {
+        while moved_to.has_changed().is_ok() || moved_to.borrow().is_some() {
             let linked = linked_nodes(&view.borrow_and_update(), &room);
             for node in late.unasked(linked) {
                 let Some(replica) = fetch(&context, &node, (&room, Some(late.started())), SLOW_FETCH_TIMEOUT).await
                 else {
                     continue;
                 };
+                late.moved_to.clone_from(&moved_to.borrow());
                 if late.answered(node, replica.as_ref().map(age))
                     && let Some(replica) = replica
                 {
-                    merge_late(&context, &room, replica).await;
+                    merge_late(&context, &room, replica, late.moved_to.as_ref()).await;
                 }
             }
             if matches!(timeout(LATE_FETCH_RETRY, view.changed()).await, Ok(Err(_))) {
@@ -113,12 +119,15 @@ pub(crate) async fn merge_late_replicas(context: Arc<NodeContext>, room: String,
     let _ = timeout(LATE_REPLICA_SEARCH, search).await;
 }
 
-async fn merge_late(context: &NodeContext, room: &str, (epoch, document): Replica) {
-    let Some(actor) = context.served.get(room).map(|entry| entry.clone()) else { return };
-    tracing::info!(%room, %epoch, sessions = document.sessions.len(), "later replica merged");
-    let document = Box::new(document);
-    let merge = |reply| RoomMessage::Merge { document, source: MergeSource::FormerHost, reply };
-    ask_within(&actor, MERGE_TIMEOUT, merge).await;
+async fn merge_late(context: &NodeContext, room: &str, (epoch, document): Replica, moved_to: Option<&MemberId>) {
+    tracing::info!(%room, %epoch, sessions = document.sessions.len(), "later replica found");
+    let (document, source) = (Box::new(document), MergeSource::FormerHost);
+    let actor = context.served.get(room).map(|entry| entry.clone());
+    if let Some(actor) = actor {
+        ask_within(&actor, MERGE_TIMEOUT, |reply| RoomMessage::Merge { document, source, reply }).await;
+    } else if let Some(host) = moved_to {
+        merge_into(context, host, room.to_owned(), epoch, document, source).await;
+    }
 }
 
 /// The nodes with a link to this one, first those that are most likely the room's standby.

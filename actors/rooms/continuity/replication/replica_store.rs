@@ -11,7 +11,7 @@ use ractor::{Actor, ActorProcessingErr, ActorRef};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CastError, Unreadable, Urgency};
 use starling_core::continuity::wire::{Call, Message};
-use starling_core::{Document, EarlyMessages, MergeSource, ReplicaEffect, Replicas, RoomInput};
+use starling_core::{Document, EarlyMessages, ReplicaEffect, Replicas, RoomInput};
 use starling_placement::Epoch;
 use starling_placement::Input;
 use starling_placement::PrepareRefusal;
@@ -180,7 +180,7 @@ impl RunningReplicaStore {
                 let body = encode(&replica).or_else(|_| encode(&None::<(Epoch, Document)>));
                 let _ = reply.send(body.map_err(|error| Unreadable { why: error.to_string() }));
             }
-            Ok(Call::Merge { room, document, .. }) => {
+            Ok(Call::Merge { room, document, source, .. }) => {
                 let actor = self.context.served.get(&room).map(|entry| entry.clone());
                 let Some(admission) = Admission::take(&self.calls, DOCUMENT_CALLS_MAX) else {
                     let _ = reply.send(unreadable("too many rooms are being merged".into()));
@@ -189,12 +189,8 @@ impl RunningReplicaStore {
                 tokio::spawn(async move {
                     let merged = match actor {
                         Some(actor) => {
-                            ask_within(&actor, MERGE_TIMEOUT, |reply| RoomMessage::Merge {
-                                document,
-                                source: MergeSource::LosingHost,
-                                reply,
-                            })
-                            .await
+                            ask_within(&actor, MERGE_TIMEOUT, |reply| RoomMessage::Merge { document, source, reply })
+                                .await
                         }
                         None => None,
                     };

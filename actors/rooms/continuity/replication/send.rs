@@ -8,7 +8,7 @@ use starling_cluster::limits::BODY_BYTES_MAX;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CastError, Topic, Urgency};
 use starling_core::continuity::wire::{Call, Message};
-use starling_core::{Document, Failure};
+use starling_core::{Document, Failure, MergeSource};
 use starling_placement::Epoch;
 use starling_runtime::encoding::{WireError, encode};
 
@@ -62,11 +62,13 @@ pub(crate) async fn merge_into(
     room: String,
     epoch: Epoch,
     document: Box<Document>,
+    source: MergeSource,
 ) {
-    let body = encode_within_limit(&mut Call::Merge { room: room.clone(), epoch, document }, |call| match call {
-        Call::Merge { document, .. } => Some(document),
-        Call::Fetch { .. } => None,
-    });
+    let body =
+        encode_within_limit(&mut Call::Merge { room: room.clone(), epoch, document, source }, |call| match call {
+            Call::Merge { document, .. } => Some(document),
+            Call::Fetch { .. } => None,
+        });
     if let Some(body) = body
         && let Err(error) = context.cluster.call(winner, REPLICATION, body, MERGE_TIMEOUT).await
     {
