@@ -23,9 +23,11 @@ impl Directory {
             context.floors.raise(&registration.room, &registration.epoch.counter);
             self.selector.record_participants(&registration.room, registration.participants);
             // The acknowledgement decides a takeover. A conflict would go to the former host, whose connections are being claimed.
-            let assignment = self.assignments.get(&registration.room);
-            let is_taken_over = assignment
-                .is_some_and(|it| it.replaces.as_ref().is_some_and(|former| former == from || it.host == *from));
+            // But a later epoch of that host shows that another directory node has decided for it since.
+            let is_taken_over = self.assignments.get(&registration.room).is_some_and(|it| {
+                let is_outdated = registration.epoch.counter > it.epoch.counter;
+                it.replaces.as_ref().is_some_and(|former| (former == from && !is_outdated) || it.host == *from)
+            });
             if context.is_directory_of(&registration.room) && !is_taken_over {
                 let room = registration.room.clone();
                 self.claim(context, from, registration);

@@ -354,6 +354,21 @@ fn an_unresponsive_host_loses_its_room_even_if_it_returns_at_once() {
 }
 
 #[test]
+fn a_takeover_ends_when_the_host_returns_with_a_later_epoch() {
+    let [a, b, c, d] = four_nodes();
+    let room = room_of(&a, &[&a, &b, &c, &d]);
+    let mut directory = TestNode::settled(&a, &[&b, &c, &d]);
+    directory.receive(&b, registered(&room, &epoch(3, &a), &c));
+    directory.receive(&c, orphaned(&room, &epoch(3, &a), &b));
+    assert_eq!(assigned(&a, &see(&mut directory, unresponsive(&b))).len(), 1);
+    see(&mut directory, |_| {});
+    directory.receive(&b, registered(&room, &epoch(5, &d), &c));
+    let mut effects = directory.receive(&c, Message::EpochTooLow { room: room.clone(), known: 5 });
+    effects.extend(directory.advance(3_000));
+    assert_eq!((assigned(&a, &effects), directory.entry_host(&room)), (vec![], Some(b)));
+}
+
+#[test]
 fn a_returning_host_retires_and_the_takeover_counts_as_needless() {
     let [a, b, c, d] = four_nodes();
     let room = room_of(&b, &[&a, &b, &c, &d]);
