@@ -40,7 +40,13 @@ const FOUND: [(u64, &str); 21] = [
 /// Seeds with subrooms in `make test`. `make test-all` runs 20,000.
 const SUBROOM_SEEDS: u64 = 10;
 /// Like [`FOUND`], for plans with subrooms.
-const FOUND_WITH_SUBROOMS: [(u64, &str); 42] = [
+const FOUND_WITH_SUBROOMS: [(u64, &str); 45] = [
+    (
+        292_331_162_223,
+        "messages that waited for their sender's listing were sent although the client had reported them",
+    ),
+    (893_965_629_934, "a directory node that was frozen during a takeover completed it against a later epoch"),
+    (648_186_990_764, "the same, and the healthy host lost its room after all faults had ended"),
     (679_954_461_134, "a move ended the search for the replica of a subroom that had started without it"),
     (493_671_626_580, "the invariant overlooked a rebuilt session whose host froze before it answered"),
     (588_150_803_013, "the invariant owed a client messages from between its removal and its rebuilt session"),

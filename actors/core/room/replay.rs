@@ -68,7 +68,7 @@ impl RoomState {
             let missing = addressed
                 .filter(|message| member.is_owed(message) && session.inbox.may_lack(message, session.protocol, now_ms));
             let missing: Vec<ReliableMessage> = missing.cloned().collect();
-            self.delayed_data.withdraw(peer, &missing);
+            self.delayed_data.withdraw(peer, &missing, |message| member.is_owed(message));
             missing.iter().for_each(|message| self.send_in_turn(message, channel, vec![peer], now));
         }
         let Some(session) = self.members.session_mut(sid) else { return };

@@ -45,11 +45,20 @@ impl DelayedData {
         self.last_turns.get(sender).map(|(due, _)| *due)
     }
 
-    /// Cancels the waiting deliveries of these messages to one peer.
-    pub(crate) fn withdraw(&mut self, peer: PeerId, messages: &[ReliableMessage]) {
+    /// Cancels the waiting deliveries to one peer of these messages, and of those that it is no longer owed.
+    pub(crate) fn withdraw(
+        &mut self,
+        peer: PeerId,
+        messages: &[ReliableMessage],
+        is_owed: impl Fn(&ReliableMessage) -> bool,
+    ) {
         let positions: BTreeSet<_> = messages.iter().filter_map(|message| message.position).collect();
         for delivery in self.waiting.values_mut() {
-            if delivery.message.position.is_some_and(|position| positions.contains(&position)) {
+            if delivery
+                .message
+                .position
+                .is_some_and(|position| positions.contains(&position) || !is_owed(&delivery.message))
+            {
                 delivery.peers.retain(|receiver| *receiver != peer);
             }
         }
