@@ -23,6 +23,9 @@ pub struct LoggedCall {
     pub answer: Blob,
     /// Sid of the participant whose response is awaited, and the time limit in milliseconds.
     pub awaits: Option<(String, u32)>,
+    /// Another host of the room has applied the call, and its document was merged.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub is_merged: bool,
 }
 
 /// The log, oldest call first.
@@ -73,7 +76,7 @@ impl CallLog {
     pub(crate) fn merge(&mut self, other: Self, now_ms: i64) {
         for call in other.calls {
             if call.awaits.is_none() && self.find(&call.id).is_none() {
-                self.push(LoggedCall { at_ms: now_ms, ..call });
+                self.push(LoggedCall { at_ms: now_ms, is_merged: true, ..call });
             }
         }
     }
@@ -92,7 +95,7 @@ mod tests {
     use super::*;
 
     fn call(id: usize, at_ms: i64, bytes: usize) -> LoggedCall {
-        LoggedCall { id: id.to_string(), at_ms, answer: vec![0; bytes].into(), awaits: None }
+        LoggedCall { id: id.to_string(), at_ms, answer: vec![0; bytes].into(), ..LoggedCall::default() }
     }
 
     #[test]

@@ -232,6 +232,19 @@ impl RoomCall {
             )
     }
 
+    /// Whether the call stays in effect when the host that applied it is merged into another one.
+    pub(crate) fn survives_merge(&self) -> bool {
+        matches!(
+            self,
+            Self::SendData { .. }
+                | Self::PerformRpc { .. }
+                | Self::Meeting { .. }
+                | Self::RemoveParticipant { .. }
+                | Self::Disconnect { .. }
+                | Self::MoveParticipant { .. }
+        )
+    }
+
     /// The id of a message with a nonce. An application that sends it again repeats the same call.
     #[must_use]
     pub fn own_id(&self) -> Option<String> {

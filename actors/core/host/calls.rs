@@ -21,7 +21,7 @@ impl HostedRoom {
     ) {
         if is_node_full
             && matches!(call, RoomCall::Reserve { takes_place: true, .. })
-            && !self.room.has_logged(&attempt.id)
+            && self.room.logged(&attempt.id, &call).is_none()
         {
             return self.reply(request, answered(RoomAnswer::Refused(CallRefusal::Full)));
         }

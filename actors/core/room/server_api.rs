@@ -1,5 +1,6 @@
 //! Calls of the server API: performs each once, and logs the changes with their answers.
 
+use crate::calls::call_log::LoggedCall;
 use crate::calls::wire::{Attempt, CallRefusal, HostReply, RoomAnswer, RoomCall};
 use crate::continuity::wire::CHANNELS;
 use crate::endpoint::Endpoint;
@@ -33,7 +34,7 @@ pub(crate) enum CallProgress {
 impl RoomState {
     /// Performs a call, unless an earlier attempt has.
     pub(crate) fn handle_call(&mut self, attempt: &Attempt, call: RoomCall, now: Instant) -> CallProgress {
-        if self.lacks_members_for(&call) && !self.has_logged(&attempt.id) {
+        if self.lacks_members_for(&call) && self.logged(&attempt.id, &call).is_none() {
             return CallProgress::Read(HostReply::NotHere);
         }
         let delegation = self.delegation(&call);
@@ -82,7 +83,7 @@ impl RoomState {
             return Some(CallProgress::AwaitsClient);
         }
         let forgotten = CallProgress::Read(HostReply::Forgotten);
-        if let Some(logged) = self.log.calls().find(&attempt.id) {
+        if let Some(logged) = self.logged(&attempt.id, call) {
             return Some(decode(&logged.answer.bytes()).map_or(forgotten, CallProgress::Changed));
         }
         let first_ms = self.calendar.unix_ms(now) - i64::from(attempt.repeats_after_ms?);
@@ -91,9 +92,9 @@ impl RoomState {
         (!is_new && !call.is_idempotent()).then_some(forgotten)
     }
 
-    /// Whether an attempt of the call with this id has changed the room.
-    pub(crate) fn has_logged(&self, id: &str) -> bool {
-        self.log.calls().find(id).is_some()
+    /// An earlier attempt of the call with this id, if the room has its change.
+    pub(crate) fn logged(&self, id: &str, call: &RoomCall) -> Option<&LoggedCall> {
+        self.log.calls().find(id).filter(|logged| !logged.is_merged || call.survives_merge())
     }
 
     /// Logs a change with its answer.

@@ -151,7 +151,7 @@ impl MessageLog {
     pub(crate) fn log_answer(&mut self, id: String, answer: &RoomAnswer, at_ms: i64) {
         // An answer that cannot be encoded cannot be sent to another node either.
         let answer = encode(answer).map(Blob::from).unwrap_or_default();
-        self.log_call(LoggedCall { id, at_ms, answer, awaits: None });
+        self.log_call(LoggedCall { id, at_ms, answer, ..LoggedCall::default() });
     }
 
     /// Adds a call that changed the room.

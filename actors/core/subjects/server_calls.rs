@@ -88,7 +88,7 @@ impl ServerCalls {
             return None;
         }
         let (at_ms, awaits) = (self.calendar.unix_ms(now), Some((sid.clone(), response_timeout_ms)));
-        log.log_call(LoggedCall { id: call.into(), at_ms, answer: Blob::default(), awaits });
+        log.log_call(LoggedCall { id: call.into(), at_ms, answer: Blob::default(), awaits, is_merged: false });
         let request = lk::RpcRequest {
             id: id.clone(),
             method,

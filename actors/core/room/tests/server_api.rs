@@ -48,6 +48,39 @@ fn reserve(identity: &str) -> RoomCall {
 }
 
 #[test]
+fn repeated_calls_are_in_effect_once_after_their_host_was_merged() {
+    let mut loser = Room::new();
+    loser.configure(serde_json::json!({}));
+    loser.join("ada");
+    let mut winner = loser.continued_from(loser.state.document());
+    let metadata = lk::UpdateRoomMetadataRequest { metadata: "agenda".into(), ..Default::default() };
+    let dispatch = lk::CreateAgentDispatchRequest { agent_name: "agent".into(), ..Default::default() };
+    let calls = [
+        ("metadata", RoomCall::UpdateMetadata(metadata)),
+        ("message", message()),
+        ("dispatch", RoomCall::CreateDispatch { request: Blob::of(&dispatch) }),
+        ("record", record(false)),
+        ("reserve", reserve("bob")),
+    ];
+    for (id, call) in calls.clone() {
+        loser.call(id, None, call);
+    }
+    let effects_in = |room: &Room| {
+        let Document { room: record, reliable_messages, .. } = room.state.document();
+        let counts =
+            [reliable_messages.len(), record.dispatches.len(), record.recordings.len(), record.reservations.len()];
+        (room.state.info().metadata, counts)
+    };
+    for _ in 0..2 {
+        winner.merge(loser.state.document());
+        for (id, call) in calls.clone() {
+            assert!(matches!(winner.call(id, Some(1_000), call), CallProgress::Changed(_)), "{id}");
+        }
+        assert_eq!(effects_in(&winner), effects_in(&loser));
+    }
+}
+
+#[test]
 fn repeated_changes_get_their_first_answer_also_at_the_next_host() {
     let mut room = Room::new();
     room.configure(serde_json::json!({}));
