@@ -111,7 +111,9 @@ class DebianSystem:
         target = f"/var/tmp/{package.name}"
         shutil.copy(package, self.path(target))
         done = self.run("apt-get", "install", "-y", "-q", "--no-install-recommends", "--reinstall", "--allow-downgrades", target, check=False)
-        assert not check or done.returncode == 0, f"{done.stdout}{done.stderr}\n{self.run('journalctl', '--no-pager', '-o', 'cat', '-n', '30').stdout}"
+        assert not check or done.returncode == 0, (
+            f"{done.stdout}{done.stderr}\n{self.run('journalctl', '--no-pager', '-o', 'cat', '-n', '30').stdout}"
+        )
         return done
 
     def path(self, path: str) -> Path:
