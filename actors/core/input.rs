@@ -107,4 +107,6 @@ pub enum MergeSource {
     LosingHost,
     /// The host before this one: a later replica than the one from which the room started.
     FormerHost,
+    /// The same, found after the room has moved. The host in between may have changed the metadata.
+    BeforeMove,
 }

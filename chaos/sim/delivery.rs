@@ -96,7 +96,9 @@ impl World {
             Payload::Fetched { from, room, epoch, replica } => self.fetched(node, from, &room, &epoch, replica),
             Payload::FetchEnds { room, epoch, is_last } => self.fetch_ends(node, &room, &epoch, is_last),
             Payload::Merge { from, call, room, replica } => self.merge(node, from, call, &room, replica),
-            Payload::MergeLate { room, replica } => self.merge_late(node, &room, replica),
+            Payload::MergeLate { room, replica } => {
+                self.merge_late(node, &room, replica, starling_core::MergeSource::BeforeMove)
+            }
             Payload::Merged { call } => self.with_retired(node, call, |core, now| {
                 core.input(RoomInput::Depart { transferred: BTreeSet::new() }, now)
             }),

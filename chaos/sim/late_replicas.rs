@@ -75,8 +75,9 @@ impl World {
             && let Some(replica) = theirs
         {
             self.report.merged_late += 1;
+            let source = moved_to.as_ref().map_or(MergeSource::FormerHost, |_| MergeSource::BeforeMove);
             match moved_to.filter(|_| !self.nodes[node].rooms.contains_key(room)) {
-                None => self.merge_late(node, room, replica),
+                None => self.merge_late(node, room, replica, source),
                 Some(host) => {
                     let Some(peer) = self.nodes.iter().position(|peer| peer.node_id == host.node_id) else { return };
                     self.relay(node, peer, host.boot_id.number(), Payload::MergeLate { room: room.into(), replica });
@@ -85,9 +86,9 @@ impl World {
         }
     }
 
-    pub(crate) fn merge_late(&mut self, node: usize, room: &str, replica: Replica) {
+    pub(crate) fn merge_late(&mut self, node: usize, room: &str, replica: Replica, source: MergeSource) {
         self.with_room(node, room, |core, now| {
-            core.request(RoomRequest::Merge { source: MergeSource::FormerHost, replica, number: MERGE_CALLS }, now)
+            core.request(RoomRequest::Merge { source, replica, number: MERGE_CALLS }, now)
         });
     }
 }

@@ -21,7 +21,7 @@ impl RoomState {
     /// Merges a document. A former host's room metadata is later than this room's, unless it was changed here since the start. After
     /// a conflict, the metadata of the winner, this host, stays.
     pub(crate) fn merge_from(&mut self, source: MergeSource, mut document: Document, now: Instant) {
-        if source == MergeSource::FormerHost {
+        if source != MergeSource::LosingHost {
             // Sessions that it lacks have joined after its messages.
             let end = self.log.adopt(&mut document);
             let later = self.members.sids().into_iter().filter(|sid| !document.sessions.contains_key(sid));

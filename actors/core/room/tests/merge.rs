@@ -154,4 +154,7 @@ fn room_metadata_of_former_host_is_taken_unless_changed_here() {
     room.state.update_room_metadata("newest".into());
     room.state.merge_from(MergeSource::FormerHost, document(), room.now);
     assert_eq!(room.state.info().metadata, "newest");
+    let mut moved = restored(&room, room.state.document());
+    moved.state.merge_from(MergeSource::BeforeMove, document(), moved.now);
+    assert_eq!(moved.state.info().metadata, "newest");
 }
