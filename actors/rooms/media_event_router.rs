@@ -55,6 +55,7 @@ fn route(context: &NodeContext, event: MediaEvent) {
         | MediaEvent::LayerStarted { peer, .. }
         | MediaEvent::Quality { peer, .. }
         | MediaEvent::CheckpointDue { peer }
+        | MediaEvent::ReaderLag { peer, .. }
         | MediaEvent::VideoLimited { peer, .. }
         | MediaEvent::StreamPaused { peer, .. } => to_participant(context, peer, event),
     }

@@ -100,6 +100,13 @@ pub enum MediaEvent {
         /// The peer.
         peer: PeerId,
     },
+    /// The client has fallen behind with its reliable messages, or has caught up.
+    ReaderLag {
+        /// The peer.
+        peer: PeerId,
+        /// Whether it is behind.
+        is_behind: bool,
+    },
     /// The limit that load shedding puts on a subscription has changed. A worker also reports its first one, which replaces that
     /// of the subscription's previous worker.
     VideoLimited {

@@ -159,6 +159,9 @@ pub struct SessionRecord {
     /// Unix time in milliseconds at which a guest left the waiting room.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub admitted_ms: Option<i64>,
+    /// Unix time in milliseconds at which the client fell behind with its messages, until it has caught up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub behind_since_ms: Option<i64>,
     /// While messages wait for the client: the end of those that it was sent.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held: Option<Cursor>,

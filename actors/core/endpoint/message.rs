@@ -83,6 +83,8 @@ pub enum FromEndpoint {
     Subscribed { track_sid: String },
     /// Last reliable messages that a resuming client has received from each publisher.
     ReceiveStates(Vec<lk::DataChannelReceiveState>),
+    /// The client has fallen behind with its reliable messages, or has caught up.
+    ReaderLag { is_behind: bool },
     /// The client publishes a data track.
     PublishDataTrack(lk::PublishDataTrackRequest),
     /// The client unpublishes a data track.

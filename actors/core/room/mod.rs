@@ -259,6 +259,7 @@ impl RoomState {
             }
             FromEndpoint::Subscribed { track_sid } => self.first_subscribed(sid, &track_sid),
             FromEndpoint::ReceiveStates(states) => self.messages_reported(sid, &states, now),
+            FromEndpoint::ReaderLag { is_behind } => self.note_lag(sid, is_behind, now),
             FromEndpoint::PublishDataTrack(request) => self.publish_data_track(sid, request, now),
             FromEndpoint::UnpublishDataTrack(request) => self.unpublish_data_track(sid, request, now),
             FromEndpoint::DataTracks(tracks) => self.restore_data_tracks(sid, tracks, now),

@@ -30,6 +30,19 @@ impl RoomState {
         }
     }
 
+    /// Records since when a client is behind, so that a standby which takes over its connection repeats its backlog.
+    pub(super) fn note_lag(&mut self, sid: &str, is_behind: bool, now: Instant) {
+        let since_ms = is_behind.then(|| self.calendar.unix_ms(now));
+        let has_changed = self
+            .members
+            .get(sid)
+            .and_then(Member::session)
+            .is_some_and(|it| it.inbox.behind_since_ms.is_some() != is_behind);
+        if has_changed && let Some(session) = self.members.session_mut(sid) {
+            session.inbox.behind_since_ms = since_ms;
+        }
+    }
+
     /// Moves a session's admission past messages that are not for it.
     pub(super) fn skip_messages(&mut self, sid: &str, cursor: &Cursor) {
         if let Some(session) = self.members.session_mut(sid) {

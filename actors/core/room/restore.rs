@@ -25,7 +25,8 @@ pub(super) const RESTORED_VERSION_STEP: u32 = 1_000;
 /// Reliable messages up to this age are sent again after an import, because some may have been in flight. Clients drop
 /// duplicates by their sequence numbers.
 const IN_FLIGHT_REPLAY_AGE: Duration = Duration::from_secs(1);
-/// The same after the loss of the host, whose detection takes up to 2 s.
+/// The same after the loss of the host, whose detection takes up to 2 s. It counts back from the takeover, or from the time at which
+/// the client fell behind.
 const RESCUED_REPLAY_AGE: Duration = Duration::from_secs(3);
 
 impl RoomState {
@@ -171,7 +172,10 @@ impl RoomState {
             (session.awaits_resume, session.is_websocket_closed) = (false, false);
             let channels = open_channels.into_iter().filter_map(|number| CHANNELS.get(usize::from(number)));
             session.channels = channels.map(|channel| (*channel, data_peer)).collect();
-            session.inbox.doubt(if is_rescued { RESCUED_REPLAY_AGE } else { IN_FLIGHT_REPLAY_AGE });
+            let since_ms = session.inbox.behind_since_ms.unwrap_or(self.calendar.unix_ms);
+            let lag =
+                Duration::from_millis(self.calendar.unix_ms(now).saturating_sub(since_ms).try_into().unwrap_or(0));
+            session.inbox.doubt(if is_rescued { RESCUED_REPLAY_AGE + lag } else { IN_FLIGHT_REPLAY_AGE });
             self.speakers.schedule_resync(&sid, now);
             self.replay(&sid, now);
         }

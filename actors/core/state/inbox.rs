@@ -21,6 +21,8 @@ pub(crate) struct Inbox {
     pub admitted: Cursor,
     /// Unix time in milliseconds at which a guest left the waiting room.
     pub admitted_ms: Option<i64>,
+    /// Unix time in milliseconds at which the client fell behind, until it has caught up.
+    pub behind_since_ms: Option<i64>,
     /// While messages wait for the client: the end of those that a host has sent it.
     pub held: Option<Cursor>,
     /// The last sequence number that the client has reported of each sender, by sid.

@@ -154,6 +154,7 @@ impl Member {
             data,
             admitted,
             admitted_ms,
+            behind_since_ms,
             held,
             listing,
             own,
@@ -161,7 +162,7 @@ impl Member {
             remote: _,
         } = record;
         let mut inbox = Inbox::restored(admitted, held.unwrap_or_default());
-        inbox.admitted_ms = admitted_ms;
+        (inbox.admitted_ms, inbox.behind_since_ms) = (admitted_ms, behind_since_ms);
         let session = Session { record: own, protocol, signal_node, awaits_resume: true, inbox, ..Session::default() };
         Some(Self {
             permission: permission.read().ok()?,
@@ -206,6 +207,7 @@ impl Member {
             track_keys: tracks.map(|(sid, track)| (sid.clone(), track.facts.key)).collect(),
             admitted: session.inbox.admitted.clone(),
             admitted_ms: session.inbox.admitted_ms,
+            behind_since_ms: session.inbox.behind_since_ms,
             held: session.inbox.held.clone(),
             remote: None,
             own: session.record.clone(),

@@ -36,6 +36,7 @@ impl ParticipantState {
                 self.room(FromEndpoint::Quality { quality, score });
             }
             MediaEvent::StreamPaused { track, paused, .. } => self.room(FromEndpoint::StreamPaused { track, paused }),
+            MediaEvent::ReaderLag { is_behind, .. } => self.room(FromEndpoint::ReaderLag { is_behind }),
             MediaEvent::VideoLimited { track, limit, .. } => self.limit_video(track, limit),
             MediaEvent::PathChanged { peer, .. } => self.client_switched(peer, now),
             MediaEvent::Barrier { .. }

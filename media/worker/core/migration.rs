@@ -183,7 +183,7 @@ impl WorkerCore {
         peer.muted = state.muted;
         peer.has_migrated = true;
         if !state.backlog.is_empty() {
-            let queue = ReliableQueue::new(self.config.slow_reader_threshold, now);
+            let queue = ReliableQueue::new(self.config.slow_reader_threshold, true, now);
             peer.reliable = Some(Box::new(queue.with_backlog(state.backlog.into_iter().map(ByteBuf::into_vec))));
         }
         peer.has_fixed_address = state.has_fixed_address;

@@ -4,7 +4,7 @@
 use super::reliable_queue::ReliableQueue;
 use super::state::{WorkerCore, count_dropped_data};
 use crate::codec::Channel;
-use crate::command::PeerEnd;
+use crate::command::{MediaEvent, PeerEnd};
 use crate::id::{Path, PeerId};
 use crate::transport::Transport;
 use crate::worker::arena::SendArena;
@@ -80,6 +80,7 @@ impl WorkerCore {
             write(&mut peer.transport, now, Channel::Reliable, &message);
         }
         count_dropped_data("slow_reader", queue.judge_rate(now));
+        self.events.extend(queue.poll_lag(now).map(|is_behind| MediaEvent::ReaderLag { peer: peer.id, is_behind }));
         if !queue.has_overflowed() {
             return None;
         }
@@ -113,7 +114,9 @@ impl WorkerCore {
         let Some(&index) = self.by_id.get(&peer) else { return };
         let (peer, threshold) = (&mut self.peers[index], self.config.slow_reader_threshold);
         if channel == Channel::Reliable {
-            peer.reliable.get_or_insert_with(|| Box::new(ReliableQueue::new(threshold, now))).push(payload);
+            peer.reliable
+                .get_or_insert_with(|| Box::new(ReliableQueue::new(threshold, peer.has_migrated, now)))
+                .push(payload);
         } else {
             write(&mut peer.transport, now, channel, &payload);
         }

@@ -21,6 +21,8 @@ const WAITING_MAX: usize = 16 << 20;
 const MESSAGE_OVERHEAD: usize = 64;
 /// The association gets as many bytes as the client has acknowledged in this time, which exceeds usual round trips.
 const SEND_AHEAD: Duration = Duration::from_millis(500);
+/// Time for which messages wait or stay unacknowledged before the room is told that the client is behind.
+const LAG_MAX: Duration = Duration::from_secs(1);
 /// Least and most bytes in the association. Messages that it has taken can no longer be dropped.
 const SEND_AHEAD_BYTES: (usize, usize) = (16 << 10, 1 << 20);
 
@@ -45,6 +47,10 @@ pub(super) struct ReliableQueue {
     unacknowledged_bytes: usize,
     /// Whether one of those messages had to wait.
     has_waited: bool,
+    /// Time since which `has_waited` holds.
+    waiting_since: Option<Instant>,
+    /// Whether the room counts the client as behind.
+    is_behind: bool,
     /// Progress in the current [`SEND_AHEAD`], and the bytes of the previous one.
     recent: (Progress, usize),
     /// Progress in the current period, while messages wait or the client is slow.
@@ -53,7 +59,8 @@ pub(super) struct ReliableQueue {
 }
 
 impl ReliableQueue {
-    pub(super) fn new(threshold: u64, now: Instant) -> Self {
+    /// `has_migrated`: the former host may have reported that the client is behind.
+    pub(super) fn new(threshold: u64, has_migrated: bool, now: Instant) -> Self {
         let recent = (Progress { since: now, bytes: 0 }, 0);
         Self {
             threshold,
@@ -63,6 +70,8 @@ impl ReliableQueue {
             unacknowledged: VecDeque::new(),
             unacknowledged_bytes: 0,
             has_waited: false,
+            waiting_since: None,
+            is_behind: has_migrated,
             recent,
             period: None,
             is_slow: false,
@@ -98,6 +107,14 @@ impl ReliableQueue {
             self.unacknowledged_bytes -= message.len();
         }
         self.has_waited &= !self.unacknowledged.is_empty() || !self.messages.is_empty();
+    }
+
+    /// Whether the client is behind, if that has changed. It has caught up once it has acknowledged everything.
+    pub(super) fn poll_lag(&mut self, now: Instant) -> Option<bool> {
+        self.waiting_since = self.has_waited.then(|| self.waiting_since.unwrap_or(now));
+        let oldest = self.unacknowledged.front().map(|(at, _)| *at).into_iter().chain(self.waiting_since).min();
+        let is_behind = oldest.is_some_and(|at| self.is_behind || now >= at + LAG_MAX);
+        (std::mem::replace(&mut self.is_behind, is_behind) != is_behind).then_some(is_behind)
     }
 
     /// Whether there is nothing to send or to measure.
@@ -172,10 +189,26 @@ mod tests {
 
     #[test]
     #[expect(clippy::disallowed_methods, reason = "a base for virtual time")]
+    fn client_is_behind_until_it_has_acknowledged_a_long_backlog() {
+        let start = Instant::now();
+        let mut queue = ReliableQueue::new(0, false, start);
+        (0..8).for_each(|_| queue.push(vec![0; SEND_AHEAD_BYTES.0].into()));
+        let changes = (0..12).filter_map(|step| {
+            let now = start + SEND_AHEAD * step;
+            queue.set_buffered(0, now);
+            queue.drop_acknowledged(false);
+            while queue.poll_message(now).is_some() {}
+            Some((step, queue.poll_lag(now)?))
+        });
+        assert_eq!(changes.collect::<Vec<_>>(), [(2, true), (8, false)]);
+    }
+
+    #[test]
+    #[expect(clippy::disallowed_methods, reason = "a base for virtual time")]
     fn backlog_has_every_message_that_may_lie_in_a_gap() {
         for (has_gaps, expected) in [(false, vec![vec![3]]), (true, vec![vec![1], vec![2], vec![3]])] {
             let now = Instant::now();
-            let mut queue = ReliableQueue::new(0, now);
+            let mut queue = ReliableQueue::new(0, false, now);
             (1..=3).for_each(|byte| queue.push(vec![byte].into()));
             while queue.poll_message(now).is_some() {}
             queue.set_buffered(1, now);

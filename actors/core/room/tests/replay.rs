@@ -58,6 +58,24 @@ fn new_messages_do_not_overtake_missed_ones_before_a_late_report() {
 }
 
 #[test]
+fn takeover_repeats_the_backlog_only_for_a_reader_that_is_behind() {
+    for (is_behind, expected) in [(true, vec![2, 3, 4]), (false, vec![4])] {
+        let (mut room, alice, bob) = conversation();
+        room.pass(Duration::from_secs(1));
+        room.state.handle_endpoint(&bob, FromEndpoint::ReaderLag { is_behind: true }, room.now);
+        room.pass(Duration::from_secs(9));
+        room.state.handle_endpoint(&bob, FromEndpoint::ReaderLag { is_behind }, room.now);
+        room.send(&alice, &user(4, &[]));
+        let mut room = restored(&room, room.state.document());
+        room.pass(Duration::from_secs(4));
+        let session =
+            crate::ImportedSession { data_peer: peer(&bob), sid: bob, open_channels: vec![0, 1], is_rescued: true };
+        room.state.sessions_imported(vec![session], room.now);
+        assert_eq!(sequences(&mut room), expected);
+    }
+}
+
+#[test]
 fn message_of_the_server_waits_through_two_changes_of_the_host() {
     let (mut room, alice, bob) = conversation();
     room.state.send_data(&user(0, &[]), Channel::Reliable, room.now);
