@@ -111,9 +111,28 @@ pub struct VideoGrants {
     /// Extension: a node has issued the token for a link or a login, so the room's stored meeting applies.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub meeting_page: bool,
+    /// Extension: the participant skips the waiting room.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub invited: bool,
 }
 
 impl VideoGrants {
+    /// The grants of a host or a guest of one meeting.
+    #[must_use]
+    pub fn of_meeting_page(room: String, is_host: bool) -> Self {
+        Self {
+            room_join: true,
+            room,
+            can_update_own_metadata: Some(true),
+            room_admin: is_host,
+            room_create: is_host,
+            room_record: is_host,
+            only_room: true,
+            meeting_page: true,
+            ..Self::default()
+        }
+    }
+
     /// Whether `room_create` and `room_record` apply to this room.
     #[must_use]
     pub fn applies_to(&self, room: &str) -> bool {
@@ -217,6 +236,17 @@ impl Claims {
 /// # Errors
 /// [`TokenError`] for the first defect that is found.
 pub fn verify(token: &str, keys: &KeyRing, now_s: i64) -> Result<Claims, TokenError> {
+    let claims: Claims = serde_json::from_value(without_nulls(verify_signature(token, keys)?))
+        .map_err(|error| TokenError::Claims(error.to_string()))?;
+    check_dates(claims.exp, claims.nbf, now_s)?;
+    Ok(claims)
+}
+
+/// The claims of any token that its issuer has signed with HS256.
+///
+/// # Errors
+/// [`TokenError`] for the first defect that is found.
+pub fn verify_signature(token: &str, keys: &KeyRing) -> Result<Value, TokenError> {
     if token.len() > TOKEN_BYTES_MAX {
         return Err(TokenError::TooLong { length: token.len() });
     }
@@ -237,19 +267,24 @@ pub fn verify(token: &str, keys: &KeyRing, now_s: i64) -> Result<Claims, TokenEr
     if !valid.unwrap_or(false) {
         return Err(TokenError::Signature);
     }
+    Ok(payload)
+}
 
-    let claims: Claims =
-        serde_json::from_value(without_nulls(payload)).map_err(|error| TokenError::Claims(error.to_string()))?;
-    if claims.exp == 0 {
+/// Checks the claims `exp` (0 = missing) and `nbf`.
+///
+/// # Errors
+/// [`TokenError`] if the token is not valid at `now_s`.
+pub fn check_dates(exp: i64, nbf: Option<i64>, now_s: i64) -> Result<(), TokenError> {
+    if exp == 0 {
         return Err(TokenError::NoExpiry);
     }
-    if now_s.saturating_sub(TOKEN_LEEWAY_SECONDS) > claims.exp {
+    if now_s.saturating_sub(TOKEN_LEEWAY_SECONDS) > exp {
         return Err(TokenError::Expired);
     }
-    if claims.nbf.is_some_and(|nbf| now_s.saturating_add(TOKEN_LEEWAY_SECONDS) < nbf) {
+    if nbf.is_some_and(|nbf| now_s.saturating_add(TOKEN_LEEWAY_SECONDS) < nbf) {
         return Err(TokenError::NotYetValid);
     }
-    Ok(claims)
+    Ok(())
 }
 
 /// Signs claims for an API key; the `iss` claim becomes the key.

@@ -119,17 +119,25 @@ pub(crate) struct Chat {
 }
 
 impl Chat {
-    /// Stores the message if the packet completes one.
-    pub(crate) fn observe(&mut self, records: &mut Records, sender: &Caller, packet: &lk::DataPacket, now_ms: i64) {
+    /// Stores the message if the packet completes one. Returns whether it is a new one.
+    pub(crate) fn observe(
+        &mut self,
+        records: &mut Records,
+        sender: &Caller,
+        packet: &lk::DataPacket,
+        now_ms: i64,
+    ) -> bool {
         let to = &packet.destination_identities;
         let change = match &packet.value {
             Some(Value::ChatMessage(chat)) => Some(Change::new(&chat.id, &chat.message, to, chat.deleted)),
             Some(Value::User(user)) if JSON_TOPICS.contains(&user.topic()) => from_json(user, to),
             _ => self.read_stream(sender, packet).map(Change::from),
         };
-        if let Some(change) = change {
+        change.is_some_and(|change| {
+            let before = latest(records);
             change.apply(records, sender, &packet.participant_identity, now_ms);
-        }
+            latest(records) > before
+        })
     }
 
     /// Reads a packet of a text stream; returns the stream if it has ended.

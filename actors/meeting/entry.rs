@@ -250,6 +250,14 @@ impl Meeting {
         self.inform_hosts();
     }
 
+    /// Admits an invited participant before its join. It passes the waiting room, but neither a lock nor the wait for a host.
+    pub fn admit_invited(&mut self, identity: &str, now_ms: i64) {
+        if self.entry_mode() == EntryMode::Waiting && !self.awaits_host() && !self.was_removed(identity) {
+            // With too many records, the participant waits.
+            let _ = self.remember_admission(identity, now_ms);
+        }
+    }
+
     /// Lets a participant enter without waiting, now and when it returns.
     pub fn note_admission(&mut self, identity: &str, now_ms: i64) {
         // The participant has its permissions, also if it is asked again after a reload because the meeting has too many records.

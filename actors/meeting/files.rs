@@ -52,6 +52,8 @@ impl Meeting {
         match &request.id {
             Some(id) if self.is_file_deleted(id) => Err(MeetingError::Deleted("file")),
             Some(_) => Ok(()),
+            // Hosts upload slides also where the chat is turned off.
+            None if who.is_host => who.require_write(),
             None => who.require_write().and_then(|()| self.require_unlocked(who, Lock::Chat)),
         }
     }

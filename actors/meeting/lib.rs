@@ -18,7 +18,9 @@ mod polls;
 mod questions;
 mod records;
 mod request;
+mod restrictions;
 mod rules;
+mod slides;
 mod tags;
 mod text_stream;
 mod throttle;
@@ -38,6 +40,7 @@ use documents::Documents;
 use polls::Polls;
 use questions::Questions;
 use serde::Serialize;
+use starling_actor_types::report::Act;
 use starling_protocol::livekit as lk;
 use std::collections::{BTreeMap, VecDeque};
 
@@ -79,6 +82,13 @@ pub enum MeetingEffect {
         identity: String,
         /// Identity of the host.
         by: String,
+    },
+    /// Count something that a participant has done, for the report.
+    Count {
+        /// Identity of the participant.
+        identity: String,
+        /// The kind of contribution.
+        act: Act,
     },
     /// Act in another room of the meeting.
     Breakout(BreakoutEffect),
@@ -170,6 +180,7 @@ impl Meeting {
         if self.is_waiting(&caller.identity) && path != "locks/state" {
             return Err(MeetingError::Waits);
         }
+        self.require_enabled(path)?;
         let (feature, method) = path.split_once('/').unwrap_or((path, ""));
         match feature {
             "chat" if method == "receipt" => self.chat_receipt(caller, body),
@@ -179,12 +190,8 @@ impl Meeting {
             "breakouts" => self.perform_breakouts(caller, method, body, now_ms),
             "entry" => self.perform_entry(caller, method, body, now_ms),
             "microphones" if method == "rule" => self.set_microphone_rule(caller, body, now_ms),
-            "polls" => {
-                if method == "create" {
-                    self.require_unlocked(caller, Lock::Chat)?;
-                }
-                self.polls.handle(&mut self.records, caller, method, body, now_ms)
-            }
+            "polls" => self.perform_polls(caller, method, body, now_ms),
+            "slides" => self.perform_slides(caller, method, body, now_ms),
             "webinar" => self.perform_webinar(caller, method, body, now_ms),
             "questions" if method == "ask" && !self.is_webinar() => {
                 Err(MeetingError::Conflict("the meeting is not a webinar"))
@@ -203,7 +210,17 @@ impl Meeting {
 
     /// Observes a message that a participant sends to others. Each message arrives here once, in the sender's order.
     pub fn observe(&mut self, sender: &Caller, packet: &lk::DataPacket, now_ms: i64) {
-        self.chat.observe(&mut self.records, sender, packet, now_ms);
+        if self.chat.observe(&mut self.records, sender, packet, now_ms) {
+            self.count(sender, Act::Chat);
+        } else if messages::is_reaction(packet) {
+            self.count(sender, Act::Reaction);
+        }
+    }
+
+    fn count(&mut self, who: &Caller, act: Act) {
+        if self.has_page() {
+            self.effects.push_back(MeetingEffect::Count { identity: who.identity.clone(), act });
+        }
     }
 
     /// Observes a message of which the previous host of the room has stored everything that was complete.

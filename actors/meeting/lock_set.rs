@@ -19,12 +19,29 @@ pub enum Lock {
     Notes,
     /// Changes of the whiteboard, and the pointer on it.
     Whiteboard,
+    /// The cameras of other guests.
+    OtherCameras,
+    /// The list of the other guests.
+    People,
 }
 
 impl Lock {
     /// All locks.
-    pub const ALL: [Self; 6] =
-        [Self::Chat, Self::PrivateChat, Self::Screen, Self::Camera, Self::Notes, Self::Whiteboard];
+    pub const ALL: [Self; 8] = [
+        Self::Chat,
+        Self::PrivateChat,
+        Self::Screen,
+        Self::Camera,
+        Self::Notes,
+        Self::Whiteboard,
+        Self::OtherCameras,
+        Self::People,
+    ];
+
+    /// Whether the lock hides guests from each other. Released nodes lack these locks.
+    pub fn hides_guests(self) -> bool {
+        matches!(self, Self::OtherCameras | Self::People)
+    }
 
     /// Name in requests, tags and attributes.
     pub fn name(self) -> &'static str {
@@ -35,6 +52,8 @@ impl Lock {
             Self::Camera => "camera",
             Self::Notes => "notes",
             Self::Whiteboard => "whiteboard",
+            Self::OtherCameras => "other_cameras",
+            Self::People => "people",
         }
     }
 

@@ -43,15 +43,17 @@ impl Meeting {
     /// The locks that apply to a participant.
     pub fn locks_of(&self, who: &Caller) -> Locks {
         let is_viewer = self.is_viewer(who);
-        if !is_viewer && (!self.has_lock_rules() || !self.can_be_locked(who)) {
+        let has_forced = !who.is_service && self.has_disabled_setting();
+        let can_be_locked = is_viewer || self.has_lock_rules() && self.can_be_locked(who);
+        if !has_forced && !can_be_locked {
             return Locks::default();
         }
         let is_locked = |lock: &Lock| {
-            if is_viewer && matches!(lock, Lock::Camera | Lock::Screen) {
+            if is_viewer && matches!(lock, Lock::Camera | Lock::Screen) || has_forced && self.is_lock_forced(*lock) {
                 return true;
             }
             let exception = self.records.get(&exception_key(*lock, &who.identity));
-            exception.unwrap_or_else(|| self.is_locked_for_everybody(*lock))
+            can_be_locked && exception.unwrap_or_else(|| self.is_locked_for_everybody(*lock))
         };
         Lock::ALL.into_iter().filter(is_locked).collect()
     }
@@ -67,7 +69,7 @@ impl Meeting {
     }
 
     pub(crate) fn has_lock_rules(&self) -> bool {
-        self.records.sizes(RULES).next().is_some()
+        self.records.sizes(RULES).any(|(key, _)| !key.starts_with(crate::restrictions::DISABLED))
     }
 
     /// Refuses a participant to whom the lock applies.
@@ -94,6 +96,9 @@ impl Meeting {
     fn set_locks(&mut self, caller: &Caller, body: &[u8], now_ms: i64) -> Result<(), MeetingError> {
         caller.require_host()?;
         let SetBody { locks, identity } = read(body)?;
+        if let Some((lock, _)) = locks.iter().find(|(lock, is_locked)| !**is_locked && self.is_lock_forced(**lock)) {
+            return Err(MeetingError::Disabled(lock.name()));
+        }
         if let Some(identity) = &identity {
             self.check_exceptions(identity, &locks)?;
         }
@@ -193,8 +198,13 @@ impl Meeting {
         self.records.get(&rule_key(lock)).unwrap_or(false)
     }
 
+    /// The locks of guests without an exception.
+    pub fn locks_for_everybody(&self) -> Locks {
+        Lock::ALL.into_iter().filter(|lock| self.is_locked_for_everybody(*lock) || self.is_lock_forced(*lock)).collect()
+    }
+
     fn lock_state(&self) -> Value {
-        let everybody: Locks = Lock::ALL.into_iter().filter(|lock| self.is_locked_for_everybody(*lock)).collect();
+        let everybody = self.locks_for_everybody();
         json!({ "everybody": everybody.names(), "may_unmute": self.may_everybody_unmute() })
     }
 }

@@ -75,6 +75,13 @@ impl OtherStreams {
     }
 }
 
+/// Whether a message is a reaction of the meeting page.
+pub(crate) fn is_reaction(packet: &lk::DataPacket) -> bool {
+    let Some(Value::User(user)) = &packet.value else { return false };
+    user.topic() == "starling.gesture"
+        && serde_json::from_slice::<serde_json::Value>(&user.payload).is_ok_and(|json| json["reaction"].is_string())
+}
+
 fn hash(id: &str) -> u64 {
     let mut hasher = DefaultHasher::new();
     id.hash(&mut hasher);

@@ -27,6 +27,17 @@ impl Meeting {
         self.records.get(EVERYBODY).unwrap_or(true)
     }
 
+    pub(crate) fn has_microphone_rule(&self) -> bool {
+        self.records.contains(EVERYBODY)
+    }
+
+    /// Sets the rule for everybody, from the settings of a room. Returns `false` for an invalid value.
+    pub(crate) fn configure_may_unmute(&mut self, flag: &str, at_ms: i64) -> bool {
+        let is_valid = flag.parse::<bool>().is_ok_and(|may| self.records.put(EVERYBODY, &may, at_ms).is_ok());
+        self.rules_changed(at_ms);
+        is_valid
+    }
+
     pub(crate) fn set_microphone_rule(
         &mut self,
         caller: &Caller,

@@ -29,7 +29,8 @@ const APART: [&str; 8] = [
 ];
 
 /// Prefixes of the records with rules, of which subrooms have copies.
-pub(crate) const RULES: [&str; 9] = [
+pub(crate) const RULES: [&str; 10] = [
+    "cameras/",
     "deleted/",
     "entry/cohosts/",
     "entry/host_entered",

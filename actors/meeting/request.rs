@@ -63,6 +63,9 @@ pub enum MeetingError {
     /// A host has locked the named feature for the participant.
     #[error("permissions denied: a host has locked this feature ({0})")]
     Locked(&'static str),
+    /// The application has turned the named feature off.
+    #[error("permissions denied: this feature is turned off for the meeting ({0})")]
+    Disabled(&'static str),
     /// The holder of the token has not entered the meeting.
     #[error("permissions denied: the participant is not in the meeting")]
     NotInMeeting,
@@ -93,7 +96,13 @@ impl MeetingError {
         match self {
             Self::UnknownMethod(_) | Self::NoSuch(_) => 404,
             Self::Body(_) => 400,
-            Self::NotHost | Self::Waits | Self::ReadOnly | Self::Locked(_) | Self::NotInMeeting | Self::Removed => 403,
+            Self::NotHost
+            | Self::Waits
+            | Self::ReadOnly
+            | Self::Locked(_)
+            | Self::Disabled(_)
+            | Self::NotInMeeting
+            | Self::Removed => 403,
             Self::Deleted(_) => 410,
             Self::Conflict(_) => 409,
             Self::TooLarge { .. } => 413,

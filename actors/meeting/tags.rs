@@ -3,6 +3,9 @@
 use crate::Meeting;
 use std::collections::HashMap;
 
+const CAMERAS_MAX: &str = "starling.cameras_max";
+const DISABLED: &str = "starling.disabled";
+const MAY_UNMUTE: &str = "starling.may_unmute";
 const ENTRY: &str = "starling.entry";
 const LOCKS: &str = "starling.locks";
 const WAIT_FOR_HOST: &str = "starling.wait_for_host";
@@ -35,6 +38,15 @@ impl Meeting {
         }
         if value(WEBINAR, self.has_webinar_setting()).is_some_and(|flag| !self.configure_webinar(flag, at_ms)) {
             invalid.push(WEBINAR);
+        }
+        if value(MAY_UNMUTE, self.has_microphone_rule()).is_some_and(|flag| !self.configure_may_unmute(flag, at_ms)) {
+            invalid.push(MAY_UNMUTE);
+        }
+        if value(DISABLED, self.has_disabled_setting()).is_some_and(|names| !self.configure_disabled(names, at_ms)) {
+            invalid.push(DISABLED);
+        }
+        if value(CAMERAS_MAX, self.cameras_max().is_some()).is_some_and(|max| !self.configure_cameras_max(max, at_ms)) {
+            invalid.push(CAMERAS_MAX);
         }
         invalid
     }

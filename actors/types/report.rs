@@ -50,6 +50,41 @@ pub struct Attendance {
     pub tracks: BTreeMap<String, TrackUse>,
     /// Time with `excellent`, `good`, `poor` and `lost` connection quality.
     pub quality_ms: BTreeMap<String, i64>,
+    /// Whether the participant was a host.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub was_host: bool,
+    /// Number of contributions, by [`Act::name`].
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub acts: BTreeMap<String, u32>,
+}
+
+/// A contribution to a meeting that reports count.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Act {
+    /// A chat message.
+    Chat,
+    /// A raised hand.
+    Hand,
+    /// A reaction.
+    Reaction,
+    /// A start of speech.
+    Talk,
+    /// A vote in a poll.
+    Vote,
+}
+
+impl Act {
+    /// Key in reports.
+    #[must_use]
+    pub fn name(self) -> &'static str {
+        match self {
+            Self::Chat => "chats",
+            Self::Hand => "hands",
+            Self::Reaction => "reactions",
+            Self::Talk => "talks",
+            Self::Vote => "votes",
+        }
+    }
 }
 
 /// Tracks that a participant published from one source.
@@ -130,6 +165,11 @@ impl Attendance {
         for (quality, length) in other.quality_ms {
             let ours = last.quality_ms.entry(quality).or_default();
             *ours = length.max(*ours);
+        }
+        last.was_host |= other.was_host;
+        for (act, count) in other.acts {
+            let ours = last.acts.entry(act).or_default();
+            *ours = count.max(*ours);
         }
         last
     }

@@ -19,6 +19,7 @@ const DRAINING: &str = "drain";
 const SUBROOMS: &str = "sub";
 const HEARTBEATS: &str = "beat";
 const CATALOG: &str = "cat";
+const INTEGRATIONS: &str = "int";
 const HEALTH: &str = "health";
 /// Written last and therefore received last: metadata counts as complete once this key is there.
 const READY: &str = "ready";
@@ -53,6 +54,7 @@ pub fn encode(metadata: &NodeMetadata) -> Result<Vec<(&'static str, String)>, Me
         (SUBROOMS, format_flag(metadata.runs_subrooms).to_owned()),
         (HEARTBEATS, format_flag(metadata.has_heartbeats).to_owned()),
         (CATALOG, format_flag(metadata.has_catalog).to_owned()),
+        (INTEGRATIONS, format_flag(metadata.has_integrations).to_owned()),
         (READY, format_flag(metadata.ready).to_owned()),
     ];
     match pairs.iter().find(|(_, value)| value.len() > METADATA_VALUE_BYTES_MAX) {
@@ -73,6 +75,7 @@ pub fn decode<'a>(
         runs_subrooms: false,
         has_heartbeats: false,
         has_catalog: false,
+        has_integrations: false,
         ready: false,
         ..NodeMetadata::new(member.clone())
     };
@@ -90,6 +93,7 @@ pub fn decode<'a>(
             DRAINING => assign(&mut metadata.draining, parse_flag(value)),
             SUBROOMS => assign(&mut metadata.runs_subrooms, parse_flag(value)),
             CATALOG => assign(&mut metadata.has_catalog, parse_flag(value)),
+            INTEGRATIONS => assign(&mut metadata.has_integrations, parse_flag(value)),
             HEARTBEATS => assign(&mut metadata.has_heartbeats, parse_flag(value)),
             READY => {
                 complete = true;

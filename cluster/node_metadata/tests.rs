@@ -52,6 +52,7 @@ fn metadata(member: &MemberId) -> NodeMetadata {
         runs_subrooms: true,
         has_heartbeats: true,
         has_catalog: true,
+        has_integrations: true,
         health: Health { fault: Some(Fault::PacketLoss), is_out_of_service: true },
         ready: true,
         draining: false,

@@ -197,6 +197,9 @@ pub struct NodeMetadata {
     /// The node has the catalog of objects. False from nodes of earlier versions.
     #[serde(default)]
     pub has_catalog: bool,
+    /// The node has the meetings of applications, and the locks that hide guests. False from nodes of earlier versions.
+    #[serde(default)]
+    pub has_integrations: bool,
     /// The node accepts rooms. False until it has joined the cluster.
     pub ready: bool,
     /// The node accepts no new rooms and migrates those that it hosts.
@@ -222,6 +225,7 @@ impl NodeMetadata {
             runs_subrooms: true,
             has_heartbeats: true,
             has_catalog: true,
+            has_integrations: true,
             ready: true,
             draining: false,
             health: Health::default(),
@@ -336,6 +340,12 @@ impl Member {
     #[must_use]
     pub fn predates_catalog(&self) -> bool {
         self.metadata.as_ref().is_some_and(|metadata| !metadata.has_catalog)
+    }
+
+    /// True if the member's metadata has arrived and shows a version without integrations.
+    #[must_use]
+    pub fn predates_integrations(&self) -> bool {
+        self.metadata.as_ref().is_some_and(|metadata| !metadata.has_integrations)
     }
 
     /// True while the member is listed for operators.

@@ -10,11 +10,13 @@ use std::time::Instant;
 
 /// Path of the request with which a host reads the attendance of a running room.
 pub(super) const ATTENDANCE_STATE_PATH: &str = "attendance/state";
+/// The same without the latest durations. It changes nothing, so it suits frequent requests.
+pub(super) const ATTENDANCE_RECORDED_PATH: &str = "attendance/recorded";
 
 impl RoomState {
     /// The report up to now, and the identities of the participants who are in the room.
-    pub(super) fn attendance_state(&mut self, now: Instant) -> Reply {
-        let report = self.report(now);
+    pub(super) fn attendance_state(&mut self, path: &str, now: Instant) -> Reply {
+        let report = if path == ATTENDANCE_STATE_PATH { self.report(now) } else { Some(self.recorded_report()) };
         let present = self.members.everybody().filter(|member| !member.waits).map(|member| &member.info.identity);
         Reply::json(&json!({ "report": report, "present": present.collect::<Vec<_>>() }))
     }

@@ -8,6 +8,7 @@ use crate::config::RoomsConfig;
 use crate::continuity::document::DataRecord;
 use crate::effect::RoomEffect;
 use crate::endpoint::message::ToEndpoint;
+use crate::permission::locks;
 use crate::room::RoomState;
 use crate::room::data::DropReason;
 use crate::room::info::over;
@@ -15,6 +16,7 @@ use crate::room::subscription::is_allowed;
 use crate::signal;
 use crate::signal::Message;
 use crate::state::member::Member;
+use crate::subjects::privacy::shows_person;
 use bytes::{Bytes, BytesMut};
 use prost::Message as _;
 use starling_actor_types::blob::Blob;
@@ -179,7 +181,11 @@ impl RoomState {
         let mut subscriptions = BTreeSet::new();
         for publisher in publishers.iter().filter_map(|sid| self.members.get(sid)) {
             let tracks = publisher.info.data_tracks.iter().map(|info| &info.sid);
-            let received = |track: &&String| wants(member, publisher, track) && is_allowed(publisher, member, track);
+            let received = |track: &&String| {
+                wants(member, publisher, track)
+                    && is_allowed(publisher, member, track)
+                    && shows_person(locks(&member.info), publisher)
+            };
             subscriptions.extend(tracks.filter(received).cloned());
         }
         if member.data.subscriptions == subscriptions {

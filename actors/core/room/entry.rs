@@ -82,8 +82,11 @@ impl RoomState {
         }
     }
 
-    /// Grants the host's rights to a co-host who joins with its first token again.
-    pub(crate) fn restore_role(&self, claims: &mut Claims) {
+    /// Grants the host's rights to a co-host who joins with its first token again, and admits an invited guest.
+    pub(crate) fn restore_role(&mut self, claims: &mut Claims, now: Instant) {
+        if claims.video.invited && self.part.decides() {
+            self.meeting.admit_invited(&claims.sub, self.calendar.unix_ms(now));
+        }
         claims.video.room_admin |= self.meeting.is_cohost(&claims.sub);
     }
 
@@ -162,6 +165,8 @@ impl RoomState {
         if self.members.get(sid).is_some_and(|member| member.listing == Listing::Unlisted) {
             self.announce(sid, false, now);
         }
+        self.update_private_lists(sid);
+        self.reconcile_publisher(sid);
     }
 
     /// Makes participants and records agree after the records of another host were added.

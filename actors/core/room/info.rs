@@ -142,6 +142,8 @@ pub fn initial_metadata(join: &Join) -> (String, HashMap<String, String>) {
 fn is_for_hosts(attribute: &str) -> bool {
     [
         "starling.spotlight",
+        // Every page would load the address.
+        "starling.avatar",
         permission::MUTED_ATTRIBUTE,
         permission::LOCKS_ATTRIBUTE,
         permission::HOST_ATTRIBUTE,
@@ -276,6 +278,7 @@ impl RoomState {
         if was_listed && !member.visible() {
             let gone = lk::ParticipantInfo { state: State::Disconnected as i32, ..member.info.clone() };
             self.updates.forget(&sid);
+            self.update_private_lists(&sid);
             self.broadcast(&EncodedResponse::update(&[Blob::of(&gone).as_ref()]), Some(&sid));
             self.drop_client_subscribers(&sid);
         } else if !was_visible && member.visible() {

@@ -17,6 +17,7 @@ use crate::settings::{MediaSettings, RoomSettings};
 use crate::signal::Message;
 use crate::state::inbox::Inbox;
 use crate::state::member::Member;
+use crate::subjects::privacy::has_whole_list;
 use crate::subjects::rules;
 use crate::{permission, signal};
 use starling_actor_types::ids::is_sid;
@@ -76,7 +77,7 @@ impl RoomState {
             self.configure(&join.claims, now);
             self.report_start(now);
         }
-        self.restore_role(&mut join.claims);
+        self.restore_role(&mut join.claims, now);
         self.join(&join, websocket, now)
     }
 
@@ -99,7 +100,7 @@ impl RoomState {
         session.attach(websocket);
         let subscriber_primary = session.record.subscriber_primary;
         let member = self.new_member(&sid, join, session, now)?;
-        let (info, waits) = (member.info.clone(), member.waits);
+        let (info, waits, lists_all) = (member.info.clone(), member.waits, has_whole_list(&member));
         self.order_events_of(&sid, join);
         self.members.insert(member);
         self.start_session(&sid, SessionOrigin::Joined { websocket: websocket.number, rejoins: join.rejoins });
@@ -124,8 +125,9 @@ impl RoomState {
             ice_servers: self.config.ice_servers_for_client(&sid, self.calendar.unix_ms(now) / 1_000),
             ..info::join_response(&self.config, &join.parameters)
         };
-        let others = self.members.listed_infos().filter(|(other, _)| !waits && **other != sid);
-        let others: Vec<&[u8]> = others.map(|(_, info)| info.as_ref()).collect();
+        let others = self.members.listed_infos().filter(|(other, _)| lists_all && **other != sid);
+        let others: Vec<&[u8]> =
+            others.map(|(_, info)| info).chain(self.private_roster(&sid)).map(AsRef::as_ref).collect();
         self.check();
         Ok(EncodedResponse::join(&response, &others))
     }

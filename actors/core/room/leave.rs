@@ -65,6 +65,7 @@ impl RoomState {
         self.flush_reorder_buffer(sid, now);
         let Some(member) = self.members.remove(sid) else { return };
         let info = member.info.clone();
+        self.private_lists.remove(sid);
         self.forwarding_ended(&member, reason);
         self.share_removal(&member, reason, now);
         let is_removed = reason == DisconnectReason::ParticipantRemoved;

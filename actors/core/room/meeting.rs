@@ -2,16 +2,18 @@
 //! participants.
 
 use crate::effect::RoomEffect;
+use crate::permission::locks;
 use crate::room::RoomState;
-use crate::room::attendance::ATTENDANCE_STATE_PATH;
+use crate::room::attendance::{ATTENDANCE_RECORDED_PATH, ATTENDANCE_STATE_PATH};
 use crate::state::member::Member;
 use crate::subjects::files::Files;
 use crate::subjects::live::{LIVE_STATE_PATH, LiveState};
 use crate::subjects::people::{PEOPLE_SEARCH_PATH, search_people};
+use crate::subjects::privacy::has_private_list;
 use crate::subjects::rules;
 use starling_media_types::codec::Channel;
 use starling_meeting::internal::FILE_ACCESS;
-use starling_meeting::{Caller, Meeting, MeetingEffect, Reply, TOPIC, WEBINAR_PREVIEW};
+use starling_meeting::{Caller, Lock, Meeting, MeetingEffect, Reply, TOPIC, WEBINAR_PREVIEW};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::data_packet::Value;
@@ -32,8 +34,8 @@ impl RoomState {
         let absent = || self.meeting.away(&from.identity).or_else(|| from.is_host.then(|| from.clone()));
         let mut caller = member.map(Member::caller).or_else(absent)?;
         caller.is_host |= from.is_host;
-        if path == ATTENDANCE_STATE_PATH && caller.is_host {
-            return Some(self.attendance_state(now));
+        if [ATTENDANCE_STATE_PATH, ATTENDANCE_RECORDED_PATH].contains(&path) && caller.is_host {
+            return Some(self.attendance_state(path, now));
         }
         if path == LIVE_STATE_PATH {
             return Some(Reply::json(&LiveState::of(&self.room.recordings, &self.members)));
@@ -111,6 +113,7 @@ impl RoomState {
                     self.make_host(&identity, &by, now);
                     self.apply_rules(now);
                 }
+                MeetingEffect::Count { identity, act } => self.attendances.count(identity, act),
                 MeetingEffect::RulesChanged => self.apply_rules(now),
                 MeetingEffect::Breakout(effect) => self.effects.push_back(RoomEffect::Breakout(effect)),
                 MeetingEffect::EntryModeChanged => self.announce_entry_mode(now),
@@ -127,12 +130,24 @@ impl RoomState {
 
     /// Updates the attributes of all participants after a change of rules or roles.
     pub(crate) fn apply_rules(&mut self, now: Instant) {
+        let hiding = |member: &Member| (has_private_list(member), locks(&member.info).has(Lock::OtherCameras));
         for sid in self.members.select(|member| member.session().is_some()) {
-            if self.members.get_mut(&sid).is_some_and(|member| rules::mark(&self.meeting, member)) {
-                self.announce(&sid, false, now);
-                self.send_own_info(&sid);
+            let Some(member) = self.members.get_mut(&sid) else { continue };
+            let before = hiding(member);
+            if !rules::mark(&self.meeting, member) {
+                continue;
+            }
+            let after = hiding(member);
+            if after.0 && !before.0 {
+                self.begin_private_list(&sid);
+            }
+            self.announce(&sid, false, now);
+            self.send_own_info(&sid);
+            if before != after {
+                self.reconcile_subscriber(&sid);
             }
         }
+        self.renew_recorded_roster();
     }
 
     pub(crate) fn files(&self) -> Files<'_> {

@@ -16,6 +16,7 @@ pub(crate) mod join;
 mod leave;
 mod meeting;
 mod merge;
+mod private_lists;
 mod reorder_buffer;
 mod replay;
 mod reservations;
@@ -39,6 +40,7 @@ use crate::room::subrooms::state::Part;
 use crate::signal::Message;
 use crate::state::attendances::Attendances;
 use crate::state::delayed_data::DelayedData;
+use crate::state::member::Member;
 use crate::state::members::Members;
 use crate::state::message_log::MessageLog;
 use crate::state::room_data::{RoomData, Tracked};
@@ -47,6 +49,7 @@ use crate::subjects::auto_egress::AutoEgress;
 use crate::subjects::context::Outgoing;
 use crate::subjects::live::LiveState;
 use crate::subjects::microphones::Microphones;
+use crate::subjects::privacy::{PrivateList, has_whole_list};
 use crate::subjects::quality;
 use crate::subjects::server_calls::ServerCalls;
 use crate::subjects::speakers::Speakers;
@@ -58,7 +61,7 @@ use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::response::EncodedResponse;
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -100,6 +103,8 @@ pub struct RoomState {
     speakers: Speakers,
     microphones: Microphones,
     updates: Updates,
+    /// By the sid of each session with the lock `people`.
+    private_lists: BTreeMap<String, PrivateList>,
     delayed_data: DelayedData,
     auto_egress: AutoEgress,
     quality_at: Instant,
@@ -160,6 +165,7 @@ impl RoomState {
             speakers: Speakers::default(),
             microphones: Microphones::default(),
             updates: Updates::default(),
+            private_lists: BTreeMap::new(),
             delayed_data: DelayedData::default(),
             auto_egress: AutoEgress::default(),
             quality_at: now + QUALITY_INTERVAL,
@@ -320,10 +326,12 @@ impl RoomState {
         outgoing.into_iter().for_each(|(sid, message)| self.to(&sid, message));
     }
 
-    /// Sends a message to all members but those who wait to be admitted.
+    /// Sends a message to all members but those who wait to be admitted. Private lists have their own updates.
     fn broadcast(&mut self, message: &EncodedResponse, except: Option<&str>) {
         if !self.closed {
-            for sid in self.members.select(|member| !member.waits && Some(member.info.sid.as_str()) != except) {
+            let is_update = message.is_update();
+            let receives = |member: &Member| if is_update { has_whole_list(member) } else { !member.waits };
+            for sid in self.members.select(|member| receives(member) && Some(member.info.sid.as_str()) != except) {
                 self.to(&sid, ToEndpoint::Encoded(message.clone()));
             }
         }

@@ -115,6 +115,13 @@ impl RoomState {
         }
     }
 
+    /// Has the recorders receive the roster again, which depends on the locks.
+    pub(super) fn renew_recorded_roster(&mut self) {
+        if let Some(recorder) = self.recorder() {
+            recorder.needs_roster = true;
+        }
+    }
+
     fn recorder(&mut self) -> Option<&mut Recorder> {
         let Endpoint::Recorder(recorder) = &mut self.members.get_mut(RECORDERS)?.endpoint else { return None };
         Some(recorder)
@@ -129,7 +136,8 @@ impl RoomState {
         let (needs_roster, is_news) = (std::mem::take(&mut recorder.needs_roster), recorder.speakers != speakers);
         recorder.speakers.clone_from(&speakers);
         if needs_roster && !self.closed {
-            self.effects.push_back(RoomEffect::Roster(Arc::new(Roster { participants: roster(&self.members) })));
+            let participants = roster(&self.members, self.meeting.locks_for_everybody());
+            self.effects.push_back(RoomEffect::Roster(Arc::new(Roster { participants })));
         }
         self.effects.extend(is_news.then(|| RoomEffect::Speaking(Arc::new(speakers))));
     }

@@ -3,9 +3,11 @@
 use crate::config::{Limits, TRACK_CHOICES_MAX};
 use crate::endpoint::message::ToEndpoint;
 use crate::legacy;
+use crate::permission::locks;
 use crate::room::RoomState;
 use crate::signal::Message;
 use crate::state::member::{Member, Subscribed};
+use crate::subjects::privacy::shows_track;
 use starling_media_types::codec::Kind;
 use starling_protocol::livekit as lk;
 use std::collections::BTreeMap;
@@ -58,6 +60,7 @@ impl RoomState {
 
     /// Updates all subscriptions of one participant.
     pub(crate) fn reconcile_subscriber(&mut self, sid: &str) {
+        self.revise_private_list(sid);
         let tracks =
             self.members.publishers().flat_map(|owner| owner.tracks().keys().map(|track| (&owner.info.sid, track)));
         let tracks: Vec<(String, String)> = tracks.map(|(owner, track)| (owner.clone(), track.clone())).collect();
@@ -100,10 +103,11 @@ impl RoomState {
         let kind = track.facts.kind;
         let Some(subscriber) = self.members.get(sid) else { return };
         let allowed = is_allowed(publisher, subscriber, track_sid);
+        let is_shown = shows_track(locks(&subscriber.info), publisher, &track.facts.info);
         let limits = self.config.limits.get();
         let Some(member) = self.members.get_mut(sid) else { return };
         member.awaited.remove(track_sid);
-        let wanted = wants(member, track_sid, self.room.idle_microphones.contains(track_sid));
+        let wanted = is_shown && wants(member, track_sid, self.room.idle_microphones.contains(track_sid));
         let has = member.subscribed.contains_key(track_sid);
         let fits = has || !member.endpoint.is_participant() || fits_limits(member, kind, &limits);
         let was_refused = member.refused.contains(track_sid);

@@ -5,6 +5,7 @@ use crate::permission;
 use crate::room::RoomState;
 use crate::state::member::{Member, RoomTrack};
 use crate::subjects::microphones::{Places, is_microphone};
+use crate::subjects::privacy::is_camera;
 use crate::track::TrackFacts;
 use starling_media_types::measurement::SpeakerLevel;
 use std::time::Instant;
@@ -34,6 +35,7 @@ impl RoomState {
         self.announce(sid, false, now);
         if is_new || is_unmuted {
             self.microphone_opened(&facts, is_new, now);
+            self.limit_cameras(sid, &facts);
         }
         if is_new {
             self.count_participants(now);
@@ -46,6 +48,15 @@ impl RoomState {
             self.reconcile_track(sid, &track_sid);
         } else {
             self.update_subscribers(&facts);
+        }
+    }
+
+    /// Turns off a camera that exceeds the meeting's limit.
+    fn limit_cameras(&mut self, sid: &str, opened: &TrackFacts) {
+        let is_on = |track: &&TrackFacts| is_camera(&track.info) && !track.info.muted;
+        let tracks = || self.members.publishers().flat_map(|it| it.tracks().values()).map(|it| &it.facts);
+        if is_on(&opened) && self.meeting.cameras_max().is_some_and(|max| tracks().filter(is_on).count() > max) {
+            self.to(sid, ToEndpoint::MuteTrack { track_sid: opened.info.sid.clone(), muted: true });
         }
     }
 

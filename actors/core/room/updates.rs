@@ -7,6 +7,7 @@ use crate::room::RoomState;
 use crate::signal;
 use crate::state::member::Member;
 use crate::state::updates::Update;
+use crate::subjects::privacy::has_whole_list;
 use starling_protocol::response::EncodedResponse;
 use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
@@ -51,6 +52,7 @@ impl RoomState {
 
     /// Sends an update to the other members, at once or with the next batch.
     pub(crate) fn broadcast_participant(&mut self, update: Update, is_urgent: bool, now: Instant) {
+        self.update_private_lists(&update.sid);
         if !is_urgent && self.members.counts().participants > LARGE_ROOM_PARTICIPANTS {
             self.updates.add(update, now);
             if self.updates.waiting.len() >= UPDATE_BATCH_MAX {
@@ -71,8 +73,9 @@ impl RoomState {
     /// Updates that a returning client may have missed: the `roster`, itself, the room, and the requested video qualities.
     pub(super) fn resume_updates(&self, sid: &str, roster: &[EncodedResponse]) -> Vec<EncodedResponse> {
         let Some(member) = self.members.get(sid) else { return Vec::new() };
-        let mut updates = if member.waits { Vec::new() } else { roster.to_vec() };
-        updates.extend(signal::updates((!member.is_listed()).then(|| member.encoded_info())));
+        let lists_all = has_whole_list(member);
+        let mut updates = if lists_all { roster.to_vec() } else { signal::updates(self.private_roster(sid)) };
+        updates.extend(signal::updates((!lists_all || !member.is_listed()).then(|| member.encoded_info())));
         updates.push(self.room_update());
         let qualities = member.tracks().iter().filter_map(|(track_sid, track)| track.wanted_update(track_sid));
         updates.into_iter().chain(qualities.map(EncodedResponse::from)).collect()
@@ -105,7 +108,7 @@ impl RoomState {
         let sids: Vec<String> = lacking.drain(..count.min(lacking.len())).collect();
         self.updates.roster_due = (!lacking.is_empty()).then_some(now + pause);
         for sid in sids {
-            if self.members.get(&sid).is_some_and(|member| !member.waits) {
+            if self.members.get(&sid).is_some_and(has_whole_list) {
                 roster.iter().for_each(|update| self.to(&sid, ToEndpoint::Encoded(update.clone())));
             }
         }
@@ -126,7 +129,7 @@ impl RoomState {
         let except =
             |identity: &str| signal::updates(batch.iter().filter(|it| it.identity != identity).map(|it| &it.info));
         let (shared, identities) = (except(""), batch.iter().map(|update| &update.identity).collect::<BTreeSet<_>>());
-        for sid in self.members.select(|member| !member.waits) {
+        for sid in self.members.select(has_whole_list) {
             let own = self.members.get(&sid).map(|member| &member.info.identity).filter(|own| identities.contains(own));
             for message in own.map_or_else(|| shared.clone(), |own| except(own)) {
                 self.to(&sid, ToEndpoint::Encoded(message));

@@ -4,7 +4,7 @@ use crate::continuity::document::DOCUMENT_SESSIONS_MAX;
 use crate::state::member::Member;
 use crate::state::members::Members;
 use crate::subjects::speakers::Speakers;
-use starling_actor_types::report::{Attendance, merge_attendances};
+use starling_actor_types::report::{Act, Attendance, merge_attendances};
 use starling_media_types::measurement::Quality;
 use starling_protocol::livekit::TrackSource;
 use std::collections::{BTreeMap, BTreeSet};
@@ -43,6 +43,8 @@ struct LiveSession {
     now: Activity,
     present_ms: i64,
     spoke_ms: i64,
+    talks: u32,
+    hands: u32,
     quality_ms: BTreeMap<&'static str, i64>,
     /// Time for which each source was published and not muted.
     on_ms: BTreeMap<&'static str, i64>,
@@ -54,6 +56,7 @@ struct LiveSession {
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) struct Activity {
     speaks: bool,
+    has_raised_hand: bool,
     quality: Quality,
     /// Sources with a published track that is not muted.
     on: BTreeSet<&'static str>,
@@ -83,6 +86,14 @@ impl Attendances {
         merge_attendances(&mut self.participants, others);
     }
 
+    /// Counts a contribution of a participant.
+    pub(crate) fn count(&mut self, identity: String, act: Act) {
+        if let Some(attendance) = self.participants.get_mut(&identity) {
+            add_acts(attendance, act, 1);
+            self.unreplicated.insert(identity);
+        }
+    }
+
     /// The attendances that changed since the last call.
     pub(crate) fn take_changes(&mut self) -> Vec<Attendance> {
         let identities = std::mem::take(&mut self.unreplicated);
@@ -109,7 +120,7 @@ impl Attendances {
             }
             let Some(live) = self.live.get_mut(sid) else { continue };
             live.advance(now_ms, activity);
-            let has_news = member.tracks.keys().any(|track| !live.tracks.contains(track));
+            let has_news = live.hands > 0 || member.tracks.keys().any(|track| !live.tracks.contains(track));
             if (is_new || due.contains(sid) || has_news)
                 && let Some(attendance) = self.participants.get_mut(&live.identity)
             {
@@ -151,6 +162,8 @@ impl Attendances {
             now: activity.clone(),
             present_ms: 0,
             spoke_ms: 0,
+            talks: 0,
+            hands: 0,
             quality_ms: BTreeMap::new(),
             on_ms: BTreeMap::new(),
             tracks,
@@ -167,6 +180,8 @@ impl LiveSession {
         let was = std::mem::replace(&mut self.now, next);
         self.at_ms = now_ms;
         self.present_ms += passed;
+        self.talks += u32::from(self.now.speaks && !was.speaks);
+        self.hands += u32::from(self.now.has_raised_hand && !was.has_raised_hand);
         self.spoke_ms += if was.speaks { passed } else { 0 };
         *self.quality_ms.entry(quality_name(was.quality)).or_default() += passed;
         for source in was.on {
@@ -185,7 +200,10 @@ impl LiveSession {
         for (source, length) in std::mem::take(&mut self.on_ms) {
             attendance.tracks.entry(source.to_owned()).or_default().on_ms += length;
         }
+        add_acts(attendance, Act::Talk, std::mem::take(&mut self.talks));
+        add_acts(attendance, Act::Hand, std::mem::take(&mut self.hands));
         let Some(member) = member else { return };
+        attendance.was_host |= member.is_host();
         self.tracks.retain(|sid| member.tracks.contains_key(sid));
         attendance.rename(&member.info.name);
         for (sid, track) in &member.tracks {
@@ -200,7 +218,16 @@ impl Activity {
     fn of(member: &Member, speaks: bool) -> Self {
         let tracks = member.tracks.values().map(|track| &track.facts.info);
         let on = tracks.filter(|info| !info.muted).map(|info| source_name(info.source)).collect();
-        Self { speaks, quality: member.quality.0, on }
+        // A host lowers a hand with a negative time.
+        let has_raised_hand = member.info.attributes.get("starling.hand").is_some_and(|time| !time.starts_with('-'));
+        Self { speaks, has_raised_hand, quality: member.quality.0, on }
+    }
+}
+
+fn add_acts(attendance: &mut Attendance, act: Act, count: u32) {
+    if count > 0 {
+        let sum = attendance.acts.entry(act.name().into()).or_default();
+        *sum = sum.saturating_add(count);
     }
 }
 

@@ -266,8 +266,13 @@ impl Member {
             name: self.info.name.clone(),
             is_host: self.is_host(),
             may_write: self.permission.can_publish_data,
-            is_service: self.dependent || self.info.kind() == lk::participant_info::Kind::Ingress,
+            is_service: self.is_service(),
         }
+    }
+
+    /// Whether the member is an agent, a recorder or an ingress.
+    pub(crate) fn is_service(&self) -> bool {
+        self.dependent || self.info.kind() == ParticipantKind::Ingress
     }
 
     pub(crate) fn is_host(&self) -> bool {

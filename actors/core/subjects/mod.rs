@@ -8,6 +8,7 @@ pub(crate) mod live;
 pub(crate) mod microphones;
 pub(crate) mod omitted_values;
 pub(crate) mod people;
+pub(crate) mod privacy;
 pub(crate) mod quality;
 pub(crate) mod recordings;
 pub(crate) mod rules;

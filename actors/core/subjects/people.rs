@@ -4,6 +4,7 @@ use crate::continuity::document::Listing;
 use crate::permission::VIEWER_ATTRIBUTE;
 use crate::state::member::Member;
 use crate::state::members::Members;
+use crate::subjects::privacy::shows_person;
 use serde::Deserialize;
 use serde_json::{Value, json};
 use starling_meeting::{Caller, Meeting, MeetingError, Reply};
@@ -49,10 +50,11 @@ fn find_people(members: &mut Members, meeting: &Meeting, caller: &Caller, body: 
     }
     let audience = members.with_listing(Listing::Unlisted).0;
     let visible: Vec<&Member> = if caller.is_host { members.everybody().collect() } else { members.listed().collect() };
-    let text = folded(text.trim());
+    let (text, locks) = (folded(text.trim()), meeting.locks_of(caller));
     let mut matches: Vec<(String, &Member)> = visible
         .into_iter()
         .filter(|member| member.visible() && !member.waits && !(only_audience && member.is_listed()))
+        .filter(|member| shows_person(locks, member) || member.info.identity == caller.identity)
         .map(|member| (folded(name_of(member)), member))
         .filter(|(name, _)| name.contains(&text))
         .collect();

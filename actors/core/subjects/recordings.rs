@@ -8,8 +8,10 @@ use crate::recording::{RecordingControl, RosterParticipant, encrypted_tracks_err
 use crate::state::member::Member;
 use crate::state::members::Members;
 use crate::subjects::context::Context;
+use crate::subjects::privacy::{shows_person, shows_track};
 use crate::track::TrackFacts;
 use starling_actor_types::blob::Blob;
+use starling_meeting::Locks;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
 use starling_protocol::livekit::egress_info::Request;
@@ -96,7 +98,7 @@ impl Recordings {
             updated_at: cx.unix_ns,
             ..info
         };
-        let names = file_name::planned(&info, &roster(cx.members)).into_iter();
+        let names = file_name::planned(&info, &roster(cx.members, Locks::default())).into_iter();
         info.file_results = names.map(|filename| lk::FileInfo { filename, ..Default::default() }).collect();
         info.stream_results = streams::stream_urls(&info).iter().flatten().map(streams::new_result).collect();
         Plan::of_request(info.request.as_ref()).map(|plan| plan.cuts).unwrap_or_default().add_results(&mut info);
@@ -195,7 +197,7 @@ impl Recordings {
 /// The reason why nothing could be recorded now; `None` if the request includes a track that is not encrypted, or no track yet.
 fn encryption_error(members: &Members, request: Option<&Request>) -> Option<String> {
     let selection = Plan::of_request(request).ok()?.selection;
-    let roster = roster(members);
+    let roster = roster(members, Locks::default());
     let included: Vec<&TrackFacts> = roster
         .iter()
         .flat_map(|participant| participant.tracks.iter().map(move |track| (participant, track)))
@@ -206,16 +208,22 @@ fn encryption_error(members: &Members, request: Option<&Request>) -> Option<Stri
     is_nothing_left.then(|| encrypted_tracks_error(included.iter().map(|track| track.info.sid.as_str())))
 }
 
-/// The listed participants in the order in which they joined.
-pub(crate) fn roster(members: &Members) -> Vec<RosterParticipant> {
-    let mut listed: Vec<_> = members.listed().collect();
+/// The listed participants in the order in which they joined. Guests watch recordings and streams, so their `locks` apply.
+pub(crate) fn roster(members: &Members, locks: Locks) -> Vec<RosterParticipant> {
+    let mut listed: Vec<_> = members.listed().filter(|member| shows_person(locks, member)).collect();
     listed.sort_by_key(|member| member.info.joined_at_ms);
     let describe = |member: &Member| RosterParticipant {
         sid: member.info.sid.clone(),
         identity: member.info.identity.clone(),
         name: member.info.name.clone(),
         kind: member.info.kind,
-        tracks: member.tracks().values().map(|track| track.facts.clone()).collect(),
+        tracks: member
+            .tracks()
+            .values()
+            .map(|track| &track.facts)
+            .filter(|it| shows_track(locks, member, &it.info))
+            .cloned()
+            .collect(),
     };
     listed.into_iter().map(describe).collect()
 }

@@ -109,7 +109,7 @@ impl RoomState {
     fn prepare_admission(&mut self, join: &mut Join, now: Instant) -> Result<(), JoinError> {
         self.configure(&join.claims, now);
         self.report_start(now);
-        self.restore_role(&mut join.claims);
+        self.restore_role(&mut join.claims, now);
         self.validate(join)?;
         if self.part.role.root().is_some_and(|root| root.admissions.len() >= ADMISSIONS_MAX) {
             return Err(JoinError::Unavailable {

@@ -150,6 +150,7 @@ impl RoomState {
         if member.remote().is_some_and(|remote| remote.node != node) {
             self.part.sharing.sources_of = None;
         }
+        let has_new_role = member.is_host() != is_host;
         member.endpoint = Endpoint::Remote(Remote { home, node, is_host, may_record });
         (member.dependent, member.concealed, member.waits) = (record.is_dependent, record.is_concealed, record.waits);
         (member.listing, member.data.blobs) = (record.listing, record.blobs);
@@ -167,7 +168,7 @@ impl RoomState {
         let opened = self.update_remote_tracks(&sid, tracks, now);
         if was_listed && !is_visible {
             self.drop_client_subscribers(&sid);
-        } else if had_tracks && (has_new_audience || (is_visible && !was_visible)) {
+        } else if had_tracks && (has_new_audience || has_new_role || (is_visible && !was_visible)) {
             self.reconcile_publisher(&sid);
         }
         self.update_remote_data_tracks(&sid, before.map(|info| info.data_tracks), has_new_audience);

@@ -18,6 +18,7 @@ mod merge;
 mod microphones;
 mod omitted_values;
 mod people;
+mod privacy;
 mod quality;
 mod recording;
 mod replay;

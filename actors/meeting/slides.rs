@@ -1,0 +1,217 @@
+//! Slide decks of a meeting, each with its page, its drawings and its presenter. A deck is a chat file, which the presenter's page
+//! shows as a shared screen. Only hosts and the deck's owner receive its id, with which they could download it.
+
+use crate::request::{Caller, MeetingError, read};
+use crate::{Lock, Meeting};
+use serde::{Deserialize, Serialize};
+use serde_json::{Value, json};
+
+const DECKS_MAX: usize = 100;
+/// Length of an id, a name, a problem or a colour, bytes.
+const TEXT_MAX: usize = 512;
+/// Points of all strokes on one page.
+const POINTS_MAX: usize = 20_000;
+/// Size of all drawings, which leaves room for the chat and the documents.
+const DRAWINGS_BYTES_MAX: usize = 512 * 1024;
+
+const DECKS: &str = "slides/decks/";
+/// Prefix of the strokes of a page: `ID/PAGE`.
+const DRAWINGS: &str = "slides/drawings/";
+
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+struct Deck {
+    /// Id of the chat file.
+    id: String,
+    name: String,
+    /// Why an application's file is missing; empty if it is there.
+    problem: String,
+    /// Whether the first host who sees the deck presents it.
+    starts: bool,
+    owner: String,
+    presenter: Option<String>,
+    page: u32,
+}
+
+#[derive(Serialize, Deserialize)]
+struct Stroke {
+    colour: String,
+    /// Pixels of the presenter's canvas.
+    points: Vec<(i16, i16)>,
+}
+
+#[derive(Deserialize)]
+struct DeckRequest {
+    id: String,
+    page: Option<u32>,
+    strokes: Option<Vec<Stroke>>,
+    /// Replace another presenter.
+    #[serde(default)]
+    take_over: bool,
+}
+
+impl Meeting {
+    pub(crate) fn perform_slides(
+        &mut self,
+        caller: &Caller,
+        method: &str,
+        body: &[u8],
+        now_ms: i64,
+    ) -> Result<Value, MeetingError> {
+        match method {
+            "list" => {}
+            "add" => self.add_deck(caller, read(body)?, now_ms)?,
+            "present" => return self.present_deck(caller, &read(body)?, now_ms),
+            "page" => {
+                let request = read(body)?;
+                let deck = Deck { page: page_of(&request)?, ..self.presented_deck(caller, &request)? };
+                self.records.change(&deck_key(&deck.id), &deck, now_ms);
+            }
+            "draw" => self.draw(caller, read(body)?, now_ms)?,
+            "stop" => {
+                let deck = self.deck(caller, &read(body)?)?;
+                if deck.presenter.as_ref() == Some(&caller.identity) {
+                    self.change_presenter(deck, None, now_ms);
+                }
+            }
+            _ => return Err(MeetingError::UnknownMethod(format!("slides/{method}"))),
+        }
+        Ok(json!({ "decks": self.decks().filter(|deck| deck.is_for(caller)).collect::<Vec<_>>() }))
+    }
+
+    fn decks(&self) -> impl Iterator<Item = Deck> {
+        self.records.with_prefix(DECKS).map(|(_, deck)| deck)
+    }
+
+    fn deck(&self, caller: &Caller, request: &DeckRequest) -> Result<Deck, MeetingError> {
+        let deck = self.records.get::<Deck>(&deck_key(&request.id));
+        deck.filter(|deck| deck.is_for(caller)).ok_or(MeetingError::NoSuch("slide deck"))
+    }
+
+    fn presented_deck(&self, caller: &Caller, request: &DeckRequest) -> Result<Deck, MeetingError> {
+        let deck = Some(self.deck(caller, request)?).filter(|deck| deck.presenter.as_ref() == Some(&caller.identity));
+        deck.ok_or(MeetingError::Conflict("the participant is not the presenter of these slides"))
+    }
+
+    fn add_deck(&mut self, caller: &Caller, deck: Deck, now_ms: i64) -> Result<(), MeetingError> {
+        if !caller.is_host {
+            caller.require_write()?;
+            self.require_unlocked(caller, Lock::Screen)?;
+        }
+        if deck.starts || !deck.problem.is_empty() {
+            caller.require_host()?;
+        }
+        if deck.id.is_empty() || deck.id.contains('/') {
+            return Err(MeetingError::Body("id must be the id of a chat file".into()));
+        }
+        if [&deck.id, &deck.name, &deck.problem].iter().any(|text| text.len() > TEXT_MAX) {
+            return Err(MeetingError::TooLarge { what: "text of a slide deck in bytes", max: TEXT_MAX });
+        }
+        if self.records.contains(&deck_key(&deck.id)) {
+            return Ok(());
+        }
+        // Guests cannot use up the places of hosts.
+        let max = if caller.is_host { DECKS_MAX } else { DECKS_MAX / 2 };
+        if self.records.sizes(DECKS).count() >= max {
+            return Err(MeetingError::TooLarge { what: "number of slide decks", max });
+        }
+        let deck = Deck { owner: caller.identity.clone(), presenter: None, page: 1, ..deck };
+        self.records.put(&deck_key(&deck.id), &deck, now_ms)?;
+        self.send_to_hosts("slides", &());
+        Ok(())
+    }
+
+    /// Makes the caller the presenter, and returns the page and the drawings.
+    fn present_deck(&mut self, caller: &Caller, request: &DeckRequest, now_ms: i64) -> Result<Value, MeetingError> {
+        self.require_unlocked(caller, Lock::Screen)?;
+        let (deck, me) = (self.deck(caller, request)?, Some(caller.identity.clone()));
+        if deck.presenter.is_some() && deck.presenter != me && !(request.take_over && caller.is_host) {
+            return Err(MeetingError::Conflict("another participant presents these slides"));
+        }
+        for other in self.decks().filter(|it| it.presenter == me && it.id != deck.id).collect::<Vec<_>>() {
+            self.change_presenter(other, None, now_ms);
+        }
+        let (prefix, page) = (format!("{DRAWINGS}{}/", deck.id), deck.page);
+        if deck.presenter != me {
+            self.change_presenter(deck, me, now_ms);
+        }
+        let drawings = self.records.with_prefix::<Vec<Stroke>>(&prefix);
+        Ok(json!({ "page": page, "drawings": std::collections::BTreeMap::from_iter(drawings) }))
+    }
+
+    fn change_presenter(&mut self, deck: Deck, presenter: Option<String>, now_ms: i64) {
+        self.send(vec![deck.owner.clone()], "slides", &());
+        self.send_to_hosts("slides", &());
+        self.records.change(&deck_key(&deck.id), &Deck { presenter, starts: false, ..deck }, now_ms);
+    }
+
+    /// Replaces the strokes of a page.
+    fn draw(&mut self, caller: &Caller, request: DeckRequest, now_ms: i64) -> Result<(), MeetingError> {
+        let key = format!("{DRAWINGS}{}/{}", self.presented_deck(caller, &request)?.id, page_of(&request)?);
+        let strokes = request.strokes.ok_or_else(|| MeetingError::Body("strokes is missing".into()))?;
+        if strokes.is_empty() {
+            self.records.remove(&key);
+            return Ok(());
+        }
+        if strokes.iter().map(|it| it.points.len() + it.colour.len() + 1).sum::<usize>() > POINTS_MAX {
+            return Err(MeetingError::TooLarge { what: "number of points on one slide", max: POINTS_MAX });
+        }
+        let others = self.records.sizes(DRAWINGS).filter(|(other, _)| *other != key).map(|(_, bytes)| bytes);
+        if others.sum::<usize>() > DRAWINGS_BYTES_MAX {
+            return Err(MeetingError::TooLarge {
+                what: "size of all drawings on slides in bytes",
+                max: DRAWINGS_BYTES_MAX,
+            });
+        }
+        self.records.put(&key, &strokes, now_ms)
+    }
+}
+
+impl Deck {
+    fn is_for(&self, caller: &Caller) -> bool {
+        caller.is_host || self.owner == caller.identity
+    }
+}
+
+fn deck_key(id: &str) -> String {
+    format!("{DECKS}{id}")
+}
+
+fn page_of(request: &DeckRequest) -> Result<u32, MeetingError> {
+    request.page.filter(|page| *page > 0).ok_or_else(|| MeetingError::Body("page must be at least 1".into()))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn ask(meeting: &mut Meeting, identity: &str, method: &str, body: &Value) -> (u16, Value) {
+        let caller =
+            Caller { identity: identity.into(), is_host: identity != "guest", may_write: true, ..Caller::default() };
+        let reply = meeting.handle_request(&caller, &format!("slides/{method}"), body.to_string().as_bytes(), 1);
+        (reply.status, serde_json::from_slice(reply.body.as_ref()).unwrap_or_default())
+    }
+
+    #[test]
+    fn another_host_takes_over_the_page_and_the_drawings() {
+        let (mut meeting, strokes) = (Meeting::default(), json!([{ "colour": "red", "points": [[1, 2]] }]));
+        let request = json!({ "id": "FI_1", "name": "a.pdf", "page": 3, "strokes": strokes });
+        for method in ["add", "present", "page", "draw", "add"] {
+            assert_eq!(ask(&mut meeting, "ada", method, &request).0, 200, "{method}");
+        }
+        let mut meeting = Meeting::restore(meeting.records().clone());
+        let take_over = json!({ "id": "FI_1", "take_over": true });
+        assert_eq!(ask(&mut meeting, "guest", "list", &json!({})).1, json!({ "decks": [] }));
+        assert_eq!(ask(&mut meeting, "guest", "present", &take_over).0, 404);
+        assert_eq!(ask(&mut meeting, "bob", "present", &request).0, 409);
+        assert_eq!(
+            ask(&mut meeting, "bob", "present", &take_over).1,
+            json!({ "page": 3, "drawings": { "3": strokes } })
+        );
+        assert_eq!(ask(&mut meeting, "ada", "page", &request).0, 409);
+        assert_eq!(ask(&mut meeting, "ada", "stop", &request).1["decks"][0]["presenter"], "bob");
+        let long =
+            json!({ "id": "FI_1", "page": 1, "strokes": [{ "colour": "", "points": vec![(0, 0); POINTS_MAX] }] });
+        assert_eq!(ask(&mut meeting, "bob", "draw", &long).0, 413);
+    }
+}
