@@ -59,6 +59,7 @@ fn differences(running: &Config, new: &Config) -> BTreeSet<String> {
         ("admin.users", running.admin.users != new.admin.users),
         ("meetings.users", running.meetings.users != new.meetings.users),
         ("meetings.openid", running.meetings.openid != new.meetings.openid),
+        ("integrations", running.integrations != new.integrations),
         ("cluster.key", running.cluster.key != new.cluster.key),
         ("tls.eab_hmac_key", running.tls.eab_hmac_key != new.tls.eab_hmac_key),
         ("prometheus.password", running.prometheus.password != new.prometheus.password),

@@ -48,13 +48,15 @@ pub fn start_errors(config: &Config) -> Vec<StartError> {
 pub fn start_warnings(config: &Config) -> Vec<Warning> {
     let warning = |setting: &str, consequence| Warning { setting: setting.to_owned(), consequence };
     let mut warnings = Vec::new();
-    let short = config.keys.iter().filter(|(_, secret)| !config.development && secret.len() < SECRET_BYTES_MIN);
-    warnings.extend(short.map(|(key, secret)| {
-        let bytes = secret.len();
-        let text =
-            format!("the secret of {key:?} has {bytes} bytes and can be guessed; use at least {SECRET_BYTES_MIN}");
-        warning("keys", text)
-    }));
+    for (setting, keys) in [("keys", &config.keys)].into_iter().chain(config.integrations.settings()) {
+        let short = keys.iter().filter(|(_, secret)| !config.development && secret.len() < SECRET_BYTES_MIN);
+        warnings.extend(short.map(|(key, secret)| {
+            let bytes = secret.len();
+            let text =
+                format!("the secret of {key:?} has {bytes} bytes and can be guessed; use at least {SECRET_BYTES_MIN}");
+            warning(setting, text)
+        }));
+    }
     let has_webhooks = !config.webhook.urls.is_empty() && !config.keys.is_empty();
     if has_webhooks && config.keys.secret(&config.webhook.api_key).is_none() {
         warnings

@@ -43,7 +43,7 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it. All may use the first.
-const CRATES: [(&str, &str); 34] = [
+const CRATES: [(&str, &str); 35] = [
     ("protocol/backoff", ""),
     ("protocol", ""),
     ("cluster/types", "protocol"),
@@ -82,6 +82,7 @@ const CRATES: [(&str, &str); 34] = [
     ("media/client", "media protocol"),
     ("media/crowd", "client media protocol"),
     ("media/load", "certificates crowd protocol"),
+    ("actors/integrations", "cluster core egress meeting node objects protocol registry runtime storage webhooks"),
     ("actors/ingress", "client cluster core live media node protocol recording registry rooms rtmp runtime"),
     (".", ANY),
 ];
@@ -115,7 +116,7 @@ const STATE_MACHINES: [&str; 11] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 61] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 62] = [
     ("protocol", &["starling_"]),
     ("protocol/backoff", EFFECTS),
     ("cluster/types", EFFECTS),
@@ -160,6 +161,7 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 61] = [
     ("actors/streams", &["axum", "starling_cluster"]),
     ("actors/agents", &["axum"]),
     ("actors/ingress", &["axum"]),
+    ("actors/integrations", &["axum"]),
     ("media/rtmp", EFFECTS),
     ("actors/certificates", &["axum", "starling_rooms"]),
     ("actors/node", &["axum"]),

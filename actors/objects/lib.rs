@@ -43,6 +43,6 @@ pub use recordings::EndedRecording;
 pub use repair::{CopyStatus, RunningRooms};
 pub use service::{Objects, ObjectsConfig};
 pub use starling_actor_types::connection_log::{ConnectionEvent, ConnectionLog, Sample};
-pub use starling_actor_types::report::{Attendance, Report, TrackUse};
+pub use starling_actor_types::report::{Act, Attendance, Report, TrackUse};
 pub use wire::{NODE_CALL_TIMEOUT, StorageAnswer, StorageCall};
 pub use writes::PutError;

@@ -70,7 +70,7 @@ impl UploadError {
     }
 
     /// Finds the reason among the causes of an error. The innermost one has neither URLs nor answers.
-    pub(crate) fn of(error: &(dyn Error + 'static)) -> Self {
+    pub fn of(error: &(dyn Error + 'static)) -> Self {
         let causes = || std::iter::successors(Some(error), |&error| error.source());
         let known = causes().find_map(|cause| cause.downcast_ref::<Self>()).cloned();
         let text = causes().last().map(ToString::to_string).unwrap_or_default();
@@ -85,7 +85,11 @@ impl UploadError {
 /// [`AddressRefused`] if no address is allowed.
 pub async fn check_host(bucket: &Bucket, allowed: &AllowedAddresses) -> Result<(), AddressRefused> {
     let Some(url) = bucket.first_hop().filter(|_| bucket.names_server()) else { return Ok(()) };
-    check_literal(&url, allowed)?;
+    check_url(&url, allowed).await
+}
+
+async fn check_url(url: &Url, allowed: &AllowedAddresses) -> Result<(), AddressRefused> {
+    check_literal(url, allowed)?;
     let Some(name) = url.domain() else { return Ok(()) };
     match tokio::time::timeout(LOOKUP_TIMEOUT, resolve(name, allowed)).await {
         Ok(Err(UploadError::Address(refused))) => Err(refused),
@@ -117,6 +121,42 @@ impl Resolve for Resolver {
     fn resolve(&self, name: Name) -> Resolving {
         let allowed = self.0.clone();
         Box::pin(async move { Ok(Box::new(resolve(name.as_str(), &allowed).await?.into_iter()) as Addrs) })
+    }
+}
+
+/// A client for other addresses that applications name. It connects only to allowed ones, and leaves redirects to its caller.
+#[derive(Clone, Debug)]
+pub struct GuardedClient {
+    client: Result<reqwest::Client, UploadError>,
+    allowed: AllowedAddresses,
+}
+
+impl GuardedClient {
+    /// A client for these addresses.
+    #[must_use]
+    pub fn new(allowed: AllowedAddresses) -> Self {
+        let builder = starling_certificates::http_client().redirect(reqwest::redirect::Policy::none()).no_proxy();
+        // Moodle looks up headers by their exact names, and firewalls refuse requests without an agent.
+        let builder = builder.http1_title_case_headers().user_agent("Starling").connect_timeout(CONNECT_TIMEOUT);
+        let client = builder.dns_resolver(Resolver(allowed.clone())).build().map_err(|error| UploadError::of(&error));
+        Self { client, allowed }
+    }
+
+    /// Like [`check_host`].
+    ///
+    /// # Errors
+    /// [`AddressRefused`] if no address is allowed.
+    pub async fn check(&self, url: &Url) -> Result<(), AddressRefused> {
+        check_url(url, &self.allowed).await
+    }
+
+    /// Begins a request.
+    ///
+    /// # Errors
+    /// [`UploadError`] if the URL has an IP address that is not allowed.
+    pub fn request(&self, method: reqwest::Method, url: Url) -> Result<reqwest::RequestBuilder, UploadError> {
+        check_literal(&url, &self.allowed)?;
+        Ok(self.client.clone()?.request(method, url))
     }
 }
 

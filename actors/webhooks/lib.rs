@@ -4,8 +4,10 @@
 //! - `sender`: queues for each receiver, retries and HTTP
 //! - `state`, `table`: which node sends an event; `service` carries that out
 //! - `order`: order of events between nodes
+//! - `callback`: requests of integrations
 //! - `legacy`: copies for released nodes
 
+mod callback;
 mod config;
 mod legacy;
 mod order;
@@ -17,6 +19,7 @@ mod table;
 #[cfg(test)]
 mod tests;
 
+pub use callback::Callback;
 pub use config::{Webhook, WebhookFilter};
 pub use queue::{EarlierEvents, OrderQuery, RoomStage, WebhookMessage, WebhookQueue};
 pub use sender::{WebhookError, WebhookSender, check_webhooks, is_https, requested_webhooks, url_problem};

@@ -19,8 +19,8 @@ const STALL_MIN: Duration = Duration::from_millis(2_500);
 /// Time after such a gap in which the node learns what they have sent.
 pub(crate) const STALL_WAIT: Duration = Duration::from_secs(5);
 /// Size of the waiting events of all nodes, and of one event.
-const TABLE_BYTES_MAX: usize = 64 << 20;
-const EVENT_BYTES_MAX: usize = 700_000;
+pub(crate) const TABLE_BYTES_MAX: usize = 64 << 20;
+pub(crate) const EVENT_BYTES_MAX: usize = 700_000;
 
 /// The living members, this one included.
 #[derive(Debug)]

@@ -3,6 +3,7 @@
 
 use crate::commands::autoscale::Autoscale;
 use crate::commands::backup::BackupFile;
+use crate::commands::integrations::IntegrationFlags;
 use crate::commands::key_flags::KeyFlags;
 use crate::commands::load_test::LoadTest;
 use crate::commands::meeting::MeetingCommand;
@@ -66,6 +67,8 @@ pub(crate) enum Command {
         #[command(subcommand)]
         command: MeetingCommand,
     },
+    /// Print the addresses and secrets for Moodle, Nextcloud and other applications.
+    Integrations(IntegrationFlags),
     /// Print the events of a running cluster.
     Events(Events),
     /// Start, stop and manage recordings.

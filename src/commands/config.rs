@@ -63,6 +63,10 @@ fn load_sources(arguments: &Serve) -> Result<Loaded, AnyError> {
     if loaded.config.development && loaded.config.keys.is_empty() {
         loaded.config.keys = KeyRing::single(DEV_KEY, DEV_SECRET);
     }
+    // With keys of its own, a node must not accept secrets that everybody knows.
+    if loaded.config.development && loaded.config.keys.secret(DEV_KEY).is_some() {
+        loaded.config.integrations.add_development_secrets();
+    }
     Ok(loaded)
 }
 

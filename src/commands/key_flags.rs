@@ -12,7 +12,7 @@ pub(crate) const DEV_KEY: &str = "devkey";
 pub(crate) const DEV_SECRET: &str = "secret";
 
 /// Configuration of the node on this machine, whose first API key signs if no other one is given. Only root can read it.
-const NODE_FILE: &str = "/etc/starling/node.yaml";
+pub(crate) const NODE_FILE: &str = "/etc/starling/node.yaml";
 
 /// An API key and its secret.
 #[derive(Clone, Default, Args)]

@@ -7,6 +7,7 @@ mod cli;
 mod config;
 pub(crate) mod dispatch;
 mod error;
+mod integrations;
 mod key_flags;
 mod large_room_tables;
 mod list_flags;

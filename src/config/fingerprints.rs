@@ -34,10 +34,9 @@ pub(crate) fn fingerprints(config: &Config) -> BTreeMap<String, String> {
         }
     }
     // The JSON has no secrets.
-    values.insert(
-        "keys".into(),
-        json!(BTreeMap::from_iter(config.keys.iter().map(|(key, secret)| (key, secret.reveal())))),
-    );
+    for (name, keys) in config.integrations.settings().into_iter().chain([("keys", &config.keys)]) {
+        values.insert(name.into(), json!(BTreeMap::from_iter(keys.iter().map(|(key, secret)| (key, secret.reveal())))));
+    }
     values.into_iter().map(|(name, value)| (name, derive(&value.to_string(), "setting").reveal().to_owned())).collect()
 }
 

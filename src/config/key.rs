@@ -12,7 +12,14 @@ pub const OLDER_KEYS: [(&str, &str); 3] = [
 ];
 
 /// Sections whose keys the operator chooses.
-const FREE_SECTIONS: &[&str] = &["keys", "room.room_configurations", "scaling.pools", "egress.storage.s3.metadata"];
+const FREE_SECTIONS: &[&str] = &[
+    "keys",
+    "integrations.bigbluebutton",
+    "integrations.jitsi",
+    "room.room_configurations",
+    "scaling.pools",
+    "egress.storage.s3.metadata",
+];
 
 /// Keys of LiveKit's egress service, and what to do instead. Those of `storage` are given without their provider.
 const EGRESS_KEYS: [(&[&str], &str); 4] = [

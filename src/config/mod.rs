@@ -12,6 +12,7 @@ mod error;
 mod example_tests;
 pub(crate) mod fingerprints;
 mod ingress;
+mod integrations;
 mod key;
 mod listen;
 mod load;
@@ -35,6 +36,7 @@ pub use cluster::{Cluster, ConfiguredCapacity};
 pub use egress::{Egress, EgressStorage};
 pub use error::ConfigError;
 pub use ingress::Ingress;
+pub use integrations::Integrations;
 pub use key::{KeyError, OLDER_KEYS};
 pub use listen::ListenAddresses;
 pub use load::{Loaded, Sources, load, variables};
@@ -80,6 +82,8 @@ pub struct Config {
     pub admin: Admin,
     /// Access to the meeting page without a token from an application.
     pub meetings: Meetings,
+    /// Applications that use the interfaces of BigBlueButton and Jitsi.
+    pub integrations: Integrations,
     /// Metrics.
     pub prometheus: Prometheus,
     /// LiveKit's older name of `logging.level`; overrides it when set.
@@ -160,6 +164,7 @@ impl Default for Config {
             tls: Tls::default(),
             admin: Admin::default(),
             meetings: Meetings::default(),
+            integrations: Integrations::default(),
             prometheus_port: 0,
             prometheus: Prometheus::default(),
             log_level: String::new(),
@@ -204,6 +209,14 @@ impl Config {
         [self.prometheus.port, self.prometheus_port].into_iter().find(|port| *port != 0)
     }
 
+    /// URL of the cluster for links: its domain, or the URL of this node.
+    #[must_use]
+    pub fn public_url(&self) -> Option<String> {
+        let port = if self.tls.port == 443 { String::new() } else { format!(":{}", self.tls.port) };
+        let domain = self.tls.domain.first().map(|domain| format!("https://{domain}{port}"));
+        domain.or_else(|| Some(self.admin.url.clone()).filter(|url| !url.is_empty())).map(|url| url + &self.path_prefix)
+    }
+
     /// The effective log filter.
     #[must_use]
     pub fn log_filter(&self) -> &str {
@@ -235,6 +248,7 @@ impl Config {
         self.egress.add_errors(&mut errors);
         errors.extend(self.admin.validate().err());
         self.meetings.add_errors(&mut errors);
+        self.integrations.add_errors(&self.keys, &mut errors);
         let Signal { ping_interval: interval, ping_timeout: timeout } = self.signal;
         if interval != 0 && timeout <= interval {
             errors.push(ConfigError::Ping { interval, timeout });
@@ -313,7 +327,7 @@ impl Config {
 const PATH_PREFIX_RULE: &str =
     "a path such as /video, without a slash at its end, whose first part is no route of the node such as /admin";
 /// First parts of routes that a prefix would hide. Newer routes are left out, because released configurations may have them as their prefix.
-const ROUTES: [&str; 14] = [
+pub(crate) const ROUTES: [&str; 14] = [
     "admin",
     "agent",
     "assets",

@@ -2,13 +2,14 @@
 
 use super::yaml::{self, Node, Value};
 
-const SHARED: [&str; 19] = [
+const SHARED: [&str; 20] = [
     "admin",
     "audio",
     "egress",
     "enable_data_tracks",
     "enable_participant_data_blob",
     "ingress",
+    "integrations",
     "limit",
     "link_key",
     "meetings",

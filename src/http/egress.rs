@@ -8,7 +8,7 @@ use super::state::HttpState;
 use super::twirp::call::Call;
 use super::twirp::error::{Code, TwirpError};
 use super::twirp::grants::{may_record, may_record_room};
-use super::watch::{find, has_link};
+use super::watch::{find, has_link, is_application_host, playback};
 use super::{access, clock};
 use crate::room_backend::RoomBackend;
 use axum::Router;
@@ -21,7 +21,6 @@ use starling_core::cuts::has_cuts;
 use starling_core::{Plan, RecordingControl, StreamChange};
 use starling_egress::{EgressFilter, reported, requested_webhooks};
 use starling_node::Unavailable;
-use starling_protocol::keys::KeyRing;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
 use starling_protocol::token::{Claims, VideoGrants};
@@ -55,14 +54,17 @@ pub(super) async fn pause(
 
 /// `POST /twirp/livekit.Egress/{method}`: LiveKit's egress API.
 pub(super) async fn serve(
+    state: &HttpState,
     rooms: &dyn RoomBackend,
-    keys: &KeyRing,
     claims: &Claims,
     method: &str,
     call: &Call,
 ) -> Result<Response, TwirpError> {
     may_record(&claims.video)?;
+    // An application's meeting has one recording, which its hosts start and pause.
+    let application = state.application_of(&claims.video.room)?.filter(|_| claims.video.only_room);
     let request = match method {
+        "StopEgress" if application.is_some() => return pause(rooms, claims, "PauseEgress", call).await,
         "StartEgress" => Request::Egress(call.read()?),
         "StartRoomCompositeEgress" => Request::RoomComposite(call.read()?),
         "StartParticipantEgress" => Request::Participant(call.read()?),
@@ -98,6 +100,16 @@ pub(super) async fn serve(
         }
         _ => return Err(TwirpError::new(Code::Unimplemented, format!("{method} is not supported"))),
     };
+    if let Some(application) = application {
+        let room_name = claims.video.room.clone();
+        if request != Request::RoomComposite(lk::RoomCompositeEgressRequest { room_name, ..Default::default() }) {
+            return Err(TwirpError::new(
+                Code::InvalidArgument,
+                "this meeting allows only StartRoomCompositeEgress without options",
+            ));
+        }
+        return Ok(call.answer(&reported(application.record(&claims.video.room).await?)));
+    }
     if claims.video.only_room {
         may_record_room(&claims.video, room_of(&request))?;
         // The node would send requests to any URL that the host of a meeting names.
@@ -113,7 +125,7 @@ pub(super) async fn serve(
             ));
         }
     }
-    check_webhooks(&request, keys)?;
+    check_webhooks(&request, &state.keys.get())?;
     Ok(call.answer(&reported(rooms.record(request).await?)))
 }
 
@@ -148,7 +160,7 @@ async fn download(
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, Refusal> {
-    let has_link = has_link(&state, &uri, &id);
+    let has_link = has_link(&state, &uri, &id) || playback(&state, &uri, &id).await?.is_some();
     let grants = record_grants(&state, &uri, &headers).filter(|_| !has_link);
     if grants.is_none() && !has_link {
         may_look(&state, remote, &headers)?;
@@ -193,7 +205,7 @@ fn content_type(start: &[u8]) -> &'static str {
 /// Grants of a token with roomRecord.
 fn record_grants(state: &HttpState, uri: &Uri, headers: &HeaderMap) -> Option<VideoGrants> {
     let claims = access::claims(headers, &access::query(uri), &state.keys.get(), clock::now_s()).ok()??;
-    Some(claims.video).filter(|grants| grants.room_record)
+    Some(claims.video).filter(|grants| grants.room_record && !is_application_host(grants))
 }
 
 #[cfg(test)]

@@ -4,6 +4,7 @@ mod access;
 pub(crate) mod admin;
 mod agents;
 mod assets;
+mod bigbluebutton;
 mod client_address;
 pub mod clock;
 mod cookies;
@@ -70,6 +71,7 @@ pub fn router(state: Arc<HttpState>) -> Router {
         .route("/meet", get(assets::meet))
         .route("/meet/", get(assets::meet))
         .merge(meetings::router())
+        .merge(bigbluebutton::router())
         .merge(other_nodes::router())
         .merge(pages)
         .route("/assets/{*path}", get(assets::file));
@@ -81,6 +83,9 @@ pub fn router(state: Arc<HttpState>) -> Router {
                 .route(&format!("{start}/{path}/validate"), any(rtc::validate).layer(Extension(mode)));
         }
         router = router.route(&format!("{start}/agent"), any(agents::connect)).merge(twirp::router(start));
+    }
+    if !state.integrations.jitsi.is_empty() {
+        router = router.merge(meetings::jitsi::router());
     }
     if state.development {
         router = router

@@ -9,7 +9,7 @@ use super::refusal::Refusal;
 use super::rtc::connected_participants::{ConnectedParticipants, Registration};
 use super::rtc::websocket_handoff::HandoffQueue;
 use super::start_wait::StartWait;
-use crate::config::{Config, Upload};
+use crate::config::{Config, Integrations, Upload};
 use crate::derived_keys::derive;
 use crate::room_backend::RoomBackend;
 use crate::stored_meetings::StoredMeetings;
@@ -18,16 +18,17 @@ use parking_lot::Mutex;
 use starling_cluster::View;
 use starling_cluster::member::Fault;
 use starling_cluster::messaging::ClusterHandle;
+use starling_integrations::bigbluebutton::{self, BigBlueButton, is_meeting_room};
 use starling_media::worker::MediaPlane;
-use starling_node::{ParticipantKey, PendingRejoins, Rooms, is_rejoin_request};
+use starling_node::{ParticipantKey, PendingRejoins, Rooms, Unavailable, is_rejoin_request};
 use starling_protocol::keys::{KeyRing, Secret};
 use starling_protocol::limits::Limits;
 use starling_protocol::response::EncodedResponse;
 use starling_registry::Calls;
 use starling_runtime::live_setting::LiveSetting;
-use starling_storage::Storage;
-use std::sync::Arc;
+use starling_storage::{GuardedClient, Storage};
 use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 use tokio::sync::{SetOnce, mpsc, watch};
 use tokio::task::JoinSet;
@@ -50,6 +51,9 @@ pub struct HttpState {
     pub(crate) admin: AdminState,
     pub(super) meetings: MeetingState,
     pub(crate) ingress: IngressState,
+    pub(super) integrations: Integrations,
+    /// Set once the node has joined its cluster.
+    pub(super) bigbluebutton: OnceLock<Arc<BigBlueButton>>,
     pub(super) passwords: Passwords,
     pub(crate) keys: LiveSetting<KeyRing>,
     pub(crate) limits: LiveSetting<Limits>,
@@ -99,6 +103,8 @@ impl HttpState {
             admin: AdminState::new(config.admin.clone(), config.scaling.policy()),
             meetings: MeetingState::new(config),
             ingress: IngressState::new(config.ingress.clone()),
+            integrations: config.integrations.clone(),
+            bigbluebutton: OnceLock::new(),
             passwords: Passwords::default(),
             keys: LiveSetting::new(config.keys.clone()),
             limits: LiveSetting::new(config.limit.clone()),
@@ -139,6 +145,31 @@ impl HttpState {
     ) -> JoinSet<()> {
         let stored = self.meetings.stored.get_or_init(|| StoredMeetings::new(Arc::clone(cluster), storage));
         JoinSet::from_iter([Arc::clone(stored).run(calls)])
+    }
+
+    /// Starts the service behind BigBlueButton's API.
+    pub(crate) fn start_bigbluebutton(
+        &self,
+        rooms: Rooms,
+        client: GuardedClient,
+        inboxes: bigbluebutton::Inboxes,
+        tasks: &mut JoinSet<()>,
+    ) {
+        let (secrets, keys, limits) = (self.integrations.bigbluebutton.clone(), self.keys.clone(), self.limits.clone());
+        let options = bigbluebutton::Options { secrets, keys, limits, auto_create: self.auto_create, client };
+        self.bigbluebutton.get_or_init(|| BigBlueButton::start(rooms, options, inboxes, tasks));
+    }
+
+    /// That service, if the room is one of its meetings.
+    pub(super) fn application_of(&self, room: &str) -> Result<Option<&BigBlueButton>, Unavailable> {
+        let service = || self.bigbluebutton.get().map(Arc::as_ref).ok_or_else(|| Unavailable::new("node is starting"));
+        is_meeting_room(room).then(service).transpose()
+    }
+
+    /// Ends the application's meeting in a room that is about to be closed, so that no token opens the room again.
+    pub(super) async fn end_meeting_in(&self, room: &str) -> Result<(), Unavailable> {
+        let Some(service) = self.application_of(room)? else { return Ok(()) };
+        service.end_with_room(room).await
     }
 
     /// The stored meetings, once this node has all of them and all withdrawn links.

@@ -33,9 +33,11 @@ use starling_cluster::key::{ClusterKeys, KeyError};
 use starling_cluster::member::{Capacity, NodeMetadata};
 use starling_cluster::messaging::ClusterHandle;
 use starling_cluster::{Cluster, JoinError};
+use starling_integrations::bigbluebutton;
 use starling_media::worker::{MediaPlane, MediaStartError, TurnRequest};
 use starling_node::{ClusterConnection, DrainPlan, NodeConfig, Rooms};
 use starling_registry::Calls;
+use starling_storage::GuardedClient;
 use starling_storage::StorageError;
 use starling_webhooks::WebhookSender;
 use std::net::{IpAddr, SocketAddr};
@@ -121,7 +123,7 @@ pub struct Node {
     /// Tasks that serve `turn.udp_port`.
     turn_tasks: JoinSet<()>,
     ingress: RunningIngress,
-    /// Task that exchanges the stored meetings with the other nodes and the storage.
+    /// Tasks of the stored meetings, and of the meetings of applications.
     meeting_tasks: JoinSet<()>,
     drain: DrainPlan,
     webhook: Arc<WebhookSender>,
@@ -192,7 +194,10 @@ impl Node {
         rooms.settings.send_replace(fingerprints(&config));
         let (context, webhooks) = (Arc::clone(rooms.context()), Arc::clone(&rooms.context().webhooks));
         let report = Box::new(move |room, id: &str, url: &str| context.webhook_delivered(room, id, url));
-        let webhook = WebhookSender::start(config.webhook.clone(), state.keys.clone(), webhooks, report);
+        let client = GuardedClient::new(config.egress.delivery(config.development).allowed);
+        let webhook =
+            WebhookSender::start(config.webhook.clone(), state.keys.clone(), client.clone(), webhooks, report);
+        state.start_bigbluebutton(rooms.clone(), client, calls.bigbluebutton, &mut meeting_tasks);
         let ingress = RunningIngress::start(&state, rooms.clone(), calls.ingress, rtmp);
         state.start_serving(Arc::new(rooms.clone()), cluster.view());
         inherited_websockets.continue_all(&state);
@@ -400,6 +405,7 @@ struct DivertedCalls {
     ingress: Calls,
     meetings: Calls,
     health: Calls,
+    bigbluebutton: bigbluebutton::Inboxes,
 }
 
 /// Completes the metadata with the URL for browsers, and joins the cluster. Also returns the inboxes for other nodes' messages.
@@ -418,9 +424,10 @@ async fn join_cluster(
     let (deliver, ingress) = starling_ingress::divert_calls(deliver);
     let (deliver, meetings) = stored_meetings::divert_calls(deliver);
     let (deliver, health) = starling_registry::divert_calls(health::TOPIC, deliver);
+    let (deliver, bigbluebutton) = bigbluebutton::divert_calls(deliver);
     let cluster = Cluster::start(cluster::cluster_config(config, keys, addresses, metadata.clone()), deliver).await?;
     let connection = ClusterConnection { cluster: Arc::new(cluster.clone()), inbox };
-    Ok((cluster, connection, DivertedCalls { ingress, meetings, health }))
+    Ok((cluster, connection, DivertedCalls { ingress, meetings, health, bigbluebutton }))
 }
 
 /// Starts the tasks that watch a serving node. Returns those that have to be aborted when it stops.

@@ -254,6 +254,12 @@ pub const METRICS: &[Metric] = &[
         "Logins to the meeting page: ok, refused, limited, failed",
     ),
     (
+        "starling_bigbluebutton_calls_total",
+        Counter,
+        &["result"],
+        "Calls of BigBlueButton's API: success, refused, unavailable",
+    ),
+    (
         "starling_meetings_tokens_total",
         Counter,
         &["role"],

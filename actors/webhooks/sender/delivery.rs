@@ -1,16 +1,18 @@
 //! One attempt to deliver an event to a URL.
 
-use super::queue::Failure;
+use super::queue::{Event, Failure};
 use super::receiver::Receiver;
 use super::signature::authorization;
+use crate::callback::Callback;
 use crate::config::Webhook;
 use parking_lot::Mutex;
 use reqwest::header::{AUTHORIZATION, CONTENT_TYPE, LOCATION, RETRY_AFTER, USER_AGENT};
 use reqwest::redirect::Policy;
-use reqwest::{Client, Response, StatusCode, Url};
+use reqwest::{Client, Method, RequestBuilder, Response, StatusCode, Url};
 use starling_protocol::keys::KeyRing;
 use starling_runtime::clock;
 use starling_runtime::live_setting::LiveSetting;
+use starling_storage::GuardedClient;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,6 +31,9 @@ const REDIRECTS_MAX: usize = 10;
 #[derive(Debug)]
 pub(super) struct DeliveryClient {
     client: reqwest::Result<Client>,
+    /// For callbacks.
+    guarded: GuardedClient,
+    callback_permits: Semaphore,
     keys: LiveSetting<KeyRing>,
     config: LiveSetting<Webhook>,
     /// By configured URL.
@@ -45,11 +50,18 @@ pub(super) enum Attempt {
 }
 
 impl DeliveryClient {
-    pub(super) fn new(config: LiveSetting<Webhook>, keys: LiveSetting<KeyRing>) -> Self {
+    pub(super) fn new(config: LiveSetting<Webhook>, keys: LiveSetting<KeyRing>, guarded: GuardedClient) -> Self {
         // Header names are written as LiveKit writes them: some receivers look them up by exact name.
         let client = starling_certificates::http_client().connect_timeout(CONNECT_TIMEOUT).timeout(RESPONSE_TIMEOUT);
         let client = client.redirect(Policy::none()).http1_title_case_headers().build();
-        Self { client, keys, config, permits: Mutex::default() }
+        Self {
+            client,
+            guarded,
+            callback_permits: Semaphore::new(REQUESTS_MAX),
+            keys,
+            config,
+            permits: Mutex::default(),
+        }
     }
 
     /// Limits the requests to a configured URL. Those that requests name are too many for a list.
@@ -62,34 +74,64 @@ impl DeliveryClient {
         is_configured.then(|| Arc::clone(permits.entry(url.to_owned()).or_insert_with(new)))
     }
 
-    pub(super) async fn attempt(&self, Receiver { url, api_key }: &Receiver, body: &[u8]) -> Attempt {
+    pub(super) async fn attempt(&self, Receiver { url, api_key }: &Receiver, event: &Event) -> Attempt {
+        let Ok(first) = Url::parse(url) else { return Attempt::Refused("the URL is invalid".into()) };
+        if let Some(callback) = &event.callback {
+            return self.attempt_callback(first, callback).await;
+        }
+        let body = &event.body;
         let _permit = match self.permits(url) {
             Some(permits) => permits.acquire_owned().await.ok(),
             None => None,
         };
         let token = self.keys.get().secret(api_key).and_then(|secret| authorization(body, api_key, secret, now_s()));
         let Some(token) = token else { return Attempt::Refused(format!("this node has no API key {api_key:?}")) };
-        let Ok(first) = Url::parse(url) else { return Attempt::Refused("the URL is invalid".into()) };
         let client = match &self.client {
             Ok(client) => client,
             Err(error) => return Attempt::Refused(format!("cannot create an HTTP client: {error}")),
         };
-        let mut target = first.clone();
-        for _ in 0..=REDIRECTS_MAX {
-            let request = client.post(without_credentials(target.clone())).body(body.to_vec());
+        follow(&first, |target| {
+            let request = client.post(without_credentials(target.clone())).body(body.clone());
             let request = request.header(CONTENT_TYPE, "application/webhook+json").header(USER_AGENT, "LiveKit");
-            let request = if gets_token(&first, &target) { request.header(AUTHORIZATION, &token) } else { request };
-            let response = match request.send().await {
-                Ok(response) => response,
-                Err(error) => return judge_error(error),
-            };
-            match redirect(&response) {
-                Some(next) => target = next,
-                None => return judge(response.status(), retry_after(&response)),
-            }
-        }
-        Attempt::Refused(format!("more than {REDIRECTS_MAX} redirects"))
+            Ok(if gets_token(&first, target) { request.header(AUTHORIZATION, &token) } else { request })
+        })
+        .await
     }
+
+    async fn attempt_callback(&self, mut first: Url, callback: &Callback) -> Attempt {
+        let _permit = self.callback_permits.acquire().await;
+        if !callback.query.is_empty() {
+            let own = first.query().map(|own| format!("{own}&")).unwrap_or_default();
+            first.set_query(Some(&(own + &callback.query)));
+        }
+        follow(&first, |target| {
+            let method = if callback.body.is_some() { Method::POST } else { Method::GET };
+            let mut request = self.guarded.request(method, target.clone()).map_err(|error| error.to_string())?;
+            if let Some((content_type, body)) = &callback.body {
+                request = request.header(CONTENT_TYPE, content_type).body(body.clone());
+            }
+            let bearer = callback.bearer.iter().filter(|_| gets_token(&first, target));
+            Ok(bearer.fold(request.timeout(RESPONSE_TIMEOUT), RequestBuilder::bearer_auth))
+        })
+        .await
+    }
+}
+
+/// Sends a request, and sends it again to the targets of redirects. `request` may refuse a target.
+async fn follow(first: &Url, request: impl Fn(&Url) -> Result<RequestBuilder, String>) -> Attempt {
+    let mut target = first.clone();
+    for _ in 0..=REDIRECTS_MAX {
+        let response = match request(&target) {
+            Ok(request) => request.send().await,
+            Err(reason) => return Attempt::Refused(reason),
+        };
+        match response.map(|response| (redirect(&response), response)) {
+            Ok((Some(next), _)) => target = next,
+            Ok((None, response)) => return judge(response.status(), retry_after(&response)),
+            Err(error) => return judge_error(error),
+        }
+    }
+    Attempt::Refused(format!("more than {REDIRECTS_MAX} redirects"))
 }
 
 /// The signature occupies the Authorization header, to which the HTTP client would add a second one.

@@ -9,6 +9,7 @@ mod signature;
 
 pub use receiver::{WebhookError, check_webhooks, is_https, requested_webhooks, url_problem};
 
+use crate::callback::Callback;
 use crate::config::Webhook;
 use crate::queue::{EarlierEvents, OrderQuery, WebhookMessage};
 use crate::service::Webhooks;
@@ -23,6 +24,7 @@ use starling_protocol::keys::KeyRing;
 use starling_protocol::{json, livekit as lk};
 use starling_runtime::clock;
 use starling_runtime::live_setting::LiveSetting;
+use starling_storage::GuardedClient;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -68,12 +70,13 @@ impl WebhookSender {
     pub fn start(
         config: Webhook,
         keys: LiveSetting<KeyRing>,
+        guarded: GuardedClient,
         webhooks: Arc<Webhooks>,
         report_to_room: ReportToRoom,
     ) -> Arc<Self> {
         let (config, messages) = (LiveSetting::new(config), webhooks.queue.take_receiver());
         let sender = Arc::new(Self {
-            client: DeliveryClient::new(config.clone(), keys.clone()),
+            client: DeliveryClient::new(config.clone(), keys.clone(), guarded),
             config,
             keys,
             webhooks: Arc::clone(&webhooks),
@@ -164,15 +167,18 @@ impl WebhookSender {
                 return all_urls.for_each(|url| (self.report_to_room)(room, &pending.id, url));
             }
         };
-        let wanted = configured.iter().filter(|_| config.filter_params.allows(&event.event)).cloned();
+        let callback = Callback::of(&event);
+        let wanted =
+            configured.iter().filter(|_| callback.is_none() && config.filter_params.allows(&event.event)).cloned();
         let mut receivers: BTreeSet<Receiver> = wanted.chain(receiver::requested(&event, &default_key)).collect();
+        receivers.extend(callback.as_ref().map(|it| Receiver { url: it.url.clone(), api_key: String::new() }));
         let urls = receivers.iter().map(|receiver| receiver.url.clone()).collect();
         let room_name = webhook_room_name(&event).to_owned();
         let PendingWebhook { room_created_ms, follows_other_parts, at_ms, .. } = *pending;
         let lk::WebhookEvent { id, event: name, created_at, .. } = event;
         let entry = Entry::new(
             room,
-            Arc::new(Event { id, name, created_at, room_created_ms, follows_other_parts, at_ms, body, urls }),
+            Arc::new(Event { id, name, created_at, room_created_ms, follows_other_parts, at_ms, body, callback, urls }),
         );
         if entry.awaits_other_nodes {
             // Even if it is not sent, it keeps the room's events behind those of an earlier room.

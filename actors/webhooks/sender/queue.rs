@@ -39,6 +39,8 @@ pub(super) struct Event {
     /// See [`starling_core::PendingWebhook::at_ms`].
     pub(super) at_ms: Option<i64>,
     pub(super) body: Vec<u8>,
+    /// The request that is sent in place of the body.
+    pub(super) callback: Option<crate::callback::Callback>,
     /// All URLs that receive the event.
     pub(super) urls: BTreeSet<String>,
 }

@@ -64,7 +64,7 @@ impl WebhookSender {
     async fn send(self: &Arc<Self>, key: &QueueKey, entry: &Entry) {
         let (id, url) = (&entry.event.id, &key.receiver.url);
         let done = if entry.event.urls.contains(url) {
-            match self.client.attempt(&key.receiver, &entry.event.body).await {
+            match self.client.attempt(&key.receiver, &entry.event).await {
                 Attempt::Accepted => {
                     if entry.failures > 0 {
                         tracing::info!(failures = entry.failures, "a webhook was delivered after failed attempts");

@@ -49,9 +49,15 @@ pub(super) async fn restore(
     }
 }
 
-async fn tables(state: &HttpState) -> Result<[&dyn ExportedTable; 3], Refusal> {
+async fn tables(state: &HttpState) -> Result<[&dyn ExportedTable; 4], Refusal> {
     let ingress = state.ingress.service().map_err(|_| Refusal::Starting)?;
-    Ok([state.node()?.revocations().table(), state.stored_meetings().await?.table(), ingress.table()])
+    let applications = state.bigbluebutton.get().ok_or(Refusal::Starting)?;
+    Ok([
+        state.node()?.revocations().table(),
+        state.stored_meetings().await?.table(),
+        ingress.table(),
+        applications.table(),
+    ])
 }
 
 fn record(state: &HttpState, who: Administrator, action: &str) -> Result<(), Refusal> {

@@ -113,6 +113,7 @@ pub(super) async fn move_room(change: ChangeRequest<MoveRequest>) -> Answer {
     params(("room" = String, Path, description = "Room name")),
     responses((status = 200, body = Done), (status = "default", description = COMMON)))]
 pub(super) async fn close_room(change: ChangeRequest<Empty>) -> Answer {
+    change.state.end_meeting_in(&change.target).await?;
     if !change.state.services()?.rooms.close_room(&change.target).await? {
         return Err(Refusal::Unknown("room"));
     }

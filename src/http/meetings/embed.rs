@@ -16,7 +16,7 @@ pub(super) async fn types(headers: HeaderMap) -> Response {
 }
 
 /// A file that pages of other sites may load.
-fn shared(name: &str, request: &HeaderMap, content_type: &'static str) -> Response {
+pub(super) fn shared(name: &str, request: &HeaderMap, content_type: &'static str) -> Response {
     let mut response = assets::unhashed(name, request, content_type);
     for (name, value) in [
         (header::ACCESS_CONTROL_ALLOW_ORIGIN, "*"),

@@ -23,6 +23,8 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::Deserialize;
 use serde_json::json;
+use starling_integrations::bigbluebutton::is_meeting_room;
+use starling_integrations::jitsi::{self, Visitor};
 use starling_meeting::Caller;
 use starling_meeting::breakouts::main_room;
 use starling_node::RoomCall;
@@ -38,6 +40,8 @@ pub(super) struct JoinRequest {
     name: String,
     /// Last part of the link, if the participant has one.
     link: Option<String>,
+    /// Jitsi's token, in place of a link or a login.
+    jwt: Option<String>,
     /// Random secret with which a browser keeps its identity.
     browser: Option<String>,
     /// The room's name as it was typed, for a meeting that has no title yet.
@@ -60,12 +64,16 @@ pub(super) async fn join(
     limits.check_room_name(&request.room).map_err(Refusal::from)?;
     limits.check_name(name).map_err(Refusal::from)?;
     let now = clock::now_s();
-    let entitlement = entitlement(&state, &headers, &request.room, request.link.as_deref(), now)?;
+    let entitle = || match &request.jwt {
+        Some(jwt) => entitlement_by_jwt(&state, &request.room, jwt, now),
+        None => entitlement(&state, &headers, &request.room, request.link.as_deref(), now),
+    };
+    let entitlement = entitle()?;
     let title = request.title.as_deref().map(checked_title).transpose()?;
     let browser = request.browser.as_deref().map(|secret| Browser {
         secret,
         room: &request.room,
-        user: entitlement.user.as_deref(),
+        user: entitlement.user.as_deref().or(entitlement.visitor.as_ref().map(|visitor| &*visitor.user)),
         has_host_link: entitlement.by_link == Some(Role::Host),
     });
     browser.as_ref().map(Browser::check).transpose()?;
@@ -73,7 +81,7 @@ pub(super) async fn join(
     let (key, secret) = keys.first().ok_or(Refusal::Starting)?;
     let stored = state.stored_meetings().await?;
     // A node that has just started may have learnt of a withdrawal only now.
-    let entitlement = self::entitlement(&state, &headers, &request.room, request.link.as_deref(), now)?;
+    let entitlement = entitle()?;
     let meeting = stored.get(&request.room);
     let as_host = browser.map(|browser| browser.identity(Role::Host, secret));
     let role = role(&state, &request.room, &entitlement, meeting.as_ref(), as_host).await?;
@@ -84,6 +92,9 @@ pub(super) async fn join(
     let identity = browser.map_or_else(|| random_identity(name), |browser| browser.identity(role, secret));
     let mut claims = role.claims(&request.room, identity, name.to_owned(), now);
     claims.room_config = room_config(&settings);
+    if let Some(visitor) = entitlement.visitor {
+        visitor.complete(&mut claims);
+    }
     let token = token::sign(&claims, key, secret).map_err(|_| Refusal::Starting)?;
     metrics::counter!("starling_meetings_tokens_total", "role" => role.name()).increment(1);
     let url = access::websocket_url(&state, &headers);
@@ -107,6 +118,20 @@ pub(super) struct Entitlement {
     by_link: Option<Role>,
     /// The user who has logged in, as the owner of meetings.
     user: Option<String>,
+    /// The holder of a valid token of Jitsi.
+    visitor: Option<Visitor>,
+}
+
+/// Checks a token of Jitsi. A login counts for nothing then, because any site may control the page.
+fn entitlement_by_jwt(state: &HttpState, room: &str, jwt: &str, now: i64) -> Result<Entitlement, MeetingRefusal> {
+    let visitor = jitsi::verify(jwt, room, &state.integrations.jitsi, now).map_err(MeetingRefusal::Jwt)?;
+    if is_meeting_room(room) {
+        return Err(MeetingRefusal::ApplicationRoom);
+    }
+    if main_room(room).is_some() {
+        return Err(MeetingRefusal::BreakoutRoom);
+    }
+    Ok(Entitlement { by_link: None, user: None, visitor: Some(visitor) })
 }
 
 /// Checks link and login.
@@ -124,6 +149,7 @@ pub(super) fn entitlement(
     let is_user = user.is_some();
     match state.meetings.config.access {
         MeetingAccess::Off => return Err(MeetingRefusal::Off),
+        _ if is_meeting_room(room) => return Err(MeetingRefusal::ApplicationRoom),
         MeetingAccess::Login if !is_user => return Err(MeetingRefusal::LoginRequired),
         MeetingAccess::Link if !is_user && link.is_none() => return Err(MeetingRefusal::LinkRequired),
         _ => {}
@@ -133,7 +159,7 @@ pub(super) fn entitlement(
         Some(Err(refusal)) if !is_user => return Err(refusal),
         checked => checked.and_then(Result::ok).map(|link| link.role),
     };
-    Ok(Entitlement { by_link, user })
+    Ok(Entitlement { by_link, user, visitor: None })
 }
 
 /// The highest one of the roles that the link, the ownership and `meetings.access` give. `as_host` is the identity that the browser
@@ -141,7 +167,7 @@ pub(super) fn entitlement(
 async fn role(
     state: &HttpState,
     room: &str,
-    Entitlement { by_link, user }: &Entitlement,
+    Entitlement { by_link, user, visitor }: &Entitlement,
     meeting: Option<&StoredMeeting>,
     as_host: Option<String>,
 ) -> Result<Role, MeetingRefusal> {
@@ -151,7 +177,12 @@ async fn role(
         meeting.is_reserved()
             || meeting.settings().restrict_guests() && (meeting.owner().is_some() || by_link.is_some())
     });
-    Ok(match state.meetings.config.access {
+    let access = match visitor.as_ref().map(|visitor| visitor.is_host) {
+        Some(Some(is_host)) => return Ok(if is_host { Role::Host } else { Role::Guest }),
+        Some(None) => MeetingAccess::Open,
+        None => state.meetings.config.access,
+    };
+    Ok(match access {
         _ if is_owner || *by_link == Some(Role::Host) => Role::Host,
         MeetingAccess::Open | MeetingAccess::Link if user.is_some() => Role::Host,
         // The main room has the waiting room, and its hosts decide who goes where.

@@ -6,6 +6,7 @@ mod breakouts;
 mod embed;
 mod embed_origins;
 mod identity;
+pub(super) mod jitsi;
 mod join;
 mod link;
 mod links;

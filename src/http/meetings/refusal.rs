@@ -6,6 +6,7 @@ use crate::stored_meetings::TooManyMeetings;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
+use starling_protocol::token::TokenError;
 
 /// Reason why a request of the meeting page is refused.
 #[derive(Debug, thiserror::Error)]
@@ -24,6 +25,10 @@ pub(super) enum MeetingRefusal {
     LoginRequired,
     #[error("this is a breakout room: join its main room instead")]
     BreakoutRoom,
+    #[error("this meeting belongs to an application: join it from there")]
+    ApplicationRoom,
+    #[error("jwt: {0}")]
+    Jwt(TokenError),
     #[error(transparent)]
     TooMany(#[from] TooManyMeetings),
     #[error(transparent)]
@@ -35,10 +40,11 @@ impl MeetingRefusal {
     pub(super) fn code(&self) -> Option<&'static str> {
         match self {
             Self::Off => Some("off"),
-            Self::LinkInvalid => Some("link_invalid"),
+            Self::Jwt(TokenError::Expired) => Some("link_expired"),
+            Self::LinkInvalid | Self::Jwt(_) => Some("link_invalid"),
             Self::LinkExpired => Some("link_expired"),
             Self::LinkWithdrawn => Some("link_withdrawn"),
-            Self::LinkRequired => Some("link_required"),
+            Self::LinkRequired | Self::ApplicationRoom => Some("link_required"),
             Self::LoginRequired => Some("login_required"),
             Self::TooMany(_) => Some("too_many_meetings"),
             Self::BreakoutRoom | Self::Other(_) => None,
@@ -50,7 +56,7 @@ impl IntoResponse for MeetingRefusal {
     fn into_response(self) -> Response {
         let status = match &self {
             Self::Off => StatusCode::NOT_FOUND,
-            Self::LinkInvalid | Self::BreakoutRoom => StatusCode::FORBIDDEN,
+            Self::LinkInvalid | Self::BreakoutRoom | Self::ApplicationRoom | Self::Jwt(_) => StatusCode::FORBIDDEN,
             Self::LinkExpired | Self::LinkWithdrawn => StatusCode::GONE,
             Self::LinkRequired | Self::LoginRequired => StatusCode::UNAUTHORIZED,
             Self::TooMany(_) => StatusCode::CONFLICT,

@@ -24,18 +24,7 @@ impl Role {
 
     /// Claims of a participant's token.
     pub(super) fn claims(self, room: &str, identity: String, name: String, now_s: i64) -> Claims {
-        let is_host = self == Self::Host;
-        let video = VideoGrants {
-            room_join: true,
-            room: room.to_owned(),
-            can_update_own_metadata: Some(true),
-            room_admin: is_host,
-            room_create: is_host,
-            room_record: is_host,
-            only_room: true,
-            meeting_page: true,
-            ..VideoGrants::default()
-        };
+        let video = VideoGrants::of_meeting_page(room.to_owned(), self == Self::Host);
         Claims { sub: identity, name, nbf: Some(now_s), exp: now_s + TOKEN_SECONDS, video, ..Claims::default() }
     }
 }

@@ -42,6 +42,7 @@ async fn perform(
 ) -> Response {
     let performed = async {
         let (path, claims) = (format!("{feature}/{method}"), participant(&state, &headers)?);
+        running::check_request(&state, &path, &body)?;
         let reply = forward(&state, &path, &claims, body.clone()).await?;
         // The room decides who is a host, so it comes first.
         if is_success(&reply) {

@@ -2,13 +2,14 @@
 
 use super::login::owner;
 use super::refusal::MeetingRefusal;
-use super::settings::{origin, room_config};
+use super::settings::{enforceable, origin, room_config};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use crate::stored_meetings::{Change, StoredMeeting};
 use axum::http::HeaderMap;
 use serde::Deserialize;
 use starling_core::Join;
+use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_meeting::breakouts::main_room;
 use starling_meeting::{EntryMode, Lock};
 use starling_node::RoomCall;
@@ -38,6 +39,9 @@ fn meeting_of(state: &HttpState, grants: &VideoGrants) -> Option<StoredMeeting> 
 /// # Errors
 /// [`Refusal`] if this node has not read the stored meetings yet. A resume does not wait for them.
 pub(crate) async fn update_token(state: &HttpState, join: &mut Join) -> Result<(), Refusal> {
+    if let Some(application) = state.application_of(&join.claims.video.room)? {
+        return Ok(application.admit(join).await?);
+    }
     let grants = &join.claims.video;
     if grants.meeting_page && !join.parameters.reconnect {
         state.stored_meetings().await?;
@@ -73,6 +77,13 @@ pub(crate) fn record_join(state: &Arc<HttpState>, grants: &VideoGrants) {
     });
 }
 
+/// Refuses a host's request for a lock that would end if the room moved to an older node.
+pub(super) fn check_request(state: &HttpState, path: &str, body: &[u8]) -> Result<(), Refusal> {
+    // The room refuses an invalid body.
+    let request = (path == "locks/set").then(|| serde_json::from_slice::<HostRequest>(body).unwrap_or_default());
+    request.map_or(Ok(()), |request| enforceable(state, &request.locks).map(drop))
+}
+
 /// Stores a request that the room has performed, if it changes a setting that meetings keep.
 pub(super) async fn store_change(
     state: &Arc<HttpState>,
@@ -83,6 +94,7 @@ pub(super) async fn store_change(
 ) -> Result<(), MeetingRefusal> {
     if !matches!(path, "entry/mode" | "locks/set")
         || main_room(&grants.room).is_some()
+        || is_meeting_room(&grants.room)
         || !(grants.meeting_page || meeting_of(state, grants).is_some())
     {
         return Ok(());

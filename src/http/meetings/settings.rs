@@ -10,6 +10,7 @@ use serde_json::{Value, json};
 use starling_meeting::{Caller, Lock, Reply};
 use starling_node::{RoomAnswer, RoomCall, Unavailable};
 use starling_runtime::clock;
+use std::collections::BTreeMap;
 
 /// How guests enter a stored meeting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -73,6 +74,7 @@ pub(super) fn room_config(settings: &Settings) -> Option<Value> {
 /// Changes a meeting on all nodes, in its room if that is running, and in the storage.
 pub(super) async fn change(state: &HttpState, room: &str, change: &Change) -> Result<StoredMeeting, MeetingRefusal> {
     let stored = state.stored_meetings().await?;
+    enforceable(state, &change.locks)?;
     let meeting = stored.change(room, origin(None), change).await?;
     let (applied, is_stored) = tokio::join!(apply_to_room(state, room, change), stored.store());
     is_stored.map_err(Refusal::from)?;
@@ -80,12 +82,24 @@ pub(super) async fn change(state: &HttpState, room: &str, change: &Change) -> Re
     Ok(meeting)
 }
 
+/// The changes of locks that every node understands. Released nodes cannot hide guests from each other.
+pub(super) fn enforceable(state: &HttpState, locks: &BTreeMap<Lock, bool>) -> Result<BTreeMap<Lock, bool>, Refusal> {
+    let (view, mut locks) = (state.services()?.view.borrow(), locks.clone());
+    if let Some(older) = view.living().find(|member| member.predates_integrations())
+        && let Some((lock, _)) = locks.extract_if(.., |lock, _| lock.hides_guests()).find(|(_, is_locked)| *is_locked)
+    {
+        return Err(Refusal::InUse(format!("node {} needs an upgrade for the lock {}", older.id.node_id, lock.name())));
+    }
+    Ok(locks)
+}
+
 async fn apply_to_room(state: &HttpState, room: &str, change: &Change) -> Result<(), Refusal> {
     let mut entry = serde_json::Map::new();
     entry.extend(change.has_waiting_room.map(|has_one| ("mode".to_owned(), json!(Entry::of(has_one)))));
     entry.extend(change.waits_for_host.map(|waits| ("wait_for_host".to_owned(), json!(waits))));
+    let locks = enforceable(state, &change.locks)?;
     let requests = [
-        (!change.locks.is_empty()).then(|| ("locks/set", json!({ "locks": change.locks }))),
+        (!change.locks.is_empty()).then(|| ("locks/set", json!({ "locks": locks }))),
         (!entry.is_empty()).then(|| ("entry/mode", entry.into())),
     ];
     for (path, body) in requests.into_iter().flatten() {

@@ -30,16 +30,13 @@ pub(crate) struct MeetingState {
 
 impl MeetingState {
     pub(crate) fn new(config: &Config) -> Self {
-        let port = if config.tls.port == 443 { String::new() } else { format!(":{}", config.tls.port) };
-        let domain = config.tls.domain.first().map(|domain| format!("https://{domain}{port}"));
-        let public_url = domain.or_else(|| Some(config.admin.url.clone()).filter(|url| !url.is_empty()));
         // The check at the start has read the file a moment ago.
         let logo = Logo::read(&config.meetings.logo).inspect_err(|error| tracing::error!(%error, "logo not read"));
         Self {
             logo: logo.ok().flatten(),
             stored: OnceLock::new(),
             provider: Provider::new(&config.meetings.openid),
-            public_url: public_url.map_or_else(String::new, |url| format!("{url}{}", config.path_prefix)),
+            public_url: config.public_url().unwrap_or_default(),
             embed_origins: EmbedOrigins::new(config),
             config: config.meetings.clone(),
         }

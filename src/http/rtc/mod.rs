@@ -109,7 +109,11 @@ pub(super) async fn validate(
     } else {
         let checked = async {
             let join = request(mode, &state, remote, &uri, &headers)?;
-            Ok::<_, Refusal>(state.services_after_start().await?.rooms.validate(&join).await?)
+            let rooms = &state.services_after_start().await?.rooms;
+            if let Some(application) = state.application_of(&join.claims.video.room)? {
+                application.welcome(&join.claims.video).await?.ok_or(starling_core::JoinError::RoomNotFound)?;
+            }
+            Ok::<_, Refusal>(rooms.validate(&join).await?)
         };
         match checked.await {
             Ok(()) => text(StatusCode::OK, "success"),

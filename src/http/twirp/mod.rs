@@ -73,7 +73,7 @@ async fn dispatch(
             agent_dispatch::serve(state, rooms, claims, method, &Call::new(service, method, headers, body)?).await
         }
         "livekit.Egress" => {
-            egress::serve(rooms, &state.keys.get(), claims, method, &Call::new(service, method, headers, body)?).await
+            egress::serve(state, rooms, claims, method, &Call::new(service, method, headers, body)?).await
         }
         "livekit.Ingress" => {
             ingress::serve(state, claims, method, headers, &Call::new(service, method, headers, body)?).await

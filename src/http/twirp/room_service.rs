@@ -39,7 +39,7 @@ pub(super) async fn serve(
     match method {
         "CreateRoom" => Ok(call.answer(&service.create_room(call.read()?).await?)),
         "ListRooms" => Ok(call.answer(&service.list_rooms(call.read()?).await?)),
-        "DeleteRoom" => Ok(call.answer(&service.delete_room(&call.read()?).await?)),
+        "DeleteRoom" => Ok(call.answer(&service.delete_room(state, &call.read()?).await?)),
         "ListParticipants" => Ok(call.answer(&service.list_participants(&call.read()?).await?)),
         "GetParticipant" => Ok(call.answer(&service.get_participant(call.read()?).await?)),
         "RemoveParticipant" => Ok(call.answer(&service.remove_participant(call.read()?).await?)),
@@ -129,9 +129,18 @@ impl RoomService<'_> {
         Ok(lk::ListRoomsResponse { rooms: self.rooms.list_rooms(request.names).await? })
     }
 
-    async fn delete_room(&self, request: &lk::DeleteRoomRequest) -> Result<lk::DeleteRoomResponse, TwirpError> {
+    async fn delete_room(
+        &self,
+        state: &HttpState,
+        request: &lk::DeleteRoomRequest,
+    ) -> Result<lk::DeleteRoomResponse, TwirpError> {
         may_close(&self.claims.video, &request.room)?;
-        call_room(self.rooms, &request.room, RoomCall::Close).await?;
+        state.end_meeting_in(&request.room).await?;
+        let closed = call_room(self.rooms, &request.room, RoomCall::Close).await;
+        // The supervisor of an application's meeting may have been quicker.
+        if state.application_of(&request.room)?.is_none() {
+            closed?;
+        }
         Ok(lk::DeleteRoomResponse {})
     }
 

@@ -25,8 +25,10 @@ use axum::routing::{get, post};
 use serde::Deserialize;
 use serde_json::json;
 use starling_egress::{EgressFilter, RecordingWork};
+use starling_integrations::bigbluebutton::{Playback, is_meeting_room};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
+use starling_protocol::token::VideoGrants;
 use std::sync::Arc;
 
 /// Validity of a link whose request has none, and the longest one, seconds: 30 and 366 days.
@@ -59,6 +61,19 @@ pub(super) fn has_link(state: &HttpState, uri: &Uri, id: &str) -> bool {
     query(uri).get("link").is_some_and(|link| is_link(state, link, id))
 }
 
+/// The recording of an application to which the parameter `link` leads.
+pub(super) async fn playback(state: &HttpState, uri: &Uri, id: &str) -> Result<Option<Playback>, Refusal> {
+    let Some(link) = query(uri).remove("link").filter(|link| !is_link(state, link, id)) else { return Ok(None) };
+    state.services()?;
+    let Some(service) = state.bigbluebutton.get() else { return Ok(None) };
+    Ok(service.playback(id, &link).await?)
+}
+
+/// Whether a token is that of a host in an application's meeting. The application decides who watches its recording.
+pub(super) fn is_application_host(grants: &VideoGrants) -> bool {
+    grants.only_room && is_meeting_room(&grants.room)
+}
+
 fn is_link(state: &HttpState, link: &str, id: &str) -> bool {
     recording_link::is_valid(link, id, &derive_all(&state.keys.get(), RECORDING_LINKS), clock::now_s())
 }
@@ -89,6 +104,9 @@ async fn create(
     let LinkRequest { expires_s } = read_json(&headers, &body)?;
     let claims = access::claims(&headers, &query(&uri), &state.keys.get(), clock::now_s())?;
     let (grants, key) = claims.map(|it| (it.video, it.iss)).ok_or(Refusal::Permission)?;
+    if is_application_host(&grants) {
+        return Err(Refusal::Permission);
+    }
     if !grants.room_record {
         return Err(Refusal::Grant { grant: "roomRecord" });
     }
@@ -115,7 +133,8 @@ async fn create(
 /// Progress of a recording.
 /// `GET /recordings/{id}/status?link=…`: `{"room": "weekly-board", "status": "EGRESS_ENDING", "percent": 40, …}`.
 async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri: Uri) -> Result<Response, Refusal> {
-    if !has_link(&state, &uri, &id) {
+    let (title, parts) = playback(&state, &uri, &id).await?.map(|it| (it.title, it.parts)).unzip();
+    if title.is_none() && !has_link(&state, &uri, &id) {
         return Err(Refusal::Permission);
     }
     let rooms = Arc::clone(&state.services()?.rooms);
@@ -133,7 +152,8 @@ async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri
     let meeting = state.stored_meetings().await.ok().and_then(|stored| stored.get(&info.room_name));
     let answer = json!({
         "room": info.room_name,
-        "title": meeting.and_then(|meeting| meeting.settings().title),
+        "title": title.or_else(|| meeting?.settings().title),
+        "parts": parts,
         "status": info.status().as_str_name(),
         "percent": percent,
         "details": info.details,

@@ -1,0 +1,31 @@
+//! BigBlueButton's API. `docs/design/integrations.md` explains the design.
+//!
+//! - `request`, `xml`, `failure`: checksums, parameters and answers
+//! - `settings`, `restrictions`, `documents`: the contents of `create`
+//! - `meeting`, `table`: the rows that every node has; `service` shares them, and chooses each meeting's supervisor
+//! - `calls`: the API; `room`: the room of a meeting
+//! - `lifetime`, `callbacks`, `events`: when a meeting ends and what the application receives; `supervisor` carries that out
+
+mod callbacks;
+mod calls;
+mod documents;
+mod events;
+mod failure;
+mod lifetime;
+mod meeting;
+mod request;
+mod restrictions;
+mod room;
+mod service;
+mod settings;
+mod supervisor;
+mod table;
+#[cfg(test)]
+mod tests;
+mod xml;
+
+pub use calls::{Answer, Playback, version};
+pub use failure::Failure;
+pub use meeting::is_meeting_room;
+pub use request::{PARAMETERS_BYTES_MAX, Request};
+pub use service::{BigBlueButton, Inboxes, Options, divert_calls};
