@@ -190,7 +190,21 @@ impl Meeting {
             "breakouts" => self.perform_breakouts(caller, method, body, now_ms),
             "entry" => self.perform_entry(caller, method, body, now_ms),
             "microphones" if method == "rule" => self.set_microphone_rule(caller, body, now_ms),
-            "polls" => self.perform_polls(caller, method, body, now_ms),
+            "polls" if method == "list" => {
+                let hides_voters = self.locks_of(caller).has(Lock::People);
+                Ok(self.polls.list(&self.records, caller, hides_voters))
+            }
+            "polls" => {
+                if method == "create" && !caller.is_host {
+                    self.require_unlocked(caller, Lock::Chat)?;
+                }
+                let records_before = self.records.all().len();
+                let reply = self.polls.handle(&mut self.records, caller, method, body, now_ms)?;
+                if method == "vote" && self.records.all().len() > records_before {
+                    self.count(caller, Act::Vote);
+                }
+                Ok(reply)
+            }
             "slides" => self.perform_slides(caller, method, body, now_ms),
             "webinar" => self.perform_webinar(caller, method, body, now_ms),
             "questions" if method == "ask" && !self.is_webinar() => {

@@ -3,10 +3,8 @@
 use crate::records::Records;
 use crate::request::{Caller, MeetingError, check_id, read};
 use crate::throttle::Throttle;
-use crate::{Lock, Meeting};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
-use starling_actor_types::report::Act;
 use std::collections::BTreeMap;
 
 /// Polls of one meeting.
@@ -126,35 +124,16 @@ pub(crate) struct Polls {
     pub(crate) events: Throttle,
 }
 
-impl Meeting {
-    pub(crate) fn perform_polls(
-        &mut self,
-        caller: &Caller,
-        method: &str,
-        body: &[u8],
-        now_ms: i64,
-    ) -> Result<serde_json::Value, MeetingError> {
-        if method == "list" {
-            let mut polls = list(&self.records, &mut self.polls.tallies, caller);
-            if self.locks_of(caller).has(Lock::People) {
-                polls.iter_mut().flat_map(|poll| &mut poll.results).flatten().for_each(|result| result.names.clear());
-            }
-            return Ok(json!({ "polls": polls }));
-        }
-        if method == "create" && !caller.is_host {
-            self.require_unlocked(caller, Lock::Chat)?;
-        }
-        let records_before = self.records.all().len();
-        let reply = self.polls.handle(&mut self.records, caller, method, body, now_ms)?;
-        if method == "vote" && self.records.all().len() > records_before {
-            self.count(caller, Act::Vote);
-        }
-        Ok(reply)
-    }
-}
-
 impl Polls {
-    fn handle(
+    pub(crate) fn list(&mut self, records: &Records, caller: &Caller, hides_voters: bool) -> serde_json::Value {
+        let mut polls = list(records, &mut self.tallies, caller);
+        if hides_voters {
+            polls.iter_mut().flat_map(|poll| &mut poll.results).flatten().for_each(|result| result.names.clear());
+        }
+        json!({ "polls": polls })
+    }
+
+    pub(crate) fn handle(
         &mut self,
         records: &mut Records,
         caller: &Caller,

@@ -132,7 +132,7 @@ impl BigBlueButton {
         if let Some(meeting) = self.registry.table().open(&key) {
             return Ok(Some(meeting));
         }
-        if let Some(Some(meeting)) = self.ask(&Question { key: key.clone(), candidate: None }).await {
+        if let Some(meeting) = in_time(self.decision(&Question { key: key.clone(), candidate: None })).await? {
             self.registry.publish(Row::Meeting(meeting.into())).await;
         }
         Ok(self.registry.table().open(&key))
@@ -145,10 +145,9 @@ impl BigBlueButton {
     /// Opens a meeting on all nodes, unless one with its key is open. Returns the open one.
     pub(super) async fn open(&self, candidate: Meeting) -> Result<Meeting, Unavailable> {
         let question = Question { key: candidate.key().into(), candidate: Some(candidate) };
-        let decision = async {
-            let mut pause = Duration::ZERO;
+        let opening = async {
             loop {
-                if let Some(Some(mut meeting)) = self.ask(&question).await {
+                if let Some(mut meeting) = self.decision(&question).await {
                     // The supervisor may have missed its end.
                     self.get(&meeting.id).into_iter().for_each(|known| meeting.merge(known));
                     self.save(meeting.clone()).await;
@@ -156,11 +155,22 @@ impl BigBlueButton {
                         return meeting;
                     }
                 }
-                pause = BACKOFF.next(pause);
-                sleep(pause).await;
+                sleep(BACKOFF.next(Duration::ZERO)).await;
             }
         };
-        timeout(DECISION_TIMEOUT, decision).await.map_err(|_| Unavailable::new("the meeting's node does not answer"))
+        in_time(opening).await
+    }
+
+    /// Asks until the supervisor or its successor answers.
+    async fn decision(&self, question: &Question) -> Option<Meeting> {
+        let mut pause = Duration::ZERO;
+        loop {
+            if let Some(decision) = self.ask(question).await {
+                return decision;
+            }
+            pause = BACKOFF.next(pause);
+            sleep(pause).await;
+        }
     }
 
     /// `None` without an answer.
@@ -213,6 +223,10 @@ impl BigBlueButton {
         });
         try_join_all(checks).await.map(drop)
     }
+}
+
+async fn in_time<T>(decision: impl Future<Output = T>) -> Result<T, Unavailable> {
+    timeout(DECISION_TIMEOUT, decision).await.map_err(|_| Unavailable::new("the meeting's node does not answer"))
 }
 
 pub(super) fn now_ms() -> i64 {

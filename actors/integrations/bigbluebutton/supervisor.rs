@@ -27,6 +27,8 @@ use tokio::task::{AbortHandle, JoinSet};
 use tokio::time::sleep;
 
 const ASSIGN_INTERVAL: Duration = Duration::from_secs(1);
+/// Rounds between two assignments of the meetings that have long ended. A school has tens of thousands of them.
+const DORMANT_ROUNDS: u8 = 60;
 /// Shortest and longest pause between two steps. It grows with the time since a meeting's end.
 const STEP_PAUSE_MS: (i64, i64) = (2_000, 30_000);
 /// Time after the end in which joins that were under way arrive, and rooms write their reports.
@@ -59,15 +61,22 @@ impl BigBlueButton {
     /// Runs a task for each meeting of this node, and never returns.
     pub(super) async fn supervise_all(self: Arc<Self>) {
         let (mut tasks, mut running) = (JoinSet::new(), BTreeMap::<String, AbortHandle>::new());
-        loop {
+        for round in (0..DORMANT_ROUNDS).cycle() {
             sleep(ASSIGN_INTERVAL).await;
             while tasks.try_join_next().is_some() {}
             running.retain(|_, task| !task.is_finished());
             if !self.registry.is_complete() {
                 continue;
             }
-            let keys: Vec<_> =
-                self.registry.table().unfinished().map(|it| (it.id.clone(), it.key().to_owned())).collect();
+            let recent_ms = now_ms() - REPORT_WAIT_MS;
+            let is_due = |it: &&Meeting| round == 0 || it.ended_ms.is_none_or(|ended_ms| ended_ms > recent_ms);
+            let keys: Vec<_> = self
+                .registry
+                .table()
+                .unfinished()
+                .filter(is_due)
+                .map(|it| (it.id.clone(), it.key().to_owned()))
+                .collect();
             for (id, key) in keys {
                 if !running.contains_key(&id) && self.supervisor(&key) == self.rooms.context().me {
                     running.insert(id.clone(), tasks.spawn(Arc::clone(&self).supervise(id)));

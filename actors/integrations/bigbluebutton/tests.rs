@@ -1,3 +1,5 @@
+//! Requests, settings, merges and timers of meetings.
+
 use super::documents::read_offers;
 use super::events::Visits;
 use super::lifetime::{Lifetime, Presence};

@@ -19,12 +19,12 @@ pub(crate) fn router() -> Router<Arc<HttpState>> {
         .route("/{room}", any(page))
 }
 
-/// The script with `JitsiMeetExternalAPI`.
+/// The script with `JitsiMeetExternalAPI`, if `integrations.jitsi` is set.
 async fn script(headers: HeaderMap) -> Response {
     shared("meet/external_api.js", &headers, "text/javascript; charset=utf-8")
 }
 
-/// The meeting page for a Jitsi link.
+/// The meeting page for a Jitsi link, if `integrations.jitsi` is set and a browser asks.
 async fn page(state: State<Arc<HttpState>>, Path(room): Path<String>, method: Method, headers: HeaderMap) -> Response {
     // Programs that ask for `/favicon.ico` or a mistyped route must not get a page.
     let wants_page =

@@ -6,7 +6,7 @@ use super::login::owner;
 use super::refusal::MeetingRefusal;
 use super::removal::delete_stored;
 use super::role::Role;
-use super::settings::{self, Entry, SettingsRequest, origin};
+use super::settings::{self, Entry, SettingsRequest, enforceable, origin};
 use crate::config::MeetingAccess;
 use crate::http::access::public_url;
 use crate::http::admin::read_json;
@@ -43,6 +43,7 @@ pub(super) async fn create(
 ) -> Result<Response, MeetingRefusal> {
     let owner = owner(&state, &headers)?;
     let change = read_json::<SettingsRequest>(&headers, &request)?.change()?;
+    enforceable(&state, &change.locks)?;
     if change.title.is_none() {
         return Err(Refusal::Body("title is missing".into()).into());
     }

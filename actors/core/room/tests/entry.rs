@@ -120,7 +120,7 @@ fn a_cohost_has_the_rights_of_a_host_also_with_its_first_token() {
     assert!(messages.iter().any(|(sid, it)| *sid == bob && matches!(it, ToEndpoint::HostGranted { .. })));
     assert_eq!(ask(&mut room, "bob", "entry/state", "{}"), 200);
     let mut claims = crate::tests::join("room", "bob").claims;
-    room.state.restore_role(&mut claims);
+    room.state.restore_role(&mut claims, room.now);
     assert!(claims.video.room_admin);
 }
 

@@ -45,7 +45,7 @@ fn clients_have_exactly_the_people_and_tracks_that_their_locks_allow() {
             let identity = format!("guest{who}");
             let locks = json!({ ["people", "other_cameras"][choice as usize]: flag == 0 });
             match (step, room.state.members.sid_of(&identity).cloned()) {
-                (0, _) | (_, None) => {
+                (_, None) => {
                     let joined = room.try_join(&identity, |_| {}).unwrap();
                     clients
                         .0
