@@ -16,6 +16,7 @@ const proxy = {
   '/meet/recordings': { target: NODE_ORIGIN },
   '/meet/session': { target: NODE_ORIGIN },
   '/meet/token': { target: NODE_ORIGIN },
+  '/meet/welcome': { target: NODE_ORIGIN },
   '/admin/api': { target: NODE_ORIGIN, ws: true },
   '/files': { target: NODE_ORIGIN },
   '/recordings': { target: NODE_ORIGIN },
@@ -48,7 +49,7 @@ const compressAssets: Plugin = {
       // Applications and tests also read the embedding script from the folder.
       if (name in bundle) await fs.rm(path);
     };
-    const names = [...Object.keys(bundle), 'meet/embed.js', 'meet/embed.d.ts'];
+    const names = [...Object.keys(bundle), 'meet/embed.js', 'meet/embed.d.ts', 'meet/external_api.js'];
     await Promise.all(names.filter((name) => !SENT_AS_BUILT.test(name)).map(compress));
   },
 };

@@ -50,6 +50,11 @@ export class CameraBackground {
   /** Browsers without these interfaces cannot compute effects. */
   readonly isAvailable = 'OffscreenCanvas' in globalThis && 'VideoFrame' in globalThis;
 
+  /** Leaves out the effect of earlier meetings, where an application forbids effects. Call it before the camera starts. */
+  skipStored(): void {
+    this.chosen = 'none';
+  }
+
   get choice(): Background {
     return this.chosen;
   }

@@ -2,7 +2,7 @@
 import { type Room, RoomEvent } from 'livekit-client';
 import { ChatOutbox } from './chat-outbox';
 import { type ChatMessage, fileAttributes, fileOf, fileText, type Recipient } from './core/chat';
-import { isHost } from './person';
+import { isHost, isLocked } from './person';
 import type { RoomSharedState } from './shared-state';
 import { t } from './text';
 import { ApiError } from './twirp';
@@ -15,6 +15,8 @@ const JSON_TOPICS = ['lk-chat-topic', 'lk-chat-update-topic'];
 const TEXT_MAX = 40_000;
 /** Streams whose headers are kept while their text arrives. */
 const HEADERS_MAX = 100;
+/** Time in which messages share one request for the history, milliseconds. */
+const HISTORY_DELAY_MS = 700;
 
 /** The parts of a message, named as the server stores them (`actors/meeting/chat.rs`). */
 interface Content {
@@ -56,6 +58,7 @@ export class ChatChannel {
   private readonly headers = new Map<string, Header>();
   private readonly outbox: ChatOutbox;
   private hasHistory = false;
+  private historyTimer: ReturnType<typeof setTimeout> | undefined;
 
   constructor(
     private readonly room: Room,
@@ -133,7 +136,16 @@ export class ChatChannel {
     }
   };
 
+  private scheduleHistory(): void {
+    this.historyTimer ??= setTimeout(() => {
+      this.historyTimer = undefined;
+      void this.requestHistory();
+    }, HISTORY_DELAY_MS);
+  }
+
   private receive(identity: string, content: Content): void {
+    // Only the history has the names of the guests who are hidden from the user.
+    if (identity && isLocked(this.room.localParticipant, 'people') && !this.room.getParticipantByIdentity(identity)) return this.scheduleHistory();
     if (content.text && identity !== this.room.localParticipant.identity) this.listener.message(this.message(identity, content, Date.now()));
   }
 

@@ -176,6 +176,7 @@ function demoSession(search: string): Session {
     canChat: () => true,
     canRecord: () => true,
     recording: () => recording,
+    continueRecording: async () => void (recording = 'on'),
     startRecording: async () => void (recording = 'on'),
     stopRecording: async () => void (recording = 'off'),
     recordings: () => [],

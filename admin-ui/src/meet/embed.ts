@@ -4,7 +4,7 @@ import { type Command, type Commands, embedEvents, type JoinRequest, mayEmbed, r
 import type { Person } from './core/model';
 import type { Params } from './core/params';
 import { partProblem } from './core/parts';
-import type { Session, SessionListener } from './session';
+import { IGNORING, type Session, type SessionListener } from './session';
 import { useLanguage } from './text';
 import { hideParts } from './hidden-parts';
 
@@ -22,6 +22,9 @@ export function applyAppearance({ theme, hide }: Params): void {
   hideParts(hide.filter((part) => !partProblem(part)));
 }
 
+/** The sites that may control the page. */
+export const embedOrigins = (): string => document.querySelector<HTMLMetaElement>('meta[name="embed-origins"]')?.content ?? '';
+
 export class Embedding {
   private people: readonly Person[] = [];
   /** The command `join` whose outcome is open. */
@@ -30,7 +33,7 @@ export class Embedding {
   private origin: string | undefined;
 
   constructor(private readonly actions: EmbedActions) {
-    const list = document.querySelector<HTMLMetaElement>('meta[name="embed-origins"]')?.content ?? '';
+    const list = embedOrigins();
     addEventListener('message', ({ source, origin, data }) => {
       const command = source === parent && readCommand(data);
       if (!command) return;
@@ -67,9 +70,9 @@ export class Embedding {
   }
 
   private listener(session: Session): SessionListener {
-    const nothing = (): void => undefined;
     const emit = this.emit.bind(this);
     return {
+      ...IGNORING,
       changed: () => {
         const people = session.people();
         for (const { name, detail } of embedEvents(this.people, people)) this.emit(name, detail);
@@ -79,14 +82,8 @@ export class Embedding {
         // Private messages are not for the application.
         if (!to) emit('chat', { identity, name, text });
       },
-      history: nothing,
       problem: (message) => this.emit('error', { message }),
       ended: (reason) => this.emit('left', { reason: reason ?? 'UNKNOWN_REASON' }),
-      link: nothing,
-      joined: nothing,
-      left: nothing,
-      reacted: nothing,
-      soundBlocked: nothing,
     };
   }
 

@@ -99,11 +99,11 @@ function browserSecret(): string {
   return secret;
 }
 
-/** A token for the room, by the link, by the login, or for everybody. */
-export async function enter(room: string, name: string, link: string | undefined, title: string | undefined): Promise<Access | { readonly refused: EntryProblem } | { readonly problem: string }> {
+/** A token for the room, by the link, by the login, by Jitsi's token, or for everybody. */
+export async function enter(room: string, name: string, pass: Partial<Record<'link' | 'jwt' | 'title', string | undefined>>): Promise<Access | { readonly refused: EntryProblem } | { readonly problem: string }> {
   let response: Response;
   try {
-    response = await request('/meet/join', 'POST', { room, name, link, title, browser: browserSecret() });
+    response = await request('/meet/join', 'POST', { room, name, ...pass, browser: browserSecret() });
   } catch {
     return { problem: t('serverUnreachable') };
   }

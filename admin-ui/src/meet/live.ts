@@ -33,7 +33,7 @@ import { LiveState } from './live-state';
 import { OtherNodes } from './other-nodes';
 import { isLocked, isViewer, mayUnmute, personOf } from './person';
 import { newId } from '../shared/new-id';
-import { apiBase, isRecordingPaused, pauseRecording, RecordingIsStreamed, type RecordingLayout, startRecording, stopRecording } from './recording';
+import { apiBase, continueRecording, isRecordingPaused, pauseRecording, RecordingIsStreamed, type RecordingLayout, startRecording, stopRecording } from './recording';
 import { RecordingLinks, type WatchableRecording } from './recording-links';
 import type { RoomChannel } from './room-channel';
 import { type Admission, both, type DeviceRole, type Recording, type Session, type SessionListener } from './session';
@@ -56,6 +56,7 @@ const RECEIVED_STREAM_MAX = 16 * 1024 * 1024;
 export interface LiveOptions {
   readonly singlePeerConnection: boolean | undefined;
   readonly adaptiveStream: boolean;
+  readonly showsOwnAvatars?: boolean;
   readonly devices: Partial<Record<DeviceRole, string>>;
 }
 
@@ -81,7 +82,7 @@ export class LiveSession implements Session {
   private searching = false;
   private nodesTimer: ReturnType<typeof setInterval> | undefined;
 
-  constructor(options: LiveOptions) {
+  constructor(private readonly options: LiveOptions) {
     const { audioinput, videoinput, audiooutput } = options.devices;
     const settings: RoomOptions = {
       adaptiveStream: options.adaptiveStream,
@@ -216,7 +217,7 @@ export class LiveSession implements Session {
 
   people(): Person[] {
     if (!this.room.localParticipant.identity) return [];
-    return [this.room.localParticipant, ...this.room.remoteParticipants.values()].map((p) => personOf(p, this.gestures.handAt(p)));
+    return [this.room.localParticipant, ...this.room.remoteParticipants.values()].map((p) => personOf(p, this.gestures.handAt(p), this.options.showsOwnAvatars));
   }
 
   countedPeople(): number {
@@ -264,6 +265,10 @@ export class LiveSession implements Session {
     }, 'recordingNotStarted');
   }
 
+  async continueRecording(): Promise<void> {
+    await this.controlRecording(continueRecording, 'recordingNotStarted');
+  }
+
   async stopRecording(): Promise<void> {
     await this.controlRecording(stopRecording, 'recordingNotStopped');
   }
@@ -279,7 +284,7 @@ export class LiveSession implements Session {
   }
 
   /** Shows a message in the chat of this page only. */
-  private notify(text: string): void {
+  notify(text: string): void {
     this.listener?.message(notice(text));
   }
 

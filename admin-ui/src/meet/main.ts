@@ -11,18 +11,23 @@ import { basePath } from '../shared/base-path';
 import { recall } from '../shared/store';
 import { applyTheme } from '../shared/theme.svelte';
 import { type Access, type AccessResult, refusalOf, requestToken } from './access';
+import { keepOpen, readArrival, readWelcome, rememberEnd } from './arrival';
+import { cameraBackground } from './background.svelte';
 import type { JoinRequest } from './core/embed';
 import { isBusy, retryDelay } from './core/join-retry';
+import { withOptions } from './core/page-options';
 import { addressOf, inviteLink, makeIdentity, readParams, roomKey, signalUrl } from './core/params';
-import { type JoinFailure, joinProblem } from './core/problems';
-import { tokenProblem } from './core/token';
+import { farewell, type JoinFailure, joinProblem } from './core/problems';
+import { readToken, tokenProblem } from './core/token';
 import { applyAppearance, Embedding } from './embed';
 import { ENTRY_TEXTS, enter, type Entry, type EntryProblem, invitations, logOut, meetingPath, readEntry, takeLoginFailure } from './entry';
+import type { JitsiFrame } from './jitsi/frame.svelte';
+import { readFragment } from './jitsi/link';
 import { joinFailure, LiveSession } from './live';
 import { type CurrentMeeting, meetingBeforeReload, storeMeeting } from './reload';
 import { Lobby, type LobbyChoice } from './state/lobby.svelte';
 import { Meeting } from './state/meeting.svelte';
-import { type Account, showScreen } from './state/screen.svelte';
+import { type Account, currentScreen, showScreen } from './state/screen.svelte';
 import { startLanguage, t } from './text';
 import App from './view/App.svelte';
 import { willBeViewer } from './viewer-preview';
@@ -37,19 +42,23 @@ declare global {
 
 window.starling = { room: undefined };
 mount(App, { target: document.querySelector('#app') as HTMLElement });
-const params = readParams(location.search);
+const arrival = readArrival();
+const { page, jwt } = arrival;
+const params = withOptions({ ...readParams(location.search), token: arrival.token }, page);
 applyTheme();
 applyAppearance(params);
+if (params.hide.includes('backgrounds')) cameraBackground.skipStored();
 /** The meeting in the path of the page. */
-const path = meetingPath(location.pathname, basePath);
+const path = arrival.jitsiRoom ? { room: roomKey(arrival.jitsiRoom), link: undefined } : meetingPath(location.pathname, basePath);
 /** Access without a token, if the server has it. */
 let entry: Entry | undefined;
 let loginFailure = takeLoginFailure();
 const firstAddress = location.href;
 /** The meeting to join, or the one that was joined last. */
 let meeting: CurrentMeeting = {
-  room: path?.room ?? params.room,
-  name: params.name || (recall('name') ?? ''),
+  room: readToken(params.token ?? '')?.room ?? path?.room ?? params.room,
+  title: page.title,
+  name: readToken(params.token ?? '')?.name || params.name || (recall('name') ?? ''),
   token: params.token,
   mic: params.mic,
   camera: params.camera,
@@ -61,6 +70,9 @@ let isViewer = false;
 let unloading = false;
 /** The application that controls this page. */
 let embedding: Embedding | undefined;
+let frame: JitsiFrame | undefined;
+/** Messages with which an application greets the user. */
+let welcome: readonly string[] = [];
 
 /** One identity per tab: after a reload the new connection replaces the old one. */
 function identityFor(name: string): string {
@@ -80,10 +92,10 @@ function identityFor(name: string): string {
 
 /** A token for the room: the one from before a reload, or a new one. */
 async function accessTo(room: string, name: string, pass: string | undefined): Promise<AccessResult> {
-  if (!entry) return requestToken(room, identityFor(name), name);
+  if (!entry && !jwt) return requestToken(room, identityFor(name), name);
   const earlier: Access | undefined = pass ? { token: pass, url: signalUrl(location.origin + basePath) } : undefined;
   if (earlier?.url && !(await refusalOf(earlier.url, earlier.token))) return earlier;
-  return enter(room, name, path?.link, meeting.title);
+  return enter(room, name, arrival.jitsiRoom ? { jwt } : { link: path?.link, title: meeting.title });
 }
 
 /** Shows why the user cannot join, or the login. */
@@ -100,7 +112,7 @@ async function mayJoin(): Promise<boolean> {
   const preview = meeting.token ? willBeViewer(meeting.token) : undefined;
   entry = await readEntry(path);
   isViewer = (await preview) ?? entry?.viewer ?? false;
-  if (meeting.token || !entry) return true;
+  if (meeting.token || jwt || !entry) return true;
   if (entry.title) meeting = { ...meeting, title: entry.title };
   if (entry.user && !meeting.name) meeting = { ...meeting, name: entry.user };
   if (!entry.problem && !loginFailure) return true;
@@ -132,7 +144,7 @@ function showFirstScreen(): Lobby | undefined {
 
 /** `leave` runs before the screen changes. */
 function accountOf(leave: () => void): Account | undefined {
-  if (!entry || meeting.token || !(entry.passwords || entry.openid)) return undefined;
+  if (!entry || meeting.token || jwt || !(entry.passwords || entry.openid)) return undefined;
   const logIn = (): void => {
     leave();
     showLogin(undefined);
@@ -147,6 +159,7 @@ function showLobby(): Lobby {
   const refuse = (problem: string): void => {
     lobby.problem = problem;
     embedding?.failed(problem);
+    frame?.failed(problem);
   };
   /** Returns the failure of the connection. Other problems are shown at once. */
   const attempt = async (choice: LobbyChoice, signal: AbortSignal): Promise<JoinFailure | void> => {
@@ -172,11 +185,12 @@ function showLobby(): Lobby {
       }
       if ('problem' in access) return refuse(access.problem);
       if ('refused' in access) {
+        if (jwt) return refuse(t(ENTRY_TEXTS[access.refused][0]));
         lobby.leave();
         return showLogin(access.refused);
       }
       if (access.title) meeting = { ...meeting, title: access.title };
-      session = new LiveSession({ singlePeerConnection: params.singlePeerConnection, adaptiveStream: params.adaptiveStream, devices: { ...lobby.preview.chosen } });
+      session = new LiveSession({ singlePeerConnection: params.singlePeerConnection, adaptiveStream: params.adaptiveStream, showsOwnAvatars: frame !== undefined, devices: { ...lobby.preview.chosen } });
       window.starling.room = session.room;
       server = { url: access.url ?? signalUrl(location.origin + basePath), token: access.token };
       await session.join(server.url, server.token);
@@ -194,6 +208,7 @@ function showLobby(): Lobby {
     while (!signal.aborted) {
       const failure = await attempt(choice, signal);
       if (!failure || signal.aborted) return;
+      if (await hasEnded()) return lobby.leave();
       failures.push(failure);
       const delay = retryDelay(failures, Math.random());
       if (delay === undefined) return refuse(joinProblem(failure));
@@ -215,8 +230,8 @@ function showLobby(): Lobby {
     joining.abort();
     lobby.leave();
   };
-  const isRoomFixed = path !== undefined && (path.link !== undefined || Boolean(entry?.title));
-  const lobby = new Lobby({ ...meeting, isRoomFixed, isViewer, join, cancel });
+  const isRoomFixed = page.title !== undefined || (path !== undefined && (path.link !== undefined || Boolean(entry?.title)));
+  const lobby = new Lobby({ ...meeting, isRoomFixed, isViewer, page, join, cancel });
   showScreen({ kind: 'lobby', lobby, account: accountOf(leave) });
   return lobby;
 }
@@ -243,18 +258,43 @@ function goHome(): void {
   else showFirstScreen();
 }
 
-function showFarewell(session: LiveSession, reason: string | undefined): void {
+/** Without a session, the user has not joined on this page. */
+function showFarewell(session: LiveSession | undefined, reason: string | undefined): void {
   // A reload ends the connection too, and continues the meeting afterwards.
   if (unloading) return;
   live = undefined;
-  meeting = passed(session);
+  if (session) meeting = passed(session);
   storeMeeting(undefined);
-  if (reason === 'ROOM_DELETED') session.recordingLinks.forget();
+  if (reason === 'ROOM_DELETED') session?.recordingLinks.forget();
+  const isOver = !farewell(reason).rejoin;
+  if (reason && isOver) rememberEnd(reason);
+  frame?.left(isOver || reason === 'CLIENT_INITIATED');
   const leave = (next: () => void) => () => {
-    session.recordingLinks.close();
+    session?.recordingLinks.close();
     next();
   };
-  showScreen({ kind: 'farewell', reason, recordings: session.recordingLinks, rejoin: leave(() => void rejoin()), back: leave(goHome) });
+  // With the token of a meeting that is over, the start would lead into its room again.
+  const back = page.title || (isOver && arrival.token) ? undefined : leave(goHome);
+  showScreen({ kind: 'farewell', reason, recordings: session?.recordingLinks, rejoin: leave(() => void rejoin()), back, returnUrl: page.returnUrl });
+}
+
+/** Whether an application's meeting has ended. If so, the page shows that. */
+async function hasEnded(): Promise<boolean> {
+  const state = page.managed && arrival.token ? await readWelcome(arrival.token) : undefined;
+  welcome = state?.messages ?? welcome;
+  if (state?.open === false) showFarewell(undefined, 'ROOM_CLOSED');
+  return state?.open === false;
+}
+
+/** Leaves the lobby or the waiting room. */
+function cancelEntry(): void {
+  const screen = currentScreen();
+  if (screen?.kind === 'waiting') return screen.leave();
+  if (screen?.kind === 'lobby') {
+    screen.lobby.cancel();
+    screen.lobby.leave();
+  }
+  showFarewell(undefined, 'CLIENT_INITIATED');
 }
 
 function showMeeting(session: LiveSession, tracks: readonly LocalTrack[]): void {
@@ -264,19 +304,24 @@ function showMeeting(session: LiveSession, tracks: readonly LocalTrack[]): void 
     title,
     address: path?.link ? `${location.origin}${location.pathname}` : inviteLink(location.origin + basePath, session.roomName, entry !== undefined, title),
     links: isHost ? invitations(session.roomName, () => session.credentials) : undefined,
+    hasOneRecording: page.managed,
     ended: (reason) => showFarewell(session, reason),
   });
   live = session;
   meeting = { ...passed(session), room: session.roomName };
   storeMeeting(meeting);
-  history.replaceState(null, '', addressOf(location.href, session.roomName, basePath));
+  // Without the application's token, an invitation would lead nowhere.
+  if (page.title && !entry && (jwt || meeting.token)) applyAppearance({ ...params, hide: [...params.hide, 'invite'] });
+  if (!page.title) history.replaceState(history.state, '', addressOf(location.href, session.roomName, basePath));
   showScreen({ kind: 'meeting', meeting: view });
   session.publish(tracks);
   embedding?.joined(session);
+  frame?.joined({ meeting: view, session });
+  for (const text of welcome) session.notify(text);
 }
 
 /** The meeting with the latest token, unless the user has pasted one. */
-const passed = (session: LiveSession): CurrentMeeting => (entry && !meeting.token ? { ...meeting, pass: session.credentials.token } : meeting);
+const passed = (session: LiveSession): CurrentMeeting => ((entry || jwt) && !meeting.token ? { ...meeting, pass: session.credentials.token } : meeting);
 
 for (const event of ['beforeunload', 'pagehide']) {
   addEventListener(event, () => {
@@ -317,7 +362,15 @@ async function begin(): Promise<void> {
     embedding = new Embedding({ join: (request) => void joinFor(request), session: () => live });
     return;
   }
-  const earlier = meetingBeforeReload();
+  const fragment = readFragment(location.hash);
+  if (arrival.jitsiRoom && parent !== window && fragment.has('jitsi_meet_external_api_id')) {
+    frame = new (await import('./jitsi/frame.svelte')).JitsiFrame({ roomName: arrival.jitsiRoom, fragment, hasToken: jwt !== undefined, cancel: cancelEntry });
+  }
+  if (arrival.ended) return showFarewell(undefined, arrival.ended);
+  if (await hasEnded()) return;
+  if (page.managed && arrival.token) keepOpen(arrival.token, () => ['lobby', 'waiting'].includes(currentScreen()?.kind ?? ''));
+  // Any site may control a frame with a token, which therefore continues no earlier meeting of this tab.
+  const earlier = arrival.isNew || frame ? undefined : meetingBeforeReload();
   if (earlier) {
     meeting = earlier;
     // The token before the reload may still be valid although the link has expired.
@@ -328,7 +381,7 @@ async function begin(): Promise<void> {
   if (params.autojoin) return rejoin();
   const lobby = showFirstScreen();
   // Requested early, so that the form shows at once whether a token must be pasted.
-  if (lobby && !entry && !params.token && (await requestToken(params.room || 'lobby', 'probe', 'probe')) === 'needs-token') lobby.needsToken = true;
+  if (lobby && !entry && !params.token && !jwt && (await requestToken(params.room || 'lobby', 'probe', 'probe')) === 'needs-token') lobby.needsToken = true;
 }
 
 void begin();

@@ -46,6 +46,18 @@ export async function openPdf(file: Blob): Promise<Pdf> {
   }
 }
 
+/** A picture as a document of one page. Rejects if the file is no picture. */
+export async function openPicture(file: Blob): Promise<Pdf> {
+  const picture = await createImageBitmap(file);
+  const draw = async (_: number, limit: Size): Promise<HTMLCanvasElement> => {
+    const scale = Math.min(limit.width / picture.width, limit.height / picture.height);
+    const canvas = Object.assign(document.createElement('canvas'), { width: Math.ceil(picture.width * scale), height: Math.ceil(picture.height * scale) });
+    canvas.getContext('2d')?.drawImage(picture, 0, 0, canvas.width, canvas.height);
+    return canvas;
+  };
+  return { pages: 1, draw, close: () => picture.close() };
+}
+
 async function draw(page: PDFPageProxy, limit: Size): Promise<HTMLCanvasElement> {
   const natural = page.getViewport({ scale: 1 });
   const viewport = page.getViewport({ scale: Math.min(limit.width / natural.width, limit.height / natural.height) });

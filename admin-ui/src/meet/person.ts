@@ -3,6 +3,7 @@ import { ConnectionQuality, type Participant, ParticipantKind, Track, type Track
 import { newId } from '../shared/new-id';
 import { type Lock, locksOf } from './core/locks';
 import type { Person, Picture, Quality } from './core/model';
+import { webAddress } from './core/page-options';
 import { SPOTLIGHT, spotlightTime } from './core/spotlight';
 
 /** The attribute of participants whom a host keeps muted. */
@@ -12,6 +13,10 @@ const KEPT_MUTED = 'starling.muted';
 const HOST = 'starling.host';
 const LOCKS = 'starling.locks';
 const VIEWER = 'starling.viewer';
+const AVATAR = 'starling.avatar';
+
+/** A picture that its participant has chosen. Its server learns the address of each browser, so only Jitsi's frames load it. */
+export const OWN_AVATAR = 'starling.own_avatar';
 
 const QUALITIES: Record<ConnectionQuality, Quality> = {
   [ConnectionQuality.Excellent]: 'excellent',
@@ -29,10 +34,11 @@ export const isHost = (p: Participant | undefined): boolean => p?.attributes[HOS
 export const isViewer = (p: Participant): boolean => p.attributes[VIEWER] === 'true';
 export const isLocked = (p: Participant, lock: Lock): boolean => locksOf(p.attributes[LOCKS]).includes(lock);
 
-export function personOf(p: Participant, handAt: number): Person {
+export function personOf(p: Participant, handAt: number, showsOwnAvatar = false): Person {
   return {
     identity: p.identity,
     name: p.name || p.identity,
+    avatar: webAddress((showsOwnAvatar && p.attributes[OWN_AVATAR]) || p.attributes[AVATAR]),
     isLocal: p.isLocal,
     isHost: isHost(p),
     isEncoder: p.kind === ParticipantKind.INGRESS,

@@ -28,6 +28,11 @@ export async function startRecording(url: string, token: string, room: string, l
   }
 }
 
+/** Starts or continues the recording of an application's meeting, whose options the server chooses. */
+export async function continueRecording(url: string, token: string, room: string): Promise<void> {
+  await call(url, token, 'StartRoomCompositeEgress', { room_name: room });
+}
+
 /** Egresses of the room that have not ended. */
 async function running(url: string, token: string, room: string): Promise<Egress[]> {
   const listed = (await call(url, token, 'ListEgress', { room_name: room, active: true })) as { items?: Egress[] };

@@ -40,6 +40,11 @@ export interface SessionListener {
   ended(reason: string | undefined): void;
 }
 
+const ignore = (): void => undefined;
+
+/** A listener that does nothing, as the base of others. */
+export const IGNORING: SessionListener = { changed: ignore, link: ignore, joined: ignore, left: ignore, message: ignore, history: ignore, reacted: ignore, problem: ignore, soundBlocked: ignore, ended: ignore };
+
 /** A listener that passes each call on to two others. */
 export function both(first: SessionListener, second: SessionListener): SessionListener {
   const pass =
@@ -88,6 +93,8 @@ export interface Session {
   /** Whether the room is streamed live. */
   isLive(): boolean;
   startRecording(layout: RecordingLayout, isShared: boolean): Promise<void>;
+  /** Starts the one recording of an application's meeting, or continues it. */
+  continueRecording(): Promise<void>;
   stopRecording(): Promise<void>;
   /** Recordings of this meeting that the user may watch. */
   recordings(): readonly WatchableRecording[];

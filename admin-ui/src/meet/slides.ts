@@ -17,12 +17,15 @@ export interface Stroke {
   readonly points: [number, number][];
 }
 
+/** Strokes by the number of their page. */
+export type Drawings = Readonly<Record<string, Stroke[]>>;
+
 export class Slides {
   readonly canvas: HTMLCanvasElement;
   readonly track: MediaStreamTrack;
-  private readonly strokes = new Map<number, Stroke[]>();
+  readonly strokes = new Map<number, Stroke[]>();
   private readonly timer: ReturnType<typeof setInterval>;
-  private page = 1;
+  page = 1;
   private wanted = 1;
 
   /** The first page sets the size, which encoders need in even numbers. `ended` is called when the track was stopped elsewhere. */
@@ -54,6 +57,12 @@ export class Slides {
     if (page !== this.wanted) return;
     [this.page, this.picture] = [page, picture];
     this.paint();
+  }
+
+  /** Continues where a presenter has stopped. */
+  async restore(page: number, drawings: Drawings): Promise<void> {
+    for (const [number, strokes] of Object.entries(drawings)) this.strokes.set(Number(number), strokes);
+    await this.show(Math.min(page, this.pages));
   }
 
   /** Begins a stroke on the current page; the caller adds its points, and paints. */

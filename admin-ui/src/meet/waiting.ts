@@ -1,7 +1,7 @@
 // Between the lobby and the meeting: the user waits until a host lets them in.
 import { DENIED } from './core/problems';
 import type { LiveSession } from './live';
-import type { Admission } from './session';
+import { type Admission, IGNORING } from './session';
 
 export interface WaitingListener {
   /** Called at once, and for each new reason. */
@@ -24,21 +24,13 @@ export function waitForHost(session: LiveSession, listener: WaitingListener): vo
   };
   check();
   if (isOver) return;
-  const ignore = (): void => undefined;
   session.listen({
+    ...IGNORING,
     // The new permissions arrive with the same update as the end of the wait, but after it.
     changed: () => queueMicrotask(check),
     ended(reason) {
       if (!isOver) listener.ended(reason === 'PARTICIPANT_REMOVED' ? DENIED : reason);
       isOver = true;
     },
-    link: ignore,
-    history: ignore,
-    joined: ignore,
-    left: ignore,
-    message: ignore,
-    reacted: ignore,
-    problem: ignore,
-    soundBlocked: ignore,
   });
 }

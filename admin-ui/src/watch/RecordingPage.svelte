@@ -34,6 +34,15 @@
     <header><Brand /></header>
     <h1>{title}</h1>
     {#if status && progress && !isGone}
+      {#if status.parts && status.parts.length > 1}
+        <nav class="parts">
+          {#each status.parts as part, index (part)}
+            <a class={part === path ? 'primary' : 'secondary'} href={basePath + part} aria-current={part === path && 'page'}
+              >{t('recordingPart', { number: index + 1 })}</a
+            >
+          {/each}
+        </nav>
+      {/if}
       {#if progress.state === 'ready'}
         <Player {status} {title} file={basePath + filePath(path)} />
       {:else}

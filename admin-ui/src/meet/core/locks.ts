@@ -1,6 +1,6 @@
 // Locks, with which hosts restrict what others may do. The server enforces them.
 
-export const LOCKS = ['chat', 'private_chat', 'screen', 'camera', 'notes', 'whiteboard'] as const;
+export const LOCKS = ['chat', 'private_chat', 'screen', 'camera', 'notes', 'whiteboard', 'other_cameras', 'people'] as const;
 export type Lock = (typeof LOCKS)[number];
 
 /** For each lock, the texts of its switch and of the notice for people to whom it applies. */
@@ -11,6 +11,8 @@ export const LOCK_TEXTS = {
   camera: { allow: 'allowCamera', notice: 'cameraLocked' },
   notes: { allow: 'allowNotes', notice: 'notesLocked' },
   whiteboard: { allow: 'allowWhiteboard', notice: 'whiteboardLocked' },
+  other_cameras: { allow: 'allowOtherCameras', notice: 'otherCamerasLocked' },
+  people: { allow: 'allowPeople', notice: 'peopleLocked' },
 } as const satisfies Record<Lock, object>;
 
 const NONE: readonly Lock[] = [];

@@ -17,6 +17,8 @@ export interface Picture {
 export interface Person {
   readonly identity: string;
   readonly name: string;
+  /** Address of a picture. */
+  readonly avatar?: string | undefined;
   readonly isLocal: boolean;
   readonly isHost: boolean;
   /** An encoder such as OBS, whose picture may have text at its edges. */

@@ -20,12 +20,18 @@ export const CONTROLS = [
 ] as const;
 export type ControlName = (typeof CONTROLS)[number];
 
-const PARTS: readonly string[] = ['header', 'controls', 'invite', 'picture', 'view', 'theme', ...CONTROLS];
+/** Entries of menus, and actions on chat messages. */
+const ACTIONS = ['polls', 'present', 'notes', 'whiteboard', 'breakouts', 'live', 'mute', 'stop-camera', 'remove', 'cohost', 'reply', 'delete'];
+
+const PARTS: readonly string[] = ['header', 'controls', 'invite', 'picture', 'view', 'theme', ...CONTROLS, 'backgrounds', ...ACTIONS];
 
 /** Parts with other elements than the button of this name. The signs of a recording and a live stream stay visible without the header. */
 const ELEMENTS: Readonly<Record<string, string>> = {
   header: '.top > :not(.recorded, .live-sign)',
   controls: '.bar',
+  backgrounds: '.backgrounds',
+  reply: '.chat-reply',
+  delete: '.chat-delete',
   invite: '[data-control="invite"], [data-part="invite"]',
   chat: '[data-control="chat"], [data-panel="chat"], .toast[data-kind="chat"]',
   people: '[data-control="people"], [data-panel="people"]',

@@ -22,6 +22,8 @@ export interface RecordingStatus {
   /** The title of a stored meeting. */
   readonly title?: string | null;
   readonly status: string;
+  /** Paths of all files of an application's recording. */
+  readonly parts?: readonly string[] | null;
   readonly percent: number | null;
   readonly details: string;
   /** Milliseconds since the epoch. */

@@ -17,28 +17,33 @@ export interface TokenClaims {
 }
 
 /** `undefined` when the text is not a JSON Web Token. */
-export function readToken(token: string): TokenClaims | undefined {
+export function claimsOf(token: string): Record<string, unknown> | undefined {
   const parts = token.trim().split('.');
   if (parts.length !== 3 || !parts[1]) return undefined;
   try {
     const binary = atob(parts[1].replaceAll('-', '+').replaceAll('_', '/'));
     const bytes = Uint8Array.from(binary, (char) => char.charCodeAt(0));
     const claims: unknown = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
-    if (!isRecord(claims)) return undefined;
-    const video = isRecord(claims['video']) ? claims['video'] : {};
-    return {
-      room: text(video['room']),
-      identity: text(claims['sub']),
-      name: text(claims['name']),
-      expiresAt: typeof claims['exp'] === 'number' ? claims['exp'] * 1000 : undefined,
-      mayRecord: video['roomRecord'] === true,
-      mayHost: video['roomAdmin'] === true,
-      mayEnd: video['roomCreate'] === true,
-      mayStreamIn: video['ingressAdmin'] === true || (video['roomAdmin'] === true && video['onlyRoom'] === true),
-    };
+    return isRecord(claims) ? claims : undefined;
   } catch {
     return undefined;
   }
+}
+
+export function readToken(token: string): TokenClaims | undefined {
+  const claims = claimsOf(token);
+  if (!claims) return undefined;
+  const video = isRecord(claims['video']) ? claims['video'] : {};
+  return {
+    room: text(video['room']),
+    identity: text(claims['sub']),
+    name: text(claims['name']),
+    expiresAt: typeof claims['exp'] === 'number' ? claims['exp'] * 1000 : undefined,
+    mayRecord: video['roomRecord'] === true,
+    mayHost: video['roomAdmin'] === true,
+    mayEnd: video['roomCreate'] === true,
+    mayStreamIn: video['ingressAdmin'] === true || (video['roomAdmin'] === true && video['onlyRoom'] === true),
+  };
 }
 
 const isRecord = (value: unknown): value is Record<string, unknown> =>

@@ -1,5 +1,6 @@
 // The form before the meeting: name and room, or an access token.
 import { remember } from '../../shared/store';
+import type { PageOptions } from '../core/page-options';
 import { readToken, tokenProblem } from '../core/token';
 import type { CurrentMeeting } from '../reload';
 import { t } from '../text';
@@ -13,6 +14,8 @@ export interface LobbyOptions extends CurrentMeeting {
   readonly isRoomFixed: boolean;
   /** The user joins a webinar as a viewer, so no device is opened. */
   readonly isViewer: boolean;
+  /** The choices of the application from which the user comes. */
+  readonly page?: PageOptions;
   readonly join: (choice: LobbyChoice) => Promise<void>;
   readonly cancel: () => void;
 }
@@ -67,7 +70,7 @@ export class Lobby {
     const token = this.needsToken ? this.token.trim() : undefined;
     const claims = token ? readToken(token) : undefined;
     const name = claims ? (claims.name ?? claims.identity ?? '') : this.name.trim();
-    remember('name', this.name.trim());
+    if (!this.options.page?.title) remember('name', this.name.trim());
     this.isJoining = true;
     await this.preview.ready();
     if (!this.isJoining) return;

@@ -32,6 +32,8 @@ export interface MeetingOptions {
   readonly address: string;
   /** Links that the user may create, as a host of the meeting. */
   readonly links: Invitations | undefined;
+  /** An application keeps one recording of the meeting, which hosts start and pause. */
+  readonly hasOneRecording?: boolean | undefined;
   readonly ended: (reason: string | undefined) => void;
 }
 
@@ -45,6 +47,7 @@ export class Meeting {
   readonly streams: LiveStreams;
   readonly startedAt = Date.now();
   now = $state(Date.now());
+  title: string;
   room: Room;
   people = $state.raw<readonly Person[]>([]);
   readonly me = $derived(this.people.find(({ isLocal }) => isLocal));
@@ -75,6 +78,7 @@ export class Meeting {
     readonly session: Session,
     readonly options: MeetingOptions,
   ) {
+    this.title = $state(options.title);
     this.host = session.host();
     this.room = $state.raw(this.enterRoom());
     this.breakouts = new Breakouts(session.shared, this.notices, () => this.panel !== undefined && this.panel !== 'breakouts');
@@ -165,6 +169,7 @@ export class Meeting {
     if (host && !this.host) {
       this.notices.inform(t('nowHost'));
       this.room.rules.refresh();
+      this.room.presentation.refresh();
     }
     this.host = host;
   }
@@ -211,13 +216,18 @@ export class Meeting {
     return this.room;
   }
 
+  /** With the lock `people`, guests appear and disappear as they speak. */
+  private announcesPeople(): boolean {
+    return !this.room.webinar.isOn && !this.isLocked('people');
+  }
+
   private listener(): SessionListener {
     const { notices } = this;
     return {
       changed: this.changed,
       link: link => (this.connection = connection(this.connection, link, Date.now())),
-      joined: name => !this.room.webinar.isOn && notices.add('join', name),
-      left: name => this.connection.link === 'up' && !this.breakouts.plan.open && !this.room.webinar.isOn && notices.add('leave', name),
+      joined: name => this.announcesPeople() && notices.add('join', name),
+      left: name => this.connection.link === 'up' && !this.breakouts.plan.open && this.announcesPeople() && notices.add('leave', name),
       message: message => {
         const { chat } = this.followMove();
         const { unread } = chat.state;

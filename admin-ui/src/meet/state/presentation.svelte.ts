@@ -1,54 +1,167 @@
-// The user's presentation of a PDF. It is published as a shared screen, so that every client, recording and stream shows the same page.
-import { Slides } from '../slides';
+// The slides of a room. The presenter publishes them as a shared screen, so that every client, recording and stream shows the same page.
+// The room keeps the file, the page and the drawings, for a reload and for the next presenter.
+import { type Drawings, Slides } from '../slides';
 import { t } from '../text';
 import type { RoomContext } from './context';
+
+export interface Deck {
+  /** Id of the chat file. */
+  readonly id: string;
+  readonly name: string;
+  /** Why an application's file is missing; empty if it is there. */
+  readonly problem: string;
+  /** The first host who sees the deck presents it. */
+  readonly starts: boolean;
+  readonly presenter: string | null;
+}
 
 export class Presentation {
   slides = $state.raw<Slides>();
   page = $state(1);
+  /** The decks that the user may present. */
+  decks = $state.raw<readonly Deck[]>([]);
+  /** The id of the user's slides, once the room has them. */
+  deckId = $state<string>();
+  /** Changes run in their order, and so do the reads that they could overtake. */
+  private queue: Promise<unknown> = Promise.resolve();
+  /** Decks that the page has tried to present by itself, or whose problem it has shown. */
+  private readonly handled = new Set<string>();
 
-  constructor(private readonly context: RoomContext) {}
+  constructor(private readonly context: RoomContext) {
+    context.channel.on('slides', () => this.refresh());
+    context.channel.onConnected(() => this.refresh());
+  }
 
+  /** Presents a file at once, and uploads it meanwhile. */
   async start(file: File): Promise<void> {
-    const { session, notices, isCurrent } = this.context;
+    const { session, notices } = this.context;
     notices.inform(t('openingFile', { file: file.name }));
-    const slides = await this.open(file);
+    const slides = await this.open(file, file.name);
+    if (!slides || !(await this.publish(slides, 1))) return;
+    try {
+      const { id, name } = await session.sendFile(file, () => undefined);
+      this.handled.add(id);
+      await this.inTurn(async () => {
+        await this.request('add', { id, name });
+        if (slides !== this.slides) return;
+        await this.request('present', { id });
+        this.deckId = id;
+        this.save('page', { page: this.page });
+        for (const page of slides.strokes.keys()) this.saveDrawing(page);
+      });
+    } catch (error) {
+      console.warn('the slides were not uploaded', error);
+      notices.inform(t('slidesNotKept'));
+    }
+  }
+
+  /** Presents a deck of the room, in place of its presenter. */
+  takeOver(deck: Deck): void {
+    void this.context.notices.run(this.inTurn(() => this.resume(deck, true)));
+  }
+
+  goTo(page: number): void {
+    const { slides } = this;
+    if (!slides || !Number.isInteger(page) || page < 1 || page > slides.pages) return;
+    this.page = page;
+    slides.show(page).catch(() => slides === this.slides && this.context.notices.problem(t('pageUnreadable', { page })));
+    this.save('page', { page });
+  }
+
+  saveDrawing(page = this.slides?.page ?? 1): void {
+    this.save('draw', { page, strokes: this.slides?.strokes.get(page) ?? [] });
+  }
+
+  stop(): void {
+    this.save('stop', {});
+    this.close();
+  }
+
+  /** Ends the presentation on this page only. The user remains the presenter, and continues after a reload. */
+  close(): void {
+    if (this.slides) void this.context.session.setScreen(false);
+    this.discard();
+  }
+
+  refresh(): void {
+    this.inTurn(async () => {
+      this.decks = (await this.request<{ decks?: Deck[] }>('list', {})).decks ?? [];
+      const me = this.context.me()?.identity;
+      if (this.decks.some(({ id, presenter }) => id === this.deckId && presenter !== me)) this.close();
+      const hasOtherPresenter = this.decks.some(({ presenter }) => presenter !== null && presenter !== me);
+      for (const deck of this.decks.filter(({ id }) => !this.handled.has(id))) {
+        const isDue = deck.presenter === me || (deck.starts && !hasOtherPresenter && (this.slides || !this.context.me()?.screenOn));
+        if (deck.problem || isDue) this.handled.add(deck.id);
+        if (deck.problem) this.context.notices.problem(t('slidesMissing', { file: deck.name, reason: deck.problem }));
+        else if (isDue) await this.resume(deck, false);
+      }
+    }).catch((error: unknown) => console.warn('the slides of the room were not continued', error));
+  }
+
+  private async resume({ id, name }: Deck, takesOver: boolean): Promise<void> {
+    this.handled.add(id);
+    const slides = await this.open(await this.context.session.readFile({ id, name, bytes: 0 }), name);
     if (!slides) return;
+    try {
+      const { page, drawings } = await this.request<{ page: number; drawings: Drawings }>('present', { id, take_over: takesOver });
+      await slides.restore(page, drawings);
+      if (this.deckId === id) this.discard();
+      if (await this.publish(slides, slides.page)) this.deckId = id;
+    } catch (error) {
+      slides.close();
+      throw error;
+    }
+  }
+
+  private async publish(slides: Slides, page: number): Promise<boolean> {
+    const { session, notices, isCurrent } = this.context;
+    this.save('stop', {});
     this.discard();
     try {
       if (!isCurrent()) throw new Error('the user has been moved');
       await session.present(slides.track);
-      [this.slides, this.page] = [slides, 1];
+      [this.slides, this.page] = [slides, page];
     } catch (error) {
       console.warn('presenting failed', error);
       slides.close();
       notices.problem(t('presentingFailed'));
     }
+    return this.slides === slides;
   }
 
-  turn(by: number): void {
-    const { slides } = this;
-    const page = this.page + by;
-    if (!slides || page < 1 || page > slides.pages) return;
-    this.page = page;
-    slides.show(page).catch(() => slides === this.slides && this.context.notices.problem(t('pageUnreadable', { page })));
+  private save(method: string, change: object): void {
+    const id = this.deckId;
+    if (id)
+      this.inTurn(() => this.request(method, { id, ...change })).catch(() => id === this.deckId && this.context.notices.problem(t('slidesNotKept')));
   }
 
-  stop(): void {
-    if (this.slides) void this.context.session.setScreen(false);
-    this.discard();
+  private inTurn<T>(step: () => Promise<T>): Promise<T> {
+    const result = this.queue.then(step);
+    this.queue = result.catch(() => undefined);
+    return result;
+  }
+
+  private request<T>(method: string, body: object): Promise<T> {
+    return this.context.channel.request<T>(`slides/${method}`, body);
   }
 
   private discard(): void {
     this.slides?.close();
-    this.slides = undefined;
+    [this.slides, this.deckId] = [undefined, undefined];
   }
 
-  private async open(file: File): Promise<Slides | undefined> {
+  private async open(file: Blob, name: string): Promise<Slides | undefined> {
+    const ended = (): void => {
+      this.save('stop', {});
+      this.discard();
+    };
     const reader = await import('../pdf-pages').catch(() => undefined);
-    const pdf = await reader?.openPdf(file).catch(() => undefined);
-    const slides = pdf && (await Slides.open(pdf, () => this.discard()).catch(() => pdf.close()));
-    if (!slides) this.context.notices.problem(reader ? t('pdfUnreadable', { file: file.name }) : t('partNotLoaded'));
+    const pdf = await reader
+      ?.openPdf(file)
+      .catch(() => reader.openPicture(file))
+      .catch(() => undefined);
+    const slides = pdf && (await Slides.open(pdf, ended).catch(() => pdf.close()));
+    if (!slides) this.context.notices.problem(reader ? t('pdfUnreadable', { file: name }) : t('partNotLoaded'));
     return slides || undefined;
   }
 }

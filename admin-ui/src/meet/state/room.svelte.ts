@@ -32,7 +32,7 @@ export class Room {
   }
 
   close(): void {
-    this.presentation.stop();
+    this.presentation.close();
     this.context.channel.close();
   }
 }

@@ -45,7 +45,10 @@ export interface FarewellScreen {
   readonly reason: string | undefined;
   readonly recordings: RecordingLinks | undefined;
   readonly rejoin: () => void;
-  readonly back: () => void;
+  /** Leads to the start; people from an application have none. */
+  readonly back: (() => void) | undefined;
+  /** The application to which the page returns. */
+  readonly returnUrl?: string | undefined;
 }
 
 export type Screen =

@@ -9,6 +9,8 @@ const MANY_CORES = 8;
 export class Stage {
   state = $state.raw(initialStage);
   readonly view = $derived(viewOf(this.state));
+  /** Whether the speaker view has the other people beside its large tile. */
+  showsStrip = $state(true);
   /** Largest number of tiles on a page of the grid. */
   pageSize = $state(Number(recall('tiles')) || (navigator.hardwareConcurrency >= MANY_CORES ? PAGE_SIZES[3] : DESKTOP_PAGE));
 

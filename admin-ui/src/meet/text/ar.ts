@@ -28,6 +28,8 @@ export const ar: Texts = {
 
   // Before the meeting
   readyToJoin: 'هل أنت مستعد للانضمام؟',
+  joiningAs: 'ستنضم باسم {name}.',
+  mayBeRecorded: 'قد يتم تسجيل هذا الاجتماع.',
   yourName: 'اسمك',
   yourNameHint: 'الاسم الذي سيظهر للآخرين',
   room: 'الغرفة',
@@ -222,6 +224,7 @@ export const ar: Texts = {
   recordingReady: 'التسجيل جاهز: {link}',
   watchRecording: 'مشاهدة التسجيل',
   recordingOf: 'تسجيل {room}',
+  recordingPart: 'الجزء {number}',
   recordingRunning: 'التسجيل جارٍ. يمكنك مشاهدته بعد انتهائه.',
   recordingPreparing: 'جارٍ المعالجة. قد يستغرق ذلك بضع دقائق.',
   recordingPrepared: 'جارٍ المعالجة: اكتمل {share}.',
@@ -398,6 +401,7 @@ export const ar: Texts = {
   lostText: 'لا يمكن الوصول إلى الخادم. تحقق من اتصالك.',
   joinAgain: 'إعادة الانضمام',
   backToStart: 'العودة إلى الشاشة الرئيسية',
+  returnTo: 'العودة إلى {site}',
 
   // Host
   hostControls: 'عناصر تحكم المضيف',
@@ -433,6 +437,8 @@ export const ar: Texts = {
   allowCamera: 'تشغيل الكاميرا',
   allowNotes: 'تعديل الملاحظات',
   allowWhiteboard: 'الرسم على السبورة',
+  allowOtherCameras: 'رؤية كاميرات الضيوف الآخرين',
+  allowPeople: 'رؤية قائمة المشاركين',
   permissionsHint: 'لا تنطبق هذه الإعدادات على المضيفين. لتغييرها لشخص واحد، افتح قائمته في لوحة «المشاركون».',
   chatLocked: 'أوقف المضيف الدردشة.',
   privateChatLocked: 'يمكنك إرسال رسائل خاصة إلى المضيفين فقط.',
@@ -440,6 +446,8 @@ export const ar: Texts = {
   cameraLocked: 'أوقف المضيف كاميرتك.',
   notesLocked: 'جعل المضيف الملاحظات للعرض فقط.',
   whiteboardLocked: 'جعل المضيف السبورة للعرض فقط.',
+  otherCamerasLocked: 'لا يرى كاميرات الضيوف الآخرين إلا المضيفون.',
+  peopleLocked: 'لا يرى قائمة المشاركين إلا المضيفون.',
 
   // Shared notes and whiteboard
   notes: 'الملاحظات',
@@ -470,6 +478,10 @@ export const ar: Texts = {
 
   // Presenting a PDF
   presentPdf: 'عرض ملف PDF',
+  presentFile: 'عرض {file}',
+  goToPage: 'انتقل إلى صفحة',
+  slidesNotKept: 'تعذّر حفظ شرائحك في الاجتماع. قد تفقدها عند إعادة تحميل الصفحة.',
+  slidesMissing: 'تعذّر تحميل {file}: {reason}',
   openingFile: 'جارٍ فتح {file}…',
   presentingFailed: 'تعذّر بدء العرض. ربما ليس لديك إذن بمشاركة الشاشة.',
   pageUnreadable: 'تعذّر عرض الصفحة {page}.',
@@ -486,6 +498,7 @@ export const ar: Texts = {
 
   // Waiting room, co-hosts and breakout rooms
   whoCanJoin: 'من يمكنه الانضمام',
+  noPasswords: 'لم يتم تعيين كلمة مرور: لا تستخدم الاجتماعات هنا كلمات مرور. استخدم غرفة الانتظار.',
   newPeople: 'المشاركون الجدد',
   entryOpen: 'يمكنهم الانضمام فورًا',
   entryWaiting: 'ينتقلون إلى غرفة الانتظار',

@@ -28,6 +28,8 @@ export const de: Texts = {
 
   // Before the meeting
   readyToJoin: 'Bereit zur Teilnahme?',
+  joiningAs: 'Du nimmst als {name} teil.',
+  mayBeRecorded: 'Dieses Meeting kann aufgezeichnet werden.',
   yourName: 'Dein Name',
   yourNameHint: 'So sehen dich die anderen',
   room: 'Raum',
@@ -208,6 +210,7 @@ export const de: Texts = {
   recordingReady: 'Die Aufzeichnung ist fertig: {link}',
   watchRecording: 'Aufzeichnung ansehen',
   recordingOf: 'Aufzeichnung von {room}',
+  recordingPart: 'Teil {number}',
   recordingRunning: 'Die Aufzeichnung läuft. Du kannst sie ansehen, sobald sie beendet ist.',
   recordingPreparing: 'Wird verarbeitet. Das kann einige Minuten dauern.',
   recordingPrepared: 'Wird verarbeitet: {share} abgeschlossen.',
@@ -370,6 +373,7 @@ export const de: Texts = {
   lostText: 'Der Server ist nicht erreichbar. Prüfe deine Verbindung.',
   joinAgain: 'Wieder teilnehmen',
   backToStart: 'Zurück zur Startseite',
+  returnTo: 'Zurück zu {site}',
 
   // Host
   hostControls: 'Host-Steuerung',
@@ -405,6 +409,8 @@ export const de: Texts = {
   allowCamera: 'Kamera einschalten',
   allowNotes: 'Notizen bearbeiten',
   allowWhiteboard: 'Auf dem Whiteboard zeichnen',
+  allowOtherCameras: 'Kameras anderer Gäste sehen',
+  allowPeople: 'Teilnehmerliste sehen',
   permissionsHint: 'Diese Einstellungen gelten nicht für Hosts. Um sie für eine Person zu ändern, öffne deren Menü unter „Personen“.',
   chatLocked: 'Der Host hat den Chat deaktiviert.',
   privateChatLocked: 'Private Nachrichten kannst du nur an Hosts senden.',
@@ -412,6 +418,8 @@ export const de: Texts = {
   cameraLocked: 'Der Host hat deine Kamera deaktiviert.',
   notesLocked: 'Der Host hat die Bearbeitung der Notizen gesperrt.',
   whiteboardLocked: 'Der Host hat die Bearbeitung des Whiteboards gesperrt.',
+  otherCamerasLocked: 'Nur Hosts sehen die Kameras anderer Gäste.',
+  peopleLocked: 'Nur Hosts sehen die Teilnehmerliste.',
 
   // Shared notes and whiteboard
   notes: 'Notizen',
@@ -442,6 +450,10 @@ export const de: Texts = {
 
   // Presenting a PDF
   presentPdf: 'PDF präsentieren',
+  presentFile: '{file} präsentieren',
+  goToPage: 'Zu Seite',
+  slidesNotKept: 'Deine Folien konnten nicht im Meeting gespeichert werden. Beim Neuladen können sie verloren gehen.',
+  slidesMissing: '{file} konnte nicht geladen werden: {reason}',
   openingFile: '{file} wird geöffnet…',
   presentingFailed: 'Die Präsentation konnte nicht gestartet werden. Möglicherweise darfst du deinen Bildschirm nicht teilen.',
   pageUnreadable: 'Seite {page} konnte nicht angezeigt werden.',
@@ -458,6 +470,7 @@ export const de: Texts = {
 
   // Waiting room, co-hosts and breakout rooms
   whoCanJoin: 'Wer teilnehmen kann',
+  noPasswords: 'Es wurde kein Passwort gesetzt: Meetings haben hier keine Passwörter. Nutze stattdessen den Warteraum.',
   newPeople: 'Neue Teilnehmende',
   entryOpen: 'Können sofort teilnehmen',
   entryWaiting: 'Kommen in den Warteraum',

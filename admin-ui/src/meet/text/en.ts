@@ -28,6 +28,8 @@ export const en = {
 
   // Before the meeting
   readyToJoin: 'Ready to join?',
+  joiningAs: "You're joining as {name}.",
+  mayBeRecorded: 'This meeting may be recorded.',
   yourName: 'Your name',
   yourNameHint: 'How others will see you',
   room: 'Room',
@@ -208,6 +210,7 @@ export const en = {
   recordingReady: 'The recording is ready: {link}',
   watchRecording: 'Watch recording',
   recordingOf: 'Recording of {room}',
+  recordingPart: 'Part {number}',
   recordingRunning: 'Recording in progress. You can watch it once it ends.',
   recordingPreparing: 'Processing. This may take a few minutes.',
   recordingPrepared: 'Processing: {share} complete.',
@@ -370,6 +373,7 @@ export const en = {
   lostText: "Can't reach the server. Check your connection.",
   joinAgain: 'Rejoin',
   backToStart: 'Return to home screen',
+  returnTo: 'Return to {site}',
 
   // Host
   hostControls: 'Host controls',
@@ -405,6 +409,8 @@ export const en = {
   allowCamera: 'Turn on their camera',
   allowNotes: 'Edit the notes',
   allowWhiteboard: 'Draw on the whiteboard',
+  allowOtherCameras: "See other guests' cameras",
+  allowPeople: 'See the list of people',
   permissionsHint: "These settings don't apply to hosts. To change them for one person, open their menu in People.",
   chatLocked: 'The host has turned off chat for you.',
   privateChatLocked: 'You can only send private messages to hosts.',
@@ -412,6 +418,8 @@ export const en = {
   cameraLocked: 'The host has turned off your camera.',
   notesLocked: 'The host has made the notes view-only.',
   whiteboardLocked: 'The host has made the whiteboard view-only.',
+  otherCamerasLocked: "Only hosts can see other guests' cameras.",
+  peopleLocked: 'Only hosts can see the list of people.',
 
   // Shared notes and whiteboard
   notes: 'Notes',
@@ -442,6 +450,10 @@ export const en = {
 
   // Presenting a PDF
   presentPdf: 'Present a PDF',
+  presentFile: 'Present {file}',
+  goToPage: 'Go to page',
+  slidesNotKept: "Couldn't save your slides in the meeting. Reloading this page may lose them.",
+  slidesMissing: "Couldn't load {file}: {reason}",
   openingFile: 'Opening {file}…',
   presentingFailed: "Couldn't start presenting. You may not have permission to share your screen.",
   pageUnreadable: "Couldn't display page {page}.",
@@ -458,6 +470,7 @@ export const en = {
 
   // Waiting room, co-hosts and breakout rooms
   whoCanJoin: 'Who can join',
+  noPasswords: "No password was set: meetings here don't have passwords. Use the waiting room instead.",
   newPeople: 'New participants',
   entryOpen: 'Can join right away',
   entryWaiting: 'Go to the waiting room',

@@ -28,6 +28,8 @@ export const es: Texts = {
 
   // Before the meeting
   readyToJoin: '¿Todo listo para unirte?',
+  joiningAs: 'Te unirás como {name}.',
+  mayBeRecorded: 'Esta reunión puede grabarse.',
   yourName: 'Tu nombre',
   yourNameHint: 'Así te verán los demás',
   room: 'Sala',
@@ -208,6 +210,7 @@ export const es: Texts = {
   recordingReady: 'La grabación está lista: {link}',
   watchRecording: 'Ver grabación',
   recordingOf: 'Grabación de {room}',
+  recordingPart: 'Parte {number}',
   recordingRunning: 'Grabación en curso. Podrás verla cuando termine.',
   recordingPreparing: 'Procesando. Puede tardar unos minutos.',
   recordingPrepared: 'Procesando: {share} completado.',
@@ -370,6 +373,7 @@ export const es: Texts = {
   lostText: 'No se puede conectar con el servidor. Revisa tu conexión.',
   joinAgain: 'Volver a unirse',
   backToStart: 'Volver a la pantalla de inicio',
+  returnTo: 'Volver a {site}',
 
   // Host
   hostControls: 'Controles del anfitrión',
@@ -405,6 +409,8 @@ export const es: Texts = {
   allowCamera: 'Activar su cámara',
   allowNotes: 'Editar las notas',
   allowWhiteboard: 'Dibujar en la pizarra',
+  allowOtherCameras: 'Ver las cámaras de otros invitados',
+  allowPeople: 'Ver la lista de participantes',
   permissionsHint: 'Estos ajustes no se aplican a los anfitriones. Para cambiarlos para una persona, abre su menú en Personas.',
   chatLocked: 'El anfitrión ha desactivado el chat.',
   privateChatLocked: 'Solo puedes enviar mensajes privados a los anfitriones.',
@@ -412,6 +418,8 @@ export const es: Texts = {
   cameraLocked: 'El anfitrión ha desactivado tu cámara.',
   notesLocked: 'El anfitrión ha puesto las notas en modo de solo lectura.',
   whiteboardLocked: 'El anfitrión ha puesto la pizarra en modo de solo lectura.',
+  otherCamerasLocked: 'Solo los anfitriones ven las cámaras de otros invitados.',
+  peopleLocked: 'Solo los anfitriones ven la lista de participantes.',
 
   // Shared notes and whiteboard
   notes: 'Notas',
@@ -442,6 +450,10 @@ export const es: Texts = {
 
   // Presenting a PDF
   presentPdf: 'Presentar un PDF',
+  presentFile: 'Presentar {file}',
+  goToPage: 'Ir a la página',
+  slidesNotKept: 'No se pudieron guardar tus diapositivas en la reunión. Podrías perderlas al recargar la página.',
+  slidesMissing: 'No se pudo cargar {file}: {reason}',
   openingFile: 'Abriendo {file}…',
   presentingFailed: 'No se pudo iniciar la presentación. Puede que no tengas permiso para compartir pantalla.',
   pageUnreadable: 'No se pudo mostrar la página {page}.',
@@ -458,6 +470,7 @@ export const es: Texts = {
 
   // Waiting room, co-hosts and breakout rooms
   whoCanJoin: 'Quién puede unirse',
+  noPasswords: 'No se estableció ninguna contraseña: aquí las reuniones no tienen contraseña. Usa la sala de espera.',
   newPeople: 'Nuevos participantes',
   entryOpen: 'Pueden unirse directamente',
   entryWaiting: 'Pasan a la sala de espera',

@@ -28,6 +28,8 @@ export const fr: Texts = {
 
   // Before the meeting
   readyToJoin: 'Prêt à participer ?',
+  joiningAs: 'Vous participez en tant que {name}.',
+  mayBeRecorded: 'Cette réunion peut être enregistrée.',
   yourName: 'Votre nom',
   yourNameHint: 'Le nom que verront les autres',
   room: 'Salle',
@@ -208,6 +210,7 @@ export const fr: Texts = {
   recordingReady: 'L’enregistrement est prêt : {link}',
   watchRecording: 'Regarder l’enregistrement',
   recordingOf: 'Enregistrement de {room}',
+  recordingPart: 'Partie {number}',
   recordingRunning: 'Enregistrement en cours. Vous pourrez le regarder une fois terminé.',
   recordingPreparing: 'Traitement en cours. Cela peut prendre quelques minutes.',
   recordingPrepared: 'Traitement en cours : {share}.',
@@ -370,6 +373,7 @@ export const fr: Texts = {
   lostText: 'Le serveur est injoignable. Vérifiez votre connexion.',
   joinAgain: 'Réintégrer la réunion',
   backToStart: 'Revenir à l’accueil',
+  returnTo: 'Retourner à {site}',
 
   // Host
   hostControls: 'Commandes de l’hôte',
@@ -405,6 +409,8 @@ export const fr: Texts = {
   allowCamera: 'Activer sa caméra',
   allowNotes: 'Modifier les notes',
   allowWhiteboard: 'Dessiner sur le tableau blanc',
+  allowOtherCameras: 'Voir les caméras des autres invités',
+  allowPeople: 'Voir la liste des participants',
   permissionsHint: 'Ces paramètres ne s’appliquent pas aux hôtes. Pour les modifier pour une personne, ouvrez son menu dans Participants.',
   chatLocked: 'L’hôte a désactivé le chat.',
   privateChatLocked: 'Vous ne pouvez envoyer des messages privés qu’aux hôtes.',
@@ -412,6 +418,8 @@ export const fr: Texts = {
   cameraLocked: 'L’hôte a désactivé votre caméra.',
   notesLocked: 'L’hôte a mis les notes en lecture seule.',
   whiteboardLocked: 'L’hôte a mis le tableau blanc en lecture seule.',
+  otherCamerasLocked: 'Seuls les hôtes voient les caméras des autres invités.',
+  peopleLocked: 'Seuls les hôtes voient la liste des participants.',
 
   // Shared notes and whiteboard
   notes: 'Notes',
@@ -442,6 +450,10 @@ export const fr: Texts = {
 
   // Presenting a PDF
   presentPdf: 'Présenter un PDF',
+  presentFile: 'Présenter {file}',
+  goToPage: 'Aller à la page',
+  slidesNotKept: 'Impossible d’enregistrer vos diapositives dans la réunion. Vous risquez de les perdre en actualisant la page.',
+  slidesMissing: 'Impossible de charger {file} : {reason}',
   openingFile: 'Ouverture de {file}…',
   presentingFailed: 'Impossible de lancer la présentation. Vous n’avez peut-être pas l’autorisation de partager votre écran.',
   pageUnreadable: 'Impossible d’afficher la page {page}.',
@@ -458,6 +470,7 @@ export const fr: Texts = {
 
   // Waiting room, co-hosts and breakout rooms
   whoCanJoin: 'Qui peut participer',
+  noPasswords: 'Aucun mot de passe n’a été défini : les réunions n’en ont pas ici. Utilisez la salle d’attente.',
   newPeople: 'Nouveaux participants',
   entryOpen: 'Entrent directement',
   entryWaiting: 'Passent par la salle d’attente',

@@ -28,6 +28,8 @@ export const hi: Texts = {
 
   // Before the meeting
   readyToJoin: 'शामिल होने के लिए तैयार हैं?',
+  joiningAs: 'आप {name} के रूप में शामिल हो रहे हैं।',
+  mayBeRecorded: 'यह मीटिंग रिकॉर्ड की जा सकती है।',
   yourName: 'आपका नाम',
   yourNameHint: 'दूसरों को यही नाम दिखेगा',
   room: 'रूम',
@@ -208,6 +210,7 @@ export const hi: Texts = {
   recordingReady: 'रिकॉर्डिंग तैयार है: {link}',
   watchRecording: 'रिकॉर्डिंग देखें',
   recordingOf: '{room} की रिकॉर्डिंग',
+  recordingPart: 'भाग {number}',
   recordingRunning: 'रिकॉर्डिंग जारी है। इसके खत्म होने पर आप इसे देख सकेंगे।',
   recordingPreparing: 'प्रोसेस हो रही है। इसमें कुछ मिनट लग सकते हैं।',
   recordingPrepared: 'प्रोसेस हो रही है: {share} पूरी हुई।',
@@ -370,6 +373,7 @@ export const hi: Texts = {
   lostText: 'सर्वर से कनेक्ट नहीं हो पा रहा। अपना कनेक्शन जाँचें।',
   joinAgain: 'फिर से शामिल हों',
   backToStart: 'होम स्क्रीन पर लौटें',
+  returnTo: '{site} पर लौटें',
 
   // Host
   hostControls: 'होस्ट के कंट्रोल',
@@ -405,6 +409,8 @@ export const hi: Texts = {
   allowCamera: 'अपना कैमरा चालू करना',
   allowNotes: 'नोट्स में बदलाव करना',
   allowWhiteboard: 'व्हाइटबोर्ड पर ड्रॉ करना',
+  allowOtherCameras: 'दूसरे मेहमानों के कैमरे देखना',
+  allowPeople: 'लोगों की सूची देखना',
   permissionsHint: 'ये सेटिंग होस्ट पर लागू नहीं होतीं। किसी एक व्यक्ति के लिए इन्हें बदलना हो, तो “लोग” में उनका मेन्यू खोलें।',
   chatLocked: 'होस्ट ने चैट बंद कर दी है।',
   privateChatLocked: 'आप सिर्फ़ होस्ट को निजी मैसेज भेज सकते हैं।',
@@ -412,6 +418,8 @@ export const hi: Texts = {
   cameraLocked: 'होस्ट ने आपका कैमरा बंद कर दिया है।',
   notesLocked: 'होस्ट ने नोट्स को सिर्फ़ देखने की अनुमति दी है।',
   whiteboardLocked: 'होस्ट ने व्हाइटबोर्ड को सिर्फ़ देखने की अनुमति दी है।',
+  otherCamerasLocked: 'दूसरे मेहमानों के कैमरे सिर्फ़ होस्ट देख सकते हैं।',
+  peopleLocked: 'लोगों की सूची सिर्फ़ होस्ट देख सकते हैं।',
 
   // Shared notes and whiteboard
   notes: 'नोट्स',
@@ -442,6 +450,10 @@ export const hi: Texts = {
 
   // Presenting a PDF
   presentPdf: 'PDF प्रज़ेंट करें',
+  presentFile: '{file} प्रस्तुत करें',
+  goToPage: 'पेज पर जाएँ',
+  slidesNotKept: 'आपकी स्लाइड मीटिंग में सेव नहीं हो सकीं। पेज फिर से लोड करने पर वे खो सकती हैं।',
+  slidesMissing: '{file} लोड नहीं हो सकी: {reason}',
   openingFile: '{file} खुल रही है…',
   presentingFailed: 'प्रज़ेंटेशन शुरू नहीं हो सका। शायद आपको स्क्रीन शेयर करने की अनुमति नहीं है।',
   pageUnreadable: 'पेज {page} दिखाया नहीं जा सका।',
@@ -458,6 +470,7 @@ export const hi: Texts = {
 
   // Waiting room, co-hosts and breakout rooms
   whoCanJoin: 'कौन शामिल हो सकता है',
+  noPasswords: 'पासवर्ड सेट नहीं हुआ: यहाँ मीटिंग में पासवर्ड नहीं होते। वेटिंग रूम का इस्तेमाल करें।',
   newPeople: 'नए प्रतिभागी',
   entryOpen: 'सीधे शामिल हो सकते हैं',
   entryWaiting: 'वेटिंग रूम में जाएँगे',

@@ -28,6 +28,8 @@ export const ja: Texts = {
 
   // Before the meeting
   readyToJoin: '参加の準備はできましたか？',
+  joiningAs: '{name} として参加します。',
+  mayBeRecorded: 'この会議は録画される場合があります。',
   yourName: '名前',
   yourNameHint: 'ほかの参加者に表示されます',
   room: 'ルーム',
@@ -208,6 +210,7 @@ export const ja: Texts = {
   recordingReady: '録画の準備ができました：{link}',
   watchRecording: '録画を再生',
   recordingOf: '{room} の録画',
+  recordingPart: 'パート {number}',
   recordingRunning: '録画中です。終了後に視聴できます。',
   recordingPreparing: '処理中です。数分かかることがあります。',
   recordingPrepared: '処理中：{share} 完了',
@@ -370,6 +373,7 @@ export const ja: Texts = {
   lostText: 'サーバーに接続できません。接続を確認してください。',
   joinAgain: '再参加',
   backToStart: 'ホーム画面に戻る',
+  returnTo: '{site} に戻る',
 
   // Host
   hostControls: 'ホスト用コントロール',
@@ -405,6 +409,8 @@ export const ja: Texts = {
   allowCamera: 'カメラを使用',
   allowNotes: 'メモを編集',
   allowWhiteboard: 'ホワイトボードに描画',
+  allowOtherCameras: '他のゲストのカメラを表示',
+  allowPeople: '参加者リストを表示',
   permissionsHint: 'これらの設定はホストには適用されません。個別に変更するには、「参加者」でその人のメニューを開いてください。',
   chatLocked: 'ホストがチャットをオフにしています。',
   privateChatLocked: '個別メッセージはホストにのみ送信できます。',
@@ -412,6 +418,8 @@ export const ja: Texts = {
   cameraLocked: 'ホストがあなたのカメラをオフにしています。',
   notesLocked: 'ホストがメモを閲覧のみに設定しています。',
   whiteboardLocked: 'ホストがホワイトボードを閲覧のみに設定しています。',
+  otherCamerasLocked: '他のゲストのカメラはホストのみが見られます。',
+  peopleLocked: '参加者リストはホストのみが見られます。',
 
   // Shared notes and whiteboard
   notes: 'メモ',
@@ -442,6 +450,10 @@ export const ja: Texts = {
 
   // Presenting a PDF
   presentPdf: 'PDF を画面共有',
+  presentFile: '{file} を発表',
+  goToPage: 'ページへ移動',
+  slidesNotKept: 'スライドを会議に保存できませんでした。再読み込みすると失われる可能性があります。',
+  slidesMissing: '{file} を読み込めませんでした: {reason}',
   openingFile: '{file} を開いています…',
   presentingFailed: '共有を開始できませんでした。画面を共有する権限がない可能性があります。',
   pageUnreadable: '{page} ページ目を表示できませんでした。',
@@ -458,6 +470,7 @@ export const ja: Texts = {
 
   // Waiting room, co-hosts and breakout rooms
   whoCanJoin: '参加できる人',
+  noPasswords: 'パスワードは設定されていません。ここでは会議にパスワードを使えません。待機室をご利用ください。',
   newPeople: '新しい参加者',
   entryOpen: 'すぐに参加できる',
   entryWaiting: '待機室に入る',

@@ -28,6 +28,8 @@ export const pt: Texts = {
 
   // Before the meeting
   readyToJoin: 'Tudo pronto para participar?',
+  joiningAs: 'Você vai entrar como {name}.',
+  mayBeRecorded: 'Esta reunião pode ser gravada.',
   yourName: 'Seu nome',
   yourNameHint: 'Como as outras pessoas verão você',
   room: 'Sala',
@@ -208,6 +210,7 @@ export const pt: Texts = {
   recordingReady: 'A gravação está pronta: {link}',
   watchRecording: 'Assistir à gravação',
   recordingOf: 'Gravação de {room}',
+  recordingPart: 'Parte {number}',
   recordingRunning: 'Gravação em andamento. Você poderá assistir quando ela terminar.',
   recordingPreparing: 'Processando. Isso pode levar alguns minutos.',
   recordingPrepared: 'Processando: {share} concluído.',
@@ -370,6 +373,7 @@ export const pt: Texts = {
   lostText: 'Não é possível acessar o servidor. Verifique sua conexão.',
   joinAgain: 'Voltar à reunião',
   backToStart: 'Voltar à tela inicial',
+  returnTo: 'Voltar para {site}',
 
   // Host
   hostControls: 'Controles do anfitrião',
@@ -405,6 +409,8 @@ export const pt: Texts = {
   allowCamera: 'Ativar a câmera',
   allowNotes: 'Editar as notas',
   allowWhiteboard: 'Desenhar no quadro branco',
+  allowOtherCameras: 'Ver as câmeras de outros convidados',
+  allowPeople: 'Ver a lista de participantes',
   permissionsHint: 'Estas configurações não se aplicam aos anfitriões. Para alterá-las para uma pessoa, abra o menu dela em Pessoas.',
   chatLocked: 'O anfitrião desativou o chat.',
   privateChatLocked: 'Você só pode enviar mensagens privadas para os anfitriões.',
@@ -412,6 +418,8 @@ export const pt: Texts = {
   cameraLocked: 'O anfitrião desativou sua câmera.',
   notesLocked: 'O anfitrião deixou as notas somente para leitura.',
   whiteboardLocked: 'O anfitrião deixou o quadro branco somente para visualização.',
+  otherCamerasLocked: 'Só os anfitriões veem as câmeras de outros convidados.',
+  peopleLocked: 'Só os anfitriões veem a lista de participantes.',
 
   // Shared notes and whiteboard
   notes: 'Notas',
@@ -442,6 +450,10 @@ export const pt: Texts = {
 
   // Presenting a PDF
   presentPdf: 'Apresentar um PDF',
+  presentFile: 'Apresentar {file}',
+  goToPage: 'Ir para a página',
+  slidesNotKept: 'Não foi possível salvar seus slides na reunião. Você pode perdê-los ao recarregar a página.',
+  slidesMissing: 'Não foi possível carregar {file}: {reason}',
   openingFile: 'Abrindo {file}…',
   presentingFailed: 'Não foi possível iniciar a apresentação. Talvez você não tenha permissão para compartilhar a tela.',
   pageUnreadable: 'Não foi possível exibir a página {page}.',
@@ -458,6 +470,7 @@ export const pt: Texts = {
 
   // Waiting room, co-hosts and breakout rooms
   whoCanJoin: 'Quem pode participar',
+  noPasswords: 'Nenhuma senha foi definida: as reuniões aqui não têm senha. Use a sala de espera.',
   newPeople: 'Novos participantes',
   entryOpen: 'Entram direto',
   entryWaiting: 'Vão para a sala de espera',

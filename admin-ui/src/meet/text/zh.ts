@@ -28,6 +28,8 @@ export const zh: Texts = {
 
   // Before the meeting
   readyToJoin: '准备好加入了吗？',
+  joiningAs: '你将以 {name} 的身份加入。',
+  mayBeRecorded: '此会议可能会被录制。',
   yourName: '你的名字',
   yourNameHint: '其他人会看到这个名字',
   room: '会议室',
@@ -208,6 +210,7 @@ export const zh: Texts = {
   recordingReady: '录制内容已生成：{link}',
   watchRecording: '观看录制内容',
   recordingOf: '{room} 的录制内容',
+  recordingPart: '第 {number} 部分',
   recordingRunning: '正在录制，结束后即可观看。',
   recordingPreparing: '正在处理，可能需要几分钟。',
   recordingPrepared: '正在处理：已完成 {share}。',
@@ -370,6 +373,7 @@ export const zh: Texts = {
   lostText: '无法连接服务器。请检查网络连接。',
   joinAgain: '重新加入',
   backToStart: '返回首页',
+  returnTo: '返回 {site}',
 
   // Host
   hostControls: '主持人控制',
@@ -405,6 +409,8 @@ export const zh: Texts = {
   allowCamera: '开启摄像头',
   allowNotes: '编辑笔记',
   allowWhiteboard: '在白板上绘图',
+  allowOtherCameras: '查看其他访客的摄像头',
+  allowPeople: '查看参会者列表',
   permissionsHint: '这些设置不适用于主持人。如需单独为某人更改，请在“参会者”中打开此人的菜单。',
   chatLocked: '主持人已关闭聊天。',
   privateChatLocked: '你只能向主持人发送私信。',
@@ -412,6 +418,8 @@ export const zh: Texts = {
   cameraLocked: '主持人已关闭你的摄像头。',
   notesLocked: '主持人已将笔记设为仅可查看。',
   whiteboardLocked: '主持人已将白板设为仅可查看。',
+  otherCamerasLocked: '只有主持人可以看到其他访客的摄像头。',
+  peopleLocked: '只有主持人可以看到参会者列表。',
 
   // Shared notes and whiteboard
   notes: '笔记',
@@ -442,6 +450,10 @@ export const zh: Texts = {
 
   // Presenting a PDF
   presentPdf: '演示 PDF',
+  presentFile: '演示 {file}',
+  goToPage: '跳转到页',
+  slidesNotKept: '无法将幻灯片保存到会议中。刷新页面后可能会丢失。',
+  slidesMissing: '无法加载 {file}：{reason}',
   openingFile: '正在打开 {file}…',
   presentingFailed: '无法开始演示。你可能没有共享屏幕的权限。',
   pageUnreadable: '无法显示第 {page} 页。',
@@ -458,6 +470,7 @@ export const zh: Texts = {
 
   // Waiting room, co-hosts and breakout rooms
   whoCanJoin: '谁可以加入',
+  noPasswords: '未设置密码：此处的会议不支持密码。请改用等候室。',
   newPeople: '新参会者',
   entryOpen: '可直接加入',
   entryWaiting: '进入等候室',

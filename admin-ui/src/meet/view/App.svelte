@@ -13,7 +13,7 @@
   const title = $derived.by(() => {
     if (screen?.kind !== 'meeting') return brand.name;
     const { unread } = screen.meeting.room.chat.state;
-    return `${unread > 0 ? `(${unread}) ` : ''}${screen.meeting.options.title} · ${brand.name}`;
+    return `${unread > 0 ? `(${unread}) ` : ''}${screen.meeting.title} · ${brand.name}`;
   });
 </script>
 

@@ -82,7 +82,7 @@
       <IconButton class="round chat-action chat-reply" icon="reply" label={replyingTo(message)} onclick={() => reply(message)} />
     {/if}
     {#if remove && delivery === 'sent' && message.identity}
-      <IconButton class="round chat-action" icon="trash" label={t('deleteMessage')} onclick={() => remove(message)} />
+      <IconButton class="round chat-action chat-delete" icon="trash" label={t('deleteMessage')} onclick={() => remove(message)} />
     {/if}
   </div>
   {#if message.edited}

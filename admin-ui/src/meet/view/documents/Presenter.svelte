@@ -20,8 +20,21 @@
     const { width, height } = slides.canvas;
     const box = slides.canvas.getBoundingClientRect();
     const scale = Math.min(box.width / width, box.height / height);
-    stroke.points.push([width / 2 + (event.clientX - box.x - box.width / 2) / scale, height / 2 + (event.clientY - box.y - box.height / 2) / scale]);
+    const [x, y] = [width / 2 + (event.clientX - box.x - box.width / 2) / scale, height / 2 + (event.clientY - box.y - box.height / 2) / scale];
+    stroke.points.push([Math.round(x), Math.round(y)]);
     slides.paint();
+  }
+
+  const saving = (change: () => void) => (): void => {
+    change();
+    presentation.saveDrawing();
+  };
+  const turn = (by: number): void => presentation.goTo(presentation.page + by);
+
+  function jump({ currentTarget: field }: { currentTarget: HTMLInputElement }): void {
+    presentation.goTo(Math.min(Math.max(1, field.valueAsNumber), slides.pages));
+    field.value = '';
+    field.blur();
   }
 
   function show(place: HTMLElement): () => void {
@@ -33,7 +46,7 @@
       draw(event);
     };
     canvas.onpointermove = draw;
-    canvas.onlostpointercapture = () => (stroke = undefined);
+    canvas.onlostpointercapture = saving(() => (stroke = undefined));
     place.append(canvas);
     return () => canvas.remove();
   }
@@ -43,7 +56,7 @@
     const isTaken = isTyping(document.activeElement) || document.activeElement?.closest('dialog, .whiteboard, .panel input');
     if (!by || isTaken || event.altKey || event.ctrlKey || event.metaKey) return;
     event.preventDefault();
-    presentation.turn(by);
+    turn(by);
   }
 </script>
 
@@ -53,9 +66,10 @@
   <div class="slide" role="img" aria-label={t('pageNumber', { page: presentation.page })} {@attach show}></div>
   <div class="presenter-tools">
     <div class="pager">
-      <IconButton icon="left" label={t('previousSlide')} disabled={presentation.page === 1} onclick={() => presentation.turn(-1)} />
+      <IconButton icon="left" label={t('previousSlide')} disabled={presentation.page === 1} onclick={() => turn(-1)} />
       <span class="pager-where" aria-live="polite">{t('pageOf', { page: presentation.page, pages: slides.pages })}</span>
-      <IconButton icon="right" label={t('nextSlide')} disabled={presentation.page === slides.pages} onclick={() => presentation.turn(1)} />
+      <IconButton icon="right" label={t('nextSlide')} disabled={presentation.page === slides.pages} onclick={() => turn(1)} />
+      <input class="pager-jump" type="number" min="1" max={slides.pages} aria-label={t('goToPage')} placeholder={t('goToPage')} onchange={jump}>
     </div>
     <div class="pens">
       {#each Object.entries(PENS) as [name, value] (name)}
@@ -68,8 +82,8 @@
           {@attach button => button.style.setProperty('--pen', value)}
         />
       {/each}
-      <IconButton icon="reply" label={t('undo')} onclick={() => slides.undo()} />
-      <IconButton icon="trash" label={t('clearDrawing')} onclick={() => slides.erase()} />
+      <IconButton icon="reply" label={t('undo')} onclick={saving(() => slides.undo())} />
+      <IconButton icon="trash" label={t('clearDrawing')} onclick={saving(() => slides.erase())} />
     </div>
     <button type="button" class="secondary slim danger" onclick={() => presentation.stop()}>{t('stopPresenting')}</button>
   </div>

@@ -6,13 +6,23 @@
   import type { FarewellScreen } from '../../state/screen.svelte';
   import { t } from '../../text';
 
-  let { reason, recordings, rejoin, back }: FarewellScreen = $props();
+  /** Time to read why the meeting is over, milliseconds. */
+  const RETURN_MS = 4000;
+
+  let { reason, recordings, rejoin, back, returnUrl }: FarewellScreen = $props();
   const texts = $derived(farewell(reason));
   let watchable = $derived(recordings?.list() ?? []);
 
   $effect(() => {
     const links = recordings;
     links?.listen({ changed: () => (watchable = links.list()), ready: () => undefined });
+  });
+  $effect(() => {
+    const url = returnUrl;
+    const hasLeft = reason === 'CLIENT_INITIATED';
+    if (!url || (texts.rejoin && !hasLeft) || watchable.length > 0) return;
+    const timer = setTimeout(() => location.replace(url), hasLeft ? 0 : RETURN_MS);
+    return () => clearTimeout(timer);
   });
 </script>
 
@@ -34,7 +44,13 @@
       {#if texts.rejoin}
         <button type="button" class="primary big" onclick={rejoin}>{t('joinAgain')}</button>
       {/if}
-      <button type="button" class="big {texts.rejoin ? 'secondary' : 'primary'}" onclick={back}>{t('backToStart')}</button>
+      {#if returnUrl}
+        <button type="button" class="big {texts.rejoin ? 'secondary' : 'primary'}" onclick={() => location.replace(returnUrl)}>
+          {t('returnTo', { site: returnUrl.split('/')[2] ?? '' })}
+        </button>
+      {:else if back}
+        <button type="button" class="big {texts.rejoin ? 'secondary' : 'primary'}" onclick={back}>{t('backToStart')}</button>
+      {/if}
     </div>
   </div>
 </main>

@@ -47,7 +47,12 @@
       {#if lobby.options.isViewer}
         <p class="hint">{t('youAreViewer')}</p>
       {/if}
-      {#if lobby.needsToken}
+      {#if lobby.options.page?.recorded}
+        <p class="hint">{t('mayBeRecorded')}</p>
+      {/if}
+      {#if lobby.options.page?.isNameFixed || (lobby.options.token && lobby.options.page?.title)}
+        <p>{t('joiningAs', { name: lobby.name })}</p>
+      {:else if lobby.needsToken}
         <div>
           <Field label={t('accessToken')}>
             <textarea

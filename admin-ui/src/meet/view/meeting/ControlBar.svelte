@@ -27,6 +27,11 @@
   /** The state in `me` can be a frame old. */
   const own = () => session.people().find(({ isLocal }) => isLocal);
 
+  function record(): void {
+    if (meeting.options.hasOneRecording) void session.continueRecording().finally(meeting.changed);
+    else meeting.dialog = 'record';
+  }
+
   function onkeydown(event: KeyboardEvent): void {
     if (event.key !== 'Escape' || !open) return;
     event.preventDefault();
@@ -122,7 +127,7 @@
       act={() => meeting.toggleCaptions()}
     />
     {#if may.record}
-      {@const isOff = recording === 'off'}
+      {@const isOff = meeting.options.hasOneRecording ? recording !== 'on' : recording === 'off'}
       {@const isPaused = recording === 'paused'}
       <Control
         name="record"
@@ -130,7 +135,7 @@
         text={t(isOff ? 'record' : 'stopRecording')}
         label={t(isOff ? 'recordMeeting' : 'stopRecording')}
         tone={isOff ? 'plain' : 'active'}
-        act={isOff ? () => (meeting.dialog = 'record') : change(() => session.stopRecording())}
+        act={isOff ? record : change(() => session.stopRecording())}
       />
       {#if !isOff}
         <Control

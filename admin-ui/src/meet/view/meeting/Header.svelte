@@ -27,7 +27,7 @@
 </script>
 
 <header class="top">
-  <h1 class="room-name" title={meeting.options.title} dir="auto">{meeting.options.title}</h1>
+  <h1 class="room-name" title={meeting.title} dir="auto">{meeting.title}</h1>
   <span class="top-facts">
     <span class="clock" role="timer" aria-label={t('timeInMeeting')}>{duration(meeting.now - meeting.startedAt)}</span>
     <span class="count">{t('people', { count: meeting.room.audience.headcount })}</span>

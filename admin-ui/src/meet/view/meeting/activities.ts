@@ -3,6 +3,8 @@ import type { MenuItem } from '../../../shared/controls/menu';
 import type { IconName } from '../../../shared/icons';
 import { openVotes } from '../../core/polls';
 import type { Meeting } from '../../state/meeting.svelte';
+import { isHidden } from '../../hidden-parts';
+import type { Deck } from '../../state/presentation.svelte';
 import { digits, t } from '../../text';
 import { chooseFiles, PDF } from '../common/choose-files';
 
@@ -22,6 +24,12 @@ function present(meeting: Meeting): void {
   }
 }
 
+function takeOver(meeting: Meeting, deck: Deck): void {
+  meeting.showsWhiteboard = false;
+  meeting.uncoverStage();
+  meeting.room.presentation.takeOver(deck);
+}
+
 export function activitiesOf(meeting: Meeting): Activity[] {
   const { room, may, breakouts } = meeting;
   const isHost = meeting.host !== undefined;
@@ -33,6 +41,9 @@ export function activitiesOf(meeting: Meeting): Activity[] {
   return [
     item('polls', 'chart', t('polls'), () => meeting.show('polls'), openVotes(room.polls.all)),
     !meeting.me?.isViewer && item('present', 'slides', t('presentPdf'), () => present(meeting)),
+    ...room.presentation.decks
+      .filter(deck => !deck.problem && deck.id !== room.presentation.deckId && !meeting.isLocked('screen'))
+      .map(deck => item(`deck-${deck.id}`, 'slides', t('presentFile', { file: deck.name }), () => takeOver(meeting, deck))),
     item('notes', 'notes', t('notes'), () => meeting.show('notes'), unseen('notes')),
     item(
       'whiteboard',
@@ -46,5 +57,7 @@ export function activitiesOf(meeting: Meeting): Activity[] {
     (isHost || (breakouts.plan.open && breakouts.plan.may_choose)) && item('breakouts', 'grid', t('breakoutRooms'), () => meeting.show('breakouts')),
     may.record && item('live', 'live', t(isStreaming ? 'liveStreaming' : 'goLive'), () => (meeting.dialog = 'live')),
     may.streamIn && item('obs', 'camera', t('streamFromObs'), () => (meeting.dialog = 'obs')),
-  ].filter(activity => typeof activity === 'object');
+  ]
+    .filter(activity => typeof activity === 'object')
+    .filter(({ name }) => !isHidden(name));
 }

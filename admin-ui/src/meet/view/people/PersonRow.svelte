@@ -2,11 +2,12 @@
 <script lang="ts">
   import Icon from '../../../shared/controls/Icon.svelte';
   import IconButton from '../../../shared/controls/IconButton.svelte';
-  import { hue, initials } from '../../core/format';
+  import { hue } from '../../core/format';
   import type { Person } from '../../core/model';
   import { digits, t } from '../../text';
   import HostMark from '../common/HostMark.svelte';
   import { displayName, personState } from '../common/person-texts';
+  import Portrait from '../common/Portrait.svelte';
   import Quality from '../common/Quality.svelte';
 
   interface Props {
@@ -28,7 +29,7 @@
 </script>
 
 <li class={['person', { speaking: person.speaking }]} data-person={person.identity}>
-  <span class="person-mark" style:--hue={hue(person.identity)} aria-hidden="true">{initials(person.name)}</span>
+  <span class="person-mark" style:--hue={hue(person.identity)} aria-hidden="true"><Portrait {person} /></span>
   <span class="person-facts">
     <span class="person-name" title={person.name}><bdi>{displayName(person)}</bdi></span>
     {#if person.isHost || notes.length > 0}

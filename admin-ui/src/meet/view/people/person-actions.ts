@@ -3,6 +3,7 @@ import type { MenuItem } from '../../../shared/controls/menu';
 import type { IconName } from '../../../shared/icons';
 import type { FoundPerson } from '../../core/audience';
 import type { Person } from '../../core/model';
+import { isHidden } from '../../hidden-parts';
 import type { Host } from '../../host';
 import type { Meeting } from '../../state/meeting.svelte';
 import type { Notices } from '../../state/notices.svelte';
@@ -23,7 +24,7 @@ export function personActions(meeting: Meeting, person: Person, showPermissions:
     !isLocal && { name: 'write', icon: 'chat', label: t('sendPrivateMessage'), act: write },
     ...(host && !isLocal ? roleActions(host, person, notices, showPermissions) : []),
   ];
-  return entries.filter(entry => typeof entry === 'object');
+  return entries.filter(entry => typeof entry === 'object').filter(({ name }) => !['mute', 'remove', 'cohost'].includes(name) || !isHidden(name));
 }
 
 /** The entries for a member of the audience, whose tracks and attributes the page does not have. */
@@ -66,7 +67,7 @@ function mediaActions(host: Host, person: Person, notices: Notices): Entry[] {
   return [
     person.micOn && item('mute', 'micOff', t('muteName', { name }), () => host.mute(identity, 'microphone')),
     !mayUnmute && !person.isViewer && item('unmute', 'mic', t('letUnmute', { name }), () => host.allowUnmute(true, identity)),
-    person.cameraOn && item('camera', 'cameraOff', t('stopCameraOf', { name }), () => host.mute(identity, 'camera')),
+    person.cameraOn && !isHidden('stop-camera') && item('camera', 'cameraOff', t('stopCameraOf', { name }), () => host.mute(identity, 'camera')),
     person.screenOn && item('screen', 'screen', t('stopScreenOf', { name }), () => host.mute(identity, 'screen')),
     person.handAt > 0 && item('hand', 'hand', t('lowerHandOf', { name }), () => host.lowerHand(identity)),
     (isChosen || !person.isViewer) && spotlight,

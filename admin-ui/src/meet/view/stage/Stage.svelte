@@ -2,6 +2,8 @@
 <script lang="ts">
   import Icon from '../../../shared/controls/Icon.svelte';
   import IconButton from '../../../shared/controls/IconButton.svelte';
+  import { type Person, tileId } from '../../core/model';
+  import { largeTile } from '../../core/stage';
   import { placeTiles } from '../../core/tile-places';
   import { gradual } from '../../state/gradual.svelte';
   import type { Meeting } from '../../state/meeting.svelte';
@@ -21,10 +23,12 @@
 
   /** Beside the whiteboard or the user's slides, the stage is a strip with cameras only. */
   const isStrip = $derived(meeting.showsWhiteboard || meeting.room.presentation.slides !== undefined);
+  const isLarge = ({ identity }: Person): boolean => [tileId('camera', identity), tileId('screen', identity)].includes(largeTile(stage.state) ?? '');
+  const shown = $derived(stage.showsStrip || stage.view === 'grid' ? meeting.people : meeting.people.filter(isLarge));
   const places = $derived.by(() => {
     if (width === 0 || height === 0) return undefined;
     const state = isStrip ? { ...stage.state, chosen: 'grid' as const, forced: false, pinned: undefined } : stage.state;
-    const people = isStrip ? meeting.people.map(person => (person.isLocal ? { ...person, screenOn: false } : person)) : meeting.people;
+    const people = isStrip ? meeting.people.map(person => (person.isLocal ? { ...person, screenOn: false } : person)) : shown;
     const placed = placeTiles(state, people, order, { width, height }, stage.pageSize, meeting.room.audience.headcount > people.length);
     order = placed.order;
     return placed;

@@ -3,10 +3,11 @@
   import { untrack } from 'svelte';
   import Icon from '../../../shared/controls/Icon.svelte';
   import IconButton from '../../../shared/controls/IconButton.svelte';
-  import { hue, initials } from '../../core/format';
+  import { hue } from '../../core/format';
   import type { PlacedTile } from '../../core/tile-places';
   import { digits, t } from '../../text';
   import { displayName, personState } from '../common/person-texts';
+  import Portrait from '../common/Portrait.svelte';
   import Quality from '../common/Quality.svelte';
 
   let { tile, isPinned, handPlace, pin }: { tile: PlacedTile; isPinned: boolean; handPlace: number | undefined; pin: () => void } = $props();
@@ -15,7 +16,6 @@
   const pictureKey = $derived(person[kind]?.key);
   const label = $derived(isScreen ? (person.isLocal ? t('yourScreen') : t('screenOf', { name: person.name })) : displayName(person));
   const description = $derived(isScreen ? label : `${label}, ${personState(person)}`);
-  const monogram = $derived(initials(person.name));
   /** The initials stay until the video has a frame: without this the tile would flash black. */
   let isPlaying = $state(false);
 
@@ -47,7 +47,7 @@
   style:--tile="{Math.floor(Math.min(rect.width, rect.height))}px"
   style:--hue={hue(person.identity)}
 >
-  <div class="avatar" aria-hidden="true">{monogram}</div>
+  <div class="avatar" aria-hidden="true"><Portrait {person} /></div>
   <video
     playsinline
     autoplay
