@@ -10,7 +10,7 @@ SEQUENCES ?= 2000
 
 UI_SOURCES := $(shell find admin-ui -type f -not -path '*/node_modules/*' -not -path '*/dist/*' 2>/dev/null)
 
-.PHONY: run package cluster test test-all bench bench-cluster capacity overload failover quality conformance gallery reference chaos fmt lint node release aws-lc ui fuzz
+.PHONY: run package cluster test test-all bench bench-cluster bench-school capacity overload failover quality conformance gallery reference chaos fmt lint node release aws-lc ui fuzz
 
 ## runs a development node with its web pages: make run ARGS="--port 8880"
 run: node
@@ -58,6 +58,11 @@ capacity: $(if $(STARLING_BINARY),,release)
 	tests/run --install-only
 	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" tests/.venv/bin/python tests/capacity/run.py \
 	  $(if $(LIVEKIT_SERVER),--livekit $(LIVEKIT_SERVER)) $(ARGS)
+
+## measures a school's morning on BigBlueButton's API; STARLING_BINARY=FILE skips the build
+bench-school: $(if $(STARLING_BINARY),,release)
+	tests/run --install-only
+	STARLING_BINARY="$(or $(STARLING_BINARY),$(CURDIR)/target/release/starling)" PYTHONPATH=tests/python tests/.venv/bin/python tests/capacity/school.py $(ARGS)
 
 ## measures sound at up to four times a node's limit: make overload LIVEKIT_SERVER=FILE; STARLING_BINARY=FILE skips the build
 overload: $(if $(STARLING_BINARY),,release)
