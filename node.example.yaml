@@ -305,6 +305,13 @@ ingress:
   rtmp_base_url: ""
   whip_base_url: ""
 
+# Applications with a plugin for BigBlueButton or Jitsi, each as `name: secret`. `starling integrations` prints what to paste there.
+integrations:
+  # Shared secrets for BigBlueButton's API. An application sees only the meetings and recordings under its name.
+  bigbluebutton: {}
+  # Secrets of Jitsi's tokens, by application id. Without any, Jitsi's links are off.
+  jitsi: {}
+
 # Uploads of recordings to the buckets of applications.
 egress:
   # Private addresses, or blocks such as 10.0.0.0/8, that the bucket or the stream URL in a request may have.
