@@ -22,7 +22,7 @@ pub mod roster;
 pub mod seeds;
 mod single_node;
 
-pub use node::{Cluster, JoinError};
+pub use node::{Cluster, Isolation, JoinError};
 pub use single_node::SingleNode;
 pub use starling_cluster_types::{View, member, view};
 pub use starling_heartbeats as heartbeats;

@@ -121,14 +121,15 @@ impl Meeting {
         Ok(())
     }
 
-    /// Makes the caller the presenter, and returns the page and the drawings.
+    /// Makes the caller the presenter, and returns the page and the drawings. A host's deck replaces all others.
     fn present_deck(&mut self, caller: &Caller, request: &DeckRequest, now_ms: i64) -> Result<Value, MeetingError> {
         self.require_unlocked(caller, Lock::Screen)?;
         let (deck, me) = (self.deck(caller, request)?, Some(caller.identity.clone()));
         if deck.presenter.is_some() && deck.presenter != me && !(request.take_over && caller.is_host) {
             return Err(MeetingError::Conflict("another participant presents these slides"));
         }
-        for other in self.decks().filter(|it| it.presenter == me && it.id != deck.id).collect::<Vec<_>>() {
+        let ends = |it: &Deck| it.presenter == me || caller.is_host && it.presenter.is_some();
+        for other in self.decks().filter(|it| ends(it) && it.id != deck.id).collect::<Vec<_>>() {
             self.change_presenter(other, None, now_ms);
         }
         let (prefix, page) = (format!("{DRAWINGS}{}/", deck.id), deck.page);

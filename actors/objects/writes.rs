@@ -52,6 +52,11 @@ impl Objects {
         Ok(entry.bytes())
     }
 
+    /// Whether this node has room for the largest chat file.
+    pub fn has_room_for_file(&self) -> bool {
+        self.home(Kind::File).is_ok_and(|store| store.free_bytes() > self.config.uploads.bytes_max)
+    }
+
     /// Stores and announces the entry of an object that was just written, and tries to make the second copy.
     pub(crate) async fn secure(&self, id: &str) -> Result<(), Unavailable> {
         let ids = [id];

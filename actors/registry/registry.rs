@@ -122,6 +122,11 @@ impl<T: Table> Registry<T> {
         exchange.is_complete
     }
 
+    /// The time since this node's start, as long as its own disk is its only source.
+    pub fn time_unconfirmed(&self) -> Option<Duration> {
+        (self.persistence.shared.is_none() && !self.exchange.lock().was_sent).then(|| clock::now() - self.started)
+    }
+
     /// Waits until [`Self::is_complete`].
     ///
     /// # Errors

@@ -5,13 +5,14 @@ const options = (hash: string, claims?: unknown) => jitsiOptions('room', readFra
 
 describe("Jitsi's links", () => {
   it('name a room with one part of the path', () => {
-    const paths = ['/video/B%C3%BCro', '/100%', '/video/meet', '/meet/demo', '/'];
+    const paths = ['/video/B%C3%BCro', '/100%/', '/video/meet', '/meet/demo', '/'];
     expect(paths.map(path => jitsiRoom(path, '/video'))).toEqual(['Büro', '100%', undefined, undefined, undefined]);
   });
 
   it('take settings with dots and as objects', () => {
     expect(options('#config.prejoinConfig.enabled=false').autojoin).toBe(true);
     expect(options('#config.prejoinConfig={"enabled":false}&config.disableChat=true')).toMatchObject({ autojoin: true, hide: ['chat'] });
+    expect(options('#config.subject=%22C++%20100%%22').title).toBe('C++ 100%');
     expect(options('#config.subject=%&=&config.prejoinConfig=null')).toMatchObject({ title: 'room', autojoin: false, hide: [] });
   });
 

@@ -34,6 +34,15 @@ enum Verdict {
     NoAnswer,
 }
 
+/// The state of a node that has started without the others, so that its data may be outdated.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Isolation {
+    /// No seed answers, and its data directory has never been part of a cluster.
+    NeverJoined,
+    /// No former member answers. They may have left for good.
+    MembersAway,
+}
+
 /// Greets other nodes until this one has joined, and seeds also after that.
 #[derive(Debug)]
 pub(super) struct Joiner {
@@ -114,6 +123,12 @@ impl Joiner {
         }
         self.announce(Vec::new()).await;
         Ok(self)
+    }
+
+    /// Why this node is alone, if it knows of others.
+    pub(super) async fn isolation(&mut self) -> Option<Isolation> {
+        let is_isolated = self.is_alone() && !self.addresses(true).await.is_empty();
+        is_isolated.then_some(if self.saved.is_empty() { Isolation::NeverJoined } else { Isolation::MembersAway })
     }
 
     /// Goes on greeting seeds in the background until the node leaves.

@@ -12,6 +12,8 @@ mod run;
 mod saved_members;
 mod thread;
 
+pub use join::Isolation;
+
 pub use error::JoinError;
 
 use crate::config::ClusterConfig;
@@ -31,7 +33,7 @@ use ports::Ports;
 use run::Command;
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 use tokio::sync::{mpsc, oneshot, watch};
 
@@ -55,6 +57,7 @@ struct Joined {
     commands: mpsc::Sender<Command>,
     links: Links,
     duplicate_id: DuplicateId,
+    isolation: OnceLock<Option<Isolation>>,
 }
 
 impl Cluster {
@@ -81,9 +84,11 @@ impl Cluster {
         let ports = Ports::open(config.listen, config.advertise).await?;
         let (callers, caller_addresses) = watch::channel(BTreeSet::new());
         let (joined, joiner) = start_tasks(&config, keys, ports, handler, callers).await?;
-        let cluster = Self(Kind::Joined(joined));
+        let cluster = Self(Kind::Joined(Arc::clone(&joined)));
         match joiner.join(config.join_wait, caller_addresses).await {
-            Ok(joiner) => {
+            Ok(mut joiner) => {
+                let isolation = joiner.isolation().await;
+                joined.isolation.get_or_init(|| isolation);
                 joiner.continue_in_background();
                 cluster.set_ready(true);
                 Ok(cluster)
@@ -102,6 +107,13 @@ impl Cluster {
             Kind::SingleNode(_) => None,
             Kind::Joined(joined) => Some(joined.address),
         }
+    }
+
+    /// `None` if this node has found others at its start, or knows of none.
+    #[must_use]
+    pub fn isolation_at_start(&self) -> Option<Isolation> {
+        let Kind::Joined(joined) = &self.0 else { return None };
+        *joined.isolation.get()?
     }
 
     /// Sets this node's load. It is published rounded, and at most once per [`crate::limits::LOAD_INTERVAL`].
@@ -269,7 +281,7 @@ async fn start_tasks(
     tracing::info!(node = %me, %address, cluster = config.name, "cluster port opened");
     let joiner =
         Joiner::new(config, address, saved, links.clone(), commands.downgrade(), views.clone(), duplicate_id.clone());
-    Ok((Arc::new(Joined { address, own, views, commands, links, duplicate_id }), joiner))
+    Ok((Arc::new(Joined { address, own, views, commands, links, duplicate_id, isolation: OnceLock::new() }), joiner))
 }
 
 /// Records the address of a node that greets this one. While this node joins, such nodes may be its only contact to the

@@ -28,6 +28,9 @@ pub(crate) fn print(flags: IntegrationFlags) -> Result<(), AnyError> {
         .or_else(|| Some(PathBuf::from(NODE_FILE)).filter(|file| !flags.dev && file.try_exists().unwrap_or(true)));
     let config = load_configuration(&Serve { config: file, dev: flags.dev, ..Serve::default() })?.config;
     let url = flags.url.map(String::from).or_else(|| config.public_url());
+    if url.is_none() && !flags.dev && config.integrations.settings().iter().any(|(_, secrets)| !secrets.is_empty()) {
+        println!("The configuration names no public address. Pass it with --url, or replace localhost below.\n");
+    }
     let url = url.unwrap_or_else(|| format!("http://localhost:{}{}", config.port, config.path_prefix));
     let url = url.trim_end_matches('/');
     let (_, domain) = url.split_once("://").ok_or("--url must start with https:// or http://")?;

@@ -53,9 +53,9 @@ pub(crate) fn node(command: &NodeCommand, now_s: fn() -> i64) -> Result<(), AnyE
         NodeCommand::Cordon(OneNode { node, flags }) => {
             post(flags, now_s, &path(node, "cordon"), |_| format!("{node} accepts no new rooms"))
         }
-        NodeCommand::Uncordon(OneNode { node, flags }) => {
-            post(flags, now_s, &path(node, "uncordon"), |_| format!("{node} accepts new rooms again"))
-        }
+        NodeCommand::Uncordon(OneNode { node, flags }) => post(flags, now_s, &path(node, "uncordon"), |_| {
+            format!("{node} accepts new rooms again, unless it is draining or out of service")
+        }),
         NodeCommand::Forget(OneNode { node, flags }) => {
             post(flags, now_s, &path(node, "forget"), |forgotten| describe_forget(node, forgotten))
         }

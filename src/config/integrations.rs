@@ -17,7 +17,8 @@ pub struct Integrations {
 
 impl Integrations {
     /// Each setting with its name.
-    pub(crate) fn settings(&self) -> [(&'static str, &KeyRing); 2] {
+    #[must_use]
+    pub fn settings(&self) -> [(&'static str, &KeyRing); 2] {
         [("integrations.bigbluebutton", &self.bigbluebutton), ("integrations.jitsi", &self.jitsi)]
     }
 

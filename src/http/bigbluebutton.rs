@@ -79,6 +79,8 @@ async fn perform(
             axum::body::HttpBody::size_hint(&body).upper().is_some_and(|bytes| bytes <= PARAMETERS_BYTES_MAX as u64);
         let permit = if is_small { None } else { LARGE_BODIES.acquire().await.ok() };
         (request, read(body, BODY_BYTES_MAX).await?, permit)
+    } else if read(body, PARAMETERS_BYTES_MAX).await?.contains(&b'=') {
+        return Err(Failure::invalid("the parameters must be in the query or in the body, but not in both"));
     } else {
         (verify(query)?, Bytes::new(), None)
     };

@@ -152,11 +152,13 @@ impl HttpState {
         &self,
         rooms: Rooms,
         client: GuardedClient,
+        isolation: Option<starling_cluster::Isolation>,
         inboxes: bigbluebutton::Inboxes,
         tasks: &mut JoinSet<()>,
     ) {
         let (secrets, keys, limits) = (self.integrations.bigbluebutton.clone(), self.keys.clone(), self.limits.clone());
-        let options = bigbluebutton::Options { secrets, keys, limits, auto_create: self.auto_create, client };
+        let options =
+            bigbluebutton::Options { secrets, keys, limits, auto_create: self.auto_create, client, isolation };
         self.bigbluebutton.get_or_init(|| BigBlueButton::start(rooms, options, inboxes, tasks));
     }
 

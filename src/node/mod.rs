@@ -197,7 +197,13 @@ impl Node {
         let client = GuardedClient::new(config.egress.delivery(config.development).allowed);
         let webhook =
             WebhookSender::start(config.webhook.clone(), state.keys.clone(), client.clone(), webhooks, report);
-        state.start_bigbluebutton(rooms.clone(), client, calls.bigbluebutton, &mut meeting_tasks);
+        state.start_bigbluebutton(
+            rooms.clone(),
+            client,
+            cluster.isolation_at_start(),
+            calls.bigbluebutton,
+            &mut meeting_tasks,
+        );
         let ingress = RunningIngress::start(&state, rooms.clone(), calls.ingress, rtmp);
         state.start_serving(Arc::new(rooms.clone()), cluster.view());
         inherited_websockets.continue_all(&state);

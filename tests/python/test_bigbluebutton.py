@@ -82,6 +82,7 @@ def test_one_meeting_opens_and_its_tokens_end_with_it():
         assert "checksumError" in get(app.node, signed("end", MEETING, "wrong"))[1]
         path, form = signed("getMeetingInfo", MEETING).split("?")
         assert "SUCCESS" in request(app.node, "POST", path, {"Content-Type": "application/x-www-form-urlencoded"}, form)[1]
+        assert app.refusal("getMeetingInfo", "meetingID=other", **MEETING) == "validationError"
         assert app.refusal("join", **MEETING, fullName="Eve", password="") == "invalidPassword"
         assert app.refusal("create", **MEETING, moderatorPW="mine") == "idNotUnique"
         assert app.refusal("insertDocument", "<!DOCTYPE a [<!ENTITY b 'c'>]><modules/>", **MEETING) == "validationError"
@@ -168,7 +169,7 @@ async def test_lesson_continues_after_a_power_cut_and_its_recording_is_in_the_ba
 
 def test_people_in_breakout_rooms_count_and_keep_their_locks():
     with cluster_of(*NAMES, args=FLAGS) as cluster, Application(cluster) as app:
-        app.call("create", **MEETING, lockSettingsHideUserList="true", breakoutRoomsPrivateChatEnabled="false")
+        app.call("create", **MEETING, lockSettingsHideUserList="true", breakoutRoomsPrivateChatEnabled="false", maxParticipants=1)
         host, guest = (app.join(**MEETING, fullName=role, role=role) for role in ("MODERATOR", "VIEWER"))
         with Session(app.node, guest) as pupil:
             assert "private_chat" not in pupil.join.participant.attributes["starling.locks"]
@@ -177,6 +178,8 @@ def test_people_in_breakout_rooms_count_and_keep_their_locks():
         with Session(app.node, moved) as pupil:
             assert {"people", "private_chat"} <= set(pupil.join.participant.attributes["starling.locks"].split(","))
             assert fields(app.call("getMeetingInfo", **MEETING), "running", "participantCount") == ["true", "1"]
+            with pytest.raises(InvalidStatus, match="429"):
+                Session(app.node, host)
             app.call("end", **MEETING)
             pupil.receive("leave")
         with pytest.raises(InvalidStatus, match="404"):
@@ -187,7 +190,7 @@ def test_people_in_breakout_rooms_count_and_keep_their_locks():
 @pytest.mark.parametrize("release", releases_with("starling.xz", ("d07deba",)))
 def test_restrictions_are_refused_while_a_released_node_would_ignore_them(release):
     with Cluster() as cluster, Application(cluster) as app:
-        new, old = cluster.start("new", *FLAGS), cluster.start("old", binary=release.binary())
+        new, old = cluster.start("new", *FLAGS, "--set", "meetings.access=link"), cluster.start("old", binary=release.binary())
         cluster.await_all()
         link = ("/meet/links", admin_token("operator"), {"room": "maths", "locks": ["people"]})
         assert "old" in get(new, signed("create", MEETING))[1] and "node old needs an upgrade" in post(new, *link)[1]
@@ -213,3 +216,28 @@ def test_lessons_go_on_with_a_full_disk_and_accepted_hooks_are_kept(tmp_path):
         (disk / "ballast").unlink()
         cluster.start("one", "--data-dir", str(disk))
         assert len(app.call("hooks/list").find("hooks")) >= accepted
+
+
+async def test_other_nodes_fetch_the_slides_for_one_with_a_full_disk(tmp_path):
+    with small_disk(tmp_path / "disk") as disk, cluster_of("one", args=FLAGS) as cluster, Application(cluster) as app:
+        cluster.start("two", "--data-dir", str(disk))
+        cluster.await_all()
+        fill_up(disk)
+        for number in range(6):
+            app.call("create", document(f"url='{app.url}/a.pdf'"), meetingID=number)
+            with Session(app.node, host := app.join(meetingID=number, fullName="Ada", role="MODERATOR")):
+                assert await slides(app, host) == {"a.pdf": SLIDES}
+        assert len(app.at("/a.pdf")) == 6
+
+
+@pytest.mark.parametrize("first", ["one", "empty"])
+def test_a_node_that_starts_alone_lists_no_recordings_until_it_meets_another(first):
+    with cluster_of("one", "two", args=FLAGS) as cluster:
+        seeds = cluster.seeds()
+        for node in cluster.nodes.values():
+            node.stop()
+        alone = cluster.start(first, seeds=seeds)
+        assert [get(alone, signed(call, {"recordID": "a"}))[0] for call in ("getRecordings", "deleteRecordings")] == [503, 503]
+        assert "SUCCESS" in get(alone, signed("create", MEETING))[1]
+        cluster.start("two")
+        until("the list is complete", lambda: "SUCCESS" in get(alone, signed("getRecordings", {}))[1])

@@ -145,12 +145,12 @@ async def test_greenlight(cluster):
         assert len(app.call("getMeetings").find("meetings")) == 0
         assert app.call("isMeetingRunning", **meeting).findtext("running") == "false"
         meta = {"meta_endCallbackUrl": f"{app.url}/meeting_ended", "meta_bbb-recording-ready-url": f"{app.url}/recording_ready"}
-        settings = {"name": NAME, "record": "true", "guestPolicy": "ASK_MODERATOR", "moderatorOnlyMessage": "Code:<br>123"}
+        settings = {"name": NAME, "record": "true", "guestPolicy": "ASK_MODERATOR", "moderatorOnlyMessage": "Caf&eacute;:<br>123"}
         time = app.call("create", document(f"url='{app.url}/redirect' filename='a.pdf'"), **meeting, **settings, **meta).findtext("createTime")
         host, guest = (
             app.join(**meeting, createTime=time, fullName=role, password="", role=role, userID=f"gl-{role}") for role in ("Moderator", "Viewer")
         )
-        assert [json.loads(get(app.node, "/meet/welcome", token)[1])["messages"] for token in (host, guest)] == [["Code:\n123"], []]
+        assert [json.loads(get(app.node, "/meet/welcome", token)[1])["messages"] for token in (host, guest)] == [["Café:\n123"], []]
         async with lesson(app, host) as teacher:
             assert await slides(app, host) == {"a.pdf": SLIDES}
             with Session(app.node, guest):

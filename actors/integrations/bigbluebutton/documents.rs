@@ -4,11 +4,12 @@ use super::failure::Failure;
 use super::meeting::{Content, Document, Meeting};
 use super::request::Request;
 use super::service::BigBlueButton;
-use super::settings::{random_key, unescaped};
+use super::settings::random_key;
 use crate::web_address;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use html_escape::decode_html_entities;
 use percent_encoding::percent_decode_str;
 use quick_xml::events::{BytesStart, Event};
 use reqwest::Method;
@@ -57,7 +58,9 @@ pub(super) fn read_offers(body: &[u8]) -> Result<Vec<Offer>, Failure> {
             }
             Event::Text(text) => text.into_inner(),
             Event::CData(text) => text.into_inner(),
-            Event::GeneralRef(name) => unescaped(&format!("&{};", String::from_utf8_lossy(&name))).into_bytes().into(),
+            Event::GeneralRef(name) => {
+                decode_html_entities(&format!("&{};", String::from_utf8_lossy(&name))).as_bytes().to_vec().into()
+            }
             Event::Eof if depth > 0 => return Err(invalid(&"it is incomplete")),
             Event::Eof => return Ok(offers),
             _ => continue,
@@ -74,7 +77,9 @@ fn offer(element: &BytesStart<'_>) -> Result<Offer, quick_xml::Error> {
     let mut offer = Offer::default();
     for attribute in element.attributes().with_checks(false) {
         let attribute = attribute?;
-        let value = Some(unescaped(&String::from_utf8_lossy(&attribute.value))).filter(|value| !value.is_empty());
+        // Moodle does not escape the ampersands of an address.
+        let value = Some(decode_html_entities(&String::from_utf8_lossy(&attribute.value)).into_owned())
+            .filter(|value| !value.is_empty());
         match attribute.key.as_ref() {
             b"name" | b"filename" => offer.name = value.or(offer.name),
             b"url" => offer.url = value,
@@ -146,8 +151,19 @@ impl BigBlueButton {
         Ok(Content::File(self.rooms.objects().store_file(new, &mut body, async { Ok(true) }).await?.id))
     }
 
+    /// Has a document fetched by a node with free space. That is decided first, because Moodle's addresses work only twice.
+    pub(super) async fn fetch_document(&self, meeting: &str, id: String) {
+        let is_due = |it: &Meeting| matches!(it.documents.get(&id), Some(Document { content: Content::Url(_), .. }));
+        while let Some(meeting) = self.get(meeting).filter(is_due) {
+            if self.rooms.objects().has_room_for_file() || !self.delegate_fetch(&meeting, &id).await {
+                return self.fetch_here(meeting, id).await;
+            }
+            tokio::time::sleep(FETCH_TIMEOUT).await;
+        }
+    }
+
     /// Fetches a document, and records its file or the reason why it has none.
-    pub(super) async fn fetch_document(&self, mut meeting: Meeting, id: String) {
+    pub(super) async fn fetch_here(&self, mut meeting: Meeting, id: String) {
         let Some(Document { content: Content::Url(url), name, is_current }) = meeting.documents.remove(&id) else {
             return;
         };

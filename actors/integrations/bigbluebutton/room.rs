@@ -59,9 +59,17 @@ impl BigBlueButton {
             self.rooms.create_room(lk::CreateRoomRequest { name: room.clone(), ..Default::default() }).await?;
         }
         let settings = meeting.settings();
+        let limit = settings.max_participants;
+        // Each room counts only its own people. One that does not answer keeps nobody out.
+        if limit > 0 && !join.parameters.reconnect && matches!(self.breakout_rooms(&meeting).await, Ok(Some(1..))) {
+            let people = self.attendees(&meeting).await.unwrap_or_default();
+            if people.iter().filter(|it| it.identity != join.claims.sub).count() >= limit as usize {
+                return Err(JoinError::RoomFull { limit });
+            }
+        }
         join.claims.room_config = Some(json!({
             "tags": settings.restrictions.tags,
-            "maxParticipants": settings.max_participants,
+            "maxParticipants": limit,
             // The supervisor closes the room before this time.
             "departureTimeout": (settings.empty_minutes + 1) * 60,
             "egress": { "room": settings.records_at_once.then(|| json!({ "layout": LAYOUT })) },
@@ -131,15 +139,18 @@ impl BigBlueButton {
         serde_json::from_slice(reply.body.as_ref()).map(Some).map_err(refused)
     }
 
+    /// The number of breakout rooms; `None` if the room is not running.
+    async fn breakout_rooms(&self, meeting: &Meeting) -> Result<Option<usize>, Unavailable> {
+        if meeting.started_ms.is_none() {
+            return Ok(None);
+        }
+        let state = self.ask_room::<Value>(meeting, "breakouts/state", &json!({})).await?;
+        Ok(state.map(|state| state["rooms"].as_array().map_or(0, Vec::len)))
+    }
+
     /// The people who have entered, also those in breakout rooms.
     pub(super) async fn attendees(&self, meeting: &Meeting) -> Result<Vec<lk::ParticipantInfo>, Unavailable> {
-        if meeting.started_ms.is_none() {
-            return Ok(Vec::new());
-        }
-        let Some(breakouts) = self.ask_room::<Value>(meeting, "breakouts/state", &json!({})).await? else {
-            return Ok(Vec::new());
-        };
-        let numbers = 0..=breakouts["rooms"].as_array().map_or(0, Vec::len);
+        let numbers = self.breakout_rooms(meeting).await?.map_or(0..0, |count| 0..count + 1);
         let read =
             |number| async move { self.rooms.call(&room_name(&meeting.room(), number), RoomCall::Participants).await };
         let lists = try_join_all(numbers.map(read))

@@ -9,9 +9,9 @@ use futures_util::future::try_join_all;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
 use starling_backoff::Backoff;
-use starling_cluster::View;
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{IncomingMessage, MessageHandler, Topic, Unreadable};
+use starling_cluster::{Isolation, View};
 use starling_node::Rooms;
 use starling_protocol::keys::KeyRing;
 use starling_protocol::limits::Limits;
@@ -19,15 +19,15 @@ use starling_registry::{Calls, ExportedTable, Registry, Table};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_runtime::live_setting::LiveSetting;
-use starling_runtime::node_calls::answer;
+use starling_runtime::node_calls::{answer, other_nodes};
 use starling_storage::GuardedClient;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{sleep, timeout};
 
-/// Topic of the calls to a meeting's supervisor.
-const DECISIONS: Topic = Topic(0x1101);
+/// Topic of [`Call`].
+const CALLS: Topic = Topic(0x1101);
 const CALL_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time in which a lost supervisor has to be replaced. Greenlight waits 10 s for an answer.
 const DECISION_TIMEOUT: Duration = Duration::from_secs(8);
@@ -43,7 +43,7 @@ pub struct Inboxes(Calls, Calls);
 #[must_use]
 pub fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, Inboxes) {
     let (rest, table) = starling_registry::divert_calls(MeetingTable::TOPIC, rest);
-    let (rest, decisions) = starling_registry::divert_calls(DECISIONS, rest);
+    let (rest, decisions) = starling_registry::divert_calls(CALLS, rest);
     (rest, Inboxes(table, decisions))
 }
 
@@ -60,10 +60,23 @@ pub struct Options {
     pub auto_create: bool,
     /// The client for addresses that applications name.
     pub client: GuardedClient,
+    /// Whether the node has started without the others.
+    pub isolation: Option<Isolation>,
+}
+
+/// A request to another node.
+#[derive(Debug, Serialize, Deserialize)]
+enum Call {
+    Decide(Box<Question>),
+    /// Fetch a document for a supervisor whose disk is full.
+    Fetch {
+        meeting: String,
+        document: String,
+    },
 }
 
 /// Asks for the open meeting with a key. If there is none, the candidate becomes it.
-#[derive(Debug, Serialize, Deserialize)]
+#[derive(Clone, Debug, Serialize, Deserialize)]
 struct Question {
     key: String,
     candidate: Option<Meeting>,
@@ -86,10 +99,12 @@ impl BigBlueButton {
         let this = Arc::clone(&service);
         tasks.spawn(async move {
             let serve = async {
+                let mut downloads = JoinSet::new();
                 loop {
                     tokio::select! {
                         Some(call) = inboxes.0.recv() => this.registry.serve(call),
-                        Some(call) = inboxes.1.recv() => this.serve_decision(call),
+                        Some(call) = inboxes.1.recv() => this.serve(call, &mut downloads),
+                        Some(_) = downloads.join_next() => {}
                         else => break,
                     }
                 }
@@ -175,18 +190,42 @@ impl BigBlueButton {
 
     /// `None` without an answer.
     async fn ask(&self, question: &Question) -> Option<Option<Meeting>> {
-        let (supervisor, context) = (self.supervisor(&question.key), self.rooms.context());
-        if supervisor == context.me {
+        let supervisor = self.supervisor(&question.key);
+        if supervisor == self.rooms.context().me {
             return self.decide(question);
         }
-        let body = serde_json::to_vec(question).ok()?.into();
-        serde_json::from_slice(&context.cluster.call(&supervisor, DECISIONS, body, CALL_TIMEOUT).await.ok()?).ok()
+        self.send(&supervisor, &Call::Decide(question.clone().into())).await
     }
 
-    fn serve_decision(&self, call: IncomingMessage) {
-        let decision = serde_json::from_slice(&call.body).ok().and_then(|question| self.decide(&question));
-        let body = decision.and_then(|decision| serde_json::to_vec(&decision).ok());
-        answer(call.reply, body.map(Into::into).ok_or_else(|| Unreadable { why: "this node cannot decide".into() }));
+    /// Returns whether another node has begun to fetch a document.
+    pub(super) async fn delegate_fetch(&self, meeting: &Meeting, document: &str) -> bool {
+        let call = Call::Fetch { meeting: meeting.id.clone(), document: document.into() };
+        for node in other_nodes(&*self.rooms.context().cluster) {
+            if self.send(&node, &call).await.is_some() {
+                return true;
+            }
+        }
+        false
+    }
+
+    async fn send(&self, to: &MemberId, call: &Call) -> Option<Option<Meeting>> {
+        let body = serde_json::to_vec(call).ok()?.into();
+        serde_json::from_slice(&self.rooms.context().cluster.call(to, CALLS, body, CALL_TIMEOUT).await.ok()?).ok()
+    }
+
+    fn serve(self: &Arc<Self>, call: IncomingMessage, downloads: &mut JoinSet<()>) {
+        let result = serde_json::from_slice(&call.body).ok().and_then(|call| match call {
+            Call::Decide(question) => self.decide(&question),
+            Call::Fetch { meeting, document } => {
+                let is_able =
+                    |it: &Meeting| it.documents.contains_key(&document) && self.rooms.objects().has_room_for_file();
+                let (this, meeting) = (Arc::clone(self), self.get(&meeting).filter(is_able)?);
+                downloads.spawn(async move { this.fetch_here(meeting, document).await });
+                Some(None)
+            }
+        });
+        let body = result.and_then(|result| serde_json::to_vec(&result).ok());
+        answer(call.reply, body.map(Into::into).ok_or_else(|| Unreadable { why: "this node cannot do that".into() }));
     }
 
     fn decide(&self, question: &Question) -> Option<Option<Meeting>> {

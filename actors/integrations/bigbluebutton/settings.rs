@@ -117,14 +117,5 @@ pub(super) fn plain_text(html: &str) -> String {
         }
         text.push_str(rest);
     }
-    unescaped(&text.replace("&nbsp;", " ")).trim().into()
-}
-
-/// Replaces the references that XML defines. Other ampersands stay: Moodle does not escape those in addresses.
-pub(super) fn unescaped(text: &str) -> String {
-    let mut parts = text.split('&');
-    let first = parts.next().unwrap_or_default().to_owned();
-    parts
-        .map(|part| format!("&{part}"))
-        .fold(first, |text, part| text + quick_xml::escape::unescape(&part).as_deref().unwrap_or(&part))
+    html_escape::decode_html_entities(&text.replace("&nbsp;", " ")).trim().into()
 }

@@ -164,7 +164,7 @@ impl BigBlueButton {
     }
 
     /// Whether this node may be on the smaller side of a partition.
-    fn may_be_cut_off(&self) -> bool {
+    pub(super) fn may_be_cut_off(&self) -> bool {
         let view = self.view();
         view.members.values().filter(|member| member.state == MemberState::Dead).count() >= view.living().count()
     }
@@ -189,8 +189,8 @@ impl Supervisor {
         for id in meeting.documents.keys() {
             if !self.documents.contains_key(id) {
                 self.documents.insert(id.clone(), String::new());
-                let (service, meeting, id) = (Arc::clone(&self.service), meeting.clone(), id.clone());
-                self.downloads.spawn(async move { service.fetch_document(meeting, id).await });
+                let (service, meeting, id) = (Arc::clone(&self.service), meeting.id.clone(), id.clone());
+                self.downloads.spawn(async move { service.fetch_document(&meeting, id).await });
             }
         }
         let observed = self.observe(&meeting).await;
@@ -269,6 +269,8 @@ impl Supervisor {
         // The next step waits for reports that cannot be read now.
         let reports = self.service.reports(&meeting).await.unwrap_or_default();
         let mut events = self.last_visits(&meeting, &reports);
+        events
+            .extend(meeting.ended_ms.filter(|_| self.is_recorded == Some(true)).map(|at| Event::recording(false, at)));
         events.push(Event::ended(&meeting));
         self.service.notify(&meeting, &events, |_| callbacks::ended(&meeting, is_recorded)).await?;
         let used = self.service.hooks(&meeting).into_iter().filter(|hook| !hook.external_id.is_empty());

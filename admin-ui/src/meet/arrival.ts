@@ -44,7 +44,8 @@ export function readArrival(): Arrival {
 
 /** After this, a reload shows the end of the meeting, and does not open its room again. */
 export function rememberEnd(reason: string): void {
-  if (history.state) history.replaceState({ ...history.state, ended: reason }, '');
+  const { token, jwt } = (history.state ?? {}) as Secrets;
+  if (token ?? jwt) history.replaceState({ ...history.state, ended: reason }, '');
 }
 
 interface Welcome {

@@ -94,8 +94,10 @@ export function takeLoginFailure(): 'loginFailed' | 'loginRefused' | undefined {
 
 /** A secret from which the server derives the user's identity, so that opening a link again does not make a new participant. */
 function browserSecret(): string {
-  const secret = recall('browser') ?? newId();
+  const secret = recall('browser') ?? (history.state as { browser?: string } | null)?.browser ?? newId();
   remember('browser', secret);
+  // A frame on another site may have no storage.
+  if (!recall('browser')) history.replaceState({ ...history.state, browser: secret }, '');
   return secret;
 }
 

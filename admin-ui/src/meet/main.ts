@@ -90,11 +90,12 @@ function identityFor(name: string): string {
   }
 }
 
-/** A token for the room: the one from before a reload, or a new one. */
-async function accessTo(room: string, name: string, pass: string | undefined): Promise<AccessResult> {
-  if (!entry && !jwt) return requestToken(room, identityFor(name), name);
+/** A token for the room: the one from before a reload, the user's own, or a new one. */
+async function accessTo(room: string, name: string, pass: string | undefined, token: string | undefined): Promise<AccessResult> {
+  if (!entry && !jwt && !token) return requestToken(room, identityFor(name), name);
   const earlier: Access | undefined = pass ? { token: pass, url: signalUrl(location.origin + basePath) } : undefined;
   if (earlier?.url && !(await refusalOf(earlier.url, earlier.token))) return earlier;
+  if (token) return { token, url: undefined };
   return enter(room, name, arrival.jitsiRoom ? { jwt } : { link: path?.link, title: meeting.title });
 }
 
@@ -165,7 +166,8 @@ function showLobby(): Lobby {
   const attempt = async (choice: LobbyChoice, signal: AbortSignal): Promise<JoinFailure | void> => {
     const isExact = choice.token !== undefined || path?.link !== undefined || (params.exact && choice.room === params.room);
     const room = isExact ? choice.room : roomKey(choice.room);
-    const pass = room === meeting.room && choice.name === meeting.name ? meeting.pass : undefined;
+    const isSame = choice.token === meeting.token && (choice.token !== undefined || (room === meeting.room && choice.name === meeting.name));
+    const pass = isSame ? meeting.pass : undefined;
     meeting = {
       room,
       title: (room === meeting.room && meeting.title) || choice.room,
@@ -177,7 +179,7 @@ function showLobby(): Lobby {
     const { name } = meeting;
     let server: { url: string; token: string } | undefined;
     try {
-      const access: AccessResult = choice.token ? { token: choice.token, url: undefined } : await accessTo(room, name, pass);
+      const access: AccessResult = await accessTo(room, name, pass, choice.token);
       if (signal.aborted) return;
       if (access === 'needs-token') {
         lobby.needsToken = true;
@@ -320,8 +322,11 @@ function showMeeting(session: LiveSession, tracks: readonly LocalTrack[]): void 
   for (const text of welcome) session.notify(text);
 }
 
-/** The meeting with the latest token, unless the user has pasted one. */
-const passed = (session: LiveSession): CurrentMeeting => ((entry || jwt) && !meeting.token ? { ...meeting, pass: session.credentials.token } : meeting);
+/** The meeting with the latest token, unless the user's own leads into the same room. */
+function passed(session: LiveSession): CurrentMeeting {
+  const needsPass = meeting.token ? session.fullRoomName !== session.roomName : entry || jwt;
+  return { ...meeting, pass: needsPass ? session.credentials.token : undefined };
+}
 
 for (const event of ['beforeunload', 'pagehide']) {
   addEventListener(event, () => {

@@ -17,6 +17,7 @@ pub(crate) fn router() -> Router<Arc<HttpState>> {
         .route("/external_api.js", get(script))
         .route("/libs/external_api.min.js", get(script))
         .route("/{room}", any(page))
+        .route("/{room}/", any(page))
 }
 
 /// The script with `JitsiMeetExternalAPI`, if `integrations.jitsi` is set.

@@ -6,7 +6,7 @@ use super::link::{LinkError, MeetingLink};
 use super::login::user;
 use super::refusal::MeetingRefusal;
 use super::role::Role;
-use super::settings::{checked_title, origin, room_config};
+use super::settings::{ask_room, checked_title, origin, room_config};
 use super::state::LINKS;
 use super::webinar;
 use crate::config::MeetingAccess;
@@ -190,7 +190,12 @@ async fn role(
             return Err(MeetingRefusal::BreakoutRoom);
         }
         MeetingAccess::Open | MeetingAccess::Login => {
-            let is_host = !has_own_host && !has_begun(state, room).await? || is_present(state, room, as_host).await?;
+            let is_host = !has_own_host && !has_begun(state, room).await?
+                || if visitor.is_some() {
+                    has_attended(state, room, as_host).await?
+                } else {
+                    is_present(state, room, as_host).await?
+                };
             if is_host { Role::Host } else { Role::Guest }
         }
         MeetingAccess::Link | MeetingAccess::Off => Role::Guest,
@@ -218,6 +223,14 @@ async fn has_begun(state: &HttpState, room: &str) -> Result<bool, Refusal> {
 async fn is_present(state: &HttpState, room: &str, identity: Option<String>) -> Result<bool, Refusal> {
     let Some(identity) = identity else { return Ok(false) };
     Ok(state.services()?.rooms.call_room(room, RoomCall::Participant { identity }).await?.is_done())
+}
+
+/// An application loads its frame anew, so its user has left before joining again.
+async fn has_attended(state: &HttpState, room: &str, identity: Option<String>) -> Result<bool, Refusal> {
+    let Some(reply) = ask_room(state, room, "attendance/recorded", &json!({})).await? else { return Ok(false) };
+    let attendance: serde_json::Value = serde_json::from_slice(reply.body.as_ref()).unwrap_or_default();
+    let mut people = attendance["report"]["participants"].as_array().into_iter().flatten();
+    Ok(identity.is_some_and(|identity| people.any(|person| person["identity"] == identity)))
 }
 
 /// Checks a link, also whether it was withdrawn.

@@ -58,6 +58,7 @@ async function lesson(stage, nodes, site) {
   await bob.click('[data-control=camera]');
   await awaitReceived(ada, { Bob: 'camera', Cem: '' });
   await awaitReceived(cem, { Ada: '' });
+  await cem.getByText('3 people').waitFor();
   for (const expected of [{ Bob: 'microphone' }, {}, { Bob: 'microphone' }, {}]) {
     await bob.click('[data-control=mic]');
     await awaitReceived(cem, { Ada: '', ...expected });
@@ -93,6 +94,15 @@ async function lesson(stage, nodes, site) {
   await ada.locator('.slide').waitFor({ state: 'detached' });
   await awaitSlide(ada, RED, 0.0003);
   await awaitReceived(cem, { Ada: '', Dan: '' });
+
+  const identity = await cem.evaluate(() => window.starling.room.localParticipant.identity);
+  const headers = { authorization: `Bearer ${await dan.evaluate(() => history.state.token)}` };
+  await dan.request.post(`${second.url}/meet/room/breakouts/open`, { headers, data: { id: 'b', rooms: ['Red'], places: { [identity]: 1 } } });
+  const inBreakout = () =>
+    cem.waitForFunction(() => window.starling?.room?.state === 'connected' && window.starling.room.name.endsWith('breakout-1'));
+  await inBreakout();
+  await cem.reload();
+  await inBreakout();
 
   await bob.click('[data-control=leave]');
   await bob.waitForURL(`${site}/course`);

@@ -44,7 +44,7 @@ async function control(stage, node, site, script, roomName) {
   const { page: bob } = await stage.open(`${node.url}/${roomName}?jwt=${jitsiToken({ room: 'another' })}${fragment}`);
   await bob.click('[data-control=join]');
   await bob.locator('.error', { hasText: 'link' }).waitFor();
-  await bob.goto(`${node.url}/${roomName.toUpperCase()}?jwt=${jitsiToken({ room: '*', context: '' })}${fragment}`);
+  await bob.goto(`${node.url}/${roomName.toUpperCase()}/?jwt=${jitsiToken({ room: '*', context: '' })}${fragment}`);
   await bob.click('[data-control=join]');
   await inMeeting(bob);
   assert.doesNotMatch(bob.url(), /jwt/);
@@ -52,6 +52,11 @@ async function control(stage, node, site, script, roomName) {
   await inMeeting(bob);
   const guest = await event('participantJoined', { displayName: 'Bob' });
   await until('two people are counted', () => page.evaluate(() => window.api.getNumberOfParticipants() === 2));
+
+  await page.evaluate(() => (window.seen = []));
+  await page.frames()[1].evaluate(() => location.reload());
+  await event('participantRoleChanged', { id, role: 'moderator' });
+  await event('audioMuteStatusChanged', { muted: false });
 
   await command('toggleAudio');
   await event('audioMuteStatusChanged', { muted: true });
@@ -79,6 +84,7 @@ async function control(stage, node, site, script, roomName) {
   } else await bob.click('[data-control=leave]');
   await event('participantLeft', { id: guest.id });
   await page.setViewportSize({ width: 400, height: 304 });
+  await until("Mattermost's small window has the controls", async () => (await frame.locator('[data-control=leave]').boundingBox()).y < 280);
   await stage.screenshot(page, 'jitsi-small');
   await command('hangup');
   for (const name of ['videoConferenceLeft', 'readyToClose']) await event(name);

@@ -24,7 +24,7 @@ async function lesson(stage, nodes, site, roomUrl) {
 
   await ada.goto(roomUrl);
   const { page: bob } = await stage.open(roomUrl);
-  await bob.fill('[name=bbb_meeting_username]', "Bob O'Neil");
+  await bob.fill('[name=bbb_meeting_username]', 'Bob Müller');
   await bob.fill('[name=bbb_meeting_access_code]', 'learn');
   for (const page of [ada, bob]) {
     await clickButton(page, 'Join');
@@ -32,7 +32,7 @@ async function lesson(stage, nodes, site, roomUrl) {
     await inMeeting(page);
   }
   await bob.click('[data-control=camera]');
-  await ada.locator('.tile.playing', { hasText: "Bob O'Neil" }).waitFor();
+  await ada.locator('.tile.playing', { hasText: 'Bob Müller' }).waitFor();
   const room = await ada.evaluate(() => window.starling.room.name);
   // WordPress has only the address of the first node.
   if ((await hostOf(nodes, NAMES, room)) === nodes[0]) await moveRoom(nodes[0], room, 'two');

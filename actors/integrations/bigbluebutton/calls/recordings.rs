@@ -6,6 +6,7 @@ use crate::bigbluebutton::request::{PARAMETERS_BYTES_MAX, Request, is_same};
 use crate::bigbluebutton::service::{BigBlueButton, now_ms};
 use crate::bigbluebutton::table::Row;
 use crate::bigbluebutton::xml::Xml;
+use starling_cluster::Isolation;
 use starling_egress::EgressError;
 use starling_registry::next_version;
 use starling_runtime::calls::Unavailable;
@@ -15,6 +16,8 @@ use std::time::Duration;
 /// Rows that are read while the table is locked.
 const SCAN_ROWS: usize = 500;
 const SWEEP_INTERVAL: Duration = Duration::from_secs(600);
+/// Time after a power cut in which the other nodes return, if they still exist.
+const MEMBERS_WAIT: Duration = Duration::from_secs(900);
 
 /// A published recording, for its player.
 #[derive(Debug)]
@@ -28,6 +31,13 @@ pub struct Playback {
 impl BigBlueButton {
     pub(super) async fn recordings(&self, request: &Request) -> Result<Xml, Failure> {
         self.rooms.objects().complete().await?;
+        self.require_current()?;
+        let is_settled = |id: &&str| {
+            self.registry.table().get(id).is_some_and(|it| it.stage >= Stage::Closed || !it.parts.is_empty())
+        };
+        if self.may_be_cut_off() && !request.list("recordID").iter().all(is_settled) {
+            return Err(Failure::unavailable("a recording may be on the nodes that this one does not reach"));
+        }
         let (states, wanted) = (request.list("state"), request.metadata()?);
         let mut found = self.candidates(request).await;
         found.retain_mut(|meeting| {
@@ -51,6 +61,18 @@ impl BigBlueButton {
         let xml = Xml::default().list(("recordings", "recording"), items);
         let xml = if offset.or(limit).is_some() { xml.text("totalElements", found.len()) } else { xml };
         Ok(if found.is_empty() { xml.message("noRecordings", "there are no such recordings") } else { xml })
+    }
+
+    /// Fails on a node that has started alone: it may lack recordings, or have deleted ones.
+    fn require_current(&self) -> Result<(), Unavailable> {
+        let reason = match self.options.isolation.zip(self.registry.time_unconfirmed()) {
+            Some((Isolation::NeverJoined, _)) => "this node lists no recordings until one of its seeds answers",
+            Some((Isolation::MembersAway, time)) if time < MEMBERS_WAIT => {
+                "this node has started alone, and waits up to 15 minutes for the recordings of the others"
+            }
+            _ => return Ok(()),
+        };
+        Err(Unavailable::new(reason))
     }
 
     /// The meetings that a call names. A `recordID` without its time names all meetings of one `meetingID`.
@@ -104,6 +126,7 @@ impl BigBlueButton {
 
     /// All recordings of `recordID`, or an error.
     fn named(&self, request: &Request) -> Result<Vec<Meeting>, Failure> {
+        self.require_current()?;
         let (text, ids) = (request.required("recordID")?, request.list("recordID"));
         let find = |id: &str| {
             let meeting =
@@ -173,6 +196,7 @@ impl BigBlueButton {
         tokio::try_join!(self.registry.complete(), self.rooms.objects().complete())?;
         let has_file = |meeting: &&Meeting| meeting.parts.iter().any(|part| part.egress_id == egress_id);
         let room = self.rooms.objects().entry(egress_id).map(|entry| entry.about.room).unwrap_or_default();
+        id_of_room(&room).map_or(Ok(()), |_| self.require_current())?;
         let meeting = id_of_room(&room).and_then(|id| self.registry.table().get(id).filter(has_file).cloned());
         let meeting = meeting.filter(|it| !it.is_unpublished.1 && is_same(link, &it.origin.playback_key));
         Ok(meeting.map(|mut meeting| {

@@ -53,11 +53,16 @@ export class JitsiFrame {
     session.listen({
       ...IGNORING,
       problem: text => this.failed(text),
-      // Private messages are not for the application.
       message: ({ identity, name, text, to, at }) =>
         identity &&
-        !to &&
-        this.emit({ name: 'incoming-message', from: identity, nick: name, message: text, privateMessage: false, stamp: new Date(at).toISOString() }),
+        this.emit({
+          name: 'incoming-message',
+          from: identity,
+          nick: name,
+          message: text,
+          privateMessage: Boolean(to),
+          stamp: new Date(at).toISOString(),
+        }),
     });
     for (const [name, values] of this.early) this.run(name, values);
     this.early.clear();

@@ -43,12 +43,12 @@ const HIDING: readonly (readonly [string, boolean, string])[] = [
 /** The room of a path that is none of the node's own pages. */
 export function jitsiRoom(pathname: string, base: string): string | undefined {
   const [, room, ...rest] = pathname.slice(pathname.startsWith(`${base}/`) ? base.length : 0).split('/');
-  return room && room !== 'meet' && rest.length === 0 ? decoded(room) : undefined;
+  return room && room !== 'meet' && rest.join('/') === '' ? decoded(room) : undefined;
 }
 
 function decoded(text: string): string {
   try {
-    return decodeURIComponent(text);
+    return text.replace(/(%[\da-f]{2})+/gi, decodeURIComponent);
   } catch {
     return text;
   }

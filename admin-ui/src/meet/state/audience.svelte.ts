@@ -7,15 +7,17 @@ export class Audience {
   exists = $state(false);
   private listed = $state(0);
   private counted = $state(0);
-  readonly headcount = $derived(headcount(this.listed, this.counted, this.exists));
+  private isListLocked = $state(false);
+  readonly headcount = $derived(headcount(this.listed, this.counted, this.exists || this.isListLocked));
 
   constructor(private readonly context: RoomContext) {}
 
   /** A count above the list may only be outdated, so the page asks the server whether there is an audience. */
-  update(listed: number, counted: number): void {
+  update(listed: number, counted: number, isListLocked: boolean): void {
+    this.isListLocked = isListLocked;
     if (listed === this.listed && counted === this.counted) return;
     [this.listed, this.counted] = [listed, counted];
-    if (this.exists || counted <= listed) return;
+    if (this.exists || isListLocked || counted <= listed) return;
     this.context.channel.request<Found>('people/search', { limit: 0 }).then(
       ({ audience }) => (this.exists ||= audience > 0),
       error => console.warn('the size of the audience was not received', error),

@@ -15,7 +15,7 @@ export function announceChanges(before: readonly Person[], after: readonly Perso
   for (const lock of me.locks) if (!hasNewRole && !was.locks.includes(lock)) inform(t(LOCK_TEXTS[lock].notice));
   const raised = new Set(raisedHands(before).map(({ identity }) => identity));
   for (const { identity, name, isLocal } of raisedHands(after)) {
-    if (isLocal || raised.has(identity)) continue;
+    if (isLocal || raised.has(identity) || me.locks.includes('people')) continue;
     inform(t('raisedHand', { name }));
     playSound('hand');
   }

@@ -32,6 +32,7 @@
   const rooms = $derived([meeting.room]);
 </script>
 
+<svelte:document onclick={() => meeting.isSoundBlocked && meeting.session.enableSound()} />
 <Keyboard {meeting} />
 <div class={['meeting', { 'has-panel': meeting.panel }]} data-link={meeting.connection.link}>
   <Header {meeting} />

@@ -70,7 +70,7 @@
     </ul>
     {#if audience.exists && host}
       <AudienceList {meeting} {search} />
-    {:else if audience.headcount > people.length}
+    {:else if audience.exists && audience.headcount > people.length}
       <p class="panel-fields hint">{t('audienceNumber', { count: audience.headcount - people.length })}</p>
     {/if}
   </div>
