@@ -6,6 +6,7 @@ use super::locks::attribute;
 use super::*;
 use crate::subjects::recordings::roster;
 use serde_json::json;
+use starling_actor_types::ids::Ids;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// The participants and tracks of each client, by the messages that it has received.
@@ -38,7 +39,7 @@ impl Clients {
 fn clients_have_exactly_the_people_and_tracks_that_their_locks_allow() {
     for seed in 0..40 {
         let (mut room, mut clients) = (Room::new(), Clients::default());
-        let mut ids = starling_actor_types::ids::Ids::from_seed(seed);
+        let mut ids = Ids::from_seed(seed);
         room.try_join("host", |join| join.claims.video.room_admin = true).unwrap();
         for _ in 0..80 {
             let [step, who, choice, flag] = [9, 4, 2, 2].map(|count| ids.seed() % count);
@@ -67,7 +68,10 @@ fn clients_have_exactly_the_people_and_tracks_that_their_locks_allow() {
                     _ = ask(&mut room, "host", "entry/cohost", &json!({ "identity": identity }).to_string())
                 }
                 (3, Some(sid)) => room.state.remove(&sid, DisconnectReason::ClientInitiated, room.now),
-                (4, _) => room = restored(&room, room.state.document()),
+                (4, _) => {
+                    room = restored(&room, room.state.document());
+                    room.state.ids = Ids::from_seed(ids.seed());
+                }
                 (_, Some(sid)) => {
                     let mut track = facts(&sid, 1 + who * 2 + choice, [Kind::Audio, Kind::Video][choice as usize]);
                     (track.info.r#type, track.info.muted) = (choice as i32, flag == 0);
