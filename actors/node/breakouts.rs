@@ -51,7 +51,7 @@ async fn perform(rooms: Rooms, BreakoutCommand { main, effect }: BreakoutCommand
             let people = found.unwrap_or_default().participants.into_iter();
             let people = people.filter(|person| ![Kind::Agent as i32, Kind::Egress as i32].contains(&person.kind));
             for person in people {
-                if !rooms.has_place(&main, &person.identity, room).await {
+                if !rooms.has_place(&main, &person.identity).await {
                     rooms.move_participants(&from, &main, vec![person.identity]).await;
                 }
             }
@@ -84,12 +84,12 @@ impl Rooms {
         join_all(names.iter().map(|room| self.ask_meeting(room, node(), internal::INHERIT_RULES, rules.clone()))).await;
     }
 
-    /// Whether a participant belongs in this breakout room now: new rooms may have opened since the call back.
-    async fn has_place(&self, main: &str, identity: &str, room: usize) -> bool {
+    /// Whether a participant belongs in a breakout room now, or is on the way to one: new rooms may have opened since the call back.
+    async fn has_place(&self, main: &str, identity: &str) -> bool {
         let from = Caller { identity: identity.into(), ..Caller::default() };
         let state = self.ask_meeting(main, from, "breakouts/state", Blob::default()).await.unwrap_or_default();
         let state: serde_json::Value = serde_json::from_slice(&state.bytes()).unwrap_or_default();
-        state["open"] == true && state["room"] == room
+        state["open"] == true && state["room"].as_u64() > Some(0)
     }
 
     /// The body of a meeting's reply, if the request has succeeded.
