@@ -269,14 +269,14 @@ function showFarewell(session: LiveSession | undefined, reason: string | undefin
   storeMeeting(undefined);
   if (reason === 'ROOM_DELETED') session?.recordingLinks.forget();
   const isOver = !farewell(reason).rejoin;
-  if (reason && isOver) rememberEnd(reason);
   frame?.left(isOver || reason === 'CLIENT_INITIATED');
   const leave = (next: () => void) => () => {
     session?.recordingLinks.close();
     next();
   };
   // With the token of a meeting that is over, the start would lead into its room again.
-  const back = page.title || (isOver && arrival.token) ? undefined : leave(goHome);
+  const back = page.title || (arrival.token && ['ROOM_DELETED', 'ROOM_CLOSED'].includes(reason ?? '')) ? undefined : leave(goHome);
+  if (reason && isOver && !back) rememberEnd(reason);
   showScreen({ kind: 'farewell', reason, recordings: session?.recordingLinks, rejoin: leave(() => void rejoin()), back, returnUrl: page.returnUrl });
 }
 
