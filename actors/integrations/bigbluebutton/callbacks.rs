@@ -50,7 +50,7 @@ pub(super) fn analytics(meeting: &Meeting, reports: &[Report], secret: &Secret, 
         "duration": (end_ms - start_ms) / 1_000,
         "start": date(start_ms),
         "finish": date(end_ms),
-        "attendees": Vec::from_iter(people.iter().map(|(id, stays)| attendee(id, stays))),
+        "attendees": Vec::from_iter(people.iter().map(|(id, stays)| attendee(id, stays, end_ms))),
         "files": Vec::from_iter(meeting.documents.values().map(|document| &document.name)),
     });
     let body = json!({ "version": "1.0", "meeting_id": meeting.origin.external_id, "internal_meeting_id": meeting.id, "data": data });
@@ -71,19 +71,21 @@ pub(super) fn people(reports: &[Report]) -> BTreeMap<&str, Vec<&Attendance>> {
     people
 }
 
-fn attendee(id: &str, stays: &[&Attendance]) -> Value {
+fn attendee(id: &str, stays: &[&Attendance], end_ms: i64) -> Value {
+    // A room whose host was frozen closes after its meeting.
+    let left_ms = |stay: &Attendance| stay.left_ms.min(end_ms).max(stay.joined_ms);
     let count =
         |act: Act| stays.iter().filter_map(|stay| stay.acts.get(act.name())).map(|it| u64::from(*it)).sum::<u64>();
     // Time on two devices counts once.
     let (covered_ms, _) = stays.iter().fold((0, 0), |(sum, end), stay| {
-        (sum + (stay.left_ms - stay.joined_ms.max(end)).max(0), stay.left_ms.max(end))
+        (sum + (left_ms(stay) - stay.joined_ms.max(end)).max(0), stay.left_ms.max(end))
     });
     json!({
         "ext_user_id": id,
         "name": stays.last().map(|stay| &stay.name),
         "moderator": stays.iter().any(|stay| stay.was_host),
         "joins": Vec::from_iter(stays.iter().map(|stay| date(stay.joined_ms))),
-        "leaves": Vec::from_iter(stays.iter().map(|stay| date(stay.left_ms))),
+        "leaves": Vec::from_iter(stays.iter().map(|stay| date(left_ms(stay)))),
         "duration": stays.iter().map(|stay| stay.present_ms).sum::<i64>().min(covered_ms) / 1_000,
         "engagement": {
             "chats": count(Act::Chat),

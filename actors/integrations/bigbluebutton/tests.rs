@@ -138,13 +138,14 @@ fn stay(identity: &str, joined_ms: i64, left_ms: i64) -> Attendance {
 }
 
 #[test]
-fn attendance_counts_time_on_two_devices_once() {
+fn attendance_counts_time_on_two_devices_once_and_none_after_the_end() {
     let participants = vec![stay("7~a", 0, 60_000), stay("7~b", 30_000, 70_000), stay("7~c", 90_000, 95_000)];
     let meeting = create("meta_analytics-callback-url=https://a.example").unwrap();
-    let sent = callbacks::analytics(&meeting, &[Report { participants, ..Report::default() }], &Secret::new("s"), 0);
+    let sent =
+        callbacks::analytics(&meeting, &[Report { participants, ..Report::default() }], &Secret::new("s"), 93_000);
     let body: serde_json::Value = serde_json::from_str(&sent[0].body.as_ref().unwrap().1).unwrap();
     let person = &body["data"]["attendees"][0];
-    assert!(person["ext_user_id"] == "7" && person["duration"] == 75 && person["engagement"]["chats"] == 6, "{person}");
+    assert!(person["ext_user_id"] == "7" && person["duration"] == 73 && person["engagement"]["chats"] == 6, "{person}");
 }
 
 #[test]
