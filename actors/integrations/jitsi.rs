@@ -77,6 +77,7 @@ mod tests {
     use serde_json::json;
     use starling_protocol::token::{Secret, sign_claims};
 
+    #[expect(clippy::unwrap_in_result, reason = "the result is that of the verification alone")]
     fn visit(changes: &Value) -> Result<Visitor, TokenError> {
         let mut claims = json!({ "iss": "app", "sub": "*", "aud": ["jitsi"], "exp": 2_000, "room": "Caf%C3%A9" });
         claims.as_object_mut().unwrap().extend(changes.as_object().unwrap().clone());

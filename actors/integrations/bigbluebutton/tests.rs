@@ -14,6 +14,7 @@ use starling_objects::{Attendance, Report};
 use starling_protocol::keys::{KeyRing, Secret};
 use starling_registry::Table;
 
+#[expect(clippy::unwrap_in_result, reason = "the result is that of the verification alone")]
 fn verify(call: &str, query: &str) -> Result<Request, Failure> {
     Request::verify(call, query, &KeyRing::parse("other: x\nschool: secret").unwrap(), "https://a.example".into())
 }
