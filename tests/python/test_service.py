@@ -208,6 +208,8 @@ def test_a_reload_adopts_keys_and_log_level_and_names_what_needs_a_restart(nobod
         assert [("in effect" in line, line.split("setting=")[1]) for line in lines] == [
             (True, '"keys"'),
             (True, '"logging.level"'),
+            # The development secrets belong to the default key.
+            *((False, f'"integrations{part}"') for part in ("", ".bigbluebutton.dev", ".jitsi.dev")),
             (False, '"rtc.stun_servers"'),
         ]
         with Session(node, other) as bob:
