@@ -55,11 +55,11 @@ const ABSENT_FEATURES: &str = "cameraAsContent chatEmojiPicker chatMessageReacti
 pub(super) enum GuestPolicy {
     #[default]
     AlwaysAccept,
-    /// Those with `guest=true`.
+    /// Viewers with `guest=true` wait.
     AlwaysAcceptAuth,
-    /// Those without `guest=false`.
+    /// Viewers without `guest=false` wait.
     AskModerator,
-    /// Those without `guest=false` are refused.
+    /// Viewers without `guest=false` are refused.
     AlwaysDeny,
 }
 

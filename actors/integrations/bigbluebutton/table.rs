@@ -47,6 +47,8 @@ pub(super) struct MeetingTable {
     rows: BTreeMap<String, Row>,
     /// Ids of the meetings that are not closed.
     unfinished: BTreeSet<String>,
+    /// Ids of the meetings that have not ended.
+    open: BTreeSet<String>,
 }
 
 impl Row {
@@ -87,7 +89,12 @@ impl MeetingTable {
     }
 
     pub(super) fn open_of<'a>(&'a self, application: &'a str) -> impl Iterator<Item = &'a Meeting> {
-        self.unfinished().filter(move |it| it.stage == Stage::Open && it.origin.application == application)
+        self.open.iter().filter_map(|id| self.get(id)).filter(move |it| it.origin.application == application)
+    }
+
+    /// Whether an application has at least this many open meetings. Reads no row unless all applications together have.
+    pub(super) fn has_open(&self, application: &str, count: usize) -> bool {
+        self.open.len() >= count && self.open_of(application).count() >= count
     }
 
     /// The hooks whose ids have a prefix, also the destroyed ones.
@@ -143,11 +150,13 @@ impl Table for MeetingTable {
     fn merge(&mut self, row: Row) {
         let id = Self::id(&row).into_owned();
         self.unfinished.remove(&id);
+        self.open.remove(&id);
         let merged = match (self.rows.remove(&id), row) {
             (known, Row::Meeting(other)) => {
                 let mut meeting = if let Some(Row::Meeting(known)) = known { known } else { Box::default() };
                 meeting.merge(*other);
                 self.unfinished.extend((meeting.stage < Stage::Closed).then(|| id.clone()));
+                self.open.extend((meeting.stage == Stage::Open).then(|| id.clone()));
                 Row::Meeting(meeting)
             }
             (Some(Row::Hook(known)), Row::Hook(other)) => Row::Hook(known.max(other)),
@@ -159,6 +168,7 @@ impl Table for MeetingTable {
     fn remove(&mut self, id: &str) {
         self.rows.remove(id);
         self.unfinished.remove(id);
+        self.open.remove(id);
     }
 
     fn excess(&self) -> Vec<String> {

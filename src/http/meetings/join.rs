@@ -6,7 +6,7 @@ use super::link::{LinkError, MeetingLink};
 use super::login::user;
 use super::refusal::MeetingRefusal;
 use super::role::Role;
-use super::settings::{ask_room, checked_title, origin, room_config};
+use super::settings::{ask_room, checked_title, is_success, origin, room_config};
 use super::state::LINKS;
 use super::webinar;
 use crate::config::MeetingAccess;
@@ -228,6 +228,10 @@ async fn is_present(state: &HttpState, room: &str, identity: Option<String>) -> 
 /// An application loads its frame anew, so its user has left before joining again.
 async fn has_attended(state: &HttpState, room: &str, identity: Option<String>) -> Result<bool, Refusal> {
     let Some(reply) = ask_room(state, room, "attendance/recorded", &json!({})).await? else { return Ok(false) };
+    // A released node does not know the request.
+    if !is_success(&reply) {
+        return is_present(state, room, identity).await;
+    }
     let attendance: serde_json::Value = serde_json::from_slice(reply.body.as_ref()).unwrap_or_default();
     let mut people = attendance["report"]["participants"].as_array().into_iter().flatten();
     Ok(identity.is_some_and(|identity| people.any(|person| person["identity"] == identity)))

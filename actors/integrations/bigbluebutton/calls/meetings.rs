@@ -54,7 +54,7 @@ impl BigBlueButton {
                 older.id.node_id
             )));
         }
-        if self.registry.table().open_of(&request.application).count() >= OPEN_MAX {
+        if self.registry.table().has_open(&request.application, OPEN_MAX) {
             return Err(Failure::new(
                 "maxMeetingsReached",
                 format!("an application may have {OPEN_MAX} open meetings"),

@@ -145,7 +145,7 @@ export class Meeting {
     if (this.people !== before) announceChanges(before, this.people, this.notices.inform);
     this.stage.apply({ type: 'people', people: this.people.filter(({ isViewer }) => !isViewer), now: Date.now() });
     this.room.audience.update(this.people.length, session.countedPeople(), this.isLocked('people'));
-    // Those whom the lock has just hidden have not left.
+    // Guests whom the lock has just hidden have not left.
     if (this.people !== before && this.isLocked('people')) this.notices.clear('leave');
     this.refreshHost();
     const streamIn = this.host !== undefined && session.ingresses.isAllowed();
