@@ -9,7 +9,7 @@ const [BOTS, ROOMS, AT_ONCE] = [200, 20, 16];
 /** Participants as the page shows them: in its status bar, and as a sum over all rooms. */
 const shown = page =>
   page.evaluate(() => {
-    const total = [...document.querySelectorAll('.status-bar dl div')].find(part => part.querySelector('dt').textContent === 'participants');
+    const total = [...document.querySelectorAll('.status-bar dl div')].find(part => part.querySelector('dt').textContent.startsWith('participant'));
     const cells = [...document.querySelectorAll('.cell')].map(cell => Number(/: (\d+) participants?$/.exec(cell.title)[1]));
     return { total: Number(total.querySelector('dd').textContent), cells: cells.reduce((sum, count) => sum + count, 0) };
   });

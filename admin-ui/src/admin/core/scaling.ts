@@ -50,7 +50,7 @@ export function sizePoints(history: readonly SizeChange[], nowMs: number, rangeS
 /** Free capacity in percent, people and recordings. */
 export function describeHeadroom({ percent, people, people_measured, recording_slots }: Headroom): string {
   const parts = [`${percent} %`];
-  if (people !== null) parts.push(`about ${people.toLocaleString('en')} more people${people_measured ? '' : ' (estimated)'}`);
+  if (people !== null) parts.push(`about ${people.toLocaleString('en')} more ${people === 1 ? 'person' : 'people'}${people_measured ? '' : ' (estimated)'}`);
   if (recording_slots !== null) parts.push(`${recording_slots} more ${recording_slots === 1 ? 'recording' : 'recordings'}`);
   return parts.join(', ');
 }

@@ -104,12 +104,17 @@ export function moment(at_ms: number, now_ms = Date.now()): string {
   return at.toLocaleString([], { year, day: 'numeric', month: 'short', hour: '2-digit', minute: '2-digit', hour12: false });
 }
 
+/** The form of a noun that follows this number. */
+export const plural = (count: number, noun: string): string => (count === 1 ? noun : `${noun}s`);
+
+export const counted = (count: number, noun: string): string => `${count} ${plural(count, noun)}`;
+
 export function participantCount(count: number): string {
-  return count === 1 ? '1 participant' : `${count} participants`;
+  return counted(count, 'participant');
 }
 
 export function roomCount(count: number): string {
-  return count === 1 ? '1 room' : `${count} rooms`;
+  return counted(count, 'room');
 }
 
 export function kbps(bps: number): string {

@@ -1,7 +1,7 @@
 <!-- One node: load, rooms, actors, and operations such as a drain. -->
 <script lang="ts">
   import { pathOf } from '../core/route';
-  import { ago, delayText, moment, roomCount, traffic } from '../core/text';
+  import { ago, counted, delayText, moment, roomCount, traffic } from '../core/text';
   import { egressKbps, isAlive, nodeAlarms, partsOf, statusOf } from '../core/cluster';
   import { partLabel } from '../core/subroom';
   import type { LoadMinute } from '../core/history';
@@ -88,7 +88,7 @@
     const stage = isDrained ? 'Drained' : drain.stage === 'late' ? late : 'Draining';
     const data = drain.data_why ? ` ${drain.data_why}.` : '';
     const streams = drain.streams_left ? ` Encoders and players that still use the node: ${drain.streams_left}.` : '';
-    return `${stage}: ${roomCount(drain.rooms_left)} and ${drain.entries} WebSockets left.${data}${streams}`;
+    return `${stage}: ${roomCount(drain.rooms_left)} and ${counted(drain.entries, 'WebSocket')} left.${data}${streams}`;
   });
 </script>
 

@@ -2,7 +2,7 @@
 <script lang="ts">
   import { alarms, totals } from '../core/cluster';
   import { pathOf } from '../core/route';
-  import { traffic } from '../core/text';
+  import { plural, traffic } from '../core/text';
   import { connection } from '../connection.svelte';
 
   const sum = $derived(totals(connection.cluster));
@@ -20,17 +20,19 @@
     {#if sum.unusable}<div data-tone="bad"><dt>unusable</dt><dd>{sum.unusable}</dd></div>{/if}
     {#if sum.dead}<div data-tone="bad"><dt>dead</dt><dd>{sum.dead}</dd></div>{/if}
     {#if sum.left}<div><dt>left</dt><dd>{sum.left}</dd></div>{/if}
-    <div><dt>rooms</dt><dd>{sum.rooms}</dd></div>
-    <div><dt>participants</dt><dd>{sum.participants}</dd></div>
+    <div><dt>{plural(sum.rooms, 'room')}</dt><dd>{sum.rooms}</dd></div>
+    <div><dt>{plural(sum.participants, 'participant')}</dt><dd>{sum.participants}</dd></div>
     <div class="wide">
       <dt>outgoing</dt>
       <dd>{traffic(sum.egress)} <small>of {traffic(sum.budget)}</small></dd>
     </div>
-    {#if sum.capturing}<div data-tone="accent"><dt>recordings</dt><dd>{sum.capturing}</dd></div>{/if}
-    <div title="Recordings that are being composed, and how many can be at a time">
-      <dt>composing</dt>
-      <dd>{sum.composing} <small>of {sum.slots}</small></dd>
-    </div>
+    {#if sum.capturing}<div data-tone="accent"><dt>{plural(sum.capturing, 'recording')}</dt><dd>{sum.capturing}</dd></div>{/if}
+    {#if sum.composing || sum.waiting}
+      <div title="Finished recordings that are being composed into files, and how many can be at a time. Live streams need no slot.">
+        <dt>{plural(sum.slots, 'slot')} composing recordings</dt>
+        <dd>{sum.composing} <small>of {sum.slots}</small></dd>
+      </div>
+    {/if}
     {#if sum.waiting}<div data-tone="warn" title="Recordings that wait to be composed"><dt>queued</dt><dd>{sum.waiting}</dd></div>{/if}
   </dl>
   <p class="source" role="status" data-phase={connection.phase}>

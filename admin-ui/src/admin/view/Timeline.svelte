@@ -1,6 +1,6 @@
 <!-- All events, filtered by kind, by room, node or user, and up to a time that a slider sets. -->
 <script lang="ts">
-  import { clock, KINDS } from '../core/text';
+  import { clock, counted, KINDS } from '../core/text';
   import { connection } from '../connection.svelte';
   import Events from './Events.svelte';
 
@@ -46,7 +46,7 @@
       {#each bars as height, index (index)}<rect x={index * 10 + 1} y={40 - height * 0.4} width="8" height={height * 0.4} />{/each}
     </svg>
     <input type="range" min="0" max="1000" bind:value={slider} aria-label="End of the time span" aria-valuetext={slider >= 1000 ? 'now' : clock(end)} />
-    <p class="soft">{slider >= 1000 ? `${shown.length} events, live` : `${shown.length} events up to ${clock(end)}`}</p>
+    <p class="soft">{slider >= 1000 ? `${counted(shown.length, 'event')}, live` : `${counted(shown.length, 'event')} up to ${clock(end)}`}</p>
   </div>
   <Events events={shown.slice(-SHOWN_MAX)} />
 </section>
