@@ -10,6 +10,7 @@ const proxy = {
   '/meet/room': { target: NODE_ORIGIN },
   '/meet/join': { target: NODE_ORIGIN },
   '/meet/links': { target: NODE_ORIGIN },
+  '/meet/live': { target: NODE_ORIGIN },
   '/meet/login': { target: NODE_ORIGIN },
   '/meet/logo': { target: NODE_ORIGIN },
   '/meet/meetings': { target: NODE_ORIGIN },

@@ -10,6 +10,7 @@ pub(super) mod jitsi;
 mod join;
 mod link;
 mod links;
+mod live_preview;
 mod login;
 mod logo;
 mod openid;
@@ -51,6 +52,7 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
         .route("/meet/embed.js", get(embed::script))
         .route("/meet/embed.d.ts", get(embed::types))
         .route("/meet/join", post(join::join))
+        .route("/meet/live", post(live_preview::before_join))
         .route("/meet/login", get(openid::begin))
         .route("/meet/login/callback", get(openid::complete))
         .route("/meet/logo", get(logo::logo))

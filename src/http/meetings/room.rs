@@ -3,7 +3,7 @@
 
 use super::refusal::MeetingRefusal;
 use super::settings::is_success;
-use super::{breakouts, running, webinar};
+use super::{breakouts, live_preview, running, webinar};
 use crate::http::refusal::Refusal;
 use crate::http::response::{open_to_pages, preflight, text};
 use crate::http::state::HttpState;
@@ -69,6 +69,10 @@ fn participant(state: &HttpState, headers: &HeaderMap) -> Result<Claims, Refusal
 
 async fn forward(state: &HttpState, path: &str, claims: &Claims, body: Bytes) -> Result<Reply, Refusal> {
     let (room, identity) = (&claims.video.room, claims.identity());
+    // People in a breakout room are about to return to the main room.
+    if path == live_preview::PATH {
+        return Ok(Reply::json(&live_preview::of_room(state, main_room(room).map_or(room, |(main, _)| main)).await?));
+    }
     if path.starts_with("breakouts/")
         && let Some((main, _)) = main_room(room)
     {

@@ -183,6 +183,14 @@ async fn only_hosts_applications_and_operators_create_links() {
 }
 
 #[tokio::test]
+async fn only_people_who_may_join_learn_of_a_recording() {
+    let server = meetings(MeetingAccess::Login).await;
+    for (headers, expected) in [(String::new(), 401), (log_in(&server).await, 200)] {
+        assert_eq!(post(&server, "/meet/live", &headers, json!({ "room": "r" })).await.0, expected);
+    }
+}
+
+#[tokio::test]
 async fn login_of_the_meeting_page_is_valid_for_nothing_else() {
     let server = meetings(MeetingAccess::Login).await;
     let cookie = log_in(&server).await;

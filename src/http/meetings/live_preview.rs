@@ -1,0 +1,69 @@
+//! Whether a room is recorded or streamed, for people who are about to enter it.
+
+use super::join::entitlement;
+use super::refusal::MeetingRefusal;
+use super::settings::{ask_room, is_success};
+use crate::http::admin::read_json;
+use crate::http::clock;
+use crate::http::refusal::Refusal;
+use crate::http::response::json;
+use crate::http::state::HttpState;
+use axum::body::Bytes;
+use axum::extract::State;
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
+use serde::{Deserialize, Serialize};
+use starling_integrations::jitsi;
+use starling_node::RoomCall;
+use starling_protocol::livekit as lk;
+use std::sync::Arc;
+
+/// Path of the request with a token.
+pub(super) const PATH: &str = "live/preview";
+
+#[derive(Debug, Default, Serialize, Deserialize)]
+pub(super) struct LivePreview {
+    recording: bool,
+    live: bool,
+}
+
+#[derive(Default, Deserialize)]
+struct PreviewRequest {
+    room: String,
+    link: Option<String>,
+    jwt: Option<String>,
+}
+
+/// Whether a meeting that the user may join is recorded or streamed.
+pub(super) async fn before_join(
+    State(state): State<Arc<HttpState>>,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Response, MeetingRefusal> {
+    let PreviewRequest { room, link, jwt } = read_json(&headers, &body)?;
+    if room.is_empty() {
+        return Err(Refusal::NoRoom.into());
+    }
+    state.limits.get().check_room_name(&room).map_err(Refusal::from)?;
+    if let Some(jwt) = jwt {
+        jitsi::verify(&jwt, &room, &state.integrations.jitsi, clock::now_s()).map_err(MeetingRefusal::Jwt)?;
+    } else if !state.development {
+        entitlement(&state, &headers, &room, link.as_deref(), clock::now_s())?;
+    }
+    Ok(json(StatusCode::OK, &serde_json::json!(of_room(&state, &room).await?)))
+}
+
+/// A room that does not exist is neither recorded nor streamed.
+pub(super) async fn of_room(state: &HttpState, room: &str) -> Result<LivePreview, Refusal> {
+    let Some(reply) = ask_room(state, room, "live/state", &serde_json::json!({})).await? else {
+        return Ok(LivePreview::default());
+    };
+    if is_success(&reply)
+        && let Ok(preview) = serde_json::from_slice(reply.body.as_ref())
+    {
+        return Ok(preview);
+    }
+    // An older host has only LiveKit's flag.
+    let info: Option<lk::Room> = state.services()?.rooms.call_room(room, RoomCall::Room).await?.message();
+    Ok(LivePreview { recording: info.is_some_and(|info| info.active_recording), live: false })
+}
