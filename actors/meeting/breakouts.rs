@@ -1,11 +1,13 @@
 //! Breakout rooms: rooms into which the participants of a main room move for a while. The main room has the plan, and stays open while
 //! everybody is away.
 
+use crate::group_work::Round;
 use crate::request::{Caller, MeetingError, read};
 use crate::{Meeting, MeetingEffect};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use std::collections::BTreeMap;
+use starling_actor_types::blob::Blob;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Breakout rooms of one meeting.
 pub const ROOMS_MAX: usize = 50;
@@ -15,6 +17,8 @@ const ROOM_NAME_BYTES_MAX: usize = 100;
 const MESSAGE_BYTES_MAX: usize = 2_000;
 /// Longest time for which breakout rooms are open, and that without a timer: the main room closes after it if all have left.
 const MINUTES_MAX: usize = 240;
+/// Longest countdown before the rooms close, seconds.
+const COUNTDOWN_SECONDS_MAX: usize = 600;
 /// Interval and duration of the attempts to call everybody back. Participants who reconnect miss some.
 const RECALL_INTERVAL_MS: i64 = 2_000;
 const RECALL_MS: i64 = 20_000;
@@ -53,6 +57,11 @@ pub enum BreakoutEffect {
     Removed {
         /// Identity of the participant.
         identity: String,
+    },
+    /// Send the work of this breakout room to the main room.
+    HandOver {
+        /// Body of [`crate::internal::KEEP_WORK`].
+        work: Blob,
     },
     /// End a breakout room.
     Close {
@@ -97,6 +106,8 @@ struct Plan {
     former_rooms: usize,
     /// The latest message to all rooms, for pages that were reconnecting or changing rooms when it was sent.
     message: Option<Announcement>,
+    /// Numbers of the rooms that have asked for a host, in the order of their requests.
+    help: Vec<usize>,
 }
 
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -143,6 +154,18 @@ struct TimerBody {
 }
 
 #[derive(Deserialize)]
+struct CloseBody {
+    #[serde(default)]
+    seconds: u32,
+}
+
+#[derive(Deserialize)]
+struct HelpBody {
+    room: usize,
+    wanted: bool,
+}
+
+#[derive(Deserialize)]
 struct MessageBody {
     id: String,
     text: String,
@@ -158,9 +181,9 @@ fn end_ms(minutes: Option<usize>, now_ms: i64) -> Result<i64, MeetingError> {
 }
 
 impl Meeting {
-    /// Whether the room has to stay open without participants.
+    /// Whether the room has to stay open without participants: they are in its breakout rooms, or its main room lacks their work.
     pub fn has_breakouts(&self) -> bool {
-        self.records.contains(PLAN)
+        self.records.contains(PLAN) || self.next_handover_ms().is_some()
     }
 
     /// A participant who is in a breakout room.
@@ -200,6 +223,10 @@ impl Meeting {
         self.records.get::<Plan>(PLAN).map_or(0, |plan| plan.opened_at_ms)
     }
 
+    pub(crate) fn open_round(&self) -> Option<Round> {
+        self.open_plan().ok().map(|Plan { opened_at_ms, rooms, .. }| Round { opened_at_ms, rooms })
+    }
+
     /// Sends the rules to the breakout rooms. Participants who move take them along.
     pub(crate) fn share_rules(&mut self, now_ms: i64) {
         if let Some(plan) = self.records.get::<Plan>(PLAN) {
@@ -217,6 +244,8 @@ impl Meeting {
     ) -> Result<Value, MeetingError> {
         match method {
             "state" => {}
+            "work" => return self.read_work(caller, body),
+            "help" => self.ask_for_help(caller, &read(body)?, now_ms)?,
             "choose" => self.choose_breakout(caller, read::<ChooseBody>(body)?.room, now_ms)?,
             _ => {
                 caller.require_host()?;
@@ -225,7 +254,8 @@ impl Meeting {
                     "assign" => self.assign_breakouts(&read::<AssignBody>(body)?.places, now_ms)?,
                     "timer" => self.set_breakout_timer(read::<TimerBody>(body)?.minutes, now_ms)?,
                     "message" => self.send_to_breakouts(caller, &read(body)?, now_ms)?,
-                    "close" => self.close_breakouts(now_ms),
+                    "close" if body.is_empty() => self.close_breakouts(now_ms),
+                    "close" => self.close_breakouts_in(read::<CloseBody>(body)?.seconds, now_ms)?,
                     _ => return Err(MeetingError::UnknownMethod(format!("breakouts/{method}"))),
                 }
             }
@@ -316,6 +346,40 @@ impl Meeting {
         }
         let moves = moves.into_iter().map(|((from, to), identities)| BreakoutEffect::Move { identities, from, to });
         self.effects.extend(moves.map(MeetingEffect::Breakout));
+        for (identity, room) in places {
+            if self.away(identity).is_some_and(|person| person.is_host) {
+                self.set_help(*room, false, now_ms)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Asks for a host, or ends the request. Guests can do so only for their own room.
+    fn ask_for_help(&mut self, caller: &Caller, request: &HelpBody, now_ms: i64) -> Result<(), MeetingError> {
+        if !(1..=self.open_plan()?.rooms.len()).contains(&request.room) {
+            return Err(MeetingError::NoSuch("breakout room"));
+        }
+        if self.records.get::<Place>(&place_key(&caller.identity)).is_none_or(|place| place.room != request.room) {
+            caller.require_host()?;
+        }
+        self.set_help(request.room, request.wanted, now_ms)
+    }
+
+    /// Informs the group and the hosts of a change, wherever they are.
+    fn set_help(&mut self, room: usize, is_wanted: bool, now_ms: i64) -> Result<(), MeetingError> {
+        let mut plan = self.open_plan()?;
+        if plan.help.contains(&room) == is_wanted {
+            return Ok(());
+        }
+        plan.help.retain(|other| *other != room);
+        plan.help.extend(is_wanted.then_some(room));
+        self.records.change(PLAN, &plan, now_ms);
+        let places = self.records.with_prefix::<Place>(PLACES);
+        let hosts = places.filter(|(identity, place)| place.room > 0 && (place.is_host || self.is_cohost(identity)));
+        let rooms: BTreeSet<usize> = hosts.map(|(_, place)| place.room).chain([room]).collect();
+        let send = |room| BreakoutEffect::Send { room, payload: crate::event_payload("breakouts", &()) };
+        self.effects.extend(rooms.into_iter().map(send).map(MeetingEffect::Breakout));
+        self.send_to_hosts("breakouts", &());
         Ok(())
     }
 
@@ -344,9 +408,26 @@ impl Meeting {
         Ok(())
     }
 
+    /// The countdown is a timer, which released hosts continue. It never extends the time, so a repeated request changes nothing.
+    fn close_breakouts_in(&mut self, seconds: u32, now_ms: i64) -> Result<(), MeetingError> {
+        check("countdown in seconds", usize::try_from(seconds).unwrap_or(usize::MAX), COUNTDOWN_SECONDS_MAX)?;
+        if seconds == 0 {
+            self.close_breakouts(now_ms);
+        } else if let Ok(plan) = self.open_plan() {
+            let ends_at_ms = plan.ends_at_ms.min(now_ms + i64::from(seconds) * 1_000);
+            self.records.change(PLAN, &Plan { has_timer: true, ends_at_ms, ..plan }, now_ms);
+            self.announce_breakouts(now_ms);
+        }
+        Ok(())
+    }
+
     fn close_breakouts(&mut self, now_ms: i64) {
         let Ok(plan) = self.open_plan() else { return };
-        self.records.change(PLAN, &Plan { recall_until_ms: Some(now_ms + RECALL_MS), ..plan }, now_ms);
+        self.records.change(
+            PLAN,
+            &Plan { recall_until_ms: Some(now_ms + RECALL_MS), help: Vec::new(), ..plan },
+            now_ms,
+        );
         self.next_recall_ms = now_ms;
         self.announce_breakouts(now_ms);
         self.update_breakouts(now_ms);
@@ -424,7 +505,10 @@ impl Meeting {
             true => 0,
             false => Some(place_of(identity)).filter(|place| place.next.is_none()).map_or(0, |place| place.room),
         };
-        state["room"] = room_of(&caller.identity).into();
+        let own = room_of(&caller.identity);
+        state["room"] = own.into();
+        state["help"] = plan.help.into_iter().filter(|room| caller.is_host || *room == own).collect();
+        state["work"] = self.list_work(caller).into();
         if caller.is_host {
             let places = self.records.with_prefix::<Place>(PLACES);
             let away =

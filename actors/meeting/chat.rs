@@ -100,6 +100,13 @@ pub(crate) fn perform(
     Ok(serde_json::json!({ "now": now_ms, "messages": messages }))
 }
 
+/// The messages to everybody, as `{"messages": […]}`; `None` if there are none.
+pub(crate) fn public_history(records: &Records) -> Option<serde_json::Value> {
+    let all = records.with_prefix::<StoredMessage>(PREFIX).map(|(_, stored)| stored.message);
+    let messages: Vec<Message> = all.filter(|message| message.to.is_empty()).collect();
+    (!messages.is_empty()).then(|| serde_json::json!({ "messages": messages }))
+}
+
 impl Meeting {
     /// Answers whether the room has received a message of the caller. That of a hidden participant has no author.
     pub(crate) fn chat_receipt(&self, caller: &Caller, body: &[u8]) -> Result<serde_json::Value, MeetingError> {

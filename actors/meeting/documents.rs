@@ -146,6 +146,15 @@ impl Documents {
         }
     }
 
+    /// The documents that have content, each as one update, by their names in requests.
+    pub(crate) fn contents(&mut self, records: &Records) -> BTreeMap<&'static str, Vec<u8>> {
+        let content = |name: Name| {
+            let document = self.open(records, name);
+            (document.size() > 0).then(|| (name.lock().name(), document.encode()))
+        };
+        [Name::Notes, Name::Whiteboard].into_iter().filter_map(content).collect()
+    }
+
     /// The changes that a page with this state vector lacks, and the vector of this host.
     fn difference(&mut self, records: &Records, request: &Request) -> Result<serde_json::Value, MeetingError> {
         let vector = from_base64(&request.vector)?;

@@ -196,6 +196,7 @@ impl Meeting {
         if !waits {
             self.forget_removal(&who.identity, now_ms);
             self.returned(&who.identity, now_ms);
+            self.join_group(&who.identity, now_ms);
         }
         if who.is_host && !self.records.contains(HOST_ENTERED) {
             self.records.put_apart(HOST_ENTERED, &(), now_ms);
@@ -224,6 +225,7 @@ impl Meeting {
 
     /// A participant has left. One that was removed is asked again when it returns, and is no longer a co-host.
     pub fn leave(&mut self, identity: &str, is_removed: bool, now_ms: i64) {
+        self.leave_group(now_ms);
         let waited = self.records.contains(&key(WAITING, identity));
         self.records.remove(&key(WAITING, identity));
         if is_removed {

@@ -10,6 +10,12 @@ pub const READ_RULES: &str = "read-rules";
 pub const INHERIT_RULES: &str = "inherit-rules";
 /// Reports to a main room that the caller was removed from one of its breakout rooms.
 pub const REMOVED: &str = "removed";
+/// Gives a main room the work of the breakout room whose name is the caller's identity. The reply is the body of [`WORK_KEPT`].
+pub const KEEP_WORK: &str = "keep-work";
+/// Reports to a breakout room that its main room has its work.
+pub const WORK_KEPT: &str = "work-kept";
+/// Finds the number of the breakout room that has a picture of a whiteboard which the caller may save. The body is the file's id.
+pub const FIND_PICTURE: &str = "find-picture";
 /// Checks whether the caller may download or upload a chat file. The body is a [`crate::FileRequest`].
 pub const FILE_ACCESS: &str = "file-access";
 
@@ -25,6 +31,9 @@ impl Meeting {
         Some(match path {
             READ_RULES => Ok(self.copy_rules()),
             INHERIT_RULES => self.inherit_rules(body, now_ms),
+            KEEP_WORK => self.keep_work(&caller.identity, body, now_ms),
+            WORK_KEPT => self.end_handover(body, now_ms),
+            FIND_PICTURE => self.find_picture(caller, body),
             REMOVED => {
                 self.leave(&caller.identity, true, now_ms);
                 Ok(json!({}))

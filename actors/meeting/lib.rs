@@ -9,6 +9,7 @@ mod chat;
 mod documents;
 mod entry;
 mod files;
+mod group_work;
 pub mod internal;
 mod lock_set;
 mod locks;
@@ -181,6 +182,7 @@ impl Meeting {
             return Err(MeetingError::Waits);
         }
         self.require_enabled(path)?;
+        self.require_stage(caller, path)?;
         let (feature, method) = path.split_once('/').unwrap_or((path, ""));
         match feature {
             "chat" if method == "receipt" => self.chat_receipt(caller, body),
@@ -249,6 +251,7 @@ impl Meeting {
             self.questions.events.poll_timeout(),
             self.documents.poll_timeout(),
             self.next_breakout_deadline(),
+            self.next_handover_ms(),
         ]
         .into_iter()
         .flatten()
@@ -267,6 +270,7 @@ impl Meeting {
             self.send(Vec::new(), documents::EVENT, &());
         }
         self.update_breakouts(now_ms);
+        self.update_handover(now_ms);
     }
 
     /// The next action for the room.

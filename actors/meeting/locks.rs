@@ -1,6 +1,7 @@
 //! Locks: features that hosts withhold from everybody, with exceptions for single participants. The main room of a meeting has the
 //! rules, and its breakout rooms have copies of them.
 
+use crate::group_work::Round;
 use crate::lock_set::{Lock, Locks};
 use crate::request::{Caller, MeetingError, read};
 use crate::{Meeting, MeetingEffect};
@@ -10,6 +11,8 @@ use std::collections::BTreeMap;
 
 /// Exceptions of one meeting, each for one lock and one participant.
 const EXCEPTIONS_MAX: usize = 2_000;
+/// The locks of a webinar's viewers, whatever exceptions they have.
+const VIEWER_LOCKS: [Lock; 4] = [Lock::Camera, Lock::Screen, Lock::Notes, Lock::Whiteboard];
 
 /// Prefix of the rules: `LOCK` for everybody, and `LOCK/IDENTITY` for one participant.
 const RULES: &str = "locks/rules/";
@@ -37,6 +40,9 @@ struct RulesCopy {
     has_page: bool,
     /// The event for the hosts in the breakout room.
     state: Value,
+    /// `None` after the rooms have closed, and from released nodes.
+    #[serde(default)]
+    round: Option<Round>,
 }
 
 impl Meeting {
@@ -49,7 +55,7 @@ impl Meeting {
             return Locks::default();
         }
         let is_locked = |lock: &Lock| {
-            if is_viewer && matches!(lock, Lock::Camera | Lock::Screen) || has_forced && self.is_lock_forced(*lock) {
+            if is_viewer && VIEWER_LOCKS.contains(lock) || has_forced && self.is_lock_forced(*lock) {
                 return true;
             }
             let exception = self.records.get(&exception_key(*lock, &who.identity));
@@ -156,15 +162,17 @@ impl Meeting {
             rules,
             removed: self.all_removed(),
             has_page: self.has_page(),
-            state: self.lock_state()
+            state: self.lock_state(),
+            round: self.open_round(),
         })
     }
 
     /// Performs [`crate::internal::INHERIT_RULES`] in a breakout room.
     pub(crate) fn inherit_rules(&mut self, body: &[u8], now_ms: i64) -> Result<Value, MeetingError> {
-        let RulesCopy { revision, rules, removed, has_page, state } = read(body)?;
+        let RulesCopy { revision, rules, removed, has_page, state, round } = read(body)?;
         if self.records.get::<i64>(INHERITED).is_none_or(|known| known < revision) {
             self.records.put_apart(INHERITED, &revision, now_ms);
+            round.inspect(|round| self.begin_round(round, now_ms));
             self.records.remove_prefix(BARRED);
             removed.iter().for_each(|identity| self.records.put_apart(&format!("{BARRED}{identity}"), &(), now_ms));
             self.records.remove_prefix(RULES);

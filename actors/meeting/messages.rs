@@ -10,6 +10,8 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Topic of the pointers on the whiteboard.
 const POINTER_TOPIC: &str = "starling.pointer";
+/// Topic of the text streams with captions.
+const CAPTIONS_TOPIC: &str = "lk.transcription";
 /// Open streams of one sender that are known not to be chat messages. Older ones count as chat messages.
 const OTHER_STREAMS_MAX: usize = 64;
 
@@ -25,6 +27,8 @@ pub enum MessageKind {
     Chat(Option<String>),
     /// The sender's pointer on the whiteboard.
     Pointer,
+    /// A reaction or a caption, which pages show over the stage.
+    Overlay,
     /// A message on the topic of the server's events.
     Event,
     /// Any other message.
@@ -46,8 +50,10 @@ impl OtherStreams {
                     let json: serde_json::Value = serde_json::from_slice(&user.payload).unwrap_or_default();
                     MessageKind::Chat(json["id"].as_str().map(String::from))
                 }
+                _ if is_reaction(packet) => MessageKind::Overlay,
                 _ => MessageKind::Other,
             },
+            Some(Value::Transcription(_)) => MessageKind::Overlay,
             Some(Value::StreamHeader(header)) => {
                 self.close(&header.stream_id);
                 if header.topic == CHAT_TOPIC {
@@ -57,7 +63,7 @@ impl OtherStreams {
                     self.0.truncate(OTHER_STREAMS_MAX - 1);
                     self.0.push_front(hash(&header.stream_id));
                 }
-                MessageKind::Other
+                if header.topic == CAPTIONS_TOPIC { MessageKind::Overlay } else { MessageKind::Other }
             }
             Some(Value::StreamChunk(chunk)) if !self.0.contains(&hash(&chunk.stream_id)) => chat(&chunk.stream_id),
             Some(Value::StreamTrailer(trailer)) => match self.close(&trailer.stream_id) {
@@ -95,7 +101,7 @@ impl Meeting {
         &self,
         kind: &MessageKind,
         author: &str,
-        locks: Locks,
+        (locks, is_viewer): (Locks, bool),
         is_private: impl FnOnce() -> bool,
     ) -> bool {
         match kind {
@@ -104,6 +110,7 @@ impl Meeting {
                 !is_locked && !id.as_ref().is_some_and(|id| self.is_message_deleted(id, author))
             }
             MessageKind::Pointer => !locks.has(Lock::Whiteboard),
+            MessageKind::Overlay => !is_viewer,
             // Pages would take it for an event of the server once its sender has left.
             MessageKind::Event => !self.has_page(),
             MessageKind::Other => true,

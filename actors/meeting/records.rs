@@ -17,10 +17,11 @@ const RECORDS_MAX: usize = 20_000;
 const RECORD_BYTES: usize = 32;
 /// Prefixes of the records with limits of their own. They take no space from what participants write, and participants cannot use up
 /// their space.
-const APART: [&str; 8] = [
+const APART: [&str; 9] = [
     "deleted/",
     "entry/host_entered",
     "entry/removed/",
+    "groups/",
     "locks/",
     "page",
     "questions/deleted/",

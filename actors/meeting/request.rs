@@ -63,6 +63,9 @@ pub enum MeetingError {
     /// A host has locked the named feature for the participant.
     #[error("permissions denied: a host has locked this feature ({0})")]
     Locked(&'static str),
+    /// The request is not for the viewers of a webinar.
+    #[error("permissions denied: viewers of a webinar may not do this")]
+    Viewer,
     /// The application has turned the named feature off.
     #[error("permissions denied: this feature is turned off for the meeting ({0})")]
     Disabled(&'static str),
@@ -100,6 +103,7 @@ impl MeetingError {
             | Self::Waits
             | Self::ReadOnly
             | Self::Locked(_)
+            | Self::Viewer
             | Self::Disabled(_)
             | Self::NotInMeeting
             | Self::Removed => 403,

@@ -1,5 +1,6 @@
 //! Webinar mode: everybody but hosts, services and the people on stage is a viewer, without camera, screen and microphone.
-//! [`Meeting::locks_of`] and [`Meeting::may_unmute`] apply the rule.
+//! Viewers vote, ask and chat, and change nothing else that others see. [`Meeting::locks_of`], [`Meeting::may_unmute`] and
+//! [`Meeting::allows_message`] apply the rule too.
 
 use crate::request::{Caller, MeetingError, read};
 use crate::{Meeting, MeetingEffect};
@@ -10,6 +11,9 @@ use serde_json::{Value, json};
 pub const WEBINAR_PREVIEW: &str = "webinar/preview";
 /// People on stage, besides the hosts.
 const STAGE_MAX: usize = 100;
+/// The features that viewers only follow, and the requests that they need for it. Further methods are refused by default.
+const STAGE_FEATURES: [&str; 2] = ["polls/", "slides/"];
+const VIEWER_REQUESTS: [&str; 4] = ["polls/list", "polls/vote", "slides/list", "slides/stop"];
 
 const IS_ON: &str = "webinar/on";
 /// Prefix of the identities on stage.
@@ -32,6 +36,13 @@ impl Meeting {
     /// Whether the meeting is a webinar in which the participant only watches.
     pub fn is_viewer(&self, who: &Caller) -> bool {
         self.is_webinar() && self.can_be_locked(who) && !self.records.contains(&stage_key(&who.identity))
+    }
+
+    /// Refuses a viewer's request that needs a place on stage.
+    pub(crate) fn require_stage(&self, caller: &Caller, path: &str) -> Result<(), MeetingError> {
+        let needs_stage =
+            STAGE_FEATURES.iter().any(|feature| path.starts_with(feature)) && !VIEWER_REQUESTS.contains(&path);
+        if needs_stage && self.is_viewer(caller) { Err(MeetingError::Viewer) } else { Ok(()) }
     }
 
     pub(crate) fn is_webinar(&self) -> bool {
@@ -61,22 +72,36 @@ impl Meeting {
                 self.set_webinar(read::<ModeBody>(body)?.on, now_ms);
             }
             "stage" => {
-                caller.require_host()?;
-                match read(body)? {
+                let request: StageBody = read(body)?;
+                if request.on_stage || request.identity != caller.identity {
+                    caller.require_host()?;
+                }
+                match request {
                     StageBody { identity, on_stage: true } => self.invite_on_stage(&identity, now_ms)?,
                     StageBody { identity, on_stage: false } => self.leave_stage(&identity),
                 }
             }
             _ => return Err(MeetingError::UnknownMethod(format!("webinar/{method}"))),
         }
-        Ok(self.webinar_state())
+        let mut state = self.webinar_state();
+        let stage = self.records.with_prefix::<()>(STAGE).map(|(identity, ())| identity);
+        state["stage"] = stage.filter(|identity| caller.is_host || *identity == caller.identity).collect();
+        Ok(state)
     }
 
     /// Makes a participant on stage a viewer again.
     pub(crate) fn leave_stage(&mut self, identity: &str) {
         if self.records.contains(&stage_key(identity)) {
             self.records.remove(&stage_key(identity));
-            self.effects.push_back(MeetingEffect::RulesChanged);
+            self.stage_changed(identity);
+        }
+    }
+
+    fn stage_changed(&mut self, identity: &str) {
+        self.effects.push_back(MeetingEffect::RulesChanged);
+        if self.has_page() {
+            self.send(vec![identity.into()], "stage", &());
+            self.send_to_hosts("stage", &());
         }
     }
 
@@ -108,7 +133,7 @@ impl Meeting {
             self.records.remove(&stage_key(absent));
         }
         self.records.put_apart(&stage_key(identity), &(), now_ms);
-        self.effects.push_back(MeetingEffect::RulesChanged);
+        self.stage_changed(identity);
         Ok(())
     }
 

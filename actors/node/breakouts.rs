@@ -64,6 +64,7 @@ async fn perform(rooms: Rooms, BreakoutCommand { main, effect }: BreakoutCommand
                 rooms.ask_meeting(main, from, internal::REMOVED, Blob::default()).await;
             }
         }
+        BreakoutEffect::HandOver { work } => rooms.hand_over(&main, work).await,
         BreakoutEffect::Close { room } => drop(rooms.call_or_warn(&room_name(&main, room), RoomCall::Close).await),
         BreakoutEffect::Send { room, payload } => {
             let user = lk::UserPacket { payload, topic: Some(starling_meeting::TOPIC.into()), ..Default::default() };
@@ -82,6 +83,16 @@ impl Rooms {
         let Some(rules) = self.ask_meeting(main, node(), internal::READ_RULES, Blob::default()).await else { return };
         let names: Vec<String> = numbers.map(|number| room_name(main, number)).collect();
         join_all(names.iter().map(|room| self.ask_meeting(room, node(), internal::INHERIT_RULES, rules.clone()))).await;
+    }
+
+    /// Copies the work of a breakout room to its main room. Without the acknowledgement, the breakout room retries.
+    async fn hand_over(&self, room: &str, work: Blob) {
+        let from = || Caller { identity: room.into(), is_host: true, ..Caller::default() };
+        if let Some((main, _)) = main_room(room)
+            && let Some(version) = self.ask_meeting(main, from(), internal::KEEP_WORK, work).await
+        {
+            self.ask_meeting(room, from(), internal::WORK_KEPT, version).await;
+        }
     }
 
     /// Whether a participant belongs in a breakout room now, or is on the way to one: new rooms may have opened since the call back.

@@ -15,8 +15,8 @@ use axum::routing::get;
 use futures_util::{StreamExt, TryStreamExt};
 use serde_json::json;
 use starling_core::permission;
-use starling_meeting::breakouts::main_room;
-use starling_meeting::internal::FILE_ACCESS;
+use starling_meeting::breakouts::{main_room, room_name};
+use starling_meeting::internal::{FILE_ACCESS, FIND_PICTURE};
 use starling_meeting::{Caller, FileRequest, MeetingError, Reply};
 use starling_node::{RoomAnswer, RoomCall};
 use starling_objects::{ChatFile, FileBody, NewFile};
@@ -99,12 +99,27 @@ async fn find(state: &HttpState, claims: &Claims, id: &str) -> Result<ChatFile, 
     if let Some(file) = rooms.find_file(room, id).await? {
         return Ok(file);
     }
+    if let Some(file) = find_picture(state, claims, id).await? {
+        return Ok(file);
+    }
     let (main, _) = main_room(room).ok_or(Refusal::Unknown("file"))?;
     // The token's grants are not for the main room, which has to know the participant.
     let guest = VideoGrants { only_room: true, ..VideoGrants::default() };
     let file = rooms.find_file(main, id).await?.ok_or(Refusal::Unknown("file"))?;
     check_access(state, &Claims { video: guest, ..claims.clone() }, main, Some(id)).await?;
     Ok(file)
+}
+
+/// A picture on the whiteboard of a former breakout room, whose work the token's holder may save.
+async fn find_picture(state: &HttpState, claims: &Claims, id: &str) -> Result<Option<ChatFile>, Refusal> {
+    let (rooms, room) = (&state.services()?.rooms, claims.video.room.as_str());
+    let main = main_room(room).map_or(room, |(main, _)| main);
+    let is_host = claims.video.room_admin && room == main;
+    let from = Caller { identity: claims.identity().to_owned(), is_host, ..Caller::default() };
+    let call = RoomCall::Meeting { from, path: FIND_PICTURE.into(), body: json!(id).to_string().into_bytes().into() };
+    let RoomAnswer::Meeting(Reply { status: 200, body }) = rooms.call_room(main, call).await? else { return Ok(None) };
+    let Ok(number) = serde_json::from_slice(body.as_ref()) else { return Ok(None) };
+    Ok(rooms.find_file(&room_name(main, number), id).await?)
 }
 
 /// Asks the room whether the token's holder may download the file with this id or, without one, upload a file.

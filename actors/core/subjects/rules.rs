@@ -49,11 +49,12 @@ pub(crate) fn allows_message(
         return true;
     }
     let locks = members.get(sid).map(|sender| permission::locks(&sender.info)).unwrap_or_default();
+    let is_viewer = members.get(sid).is_some_and(|sender| sender.info.attributes.contains_key(VIEWER_ATTRIBUTE));
     // A destination that is not in the room may join while the message is still replayed.
     let is_private = || {
         let named = identities.iter().map(|identity| members.by_identity(identity));
         let mut receivers = named.chain(sids.iter().map(|sid| members.get(sid)));
         receivers.any(|receiver| receiver.is_none_or(|receiver| !receiver.is_host()))
     };
-    meeting.allows_message(kind, author, locks, is_private)
+    meeting.allows_message(kind, author, (locks, is_viewer), is_private)
 }

@@ -240,6 +240,35 @@ fn nobody_stays_behind_whatever_happens() {
 }
 
 #[test]
+fn countdown_outlives_the_host_and_is_not_extended_by_a_repetition() {
+    let mut rooms = Rooms::new(&["host", "ana"]);
+    rooms.ask("host", "open", &json!({ "id": "1", "rooms": ["Red"], "places": { "ana": 1 } }));
+    for (by, seconds, status) in [("ana", 30, 403), ("host", -1, 400), ("host", 601, 413), ("host", 30, 200)] {
+        assert_eq!(rooms.ask(by, "close", &json!({ "seconds": seconds })).0, status);
+    }
+    rooms.pass(29_000);
+    rooms.fail_over();
+    assert_eq!(rooms.ask("host", "close", &json!({ "seconds": 30 })).1["remaining_ms"], 1_000);
+    assert_eq!(rooms.places["ana"], 1);
+    rooms.pass(1_000);
+    assert_eq!(rooms.places["ana"], 0);
+}
+
+#[test]
+fn request_for_help_lasts_until_a_host_visits_the_room() {
+    let mut rooms = Rooms::new(&["host", "ana", "ben"]);
+    rooms.ask("host", "open", &json!({ "id": "1", "rooms": ["Red", "Blue"], "places": { "ana": 1, "ben": 2 } }));
+    for (by, room, status) in [("ana", 2, 403), ("host", 3, 404), ("ben", 2, 200), ("ana", 1, 200), ("ben", 2, 200)] {
+        assert_eq!(rooms.ask(by, "help", &json!({ "room": room, "wanted": true })).0, status);
+    }
+    rooms.fail_over();
+    assert_eq!(rooms.ask("host", "state", &json!({})).1["help"], json!([2, 1]));
+    assert_eq!(rooms.ask("ana", "state", &json!({})).1["help"], json!([1]));
+    assert_eq!(rooms.ask("host", "choose", &json!({ "room": 2 })).1["help"], json!([1]));
+    assert_eq!(rooms.ask("host", "close", &json!({})).1["help"], json!([]));
+}
+
+#[test]
 fn everybody_comes_back_although_the_meeting_has_too_many_records() {
     let mut rooms = Rooms::new(&["host", "ada"]);
     let plan = json!({ "id": "a", "rooms": ["One"], "places": { "ada": 1 }, "minutes": 1 });

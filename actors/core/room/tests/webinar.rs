@@ -6,7 +6,7 @@ use crate::room::tests::locks::attribute;
 use crate::room::tests::*;
 use starling_meeting::{Caller, TagSource, WEBINAR_PREVIEW};
 
-const VIEWER: [&str; 3] = ["true", "true", "screen,camera"];
+const VIEWER: [&str; 3] = ["true", "true", "screen,camera,notes,whiteboard"];
 const FREE: [&str; 3] = ["", "", ""];
 
 fn marks(room: &Room, identity: &str) -> [String; 3] {
@@ -45,7 +45,7 @@ fn place_on_stage_outlives_a_rejoin_and_keeps_other_locks() {
     room.join("bob");
     assert_eq!(marks(&room, "bob"), ["", "", "chat"]);
     assert_eq!(stage(&mut room, "host", "bob", false), 200);
-    assert_eq!(marks(&room, "bob"), ["true", "true", "chat,screen,camera"]);
+    assert_eq!(marks(&room, "bob"), ["true", "true", "chat,screen,camera,notes,whiteboard"]);
 }
 
 #[test]
