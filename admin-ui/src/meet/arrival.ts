@@ -42,6 +42,8 @@ export function readArrival(): Arrival {
   return { ...secrets, isNew: Boolean(given), jitsiRoom: room, page };
 }
 
+export const jitsiToken = (): string | undefined => (history.state as Secrets | null)?.jwt;
+
 /** After this, a reload shows the end of the meeting, and does not open its room again. */
 export function rememberEnd(reason: string): void {
   const { token, jwt } = (history.state ?? {}) as Secrets;

@@ -31,7 +31,7 @@ interface Content {
   readonly name?: string;
 }
 
-interface StoredMessage extends Content {
+export interface StoredMessage extends Content {
   readonly identity: string;
   readonly name: string;
   readonly at: number;

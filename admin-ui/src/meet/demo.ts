@@ -12,6 +12,8 @@
 // `&stream=live|failed` the room is live with a watch page, or its stream fails
 // `&waiting=2`         number of guests who wait; `&admission=waiting|locked|host`: the user waits
 // `&breakout=0|1`      breakout rooms are open, and the user is in this one
+// `&closing=1`, `&help=1` the rooms are about to close, or one asks for help; `&work=1`: groups have left their work
+// `&stage=0`           this person is invited on the stage of a webinar
 // `&ended=REASON`      the meeting has ended
 import { remember } from '../shared/store';
 import type { ChatMessage } from './core/chat';
@@ -43,6 +45,11 @@ const POLLS = [
   demoPoll({ id: 'b', question: 'Shall we record the meetings?', options: ['Yes', 'No'], anonymous: true }),
 ];
 
+const WORK = [
+  { id: 'a', name: 'Room 1', opened_at_ms: 1_790_000_000_000, parts: ['notes', 'whiteboard', 'chat'], dropped: [] },
+  { id: 'b', name: 'Room 2', opened_at_ms: 1_790_000_000_000, parts: ['notes'], dropped: ['whiteboard'] },
+];
+
 /** Notes with the text "1. Release", as Yjs encodes them. */
 const NOTES = 'AQEBAAQBBHRleHQKMS4gUmVsZWFzZQA=';
 
@@ -58,7 +65,9 @@ function demoSharedState(query: URLSearchParams): SharedState {
     'documents/version': { update: NOTES },
     'locks/state': { everybody: ['private_chat', 'screen'], may_unmute: true },
     'entry/state': { mode: waiting.length > 0 ? 'waiting' : 'open', waiting },
-    'breakouts/state': { open, rooms: ['Room 1', 'Room 2'], room: Number(query.get('breakout')), remaining_ms: 540_000, people: people.slice(0, 4) },
+    'breakouts/state': { open, rooms: ['Room 1', 'Room 2'], room: Number(query.get('breakout')), remaining_ms: query.has('closing') ? 30_000 : 540_000, help: query.has('help') ? [2] : [], work: query.has('work') ? WORK : [], people: people.slice(0, 4) },
+    'live/preview': { recording: query.has('closing'), live: false },
+    'webinar/state': query.has('stage') ? { on: true, stage: [`demo-${query.get('stage')}`] } : {},
   };
   return {
     request: async <T>(path: string) => (responses[path] ?? {}) as T,
@@ -90,7 +99,7 @@ function demoSession(search: string): Session {
   const shared = query.get('screen') === '1';
   const cameras = query.get('cameras') !== '0';
   const link = (query.get('link') ?? 'up') as Link;
-  const own = { mic: true, camera: true, screen: false };
+  const own = { mic: !query.has('stage'), camera: !query.has('stage'), screen: false };
   let speaking = Math.min(1, count - 1);
   let listener: SessionListener | undefined;
   let recording = (query.get('recording') ?? 'off') as Recording;

@@ -2,7 +2,7 @@
 import { recall, remember } from '../shared/store';
 
 /** Frequencies of the notes, hertz. */
-const MELODIES = { knock: [392, 392, 523], hand: [587, 784], message: [880] } as const;
+const MELODIES = { knock: [392, 392, 523], hand: [587, 784], message: [880], recording: [523, 659, 784], closing: [784, 587] } as const;
 const NOTE_S = 0.13;
 const VOLUME = 0.12;
 /** Shortest time between two sounds of one kind, milliseconds: a class raises its hands together. */

@@ -2,6 +2,7 @@
 import { DENIED } from './core/problems';
 import type { LiveSession } from './live';
 import { type Admission, IGNORING } from './session';
+import type { ReadSigns } from './signs-preview';
 
 export interface WaitingListener {
   /** Called at once, and for each new reason. */
@@ -10,8 +11,14 @@ export interface WaitingListener {
   ended(reason: string | undefined): void;
 }
 
+let readSigns: ReadSigns | undefined;
+
+/** The request for the room for which the user waits. */
+export const waitingSigns = (): ReadSigns | undefined => readSigns;
+
 /** Follows the session for as long as the user waits. */
 export function waitForHost(session: LiveSession, listener: WaitingListener): void {
+  readSigns = () => session.shared.request('live/state', {});
   let shown: Admission | undefined;
   let isOver = false;
   const check = (): void => {

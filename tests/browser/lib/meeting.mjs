@@ -182,6 +182,12 @@ export async function confirmed(page, control) {
   await page.locator('dialog .primary.danger:not([data-control])').click();
 }
 
+/** Closes the breakout rooms without the countdown; their panel has to be open. */
+export async function closeBreakouts(page) {
+  await confirmed(page, 'breakouts-close');
+  await page.click('[data-control=breakouts-close-now]');
+}
+
 /** Runs in a page: counts the notes of its sounds in `notesPlayed`. */
 export function countNotes() {
   const { start } = OscillatorNode.prototype;

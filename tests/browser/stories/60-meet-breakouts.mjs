@@ -5,13 +5,16 @@ import {
   awaitConnected,
   awaitOthers,
   awaitRoom,
+  clickButton,
   confirmed,
+  download,
   inMeeting,
   joinMeeting,
   killHost,
   lookAt,
   openActivity,
   ROOM_MODES,
+  say,
   withMeeting,
 } from '../lib/meeting.mjs';
 
@@ -54,6 +57,10 @@ export default {
       await awaitRoom(ada, red);
       await awaitConnected([ada, bob, cem]);
       await awaitOthers(ada, 'bob', MOVED_MS);
+      await cem.click('[data-control=chat]');
+      await say(cem, 'The answer is 56');
+      await cem.click('[data-control=ask-for-help]');
+      await ada.getByText('Room 2 is asking for help.').waitFor();
       await killHost(nodes, NAMES, stage.room);
       await awaitConnected([ada, bob, cem]);
       await ada.getByLabel('Message all rooms').fill('Five more minutes');
@@ -61,12 +68,34 @@ export default {
       for (const page of [bob, cem]) await page.getByText('Ada to all rooms: Five more minutes').waitFor();
       problems.push(...(await lookAt(stage, bob, 'breakouts-guest')));
 
+      await clickButton(ada.locator('[data-card=help]'), 'Dismiss');
+      await cem.getByRole('button', { name: 'Ask for help' }).waitFor();
+
       await confirmed(ada, 'breakouts-close');
+      await bob.locator('.countdown').waitFor();
+      await ada.click('[data-control=breakouts-keep]');
+      await bob.locator('.countdown').waitFor({ state: 'detached' });
+      await confirmed(ada, 'breakouts-close');
+      await ada.locator('[data-card=breakouts]').waitFor({ state: 'detached', timeout: 2 * MOVED_MS });
       for (const page of [ada, bob, cem]) await awaitRoom(page, stage.room);
       await awaitConnected([ada, bob, cem]);
       await awaitOthers(ada, 'bob,cem', MOVED_MS);
       // Bob's camera is on again without a click.
       await ada.waitForFunction(() => [...document.querySelectorAll('.tile video')].some(video => video.videoWidth > 0));
+
+      // A host who was in no group, and joins only now, has the work too.
+      await cem.locator('[data-control=save-group-work]').waitFor();
+      assert.equal(await bob.locator('[data-control=save-group-work]').count(), 0);
+      const dora = await joinMeeting(
+        stage,
+        nodes.find(node => !node.exit),
+        'Dora',
+        { video: { roomAdmin: true }, mic: '0' },
+      );
+      await dora.click('[data-control=save-group-work]');
+      assert.match(String(await download(dora, () => clickButton(dora, 'Save chat'))), /Chat in Room 2.*The answer is 56/s);
+      await dora.evaluate(() => window.starling.room.disconnect());
+      await ada.getByLabel('Room for Dora').waitFor({ state: 'detached' });
 
       // Rooms by chance, which people may change.
       await ada.getByLabel('Let people choose their room').check();

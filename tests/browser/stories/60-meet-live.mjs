@@ -63,11 +63,17 @@ async function tell(stage, nodes, server, receive) {
   assert.ok(!kept.includes('HIDDEN'));
   await ada.keyboard.press('Escape');
   const bob = await join('Bob');
+  await bob.getByRole('alert').getByText('This meeting is being live streamed.').waitFor();
+  await bob.click('[data-control=dismiss-signs]');
+  const { page: lobby } = await stage.open(`${nodes[0].url}/meet?cam=0&mic=0&token=${stage.token('dora')}`);
+  await lobby.getByText('This meeting is being live streamed.').waitFor();
+  await lobby.close();
   await awaitSigns([ada, bob], 'Live');
 
   await ada.click('[data-control=record]');
   await ada.click('[data-control=start-recording]');
   await awaitSigns([ada, bob], 'Live,Recording');
+  await bob.getByRole('alert').getByText('This meeting is being recorded and live streamed.').waitFor();
   problems.push(...(await lookAt(stage, bob, 'live-recorded')));
   await ada.click('[data-control=pause]');
   await Promise.all([awaitSigns([ada], 'Live,Recording paused'), awaitSigns([bob], 'Live')]);
@@ -97,6 +103,8 @@ async function tell(stage, nodes, server, receive) {
   await stage.screenshot(admin, 'admin-go-live');
   await press('Go live');
   await awaitSigns([bob], 'Live');
+  await admin.locator('.status-bar').getByText('room', { exact: true }).waitFor();
+  assert.doesNotMatch(await admin.locator('.status-bar').textContent(), /composing/);
   await press('Record');
   await awaitSigns([bob], 'Live,Recording');
   await stage.screenshot(admin, 'admin-live');

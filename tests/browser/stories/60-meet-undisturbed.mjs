@@ -1,8 +1,8 @@
 // Updates from others leave alone what the user is selecting, typing or scrolling, and each room keeps its own notes, drawing and chat.
 import assert from 'node:assert/strict';
 import { until } from '../lib/check.mjs';
-import { awaitRoom, clickButton, confirmed, download, inMeeting, joinMeeting, launchPoll, openActivity, say } from '../lib/meeting.mjs';
-import { drawAcross, shareOfColour } from '../lib/pdf.mjs';
+import { awaitRoom, clickButton, confirmed, download, inMeeting, joinMeeting, launchPoll, openActivity, pickFile, say } from '../lib/meeting.mjs';
+import { BLUE, drawAcross, shareOfColour, slides } from '../lib/pdf.mjs';
 
 const notes = page => page.getByLabel('Shared notes');
 const awaitNotes = (page, text) => until(`the notes are "${text}"`, async () => (await notes(page).inputValue()) === text);
@@ -54,6 +54,22 @@ async function menu(ada, bob) {
   await ada.keyboard.press('Escape');
 }
 
+/** Continues a sentence without noticing the move. */
+async function typeOn(page) {
+  await page.keyboard.type(' and my very last words\n');
+  assert.equal(await page.evaluate(() => window.starling.room.localParticipant.trackPublications.size), 0);
+}
+
+async function saveWork(page) {
+  await page.click('[data-control=save-group-work]');
+  const save = name => download(page, () => clickButton(page.getByRole('group', { name: 'Room 1' }), name));
+  assert.equal(String(await save('Save notes')), 'A sentence of the group');
+  assert.match(String(await save('Save chat')), /Bob\s+A message of the group/);
+  const [picture, whiteboard] = await Promise.all([page.waitForResponse(/\/files\/FI_/), save('Save whiteboard')]);
+  assert.deepEqual([picture.status(), String(whiteboard.subarray(1, 4))], [200, 'PNG']);
+  await page.keyboard.press('Escape');
+}
+
 async function breakouts(stage, ada, bob) {
   for (const page of [ada, bob]) await openActivity(page, 'notes');
   await notes(ada).fill('The notes of the class');
@@ -78,22 +94,50 @@ async function breakouts(stage, ada, bob) {
   await ada.click('[data-control=breakouts-open]');
   await awaitRoom(bob, `${stage.room}/breakout-1`);
   await awaitNotes(bob, '');
-  await bob.getByText("You're the only one here").waitFor({ state: 'detached' });
+  assert.ok(await bob.locator('.whiteboard').isHidden(), 'a move closes the whiteboard');
+  await bob.click('[data-control=ask-for-help]');
+  await ada.getByText('Room 1 is asking for help.').waitFor();
+  await bob.click('[data-control=chat]');
+  await say(bob, 'A message of the group');
+  for (const name of ['notes', 'whiteboard']) await openActivity(bob, name);
   await notes(bob).fill('A sentence of the group');
   await draw(bob, 0.7);
   await until('Bob has drawn', () => ink(bob));
+  await pickFile(bob, () => clickButton(bob, 'Add PDF'), 'page.pdf', 'application/pdf', await slides(bob, [BLUE]));
+  await bob.waitForResponse(response =>
+    Buffer.from(
+      response
+        .request()
+        .postData()
+        ?.match(/"update":"(.*?)"/)?.[1] ?? '',
+      'base64',
+    ).includes('FI_'),
+  );
+  await notes(bob).focus();
   await confirmed(ada, 'breakouts-close');
+  await bob
+    .getByRole('timer')
+    .getByText(/^Room closes in 0:[123]/)
+    .waitFor();
+  await ada.click('[data-control=breakouts-close-now]');
   await awaitRoom(bob, stage.room);
   await awaitNotes(bob, '1. The notes of the class');
-  assert.equal(String(await download(bob, () => bob.click('[data-control=save-group-notes]'))), 'A sentence of the group');
+  await typeOn(bob);
+  assert.equal(await notes(bob).inputValue(), '1. The notes of the class');
+  for (const page of [ada, bob]) await saveWork(page);
   await notes(bob).press('End');
   await notes(bob).pressSequentially('!');
   assert.equal(await ink(ada), drawn, "the group's stroke has not reached the class");
 
   // The rooms open again at once.
+  await bob.click('[data-control=chat]');
+  await bob.keyboard.type('A draft');
   await ada.click('[data-control=breakouts-open]');
   await awaitRoom(bob, `${stage.room}/breakout-1`);
-  await openActivity(bob, 'whiteboard');
+  await bob.getByText("You're in a different room now.").last().waitFor();
+  await typeOn(bob);
+  assert.equal(await bob.getByLabel('Message to everyone').inputValue(), '');
+  assert.equal(await bob.getByText('my very').count(), 0);
   await bob.getByText("You're the only one here").waitFor();
   assert.equal(await bob.getByText('invite link').count(), 0);
   assert.deepEqual(await bob.evaluate(() => window.banners.filter(text => text && text !== 'Switching rooms…')), []);

@@ -1,7 +1,20 @@
 // A webinar whose viewers are all in the unlisted audience: they join without devices and ask, and the host finds them by name.
 import assert from 'node:assert/strict';
 import { until } from '../lib/check.mjs';
-import { actOn, clickButton, DESKTOP, inMeeting, lookAt, micOn, openActivity, others, ROOM_MODES, withMeeting } from '../lib/meeting.mjs';
+import {
+  actOn,
+  clickButton,
+  DESKTOP,
+  inMeeting,
+  launchPoll,
+  lookAt,
+  micOn,
+  openActivity,
+  others,
+  PHONE,
+  ROOM_MODES,
+  withMeeting,
+} from '../lib/meeting.mjs';
 
 const FLAGS = ['--set', 'room.listed_max=0', '--set', 'meetings.access=open'];
 
@@ -24,6 +37,43 @@ async function ask(page, text) {
 const awaitQuestions = (page, texts) =>
   until(`the questions are ${texts}`, async () => (await page.locator('.question .poll-text').allTextContents()).join() === texts.join());
 const card = (page, text) => page.locator('.question', { hasText: text });
+
+/** Bob ignores the page's limits, as another client could. */
+async function viewerOnlyVotes(stage, node, bob, ada) {
+  const status = async (token, path, body) => {
+    const request = { method: 'POST', headers: { authorization: `Bearer ${token}` }, body: JSON.stringify(body) };
+    return (await fetch(`${node.url}/meet/room/${path}`, request)).status;
+  };
+  const viewer = stage.token('bob');
+  const refused = [
+    ['polls/create', { id: 'p', question: 'Lunch?', options: ['Yes', 'No'] }],
+    ...['notes', 'whiteboard'].map(document => ['documents/update', { document, update: 'AAA=' }]),
+    ...['add', 'present', 'page', 'draw'].map(method => [`slides/${method}`, { id: 'FI_x', name: 'x.pdf' }]),
+  ];
+  for (const [path, body] of refused) assert.equal(await status(viewer, path, body), 403, path);
+  await openActivity(ada, 'polls');
+  await launchPoll(ada, 'Lunch?', ['Soup', 'Pizza']);
+  await bob.click('[data-control=answer-poll]');
+  await bob.getByLabel('Soup').check();
+  await clickButton(bob, 'Vote');
+  await ada.getByText('1 person voted').waitFor();
+  assert.equal(await bob.getByRole('button', { name: /^(New poll|React)$/ }).count(), 0);
+
+  await ada.evaluate(() => {
+    window.topics = [];
+    window.starling.room.engine.on('dataPacketReceived', ({ value, participantIdentity }) => {
+      if (participantIdentity === 'bob' && value.value.topic) window.topics.push(value.value.topic);
+    });
+  });
+  await bob.evaluate(async () => {
+    const me = window.starling.room.localParticipant;
+    const payload = new TextEncoder().encode('{"reaction":"👍","x":1,"y":1}');
+    for (const topic of ['starling.pointer', 'starling.gesture']) await me.publishData(payload, { reliable: true, topic });
+    for (const topic of ['lk.transcription', 'lk.chat']) await me.sendText('Hello', { topic });
+  });
+  await ada.waitForFunction(() => window.topics.includes('lk.chat'));
+  assert.deepEqual(await ada.evaluate(() => window.topics), ['lk.chat']);
+}
 
 async function tell(stage, node) {
   const open = async address => (await stage.open(`${node.url}${address}`, { viewport: DESKTOP, init: countPrompts })).page;
@@ -49,6 +99,7 @@ async function tell(stage, node) {
     assert.equal(await page.locator('[data-control=mic], [data-control=camera], [data-control=screen]').count(), 0);
   }
 
+  await cem.setViewportSize(PHONE);
   await ask(cem, 'Are there <b>slides</b>?');
   await awaitQuestions(cem, ['Are there <b>slides</b>?']);
   await ask(bob, 'When is the release?');
@@ -68,7 +119,17 @@ async function tell(stage, node) {
   await ada.getByLabel('Search for people').fill('bO');
   await ada.getByRole('heading', { name: 'Audience (1)' }).waitFor();
   await actOn(ada, 'Bob', 'Invite on stage');
-  await bob.click('[data-control=mic]');
+  const mark = ada.locator('[data-person=bob] .stage-mark');
+  await mark.getByText('Invited on stage').waitFor();
+  await clickButton(bob, 'Stay in the audience');
+  await mark.waitFor({ state: 'detached' });
+  await ada.waitForResponse(async response => response.url().endsWith('people/search') && (await response.json()).people[0].viewer);
+  await actOn(ada, 'Bob', 'Invite on stage');
+  await mark.waitFor();
+  await bob.reload();
+  await clickButton(bob.locator('[data-card=stage]'), 'Unmute');
+  await mark.getByText('On stage', { exact: true }).waitFor();
+  await bob.locator('[data-card=stage]').waitFor({ state: 'detached' });
   await until('Ada hears Bob', () => micOn(ada, 'bob'));
   await cem.locator('[data-tile="camera:bob"]').waitFor();
   await actOn(ada, 'Bob', 'Move to audience');
@@ -81,6 +142,7 @@ async function tell(stage, node) {
   await actOn(ada, 'Cem', 'Remove Cem from the meeting');
   await clickButton(ada.getByRole('dialog').or(ada.getByRole('alertdialog')), 'Remove');
   await cem.getByText("You've been removed").waitFor();
+  await viewerOnlyVotes(stage, node, bob, ada);
   assert.deepEqual(problems, []);
 }
 

@@ -8,7 +8,7 @@ import {
   awaitConnected,
   awaitRoom,
   clickButton,
-  confirmed,
+  closeBreakouts,
   download,
   followLink,
   hostOf,
@@ -137,7 +137,7 @@ async function groups({ stage, teacher, phone, fox, bots, room }) {
   );
   await phone.getByLabel('Shared notes').fill('Our group');
   await stage.screenshot(teacher, 'lesson-breakouts');
-  await confirmed(teacher, 'breakouts-close');
+  await closeBreakouts(teacher);
   for (const page of [phone, fox]) await awaitRoom(page, room);
   await teacher.locator('.count', { hasText: `${PUPILS + 1} people` }).waitFor();
   await until('the notes of the class are whole', async () => (await phone.getByLabel('Shared notes').inputValue()) === '7 × 8 = 56');

@@ -3,6 +3,24 @@
 /** In the name of a breakout room, between that of the main room and its number. */
 const SEPARATOR = /\/breakout-\d+$/;
 
+/** The countdown after a host closes the rooms, seconds. */
+export const CLOSING_S = 30;
+/** Time before the end from which pages show the countdown, milliseconds. */
+export const WARNING_MS = 60_000;
+
+export const WORK_PARTS = ['notes', 'whiteboard', 'chat'] as const;
+export type WorkPart = (typeof WORK_PARTS)[number];
+
+/** The work of a former breakout room. */
+export interface GroupWork {
+  readonly id: string;
+  readonly name: string;
+  readonly opened_at_ms: number;
+  readonly parts: readonly WorkPart[];
+  /** Parts for which the meeting had no space. */
+  readonly dropped: readonly WorkPart[];
+}
+
 /** The name of the meeting, also while the user is in one of its breakout rooms. */
 export const mainRoom = (name: string): string => name.replace(SEPARATOR, '');
 export const isBreakout = (name: string): boolean => SEPARATOR.test(name);

@@ -17,3 +17,5 @@ export function keepUnchanged(previous: readonly Person[], next: readonly Person
   });
   return people.length === previous.length && people.every((person, index) => person === previous[index]) ? previous : people;
 }
+
+export const isPublishing = ({ micOn, cameraOn, screenOn }: Person): boolean => micOn || cameraOn || screenOn;

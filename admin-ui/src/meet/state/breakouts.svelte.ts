@@ -1,4 +1,7 @@
 // The breakout rooms of the meeting. The main room has the plan, and answers requests from every room.
+import { type GroupWork, WARNING_MS } from '../core/breakouts';
+import { duration } from '../core/format';
+import { playSound } from '../sounds.svelte';
 import { t } from '../text';
 import type { SharedState } from '../shared-state';
 import type { Notices } from './notices.svelte';
@@ -18,6 +21,9 @@ interface Plan {
   readonly room?: number;
   /** The latest message to all rooms. */
   readonly message?: Announcement | undefined;
+  /** The rooms that have asked for help; for guests, only their own. */
+  readonly help?: readonly number[];
+  readonly work?: readonly GroupWork[];
   /** For hosts. */
   readonly people?: readonly { readonly identity: string; readonly name: string; readonly room: number }[];
 }
@@ -27,6 +33,15 @@ export class Breakouts {
   /** Milliseconds since the epoch; `undefined` without a timer. */
   endsAt = $state<number>();
   readonly announcement = $derived(this.plan.open && this.plan.message ? t('toAllRooms', this.plan.message) : '');
+  /** The time left, shortly before the rooms close. */
+  countdown = $state<string>();
+  readonly help = $derived((this.plan.open && this.plan.help) || []);
+  readonly work = $derived(this.plan.work ?? []);
+  private seenWork = $state.raw<ReadonlySet<string>>(new Set());
+  readonly hasNewWork = $derived(!this.plan.open && this.work.some(({ id }) => !this.seenWork.has(id)));
+  /** Numbers of the latest request, and of the latest one that was answered: responses can overtake each other. */
+  private requested = 0;
+  private answered = 0;
 
   constructor(
     private readonly shared: SharedState,
@@ -46,8 +61,23 @@ export class Breakouts {
     shared.onConnected(() => this.refresh());
   }
 
-  ask(method: 'open' | 'assign' | 'choose' | 'timer' | 'message' | 'close', body: object): Promise<boolean> {
+  ask(method: 'open' | 'assign' | 'choose' | 'timer' | 'message' | 'help' | 'close', body: object): Promise<boolean> {
     return this.notices.run(this.request(method, body));
+  }
+
+  /** Updates the countdown, and announces its start to the groups. */
+  tick(now: number): void {
+    const left = (this.endsAt ?? Infinity) - now;
+    const time = left <= WARNING_MS ? duration(Math.max(0, left)) : undefined;
+    if (time && !this.countdown && this.plan.room) {
+      this.notices.inform(t('roomsCloseIn', { time }));
+      playSound('closing');
+    }
+    this.countdown = time;
+  }
+
+  markWorkSeen(): void {
+    this.seenWork = new Set(this.work.map(({ id }) => id));
   }
 
   refresh(): void {
@@ -55,10 +85,15 @@ export class Breakouts {
   }
 
   private async request(method: string, body: object): Promise<void> {
-    this.update(await this.shared.request<Plan>(`breakouts/${method}`, body));
+    const number = ++this.requested;
+    const plan = await this.shared.request<Plan>(`breakouts/${method}`, body);
+    if (method === 'state' && number < this.answered) return;
+    this.answered = Math.max(this.answered, number);
+    this.update(plan);
   }
 
   private update(next: Plan): void {
+    if (next.help?.some(room => room !== next.room && !this.help.includes(room))) playSound('hand');
     this.plan = { ...this.plan, ...next, ...(next.open ? {} : { message: undefined }) };
     this.endsAt = next.open && typeof next.remaining_ms === 'number' ? Date.now() + next.remaining_ms : undefined;
   }

@@ -1,7 +1,7 @@
 // The chat of one room: its messages, and the delivery of the user's own.
 import { newId } from '../../shared/new-id';
 import { saveText } from '../../shared/save-file';
-import { type ChatEvent, type ChatMessage, chat, fileText, initialChat, type Recipient, type SentFile } from '../core/chat';
+import { type ChatEvent, type ChatMessage, type ChatState, chat, fileText, initialChat, type Recipient, type SentFile } from '../core/chat';
 import { exportChat, quotation } from '../core/chat-export';
 import { type FileLimits, fileProblem } from '../core/problems';
 import { currentLocale, isolate, t } from '../text';
@@ -14,6 +14,15 @@ export const replyingTo = ({ own, name }: ChatMessage): string => (own ? t('repl
 /** The text of a message's toast. */
 export function announcement({ name, text, to }: ChatMessage): string {
   return to ? t('privateMessageFrom', { name, text: quotation(text) }) : `${isolate(name)}: ${isolate(quotation(text))}`;
+}
+
+/** The messages of a room as the content of a text file. */
+export function chatText(state: ChatState, room: string): string {
+  const time = new Intl.DateTimeFormat(currentLocale(), { dateStyle: 'medium', timeStyle: 'short' });
+  const title = t('chatOf', { room });
+  // In front of the name, where a guest cannot put it: the role is always there.
+  const nameOf = ({ name, isHost, identity }: ChatMessage): string => (identity ? `[${t(isHost ? 'host' : 'guest')}] ${name}` : name);
+  return exportChat(state, { title, nameOf, timeOf: at => time.format(at), privateTo: names => t('privateTo', { names }) });
 }
 
 export class Chat {
@@ -91,12 +100,7 @@ export class Chat {
 
   /** Saves all messages as a text file. */
   save(): void {
-    const time = new Intl.DateTimeFormat(currentLocale(), { dateStyle: 'medium', timeStyle: 'short' });
-    const title = t('chatOf', { room: this.context.title });
-    // In front of the name, where a guest cannot put it: the role is always there.
-    const nameOf = ({ name, isHost, identity }: ChatMessage): string => (identity ? `[${t(isHost ? 'host' : 'guest')}] ${name}` : name);
-    const text = exportChat(this.state, { title, nameOf, timeOf: at => time.format(at), privateTo: names => t('privateTo', { names }) });
-    saveText(this.context.fileName(t('chat'), 'txt'), text);
+    saveText(this.context.fileName(t('chat'), 'txt'), chatText(this.state, this.context.title));
   }
 
   private write(text: string, more: Partial<ChatMessage>): ChatMessage {

@@ -14,6 +14,7 @@ import type { Host } from '../host';
 import type { Recording, Session, SessionListener } from '../session';
 import { playSound } from '../sounds.svelte';
 import { t } from '../text';
+import { interruptTyping } from '../typing-guard';
 import { Breakouts } from './breakouts.svelte';
 import { announceChanges } from './changes';
 import { announcement } from './chat.svelte';
@@ -24,7 +25,7 @@ import { Room } from './room.svelte';
 import { Stage } from './stage.svelte';
 
 export type PanelName = 'chat' | 'people' | 'polls' | 'questions' | 'notes' | 'entry' | 'locks' | 'breakouts';
-export type DialogName = 'settings' | 'shortcuts' | 'invite' | 'record' | 'live' | 'obs' | 'leave' | 'end';
+export type DialogName = 'settings' | 'shortcuts' | 'invite' | 'record' | 'live' | 'obs' | 'group-work' | 'leave' | 'end';
 
 export interface MeetingOptions {
   readonly title: string;
@@ -66,8 +67,8 @@ export class Meeting {
   showsCaptions = $state(recall('captions') === 'on');
   showsWhiteboard = $state(false);
   showsStatistics = $state(false);
-  /** Saves the notes of the breakout room that the user has left; they end with that room. */
-  saveGroupNotes = $state<() => void>();
+  /** False after a move: the field of the new room must not receive the rest of a sentence. */
+  focusesPanel = true;
   panel = $state<PanelName>();
   dialog = $state<DialogName>();
   private isScheduled = false;
@@ -96,6 +97,7 @@ export class Meeting {
   /** Opens a panel, or closes the open one. */
   show(panel: PanelName | undefined): void {
     this.panel = panel;
+    this.focusesPanel = true;
     this.room.chat.apply({ type: 'open', open: panel === 'chat' });
     if (panel === 'chat') this.notices.clear('chat');
     if (panel === 'notes') this.room.documents.unseen.delete('notes');
@@ -153,15 +155,14 @@ export class Meeting {
       sendData: session.canChat(),
       record: session.canRecord(),
       raiseHand: session.mayRaiseHand(),
-      react: session.mayReact(),
+      react: session.mayReact() && !this.me?.isViewer,
       streamIn,
     });
     this.isInBreakout = isBreakout(session.fullRoomName);
     this.recording = session.recording();
+    this.room.signsNotice.update({ recording: this.recording === 'on', live: session.isLive() });
     if (session.isLive() === this.isLive) return;
     this.isLive = !this.isLive;
-    // People who look at the stage, or use a screen reader, would miss the sign.
-    if (this.isLive) this.notices.inform(t('meetingIsLive'));
     if (this.may.record) void this.streams.refresh();
   }
 
@@ -171,6 +172,8 @@ export class Meeting {
     if (host && !this.host) {
       this.notices.inform(t('nowHost'));
       this.room.rules.refresh();
+      this.room.webinar.refreshMode();
+      this.breakouts.refresh();
       this.room.presentation.refresh();
     }
     this.host = host;
@@ -179,6 +182,7 @@ export class Meeting {
   private tick(): void {
     this.now = Date.now();
     this.notices.expire(this.now);
+    this.breakouts.tick(this.now);
     this.reactions = expireReactions(this.reactions, this.now);
     this.captions = expireCaptions(this.captions, this.now);
     // The large tile can change with time alone.
@@ -210,6 +214,10 @@ export class Meeting {
     this.room = this.enterRoom();
     this.connection = moved(this.connection, Date.now());
     this.show(this.panel);
+    this.focusesPanel = false;
+    // The next stroke would change the drawing of the new room.
+    this.showsWhiteboard = false;
+    if (interruptTyping()) this.notices.inform(t('movedWhileTyping'));
     // A dialog or question was about the other room, and its people have not left.
     this.dialog = this.dialog === 'settings' ? 'settings' : undefined;
     this.notices.question = undefined;

@@ -7,6 +7,7 @@ import { Documents } from './documents.svelte';
 import { Polls } from './polls.svelte';
 import { Presentation } from './presentation.svelte';
 import { Rules } from './rules.svelte';
+import { SignsNotice } from './signs-notice.svelte';
 import { Webinar } from './webinar.svelte';
 
 export class Room {
@@ -15,6 +16,7 @@ export class Room {
   readonly polls: Polls;
   readonly documents: Documents;
   readonly rules: Rules;
+  readonly signsNotice = new SignsNotice();
   readonly webinar: Webinar;
   readonly presentation: Presentation;
 

@@ -5,23 +5,34 @@ import type { RoomContext } from './context';
 
 interface Mode {
   readonly on?: boolean;
+  readonly stage?: readonly string[];
 }
 
 export class Webinar {
   isOn = $state(false);
+  /** Identities of the people whom hosts have invited on stage; for guests, only their own. */
+  stage = $state.raw<ReadonlySet<string>>(new Set());
   /** Open questions first, by votes. */
   questions = $state.raw<readonly Question[]>([]);
   readonly unanswered = $derived(this.questions.filter(({ answered }) => !answered).length);
+  /** Number of requests and changes of the mode, by which a late response is recognised. */
+  private version = 0;
   private isWatched = false;
   private isReading = false;
   private isOutdated = false;
 
   constructor(private readonly context: RoomContext) {
     const { channel } = context;
-    const warn = (error: unknown): void => console.warn('the webinar mode was not received', error);
     channel.on('webinar', event => this.setMode(event as Mode));
     channel.on('questions', () => void this.refresh());
-    channel.onConnected(() => void channel.request<Mode>('webinar/state', {}).then(mode => this.setMode(mode), warn));
+    channel.on('stage', () => this.refreshMode());
+    channel.onConnected(() => this.refreshMode());
+  }
+
+  refreshMode(): void {
+    const version = ++this.version;
+    const warn = (error: unknown): void => console.warn('the webinar mode was not received', error);
+    this.context.channel.request<Mode>('webinar/state', {}).then(mode => version === this.version && this.setMode(mode), warn);
   }
 
   /** Keeps the questions current until the returned function is called. Thousands of viewers should not request each change. */
@@ -55,7 +66,9 @@ export class Webinar {
     return this.send('delete', { id });
   }
 
-  private setMode({ on = false }: Mode): void {
+  private setMode({ on = false, stage }: Mode): void {
+    this.version += 1;
+    this.stage = new Set(stage);
     this.isOn = on;
     if (on) void this.refresh();
   }

@@ -1,11 +1,23 @@
-<!-- The card over the stage while breakout rooms are open: the user's room, the time left, and the host's message. -->
+<!-- The card over the stage while breakout rooms are open: the user's room, the time left, the host's message, and the call for help. -->
 <script lang="ts">
   import { duration } from '../../core/format';
+  import { mainRoomSigns, NO_SIGNS } from '../../core/signs';
+  import { watchSigns } from '../../signs-preview';
   import type { Meeting } from '../../state/meeting.svelte';
   import { t } from '../../text';
 
   let { meeting }: { meeting: Meeting } = $props();
-  const { plan, endsAt, announcement } = $derived(meeting.breakouts);
+  const { plan, endsAt, announcement, help } = $derived(meeting.breakouts);
+  const hasAsked = $derived(help.includes(plan.room ?? 0));
+  let mainRoom = $state.raw(NO_SIGNS);
+
+  $effect(() => {
+    if (!meeting.isInBreakout) return undefined;
+    return watchSigns(
+      () => meeting.session.shared.request('live/preview', {}),
+      signs => signs && (mainRoom = signs),
+    );
+  });
 </script>
 
 {#if plan.open || meeting.isInBreakout}
@@ -16,6 +28,17 @@
     {/if}
     <p class="breakout-message" role="status">{announcement}</p>
     {#if meeting.isInBreakout}
+      <p class="breakout-signs" role="status">{mainRoomSigns(mainRoom)}</p>
+      {#if !meeting.host && plan.open && plan.help && plan.room}
+        <button
+          type="button"
+          class={['slim', hasAsked ? 'primary' : 'secondary']}
+          data-control="ask-for-help"
+          onclick={() => meeting.breakouts.ask('help', { room: plan.room, wanted: !hasAsked })}
+        >
+          {t(hasAsked ? 'cancelHelp' : 'askForHelp')}
+        </button>
+      {/if}
       <button type="button" class="secondary slim" data-control="breakout-back" onclick={() => meeting.breakouts.ask('choose', { room: 0 })}>
         {t('backToMainRoom')}
       </button>

@@ -3,9 +3,10 @@
   import { SvelteMap } from 'svelte/reactivity';
   import Checkbox from '../../../shared/controls/Checkbox.svelte';
   import Field from '../../../shared/controls/Field.svelte';
+  import Icon from '../../../shared/controls/Icon.svelte';
   import IconButton from '../../../shared/controls/IconButton.svelte';
   import { newId } from '../../../shared/new-id';
-  import { spread } from '../../core/breakouts';
+  import { CLOSING_S, spread } from '../../core/breakouts';
   import { inWords } from '../../core/format';
   import { byName } from '../../core/order';
   import { gradual } from '../../state/gradual.svelte';
@@ -64,10 +65,15 @@
   function askToClose(): void {
     meeting.notices.question = {
       title: t('closeRoomsQuestion'),
-      text: t('closeRoomsText'),
+      text: t('closeRoomsText', { seconds: CLOSING_S }),
       verb: t('callBack'),
-      act: () => breakouts.ask('close', {}),
+      act: () => breakouts.ask('close', { seconds: CLOSING_S }),
     };
+  }
+
+  function keepOpen(): void {
+    minutes = '';
+    void breakouts.ask('timer', {});
   }
 
   async function announce(event: SubmitEvent): Promise<void> {
@@ -116,6 +122,9 @@
         {@const room = index + 1}
         <li class="person">
           <span class="person-name"><bdi>{name}</bdi></span>
+          {#if breakouts.help.includes(room)}
+            <span class="person-hand" role="img" aria-label={t('roomNeedsHelp', { room: name })}><Icon name="hand" /></span>
+          {/if}
           {#if plan.people}
             <span class="soft">{t('people', { count: everyone.filter(person => person.room === room).length })}</span>
           {/if}
@@ -160,8 +169,15 @@
       >
       <IconButton type="submit" class="send" icon="send" label={t('sendMessage')} />
     </form>
-    <footer class="panel-foot">
-      <button type="button" class="primary" data-control="breakouts-close" onclick={askToClose}>{t('callBack')}</button>
+    <footer class={['panel-foot', { 'host-bar': breakouts.countdown }]}>
+      {#if breakouts.countdown}
+        <button type="button" class="secondary" data-control="breakouts-keep" onclick={keepOpen}>{t('keepRoomsOpen')}</button>
+        <button type="button" class="primary" data-control="breakouts-close-now" onclick={() => breakouts.ask('close', {})}>
+          {t('closeRoomsNow')}
+        </button>
+      {:else}
+        <button type="button" class="primary" data-control="breakouts-close" onclick={askToClose}>{t('callBack')}</button>
+      {/if}
     </footer>
   {:else if host}
     <footer class="panel-foot host-bar">

@@ -20,7 +20,8 @@
   const isOpen = $derived(meeting.panel === name);
 
   function focus(panel: HTMLElement): void {
-    if (isOpen) (panel.querySelector<HTMLElement>('[data-focus]:enabled') ?? panel.querySelector<HTMLElement>('[data-close]'))?.focus();
+    if (isOpen && meeting.focusesPanel)
+      (panel.querySelector<HTMLElement>('[data-focus]:enabled') ?? panel.querySelector<HTMLElement>('[data-close]'))?.focus();
   }
 </script>
 

@@ -2,8 +2,6 @@
 <script lang="ts">
   import { onDestroy, untrack } from 'svelte';
   import IconButton from '../../../shared/controls/IconButton.svelte';
-  import { saveText } from '../../../shared/save-file';
-  import { isBreakout } from '../../core/breakouts';
   import type { NotesEditor } from '../../notes-editor';
   import type { Meeting } from '../../state/meeting.svelte';
   import type { Room } from '../../state/room.svelte';
@@ -15,11 +13,7 @@
   const { documents, context } = $derived(room);
   const mayWrite = $derived(meeting.may.sendData && !meeting.isLocked('notes'));
   const status = $derived(documents.typist ? t('isWriting', { name: documents.typist }) : meeting.isLocked('notes') ? t('notesLocked') : '');
-  const isOfGroup = untrack(() => isBreakout(meeting.session.fullRoomName));
-  const fileName = untrack(() => context.fileName(t('groupNotes'), 'txt'));
   let field: HTMLTextAreaElement;
-  /** `field` is unbound before the component is destroyed. */
-  let textarea: HTMLTextAreaElement | undefined;
   let editor: Promise<NotesEditor | undefined> | undefined;
   let isLoaded = $state(false);
   let showsVersions = $state(false);
@@ -31,7 +25,6 @@
       context.notices.problem(t('partNotLoaded'));
     }
     if (!module || !context.isCurrent()) return undefined;
-    textarea = field;
     const full = (): void => context.notices.problem(t('notesFull'));
     const loaded = module.notesEditor(field, { shared: context.channel, mayWrite: () => mayWrite, full, loaded: () => (isLoaded = true) });
     documents.attach('notes', loaded);
@@ -42,11 +35,7 @@
     // Also when others are typing: the page cannot load the editor after its node has died.
     if (meeting.panel === 'notes' || documents.typist) editor ??= untrack(load);
   });
-  onDestroy(() => {
-    void editor?.then(loaded => loaded?.close());
-    const [text, name] = [textarea?.value ?? '', fileName];
-    if (isOfGroup && text.trim()) meeting.saveGroupNotes = () => saveText(name, text);
-  });
+  onDestroy(() => void editor?.then(loaded => loaded?.close()));
 </script>
 
 <Panel {meeting} name="notes" label={t('notes')}>

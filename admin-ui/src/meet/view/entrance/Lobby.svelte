@@ -3,11 +3,13 @@
   import { onMount } from 'svelte';
   import Field from '../../../shared/controls/Field.svelte';
   import { readToken, tokenProblem } from '../../core/token';
+  import { lobbySigns } from '../../signs-preview';
   import type { Lobby } from '../../state/lobby.svelte';
   import type { Account } from '../../state/screen.svelte';
   import { t } from '../../text';
   import BrandHeader from '../common/BrandHeader.svelte';
   import DeviceCheck from './DeviceCheck.svelte';
+  import JoinNotice from './JoinNotice.svelte';
 
   let { lobby, account }: { lobby: Lobby; account: Account | undefined } = $props();
   let form: HTMLFormElement;
@@ -47,9 +49,6 @@
       {#if lobby.options.isViewer}
         <p class="hint">{t('youAreViewer')}</p>
       {/if}
-      {#if lobby.options.page?.recorded}
-        <p class="hint">{t('mayBeRecorded')}</p>
-      {/if}
       {#if lobby.options.page?.isNameFixed || (lobby.options.token && lobby.options.page?.title)}
         <p>{t('joiningAs', { name: lobby.name })}</p>
       {:else if lobby.needsToken}
@@ -87,9 +86,17 @@
           </Field>
         {/if}
       {/if}
+      <JoinNotice read={lobbySigns(lobby)} mayBeRecorded={lobby.options.page?.recorded} />
       <p class="error" role="alert">{lobby.problem}</p>
       <div class="join-row">
-        <button type="submit" name="join" class="primary big" data-control="join" aria-busy={lobby.isJoining || undefined}>
+        <button
+          type="submit"
+          name="join"
+          class="primary big"
+          data-control="join"
+          aria-describedby="join-notice"
+          aria-busy={lobby.isJoining || undefined}
+        >
           {t(lobby.isJoining ? 'joining' : 'join')}
         </button>
         {#if lobby.isJoining}

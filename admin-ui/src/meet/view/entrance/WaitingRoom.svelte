@@ -3,8 +3,10 @@
   import { type LocalTrack, Track } from 'livekit-client';
   import type { WaitingScreen } from '../../state/screen.svelte';
   import { t } from '../../text';
+  import { waitingSigns } from '../../waiting';
   import Brand from '../common/Brand.svelte';
   import CameraPreview from './CameraPreview.svelte';
+  import JoinNotice from './JoinNotice.svelte';
 
   const TEXTS = { waiting: ['waitingTitle', 'waitingText'], locked: ['lockedTitle', 'lockedText'], host: ['noHostTitle', 'noHostText'] } as const;
 
@@ -31,6 +33,7 @@
       <h1>{t(heading)}</h1>
       <p>{t(text)}</p>
     </div>
+    <JoinNotice read={waitingSigns()} />
     <CameraPreview {name} track={camera} mic={microphone && device(microphone)} camera={camera && device(camera)} />
     <p class="waiting-name"><bdi>{name}</bdi></p>
     <button type="button" class="secondary big" data-control="leave-waiting" onclick={leave}>{t('leave')}</button>

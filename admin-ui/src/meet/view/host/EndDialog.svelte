@@ -44,6 +44,9 @@
         <Icon name={saved.has(name) ? 'check' : 'save'} />{label}
       </button>
     {/each}
+    {#if meeting.breakouts.work.length > 0}
+      <button type="button" class="secondary" onclick={() => (meeting.dialog = 'group-work')}><Icon name="save" />{t('groupWork')}</button>
+    {/if}
   </div>
   <p class="note error" role="alert">{task.problem}</p>
 </Confirm>

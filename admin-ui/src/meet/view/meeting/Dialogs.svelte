@@ -1,6 +1,7 @@
 <!-- The open dialog of the meeting. -->
 <script lang="ts">
   import type { Meeting } from '../../state/meeting.svelte';
+  import GroupWorkDialog from '../breakouts/GroupWorkDialog.svelte';
   import EndDialog from '../host/EndDialog.svelte';
   import InviteDialog from '../host/InviteDialog.svelte';
   import LeaveDialog from '../host/LeaveDialog.svelte';
@@ -28,6 +29,8 @@
   <GoLiveDialog streams={meeting.streams} notices={meeting.notices} {close} />
 {:else if meeting.dialog === 'obs'}
   <ObsDialog ingresses={meeting.session.ingresses} notices={meeting.notices} {close} />
+{:else if meeting.dialog === 'group-work'}
+  <GroupWorkDialog {meeting} {close} />
 {:else if meeting.dialog === 'leave'}
   <LeaveDialog {meeting} {close} />
 {:else if meeting.dialog === 'end'}

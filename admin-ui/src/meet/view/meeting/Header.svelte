@@ -36,6 +36,10 @@
   <span class="recorded" role="status" data-recording={meeting.recording} hidden={meeting.recording === 'off'}>
     <span>{t(meeting.recording === 'paused' ? 'recordingPaused' : 'recording')}</span>
   </span>
+  <!-- On a phone, an open panel covers the card of the breakout room. -->
+  {#if meeting.isInBreakout && meeting.breakouts.countdown}
+    <span class="countdown" role="timer">{t('roomsCloseIn', { time: meeting.breakouts.countdown })}</span>
+  {/if}
   <span class="spacer"></span>
   {#if !meeting.isInBreakout}
     <button

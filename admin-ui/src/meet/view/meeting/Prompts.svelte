@@ -1,18 +1,27 @@
-<!-- Cards over the stage that wait for the user: people who want to join, a group's notes, and a new poll. -->
+<!-- Cards over the stage that wait for the user: a recording or stream, people who want to join, an invitation, groups, a new poll. -->
 <script lang="ts">
   import Icon from '../../../shared/controls/Icon.svelte';
   import IconButton from '../../../shared/controls/IconButton.svelte';
   import { quotation } from '../../core/chat-export';
   import type { Meeting } from '../../state/meeting.svelte';
   import { t } from '../../text';
+  import BreakoutPrompts from '../breakouts/BreakoutPrompts.svelte';
+  import StageInvitation from '../questions/StageInvitation.svelte';
 
   let { meeting }: { meeting: Meeting } = $props();
-  const { polls, rules } = $derived(meeting.room);
+  const { polls, rules, signsNotice, webinar } = $derived(meeting.room);
   const { waiting, mode } = $derived(rules.entry);
   const first = $derived(waiting[0]);
 </script>
 
 <div class="prompts" aria-live="polite">
+  {#if signsNotice.text}
+    <div class="stage-card" data-card="signs">
+      <Icon name={signsNotice.signs.recording ? 'record' : 'live'} />
+      <p role="alert">{signsNotice.text}</p>
+      <button type="button" class="primary slim" data-control="dismiss-signs" onclick={() => (signsNotice.isDismissed = true)}>{t('gotIt')}</button>
+    </div>
+  {/if}
   <!-- In a locked meeting, hosts are not asked. -->
   {#if first && mode === 'waiting' && meeting.host && meeting.panel !== 'entry'}
     <div class="stage-card" data-card="entry">
@@ -24,14 +33,10 @@
       </button>
     </div>
   {/if}
-  {#if meeting.saveGroupNotes}
-    <div class="stage-card" data-card="notes">
-      <Icon name="notes" />
-      <p>{t('groupNotes')}</p>
-      <button type="button" class="primary slim" data-control="save-group-notes" onclick={meeting.saveGroupNotes}>{t('save')}</button>
-      <IconButton icon="close" label={t('dismiss')} onclick={() => (meeting.saveGroupNotes = undefined)} />
-    </div>
+  {#if meeting.me && !meeting.me.isViewer && !meeting.host && webinar.stage.has(meeting.me.identity)}
+    <StageInvitation {meeting} me={meeting.me} />
   {/if}
+  <BreakoutPrompts {meeting} />
   {#if polls.fresh && meeting.panel !== 'polls'}
     <div class="stage-card" data-card="poll">
       <Icon name="chart" />

@@ -55,6 +55,7 @@ export function activitiesOf(meeting: Meeting): Activity[] {
     isHost && item('entry', 'lock', t('whoCanJoin'), () => meeting.show('entry'), room.rules.entry.waiting.length),
     isHost && item('locks', 'shield', t('hostControls'), () => meeting.show('locks')),
     (isHost || (breakouts.plan.open && breakouts.plan.may_choose)) && item('breakouts', 'grid', t('breakoutRooms'), () => meeting.show('breakouts')),
+    breakouts.work.length > 0 && item('group-work', 'save', t('groupWork'), () => (meeting.dialog = 'group-work')),
     may.record && item('live', 'live', t(isStreaming ? 'liveStreaming' : 'goLive'), () => (meeting.dialog = 'live')),
     may.streamIn && item('obs', 'camera', t('streamFromObs'), () => (meeting.dialog = 'obs')),
   ]

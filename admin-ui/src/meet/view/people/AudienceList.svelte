@@ -9,6 +9,7 @@
   import type { Meeting } from '../../state/meeting.svelte';
   import { t } from '../../text';
   import { audienceActions } from './person-actions';
+  import StageMark from './StageMark.svelte';
 
   /** Pause after the last key before the request, milliseconds. */
   const TYPING_MS = 200;
@@ -54,6 +55,9 @@
       <li class="person" data-person={person.identity}>
         <span class="person-mark" style:--hue={hue(person.identity)} aria-hidden="true">{initials(person.name)}</span>
         <span class="person-name" title={person.name}><bdi>{person.name}</bdi></span>
+        {#if meeting.room.webinar.stage.has(person.identity)}
+          <StageMark />
+        {/if}
         <IconButton
           icon="more"
           label={t('moreOptionsFor', { name: person.name })}

@@ -62,6 +62,7 @@
         <PersonRow
           {person}
           handPlace={meeting.handPlaces.get(person.identity)}
+          isInvited={meeting.room.webinar.stage.has(person.identity)}
           hasMenu={!person.isLocal || host !== undefined}
           isMenuOpen={menu?.person.identity === person.identity}
           {toggleMenu}

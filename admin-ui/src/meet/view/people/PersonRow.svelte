@@ -4,21 +4,24 @@
   import IconButton from '../../../shared/controls/IconButton.svelte';
   import { hue } from '../../core/format';
   import type { Person } from '../../core/model';
+  import { isPublishing } from '../../core/people';
   import { digits, t } from '../../text';
   import HostMark from '../common/HostMark.svelte';
   import { displayName, personState } from '../common/person-texts';
   import Portrait from '../common/Portrait.svelte';
   import Quality from '../common/Quality.svelte';
+  import StageMark from './StageMark.svelte';
 
   interface Props {
     person: Person;
     handPlace: number | undefined;
+    isInvited: boolean;
     hasMenu: boolean;
     isMenuOpen: boolean;
     toggleMenu: (person: Person, anchor: HTMLElement) => void;
   }
 
-  let { person, handPlace, hasMenu, isMenuOpen, toggleMenu }: Props = $props();
+  let { person, handPlace, isInvited, hasMenu, isMenuOpen, toggleMenu }: Props = $props();
   const notes = $derived(
     [
       person.screenOn && t('sharesScreen'),
@@ -32,10 +35,12 @@
   <span class="person-mark" style:--hue={hue(person.identity)} aria-hidden="true"><Portrait {person} /></span>
   <span class="person-facts">
     <span class="person-name" title={person.name}><bdi>{displayName(person)}</bdi></span>
-    {#if person.isHost || notes.length > 0}
+    {#if person.isHost || isInvited || notes.length > 0}
       <small
         >{#if person.isHost}
           <HostMark />
+        {:else if isInvited}
+          <StageMark isPublishing={isPublishing(person)} />
         {/if}<span>{notes.join(' · ')}</span></small
       >
     {/if}

@@ -33,9 +33,11 @@
   </div>
   <footer class="panel-foot host-bar">
     <button type="button" class="secondary" disabled={polls.all.length === 0} onclick={() => polls.save()}>{t('saveResults')}</button>
-    <button type="button" class="primary" disabled={!meeting.may.sendData || meeting.isLocked('chat')} onclick={() => (isCreating = true)}>
-      {t('newPoll')}
-    </button>
+    {#if !meeting.me?.isViewer}
+      <button type="button" class="primary" disabled={!meeting.may.sendData || meeting.isLocked('chat')} onclick={() => (isCreating = true)}>
+        {t('newPoll')}
+      </button>
+    {/if}
   </footer>
 </Panel>
 {#if isCreating}

@@ -1,16 +1,19 @@
 <!-- One question, with its votes and the controls of a host. -->
 <script lang="ts">
   import Icon from '../../../shared/controls/Icon.svelte';
+  import { isPublishing } from '../../core/people';
   import type { Question } from '../../core/questions';
   import type { Meeting } from '../../state/meeting.svelte';
   import type { Webinar } from '../../state/webinar.svelte';
   import { digits, t } from '../../text';
   import { inviteOnStage } from '../people/person-actions';
+  import StageMark from '../people/StageMark.svelte';
 
   let { meeting, webinar, question }: { meeting: Meeting; webinar: Webinar; question: Question } = $props();
   const { notices } = $derived(meeting);
+  const person = $derived(meeting.people.find(({ identity }) => identity === question.identity));
   /** A member of the audience is not in the list, and is a viewer. */
-  const isByViewer = $derived(meeting.people.find(({ identity }) => identity === question.identity)?.isViewer ?? true);
+  const isByViewer = $derived(person?.isViewer ?? true);
 
   function askToDelete(): void {
     const [all, deleted] = [webinar, question];
@@ -38,7 +41,9 @@
         {t(question.answered ? 'reopenQuestion' : 'markAnswered')}
       </button>
       <button type="button" class="secondary" onclick={askToDelete}>{t('delete')}</button>
-      {#if identity && isByViewer && webinar.isOn && !question.answered}
+      {#if identity && webinar.stage.has(identity)}
+        <StageMark isPublishing={person !== undefined && isPublishing(person)} />
+      {:else if identity && isByViewer && webinar.isOn && !question.answered}
         <button type="button" class="secondary" onclick={() => inviteOnStage(meeting, { identity, name })}>{t('inviteOnStage')}</button>
       {/if}
     {/if}
