@@ -174,16 +174,21 @@ describe('problems', () => {
 });
 
 describe('shortcuts', () => {
-  const key = (k: string, change = {}) => ({ key: k, ctrlKey: false, metaKey: false, altKey: false, repeat: false, typing: false, ...change });
-  it('work with letters in upper and lower case', () => {
-    expect(['m', 'V', 's', 'c', 'p', 'g', 'x'].map(k => actionOf(key(k)))).toEqual(['mic', 'camera', 'screen', 'chat', 'people', 'view', undefined]);
-    expect([' ', 'h', 'r', '?'].map(k => actionOf(key(k)))).toEqual(['talk', 'hand', 'react', 'help']);
+  const key = (k: string, change = {}) => ({ key: k, code: '', ctrlKey: false, metaKey: false, altKey: false, shiftKey: false, ...change });
+  it('are never a letter alone', () => {
+    for (const letter of 'abcdefghijklmnopqrstuvwxyzDE') expect(actionOf(key(letter), false, false)).toBeUndefined();
+    expect([' ', '?'].map(k => actionOf(key(k), false, false))).toEqual(['talk', 'help']);
+    expect([' ', '?', 'Escape'].map(k => actionOf(key(k), true, false))).toEqual([undefined, undefined, 'close']);
   });
-  it('are inactive in text fields and with modifier keys', () => {
-    expect(actionOf(key('m', { typing: true }))).toBeUndefined();
-    expect(actionOf(key('c', { ctrlKey: true }))).toBeUndefined();
-    expect(actionOf(key('m', { repeat: true }))).toBeUndefined();
-    expect(actionOf(key('Escape', { typing: true }))).toBe('close');
+  it("use the system's modifiers, also in text fields", () => {
+    expect([false, true].map(isApple => actionOf(key('d', { ctrlKey: true }), true, isApple))).toEqual(['mic', undefined]);
+    expect(actionOf(key('E', { metaKey: true }), true, true)).toBe('camera');
+    expect(actionOf(key('h', { ctrlKey: true, metaKey: true }), true, true)).toBe('hand');
+    expect(actionOf(key('c', { ctrlKey: true }), false, false)).toBeUndefined();
+  });
+  it('work with other scripts, and ignore letters typed with AltGr', () => {
+    const actions = ['s', 'س', 'े', 'ś'].map(k => actionOf(key(k, { code: 'KeyS', ctrlKey: true, altKey: true }), true, false));
+    expect(actions).toEqual(['screen', 'screen', 'screen', undefined]);
   });
   it('detect text fields', () => {
     expect(isTyping({ tagName: 'INPUT', type: 'text' })).toBe(true);

@@ -39,7 +39,7 @@ export default {
   run: onThreeNodes(async (stage, { nodes, join }) => {
     const isListening = page => page.evaluate(() => window.isListening());
     const ada = await join('Ada');
-    await ada.keyboard.press('l');
+    await ada.keyboard.press('Control+Alt+k');
     await ada.getByText('No captions yet').waitFor();
 
     // Bob joins later, and does not read captions.
@@ -53,17 +53,17 @@ export default {
       async () => (await captions(ada)).join() === 'Bob\nGood morning, <b>नमस्ते</b>, صباح الخير',
     );
     const cem = await join('Cem', { mic: '0' });
-    await cem.keyboard.press('l');
+    await cem.keyboard.press('Control+Alt+k');
     await until('a late joiner gets captions too', async () => {
       await bob.evaluate(() => window.hear('Hello, Cem', false));
       return (await captions(cem)).includes('Bob\nHello, Cem');
     });
-    await cem.keyboard.press('l');
+    await cem.keyboard.press('Control+Alt+k');
     assert.deepEqual(await accessibilityProblems(ada), []);
     await stage.screenshot(ada, 'meet-captions');
-    await bob.keyboard.press('m');
+    await bob.keyboard.press('Control+d');
     await until("a muted participant's browser does not listen", async () => !(await isListening(bob)));
-    await bob.keyboard.press('m');
+    await bob.keyboard.press('Control+d');
     await until("Bob's browser listens again", () => isListening(bob));
 
     const agent = await stage.python('agent', { url: nodes[2].ws, claims: { kind: 'agent' } });
@@ -77,9 +77,9 @@ export default {
     await agent.do('leave');
     await until("Bob's browser continues", () => isListening(bob));
 
-    await ada.keyboard.press('l');
+    await ada.keyboard.press('Control+Alt+k');
     await until('nobody reads captions', async () => !(await isListening(bob)));
-    await ada.keyboard.press('l');
+    await ada.keyboard.press('Control+Alt+k');
     await ada.reload();
     await ada.getByText('No captions yet').waitFor();
   }),

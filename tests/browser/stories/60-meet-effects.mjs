@@ -126,9 +126,9 @@ export default {
       await ada.keyboard.press('Escape');
 
       seenColours.length = 0;
-      await ada.keyboard.press('v');
+      await ada.keyboard.press('Control+e');
       await until('Ada has no camera', async () => !(await ada.locator('[data-tile="camera:ada"].playing').count()));
-      await ada.keyboard.press('v');
+      await ada.keyboard.press('Control+e');
       await until('Bob sees the lake after a pause of the camera', isLake, EFFECT_MS);
       showsOnlyPictures();
 

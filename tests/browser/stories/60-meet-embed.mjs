@@ -65,9 +65,9 @@ export default {
       await page.click('#mute');
       await event('media', ({ microphone }) => !microphone);
       await frame.getByRole('button', { name: 'Unmute' }).waitFor();
-      await ben.keyboard.press('h');
+      await ben.keyboard.press('Control+Alt+h');
       await event('hand', ({ name, raised }) => name === 'Ben' && raised);
-      await ben.keyboard.press('c');
+      await ben.keyboard.press('Control+Alt+c');
       await ben.getByRole('textbox').fill('<b>Hello</b>');
       await ben.keyboard.press('Enter');
       assert.equal((await event('chat')).text, '<b>Hello</b>');

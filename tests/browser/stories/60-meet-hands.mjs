@@ -20,9 +20,9 @@ export default {
     const ada = await join('Ada', { video: { roomAdmin: true, roomCreate: true } });
     // Bob's token does not let him change his attributes: his hand is a message.
     const bob = await join('Bob', { video: { canUpdateOwnMetadata: false } });
-    await bob.keyboard.press('h');
+    await bob.keyboard.press('Control+Alt+h');
     await ada.getByText('Bob raised their hand').waitFor();
-    await ada.keyboard.press('h');
+    await ada.keyboard.press('Control+Alt+h');
     const order = [
       ['camera:bob', '1'],
       ['camera:ada', '2'],
@@ -31,7 +31,7 @@ export default {
     for (const page of [cem, bob])
       await until('both hands in their order', async () => (await hands(page)).sort((a, b) => a[1] - b[1]).join() === order.join());
 
-    await cem.keyboard.press('r');
+    await cem.keyboard.press('Control+Alt+r');
     await cem.getByRole('button', { name: '👏' }).click();
     await ada.locator('.reaction', { hasText: 'Cem' }).waitFor();
     const problems = [];
@@ -45,11 +45,11 @@ export default {
     await ada.keyboard.press('Escape');
 
     // The microphone of a muted participant is on while the space bar is held.
-    await cem.keyboard.press('m');
+    await cem.keyboard.press('Control+d');
     await until('Cem is muted', async () => (await micOn(ada, 'cem')) === false);
     await cem.keyboard.down(' ');
     await until('Cem is heard', () => micOn(ada, 'cem'));
-    await ada.keyboard.press('n');
+    await ada.keyboard.press('Control+Alt+n');
     await ada.locator('.statistics tbody tr').first().waitFor();
     await check('statistics');
     await stage.screenshot(ada, 'meet-statistics');
@@ -58,18 +58,18 @@ export default {
     await until('Cem is muted again', async () => (await micOn(ada, 'cem')) === false);
 
     assert.equal(await bob.getByRole('button', { name: 'Mute everyone' }).count(), 0, 'only a host has the controls');
-    await ada.keyboard.press('p');
+    await ada.keyboard.press('Control+Alt+p');
     await check('people, for a host');
     await stage.screenshot(ada, 'meet-host');
     await actOn(ada, 'Bob', "Lower Bob's hand");
     await until("Bob's hand is lowered", async () => (await hands(cem)).join() === 'camera:ada,1');
     await actOn(ada, 'Bob', 'Mute Bob');
     await until('Bob is muted', async () => (await micOn(cem, 'bob')) === false);
-    await cem.keyboard.press('v');
+    await cem.keyboard.press('Control+e');
     await ada.getByRole('img', { name: 'Camera on' }).waitFor();
     await actOn(ada, 'Cem', "Turn off Cem's camera");
     await cem.getByRole('button', { name: 'Turn on camera' }).waitFor();
-    await cem.keyboard.press('s');
+    await cem.keyboard.press('Control+Alt+s');
     await ada.locator('[data-person=cem]').getByText('Presenting').waitFor();
     await actOn(ada, 'Cem', "Stop Cem's presentation");
     await cem.waitForFunction(() => !window.starling.room.localParticipant.getTrackPublication('screen_share'));

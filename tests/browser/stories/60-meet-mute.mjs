@@ -33,10 +33,10 @@ export default {
     const bob = await join('Bob');
     const ada = await join('Ada', { video: { roomAdmin: true } });
     await awaitMic(ada, 'bob', true);
-    await ada.keyboard.press('p');
+    await ada.keyboard.press('Control+Alt+p');
     await muteEveryone(ada, true);
     for (const page of [ada, bob]) await awaitMic(page, 'bob', false);
-    await bob.keyboard.press('m');
+    await bob.keyboard.press('Control+d');
     await awaitMic(ada, 'bob', true);
 
     await muteEveryone(ada, false);
@@ -45,7 +45,7 @@ export default {
     await unmuteInVain(bob, 'bob');
     const refusal = await bob.evaluate(() => window.starling.room.localParticipant.setAttributes({ 'starling.muted': '' }).catch(String));
     assert.match(refusal, /only hosts/);
-    await bob.keyboard.press('h');
+    await bob.keyboard.press('Control+Alt+h');
     await actOn(ada, 'Bob', 'Spotlight Bob for everyone');
     assert.deepEqual(await lookAt(stage, ada, 'meet-kept-muted'), []);
 
@@ -60,14 +60,14 @@ export default {
 
     await actOn(ada, 'Bob', 'Allow Bob to unmute');
     await bob.getByText('You can now unmute yourself.').waitFor();
-    await bob.keyboard.press('m');
+    await bob.keyboard.press('Control+d');
     await awaitMic(cem, 'bob', true);
     await unmuteInVain(cem, 'cem');
     await clickButton(ada, 'Host controls');
     await ada.getByRole('switch', { name: 'Unmute themselves' }).check();
     await cem.getByText('You can now unmute yourself.').waitFor();
     assert.ok((await energy(ada, 'cem')) < SILENCE, 'Ada has heard nothing of Cem');
-    await cem.keyboard.press('m');
+    await cem.keyboard.press('Control+d');
     await until('Ada hears Cem', async () => (await energy(ada, 'cem')) > SILENCE);
   }),
 };

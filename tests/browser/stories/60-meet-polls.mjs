@@ -22,7 +22,7 @@ export default {
         return page;
       };
       const showPolls = async page => {
-        await page.keyboard.press('a');
+        await page.keyboard.press('Control+Alt+a');
         await page.locator('[data-item=polls]').click();
       };
       const vote = async (page, option) => {

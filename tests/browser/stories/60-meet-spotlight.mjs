@@ -17,7 +17,7 @@ export default {
     );
     assert.match(String(own), /only hosts/);
 
-    await ada.keyboard.press('p');
+    await ada.keyboard.press('Control+Alt+p');
     await actOn(ada, 'Bob', 'Spotlight Bob for everyone');
     for (const page of [ada, dan]) await until('Bob is large', async () => (await largest(page)) === 'camera:bob');
     const cem = await join('Cem', { mic: '0' });

@@ -56,7 +56,7 @@ export default {
       await cem.reload();
       await inMeeting(cem);
       await ada.selectOption('[data-control=entry-mode]', 'locked');
-      await ada.keyboard.press('p');
+      await ada.keyboard.press('Control+Alt+p');
       await actOn(ada, 'Cem', 'Remove Cem');
       await ada.getByRole('button', { name: 'Remove', exact: true }).click();
       await cem.getByRole('button', { name: 'Return to home screen' }).click();
@@ -71,9 +71,9 @@ export default {
       await openActivity(bob, 'entry');
       await bob.selectOption('[data-control=entry-mode]', 'open');
       await inMeeting(cem);
-      await bob.keyboard.press('p');
+      await bob.keyboard.press('Control+Alt+p');
       await bob.locator('[data-person=bob] .host-mark').waitFor();
-      await cem.keyboard.press('h');
+      await cem.keyboard.press('Control+Alt+h');
       await bob.getByRole('button', { name: 'Lower all hands' }).click();
       await cem.getByRole('button', { name: 'Raise hand' }).waitFor();
     });

@@ -1,6 +1,7 @@
 <!-- The meeting page: one screen at a time. -->
 <script lang="ts">
   import { brand } from '../brand.svelte';
+  import { keyGuard } from '../key-guard';
   import { currentScreen } from '../state/screen.svelte';
   import Farewell from './entrance/Farewell.svelte';
   import Lobby from './entrance/Lobby.svelte';
@@ -17,6 +18,7 @@
   });
 </script>
 
+<svelte:window onkeydowncapture={keyGuard.keydown} onkeyupcapture={keyGuard.keyup} onpointerdowncapture={keyGuard.pointed} />
 <svelte:head><title>{title}</title></svelte:head>
 
 <!-- Each screen is a list of one: its components then keep their own props while they are removed. -->

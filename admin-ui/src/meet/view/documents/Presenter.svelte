@@ -54,7 +54,7 @@
   function onkeydown(event: KeyboardEvent): void {
     const by = KEYS[event.key];
     const isTaken = isTyping(document.activeElement) || document.activeElement?.closest('dialog, .whiteboard, .panel input');
-    if (!by || isTaken || event.altKey || event.ctrlKey || event.metaKey) return;
+    if (!by || isTaken || event.defaultPrevented || event.altKey || event.ctrlKey || event.metaKey) return;
     event.preventDefault();
     turn(by);
   }

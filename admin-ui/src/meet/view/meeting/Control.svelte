@@ -4,9 +4,9 @@
   import Icon from '../../../shared/controls/Icon.svelte';
   import type { IconName } from '../../../shared/icons';
   import type { ControlName } from '../../core/parts';
-  import { SHORTCUTS } from '../../core/shortcuts';
   import { Task } from '../../state/task.svelte';
   import { digits, t } from '../../text';
+  import { ariaKeys, shownKeys } from '../common/shortcut-keys';
   import { spokenName } from '../common/spoken-name';
 
   const BADGE_MAX = 99;
@@ -24,7 +24,7 @@
 
   let { name, icon, text, label = text, tone = 'plain', badge = 0, act, ...attributes }: Props = $props();
   const task = new Task();
-  const key = $derived(SHORTCUTS.find(({ action }) => action === name)?.key.toUpperCase());
+  const key = $derived(shownKeys(name));
   const withBadge = $derived(name === 'chat' ? t('chatUnread', { count: badge }) : `${label} (${digits(badge)})`);
 </script>
 
@@ -35,7 +35,7 @@
   data-tone={tone}
   title={key ? `${label} (${key})` : label}
   aria-label={spokenName(text, badge > 0 ? withBadge : label)}
-  aria-keyshortcuts={key}
+  aria-keyshortcuts={ariaKeys(name)}
   aria-busy={task.busy}
   onclick={() => task.run(async () => act())}
   {...attributes}

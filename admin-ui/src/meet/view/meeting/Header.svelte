@@ -8,6 +8,7 @@
   import { type PictureInPicture, pictureInPicture } from '../../picture-in-picture';
   import type { Meeting } from '../../state/meeting.svelte';
   import { t } from '../../text';
+  import { ariaKeys, shownKeys } from '../common/shortcut-keys';
   import { spokenName } from '../common/spoken-name';
   import ThemeButton from '../common/ThemeButton.svelte';
 
@@ -53,14 +54,20 @@
     </button>
   {/if}
   {#if document.pictureInPictureEnabled}
-    <IconButton icon="picture" label={t('pictureInPicture')} data-control="picture" aria-keyshortcuts="I" onclick={() => picture?.toggle()} />
+    <IconButton
+      icon="picture"
+      label={t('pictureInPicture')}
+      data-control="picture"
+      aria-keyshortcuts={ariaKeys('picture')}
+      onclick={() => picture?.toggle()}
+    />
   {/if}
   <IconButton
     icon={toGrid ? 'grid' : 'speaker'}
     label={viewLabel}
-    title="{viewLabel} (G)"
+    title="{viewLabel} ({shownKeys('view')})"
     data-control="view"
-    aria-keyshortcuts="G"
+    aria-keyshortcuts={ariaKeys('view')}
     onclick={() => meeting.stage.apply({ type: 'toggle-view' })}
   />
   <ThemeButton />

@@ -1,23 +1,31 @@
 <!-- The keyboard shortcuts. Most of them press the control of the same name, so that they exist only where it does. -->
 <script lang="ts">
+  import { onDestroy } from 'svelte';
   import { pushToTalk } from '../../core/push-to-talk';
   import { type Action, actionOf, isTyping } from '../../core/shortcuts';
   import { isHidden } from '../../hidden-parts';
+  import { keyGuard } from '../../key-guard';
   import type { Meeting } from '../../state/meeting.svelte';
+  import { IS_APPLE } from '../common/shortcut-keys';
+
+  /** Time for which the space bar is held before the microphone opens, milliseconds. A typed space is shorter. */
+  const HOLD_MS = 350;
+  const MOVING_FOCUS: readonly Action[] = ['react', 'chat', 'people', 'activities', 'statistics'];
 
   let { meeting }: { meeting: Meeting } = $props();
+  let hold: ReturnType<typeof setTimeout> | undefined;
   const talk = pushToTalk(
     () => meeting.session.people().find(({ isLocal }) => isLocal)?.micOn === false,
     on => meeting.session.setMic(on),
   );
 
-  /**
-   * The user moves the focus with the keyboard, so the space bar operates the focused control. `:focus-visible` cannot tell: the key itself
-   * turns it on.
-   */
-  let isNavigating = false;
+  function release(): void {
+    clearTimeout(hold);
+    talk.release();
+  }
 
   function perform(action: Exclude<Action, 'talk'>): void {
+    if (MOVING_FOCUS.includes(action)) keyGuard.navigated();
     if (action === 'help') meeting.dialog = 'shortcuts';
     else if (action === 'statistics') meeting.showsStatistics = !meeting.showsStatistics;
     else if (action !== 'close') document.querySelector<HTMLElement>(`[data-control="${action}"]`)?.click();
@@ -26,27 +34,21 @@
   }
 
   function onkeydown(event: KeyboardEvent): void {
-    isNavigating ||= event.key === 'Tab';
-    if (event.defaultPrevented || document.querySelector('dialog[open]')) return;
-    const focused = document.activeElement as HTMLInputElement | null;
-    // The letters that select Excalidraw's tools are shortcuts of the page, too.
-    if (focused?.closest('.whiteboard-canvas')) return;
-    const { key, ctrlKey, metaKey, altKey, repeat } = event;
-    const action = actionOf({ key, ctrlKey, metaKey, altKey, repeat, typing: isTyping(focused) });
-    if (action && isHidden(action === 'talk' ? 'mic' : action)) return;
-    if (action === 'talk') {
-      if (meeting.me?.isViewer) return;
-      if ((isNavigating && focused?.matches('button, a, input')) || focused?.closest('.menu, .reaction-menu')) return;
-      focused?.blur();
-      talk.press();
-    } else if (action) perform(action);
-    if (action ? action !== 'close' : talk.talking) event.preventDefault();
+    if (!event.repeat) clearTimeout(hold);
+    const focused = document.activeElement;
+    // Excalidraw has its own meanings for the space bar and for Ctrl+D.
+    if (focused?.closest('.excalidraw')) return;
+    const action = actionOf(event, isTyping(focused), IS_APPLE);
+    if (!action || isHidden(action === 'talk' ? 'mic' : action)) return;
+    if (document.querySelector('dialog[open]') && action !== 'mic' && action !== 'camera') return;
+    if (action === 'talk' ? meeting.me?.isViewer || !keyGuard.isSpaceFree(event) : event.defaultPrevented) return;
+    if (action !== 'close') event.preventDefault();
+    if (event.repeat) return;
+    if (action === 'talk') hold = setTimeout(talk.press, HOLD_MS);
+    else perform(action);
   }
+
+  onDestroy(() => clearTimeout(hold));
 </script>
 
-<svelte:window
-  {onkeydown}
-  onpointerdown={() => (isNavigating = false)}
-  onkeyup={event => event.key === ' ' && talk.release()}
-  onblur={() => talk.release()}
-/>
+<svelte:window {onkeydown} onkeyup={event => event.key === ' ' && release()} onblur={release} />

@@ -3,15 +3,16 @@
   import { SHORTCUTS } from '../../core/shortcuts';
   import { t } from '../../text';
   import Dialog from '../common/Dialog.svelte';
+  import { shownKeys } from '../common/shortcut-keys';
 
   let { close }: { close: () => void } = $props();
 </script>
 
 <Dialog title={t('shortcuts')} {close}>
   <dl class="keys">
-    {#each SHORTCUTS as { key, does } (key)}
+    {#each SHORTCUTS as { key, action, does } (key)}
       <div>
-        <dt><kbd>{key === ' ' ? t('space') : key.toUpperCase()}</kbd></dt>
+        <dt><kbd>{key === ' ' ? t('space') : shownKeys(action)}</kbd></dt>
         <dd>{t(does)}</dd>
       </div>
     {/each}
