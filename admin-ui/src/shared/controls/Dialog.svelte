@@ -1,7 +1,8 @@
 <!-- A modal dialog, open for as long as it is mounted. An element with `data-focus` gets the focus. -->
 <script lang="ts">
-  import type { Snippet } from 'svelte';
+  import { type Snippet, untrack } from 'svelte';
   import IconButton from './IconButton.svelte';
+  import { openDialogs } from './open-dialogs';
 
   interface Props {
     title: string;
@@ -20,9 +21,11 @@
     // Not on `click`, which also follows a text selection that ends outside the dialog.
     dialog.addEventListener('pointerdown', ({ target }) => target === dialog && close());
     dialog.showModal();
+    untrack(() => openDialogs.add(dialog));
     dialog.querySelector<HTMLElement>('[data-focus]')?.focus();
     // Browsers return the focus when a dialog is closed, but not when it is removed.
     return () => {
+      openDialogs.delete(dialog);
       if (opener instanceof HTMLElement && document.activeElement === document.body) opener.focus();
     };
   }

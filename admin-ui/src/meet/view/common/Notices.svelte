@@ -1,5 +1,6 @@
 <!-- The toasts, and the question that waits for an answer. -->
 <script lang="ts">
+  import AboveDialogs from '../../../shared/controls/AboveDialogs.svelte';
   import Confirm from '../../../shared/controls/Confirm.svelte';
   import { toastText } from '../../core/toasts';
   import type { Notices, Question } from '../../state/notices.svelte';
@@ -13,11 +14,13 @@
   }
 </script>
 
-<div class="toasts" role="status" aria-live="polite">
-  {#each notices.toasts as toast (toast.id)}
-    <div class="toast" data-kind={toast.kind}>{toastText(toast)}</div>
-  {/each}
-</div>
+<AboveDialogs>
+  <div class="toasts" role="status" aria-live="polite">
+    {#each notices.toasts as toast (toast.id)}
+      <div class="toast" data-kind={toast.kind}>{toastText(toast)}</div>
+    {/each}
+  </div>
+</AboveDialogs>
 {#if notices.question}
   {@const question = notices.question}
   <Confirm {...question} cancel={t('cancel')} act={() => confirm(question)} close={() => (notices.question = undefined)} />
