@@ -214,7 +214,8 @@ function demoSession(search: string): Session {
     saveFile: async () => {},
     readFile: async () => new Blob(),
     enableSound: async () => listener?.soundBlocked(false),
-    device: () => undefined,
+    device: () => 'default',
+    releaseDevice: async () => undefined,
     setDevice: async () => undefined,
     leave: async () => listener?.ended('CLIENT_INITIATED'),
   };

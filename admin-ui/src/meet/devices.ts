@@ -1,29 +1,34 @@
 // The local media devices, and the tracks of the lobby.
 import { createAudioAnalyser, createLocalAudioTrack, createLocalVideoTrack, type LocalAudioTrack, type LocalVideoTrack, VideoPresets } from 'livekit-client';
 import { cameraBackground } from './background.svelte';
-import type { DeviceRole } from './session';
+import { DEVICE_KINDS, type Devices, noDevices } from './core/devices';
 import { t } from './text';
-
-export interface Device {
-  readonly id: string;
-  readonly label: string;
-}
-
-export type Devices = Record<DeviceRole, Device[]>;
-
-const ROLE_LABEL = { audioinput: 'microphone', videoinput: 'camera', audiooutput: 'speaker' } as const;
 
 export const hasMedia = (): boolean => typeof navigator.mediaDevices?.getUserMedia === 'function';
 
-/** Without permission the browser hides device ids; devices without an id are left out. */
+/** Without permission, the browser lists one device of each kind, without an id. */
 export async function listDevices(): Promise<Devices> {
-  const found: Devices = { audioinput: [], videoinput: [], audiooutput: [] };
+  const found = noDevices();
   if (!hasMedia()) return found;
-  for (const device of await navigator.mediaDevices.enumerateDevices()) {
-    const list = found[device.kind];
-    if (device.deviceId) list.push({ id: device.deviceId, label: device.label || `${t(ROLE_LABEL[device.kind])} ${list.length + 1}` });
+  for (const { kind, deviceId, groupId, label } of await navigator.mediaDevices.enumerateDevices()) {
+    if (deviceId) found[kind].push({ id: deviceId, group: groupId, label: label || `${t(DEVICE_KINDS[kind])} ${found[kind].length + 1}` });
+    else found.hidden.push(kind);
   }
+  // Firefox lists no speaker at all until a microphone is allowed.
+  if (found.hidden.includes('audioinput') && found.audiooutput.length === 0) found.hidden.push('audiooutput');
   return found;
+}
+
+/** Calls `changed` when devices or their permissions change, until the returned function is called. */
+export function onDevicesChanged(changed: () => void): () => void {
+  const listening = new AbortController();
+  const { signal } = listening;
+  navigator.mediaDevices?.addEventListener('devicechange', changed, { signal });
+  for (const name of ['camera', 'microphone'] as const) {
+    // Older browsers reject these names.
+    navigator.permissions?.query({ name }).then((status) => status.addEventListener('change', changed, { signal }), () => undefined);
+  }
+  return () => listening.abort();
 }
 
 export const canChooseSpeaker = (): boolean => 'setSinkId' in HTMLMediaElement.prototype;

@@ -1,5 +1,6 @@
 // The session of a meeting on top of the LiveKit client: translates its events and objects into the types of `core`.
 import {
+  AudioPresets,
   ConnectionError,
   ConnectionErrorReason,
   ConnectionState,
@@ -7,7 +8,6 @@ import {
   type LocalTrack,
   type Participant,
   type RemoteTrack,
-  Room,
   RoomEvent,
   type RoomOptions,
   ScreenSharePresets,
@@ -19,11 +19,13 @@ import { ChatChannel } from './chat-channel';
 import { mainRoom } from './core/breakouts';
 import type { ChatMessage, SentFile } from './core/chat';
 import type { Link } from './core/connection';
+import { DEVICE_KINDS, type DeviceRole } from './core/devices';
 import type { Person } from './core/model';
 import { deviceProblem, type FileLimits, type JoinFailure } from './core/problems';
 import type { Reaction } from './core/reactions';
 import type { TrackSample } from './core/statistics';
 import { readToken } from './core/token';
+import { DeviceRoom } from './device-room';
 import { applyEffects, turnCameraOn } from './effects';
 import { fileAddress, fileLimits, readFile, saveFile, sendFile } from './files';
 import { Gestures } from './gestures';
@@ -36,7 +38,7 @@ import { newId } from '../shared/new-id';
 import { apiBase, continueRecording, isRecordingPaused, pauseRecording, RecordingIsStreamed, type RecordingLayout, startRecording, stopRecording } from './recording';
 import { RecordingLinks, type WatchableRecording } from './recording-links';
 import type { RoomChannel } from './room-channel';
-import { type Admission, both, type DeviceRole, type Recording, type Session, type SessionListener } from './session';
+import { type Admission, both, type Recording, type Session, type SessionListener } from './session';
 import { RoomSharedState } from './shared-state';
 import { trackSamples } from './statistics';
 import { type Streams, streamsOf } from './streams';
@@ -61,7 +63,7 @@ export interface LiveOptions {
 }
 
 export class LiveSession implements Session {
-  readonly room: Room;
+  readonly room: DeviceRoom;
   readonly shared: RoomSharedState;
   readonly captions: Captions;
   readonly streams: Streams = streamsOf(() => this.room.name, () => this.access);
@@ -93,7 +95,7 @@ export class LiveSession implements Session {
       ...(audiooutput ? { audioOutput: { deviceId: audiooutput } } : {}),
       ...(options.singlePeerConnection === undefined ? {} : { singlePeerConnection: options.singlePeerConnection }),
     };
-    this.room = new Room(settings);
+    this.room = new DeviceRoom(settings, (role) => this.listener?.deviceEnded(role));
     this.audioElements.hidden = true;
     this.captions = new Captions(this.room);
     this.gestures = new Gestures(this.room, {
@@ -173,7 +175,7 @@ export class LiveSession implements Session {
   private async moveTo(url: string): Promise<void> {
     const { token } = this.access;
     const own = this.room.localParticipant;
-    const published = [...own.trackPublications.values()].flatMap(({ track, source }) => (track ? [{ track, source }] : []));
+    const published = [...own.trackPublications.values()].flatMap(({ track, source, options }) => (track ? [{ track, options: { ...options, source } }] : []));
     this.moving = true;
     this.listener?.link('full');
     try {
@@ -182,7 +184,7 @@ export class LiveSession implements Session {
       this.access = { url, token };
       this.moving = false;
       this.connected();
-      await Promise.all(published.map(({ track, source }) => own.publishTrack(track, { source })));
+      await Promise.all(published.map(({ track, options }) => own.publishTrack(track, options)));
     } catch (error) {
       console.warn('joining at another node failed', error);
       for (const { track } of published) track.stop();
@@ -334,9 +336,23 @@ export class LiveSession implements Session {
     );
   }
 
-  async present(track: MediaStreamTrack): Promise<void> {
+  async present(track: MediaStreamTrack, sound?: MediaStreamTrack): Promise<void> {
+    const own = this.room.localParticipant;
+    const encoding =
+      track.contentHint === 'motion'
+        ? { screenShareEncoding: ScreenSharePresets.h720fps30.encoding, degradationPreference: 'balanced' as const }
+        : { screenShareEncoding: ScreenSharePresets.h1080fps15.encoding };
     await this.setScreen(false);
-    await this.room.localParticipant.publishTrack(track, { source: Track.Source.ScreenShare, screenShareEncoding: ScreenSharePresets.h1080fps15.encoding });
+    await own.publishTrack(track, { source: Track.Source.ScreenShare, ...encoding });
+    if (!sound) return;
+    try {
+      await own.publishTrack(sound, { source: Track.Source.ScreenShareAudio, audioPreset: AudioPresets.musicHighQualityStereo, forceStereo: true, dtx: false, red: false });
+    } catch (error) {
+      await this.setScreen(false);
+      throw error;
+    }
+    // The picture may have been stopped while the sound was being published.
+    if (track.readyState === 'ended') await own.unpublishTrack(sound);
   }
 
   mayRaiseHand(): boolean {
@@ -396,8 +412,11 @@ export class LiveSession implements Session {
   }
 
   async setDevice(role: DeviceRole, id: string): Promise<void> {
-    const kind = role === 'audioinput' ? 'microphone' : role === 'videoinput' ? 'camera' : 'speaker';
-    await this.withProblem(kind, () => this.room.switchActiveDevice(role, id));
+    await this.withProblem(DEVICE_KINDS[role], () => this.room.chooseDevice(role, id));
+  }
+
+  async releaseDevice(role: DeviceRole): Promise<void> {
+    await this.withProblem(DEVICE_KINDS[role], () => this.room.releaseDevice(role));
   }
 
   async leave(): Promise<void> {

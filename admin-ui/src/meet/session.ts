@@ -2,6 +2,7 @@
 import type { CaptionSource } from './captions';
 import type { ChatMessage, SentFile } from './core/chat';
 import type { Link } from './core/connection';
+import type { DeviceRole } from './core/devices';
 import type { Person } from './core/model';
 import type { Reaction } from './core/reactions';
 import type { TrackSample } from './core/statistics';
@@ -13,8 +14,6 @@ import type { WatchableRecording } from './recording-links';
 import type { RoomChannel } from './room-channel';
 import type { SharedState } from './shared-state';
 import type { Streams } from './streams';
-
-export type DeviceRole = 'audioinput' | 'videoinput' | 'audiooutput';
 
 /** Only clients that may record see `paused`. */
 export type Recording = 'off' | 'on' | 'paused';
@@ -34,6 +33,8 @@ export interface SessionListener {
   reacted(name: string, reaction: Reaction): void;
   /** An error message for the user. */
   problem(text: string): void;
+  /** The browser has ended the track of the microphone or camera. */
+  deviceEnded(role: DeviceRole): void;
   /** The browser blocks audio until the user interacts with the page. */
   soundBlocked(blocked: boolean): void;
   /** `reason` is the name of LiveKit's DisconnectReason. */
@@ -43,7 +44,7 @@ export interface SessionListener {
 const ignore = (): void => undefined;
 
 /** A listener that does nothing, as the base of others. */
-export const IGNORING: SessionListener = { changed: ignore, link: ignore, joined: ignore, left: ignore, message: ignore, history: ignore, reacted: ignore, problem: ignore, soundBlocked: ignore, ended: ignore };
+export const IGNORING: SessionListener = { changed: ignore, link: ignore, joined: ignore, left: ignore, message: ignore, history: ignore, reacted: ignore, problem: ignore, deviceEnded: ignore, soundBlocked: ignore, ended: ignore };
 
 /** A listener that passes each call on to two others. */
 export function both(first: SessionListener, second: SessionListener): SessionListener {
@@ -61,6 +62,7 @@ export function both(first: SessionListener, second: SessionListener): SessionLi
     history: pass('history'),
     reacted: pass('reacted'),
     problem: pass('problem'),
+    deviceEnded: pass('deviceEnded'),
     soundBlocked: pass('soundBlocked'),
     ended: pass('ended'),
   };
@@ -105,7 +107,7 @@ export interface Session {
   setCamera(on: boolean): Promise<void>;
   setScreen(on: boolean): Promise<void>;
   /** Publishes a video as the user's shared screen. `setScreen(false)` stops it. */
-  present(track: MediaStreamTrack): Promise<void>;
+  present(track: MediaStreamTrack, sound?: MediaStreamTrack): Promise<void>;
   mayRaiseHand(): boolean;
   raiseHand(raised: boolean): Promise<void>;
   mayReact(): boolean;
@@ -125,5 +127,7 @@ export interface Session {
   enableSound(): Promise<void>;
   device(role: DeviceRole): string | undefined;
   setDevice(role: DeviceRole, id: string): Promise<void>;
+  /** Turns off a lost microphone or camera, or changes from a lost speaker to the default one. */
+  releaseDevice(role: DeviceRole): Promise<void>;
   leave(): Promise<void>;
 }

@@ -1,13 +1,10 @@
 // A presented PDF as a video: the current page with the presenter's strokes, on a canvas.
+import { CanvasVideo } from './canvas-video';
 import type { Size } from './core/layout';
 import type { Pdf } from './pdf-pages';
 
 /** Largest picture, pixels. An upright A4 page has 10-point text of 17 pixels. */
 const LIMIT: Size = { width: 1920, height: 1440 };
-/** Interval of the frames while nothing changes, milliseconds. Late joiners and recordings need frames of a still page too. */
-const FRAME_MS = 200;
-/** Frames a second while the presenter draws. */
-const FRAME_RATE = 15;
 /** Width of a stroke, as a part of the picture's longer side. */
 const PEN_WIDTH = 1 / 300;
 
@@ -20,30 +17,23 @@ export interface Stroke {
 /** Strokes by the number of their page. */
 export type Drawings = Readonly<Record<string, Stroke[]>>;
 
-export class Slides {
-  readonly canvas: HTMLCanvasElement;
-  readonly track: MediaStreamTrack;
+export class Slides extends CanvasVideo {
+  readonly kind = 'slides';
   readonly strokes = new Map<number, Stroke[]>();
-  private readonly timer: ReturnType<typeof setInterval>;
   page = 1;
   private wanted = 1;
 
-  /** The first page sets the size, which encoders need in even numbers. `ended` is called when the track was stopped elsewhere. */
+  /** The first page sets the size. */
   private constructor(
     private readonly pdf: Pdf,
     private picture: HTMLCanvasElement,
-    ended: () => void,
   ) {
-    const even = (side: number): number => Math.max(16, side - (side % 2));
-    this.canvas = Object.assign(document.createElement('canvas'), { width: even(picture.width), height: even(picture.height) });
+    super(picture, 'detail');
     this.paint();
-    this.track = this.canvas.captureStream(FRAME_RATE).getVideoTracks()[0] as MediaStreamTrack;
-    this.track.contentHint = 'detail';
-    this.timer = setInterval(() => (this.track.readyState === 'ended' ? ended() : this.paint()), FRAME_MS);
   }
 
-  static async open(pdf: Pdf, ended: () => void): Promise<Slides> {
-    return new Slides(pdf, await pdf.draw(1, LIMIT), ended);
+  static async open(pdf: Pdf): Promise<Slides> {
+    return new Slides(pdf, await pdf.draw(1, LIMIT));
   }
 
   get pages(): number {
@@ -83,8 +73,7 @@ export class Slides {
   }
 
   paint(): void {
-    const { canvas, picture } = this;
-    const context = canvas.getContext('2d', { alpha: false }) as CanvasRenderingContext2D;
+    const { canvas, context, picture } = this;
     context.fillStyle = '#fff';
     context.fillRect(0, 0, canvas.width, canvas.height);
     context.drawImage(picture, Math.round((canvas.width - picture.width) / 2), Math.round((canvas.height - picture.height) / 2));
@@ -101,9 +90,8 @@ export class Slides {
     }
   }
 
-  close(): void {
-    clearInterval(this.timer);
-    this.track.stop();
+  override close(): void {
+    super.close();
     this.pdf.close();
   }
 }

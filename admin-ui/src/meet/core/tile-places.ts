@@ -24,6 +24,14 @@ export interface Places {
   readonly vacancy: Rect | undefined;
 }
 
+/** Whether a tile shows another participant's screen, slides or encoder. */
+export const isSharedContent = ({ kind, person }: Tile): boolean => !person.isLocal && (kind === 'screen' || person.isEncoder === true);
+
+/** A single tile that fills the stage. */
+export function placeAlone(tile: Tile, order: readonly string[], size: Size): Places {
+  return { order, tiles: [{ ...tile, rect: { x: 0, y: 0, ...size }, isSmall: false }], page: 0, pages: 1, vacancy: undefined };
+}
+
 /** `previous` is the order of the last result; `most` is the largest number of tiles on a page of the grid. Viewers have no tiles. */
 export function placeTiles(
   state: StageState,

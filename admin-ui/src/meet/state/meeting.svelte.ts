@@ -19,7 +19,9 @@ import { Breakouts } from './breakouts.svelte';
 import { announceChanges } from './changes';
 import { announcement } from './chat.svelte';
 import type { RoomContext } from './context';
+import type { DeviceWatch } from './device-watch.svelte';
 import { LiveStreams } from './live-streams.svelte';
+import { meetingDevices } from './meeting-devices';
 import { Notices } from './notices.svelte';
 import { Room } from './room.svelte';
 import { Stage } from './stage.svelte';
@@ -44,6 +46,7 @@ const TICK_MS = 500;
 export class Meeting {
   readonly notices = new Notices();
   readonly stage = new Stage();
+  readonly devices: DeviceWatch;
   readonly breakouts: Breakouts;
   readonly streams: LiveStreams;
   readonly startedAt = Date.now();
@@ -80,6 +83,7 @@ export class Meeting {
     readonly options: MeetingOptions,
   ) {
     this.title = $state(options.title);
+    this.devices = meetingDevices(session, this.notices);
     this.host = session.host();
     this.room = $state.raw(this.enterRoom());
     this.breakouts = new Breakouts(session.shared, this.notices, () => this.panel !== undefined && this.panel !== 'breakouts');
@@ -142,8 +146,11 @@ export class Meeting {
     this.isScheduled = false;
     if (this.hasEnded) return;
     this.followMove();
+    const { micOn, cameraOn } = this.me ?? {};
     const before = this.people;
     this.people = keepUnchanged(before, session.people());
+    if (this.me?.micOn && !micOn) this.devices.opened('audioinput');
+    if (this.me?.cameraOn && !cameraOn) this.devices.opened('videoinput');
     if (this.people !== before) announceChanges(before, this.people, this.notices.inform);
     this.stage.apply({ type: 'people', people: this.people.filter(({ isViewer }) => !isViewer), now: Date.now() });
     this.room.audience.update(this.people.length, session.countedPeople(), this.isLocked('people'));
@@ -248,6 +255,7 @@ export class Meeting {
       history: messages => this.followMove().chat.apply({ type: 'history', messages }),
       reacted: (name, reaction) => (this.reactions = addReaction(this.reactions, name, reaction, Date.now())),
       problem: notices.problem,
+      deviceEnded: role => this.devices.ended(role),
       soundBlocked: isBlocked => (this.isSoundBlocked = isBlocked),
       ended: reason => {
         this.hasEnded = true;

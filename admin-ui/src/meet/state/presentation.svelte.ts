@@ -1,7 +1,9 @@
-// The slides of a room. The presenter publishes them as a shared screen, so that every client, recording and stream shows the same page.
-// The room keeps the file, the page and the drawings, for a reload and for the next presenter.
+// The user's presentation: slides, a video file or the whiteboard. It is published as a shared screen, so that every client, recording and
+// stream shows it. The room keeps the file, the page and the drawings of slides, for a reload and for the next presenter.
 import { type Drawings, Slides } from '../slides';
 import { t } from '../text';
+import { VideoFile } from '../video-file';
+import type { WhiteboardVideo } from '../whiteboard/video';
 import type { RoomContext } from './context';
 
 export interface Deck {
@@ -15,8 +17,11 @@ export interface Deck {
   readonly presenter: string | null;
 }
 
+type Content = Slides | VideoFile | WhiteboardVideo;
+
 export class Presentation {
-  slides = $state.raw<Slides>();
+  shown = $state.raw<Content>();
+  readonly slides = $derived(this.shown?.kind === 'slides' ? this.shown : undefined);
   page = $state(1);
   /** The decks that the user may present. */
   decks = $state.raw<readonly Deck[]>([]);
@@ -37,7 +42,7 @@ export class Presentation {
     const { session, notices } = this.context;
     notices.inform(t('openingFile', { file: file.name }));
     const slides = await this.open(file, file.name);
-    if (!slides || !(await this.publish(slides, 1))) return;
+    if (!slides || !(await this.publish(slides))) return;
     try {
       const { id, name } = await session.sendFile(file, () => undefined);
       this.handled.add(id);
@@ -53,6 +58,24 @@ export class Presentation {
       console.warn('the slides were not uploaded', error);
       notices.inform(t('slidesNotKept'));
     }
+  }
+
+  /** Plays a file from the user's device, without uploading it. */
+  async playVideo(file: File): Promise<void> {
+    const video = await VideoFile.open(file).catch(() => undefined);
+    const failed = (): void => {
+      this.context.notices.problem(t('videoUnplayable', { file: file.name }));
+      if (video && video === this.shown) this.stop();
+    };
+    if (!video) return failed();
+    if (!(await this.inTurn(() => this.publish(video)))) return;
+    video.element.onerror = failed;
+    if (video.element.error) failed();
+    else video.play();
+  }
+
+  async showWhiteboard(video: WhiteboardVideo): Promise<void> {
+    await this.inTurn(() => this.publish(video));
   }
 
   /** Presents a deck of the room, in place of its presenter. */
@@ -79,7 +102,7 @@ export class Presentation {
 
   /** Ends the presentation on this page only. The user remains the presenter, and continues after a reload. */
   close(): void {
-    if (this.slides) void this.context.session.setScreen(false);
+    if (this.shown) void this.context.session.setScreen(false);
     this.discard();
   }
 
@@ -106,27 +129,33 @@ export class Presentation {
       const { page, drawings } = await this.request<{ page: number; drawings: Drawings }>('present', { id, take_over: takesOver });
       await slides.restore(page, drawings);
       if (this.deckId === id) this.discard();
-      if (await this.publish(slides, slides.page)) this.deckId = id;
+      if (await this.publish(slides)) this.deckId = id;
     } catch (error) {
       slides.close();
       throw error;
     }
   }
 
-  private async publish(slides: Slides, page: number): Promise<boolean> {
+  private async publish(content: Content): Promise<boolean> {
     const { session, notices, isCurrent } = this.context;
     this.save('stop', {});
     this.discard();
     try {
       if (!isCurrent()) throw new Error('the user has been moved');
-      await session.present(slides.track);
-      [this.slides, this.page] = [slides, page];
+      await session.present(content.track, content.kind === 'video' ? content.sound : undefined);
+      if (content.track.readyState === 'ended') throw new Error('the server has stopped the track');
+      content.ended = () => {
+        if (content !== this.shown) return content.close();
+        this.save('stop', {});
+        this.discard();
+      };
+      [this.shown, this.page] = [content, content.kind === 'slides' ? content.page : 1];
     } catch (error) {
       console.warn('presenting failed', error);
-      slides.close();
+      content.close();
       notices.problem(t('presentingFailed'));
     }
-    return this.slides === slides;
+    return this.shown === content;
   }
 
   private save(method: string, change: object): void {
@@ -146,21 +175,17 @@ export class Presentation {
   }
 
   private discard(): void {
-    this.slides?.close();
-    [this.slides, this.deckId] = [undefined, undefined];
+    this.shown?.close();
+    [this.shown, this.deckId] = [undefined, undefined];
   }
 
   private async open(file: Blob, name: string): Promise<Slides | undefined> {
-    const ended = (): void => {
-      this.save('stop', {});
-      this.discard();
-    };
     const reader = await import('../pdf-pages').catch(() => undefined);
     const pdf = await reader
       ?.openPdf(file)
       .catch(() => reader.openPicture(file))
       .catch(() => undefined);
-    const slides = pdf && (await Slides.open(pdf, ended).catch(() => pdf.close()));
+    const slides = pdf && (await Slides.open(pdf).catch(() => pdf.close()));
     if (!slides) this.context.notices.problem(reader ? t('pdfUnreadable', { file: name }) : t('partNotLoaded'));
     return slides || undefined;
   }

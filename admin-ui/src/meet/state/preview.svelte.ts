@@ -1,11 +1,12 @@
 // The user's camera and microphone before the meeting.
 import type { LocalAudioTrack, LocalTrack, LocalVideoTrack } from 'livekit-client';
 import { SvelteMap } from 'svelte/reactivity';
-import { recall, remember } from '../../shared/store';
+import { recall } from '../../shared/store';
 import { cameraBackground } from '../background.svelte';
+import { DEVICE_ROLES, type DeviceRole } from '../core/devices';
 import type { DeviceKind } from '../core/problems';
-import { type Devices, hasMedia, listDevices, openCamera, openMicrophone, prepareCamera } from '../devices';
-import type { DeviceRole } from '../session';
+import { hasMedia, openCamera, openMicrophone, prepareCamera } from '../devices';
+import { DeviceWatch } from './device-watch.svelte';
 
 const nameOf = (failure: unknown): string => (failure instanceof Error ? failure.name : '');
 
@@ -14,7 +15,19 @@ export class Preview {
   microphone = $state.raw<LocalAudioTrack>();
   wantsCamera = $state(false);
   wantsMic = $state(false);
-  found = $state.raw<Devices>({ audioinput: [], videoinput: [], audiooutput: [] });
+  readonly devices = new DeviceWatch({
+    inUse: role => this.trackOf(role)?.getSourceTrackSettings().deviceId ?? this.chosen[role] ?? 'default',
+    isOn: role => this.trackOf(role) !== undefined,
+    release: role => {
+      delete this.chosen[role];
+      void this.set(role, false);
+    },
+    select: async (role, id) => {
+      this.chosen[role] = id;
+      if (role === 'videoinput' ? this.wantsCamera : this.wantsMic) await this.set(role, true);
+    },
+    turnOn: role => this.set(role, true),
+  });
   /** Ids of the devices that the user has selected. */
   readonly chosen = $state<Partial<Record<DeviceRole, string>>>({});
   /** The name of the error with which each device has failed. */
@@ -25,7 +38,7 @@ export class Preview {
 
   constructor(mic: boolean, camera: boolean) {
     [this.wantsMic, this.wantsCamera] = [mic, camera];
-    for (const role of ['audioinput', 'videoinput', 'audiooutput'] as const) {
+    for (const role of DEVICE_ROLES) {
       const stored = recall(`device.${role}`);
       if (stored) this.chosen[role] = stored;
     }
@@ -36,7 +49,7 @@ export class Preview {
   async start(): Promise<void> {
     await Promise.all([this.setMic(this.wantsMic), this.setCamera(this.wantsCamera)]);
     if (!hasMedia()) for (const kind of ['camera', 'microphone'] as const) this.failures.set(kind, 'InsecureContext');
-    await this.list();
+    await this.devices.list();
   }
 
   async setCamera(on: boolean): Promise<void> {
@@ -53,7 +66,7 @@ export class Preview {
       this.wantsCamera = false;
       this.failures.set('camera', nameOf(failure));
     }
-    await this.list();
+    await this.devices.list();
   }
 
   async setMic(on: boolean): Promise<void> {
@@ -70,24 +83,7 @@ export class Preview {
       this.wantsMic = false;
       this.failures.set('microphone', nameOf(failure));
     }
-    await this.list();
-  }
-
-  async choose(role: DeviceRole, id: string): Promise<void> {
-    this.chosen[role] = id;
-    remember(`device.${role}`, id);
-    if (role === 'videoinput') await this.setCamera(true);
-    if (role === 'audioinput') await this.setMic(true);
-  }
-
-  /** The device that is open, or else the selected one. */
-  inUse(role: DeviceRole): string | undefined {
-    const track = { audioinput: this.microphone, videoinput: this.camera, audiooutput: undefined }[role];
-    return track?.mediaStreamTrack.getSettings().deviceId ?? this.chosen[role];
-  }
-
-  async list(): Promise<void> {
-    this.found = await listDevices();
+    await this.devices.list();
   }
 
   /** Resolves when a camera that is being opened has its background. */
@@ -101,15 +97,24 @@ export class Preview {
     return [this.microphone, this.camera].filter(track => track !== undefined);
   }
 
+  private trackOf(role: DeviceRole): LocalTrack | undefined {
+    return { audioinput: this.microphone, videoinput: this.camera, audiooutput: undefined }[role];
+  }
+
+  private async set(role: DeviceRole, on: boolean): Promise<void> {
+    if (role === 'videoinput') await this.setCamera(on);
+    if (role === 'audioinput') await this.setMic(on);
+  }
+
   /** Falls back to the default device if the selected one is no longer connected. */
-  private async open<T>(role: DeviceRole, open: (id: string | undefined) => Promise<T>): Promise<T> {
+  private async open<T extends LocalTrack>(role: DeviceRole, open: (id: string | undefined) => Promise<T>): Promise<T> {
     const id = this.chosen[role];
-    try {
-      return await open(id);
-    } catch (failure) {
+    this.devices.losses.delete(role);
+    const track = await open(id).catch((failure: unknown) => {
       if (!id || nameOf(failure) !== 'OverconstrainedError') throw failure;
       delete this.chosen[role];
       return open(undefined);
-    }
+    });
+    return track.on('ended', () => this.isClosed || this.devices.ended(role));
   }
 }

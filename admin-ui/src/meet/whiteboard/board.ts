@@ -11,6 +11,7 @@ import type { PagePicture } from './pdf';
 import { type DocumentChange, SharedDocument } from '../shared-document';
 import type { SharedState } from '../shared-state';
 import { addPages, type PictureOptions, pictureStore } from './pictures';
+import { WhiteboardVideo } from './video';
 
 export interface Whiteboard {
   apply(change: DocumentChange): void;
@@ -18,6 +19,8 @@ export interface Whiteboard {
   /** The language or the permission may have changed. */
   draw(): void;
   addPages(pages: readonly PagePicture[]): void;
+  /** Starts a video of the user's view; `undefined` until Excalidraw has started. */
+  capture(): WhiteboardVideo | undefined;
   /** Shows the pointer of another participant. */
   point(identity: string, name: string, pointer: Pointer): void;
   close(): void;
@@ -191,6 +194,7 @@ export function whiteboard(root: HTMLElement, options: WhiteboardOptions): White
     sync: () => void board.sync(),
     draw,
     addPages: pages => api && addPages(api, pages),
+    capture: () => api && new WhiteboardVideo(api),
     point(identity, username, { x, y, tool, button }) {
       const id = identity as SocketId;
       const show = (): void => api?.updateScene({ collaborators: new Map(pointers) });

@@ -5,6 +5,7 @@
 
   let { label, anchor, items, close }: { label: string; anchor: HTMLElement; items: readonly MenuItem[]; close: () => void } = $props();
   let menu: HTMLElement;
+  const groups = $derived(new Set(items.map(({ group }) => group)));
   const opener = document.activeElement;
 
   function open(element: HTMLElement): void {
@@ -42,14 +43,28 @@
 
 <svelte:document {onpointerdown} />
 
-<div class="menu" role="menu" aria-label={label} tabindex="-1" {onkeydown} bind:this={menu} {@attach open}>
-  {#each items as item (item.name)}
-    <button type="button" role="menuitem" class={{ danger: item.isDangerous }} data-item={item.name} onclick={() => choose(item)}>
+{#snippet entries(group: string | undefined)}
+  {#each items.filter(item => item.group === group) as item (item.name)}
+    {@const role = item.isChecked === undefined ? { role: 'menuitem' } : { role: 'menuitemradio', 'aria-checked': item.isChecked }}
+    <button type="button" {...role} class={{ danger: item.isDangerous }} data-item={item.name} onclick={() => choose(item)}>
       <Icon name={item.icon} />
       <span>{item.label}</span>
       {#if item.badge}
         <span class="badge">{item.badge}</span>
       {/if}
     </button>
+  {/each}
+{/snippet}
+
+<div class="menu" role="menu" aria-label={label} tabindex="-1" {onkeydown} bind:this={menu} {@attach open}>
+  {#each groups as group (group)}
+    {#if group}
+      <fieldset>
+        <legend>{group}</legend>
+        {@render entries(group)}
+      </fieldset>
+    {:else}
+      {@render entries(undefined)}
+    {/if}
   {/each}
 </div>

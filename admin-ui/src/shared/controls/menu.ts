@@ -7,6 +7,9 @@ export interface MenuItem {
   readonly icon: IconName;
   readonly label: string;
   readonly badge?: string | undefined;
+  /** Heading of the entries among which the user selects one. */
+  readonly group?: string;
+  readonly isChecked?: boolean;
   readonly isDangerous?: boolean;
   readonly act: () => void;
 }

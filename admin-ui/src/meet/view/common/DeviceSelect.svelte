@@ -1,26 +1,20 @@
 <!-- The choice of a microphone, camera or speaker. -->
 <script lang="ts">
   import Field from '../../../shared/controls/Field.svelte';
-  import type { Device } from '../../devices';
+  import { DEVICE_KINDS, type DeviceRole, deviceOrDefault, emptyListText } from '../../core/devices';
+  import type { DeviceWatch } from '../../state/device-watch.svelte';
   import { t } from '../../text';
 
-  interface Props {
-    kind: 'microphone' | 'camera' | 'speaker';
-    devices: readonly Device[];
-    chosen: string | undefined;
-    choose: (id: string) => void;
-  }
-
-  let { kind, devices, chosen, choose }: Props = $props();
-  const value = $derived((devices.find(({ id }) => id === chosen) ?? devices[0])?.id ?? '');
+  let { devices, of: role }: { devices: DeviceWatch; of: DeviceRole } = $props();
+  const value = $derived(deviceOrDefault(devices.found[role], devices.inUse[role])?.id ?? '');
 </script>
 
-<Field label={t(kind)}>
-  <select {value} disabled={devices.length === 0} onchange={event => choose(event.currentTarget.value)}>
-    {#each devices as { id, label } (id)}
+<Field label={t(DEVICE_KINDS[role])}>
+  <select {value} disabled={!value} onchange={event => devices.choose(role, event.currentTarget.value)}>
+    {#each devices.found[role] as { id, label } (id)}
       <option value={id}>{label}</option>
     {:else}
-      <option value="">{t('noDevice')}</option>
+      <option value="">{t(emptyListText(devices.found, role))}</option>
     {/each}
   </select>
 </Field>

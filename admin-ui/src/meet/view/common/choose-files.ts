@@ -1,6 +1,7 @@
 // The browser's file picker.
 
 export const PDF = { accept: '.pdf,application/pdf' };
+export const VIDEO = { accept: 'video/*,.mkv' };
 
 /** Calls `use` for each file that the user selects. */
 export function chooseFiles(options: { readonly accept?: string; readonly multiple?: boolean }, use: (file: File) => void): void {

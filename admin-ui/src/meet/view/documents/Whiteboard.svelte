@@ -3,8 +3,10 @@
   import { onDestroy, untrack } from 'svelte';
   import Icon from '../../../shared/controls/Icon.svelte';
   import IconButton from '../../../shared/controls/IconButton.svelte';
+  import { isHidden } from '../../hidden-parts';
   import type { Meeting } from '../../state/meeting.svelte';
   import type { Room } from '../../state/room.svelte';
+  import { Task } from '../../state/task.svelte';
   import { language, t } from '../../text';
   import type { Pointer, Whiteboard } from '../../whiteboard/board';
   import { pagePictures } from '../../whiteboard/pdf';
@@ -27,6 +29,8 @@
   let pointedAt = 0;
   let progress = $state('');
   let showsVersions = $state(false);
+  const isPresented = $derived(room.presentation.shown?.kind === 'whiteboard');
+  const presenting = new Task();
 
   function pointed(pointer: Pointer): void {
     if (Date.now() - pointedAt < POINTER_MS || !mayWrite) return;
@@ -67,6 +71,13 @@
     else board?.addPages(pages);
   }
 
+  async function togglePresenting(): Promise<void> {
+    if (isPresented) return room.presentation.stop();
+    if (meeting.isLocked('screen')) return notices.problem(t('screenLocked'));
+    const video = board?.capture();
+    if (video) await room.presentation.showWhiteboard(video);
+  }
+
   function ondropcapture(event: DragEvent): void {
     const file = event.dataTransfer?.files[0];
     if (file?.type !== 'application/pdf' || !mayWrite) return;
@@ -81,6 +92,9 @@
     canvas.querySelector<HTMLElement>('.excalidraw')?.focus();
     void untrack(load);
   });
+  $effect(() => {
+    if (isPresented && !meeting.showsWhiteboard) untrack(() => room.presentation.stop());
+  });
   // Runs again when the language or the permission changes, which `draw` reads.
   $effect(() => board?.draw());
   onDestroy(() => board?.close());
@@ -92,10 +106,21 @@
     <span class="sheet-note"
       >{meeting.isLocked('whiteboard')
         ? t('whiteboardLocked')
-        : meeting.recording !== 'off' || meeting.isLive
+        : !isPresented && (meeting.recording !== 'off' || meeting.isLive)
           ? t('whiteboardNotCaptured')
           : ''}</span
     >
+    {#if !meeting.me?.isViewer && !isHidden('present')}
+      <button
+        type="button"
+        class={['secondary slim', { danger: isPresented }]}
+        disabled={!board}
+        aria-busy={presenting.busy}
+        onclick={() => presenting.run(togglePresenting)}
+      >
+        <Icon name="slides" />{t(isPresented ? 'stopPresenting' : 'present')}
+      </button>
+    {/if}
     {#if mayWrite}
       <button type="button" class="secondary slim" disabled={!board} onclick={() => chooseFiles(PDF, addPdf)}>
         <Icon name="file" />{progress || t('addPdf')}

@@ -6,6 +6,7 @@
   import type { Preview } from '../../state/preview.svelte';
   import { t } from '../../text';
   import BackgroundChoice from '../common/BackgroundChoice.svelte';
+  import DeviceLosses from '../common/DeviceLosses.svelte';
   import DeviceSelect from '../common/DeviceSelect.svelte';
   import CameraPreview from './CameraPreview.svelte';
 
@@ -25,11 +26,6 @@
   $effect(() => {
     level = 0;
     return preview.microphone && watchLevel(preview.microphone, value => (level = value));
-  });
-  $effect(() => {
-    const list = (): void => void preview.list();
-    navigator.mediaDevices?.addEventListener('devicechange', list);
-    return () => navigator.mediaDevices?.removeEventListener('devicechange', list);
   });
 </script>
 
@@ -54,36 +50,22 @@
     {/if}
   </div>
   <div class="device-notes" aria-live="polite">
+    <DeviceLosses devices={preview.devices} />
     {#each preview.failures as [kind, error] (kind)}
       <p class="device-note" data-device={kind}><Icon name="warning" /><span>{deviceProblem(kind, error)}</span></p>
     {/each}
   </div>
   <div class="device-grid">
     <BackgroundChoice />
-    <DeviceSelect
-      kind="microphone"
-      devices={preview.found.audioinput}
-      chosen={preview.inUse('audioinput')}
-      choose={id => preview.choose('audioinput', id)}
-    />
-    <DeviceSelect
-      kind="camera"
-      devices={preview.found.videoinput}
-      chosen={preview.inUse('videoinput')}
-      choose={id => preview.choose('videoinput', id)}
-    />
+    <DeviceSelect devices={preview.devices} of="audioinput" />
+    <DeviceSelect devices={preview.devices} of="videoinput" />
     {#if canChooseSpeaker()}
       <div class="speaker-row">
-        <DeviceSelect
-          kind="speaker"
-          devices={preview.found.audiooutput}
-          chosen={preview.inUse('audiooutput')}
-          choose={id => preview.choose('audiooutput', id)}
-        />
+        <DeviceSelect devices={preview.devices} of="audiooutput" />
         <button
           type="button"
           class="secondary"
-          disabled={preview.found.audiooutput.length === 0}
+          disabled={preview.devices.found.audiooutput.length === 0}
           onclick={() => playTestTone(preview.chosen.audiooutput).catch(speakerFailed)}
         >
           <Icon name="sound" />{t('testSpeaker')}

@@ -1,10 +1,13 @@
 <!-- The page on which the user waits until a host lets them in. -->
 <script lang="ts">
-  import { type LocalTrack, Track } from 'livekit-client';
+  import { Track } from 'livekit-client';
+  import type { DeviceRole } from '../../core/devices';
+  import { DeviceWatch } from '../../state/device-watch.svelte';
   import type { WaitingScreen } from '../../state/screen.svelte';
   import { t } from '../../text';
   import { waitingSigns } from '../../waiting';
   import Brand from '../common/Brand.svelte';
+  import DeviceLosses from '../common/DeviceLosses.svelte';
   import CameraPreview from './CameraPreview.svelte';
   import JoinNotice from './JoinNotice.svelte';
 
@@ -16,12 +19,34 @@
   const microphone = $derived(tracks.find(({ kind }) => kind === Track.Kind.Audio));
   let muted = $derived(tracks.filter(({ isMuted }) => isMuted));
 
-  function device(track: LocalTrack): { isOn: boolean; set: (on: boolean) => Promise<void> } {
-    const set = async (on: boolean): Promise<void> => {
-      await (on ? track.unmute() : track.mute());
-      muted = tracks.filter(({ isMuted }) => isMuted);
-    };
-    return { isOn: !muted.includes(track), set };
+  const trackOf = (role: DeviceRole) => ({ audioinput: microphone, videoinput: camera, audiooutput: undefined })[role];
+  const devices = new DeviceWatch({
+    inUse: role => trackOf(role)?.getSourceTrackSettings().deviceId,
+    isOn: role => trackOf(role)?.isMuted === false,
+    // Otherwise the track would insist on the lost device when it is turned on again.
+    release: role => void set(role, false).then(() => trackOf(role)?.setDeviceId('default')),
+    select: async (role, id) => trackOf(role)?.setDeviceId({ exact: id }),
+    turnOn: role => set(role, true),
+  });
+
+  async function set(role: DeviceRole, on: boolean): Promise<void> {
+    const track = trackOf(role);
+    if (on) devices.losses.delete(role);
+    await (on ? track?.unmute().catch(() => devices.ended(role)) : track?.mute());
+    muted = tracks.filter(({ isMuted }) => isMuted);
+  }
+
+  function device(role: DeviceRole) {
+    const track = trackOf(role);
+    return track && { isOn: !muted.includes(track), set: (on: boolean) => set(role, on) };
+  }
+
+  for (const role of ['audioinput', 'videoinput'] as const) {
+    $effect(() => {
+      const ended = (): void => devices.ended(role);
+      const track = trackOf(role)?.on('ended', ended);
+      return () => track?.off('ended', ended);
+    });
   }
 </script>
 
@@ -34,7 +59,8 @@
       <p>{t(text)}</p>
     </div>
     <JoinNotice read={waitingSigns()} />
-    <CameraPreview {name} track={camera} mic={microphone && device(microphone)} camera={camera && device(camera)} />
+    <CameraPreview {name} track={camera} mic={device('audioinput')} camera={device('videoinput')} />
+    <DeviceLosses {devices} />
     <p class="waiting-name"><bdi>{name}</bdi></p>
     <button type="button" class="secondary big" data-control="leave-waiting" onclick={leave}>{t('leave')}</button>
   </div>

@@ -5,6 +5,7 @@
   import { t } from '../../text';
   import { activitiesOf } from './activities';
   import Control from './Control.svelte';
+  import DevicePicker from './DevicePicker.svelte';
   import ReactionMenu from './ReactionMenu.svelte';
 
   let { meeting }: { meeting: Meeting } = $props();
@@ -65,6 +66,7 @@
       tone={me?.micOn ? 'plain' : 'off'}
       act={change(() => session.setMic(!own()?.micOn))}
     />
+    <DevicePicker {meeting} control="mic" />
     <Control
       name="camera"
       icon={me?.cameraOn ? 'camera' : 'cameraOff'}
@@ -73,6 +75,7 @@
       tone={me?.cameraOn ? 'plain' : 'off'}
       act={change(() => session.setCamera(!own()?.cameraOn))}
     />
+    <DevicePicker {meeting} control="camera" />
   {/if}
   {#if may.raiseHand}
     <Control

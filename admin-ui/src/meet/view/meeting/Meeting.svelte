@@ -1,5 +1,6 @@
 <!-- The meeting: header, stage, panels, controls and dialogs. -->
 <script lang="ts">
+  import AboveDialogs from '../../../shared/controls/AboveDialogs.svelte';
   import Icon from '../../../shared/controls/Icon.svelte';
   import { bannerOf } from '../../core/connection';
   import type { Meeting } from '../../state/meeting.svelte';
@@ -10,6 +11,7 @@
   import Notices from '../common/Notices.svelte';
   import NotesPanel from '../documents/NotesPanel.svelte';
   import Presenter from '../documents/Presenter.svelte';
+  import VideoPresenter from '../documents/VideoPresenter.svelte';
   import Whiteboard from '../documents/Whiteboard.svelte';
   import EntryPanel from '../host/EntryPanel.svelte';
   import LocksPanel from '../host/LocksPanel.svelte';
@@ -46,6 +48,8 @@
       {#each rooms as room (room)}
         {#if room.presentation.slides}
           <Presenter presentation={room.presentation} slides={room.presentation.slides} />
+        {:else if room.presentation.shown?.kind === 'video'}
+          <VideoPresenter {meeting} video={room.presentation.shown} stop={() => room.presentation.stop()} />
         {/if}
         <Whiteboard {meeting} {room} />
       {/each}
@@ -54,7 +58,9 @@
       {#if meeting.showsStatistics}
         <Statistics measure={() => meeting.session.statistics()} close={() => (meeting.showsStatistics = false)} />
       {/if}
-      <div class="banner" role="status" data-banner data-tone={banner?.tone}>{banner?.text}</div>
+      <AboveDialogs>
+        <div class="banner" role="status" data-banner data-tone={banner?.tone}>{banner?.text}</div>
+      </AboveDialogs>
       {#if meeting.isSoundBlocked}
         <button type="button" class="sound" onclick={() => meeting.session.enableSound()}><Icon name="sound" />{t('enableSound')}</button>
       {/if}

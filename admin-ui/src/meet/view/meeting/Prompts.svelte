@@ -7,6 +7,7 @@
   import { t } from '../../text';
   import BreakoutPrompts from '../breakouts/BreakoutPrompts.svelte';
   import StageInvitation from '../questions/StageInvitation.svelte';
+  import DeviceLosses from '../common/DeviceLosses.svelte';
 
   let { meeting }: { meeting: Meeting } = $props();
   const { polls, rules, signsNotice, webinar } = $derived(meeting.room);
@@ -22,6 +23,7 @@
       <button type="button" class="primary slim" data-control="dismiss-signs" onclick={() => (signsNotice.isDismissed = true)}>{t('gotIt')}</button>
     </div>
   {/if}
+  <DeviceLosses devices={meeting.devices} />
   <!-- In a locked meeting, hosts are not asked. -->
   {#if first && mode === 'waiting' && meeting.host && meeting.panel !== 'entry'}
     <div class="stage-card" data-card="entry">

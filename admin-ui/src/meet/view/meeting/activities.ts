@@ -6,20 +6,20 @@ import type { Meeting } from '../../state/meeting.svelte';
 import { isHidden } from '../../hidden-parts';
 import type { Deck } from '../../state/presentation.svelte';
 import { digits, t } from '../../text';
-import { chooseFiles, PDF } from '../common/choose-files';
+import { chooseFiles, PDF, VIDEO } from '../common/choose-files';
 
 export interface Activity extends MenuItem {
   /** Number of new things, such as polls without the user's vote. */
   readonly news: number;
 }
 
-function present(meeting: Meeting): void {
+function present(meeting: Meeting, files: { accept: string }, start: (file: File) => Promise<void>): void {
   if (meeting.isLocked('screen')) meeting.notices.problem(t('screenLocked'));
   else {
-    chooseFiles(PDF, file => {
+    chooseFiles(files, file => {
       meeting.showsWhiteboard = false;
       meeting.uncoverStage();
-      void meeting.room.presentation.start(file);
+      void start(file);
     });
   }
 }
@@ -40,7 +40,10 @@ export function activitiesOf(meeting: Meeting): Activity[] {
   const isStreaming = meeting.isLive || meeting.streams.running.length > 0;
   return [
     item('polls', 'chart', t('polls'), () => meeting.show('polls'), openVotes(room.polls.all)),
-    !meeting.me?.isViewer && item('present', 'slides', t('presentPdf'), () => present(meeting)),
+    !meeting.me?.isViewer && item('present', 'slides', t('presentPdf'), () => present(meeting, PDF, file => meeting.room.presentation.start(file))),
+    !meeting.me?.isViewer &&
+      !isHidden('present') &&
+      item('video', 'resume', t('playVideo'), () => present(meeting, VIDEO, file => meeting.room.presentation.playVideo(file))),
     ...room.presentation.decks
       .filter(deck => !deck.problem && deck.id !== room.presentation.deckId && !meeting.isLocked('screen'))
       .map(deck => item(`deck-${deck.id}`, 'slides', t('presentFile', { file: deck.name }), () => takeOver(meeting, deck))),

@@ -1,13 +1,15 @@
 <!-- The tiles of the current page. Tiles on other pages have no video element, so the server pauses their videos. -->
 <script lang="ts">
+  import { MediaQuery } from 'svelte/reactivity';
   import Icon from '../../../shared/controls/Icon.svelte';
   import IconButton from '../../../shared/controls/IconButton.svelte';
-  import { type Person, tileId } from '../../core/model';
+  import { type Person, tileId, tilesOf } from '../../core/model';
   import { largeTile } from '../../core/stage';
-  import { placeTiles } from '../../core/tile-places';
+  import { isSharedContent, placeAlone, placeTiles } from '../../core/tile-places';
   import { gradual } from '../../state/gradual.svelte';
   import type { Meeting } from '../../state/meeting.svelte';
   import { t } from '../../text';
+  import { enterFullScreen } from './full-screen';
   import Tile from './Tile.svelte';
 
   /** Tiles that are created in one task. */
@@ -20,13 +22,22 @@
   /** Tiles follow a resize without animation; a change of participants or view is animated. */
   let isResizing = $state(false);
   let order: readonly string[] = [];
+  /** The tile that the user has put in full screen. */
+  let fullId = $state<string>();
+  const turnedPhone = new MediaQuery('(max-height: 480px) and (min-width: 600px)');
 
-  /** Beside the whiteboard or the user's slides, the stage is a strip with cameras only. */
-  const isStrip = $derived(meeting.showsWhiteboard || meeting.room.presentation.slides !== undefined);
+  /** Beside the whiteboard or the user's presentation, the stage is a strip with cameras only. */
+  const isStrip = $derived(meeting.showsWhiteboard || meeting.room.presentation.shown !== undefined);
   const isLarge = ({ identity }: Person): boolean => [tileId('camera', identity), tileId('screen', identity)].includes(largeTile(stage.state) ?? '');
   const shown = $derived(stage.showsStrip || stage.view === 'grid' ? meeting.people : meeting.people.filter(isLarge));
+  /** Shared content that has the stage to itself. */
+  const filling = $derived.by(() => {
+    const id = fullId ?? (turnedPhone.current && stage.view === 'speaker' ? largeTile(stage.state) : undefined);
+    return id && !isStrip ? tilesOf(meeting.people).find(tile => tile.id === id && isSharedContent(tile)) : undefined;
+  });
   const places = $derived.by(() => {
     if (width === 0 || height === 0) return undefined;
+    if (filling) return placeAlone(filling, order, { width, height });
     const state = isStrip ? { ...stage.state, chosen: 'grid' as const, forced: false, pinned: undefined } : stage.state;
     const people = isStrip ? meeting.people.map(person => (person.isLocal ? { ...person, screenOn: false } : person)) : shown;
     const placed = placeTiles(state, people, order, { width, height }, stage.pageSize, meeting.room.audience.headcount > people.length);
@@ -41,6 +52,10 @@
 
   const turn = (by: number): void => stage.apply({ type: 'page', page: (places?.page ?? 0) + by });
 
+  $effect(() => (fullId ? enterFullScreen(() => (fullId = undefined)) : undefined));
+  $effect(() => {
+    if (!filling) fullId = undefined;
+  });
   $effect.pre(() => {
     isResizing = width * height > 0;
     const timer = setTimeout(() => (isResizing = false), 100);
@@ -48,7 +63,7 @@
   });
 </script>
 
-<section class="stage" aria-label={t('peopleInMeeting')} bind:clientWidth={width} bind:clientHeight={height}>
+<section class={['stage', { filled: filling, full: fullId }]} aria-label={t('peopleInMeeting')} bind:clientWidth={width} bind:clientHeight={height}>
   <div class={['floor', { still: isResizing }]}>
     {#if places?.vacancy && !isStrip}
       {@const rect = places.vacancy}
@@ -70,6 +85,8 @@
         {tile}
         isPinned={stage.state.pinned === tile.id}
         handPlace={meeting.handPlaces.get(tile.person.identity)}
+        isFull={fullId === tile.id}
+        toggleFull={isSharedContent(tile) && !tile.isSmall && !isStrip ? () => (fullId = fullId ? undefined : tile.id) : undefined}
         pin={() => stage.apply({ type: 'pin', tile: tile.id })}
       />
     {/each}

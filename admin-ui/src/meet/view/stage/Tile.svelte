@@ -9,8 +9,20 @@
   import { displayName, personState } from '../common/person-texts';
   import Portrait from '../common/Portrait.svelte';
   import Quality from '../common/Quality.svelte';
+  import ContentZoom from './ContentZoom.svelte';
 
-  let { tile, isPinned, handPlace, pin }: { tile: PlacedTile; isPinned: boolean; handPlace: number | undefined; pin: () => void } = $props();
+  interface Props {
+    tile: PlacedTile;
+    isPinned: boolean;
+    handPlace: number | undefined;
+    pin: () => void;
+    isFull: boolean;
+    /** Only tiles with this function have zoom and full screen. */
+    toggleFull: (() => void) | undefined;
+  }
+
+  let { tile, isPinned, handPlace, pin, isFull, toggleFull }: Props = $props();
+  let element = $state<HTMLVideoElement>();
   const { person, kind, rect, isSmall } = $derived(tile);
   const isScreen = $derived(kind === 'screen');
   const pictureKey = $derived(person[kind]?.key);
@@ -57,10 +69,14 @@
     tabindex="-1"
     onloadeddata={started}
     onplaying={started}
+    bind:this={element}
     {@attach show}
   ></video>
   {#if person[kind]?.isPaused}
     <p class="tile-paused">{t('videoPaused')}</p>
+  {/if}
+  {#if toggleFull && element}
+    <ContentZoom video={element} size={rect} {isFull} {toggleFull} />
   {/if}
   {#if !isScreen && handPlace !== undefined}
     <span class="tile-hand" role="img" aria-label={t('handRaised', { place: handPlace })}
