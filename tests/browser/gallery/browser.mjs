@@ -34,9 +34,9 @@ export class Gallery {
   }
 
   /** Brings a page into the state and calls `look` with it, if given; returns its faults. */
-  async visit({ open, replies = {}, snapshot = SNAPSHOT, act, turned }, { viewport: usual, colorScheme }, look) {
+  async visit({ open, replies = {}, snapshot = SNAPSHOT, init, act, turned }, { viewport: usual, colorScheme }, look) {
     const viewport = turned ? { width: usual.height, height: usual.width } : usual;
-    const { context, page, lines } = await this.#browser.page('about:blank', { viewport, colorScheme });
+    const { context, page, lines } = await this.#browser.page('about:blank', { viewport, colorScheme, init });
     try {
       await page.route(
         url => url.pathname in replies,

@@ -3,11 +3,14 @@
 //   open     address; admin-ui/src/meet/demo.ts describes the parameters of `?demo=`
 //   replies  responses of the node by path, as JSON, or as [status, text]; others are 404
 //   snapshot first message of the admin page's live stream, if not that of three nodes
+//   init     runs in the page before its scripts
 //   act      brings the page into the state
 //   turned   true: the phone is held sideways, and an upright tablet replaces the desktop
 //   quick    true: part of `make test`, in the dark theme on a phone
 //   readme   name of a picture in docs/images, which the desktop's dark theme renews
+import { allowDevices, pluggableDevices, unplug } from '../lib/devices.mjs';
 import { BLUE, presentPdf, RED } from '../lib/pdf.mjs';
+import { playVideo } from '../lib/video_file.mjs';
 import { admin, LARGE_ROOM, loggedOut, SIX_NODES, TROUBLED } from './replies.mjs';
 
 const press = key => page => page.keyboard.press(key);
@@ -26,7 +29,7 @@ const clickMore = name => async page => {
 
 /** Opens an entry of the menu "Activities". */
 const activity = name => async page => {
-  await page.keyboard.press('a');
+  await page.keyboard.press('Control+Alt+a');
   await page.click(`[data-item=${name}]`);
 };
 
@@ -63,6 +66,8 @@ export const STATES = [
   // Before the meeting
   { name: 'start', open: '/meet?name=Ada', replies: entry(null, { access: 'open' }), act: preview, quick: true },
   { name: 'start with a token', open: '/meet', act: preview },
+  { name: 'devices blocked', open: '/meet', init: pluggableDevices, act: steps(preview, page => allowDevices(page, false)) },
+  { name: 'device unplugged', open: '/meet', init: pluggableDevices, act: steps(preview, page => unplug(page, 'USB camera')) },
   { name: 'start with a link', open: '/m/weekly-board/abc', replies: entry(null), act: preview },
   { name: 'start, recorded', open: '/m/weekly-board/abc', replies: { ...entry(null), '/meet/live': { recording: true, live: true } }, act: preview },
   { name: 'my meetings', open: '/meet', replies: MINE, quick: true },
@@ -101,14 +106,18 @@ export const STATES = [
   { name: 'tablet and turned phone', open: '/meet?demo=6', turned: true },
   { name: 'spotlight', open: '/meet?demo=6&spotlight=2' },
   { name: 'shared screen', open: '/meet?demo=6&screen=1' },
-  { name: 'chat', open: '/meet?demo=6', act: press('c'), quick: true },
-  { name: 'people', open: '/meet?demo=6', act: press('p') },
-  { name: 'people, for a host', open: '/meet?demo=6&host=1', act: press('p'), quick: true },
-  { name: 'menu of a person', open: '/meet?demo=14&host=1', act: steps(press('p'), button('More options for Mei Tanaka')) },
+  { name: 'shared screen, turned', open: '/meet?demo=6&screen=1&recording=on', turned: true },
+  { name: 'full screen', open: '/meet?demo=6&screen=1&recording=on', act: steps(button('Full screen'), button('Zoom in')) },
+  { name: 'device picker', open: '/meet?demo=4&host=1&recording=on', act: page => page.viewportSize().width >= 600 && button('Audio devices')(page) },
+  { name: 'notice above a dialog', open: '/meet?demo=2&link=signal', act: clickMore('settings') },
+  { name: 'chat', open: '/meet?demo=6', act: press('Control+Alt+c'), quick: true },
+  { name: 'people', open: '/meet?demo=6', act: press('Control+Alt+p') },
+  { name: 'people, for a host', open: '/meet?demo=6&host=1', act: press('Control+Alt+p'), quick: true },
+  { name: 'menu of a person', open: '/meet?demo=14&host=1', act: steps(press('Control+Alt+p'), button('More options for Mei Tanaka')) },
   { name: 'host controls', open: '/meet?demo=6&host=1', act: activity('locks') },
-  { name: 'chat, for a host', open: '/meet?demo=6&host=1', act: press('c') },
-  { name: 'chat is locked', open: '/meet?demo=6&locks=chat', act: press('c') },
-  { name: 'activities', open: '/meet?demo=6', act: press('a') },
+  { name: 'chat, for a host', open: '/meet?demo=6&host=1', act: press('Control+Alt+c') },
+  { name: 'chat is locked', open: '/meet?demo=6&locks=chat', act: press('Control+Alt+c') },
+  { name: 'activities', open: '/meet?demo=6', act: press('Control+Alt+a') },
   { name: 'a poll has started', open: '/meet?demo=6&polls=1' },
   { name: 'polls', open: '/meet?demo=6&polls=1', act: activity('polls') },
   { name: 'new poll', open: '/meet?demo=6', act: steps(activity('polls'), button('New poll')) },
@@ -116,8 +125,10 @@ export const STATES = [
   { name: 'whiteboard', open: '/meet?demo=4', act: steps(activity('whiteboard'), page => page.locator('canvas.interactive').waitFor()) },
   { name: 'version history', open: '/meet?demo=4&host=1', act: steps(activity('notes'), button('Version history')) },
   { name: 'presenting a PDF', open: '/meet?demo=4', act: page => presentPdf(page, [BLUE, RED]) },
-  { name: 'mute everyone', open: '/meet?demo=4&host=1', act: steps(press('p'), button('Mute everyone')) },
-  { name: 'end for everyone', open: '/meet?demo=4&host=1', act: steps(press('p'), button('End for everyone')) },
+  { name: 'presenting a video', open: '/meet?demo=4', act: steps(playVideo, button('Pause')) },
+  { name: 'presenting the whiteboard', open: '/meet?demo=4&host=1', act: steps(activity('whiteboard'), button('Present')) },
+  { name: 'mute everyone', open: '/meet?demo=4&host=1', act: steps(press('Control+Alt+p'), button('Mute everyone')) },
+  { name: 'end for everyone', open: '/meet?demo=4&host=1', act: steps(press('Control+Alt+p'), button('End for everyone')) },
   { name: 'a host leaves', open: '/meet?demo=4&host=1&recording=on', act: click('leave') },
   { name: 'guests wait', open: '/meet?demo=4&host=1&waiting=2' },
   { name: 'waiting room', open: '/meet?demo=4&host=1&waiting=2', act: activity('entry') },
@@ -133,14 +144,14 @@ export const STATES = [
   { name: 'more controls', open: '/meet?demo=4', act: async page => (await page.locator('[data-control=more]').isVisible()) && click('more')(page) },
   { name: 'settings', open: '/meet?demo=2', act: clickMore('settings') },
   { name: 'shortcuts', open: '/meet?demo=2', act: press('?') },
-  { name: 'reactions', open: '/meet?demo=6&reactions=1', act: press('r') },
+  { name: 'reactions', open: '/meet?demo=6&reactions=1', act: press('Control+Alt+r') },
   { name: 'captions', open: '/meet?demo=6&captions=1', quick: true },
-  { name: 'captions without speakers', open: '/meet?demo=1', act: press('l') },
+  { name: 'captions without speakers', open: '/meet?demo=1', act: press('Control+Alt+k') },
   {
     name: 'statistics',
     open: '/meet?demo=4',
     act: async page => {
-      await page.keyboard.press('n');
+      await page.keyboard.press('Control+Alt+n');
       await page.locator('.statistics td', { hasText: '30/s' }).first().waitFor();
     },
   },
@@ -153,7 +164,7 @@ export const STATES = [
   { name: 'stream from OBS', open: '/meet?demo=4&host=1', act: activity('obs') },
   { name: 'reconnecting', open: '/meet?demo=4&link=signal', quick: true },
   { name: 'sound blocked', open: '/meet?demo=4&sound=1' },
-  { name: 'right to left', open: '/meet?demo=6&lang=ar', act: press('p') },
+  { name: 'right to left', open: '/meet?demo=6&lang=ar', act: press('Control+Alt+p') },
 
   // After the meeting
   { name: 'left', open: '/meet?demo=2', act: click('leave') },
@@ -186,7 +197,7 @@ export const STATES = [
   {
     name: 'readme meeting',
     open: '/meet?demo=6&host=1',
-    act: steps(press('c'), page => page.getByText(/ joined$/).waitFor({ state: 'hidden' })),
+    act: steps(press('Control+Alt+c'), page => page.getByText(/ joined$/).waitFor({ state: 'hidden' })),
     readme: 'meeting',
   },
   { name: 'readme admin', open: '/admin/', replies: admin, snapshot: SIX_NODES, readme: 'admin' },

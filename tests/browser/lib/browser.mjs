@@ -6,7 +6,7 @@ import { PATIENCE_MS } from './check.mjs';
 import { PageServer } from './page_server.mjs';
 
 const HOOKS = path.resolve(import.meta.dirname, '../page/hooks.js');
-const FLAGS = [
+export const FLAGS = [
   '--no-sandbox',
   '--disable-gpu',
   '--disable-quic',

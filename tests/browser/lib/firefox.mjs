@@ -152,6 +152,11 @@ class FirefoxPage {
     return result.type === 'string' ? JSON.parse(result.value) : undefined;
   }
 
+  /** Opens another tab in front of the page. */
+  async hide() {
+    await this.#firefox.send('browsingContext.create', { type: 'tab', referenceContext: this.#context });
+  }
+
   /** Polls `fn(argument)` until it is truthy; returns the result. */
   async until(what, fn, argument, ms = PATIENCE_MS) {
     for (const end = Date.now() + ms; ; await sleep(POLL_MS)) {

@@ -27,7 +27,7 @@ export default {
 
       await ada.click('[data-control=record]');
       await ada.getByRole('combobox', { name: 'Layout' }).selectOption('speaker');
-      await ada.getByRole('dialog').getByText("The whiteboard, notes and chat aren't").waitFor();
+      await ada.getByRole('dialog').getByText('The whiteboard appears only while someone presents it').waitFor();
       await check(ada, 'dialog');
       await stage.screenshot(ada, 'meet-record');
       await ada.click('[data-control=start-recording]');
