@@ -297,6 +297,21 @@ recording:
   max_captures: 0
   min_free_mb: 100
 
+# Transcripts of recordings and live captions, by an OpenAI-compatible endpoint.
+transcription:
+  # The URL before /audio/transcriptions, such as http://127.0.0.1:8000/v1. Empty = off: no sound leaves the cluster.
+  url: ""
+  # Sent as a bearer token; empty = none.
+  api_key: ""
+  # The endpoint's name of the model.
+  model: whisper-1
+  # The spoken language unless a host chooses one, such as en. Empty = the endpoint detects it for each request.
+  language: ""
+  # Requests of one node at a time. Recordings use at most half of them.
+  requests_max: 4
+  # Time for up to 25 s of speech, with all retries. Captions wait 15 s at most.
+  timeout: 2m
+
 # Streams into rooms. WHIP and WHEP use the HTTP ports.
 ingress:
   # TCP port for RTMP senders, usually 1935. 0 keeps it closed; development mode then opens a free port on loopback.

@@ -149,7 +149,10 @@ pub fn rooms_config(
         keep: config.upload.keep,
     };
     rooms.test_faults = config.test_switches;
+    let transcription = config.transcription.endpoint();
+    rooms.transcribes = transcription.is_some();
     let egress = EgressConfig {
+        transcription,
         folder,
         capture,
         retention,

@@ -43,7 +43,7 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it. All may use the first.
-const CRATES: [(&str, &str); 35] = [
+const CRATES: [(&str, &str); 36] = [
     ("protocol/backoff", ""),
     ("protocol", ""),
     ("cluster/types", "protocol"),
@@ -53,6 +53,7 @@ const CRATES: [(&str, &str); 35] = [
     ("media", "media-types"),
     ("media/recording", ""),
     ("media/live", "recording"),
+    ("media/speech", "recording"),
     ("media/rtmp", ""),
     ("media/turn", ""),
     ("actors/types", "cluster-types media-types protocol"),
@@ -72,7 +73,7 @@ const CRATES: [(&str, &str); 35] = [
     ("actors/streams", "certificates live recording runtime"),
     (
         "actors/egress",
-        "cluster core live media objects placement protocol recording rooms runtime storage streams webhooks",
+        "certificates cluster core live media objects placement protocol recording rooms runtime speech storage streams webhooks",
     ),
     ("actors/agents", "cluster core media protocol rooms runtime"),
     (
@@ -116,7 +117,7 @@ const STATE_MACHINES: [&str; 11] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 62] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 63] = [
     ("protocol", &["starling_"]),
     ("protocol/backoff", EFFECTS),
     ("cluster/types", EFFECTS),
@@ -163,6 +164,7 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 62] = [
     ("actors/ingress", &["axum"]),
     ("actors/integrations", &["axum"]),
     ("media/rtmp", EFFECTS),
+    ("media/speech", EFFECTS),
     ("actors/certificates", &["axum", "starling_rooms"]),
     ("actors/node", &["axum"]),
     ("src", &["HostedRoom", "starling_media::transport"]),

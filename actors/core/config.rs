@@ -29,6 +29,8 @@ pub struct RoomsConfig {
     pub dynacast_pause_delay: Duration,
     /// Whether SDP contains `a=ice-lite`, for clients that do not disable it.
     pub ice_lite: bool,
+    /// Whether the node has an endpoint for transcripts and captions.
+    pub transcribes: bool,
     /// Whether participants may store data blobs.
     pub data_blobs: bool,
     /// Peers of one room on its home media worker after which new peers go to other workers.
@@ -77,6 +79,7 @@ impl RoomsConfig {
             reconnect_grace_s: 20,
             dynacast_pause_delay: Duration::from_secs(5),
             ice_lite: false,
+            transcribes: false,
             data_blobs: true,
             spread_peers: SPREAD_PEERS,
             node: NodeIdentity::default(),

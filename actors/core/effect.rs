@@ -55,6 +55,8 @@ pub enum RoomEffect {
     OrderRecording { id: String, order: RecordingControl },
     /// Send the participants and their tracks to the recorders.
     Roster(Arc<Roster>),
+    /// Make captions of these microphones, or end the captions.
+    Captions(Option<Arc<Roster>>),
     /// Send the current speakers to the recorders, loudest first.
     Speaking(Arc<Vec<String>>),
     /// Send a participant to another room, which moves to this node if it is elsewhere.

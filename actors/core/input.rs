@@ -9,6 +9,7 @@ use crate::continuity::replicator::Failure;
 use crate::continuity::wire::{LateMessage, Message};
 use crate::effect::RequestId;
 use crate::endpoint::message::{ForwardMessage, FromEndpoint};
+use crate::recording::CaptionEvent;
 use crate::subrooms::wire::SubroomEvent;
 use crate::webhook::PendingWebhook;
 use bytes::Bytes;
@@ -50,6 +51,8 @@ pub enum RoomInput {
     /// New status of a recording, which includes this number of the room's updates of its layout or destinations, and the
     /// epoch of its latest recorder.
     Recording { info: Box<lk::EgressInfo>, updates: u32, epoch: u32 },
+    /// The egress service has a caption, or cannot make any.
+    Caption(CaptionEvent),
     /// Sends a webhook event of a recording, after the room's earlier ones.
     RecordingWebhook(Box<PendingWebhook>),
     /// A URL has received a webhook event.

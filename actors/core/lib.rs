@@ -62,8 +62,8 @@ pub use recording::plan_error::PlanError;
 pub use recording::secrets::hide_secrets;
 pub use recording::selection::Selection;
 pub use recording::{
-    EgressCommand, RecordingControl, Roster, RosterParticipant, StreamChange, cuts, encrypted_tracks_error, file_name,
-    streams,
+    CaptionEvent, EgressCommand, RecordingControl, Roster, RosterParticipant, StreamChange, cuts,
+    encrypted_tracks_error, file_name, streams,
 };
 pub use room::RoomState;
 pub use room::entry::is_waiting;

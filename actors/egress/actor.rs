@@ -11,6 +11,8 @@ use crate::recorder::log::LogError;
 use crate::recording::Recording;
 use crate::service::{EgressService, Recorder, now_ns};
 use crate::shared_store::FirstScan;
+use crate::speech::sessions::CaptionSessions;
+use crate::speech::tap::Tap;
 use crate::state::EgressState;
 use ractor::{Actor, ActorId, ActorProcessingErr, ActorRef, SupervisionEvent};
 use serde_json::json;
@@ -40,6 +42,7 @@ pub(crate) struct EgressArguments {
     pub config: EgressConfig,
     pub disk_store: Option<DiskStore>,
     pub composer: Arc<Composer>,
+    pub captions: Option<Arc<CaptionSessions>>,
     pub first_scan: watch::Sender<FirstScan>,
 }
 
@@ -59,6 +62,7 @@ impl Actor for EgressActor {
             composer,
             first_scan,
             disk_store,
+            captions,
         } = arguments;
         let mut state = EgressState::default();
         if let Some(disk_store) = disk_store.clone() {
@@ -80,6 +84,8 @@ impl Actor for EgressActor {
             first_scan,
             state,
             recorders: BTreeMap::new(),
+            captions,
+            taps: BTreeMap::new(),
             is_replicating: false,
             is_archiving: false,
             shutdown_reply: None,
@@ -159,11 +165,22 @@ impl EgressService {
             EgressCommand::Roster { room, roster } => {
                 self.send_to_recorders(room, || RecorderMessage::Roster(Arc::clone(&roster)));
             }
+            EgressCommand::Captions { room, worker, roster } => match roster.zip(self.captions.clone()) {
+                Some((roster, sessions)) => {
+                    let start = || Tap { shared: Arc::clone(&self.shared), sessions, room, worker }.start();
+                    self.taps.entry(room).or_insert_with(start).send_modify(|wanted| wanted.roster = roster);
+                }
+                None => drop(self.taps.remove(&room)),
+            },
             EgressCommand::Speakers { room, sids } => {
+                self.taps.get(&room).inspect(|tap| tap.send_modify(|wanted| wanted.spoke(&sids)));
                 self.send_to_recorders(room, || RecorderMessage::Speakers(Arc::clone(&sids)));
             }
             EgressCommand::Control { id, control } => self.state.control(&id, &control, now_ns),
-            EgressCommand::RoomClosed { room, is_elsewhere } => self.state.room_closed(room, is_elsewhere, now_ns),
+            EgressCommand::RoomClosed { room, is_elsewhere } => {
+                self.taps.remove(&room);
+                self.state.room_closed(room, is_elsewhere, now_ns);
+            }
         }
     }
 
@@ -269,6 +286,11 @@ impl EgressService {
         self.state.set_slots(self.slots());
         self.state.tick(now_ns);
         self.composer.expire();
+        if let Some(sessions) = &self.captions {
+            sessions.expire();
+            let pending = self.shared.objects.catalog().pending_transcripts().len();
+            metrics::gauge!("starling_transcripts_pending").set(pending as f64);
+        }
         let (living, composing) = self.members();
         self.state.update_members(&living, now_ns);
         self.follow_catalog();

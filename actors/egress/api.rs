@@ -12,6 +12,9 @@ use crate::progress::RecordingWork;
 use crate::recorder::RecorderMessage;
 use crate::replication::replicate_to;
 use crate::shared_store::{FirstScan, read_result};
+use crate::speech::Endpoint;
+use crate::speech::queue::{Claim, Queue};
+use crate::speech::sessions::CaptionSessions;
 use crate::wire::{EgressAnswer, EgressCall};
 use futures_util::FutureExt;
 use ractor::{Actor, ActorRef, SpawnErr};
@@ -96,6 +99,9 @@ pub struct Egress {
     pub(crate) disk_store: Option<DiskStore>,
     pub(crate) composer: Arc<Composer>,
     pub(crate) followed: Arc<Followed>,
+    /// `None` without an endpoint for transcriptions.
+    pub(crate) captions: Option<Arc<CaptionSessions>>,
+    pub(crate) transcript_claim: Claim,
     is_hls_public: bool,
     delivery: Arc<DeliveryConfig>,
     pub(crate) first_scan: watch::Receiver<FirstScan>,
@@ -115,7 +121,14 @@ impl Egress {
         let streams = StreamsConfig { allowed: delivery.allowed.clone(), video_encoder: config.video_encoder, folder };
         let (composer, is_hls_public) =
             (Arc::new(Composer::new(Streams::new(streams), Arc::clone(&delivery))), config.is_hls_public);
+        let endpoint = config.transcription.clone().map(Endpoint::new).transpose();
+        let endpoint = endpoint.map_err(|error| SpawnErr::StartupFailed(error.into()))?.map(Arc::new);
+        let (captions, transcript_claim) = (endpoint.clone().map(CaptionSessions::new).map(Arc::new), Claim::default());
+        if let Some((endpoint, disk)) = endpoint.zip(disk_store.clone()) {
+            tokio::spawn(Queue { endpoint, disk, claim: Arc::clone(&transcript_claim) }.run(Arc::downgrade(&shared)));
+        }
         let arguments = EgressArguments {
+            captions: captions.clone(),
             shared: Arc::clone(&shared),
             config,
             composer: Arc::clone(&composer),
@@ -139,6 +152,8 @@ impl Egress {
             disk_store,
             composer,
             followed: Arc::default(),
+            captions,
+            transcript_claim,
             is_hls_public,
             delivery,
             first_scan,

@@ -3,7 +3,7 @@
 use crate::disk_store::{DiskStore, DiskUsage};
 use crate::message::{EgressEvent, EgressMessage};
 use crate::recording::{Recording, Stage, is_final};
-use crate::service::EgressService;
+use crate::service::{EgressService, now_ns};
 use ractor::ActorRef;
 use starling_core::hide_secrets;
 use starling_objects::{EndedRecording, Objects, Person};
@@ -14,6 +14,8 @@ use tokio::task::{JoinError, spawn_blocking};
 
 /// Recordings that go into the catalog together.
 const BATCH_MAX: usize = 2_000;
+/// Age up to which a recording that enters the catalog is transcribed. An upgrade must not send a whole archive to the endpoint.
+const TRANSCRIBED_AGE_NS: i64 = 600_000_000_000;
 
 /// The catalog's status of a recording that cannot change any more.
 pub(crate) fn final_status(objects: &Objects, id: &str) -> Option<lk::EgressInfo> {
@@ -76,10 +78,12 @@ impl EgressService {
             return;
         }
         self.is_archiving = true;
+        let transcribes = self.captions.is_some();
         let (objects, disk, myself) = (Arc::clone(&self.shared.objects), self.disk_store.clone(), myself.clone());
         tokio::spawn(async move {
-            let described =
-                spawn_blocking(move || Vec::from_iter(ended.into_iter().map(|it| describe(it, disk.as_ref()))));
+            let described = spawn_blocking(move || {
+                Vec::from_iter(ended.into_iter().map(|it| describe(it, disk.as_ref(), transcribes)))
+            });
             let ended = described.await.unwrap_or_default();
             let versions = ended.iter().map(|it| (it.info.egress_id.clone(), it.info.updated_at)).collect();
             // A failure is logged, and the next tick tries again.
@@ -107,10 +111,11 @@ impl EgressService {
     }
 }
 
-fn describe(recording: Recording, disk: Option<&DiskStore>) -> EndedRecording {
+fn describe(recording: Recording, disk: Option<&DiskStore>, transcribes: bool) -> EndedRecording {
     let (is_kept, is_new_file, mut info) = (recording.is_undelivered(), recording.has_new_file, recording.egress);
     hide_secrets(&mut info);
     let participants = disk.and_then(|disk| disk.manifest(&info.egress_id)).into_iter().flat_map(|it| it.participants);
     let people = participants.flat_map(|it| [Person::with_identity(&it.identity), Person::named(&it.name)]).collect();
-    EndedRecording { info, people, is_new_file, is_kept }
+    let is_transcribed = transcribes && (is_new_file || now_ns() - info.updated_at < TRANSCRIBED_AGE_NS);
+    EndedRecording { info, people, is_new_file, is_kept, is_transcribed }
 }

@@ -189,6 +189,13 @@ impl EgressService {
     /// Deletes a recording, or only its segments, from the disk and the shared store. Files that cannot be deleted from the disk stay until
     /// the node's next process tries again; for the shared store, the next round of the retention does.
     pub(crate) fn delete_files(&self, id: String, is_capture_only: bool, myself: ActorRef<EgressMessage>) {
+        if is_capture_only
+            && self.captions.is_some()
+            && self.shared.objects.catalog().pending_transcripts().contains(&*id)
+        {
+            // The transcript needs the segments.
+            return drop(myself.cast(EgressMessage::Event(EgressEvent::CaptureDeleted { id, is_done: false })));
+        }
         let Some(disk_store) = self.disk_store.clone() else { return };
         let (shared, uploads) = (Arc::clone(&self.shared), Arc::clone(&self.uploads));
         tokio::spawn(async move {

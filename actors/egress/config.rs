@@ -1,5 +1,6 @@
 //! Settings of a node's egress service.
 
+use crate::speech::TranscriptionConfig;
 use starling_core::{FileOutput, Plan, PlanError};
 use starling_live::VideoEncoder;
 use starling_runtime::address::AllowedAddresses;
@@ -23,6 +24,8 @@ pub struct EgressConfig {
     pub video_encoder: VideoEncoder,
     /// Whether viewers of HLS need no link.
     pub is_hls_public: bool,
+    /// The endpoint for transcripts and captions; `None`: no sound leaves the cluster.
+    pub transcription: Option<TranscriptionConfig>,
 }
 
 /// Settings of uploads to the buckets of applications.

@@ -90,6 +90,19 @@ impl DiskStore {
         self.folder(id).is_some_and(|folder| folder.join(SEGMENTS_FOLDER).exists())
     }
 
+    pub(crate) fn has_tracks(&self, id: &str) -> bool {
+        self.folder(id).is_some_and(|folder| folder.join(TRACKS_FOLDER).exists())
+    }
+
+    /// The folder for the temporary files of the running transcript.
+    pub(crate) fn transcript_folder(&self) -> PathBuf {
+        self.root.join(".transcript")
+    }
+
+    pub(crate) fn delete_transcript_folder(&self) -> io::Result<()> {
+        ignore_missing(std::fs::remove_dir_all(self.transcript_folder()))
+    }
+
     pub(crate) fn manifest(&self, id: &str) -> Option<Manifest> {
         serde_json::from_slice(&std::fs::read(self.folder(id)?.join(MANIFEST_FILE)).ok()?).ok()
     }

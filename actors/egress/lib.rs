@@ -9,6 +9,7 @@
 //! - `disk_store`, `shared_store`: recordings on this node's disk, and in the store that all nodes share
 //! - `replication`, `evacuation`, `fetch_segments`, `node_calls`, `node_answers`: segments and statuses on other nodes
 //! - `archive`, `archive_state`: hand recordings that have ended over to the catalog of objects
+//! - `speech`: transcripts of recordings, and live captions
 //! - `report`: fields of `EgressInfo` that follow from the stored ones
 //! - `api`, `lists`: recordings of all nodes, for the server API and operators
 
@@ -47,6 +48,7 @@ mod retention;
 mod service;
 mod shared_store;
 mod shared_store_state;
+mod speech;
 mod state;
 mod stored_here;
 mod synced_files;
@@ -64,6 +66,8 @@ pub use crate::hls::{HlsFile, HlsRequest};
 pub use crate::progress::RecordingWork;
 pub use crate::recording::download_path;
 pub use crate::report::reported;
+pub use crate::speech::{TranscriptError, TranscriptionConfig};
 pub use crate::wire::{EgressAnswer, EgressCall};
 pub use starling_live::VideoEncoder;
+pub use starling_speech::Format as TranscriptFormat;
 pub use starling_webhooks::requested_webhooks;

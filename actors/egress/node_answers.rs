@@ -45,6 +45,18 @@ impl Egress {
             (EgressCall::Stream { id, call }, _) => {
                 EgressAnswer::Stream(self.composer.answer(&self.shared, &id, call).await)
             }
+            (EgressCall::Transcribes { id }, _) => {
+                if *self.transcript_claim.lock() == Some(id) {
+                    EgressAnswer::Done
+                } else {
+                    EgressAnswer::Nothing
+                }
+            }
+            (EgressCall::Captions(feed), _) => self
+                .captions
+                .as_ref()
+                .and_then(|it| it.feed(feed))
+                .map_or(EgressAnswer::Nothing, EgressAnswer::Captions),
             (_, None) => EgressAnswer::Nothing,
             (call, Some(disk_store)) => self.answer_with_disk_store(from.clone(), call, disk_store).await,
         }

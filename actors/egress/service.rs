@@ -5,6 +5,8 @@ use crate::disk_store::DiskStore;
 use crate::live::Composer;
 use crate::recorder::RecorderMessage;
 use crate::shared_store::{FirstScan, UploadedRecordings};
+use crate::speech::sessions::CaptionSessions;
+use crate::speech::tap::Wanted;
 use crate::state::EgressState;
 use ractor::{ActorRef, RpcReplyPort};
 use starling_media::id::RoomKey;
@@ -40,6 +42,10 @@ pub(crate) struct EgressService {
     pub state: EgressState,
     /// By the recording's id.
     pub recorders: BTreeMap<String, Recorder>,
+    /// `None` without an endpoint for transcriptions.
+    pub captions: Option<Arc<CaptionSessions>>,
+    /// The rooms of this node in which somebody reads captions.
+    pub taps: BTreeMap<RoomKey, watch::Sender<Wanted>>,
     pub is_replicating: bool,
     pub is_archiving: bool,
     /// Receives the answer to `EgressMessage::Shutdown` once the last recorder has ended.

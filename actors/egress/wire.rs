@@ -1,6 +1,7 @@
 //! Requests between the egress services of two nodes. Each `rename` is the name that released nodes send.
 
 use crate::progress::RecordingWork;
+use crate::speech::sessions::{CaptionFeed, CaptionResults};
 use serde::{Deserialize, Serialize};
 use starling_runtime::blob::Blob;
 use starling_streams::{StreamAnswer, StreamCall};
@@ -59,6 +60,10 @@ pub enum EgressCall {
     ResultFile { id: String, from: u64 },
     /// A request about the live stream of an egress.
     Stream { id: String, call: StreamCall },
+    /// Check whether the node makes the transcript of a recording.
+    Transcribes { id: String },
+    /// Make the captions of a room.
+    Captions(CaptionFeed),
 }
 
 /// An [`EgressCall`] as one of the calls that `relay::wire::Call` in `actors/node` lists, by whose name the receiver finds its egress
@@ -90,6 +95,8 @@ pub enum EgressAnswer {
     Failed,
     /// The answer to [`EgressCall::Stream`].
     Stream(StreamAnswer),
+    /// The answer to [`EgressCall::Captions`].
+    Captions(CaptionResults),
 }
 
 #[cfg(test)]

@@ -5,6 +5,7 @@
 //! host. Pages may repeat a request after the host has died: ids are chosen by the page, and a repetition changes nothing.
 
 pub mod breakouts;
+mod captions;
 mod chat;
 mod documents;
 mod entry;
@@ -28,6 +29,7 @@ mod throttle;
 mod webinar;
 
 pub use breakouts::BreakoutEffect;
+pub use captions::is_language;
 pub use entry::{EntryMode, People, WAITING_MAX};
 pub use files::{FileRequest, Presence};
 pub use lock_set::{Lock, Locks};

@@ -38,6 +38,8 @@ struct RulesCopy {
     /// Identities of removed participants, whose tokens for breakout rooms are still valid.
     removed: Vec<String>,
     has_page: bool,
+    #[serde(default)]
+    language: String,
     /// The event for the hosts in the breakout room.
     state: Value,
     /// `None` after the rooms have closed, and from released nodes.
@@ -162,6 +164,7 @@ impl Meeting {
             rules,
             removed: self.all_removed(),
             has_page: self.has_page(),
+            language: self.spoken_language(),
             state: self.lock_state(),
             round: self.open_round(),
         })
@@ -169,10 +172,11 @@ impl Meeting {
 
     /// Performs [`crate::internal::INHERIT_RULES`] in a breakout room.
     pub(crate) fn inherit_rules(&mut self, body: &[u8], now_ms: i64) -> Result<Value, MeetingError> {
-        let RulesCopy { revision, rules, removed, has_page, state, round } = read(body)?;
+        let RulesCopy { revision, rules, removed, has_page, language, state, round } = read(body)?;
         if self.records.get::<i64>(INHERITED).is_none_or(|known| known < revision) {
             self.records.put_apart(INHERITED, &revision, now_ms);
             round.inspect(|round| self.begin_round(round, now_ms));
+            self.inherit_language(&language, now_ms);
             self.records.remove_prefix(BARRED);
             removed.iter().for_each(|identity| self.records.put_apart(&format!("{BARRED}{identity}"), &(), now_ms));
             self.records.remove_prefix(RULES);

@@ -17,7 +17,8 @@ const RECORDS_MAX: usize = 20_000;
 const RECORD_BYTES: usize = 32;
 /// Prefixes of the records with limits of their own. They take no space from what participants write, and participants cannot use up
 /// their space.
-const APART: [&str; 9] = [
+const APART: [&str; 10] = [
+    "captions/",
     "deleted/",
     "entry/host_entered",
     "entry/removed/",

@@ -8,8 +8,13 @@ pub(crate) const DISABLED: &str = "locks/rules/disabled-";
 const CAMERAS_MAX: &str = "cameras/max";
 
 /// Features besides those of locks, each with the request that it needs.
-const REQUESTS: [(&str, &str); 4] =
-    [("polls", "polls/create"), ("breakouts", "breakouts/open"), ("slides", "slides/add"), ("delete", "chat/delete")];
+const REQUESTS: [(&str, &str); 5] = [
+    ("polls", "polls/create"),
+    ("captions", "captions/read"),
+    ("breakouts", "breakouts/open"),
+    ("slides", "slides/add"),
+    ("delete", "chat/delete"),
+];
 const LOCKS: [Lock; 6] = [Lock::Chat, Lock::PrivateChat, Lock::Screen, Lock::Camera, Lock::Notes, Lock::Whiteboard];
 const BREAKOUT_PRIVATE_CHAT: &str = "breakout_private_chat";
 

@@ -1,6 +1,6 @@
 //! The table of all objects, with indexes by time and by room.
 
-use crate::entry::Entry;
+use crate::entry::{Entry, TranscriptState};
 use crate::keys::{Kind, room_tag};
 use starling_cluster::messaging::Topic;
 use starling_registry::Table;
@@ -25,6 +25,7 @@ pub struct Catalog {
     entries: BTreeMap<Arc<str>, Box<Entry>>,
     by_time: BTreeSet<(Kind, i64, Arc<str>)>,
     by_room: BTreeSet<(u128, Arc<str>)>,
+    pending_transcripts: BTreeSet<Arc<str>>,
     /// Entries that were merged since this node last compared them with its disk.
     unchecked: RefCell<BTreeSet<Arc<str>>>,
 }
@@ -52,7 +53,12 @@ impl Catalog {
         self.by_room.range((tag, "".into())..).take_while(move |it| it.0 == tag).filter_map(|(_, id)| self.entry(id))
     }
 
-    /// The connection logs that belong to a report.
+    /// The ids of the recordings that wait for their transcripts.
+    pub fn pending_transcripts(&self) -> &BTreeSet<Arc<str>> {
+        &self.pending_transcripts
+    }
+
+    /// The connection logs of a report, or the transcripts of a recording.
     pub fn parts_of(&self, sid: &str) -> impl Iterator<Item = &Entry> + use<'_> {
         let prefix = format!("{sid}-");
         self.after(&prefix).take_while(move |entry| entry.id.starts_with(&prefix)).filter(|entry| !entry.is_deleted())
@@ -79,6 +85,7 @@ impl Catalog {
     fn take(&mut self, id: &str) -> Option<Box<Entry>> {
         let (id, entry) = self.entries.remove_entry(id)?;
         self.by_time.remove(&(entry.kind(), entry.about.time_ms, Arc::clone(&id)));
+        self.pending_transcripts.remove(&id);
         self.by_room.remove(&(entry.room_tag(), id));
         Some(entry)
     }
@@ -123,6 +130,9 @@ impl Table for Catalog {
         if !entry.is_deleted() {
             self.by_time.insert((entry.kind(), entry.about.time_ms, Arc::clone(&id)));
             self.by_room.insert((entry.room_tag(), Arc::clone(&id)));
+        }
+        if entry.transcript.is_some_and(|job| job.state == TranscriptState::Pending) {
+            self.pending_transcripts.insert(Arc::clone(&id));
         }
         self.unchecked.get_mut().insert(Arc::clone(&id));
         self.entries.insert(id, entry);

@@ -18,7 +18,7 @@ const PARALLEL_DELETES: usize = 16;
 const APPLIED_MAX: usize = 8;
 
 impl Objects {
-    /// Deletes objects from the bucket and from all living nodes, and with a report its connection logs.
+    /// Deletes objects from the bucket and from all living nodes, with their connection logs and transcripts.
     ///
     /// # Errors
     /// If one of them fails. After a failure of the bucket or of this node's disk, the object is still listed.
@@ -162,7 +162,7 @@ impl Objects {
 async fn remove(store: &Store, entry: &Entry) -> Result<(), ObjectError> {
     match entry.kind() {
         _ if !entry.is_valid() => Ok(()),
-        Kind::Report | Kind::Connections => store.delete(&entry.key).await,
+        Kind::Report | Kind::Connections | Kind::Transcript => store.delete(&entry.key).await,
         Kind::File | Kind::Recording => store.delete_folder(parent(&entry.key)).await,
     }
 }

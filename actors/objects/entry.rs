@@ -32,6 +32,9 @@ pub struct Entry {
     /// The segments of a recording are no longer in the bucket.
     #[serde(skip_serializing_if = "is_default")]
     pub is_settled: bool,
+    /// The latest job for the transcript of a recording.
+    #[serde(skip_serializing_if = "is_default")]
+    pub transcript: Option<TranscriptJob>,
     /// Time of the deletion, which is final; 0 before it. Times are milliseconds since the epoch.
     #[serde(skip_serializing_if = "is_default")]
     pub deleted_ms: i64,
@@ -76,6 +79,35 @@ pub struct Content {
     /// How many of [`Entry::erased`] are applied.
     #[serde(skip_serializing_if = "is_default")]
     pub erasures: usize,
+}
+
+/// A request for a transcript. Of two jobs, the greater one counts.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+pub struct TranscriptJob {
+    /// Number of the earlier jobs.
+    pub number: u32,
+    /// Its progress.
+    pub state: TranscriptState,
+}
+
+impl TranscriptJob {
+    /// A pending job that replaces the earlier one.
+    #[must_use]
+    pub fn after(earlier: Option<Self>) -> Self {
+        Self { number: earlier.map_or(0, |job| job.number.saturating_add(1)), state: TranscriptState::Pending }
+    }
+}
+
+/// The progress of a transcript.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum TranscriptState {
+    /// The job waits or runs.
+    Pending,
+    /// The job has ended, and parts are missing.
+    Partial,
+    /// All speech has its text.
+    Complete,
 }
 
 /// A hash of an identity or a name, so that the catalog can be searched but lists nobody.
@@ -228,6 +260,7 @@ impl Entry {
         }
         self.about = std::mem::take(&mut self.about).max(other.about);
         self.content = self.content.max(other.content);
+        self.transcript = self.transcript.max(other.transcript);
         self.is_settled |= other.is_settled;
         for (people, others) in [(&mut self.people, other.people), (&mut self.erased, other.erased)] {
             people.extend(others);

@@ -67,8 +67,8 @@ impl Objects {
             done.0.extend(
                 self.copy_all(ids, true).await.into_iter().map(|(entry, node)| (entry.id, (entry.content, node))),
             );
-            // Older nodes cannot store connection logs, which must not prevent a rollback.
-            left.retain(|it| !done.0.contains_key(&it.id) && (it.kind() != Kind::Connections || has_target(it)));
+            // Older nodes cannot store connection logs and transcripts, which must not prevent a rollback.
+            left.retain(|it| !done.0.contains_key(&it.id) && (!it.kind().is_part() || has_target(it)));
             let may_get_one = nodes.view.living().any(|member| member.state == MemberState::Suspect);
             lacks_target = !may_get_one && (!left.iter().all(has_target) || is_unsearched && staying.is_empty());
         }

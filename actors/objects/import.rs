@@ -3,7 +3,7 @@
 
 use crate::entry::{BUCKET, Content, CopyState, Description, Entry};
 use crate::files::uploaded_ms;
-use crate::keys::{CONNECTIONS, Kind, RECORDINGS, REPORTS, UPLOADS, id_of};
+use crate::keys::{CONNECTIONS, Kind, RECORDINGS, REPORTS, TRANSCRIPTS, UPLOADS, id_of};
 use crate::own_copies::Depth;
 use crate::reads::Source;
 use crate::reports::{described, parse};
@@ -85,7 +85,7 @@ impl Objects {
         source: &Source,
         unseen: &mut BTreeSet<String>,
     ) -> Result<(), Unavailable> {
-        for folder in [REPORTS, CONNECTIONS, UPLOADS, RECORDINGS] {
+        for folder in [REPORTS, CONNECTIONS, UPLOADS, RECORDINGS, TRANSCRIPTS] {
             let mut batches = store.scan(folder).try_chunks(CHUNK);
             while let Some(batch) = batches.try_next().await.map_err(|error| failure("list", folder, &error.1))? {
                 for id in self.import_all(batch, source).await? {
@@ -143,7 +143,7 @@ impl Objects {
             None => self.describe(&file, source).await?,
         };
         let Some(mut entry) = entry else { return Ok(None) };
-        if entry.kind() == Kind::File {
+        if matches!(entry.kind(), Kind::File | Kind::Transcript) {
             // Of two copies that were found, the shorter one is cut.
             entry.content = entry.content.max(Some(Content { bytes: file.bytes, ..Content::default() }));
         }
@@ -173,7 +173,7 @@ impl Objects {
             return Ok(None);
         }
         self.import.send_if_modified(|import| !std::mem::replace(&mut import.is_behind, true));
-        if entry.kind() == Kind::File {
+        if matches!(entry.kind(), Kind::File | Kind::Transcript) {
             return Ok(Some(entry));
         }
         let Some(bytes) = self.read_whole(&entry, source.clone()).await? else { return Ok(None) };

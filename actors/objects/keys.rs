@@ -6,6 +6,7 @@ use starling_runtime::ids::is_sid;
 pub(crate) const UPLOADS: &str = "uploads";
 pub(crate) const REPORTS: &str = "reports";
 pub(crate) const CONNECTIONS: &str = "connections";
+pub(crate) const TRANSCRIPTS: &str = "transcripts";
 pub(crate) const RECORDINGS: &str = "recordings";
 
 /// The kind of an object, which follows from its id.
@@ -19,17 +20,26 @@ pub enum Kind {
     Report,
     /// `RM_…-…`: the part of a report in which one host has logged the connections.
     Connections,
+    /// `EG_…-…`: one version of the transcript of a recording.
+    Transcript,
 }
 
 impl Kind {
     /// `None` for an invalid id.
     #[must_use]
     pub fn of(id: &str) -> Option<Self> {
-        if let Some((room, part)) = id.split_once('-') {
-            return (is_sid(room, "RM_") && is_sid(part, "")).then_some(Self::Connections);
+        if let Some((whole, part)) = id.split_once('-') {
+            let kinds = [("RM_", Self::Connections), ("EG_", Self::Transcript)];
+            return kinds.into_iter().find(|(prefix, _)| is_sid(whole, prefix) && is_sid(part, "")).map(|it| it.1);
         }
         let kinds = [("EG_", Self::Recording), ("FI_", Self::File), ("RM_", Self::Report)];
         kinds.into_iter().find(|(prefix, _)| is_sid(id, prefix)).map(|(_, kind)| kind)
+    }
+
+    /// Whether it belongs to another object, with which it is counted and deleted.
+    #[must_use]
+    pub fn is_part(self) -> bool {
+        matches!(self, Self::Connections | Self::Transcript)
     }
 
     /// Whether the content is a `Report`, of which two versions can be merged.
@@ -44,6 +54,7 @@ pub(crate) fn id_of(key: &str) -> Option<&str> {
         [UPLOADS, room, id, _] if room.len() == 32 && u128::from_str_radix(room, 16).is_ok() => (id, Kind::File),
         [REPORTS, name] => (name.strip_suffix(".json")?, Kind::Report),
         [CONNECTIONS, name] => (name.strip_suffix(".json")?, Kind::Connections),
+        [TRANSCRIPTS, name] => (name.strip_suffix(".json")?, Kind::Transcript),
         [RECORDINGS, id, "result"] => (id, Kind::Recording),
         _ => return None,
     };

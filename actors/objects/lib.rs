@@ -7,7 +7,7 @@
 //! - `own_copies`, `reads`, `writes`, `transfers`, `deletion`, `restore`: operations on objects of any kind
 //! - `repair`: the loop that compares disks with the catalog; `evacuation`: the same for a node that leaves
 //! - `import`: adds objects that the catalog lacks
-//! - `files`, `reports` with `report_json`, `recordings`: the kinds
+//! - `files`, `reports` with `report_json`, `recordings`, `transcripts`: the kinds
 //! - `wire`, `answers`: calls between nodes
 
 mod answers;
@@ -29,12 +29,13 @@ mod restore;
 mod service;
 #[cfg(test)]
 mod tests;
+mod transcripts;
 mod transfers;
 mod wire;
 mod writes;
 
 pub use catalog::{CATALOG, Catalog, Position};
-pub use entry::{Content, Description, Entry, Person};
+pub use entry::{Content, Description, Entry, Person, TranscriptJob, TranscriptState};
 pub use evacuation::{Evacuation, Unsecured};
 pub use files::{ChatFile, FileBody, FileError, NewFile, UploadLimits};
 pub use keys::{Kind, room_tag, status_key};

@@ -171,7 +171,7 @@ fn is_expiring(entry: &Entry) -> bool {
 fn can_hold(member: &Member, kind: Kind) -> bool {
     member.metadata.as_ref().is_some_and(|metadata| match kind {
         Kind::Recording => metadata.roles.contains(&Role::Record) || metadata.roles.contains(&Role::Transcode),
-        Kind::Connections => metadata.has_catalog,
+        Kind::Connections | Kind::Transcript => metadata.has_catalog,
         Kind::File | Kind::Report => true,
     })
 }

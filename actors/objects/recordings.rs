@@ -1,6 +1,6 @@
 //! Recordings that have ended. The egress service writes their files, and hands them over here.
 
-use crate::entry::{BUCKET, Content, CopyState, Description, Entry, Person};
+use crate::entry::{BUCKET, Content, CopyState, Description, Entry, Person, TranscriptJob};
 use crate::keys::{Kind, recording_key, status_key};
 use crate::own_copies::{Depth, checksum};
 use crate::service::{Objects, now_ms};
@@ -27,6 +27,8 @@ pub struct EndedRecording {
     pub is_new_file: bool,
     /// The retention does not apply, because an upload has yet to be retried.
     pub is_kept: bool,
+    /// The file gets a transcript, if it is new to the catalog.
+    pub is_transcribed: bool,
 }
 
 impl Entry {
@@ -80,7 +82,7 @@ impl Objects {
 
     async fn add_recording(
         &self,
-        EndedRecording { info, people, is_new_file, is_kept }: EndedRecording,
+        EndedRecording { info, people, is_new_file, is_kept, is_transcribed }: EndedRecording,
     ) -> Result<(), Unavailable> {
         let (id, mut entry) = (&info.egress_id, Entry { people, ..Entry::of_recording(&info) });
         let (known, failed) = (self.entry(id).unwrap_or_default(), |error| failure("read", id, &error));
@@ -102,6 +104,9 @@ impl Objects {
                 + now_ms().max(known.content.map_or(0, |it| it.version % VERSIONS_PER_SECOND + 1));
             entry.content = Some(Content { version, bytes, checksum: Some(checksum), erasures: 0 });
             self.verified.lock().remove(id);
+        }
+        if is_transcribed && size.is_some() && (is_new_file || known.content.is_none()) {
+            entry.transcript = Some(TranscriptJob::after(None));
         }
         if let Some(bucket) = self.storage.shared().filter(|_| entry.content.is_some() && !known.is_held_by(BUCKET))
             && bucket.length(&entry.key).await.map_err(failed)? == Some(entry.bytes())

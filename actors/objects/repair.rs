@@ -149,8 +149,16 @@ impl Objects {
     async fn keep_counted(&self, running_rooms: &RunningRooms) {
         let mut view = self.cluster.view();
         loop {
-            let (nodes, mut short) = (self.nodes(), [0_u32; 2]);
+            let (nodes, mut short, mut deleted) = (self.nodes(), [0_u32; 2], String::new());
             let survey = |entry: &Entry| {
+                // Transcripts follow their recording in the order of ids, and go with it whatever has deleted it.
+                match (entry.kind(), entry.is_deleted()) {
+                    (Kind::Recording, true) => deleted.clone_from(&entry.id),
+                    (Kind::Transcript, false) if entry.id.split('-').next() == Some(&deleted) => {
+                        return Some((Work::Delete, entry.clone()));
+                    }
+                    _ => {}
+                }
                 if let Some(shortage) = nodes.shortage(entry) {
                     short[shortage as usize] += 1;
                 }
@@ -191,7 +199,7 @@ impl Objects {
 
     fn retention(&self, kind: Kind) -> Duration {
         match kind {
-            Kind::Recording => self.config.keep_recordings,
+            Kind::Recording | Kind::Transcript => self.config.keep_recordings,
             Kind::File => self.config.uploads.keep,
             Kind::Report | Kind::Connections => self.config.keep_reports,
         }

@@ -125,7 +125,11 @@ impl Room {
                 self.loudest = participants.into_iter().next();
             }
             Event::LayoutChanged { layout } => self.layout = layout,
-            Event::RoundTrip { .. } | Event::Paused | Event::Closed | Event::RecordsLost { .. } => {}
+            Event::RoundTrip { .. }
+            | Event::Language { .. }
+            | Event::Paused
+            | Event::Closed
+            | Event::RecordsLost { .. } => {}
         }
     }
 

@@ -53,6 +53,9 @@ pub struct Manifest {
     /// Layouts that were requested during the recording; each entry applies until the next one.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub layouts: Vec<LayoutChange>,
+    /// Spoken languages that hosts have chosen, each with its start in microseconds.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub languages: Vec<(i64, String)>,
 }
 
 /// One file of the log.
@@ -232,6 +235,7 @@ impl Manifest {
             encrypted_by: BTreeMap::new(),
             speakers: Vec::new(),
             layouts: Vec::new(),
+            languages: Vec::new(),
         }
     }
 

@@ -62,7 +62,7 @@ impl Counts {
             Kind::Recording => self.recordings += 1,
             Kind::File => self.files += 1,
             Kind::Report => self.reports += 1,
-            Kind::Connections => {}
+            Kind::Connections | Kind::Transcript => {}
         }
     }
 }

@@ -4,7 +4,7 @@ use super::archive::{Counts, Item, Reader, damaged, invalid};
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
 use serde::Serialize;
-use starling_objects::{Entry, Kind, Objects, PutError};
+use starling_objects::{Entry, Objects, PutError};
 use starling_protocol::keys::KeyRing;
 use starling_registry::ExportedTable;
 use std::io;
@@ -61,7 +61,7 @@ async fn add_object(objects: &Objects, reader: &mut Reader<'_>, result: &mut Res
     if !entry.is_valid() || !matches!(reader.advance().await?, Item::File(name) if name == format!("objects/{id}")) {
         return Err(damaged().into());
     }
-    let counted = usize::from(kind != Kind::Connections && !entry.is_deleted());
+    let counted = usize::from(!kind.is_part() && !entry.is_deleted());
     // Its deletion would be final, also after the operator has corrected the setting.
     if !entry.is_deleted() && objects.is_expired(&entry) {
         result.expired += counted;

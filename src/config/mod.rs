@@ -24,6 +24,7 @@ mod section;
 mod shared;
 mod text;
 mod tls;
+mod transcription;
 mod turn;
 mod typed;
 mod users;
@@ -52,6 +53,7 @@ pub use shared::shared_settings;
 pub use starling_webhooks::{Webhook, WebhookFilter};
 pub use text::read_file;
 pub use tls::Tls;
+pub use transcription::Transcription;
 pub use turn::Turn;
 pub use typed::ValueError;
 pub use without_effect::{WITHOUT_EFFECT, Warning, WithoutEffect};
@@ -135,6 +137,8 @@ pub struct Config {
     pub recording: Recording,
     /// Destinations of recordings.
     pub egress: Egress,
+    /// Transcripts and captions.
+    pub transcription: Transcription,
     /// Streams into rooms.
     pub ingress: Ingress,
     /// Chat files.
@@ -191,6 +195,7 @@ impl Default for Config {
             storage: String::new(),
             recording: Recording::default(),
             egress: Egress::default(),
+            transcription: Transcription::default(),
             ingress: Ingress::default(),
             upload: Upload::default(),
             report: Report::default(),
@@ -246,6 +251,7 @@ impl Config {
         self.scaling.check_slots(&self.roles, self.recording.max_captures, &mut errors);
         self.tls.add_errors(&mut errors);
         self.egress.add_errors(&mut errors);
+        self.transcription.add_errors(&mut errors);
         errors.extend(self.admin.validate().err());
         self.meetings.add_errors(&mut errors);
         self.integrations.add_errors(&self.keys, &mut errors);

@@ -2,7 +2,7 @@
 
 use super::yaml::{self, Node, Value};
 
-const SHARED: [&str; 20] = [
+const SHARED: [&str; 21] = [
     "admin",
     "audio",
     "egress",
@@ -19,6 +19,7 @@ const SHARED: [&str; 20] = [
     "room",
     "scaling",
     "signal",
+    "transcription",
     "trusted_proxies",
     "upload",
     "video",

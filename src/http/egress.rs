@@ -150,6 +150,27 @@ async fn check_recording(rooms: &dyn RoomBackend, grants: &VideoGrants, id: &str
     may_record_room(grants, found.first().map_or("", |info| &info.room_name))
 }
 
+/// The recording, if the request may read its files. An unknown one is empty.
+pub(super) async fn permitted_recording(
+    state: &HttpState,
+    remote: SocketAddr,
+    id: &str,
+    uri: &Uri,
+    headers: &HeaderMap,
+) -> Result<lk::EgressInfo, Refusal> {
+    let has_link = has_link(state, uri, id) || playback(state, uri, id).await?.is_some();
+    let grants = record_grants(state, uri, headers).filter(|_| !has_link);
+    if grants.is_none() && !has_link {
+        may_look(state, remote, headers)?;
+    }
+    let rooms = Arc::clone(&state.services()?.rooms);
+    let info = find(&*rooms, id).await?.unwrap_or_default();
+    if grants.is_some_and(|grants| may_record_room(&grants, &info.room_name).is_err()) {
+        return Err(Refusal::Unknown("recording"));
+    }
+    Ok(info)
+}
+
 /// `GET /recordings/{id}`: the file of a recording, from any node that has it. Needs a link to the recording, the grant roomRecord, or a
 /// login to the admin page.
 async fn download(
@@ -160,16 +181,8 @@ async fn download(
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, Refusal> {
-    let has_link = has_link(&state, &uri, &id) || playback(&state, &uri, &id).await?.is_some();
-    let grants = record_grants(&state, &uri, &headers).filter(|_| !has_link);
-    if grants.is_none() && !has_link {
-        may_look(&state, remote, &headers)?;
-    }
+    let info = permitted_recording(&state, remote, &id, &uri, &headers).await?;
     let rooms = Arc::clone(&state.services()?.rooms);
-    let info = find(&*rooms, &id).await?.unwrap_or_default();
-    if grants.is_some_and(|grants| may_record_room(&grants, &info.room_name).is_err()) {
-        return Err(Refusal::Unknown("recording"));
-    }
     let size = info.file_results.first().map_or(0, |file| file.size.unsigned_abs());
     let Some(ObjectPart { length, bytes }) = rooms.read_recording(&id, size, 0).await else {
         return Err(match info.status() {

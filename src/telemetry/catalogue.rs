@@ -361,6 +361,17 @@ pub const METRICS: &[Metric] = &[
     ("starling_recordings_composed_total", Counter, &["result"], "Finished compositions: done, failed"),
     ("starling_recordings_copied_bytes_total", Counter, &[], "Bytes of recordings replicated to other nodes"),
     ("starling_recordings_parts_reused_total", Counter, &[], "Parts of compositions reused from an interrupted run"),
+    ("starling_transcripts_total", Counter, &["result"], "Finished transcripts of recordings: complete, partial"),
+    ("starling_transcripts_pending", Gauge, &[], "Recordings of the cluster that wait for their transcripts"),
+    (
+        "starling_transcription_requests_total",
+        Counter,
+        &["result"],
+        "Requests to transcription.url: done, unavailable, timeout, refused, invalid",
+    ),
+    ("starling_transcription_sound_milliseconds_total", Counter, &[], "Sound that transcription.url has accepted"),
+    ("starling_captions_total", Counter, &["result"], "Live captions: done, lost"),
+    ("starling_captions_rooms", Gauge, &[], "Rooms whose captions this node makes"),
     ("starling_recordings_uploads_total", Counter, &["result"], "Uploads to the buckets of applications: done, failed"),
     (
         "starling_ingress_senders_total",

@@ -67,6 +67,8 @@ pub(crate) struct Session {
 pub(crate) struct Recorder {
     /// Whether participants or tracks have changed since the last list.
     pub needs_roster: bool,
+    /// Whether the member exists only for captions, which need no video.
+    pub is_audio_only: bool,
     /// Speakers in the last list.
     pub speakers: Vec<String>,
 }
@@ -93,9 +95,9 @@ impl Endpoint {
                 let message = ForwardMessage::Quality { room: room.into(), update: Box::new(update) };
                 Some(Delivery::Effect(RoomEffect::ToForwardingRoom { source: *source, message }))
             }
-            (Self::Recorder(_), ToEndpoint::Subscribe(track) | ToEndpoint::TrackChanged(track)) => {
+            (Self::Recorder(recorder), ToEndpoint::Subscribe(track) | ToEndpoint::TrackChanged(track)) => {
                 // Recorders need the highest quality of every video that they can decode.
-                let is_recorded = track.kind == Kind::Video && !track.is_encrypted();
+                let is_recorded = track.kind == Kind::Video && !track.is_encrypted() && !recorder.is_audio_only;
                 let codec = track.codec_names().into_iter().next().unwrap_or_default();
                 let request = FromEndpoint::RequestQuality { track_sid: track.info.sid, codec, quality: Some(2) };
                 is_recorded.then_some(Delivery::Answer(request))

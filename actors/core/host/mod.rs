@@ -122,6 +122,7 @@ impl HostedRoom {
             RoomInput::Recording { info, updates, epoch } => {
                 self.room.with_recordings(now, |it, _| it.reported(*info, updates, epoch))
             }
+            RoomInput::Caption(event) => self.room.handle_caption(event, now),
             RoomInput::RecordingWebhook(event) if !self.room.is_retired() => self.room.push_webhook(*event),
             RoomInput::RecordingWebhook(event) => self.emit(RoomEffect::KeepRecordingWebhook(event)),
             RoomInput::WebhookDelivered { id, url } => self.room.webhook_delivered(&id, &url),

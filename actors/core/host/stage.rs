@@ -118,6 +118,7 @@ impl HostedRoom {
                 | I::Forward(_)
                 | I::Subroom(_)
                 | I::Agent(_)
+                | I::Caption(_)
                 | I::AcceptJob { .. }
                 | I::Merge { .. }
                 | I::Close { .. }

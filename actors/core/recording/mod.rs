@@ -40,6 +40,15 @@ pub enum EgressCommand {
         /// All participants.
         roster: Arc<Roster>,
     },
+    /// Start, change or end the captions of a room.
+    Captions {
+        /// The room.
+        room: RoomKey,
+        /// Its home worker.
+        worker: usize,
+        /// The microphones that need captions; `None` ends them.
+        roster: Option<Arc<Roster>>,
+    },
     /// Active speakers of a recorded room have changed.
     Speakers {
         /// The room.
@@ -61,6 +70,20 @@ pub enum EgressCommand {
         /// Whether it continues on another node, with its recordings.
         is_elsewhere: bool,
     },
+}
+
+/// A message about captions from the egress service to a room.
+#[derive(Debug)]
+pub enum CaptionEvent {
+    /// An utterance has its text.
+    Text {
+        /// Sid of the microphone's track.
+        track: String,
+        /// The text.
+        text: String,
+    },
+    /// Whether captions are being lost.
+    Failing(bool),
 }
 
 /// A change to a running recording.
@@ -108,6 +131,8 @@ pub fn encrypted_tracks_error<'a>(sids: impl Iterator<Item = &'a str>) -> String
 pub struct Roster {
     /// In the order in which they joined.
     pub participants: Vec<RosterParticipant>,
+    /// Their spoken language; empty unless a host has chosen one.
+    pub language: String,
 }
 
 /// A participant that other participants can see.

@@ -180,6 +180,14 @@ impl RoomState {
         self.send_data_once("", packet, channel, now);
     }
 
+    /// Delivers a reliable message of the server to these sessions, without naming them in it.
+    pub(super) fn send_data_to(&mut self, sids: &[String], packet: &lk::DataPacket, now: Instant) {
+        for sids in sids.chunks(DATA_DESTINATIONS_MAX) {
+            let destinations = Destinations { identities: Vec::new(), sids: sids.to_vec() };
+            self.send_to(("", 0, Blob::default()), Channel::Reliable, destinations, packet.clone(), now);
+        }
+    }
+
     /// Delivers the message of a call. If a host that was replaced meanwhile has applied the call too, the merge of its
     /// document recognises the message by the call's id.
     pub(crate) fn send_data_once(&mut self, call_id: &str, packet: &lk::DataPacket, channel: Channel, now: Instant) {

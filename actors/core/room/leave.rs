@@ -82,6 +82,7 @@ impl RoomState {
             self.apply_meeting_effects(now);
         }
         self.auto_egress.member_left(sid);
+        self.meeting.remove_caption_reader(sid);
         member.tracks().keys().for_each(|track_sid| self.drop_subscribers(track_sid));
         self.drop_data_subscribers(&info.data_tracks);
         self.server_calls.expire(&mut self.log, &self.members, now);

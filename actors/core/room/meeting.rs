@@ -40,6 +40,9 @@ impl RoomState {
         if path == LIVE_STATE_PATH {
             return Some(Reply::json(&LiveState::of(&self.room.recordings, &self.members)));
         }
+        if let Some(method) = path.strip_prefix("captions/") {
+            return Some(self.captions_request(&caller, method, body, now));
+        }
         if path == PEOPLE_SEARCH_PATH {
             return Some(search_people(&mut self.members, &self.meeting, &caller, body));
         }
@@ -57,6 +60,9 @@ impl RoomState {
     pub(crate) fn observe_message(&mut self, sid: &str, packet: &lk::DataPacket, now: Instant) {
         let Some(member) = self.members.get(sid).filter(|_| self.part.decides()) else { return };
         self.meeting.observe(&member.caller(), packet, self.calendar.unix_ms(now));
+        if self.captions.observe(&self.members, packet, now) {
+            self.renew_recorded_roster();
+        }
         self.apply_meeting_effects(now);
     }
 

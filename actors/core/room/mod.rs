@@ -3,6 +3,7 @@
 
 mod attendance;
 mod audience;
+mod captions;
 mod changes;
 mod configure;
 pub(crate) mod data;
@@ -46,6 +47,7 @@ use crate::state::message_log::MessageLog;
 use crate::state::room_data::{RoomData, Tracked};
 use crate::state::updates::Updates;
 use crate::subjects::auto_egress::AutoEgress;
+use crate::subjects::captions::Captions;
 use crate::subjects::context::Outgoing;
 use crate::subjects::live::LiveState;
 use crate::subjects::microphones::Microphones;
@@ -97,6 +99,7 @@ pub struct RoomState {
     counted: (usize, usize, bool),
     /// The state that the meeting pages were last sent.
     announced_live: LiveState,
+    captions: Captions,
     server_calls: ServerCalls,
     /// Handle of the data track that was published last.
     last_data_handle: u16,
@@ -160,6 +163,7 @@ impl RoomState {
             calendar,
             counted: (0, 0, false),
             announced_live: LiveState::default(),
+            captions: Captions::default(),
             server_calls: ServerCalls::new(calendar),
             last_data_handle: 0,
             speakers: Speakers::default(),
@@ -299,6 +303,7 @@ impl RoomState {
             return;
         }
         self.stop_ended_auto_egress(now);
+        self.update_captions(now);
         self.announce_live_state(now);
         while let Some((sid, message)) = self.answers.pop_front() {
             self.handle_endpoint(&sid, message, now);

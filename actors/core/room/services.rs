@@ -98,20 +98,24 @@ impl RoomState {
         }
     }
 
-    /// Makes the recorders a hidden member that subscribes to every track, while there are recordings.
-    fn admit_recorders(&mut self, now: Instant) {
-        let is_needed = !self.room.recordings.running().is_empty();
+    /// Makes the recorders a hidden member that subscribes to every track, while there are recordings or captions.
+    pub(super) fn admit_recorders(&mut self, now: Instant) {
+        let is_audio_only = self.room.recordings.running().is_empty();
+        let is_needed = !is_audio_only || self.captions.is_active();
+        if self.recorder().is_some_and(|recorder| !is_needed || recorder.is_audio_only != is_audio_only) {
+            self.members.remove(RECORDERS);
+            self.remove_quality_requests(RECORDERS, now);
+        }
         if is_needed && !self.members.contains(RECORDERS) {
             let mut permission = lk::ParticipantPermission { can_subscribe: true, hidden: true, ..Default::default() };
             legacy::set_roles(&mut permission, true, false);
             let info =
                 lk::ParticipantInfo { sid: RECORDERS.into(), permission: Some(permission), ..Default::default() };
-            let mut member = Member::new(info, Endpoint::Recorder(Recorder::default()));
+            let recorder = Recorder { is_audio_only, needs_roster: true, ..Recorder::default() };
+            let mut member = Member::new(info, Endpoint::Recorder(recorder));
             member.dependent = true;
             self.members.insert(member);
             self.reconcile_subscriber(RECORDERS);
-        } else if !is_needed && self.members.remove(RECORDERS).is_some() {
-            self.remove_quality_requests(RECORDERS, now);
         }
     }
 
@@ -137,7 +141,13 @@ impl RoomState {
         recorder.speakers.clone_from(&speakers);
         if needs_roster && !self.closed {
             let participants = roster(&self.members, self.meeting.locks_for_everybody());
-            self.effects.push_back(RoomEffect::Roster(Arc::new(Roster { participants })));
+            let with_language =
+                |participants| Arc::new(Roster { participants, language: self.meeting.spoken_language() });
+            if self.captions.is_active() {
+                let microphones = self.captions.microphones(&self.members, &participants);
+                self.effects.push_back(RoomEffect::Captions(Some(with_language(microphones))));
+            }
+            self.effects.push_back(RoomEffect::Roster(with_language(participants)));
         }
         self.effects.extend(is_news.then(|| RoomEffect::Speaking(Arc::new(speakers))));
     }

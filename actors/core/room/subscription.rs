@@ -52,6 +52,7 @@ impl RoomState {
         }
         member.audience = audience;
         let has_data_tracks = !member.info.data_tracks.is_empty();
+        self.renew_recorded_roster();
         self.reconcile_publisher(sid);
         if has_data_tracks {
             self.reconcile_data_tracks();

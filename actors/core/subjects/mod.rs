@@ -2,6 +2,7 @@
 
 pub(crate) mod agents;
 pub(crate) mod auto_egress;
+pub(crate) mod captions;
 pub(crate) mod context;
 pub(crate) mod files;
 pub(crate) mod live;

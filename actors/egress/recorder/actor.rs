@@ -4,6 +4,7 @@ use crate::live::{Link, RunningLink};
 use crate::message::{EgressEvent, EgressMessage};
 use crate::recorder::log::{Log, LogError, LogTarget};
 use crate::recorder::message::RecorderMessage;
+use crate::recorder::peer::Peer;
 use crate::recorder::state::{Changes, RecorderState};
 use ractor::{Actor, ActorProcessingErr, ActorRef};
 use serde_json::json;
@@ -12,9 +13,8 @@ use starling_core::Selection;
 use starling_live::Record;
 use starling_media::codec::ExtensionIds;
 use starling_media::command::{MediaCommand, Preference};
-use starling_media::id::{PeerId, RoomKey};
+use starling_media::id::RoomKey;
 use starling_media::packet::{rtcp, rtp};
-use starling_media::worker::Capture;
 use starling_recording::layout::Layout;
 use starling_recording::log::{Epoch, Event};
 use starling_rooms::NodeContext;
@@ -50,22 +50,6 @@ pub(crate) struct RecorderArguments {
     pub epoch: u32,
 }
 
-/// A recorder's peer in a media worker. Closed on drop, so that a failed recorder leaves none behind.
-#[derive(Debug)]
-struct Peer {
-    shared: Arc<NodeContext>,
-    worker: usize,
-    id: PeerId,
-    capture: Capture,
-}
-
-impl Drop for Peer {
-    fn drop(&mut self) {
-        // `send` counts a refused command.
-        let _ = self.shared.send(self.worker, MediaCommand::ClosePeer { peer: self.id });
-    }
-}
-
 /// A running recorder.
 #[derive(Debug)]
 pub(crate) struct RunningRecorder {
@@ -77,6 +61,8 @@ pub(crate) struct RunningRecorder {
     log: Option<Log>,
     link: Option<RunningLink>,
     started: Instant,
+    /// The spoken language, as in the log.
+    language: String,
 }
 
 impl Actor for RecorderActor {
@@ -94,13 +80,11 @@ impl Actor for RecorderActor {
         let started_unix_us = u64::try_from(calendar.unix_ms).unwrap_or(0).saturating_mul(1_000);
         let epoch = Epoch { number: epoch, started_unix_us, salt: rand::random() };
         let log = target.map(|target| Log::begin(target, epoch, &id, &shared)).transpose()?;
-        let (peer, started) = (shared.numbers.peer(), calendar.at);
-        let capture = shared.media.record(worker, peer, room, started)?;
-        let peer = Peer { shared, worker, id: peer, capture };
+        let (peer, started) = (Peer::open(shared, worker, room, calendar.at)?, calendar.at);
         let interval = if link.is_some() { LIVE_FLUSH_INTERVAL } else { FLUSH_INTERVAL };
         myself.send_interval(interval, || RecorderMessage::Flush);
         let (state, link) = (RecorderState::new(selection, log.is_some()), link.map(|link| link.start(myself)));
-        let mut recorder = RunningRecorder { service, id, state, peer, log, link, started };
+        let mut recorder = RunningRecorder { service, id, state, peer, log, link, started, language: String::new() };
         recorder.log_event(&Event::LayoutChanged { layout });
         Ok(recorder)
     }
@@ -115,6 +99,11 @@ impl Actor for RecorderActor {
             RecorderMessage::Roster(roster) => {
                 let changes = recorder.state.update_roster(&roster);
                 recorder.apply(changes);
+                if recorder.language != roster.language {
+                    recorder.language.clone_from(&roster.language);
+                    // Released nodes could not read it in the feed of a stream.
+                    recorder.write_event(&Event::Language { language: roster.language.clone() });
+                }
             }
             RecorderMessage::Speakers(sids) => recorder.log_event(&Event::Speakers { participants: sids.to_vec() }),
             RecorderMessage::RoundTrips(measured) => {

@@ -5,6 +5,7 @@ pub(crate) mod actor;
 pub(crate) mod log;
 pub(crate) mod loss;
 pub(crate) mod message;
+pub(crate) mod peer;
 pub(crate) mod state;
 #[cfg(test)]
 mod tests;
@@ -12,3 +13,5 @@ mod tests;
 pub(crate) use crate::recorder::actor::{RecorderActor, RecorderArguments};
 pub(crate) use crate::recorder::log::LogTarget;
 pub(crate) use crate::recorder::message::RecorderMessage;
+pub(crate) use crate::recorder::peer::Peer;
+pub(crate) use crate::recorder::state::RecorderState;

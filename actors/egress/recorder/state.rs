@@ -206,6 +206,11 @@ impl RecorderState {
         Some((number, ended.into_iter().chain([published]).chain(muted).collect()))
     }
 
+    /// The sid of a packet's track, and its codec.
+    pub(crate) fn source_of(&self, ssrc: u32, pt: u8) -> Option<(&str, LogCodec)> {
+        Some((self.by_ssrc.get(&ssrc)?, PAYLOADS.iter().find(|payload| payload.0 == pt)?.2))
+    }
+
     /// Number of the track with this SSRC; `None` before its first packet.
     pub(crate) fn track_number(&self, ssrc: u32) -> Option<u16> {
         let track = self.tracks.get(self.by_ssrc.get(&ssrc)?)?;

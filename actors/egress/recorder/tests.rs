@@ -22,7 +22,7 @@ fn person(identity: &str, tracks: Vec<TrackFacts>) -> RosterParticipant {
 }
 
 fn roster(participants: Vec<RosterParticipant>) -> Roster {
-    Roster { participants }
+    Roster { participants, ..Roster::default() }
 }
 
 #[test]

@@ -26,13 +26,13 @@ const LOCK_SETTINGS: [(&str, Option<Lock>); 13] = [
 /// Values of `disabledFeatures`, each with the feature that the room turns off and the part that the page hides.
 const FEATURES: [(&str, &str, &str); 16] = [
     ("breakoutRooms", "breakouts", "breakouts"),
-    ("captions", "", "captions"),
+    ("captions", "captions", "captions"),
     ("chat", "chat", "chat"),
     ("customVirtualBackgrounds", "", "backgrounds"),
     ("deleteChatMessage", "delete", "delete"),
     ("infiniteWhiteboard", "whiteboard", "whiteboard"),
     ("layouts", "", "view"),
-    ("liveTranscription", "", "captions"),
+    ("liveTranscription", "captions", "captions"),
     ("polls", "polls", "polls"),
     ("presentation", "slides", "present"),
     ("privateChat", "private_chat", ""),

@@ -76,6 +76,9 @@ impl RunningRoom {
                 context.send_to_egress(EgressCommand::Control { id, control: order })
             }
             RoomEffect::Roster(roster) => context.send_to_egress(EgressCommand::Roster { room, roster }),
+            RoomEffect::Captions(roster) => {
+                context.send_to_egress(EgressCommand::Captions { room, worker: self.worker, roster })
+            }
             RoomEffect::Speaking(sids) => context.send_to_egress(EgressCommand::Speakers { room, sids }),
             RoomEffect::Forward { room, participant } => self.forward(room, participant),
             RoomEffect::ToForwardingRoom { source, message } => {

@@ -75,6 +75,11 @@ pub enum Event {
         /// Requested layout.
         layout: Layout,
     },
+    /// A host chose the spoken language, which applies from here on.
+    Language {
+        /// Code of ISO 639; empty for the operator's default.
+        language: String,
+    },
     /// The round-trip time between the node and a participant was measured.
     RoundTrip {
         /// Sid of the participant.

@@ -10,6 +10,7 @@ pub struct RoomState {
     tracks: BTreeMap<u16, PublishedTrack>,
     speakers: Option<Event>,
     layout: Option<Event>,
+    language: Option<Event>,
 }
 
 #[derive(Debug)]
@@ -52,6 +53,7 @@ impl RoomState {
             }
             Event::Speakers { .. } => self.speakers = Some(event.clone()),
             Event::LayoutChanged { .. } => self.layout = Some(event.clone()),
+            Event::Language { .. } => self.language = Some(event.clone()),
             Event::RoundTrip { participant, .. } => {
                 if let Some(present) = self.participants.get_mut(participant) {
                     present.round_trip = Some(event.clone());
@@ -71,6 +73,6 @@ impl RoomState {
                 .into_iter()
                 .flatten()
         });
-        participants.chain(tracks).chain(self.speakers.clone()).chain(self.layout.clone())
+        participants.chain(tracks).chain(self.speakers.clone()).chain(self.layout.clone()).chain(self.language.clone())
     }
 }

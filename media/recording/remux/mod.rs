@@ -60,13 +60,25 @@ pub enum RemuxError {
 /// # Errors
 /// When a file cannot be read or written, or no segment is readable. Damaged segments are no error: the manifest lists the gaps.
 pub fn remux(folder: &Path) -> Result<Manifest, RemuxError> {
+    remux_tracks(folder, |_| true)
+}
+
+/// Like [`remux`], without the video tracks.
+///
+/// # Errors
+/// As for [`remux`].
+pub fn remux_audio(folder: &Path) -> Result<Manifest, RemuxError> {
+    remux_tracks(folder, |codec| !codec.is_video())
+}
+
+fn remux_tracks(folder: &Path, is_wanted: fn(Codec) -> bool) -> Result<Manifest, RemuxError> {
     let (segments, scan) = scan_log(folder)?;
     let mut manifest = scan.manifest;
 
     let tracks = folder.join(TRACKS_FOLDER);
     std::fs::create_dir_all(&tracks).map_err(at(&tracks))?;
     let mut outputs = BTreeMap::new();
-    for (key, (track, clock)) in scan.tracks {
+    for (key, (track, clock)) in scan.tracks.into_iter().filter(|(_, (track, _))| is_wanted(track.codec)) {
         let path = tracks.join(track.file_name());
         File::create(&path).map_err(at(&path))?;
         outputs.insert(

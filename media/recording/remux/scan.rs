@@ -244,6 +244,11 @@ impl LogScan {
                     manifest.layouts.push(LayoutChange { from_us: now_us, layout: *layout });
                 }
             }
+            Event::Language { language } => {
+                if manifest.languages.last().is_none_or(|(_, last)| last != language) {
+                    manifest.languages.push((now_us, language.clone()));
+                }
+            }
             Event::RoundTrip { participant, us } => {
                 let clock = self.clocks.entry((self.epoch, participant.clone())).or_default();
                 let us = i64::from(*us);

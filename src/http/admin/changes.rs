@@ -9,6 +9,7 @@ use super::body::{
 use super::change_request::{ChangeRequest, node_facts};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
+use crate::http::transcripts::repeat_transcript;
 use starling_cluster::member::Member;
 use starling_core::RecordingControl;
 use starling_egress::EgressFilter;
@@ -198,6 +199,16 @@ async fn control(
 pub(super) async fn retry_recording(change: ChangeRequest<Empty>) -> Answer {
     change.state.services()?.rooms.retry_recording(&change.target).await?;
     change.record("retry recording", EventFacts { why: Some(change.target.clone()), ..EventFacts::default() });
+    answer(Done { done: "queued".into() })
+}
+
+/// Transcribes the parts that the transcript of a recording lacks, or a recording without a transcript.
+#[utoipa::path(post, path = "/recordings/{id}/transcribe", tag = "act", request_body = Empty,
+    params(("id" = String, Path, description = "Id of the recording")),
+    responses((status = 200, body = Done), (status = "default", description = COMMON)))]
+pub(super) async fn transcribe_recording(change: ChangeRequest<Empty>) -> Answer {
+    repeat_transcript(&change.state, &change.target).await?;
+    change.record("transcribe recording", EventFacts { why: Some(change.target.clone()), ..EventFacts::default() });
     answer(Done { done: "queued".into() })
 }
 

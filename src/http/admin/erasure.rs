@@ -55,7 +55,7 @@ impl Erasure {
             "backups, logs and events of the nodes, withdrawn links and tokens, and what webhooks have delivered"
                 .into(),
         );
-        let erased = entries.iter().filter(|it| it.kind() != Kind::Connections).map(|it| it.id.clone()).collect();
+        let erased = entries.iter().filter(|it| !it.kind().is_part()).map(|it| it.id.clone()).collect();
         Self { stored_meeting: false, erased, remaining }
     }
 }
@@ -148,8 +148,10 @@ async fn unfinished(rooms: &Rooms) -> Result<Vec<EgressInfo>, Refusal> {
 
 /// The recordings with a person, and the objects of the rooms that they attended whose people are unknown.
 async fn kept_objects(rooms: &Rooms, person: Person, attended: &BTreeSet<u128>) -> Vec<String> {
-    let may_have =
-        |it: &Entry| it.kind() == Kind::Recording && it.has(person) || !it.is_deleted() && it.people.is_empty();
+    let may_have = |it: &Entry| {
+        it.kind() == Kind::Recording && it.has(person)
+            || !it.is_deleted() && it.people.is_empty() && it.kind() != Kind::Transcript
+    };
     let candidates = rooms.objects().select(|it| may_have(it).then(|| it.clone())).await;
     let describe = |entry: &Entry| match involves(&rooms.objects().catalog(), entry, person) {
         Some(true) => {

@@ -100,6 +100,7 @@ fn api() -> OpenApiRouter<Arc<HttpState>> {
         .routes(routes!(changes::pause_recording))
         .routes(routes!(changes::resume_recording))
         .routes(routes!(changes::retry_recording))
+        .routes(routes!(changes::transcribe_recording))
         .routes(routes!(changes::delete_recording))
         .routes(routes!(queries::actors))
         .routes(routes!(queries::actor))

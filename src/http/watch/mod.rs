@@ -12,6 +12,7 @@ use super::recording_link::{self, RECORDING_LINKS};
 use super::refusal::Refusal;
 use super::response::{json, open_to_pages, preflight};
 use super::state::HttpState;
+use super::transcripts::transcript_state;
 use super::twirp::grants::may_record_room;
 use crate::derived_keys::derive_all;
 use crate::room_backend::RoomBackend;
@@ -156,6 +157,7 @@ async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri
         "parts": parts,
         "status": info.status().as_str_name(),
         "percent": percent,
+        "transcript": transcript_state(&state, &info),
         "details": info.details,
         "started_at": info.started_at / 1_000_000,
         "duration_ms": file.map(|file| file.duration / 1_000_000),

@@ -3,6 +3,7 @@
 mod agents;
 mod attendance;
 mod audience;
+mod captions;
 mod change_tracker;
 mod data;
 mod data_tracks;

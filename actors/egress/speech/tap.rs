@@ -1,0 +1,145 @@
+//! Captions at a room's host: subscribes to microphones as a recorder does, feeds them to a node with the role `transcode`, and passes
+//! the texts to the room.
+
+use super::sessions::{CaptionFeed, CaptionResults, CaptionSessions};
+use crate::live::transcoders;
+use crate::node_selection::is_available;
+use crate::recorder::{Peer, RecorderState};
+use crate::wire::{EgressAnswer, EgressCall, NodeCall};
+use starling_cluster::member::{MemberId, Role};
+use starling_core::{CaptionEvent, RoomInput, Roster, Selection};
+use starling_media::codec::ExtensionIds;
+use starling_media::command::MediaCommand;
+use starling_media::id::RoomKey;
+use starling_media::packet::rtp;
+use starling_rooms::NodeContext;
+use starling_runtime::{clock, node_calls};
+use starling_speech::{MICROPHONES_MAX, Packet};
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::watch;
+use tokio::time::sleep;
+
+const FEED_INTERVAL: Duration = Duration::from_millis(100);
+/// Time after which a node that does not answer loses the room.
+const CALL_TIMEOUT: Duration = Duration::from_secs(2);
+/// Pause after no node has taken the feed.
+const SEARCH_PAUSE: Duration = Duration::from_secs(1);
+/// Packets of one feed, at most about 1 MB. Further ones count as silence.
+const PACKETS_MAX: usize = 800;
+
+/// The microphones that need captions.
+#[derive(Debug, Default)]
+pub(crate) struct Wanted {
+    pub roster: Arc<Roster>,
+    /// Sids of the participants who spoke last, the latest first.
+    speakers: Vec<String>,
+}
+
+impl Wanted {
+    pub(crate) fn spoke(&mut self, sids: &[String]) {
+        self.speakers.retain(|sid| !sids.contains(sid));
+        self.speakers.splice(..0, sids.iter().cloned());
+        self.speakers.truncate(MICROPHONES_MAX);
+    }
+
+    /// The open microphones of the latest speakers, and others while there are places.
+    fn selected(&self) -> Roster {
+        let mut all = Vec::from_iter(&self.roster.participants);
+        all.sort_by_cached_key(|it| {
+            let rank = self.speakers.iter().position(|sid| *sid == it.sid).unwrap_or(MICROPHONES_MAX);
+            (it.tracks.iter().all(|track| track.info.muted), rank)
+        });
+        Roster { participants: all.into_iter().take(MICROPHONES_MAX).cloned().collect(), ..Roster::default() }
+    }
+}
+
+#[derive(Debug)]
+pub(crate) struct Tap {
+    pub shared: Arc<NodeContext>,
+    pub sessions: Arc<CaptionSessions>,
+    pub room: RoomKey,
+    pub worker: usize,
+}
+
+impl Tap {
+    /// Runs until the returned sender is dropped.
+    pub(crate) fn start(self) -> watch::Sender<Wanted> {
+        let (sender, mut wanted) = watch::channel(Wanted::default());
+        tokio::spawn(async move {
+            while wanted.has_changed().is_ok() {
+                if self.run(&mut wanted).await.is_none() {
+                    self.report(CaptionEvent::Failing(true));
+                    sleep(SEARCH_PAUSE).await;
+                }
+            }
+        });
+        sender
+    }
+
+    /// Returns `None` if the media worker or all nodes refuse.
+    async fn run(&self, wanted: &mut watch::Receiver<Wanted>) -> Option<()> {
+        let mut peer = Peer::open(Arc::clone(&self.shared), self.worker, self.room, clock::now()).ok()?;
+        let mut state = RecorderState::new(Selection::Room { audio: true, video: false }, false);
+        let (session, mut node, mut was_failing) = (rand::random(), None, None);
+        wanted.mark_changed();
+        while let Ok(has_changed) = wanted.has_changed() {
+            if has_changed && let Some(sections) = state.update_roster(&wanted.borrow_and_update().selected()).sections
+            {
+                let command = MediaCommand::SetSenders { peer: peer.id, extensions: ExtensionIds::default(), sections };
+                self.shared.send(self.worker, command).ok()?;
+            }
+            let packets = peer.capture.take().0.filter_map(|(_, bytes)| {
+                let header = rtp::parse(bytes).ok()?;
+                let (track, codec) = state.source_of(header.ssrc, header.payload_type)?;
+                Some(Packet { track: track.into(), ssrc: header.ssrc, codec, bytes: bytes.into() })
+            });
+            let language = wanted.borrow().roster.language.clone();
+            let feed = CaptionFeed { session, language, packets: packets.take(PACKETS_MAX).collect() };
+            let CaptionResults { texts, is_failing } = self.feed(&mut node, &feed).await?;
+            if was_failing.replace(is_failing) != Some(is_failing) {
+                self.report(CaptionEvent::Failing(is_failing));
+            }
+            texts.into_iter().for_each(|(track, text)| self.report(CaptionEvent::Text { track, text }));
+            sleep(FEED_INTERVAL).await;
+        }
+        Some(())
+    }
+
+    /// Feeds the same node as before, or else the first that accepts. This node comes first, and draining nodes last.
+    async fn feed(&self, current: &mut Option<MemberId>, feed: &CaptionFeed) -> Option<CaptionResults> {
+        if let Some(node) = current
+            && let Some(results) = self.call(node, feed.clone()).await
+        {
+            return Some(results);
+        }
+        let view = Arc::clone(&self.shared.cluster.view().borrow());
+        let mut nodes = transcoders(&self.shared, &feed.session.to_string());
+        nodes.sort_by_key(|node| {
+            let stays = view.alive(node).is_some_and(|member| is_available(member, &[Role::Transcode]));
+            (current.as_ref() == Some(node), !stays, *node != view.me)
+        });
+        for node in nodes {
+            if let Some(results) = self.call(&node, feed.clone()).await {
+                *current = Some(node);
+                return Some(results);
+            }
+        }
+        None
+    }
+
+    async fn call(&self, node: &MemberId, feed: CaptionFeed) -> Option<CaptionResults> {
+        if *node == self.shared.me {
+            return self.sessions.feed(feed);
+        }
+        let call = NodeCall::Archive { call: EgressCall::Captions(feed) };
+        match node_calls::call_node(&*self.shared.cluster, node, &call, CALL_TIMEOUT).await? {
+            EgressAnswer::Captions(results) => Some(results),
+            _ => None,
+        }
+    }
+
+    fn report(&self, event: CaptionEvent) {
+        self.shared.send_to_room(self.room, RoomInput::Caption(event));
+    }
+}
