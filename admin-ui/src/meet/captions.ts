@@ -1,6 +1,7 @@
-// Captions of a LiveKit room: transcriptions of agents and of other browsers, and those that this browser makes for others.
+// Captions of a LiveKit room: transcriptions of the cluster, of agents and of other browsers, and those that this browser makes for others.
 import { type Room, RoomEvent, type TextStreamReader, Track } from 'livekit-client';
-import type { Segment } from './core/captions';
+import { type CaptionService, NO_SERVICE, type Segment } from './core/captions';
+import type { RoomSharedState } from './shared-state';
 import { type Recognised, SpeechTranscriber } from './speech';
 
 /** Topic and attributes of the transcriptions of LiveKit Agents. */
@@ -14,14 +15,19 @@ const READERS_TOPIC = 'starling.captions';
 const TEXT_MAX = 1000;
 
 export interface CaptionSource {
-  listen(listener: (segment: Segment) => void): void;
-  /** Whether the user reads captions: the browsers of the others transcribe only while somebody does. */
+  listen(listener: (segment: Segment) => void, changed: (service: CaptionService) => void): void;
+  /** Whether the user reads captions: speech is transcribed only while somebody does. */
   read(on: boolean): void;
 }
 
 export class Captions implements CaptionSource {
   private listener: ((segment: Segment) => void) | undefined;
   private reads = false;
+  /** `undefined` until the room's host has answered. Browsers transcribe only if the cluster does not. */
+  private service: CaptionService | undefined;
+  private changed: ((service: CaptionService) => void) | undefined;
+  /** Number of requests and events, by which a late response is recognised. */
+  private version = 0;
   /** Identities of the others who read captions. */
   private readonly readers = new Set<string>();
   /** Latest segment of each participant that came as a packet. Agents send the same text as a stream, with another id. */
@@ -29,11 +35,10 @@ export class Captions implements CaptionSource {
   private readonly streams = new Set<string>();
   private readonly speech = new SpeechTranscriber((result) => void this.publish(result));
 
-  constructor(private readonly room: Room) {
+  constructor(private readonly room: Room, private readonly shared: RoomSharedState) {
     const transcribe = (): void => this.transcribe();
     for (const event of [RoomEvent.TrackMuted, RoomEvent.TrackUnmuted, RoomEvent.LocalTrackPublished, RoomEvent.LocalTrackUnpublished, RoomEvent.ParticipantPermissionsChanged] as const) room.on(event, transcribe);
     room
-      .on(RoomEvent.Connected, () => this.reads && void this.announce())
       .on(RoomEvent.ParticipantConnected, ({ identity }) => this.reads && void this.announce([identity]))
       .on(RoomEvent.ParticipantDisconnected, ({ identity }) => {
         // If it was the agent that transcribes this user, the browser continues.
@@ -54,8 +59,11 @@ export class Captions implements CaptionSource {
     room.registerTextStreamHandler(TOPIC, (reader, { identity }) => void this.receive(reader, identity).catch((error: unknown) => console.warn('a transcription was not received', error)));
   }
 
-  listen(listener: (segment: Segment) => void): void {
+  listen(listener: (segment: Segment) => void, changed: (service: CaptionService) => void): void {
     this.listener = listener;
+    this.changed = changed;
+    this.shared.on('captions', (event) => this.setService(event as CaptionService));
+    this.shared.onConnected(() => void this.register());
   }
 
   read(on: boolean): void {
@@ -64,6 +72,25 @@ export class Captions implements CaptionSource {
     this.reads = on;
     this.transcribe();
     void this.announce();
+    if (this.listener) void this.register();
+  }
+
+  /** Sends the room's host whether the user reads captions. Older versions refuse the request. */
+  private async register(): Promise<void> {
+    const [reads, version] = [this.reads, ++this.version];
+    const service = await this.shared.channel().request<CaptionService>('captions/read', { reads }).catch(() => NO_SERVICE);
+    // The host may have received the requests in another order.
+    if (reads !== this.reads) void this.register();
+    else if (version === this.version) this.setService(service);
+  }
+
+  private setService(service: CaptionService): void {
+    this.version += 1;
+    if (this.service?.available && !service.available) this.streams.clear();
+    this.service = service;
+    this.changed?.(service);
+    this.transcribe();
+    if (this.reads) void this.announce();
   }
 
   /** Interim results are streams of their own; the text of an agent that speaks grows within one stream. */
@@ -96,15 +123,15 @@ export class Captions implements CaptionSource {
   }
 
   private async announce(destinationIdentities?: string[]): Promise<void> {
-    if (!this.room.localParticipant.permissions?.canPublishData) return;
+    if (this.service?.available !== false || !this.room.localParticipant.permissions?.canPublishData) return;
     await this.room.localParticipant.publishData(Uint8Array.of(this.reads ? 1 : 0), { reliable: true, topic: READERS_TOPIC, ...(destinationIdentities ? { destinationIdentities } : {}) });
   }
 
-  /** Transcribes the user's microphone while it is on, somebody reads captions, and no agent does it. */
+  /** Transcribes the user's microphone while it is on, somebody reads captions, and neither the cluster nor an agent does it. */
   private transcribe(): void {
     const me = this.room.localParticipant;
     const microphone = me.getTrackPublication(Track.Source.Microphone);
-    const isRead = (this.reads || this.readers.size > 0) && !this.streams.has(me.identity);
+    const isRead = (this.reads || this.readers.size > 0) && !this.streams.has(me.identity) && this.service?.available === false;
     if (isRead && microphone?.track && !microphone.isMuted) this.speech.start(microphone.track.mediaStreamTrack);
     else this.speech.stop();
   }

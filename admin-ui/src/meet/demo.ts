@@ -8,7 +8,7 @@
 // `&host=1`            the user is a host
 // `&polls=1`           the room has polls
 // `&locks=chat,notes`  these locks apply to the user
-// `&recording=on|paused`, `&reactions=1`, `&captions=1`
+// `&recording=on|paused`, `&reactions=1`, `&captions=1`, `&transcribed=1|failing`
 // `&stream=live|failed` the room is live with a watch page, or its stream fails
 // `&waiting=2`         number of guests who wait; `&admission=waiting|locked|host`: the user waits
 // `&breakout=0|1`      breakout rooms are open, and the user is in this one
@@ -144,7 +144,8 @@ function demoSession(search: string): Session {
     ingresses: demoIngresses,
     isLive: () => query.get('stream') === 'live',
     captions: {
-      listen(show) {
+      listen(show, changed) {
+        if (query.has('transcribed')) changed({ available: true, active: true, failing: query.get('transcribed') === 'failing', language: 'en' });
         const say = (id: number, text: string, final: boolean): void => show({ id: String(id), identity: `demo-${id}`, name: NAMES[id] ?? '', text, final });
         if (query.get('captions') !== '1') return;
         setTimeout(() => {

@@ -97,12 +97,12 @@ export class LiveSession implements Session {
     };
     this.room = new DeviceRoom(settings, (role) => this.listener?.deviceEnded(role));
     this.audioElements.hidden = true;
-    this.captions = new Captions(this.room);
     this.gestures = new Gestures(this.room, {
       changed: () => this.listener?.changed(),
       reacted: (name, reaction) => this.listener?.reacted(name, reaction),
     });
     this.shared = new RoomSharedState(this.room, () => this.access);
+    this.captions = new Captions(this.room, this.shared);
     this.chat = new ChatChannel(this.room, this.shared, {
       message: (message) => this.listener?.message(message),
       history: (messages) => this.listener?.history(messages),

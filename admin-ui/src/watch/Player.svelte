@@ -1,20 +1,34 @@
-<!-- A finished recording with its chapters. -->
+<!-- A finished recording with its chapters and transcript. -->
 <script lang="ts">
   import { duration, size } from '../meet/core/format';
   import type { RecordingStatus } from '../meet/core/recordings';
   import { currentLocale, t } from '../meet/text';
   import Icon from '../shared/controls/Icon.svelte';
   import { type Chapter, loadChapters } from './chapters';
+  import Transcript from './Transcript.svelte';
 
-  let { status, title, file }: { status: RecordingStatus; title: string; file: string } = $props();
+  interface Props {
+    status: RecordingStatus;
+    title: string;
+    file: string;
+    /** Requests the missing parts of the transcript. The player waits for a returned promise, and shows its error. */
+    onrepeat?: (() => unknown) | undefined;
+  }
+
+  let { status, title, file, onrepeat }: Props = $props();
+  let subtitles = $state<string>();
   let video: HTMLVideoElement;
   let time = $state(0);
   let chapters = $state.raw<readonly Chapter[]>([]);
   const current = $derived(chapters.findLast(({ at }) => at <= time + 0.1));
 
-  function jump({ at }: Chapter): void {
+  function jump(at: number): void {
     video.currentTime = at;
     void video.play();
+  }
+
+  function showTrack({ track }: HTMLTrackElement): void {
+    track.mode = 'showing';
   }
 
   $effect(() => {
@@ -28,21 +42,22 @@
 <p>{new Intl.DateTimeFormat(currentLocale(), { dateStyle: 'long', timeStyle: 'short' }).format(status.started_at)}</p>
 <div class="player">
   <!-- svelte-ignore a11y_media_has_caption -->
-  <!-- biome-ignore lint/a11y/useMediaCaption: recordings have no captions. -->
-  <video
-    src={file}
-    controls
-    playsinline
-    preload="metadata"
-    aria-label={title}
-    ontimeupdate={() => (time = video.currentTime)}
-    bind:this={video}
-  ></video>
+  <!-- biome-ignore lint/a11y/useMediaCaption: only recordings with a transcript have captions. -->
+  <video src={file} controls playsinline preload="metadata" aria-label={title} ontimeupdate={() => (time = video.currentTime)} bind:this={video}>
+    {#key subtitles}
+      {#if subtitles}
+        <track kind="captions" label={t('captions')} src={subtitles} {@attach showTrack}>
+      {/if}
+    {/key}
+  </video>
+  {#if status.transcript}
+    <Transcript {file} {time} {jump} {onrepeat} onsubtitles={url => (subtitles = url)} />
+  {/if}
   {#if chapters.length > 0}
     <nav class="chapters" aria-label={t('chapters')}>
       <h2>{t('chapters')}</h2>
       {#each chapters as chapter (chapter)}
-        <button type="button" aria-current={chapter === current || undefined} onclick={() => jump(chapter)}>
+        <button type="button" aria-current={chapter === current || undefined} onclick={() => jump(chapter.at)}>
           <time>{duration(chapter.at * 1000)}</time><span dir="auto">{chapter.title}</span>
         </button>
       {/each}

@@ -61,6 +61,17 @@ const PLAYER = '/r/EG_demo/aMo5MAJOoCJRk1c8h2vXbA';
 const recording = status => ({
   '/recordings/EG_demo/status': { room: 'weekly-sync', status, percent: 40, details: '', started_at: 1_790_000_000_000, bytes: 48_000_000 },
 });
+const TRANSCRIBED = {
+  '/recordings/EG_demo/status': { ...recording('EGRESS_COMPLETE')['/recordings/EG_demo/status'], transcript: 'partial' },
+  '/recordings/EG_demo/transcript.json': {
+    cues: [
+      { name: 'Ada Lovelace', start: 0, end: 4, text: 'Good morning! Can everybody see my screen?' },
+      { name: 'Ada Lovelace', start: 5, end: 9, text: 'Before we begin, I would like to hear how far the translations are.' },
+      { name: 'محمد', start: 31, end: 34, text: 'صباح الخير، الترجمة جاهزة.' },
+    ],
+    missing: [{ name: 'Grace Hopper', start: 10, end: 30, reason: 'timeout' }],
+  },
+};
 
 export const STATES = [
   // Before the meeting
@@ -147,6 +158,7 @@ export const STATES = [
   { name: 'reactions', open: '/meet?demo=6&reactions=1', act: press('Control+Alt+r') },
   { name: 'captions', open: '/meet?demo=6&captions=1', quick: true },
   { name: 'captions without speakers', open: '/meet?demo=1', act: press('Control+Alt+k') },
+  { name: 'captions of the cluster fail', open: '/meet?demo=4&transcribed=failing&recording=on', act: press('Control+Alt+k') },
   {
     name: 'statistics',
     open: '/meet?demo=4',
@@ -172,6 +184,7 @@ export const STATES = [
   { name: 'denied', open: '/meet?demo=2&ended=DENIED' },
   { name: 'player, not ready', open: PLAYER, replies: recording('EGRESS_ENDING') },
   { name: 'player', open: PLAYER, replies: recording('EGRESS_COMPLETE') },
+  { name: 'player with transcript', open: PLAYER, replies: TRANSCRIBED },
   { name: 'player, link expired', open: PLAYER },
 
   // The admin page

@@ -16,6 +16,19 @@ export interface Caption extends Segment {
   readonly at: number;
 }
 
+/** The state of the captions that the cluster makes with the operator's transcription service. */
+export interface CaptionService {
+  /** Whether there is such a service, which also transcribes recordings. */
+  readonly available: boolean;
+  /** Whether speech goes there now. */
+  readonly active: boolean;
+  readonly failing: boolean;
+  /** The spoken language; empty unless a host has chosen one. */
+  readonly language: string;
+}
+
+export const NO_SERVICE: CaptionService = { available: false, active: false, failing: false, language: '' };
+
 /** Captions on screen at once. */
 export const CAPTIONS_MAX = 3;
 /** Time on screen after the last change, milliseconds: enough to read a long sentence. */

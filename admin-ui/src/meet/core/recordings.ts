@@ -25,6 +25,7 @@ export interface RecordingStatus {
   /** Paths of all files of an application's recording. */
   readonly parts?: readonly string[] | null;
   readonly percent: number | null;
+  readonly transcript?: 'pending' | 'partial' | 'complete' | null;
   readonly details: string;
   /** Milliseconds since the epoch. */
   readonly started_at: number;

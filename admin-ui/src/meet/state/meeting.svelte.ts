@@ -2,7 +2,7 @@
 import { recall, remember } from '../../shared/store';
 import { copyInvite } from '../copy-invite';
 import { isBreakout } from '../core/breakouts';
-import { addCaption, type Caption, expireCaptions } from '../core/captions';
+import { addCaption, type Caption, expireCaptions, NO_SERVICE } from '../core/captions';
 import { connection, initialConnection, moved } from '../core/connection';
 import { handPlaces } from '../core/hands';
 import type { Lock } from '../core/locks';
@@ -67,6 +67,7 @@ export class Meeting {
   isSoundBlocked = $state(false);
   reactions = $state.raw<readonly ShownReaction[]>([]);
   captions = $state.raw<readonly Caption[]>([]);
+  captionService = $state.raw(NO_SERVICE);
   showsCaptions = $state(recall('captions') === 'on');
   showsWhiteboard = $state(false);
   showsStatistics = $state(false);
@@ -88,8 +89,11 @@ export class Meeting {
     this.room = $state.raw(this.enterRoom());
     this.breakouts = new Breakouts(session.shared, this.notices, () => this.panel !== undefined && this.panel !== 'breakouts');
     this.streams = new LiveStreams(session.streams, () => this.dialog === 'live', this.notices.problem);
-    session.captions.listen(segment => (this.captions = addCaption(this.captions, segment, Date.now())));
     session.captions.read(this.showsCaptions);
+    session.captions.listen(
+      segment => (this.captions = addCaption(this.captions, segment, Date.now())),
+      service => (this.captionService = service),
+    );
     session.listen(this.listener());
     this.refresh();
   }

@@ -11,6 +11,7 @@
   import { ariaKeys, shownKeys } from '../common/shortcut-keys';
   import { spokenName } from '../common/spoken-name';
   import ThemeButton from '../common/ThemeButton.svelte';
+  import TranscribedSign from './TranscribedSign.svelte';
 
   let { meeting }: { meeting: Meeting } = $props();
   const toGrid = $derived(meeting.stage.view === 'speaker');
@@ -33,6 +34,7 @@
     <span class="clock" role="timer" aria-label={t('timeInMeeting')}>{duration(meeting.now - meeting.startedAt)}</span>
     <span class="count">{t('people', { count: meeting.room.audience.headcount })}</span>
   </span>
+  <TranscribedSign {meeting} />
   <span class="live-sign" role="status" title={t('meetingIsLive')} hidden={!meeting.isLive}>{t('live')}</span>
   <span class="recorded" role="status" data-recording={meeting.recording} hidden={meeting.recording === 'off'}>
     <span>{t(meeting.recording === 'paused' ? 'recordingPaused' : 'recording')}</span>

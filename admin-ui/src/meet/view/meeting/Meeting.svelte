@@ -43,7 +43,7 @@
       <Stage {meeting} />
       <Reactions reactions={meeting.reactions} />
       {#if meeting.showsCaptions}
-        <Captions captions={meeting.captions} />
+        <Captions captions={meeting.captions} service={meeting.captionService} />
       {/if}
       {#each rooms as room (room)}
         {#if room.presentation.slides}

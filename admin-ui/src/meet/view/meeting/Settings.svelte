@@ -14,6 +14,7 @@
   import DeviceSelect from '../common/DeviceSelect.svelte';
   import Dialog from '../common/Dialog.svelte';
   import LanguageSelect from '../common/LanguageSelect.svelte';
+  import SpokenLanguage from '../host/SpokenLanguage.svelte';
 
   let { meeting, close }: { meeting: Meeting; close: () => void } = $props();
 
@@ -39,6 +40,9 @@
   {/if}
   <Switch label={t('playSounds')} on={areSoundsOn()} set={async on => setSounds(on)} />
   <LanguageSelect />
+  {#if meeting.host && meeting.captionService.available}
+    <SpokenLanguage {meeting} />
+  {/if}
   <Field label={t('theme')}>
     <select bind:value={theme, applyTheme}>
       <option value="auto">{t('themeSystem')}</option>

@@ -1,10 +1,11 @@
 <!-- Captions below the stage. They are no live region: users of screen readers hear the speakers. -->
 <script lang="ts">
-  import type { Caption } from '../../core/captions';
+  import type { Caption, CaptionService } from '../../core/captions';
   import { hue } from '../../core/format';
   import { t } from '../../text';
 
-  let { captions }: { captions: readonly Caption[] } = $props();
+  let { captions, service }: { captions: readonly Caption[]; service: CaptionService } = $props();
+  const waiting = $derived(service.failing ? 'captionsFailing' : 'captionsWaiting');
 </script>
 
 <section class="captions" aria-label={t('captions')}>
@@ -13,6 +14,6 @@
       <b dir="auto" style:--hue={hue(identity)}>{name}</b><span class="caption-text"><span dir="auto">{text}</span></span>
     </p>
   {:else}
-    <p class="captions-empty">{t('captionsEmpty')}</p>
+    <p class="captions-empty">{t(service.available ? waiting : 'captionsEmpty')}</p>
   {/each}
 </section>
