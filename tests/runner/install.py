@@ -31,13 +31,17 @@ def is_newer(product: Path, *sources: Path) -> bool:
 def install_debian(tools: list[str]) -> None:
     """Installs the packages of missing tools, or prints them if this process is not root."""
     missing = sorted({DEBIAN[tool] for tool in tools if not shutil.which(tool, path=PATHS)})
-    if not missing:
-        return
+    if missing:
+        install_packages(missing)
+
+
+def install_packages(missing: list[str]) -> bool:
+    """Returns whether it has installed these Debian packages."""
     if os.geteuid() != 0 or not shutil.which("apt-get"):
         print(f"missing: {' '.join(missing)}; install them (Debian: apt-get install {' '.join(missing)})")
-        return
+        return False
     stream(["apt-get", "update", "-qq"])
-    stream(["apt-get", "install", "-y", "-qq", "--no-install-recommends", *missing], DEBIAN_FRONTEND="noninteractive")
+    return stream(["apt-get", "install", "-y", "-qq", "--no-install-recommends", *missing], DEBIAN_FRONTEND="noninteractive")[0] == 0
 
 
 def install_npm(folder: Path) -> bool:

@@ -19,7 +19,16 @@ PYTHON = str(VENV / "bin/python")
 CHAOS = {"smoke": (3, 3, 30), "returns": (2, 2, 12)}  # scenario: nodes, rooms, seconds
 GATE_FAILOVER = "1,5"
 # Files whose results depend on the machine's load.
-ALONE = {"test_overload.py", "test_load_test.py", "test_streams.py", "32-loss-sound.mjs", "60-meet-busy.mjs", "70-move.mjs", "70-move-one-port.mjs"}
+ALONE = {
+    "test_overload.py",
+    "test_load_test.py",
+    "test_streams.py",
+    "test_whisper.py",
+    "32-loss-sound.mjs",
+    "60-meet-busy.mjs",
+    "70-move.mjs",
+    "70-move-one-port.mjs",
+}
 # Files whose failures are broken invariants.
 INVARIANTS = {"test_api_under_faults.py", "test_removed.py"}
 # Python code that changes the machine's network or cgroups, or needs them unchanged.
