@@ -20,7 +20,7 @@ from test_recordings import COMPOSED_S, egress_api, over
 
 from cluster import get, post
 
-RATE, FRAME = 48_000, 480
+RATE, FRAME = 16_000, 160
 SENTENCE = ROOT / "tests/speech/sentence.opus"
 API_KEY = "sk-key-of-the-endpoint"
 HANG, DROP = "hang", "drop"
@@ -42,7 +42,7 @@ class Speaker(SdkClient):
         self.room.register_text_stream_handler("lk.transcription", lambda reader, who: self.spawn(self._read(reader, who)))
 
     async def enter(self, node) -> None:
-        await self.join(f"ws://{node.address}", self.token, True)
+        await self.join(f"ws://{node.address}", self.token, True, auto_subscribe=False)
         source = rtc.AudioSource(RATE, 1, queue_size_ms=0)
         self.track = await self.publish_track(rtc.LocalAudioTrack.create_audio_track("microphone", source), source=rtc.TrackSource.SOURCE_MICROPHONE)
         self.spawn(self._capture(source))
@@ -80,14 +80,20 @@ async def speakers(node, room_name: str, *identities: str):
 
 @contextlib.asynccontextmanager
 async def recorded(node, speaker: Speaker):
-    """Records the speaker's room. At the end, the yielded egress is complete."""
+    """Records the speaker's room, whose file is composed afterwards."""
     async with egress_api(node) as egress:
-        info = await egress.start_room_composite_egress(api.RoomCompositeEgressRequest(room_name=speaker.room.name, audio_only=True))
+        files = [api.EncodedFileOutput(file_type=api.EncodedFileType.OGG)]
+        info = await egress.start_room_composite_egress(api.RoomCompositeEgressRequest(room_name=speaker.room.name, audio_only=True, file_outputs=files))
         await until("it is recorded", lambda: speaker.room.is_recording)
         yield info
         await egress.stop_egress(api.StopEgressRequest(egress_id=info.egress_id))
-        info.CopyFrom(await over(egress, info.egress_id))
-        assert info.status == api.EgressStatus.EGRESS_COMPLETE, info
+
+
+async def composed(node, info) -> api.EgressInfo:
+    async with egress_api(node) as egress:
+        info = await over(egress, info.egress_id)
+    assert info.status == api.EgressStatus.EGRESS_COMPLETE, info
+    return info
 
 
 def transcript_file(node, info, ending: str = "json") -> tuple[int, str, dict]:

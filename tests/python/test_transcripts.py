@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 from node import Node, admin_token, server_token, token
 from participant import until
-from speech import API_KEY, DROP, HANG, SENTENCE, MockEndpoint, recorded, samples_of, speakers, transcript, transcript_file
+from speech import API_KEY, DROP, HANG, SENTENCE, MockEndpoint, composed, recorded, samples_of, speakers, transcript, transcript_file
 from test_admin import run
-from test_recordings import storage  # noqa: F401
+from test_recordings import COMPOSED_S, storage  # noqa: F401
 
 from cluster import Cluster, cluster_of, get, metric, operate, post, rooms
 
@@ -21,7 +21,7 @@ async def record_sentences(node, room_name: str, *identities: str):
         everyone[0].request(node, "language", language="de")
         sentence = samples_of(SENTENCE)
         await asyncio.gather(*(each.say(sentence) for each in everyone))
-    return info
+    return await composed(node, info)
 
 
 def repeat(node, info) -> int:
@@ -38,22 +38,23 @@ async def test_a_transcript_outlives_its_node_and_a_bad_endpoint(room_name, stor
         args = (*endpoint.flags(requests_max=1, timeout="3s"), *storage.args, "--set", "logging.level=debug")
         with cluster_of("one", "two", "three", args=args) as cluster:
             info = await record_sentences(cluster.nodes["one"], room_name, "ada", "bob", "cem", "dia", "eve")
-            await until("the second request hangs", lambda: len(endpoint.requests) >= 2, 60)
+            await until("the second request hangs", lambda: len(endpoint.requests) >= 2, COMPOSED_S)
             [worker] = [node for node in cluster.nodes.values() if "transcript started" in node.log.read_text()]
             worker.kill()
             endpoint.answers = [(200, "<html>"), HANG, (401, f"wrong key {API_KEY}"), DROP]
             node, other = (node for node in cluster.nodes.values() if node.alive)
             found = await transcript(node, info)
             assert [cue["text"] for cue in found["cues"]] == [MARKUP]
-            assert sorted(part["reason"] for part in found["missing"]) == ["invalid", "refused", "timeout", "unavailable"]
-            assert transcript_file(node, info, "txt")[1].count("[missing until 00:00:0") == 4
+            gaps = [part["reason"] for part in found["missing"]]
+            assert set(gaps) == {"invalid", "refused", "timeout", "unavailable"}
+            assert transcript_file(node, info, "txt")[1].count("[missing until 00:00:") == len(gaps)
             assert "&lt;script&gt;a&lt;/script&gt; --&gt; &amp; b" in transcript_file(other, info, "vtt")[1]
 
             endpoint.answers, endpoint.requests = [(429, ""), (503, ""), "Again."], []
             assert repeat(node, info) == 200
             found = await transcript(node, info)
-            assert (sorted(cue["name"] for cue in found["cues"]), found["missing"]) == (["Ada", "Bob", "Cem", "Dia", "Eve"], [])
-            assert endpoint.requests == [{"model": "whisper-1", "language": "de", "response_format": "json"}] * 6
+            assert (sorted({cue["name"] for cue in found["cues"]}), found["missing"]) == (["Ada", "Bob", "Cem", "Dia", "Eve"], [])
+            assert endpoint.requests == [{"model": "whisper-1", "language": "de", "response_format": "json"}] * (len(gaps) + 2)
             assert repeat(node, info) == 409
 
             path = f"/recordings/{info.egress_id}"

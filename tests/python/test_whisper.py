@@ -20,7 +20,7 @@ from node import ROOT, Node, free_port
 from participant import until
 from process import Process
 from runner.install import install_packages
-from speech import RATE, SENTENCE, MockEndpoint, recorded, samples_of, speakers, transcript
+from speech import RATE, SENTENCE, MockEndpoint, composed, recorded, samples_of, speakers, transcript
 
 from cluster import metric, operate
 
@@ -100,6 +100,7 @@ async def test_whisper_gives_each_sentence_its_words_speaker_and_time(sentences,
             for index, (who, samples, _) in enumerate(sentences):
                 times.append((time.time(), time.time() + len(samples) / RATE))
                 await {"ada": ada, "bob": bob}[who].say(samples, SILENCE_S if index % 5 == 4 else 1)
+        info = await composed(node, info)
         found = await transcript(node, info)
 
     origin, errors, offsets, unassigned = info.file_results[0].started_at / 1e9, 0, [], found["cues"]
@@ -146,7 +147,7 @@ async def test_the_nodes_share_of_cpu_and_delay_is_small(sentences, room_name, t
             delay = everyone[0].captions[-1]["at"] - end
             # The measured job is a repetition, so that the composition does not count.
             endpoint.answers = [(400, "")]
-        await transcript(node, info)
+        await transcript(node, await composed(node, info))
         endpoint.answers, before = ["Text."], cpu_s(node)
         operate(node, f"recordings/{info.egress_id}/transcribe")
         await until("the job ends", lambda: node.log.read_text().count("transcript finished") == 2, 120)
