@@ -3,6 +3,8 @@
 /** Runs in a page: lists a USB and a built-in device of each kind, and controls them through `window.hardware`. */
 export function pluggableDevices() {
   const media = navigator.mediaDevices;
+  // The gallery starts at about:blank.
+  if (!media) return;
   const capture = media.getUserMedia.bind(media);
   const all = Object.entries({ audioinput: 'microphone', videoinput: 'camera', audiooutput: 'speaker' }).flatMap(([kind, noun]) =>
     [`USB ${noun}`, `Built-in ${noun}`].map(label => ({ kind, label, deviceId: label, groupId: label, isPlugged: true })),

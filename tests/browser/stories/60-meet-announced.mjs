@@ -44,7 +44,10 @@ async function tell(stage, node) {
 
   const { page: dora } = await stage.open(`${node.url}/meet?cam=0&mic=0&token=${stage.token('dora')}`);
   await bob.click('[data-control=chat]');
+  for (const control of ['more', 'settings']) await bob.click(`[data-control=${control}]`);
   await ada.click('[data-control=pause]');
+  await bob.getByRole('dialog').getByText(RECORDED).waitFor();
+  await bob.keyboard.press('Escape');
   await dismiss(bob);
   assert.ok((await bob.evaluate(() => window.notesPlayed)) >= 3, 'the notice has a sound');
   await notice(dora).waitFor();

@@ -1,7 +1,9 @@
 <!-- Cards over the stage that wait for the user: a recording or stream, people who want to join, an invitation, groups, a new poll. -->
 <script lang="ts">
+  import { untrack } from 'svelte';
   import Icon from '../../../shared/controls/Icon.svelte';
   import IconButton from '../../../shared/controls/IconButton.svelte';
+  import { openDialogs } from '../../../shared/controls/open-dialogs';
   import { quotation } from '../../core/chat-export';
   import type { Meeting } from '../../state/meeting.svelte';
   import { t } from '../../text';
@@ -13,6 +15,12 @@
   const { polls, rules, signsNotice, webinar } = $derived(meeting.room);
   const { waiting, mode } = $derived(rules.entry);
   const first = $derived(waiting[0]);
+
+  // A dialog covers the cards. Those that start a recording or stream show its state themselves.
+  $effect(() => {
+    const { text } = signsNotice;
+    untrack(() => text && openDialogs.size > 0 && meeting.dialog !== 'record' && meeting.dialog !== 'live' && meeting.notices.problem(text));
+  });
 </script>
 
 <div class="prompts" aria-live="polite">
