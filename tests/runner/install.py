@@ -12,6 +12,7 @@ DEBIAN = {
     "curl": "curl",
     "ffmpeg": "ffmpeg",
     "firefox-esr": "firefox-esr",
+    "pulseaudio": "pulseaudio",
     "haproxy": "haproxy",
     "ip": "iproute2",
     "nft": "nftables",

@@ -39,13 +39,13 @@ export class Firefox {
   #next = 0;
 
   /** Starts Firefox; `preferences` are further ones of about:config. With `h264`, it decodes that codec with the system's FFmpeg. */
-  static async open(preferences = {}, { h264 = false } = {}) {
+  static async open(preferences = {}, { h264 = false, variables = {} } = {}) {
     const firefox = new Firefox();
     firefox.#profile = mkdtempSync(path.join(tmpdir(), 'starling-firefox-'));
     const lines = Object.entries({ ...PREFERENCES, ...preferences }).map(([name, value]) => `user_pref("${name}", ${JSON.stringify(value)});\n`);
     writeFileSync(path.join(firefox.#profile, 'user.js'), lines.join(''));
     const flags = ['--headless', '--no-remote', '--profile', firefox.#profile, '--remote-debugging-port', '0', 'about:blank'];
-    const env = h264 ? { ...process.env, MOZ_GMP_PATH: announceOpenH264(firefox.#profile) } : process.env;
+    const env = { ...process.env, ...variables, ...(h264 && { MOZ_GMP_PATH: announceOpenH264(firefox.#profile) }) };
     firefox.#process = spawn(process.env.FIREFOX ?? 'firefox-esr', flags, { env, stdio: ['ignore', 'ignore', 'pipe'] });
     const address = await new Promise((resolve, reject) => {
       firefox.#process.on('error', reject);

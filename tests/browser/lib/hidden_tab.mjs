@@ -8,6 +8,7 @@ import WebSocket from 'ws';
 import { FLAGS } from './browser.mjs';
 import { until } from './check.mjs';
 import { Firefox } from './firefox.mjs';
+import { withSoundServer } from './sound_server.mjs';
 
 /** A tab of Chromium as a page that evaluates one function at a time. */
 async function connect({ webSocketDebuggerUrl }) {
@@ -47,13 +48,17 @@ export const WITH_TAB = {
       rmSync(profile, { recursive: true, force: true, maxRetries: 10 });
     }
   },
-  async firefox(url, run) {
-    const firefox = await Firefox.open({ 'dom.min_background_timeout_value': 1000, 'dom.timeout.enable_budget_timer_throttling': true });
-    try {
-      const page = await firefox.page(url);
-      await run(page, () => page.hide());
-    } finally {
-      await firefox.close();
-    }
-  },
+  firefox: (url, run) =>
+    withSoundServer(async variables => {
+      const firefox = await Firefox.open(
+        { 'dom.min_background_timeout_value': 1000, 'dom.timeout.enable_budget_timer_throttling': true },
+        { variables },
+      );
+      try {
+        const page = await firefox.page(url);
+        await run(page, () => page.hide());
+      } finally {
+        await firefox.close();
+      }
+    }),
 };

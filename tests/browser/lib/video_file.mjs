@@ -18,7 +18,29 @@ export function videoFile() {
   const scene = colour => `color=0x${Buffer.from(colour).toString('hex')}:s=320x180:r=2:d=${GREEN_FROM}`;
   const graph = `${scene(BLUE)}[a];${scene(GREEN)}[b];[a][b]concat;sine=${TONE_HZ}:r=8000:d=${2 * GREEN_FROM}`;
   try {
-    execFileSync('ffmpeg', ['-v', 'error', '-filter_complex', graph, '-c:v', 'libvpx', '-threads', '1', '-deadline', 'realtime', '-g', '4', '-c:a', 'libvorbis', file]);
+    execFileSync('ffmpeg', [
+      '-v',
+      'error',
+      '-filter_complex_threads',
+      '1',
+      '-filter_complex',
+      graph,
+      '-c:v',
+      'libvpx',
+      '-threads',
+      '1',
+      '-deadline',
+      'realtime',
+      '-g',
+      '4',
+      '-c:a',
+      'libopus',
+      '-compression_level',
+      '0',
+      '-frame_duration',
+      '60',
+      file,
+    ]);
     return readFileSync(file);
   } finally {
     rmSync(folder, { recursive: true });
