@@ -50,7 +50,7 @@ struct Frame {
 }
 
 /// The state of one microphone.
-pub struct Cutter {
+pub(crate) struct Cutter {
     detector: Box<earshot::Detector>,
     frames_max: usize,
     /// Number of the frames before `frames`.
@@ -68,14 +68,13 @@ impl std::fmt::Debug for Cutter {
 
 impl Cutter {
     /// A cutter whose utterances have at most this length.
-    #[must_use]
-    pub fn new(length_ms_max: usize) -> Self {
+    pub(crate) fn new(length_ms_max: usize) -> Self {
         let (detector, frames_max) = (earshot::Detector::default_boxed(), (length_ms_max / FRAME_MS).max(2 * PAUSE));
         Self { detector, frames_max, passed: 0, frames: Vec::new(), samples: Vec::new() }
     }
 
     /// Takes the next samples, and returns the utterances that they end.
-    pub fn push(&mut self, samples: &[i16]) -> Vec<Utterance> {
+    pub(crate) fn push(&mut self, samples: &[i16]) -> Vec<Utterance> {
         let mut ended = Vec::new();
         for chunk in samples.chunks(FRAME) {
             self.samples.extend_from_slice(chunk);
@@ -95,7 +94,7 @@ impl Cutter {
     }
 
     /// Ends the current utterance, because the sound has stopped.
-    pub fn flush(&mut self) -> Option<Utterance> {
+    pub(crate) fn flush(&mut self) -> Option<Utterance> {
         self.cut(self.frames.len())
     }
 

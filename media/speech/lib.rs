@@ -1,7 +1,7 @@
 //! Speech on its way to a recognition endpoint, and text on its way back. The crate has no I/O, and recognises nothing itself.
 //!
 //! ```text
-//! recordings:  samples ─▶ cutter ─▶ pieces ─▶ request ─▶ cues ─▶ transcript ─▶ files
+//! recordings:  track_file (decoder, cutter) ─▶ pieces ─▶ request ─▶ cues ─▶ transcript ─▶ files
 //! captions:    RTP ─▶ microphone (decoder, cutter) ─▶ captioner ─▶ request
 //! ```
 
@@ -15,10 +15,12 @@ mod pieces;
 pub mod request;
 #[cfg(test)]
 mod tests;
+mod track_file;
 mod transcript;
 
 pub use captioner::{Captioner, MICROPHONES_MAX, Packet};
-pub use cutter::{Cutter, Interval, SAMPLES_PER_MS, Utterance};
+pub use cutter::{Interval, SAMPLES_PER_MS, Utterance};
 pub use files::Format;
-pub use pieces::{PIECE_MS_MAX, Piece, Speaker, Spoken, pieces};
+pub use pieces::{Piece, Speaker, Spoken, pieces};
+pub use track_file::read_utterances;
 pub use transcript::{Failure, Missing, Transcript};

@@ -5,7 +5,7 @@ use serde::{Deserialize, Serialize};
 use std::ops::Range;
 
 /// Longest sound of a request. Some servers silently ignore everything after 30 s.
-pub const PIECE_MS_MAX: usize = 25_000;
+pub(crate) const PIECE_MS_MAX: usize = 25_000;
 /// Longest pause within a piece. A word that is assigned to the wrong side of a pause is shown this much too early or late.
 const PAUSE_MS_MAX: i64 = 2_000;
 

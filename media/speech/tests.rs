@@ -1,7 +1,9 @@
 //! From packets and samples to requests, and from answers to files.
 
 use crate::cues::cues;
+use crate::cutter::Cutter;
 use crate::decoder::Decoder;
+use crate::pieces::PIECE_MS_MAX;
 use crate::*;
 use starling_recording::Codec;
 
@@ -60,6 +62,20 @@ fn speech_is_found_at_its_time_and_noise_is_not() {
     let found = Vec::from_iter(sound.chunks(333).flat_map(|chunk| cutter.push(chunk)).map(|it| it.time));
     assert!(matches!(found[..], [Interval { start_ms: 20_000..20_500, end_ms: 22_500..23_200 }]), "{found:?}");
     assert_eq!(cutter.flush(), None);
+}
+
+#[test]
+fn a_track_file_with_gaps_has_its_utterances_at_their_times() {
+    let (mut muxer, mut starts) = (starling_recording::matroska::Muxer::new(Codec::Opus, None), Vec::new());
+    for start_ms in [0, 600_000] {
+        payloads().iter().zip(0..).for_each(|(payload, number)| muxer.frame(start_ms + 20 * number, true, payload));
+    }
+    let mut add = |it: Utterance| {
+        starts.push(it.time.start_ms);
+        Ok(())
+    };
+    read_utterances(&mut &muxer.finish(0).0[..], Codec::Opus, &mut add).unwrap();
+    assert!(matches!(starts[..], [0..500, 600_000..600_500]), "{starts:?}");
 }
 
 #[test]

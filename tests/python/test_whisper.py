@@ -24,7 +24,7 @@ from speech import RATE, SENTENCE, MockEndpoint, composed, recorded, samples_of,
 
 from cluster import metric, operate
 
-MODEL = os.environ.get("WHISPER_MODEL", "openai/whisper-base")
+MODEL = os.environ.get("WHISPER_MODEL", "openai/whisper-tiny")
 LIBRIVOX = Path("/usr/share/pocketsphinx/test/data/librivox")
 ASTERISK = Path("/usr/share/asterisk/sounds/en_US_f_Allison")
 PROMPTS = {

@@ -3,21 +3,20 @@
 use crate::gaps::described;
 use starling_core::Plan;
 use starling_protocol::livekit as lk;
+use starling_recording::Source;
 use starling_recording::manifest::{Gap, Manifest, Span, Track};
 use starling_recording::remux::{TRACKS_FOLDER, remux_audio};
-use starling_recording::{Source, ffmpeg};
 use starling_speech::request::{to_bytes, to_samples};
-use starling_speech::{Cutter, Failure, Interval, Missing, PIECE_MS_MAX, SAMPLES_PER_MS, Speaker, Spoken, Utterance};
+use starling_speech::{Failure, Interval, Missing, Speaker, Spoken, Utterance, read_utterances};
 use std::collections::BTreeMap;
 use std::fs::File;
-use std::io::{self, Read, Write};
+use std::io::{self, BufReader, Write};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
 /// The samples of all utterances: 115 MB for an hour of speech.
 const SPOOL_FILE: &str = "speech.pcm";
-const READ_BYTES: u64 = 64 * 1024;
 /// Difference between the lengths of log and video from which segments count as missing.
 const LACKING_US_MIN: i64 = 2_000_000;
 
@@ -49,7 +48,10 @@ impl Sound {
             let publisher = manifest.participants.iter().find(|it| it.sid == track.participant);
             let speaker = publisher.map(|it| Speaker { identity: it.identity.clone(), name: it.display_name().into() });
             let speaker = speaker.unwrap_or_default();
-            if let Err(error) = decode(folder, track, |utterance| sound.add(&spool, &speaker, track, &utterance)) {
+            let mut file = BufReader::new(File::open(folder.join(TRACKS_FOLDER).join(track.file_name()))?);
+            if let Err(error) =
+                read_utterances(&mut file, track.codec, &mut |it| sound.add(&spool, &speaker, track, &it))
+            {
                 tracing::warn!(recording = info.egress_id, track = track.sid, %error, "track not transcribed");
                 sound.add_unread(speaker, track.span);
             }
@@ -104,26 +106,4 @@ pub(super) fn spooled(folder: &Path, samples: Range<usize>) -> io::Result<Vec<i1
     let mut bytes = vec![0; 2 * samples.len()];
     File::open(folder.join(SPOOL_FILE))?.read_exact_at(&mut bytes, 2 * samples.start as u64)?;
     Ok(to_samples(&bytes))
-}
-
-/// Decodes a track with the filter of the composition, so that both have the same times.
-fn decode(folder: &Path, track: &Track, add: impl FnMut(Utterance) -> io::Result<()>) -> io::Result<()> {
-    let (mut command, length_ms) = (ffmpeg::command()?, (track.span.to_us - track.span.from_us) / 1_000 + 1);
-    command.current_dir(folder.join(TRACKS_FOLDER)).args(["-v", "error", "-i", &track.file_name()]);
-    command.args(format!("-af aresample={SAMPLES_PER_MS}000:async=1000 -ac 1 -t {length_ms}ms -f s16le -").split(' '));
-    let (log, mut child) = (ffmpeg::Log::of(&mut command)?, command.spawn()?);
-    drop(command);
-    // After an error, the closed pipe ends ffmpeg.
-    let result = child.stdout.take().map_or(Ok(()), |output| cut(output, add));
-    let status = child.wait()?;
-    result.and_then(|()| if status.success() { Ok(()) } else { Err(io::Error::other(log.explain("ffmpeg failed"))) })
-}
-
-fn cut(mut output: impl Read, mut add: impl FnMut(Utterance) -> io::Result<()>) -> io::Result<()> {
-    let (mut cutter, mut bytes) = (Cutter::new(PIECE_MS_MAX), Vec::new());
-    while output.by_ref().take(READ_BYTES).read_to_end(&mut bytes)? > 0 {
-        cutter.push(&to_samples(&bytes)).into_iter().try_for_each(&mut add)?;
-        bytes.clear();
-    }
-    cutter.flush().map_or(Ok(()), add)
 }
