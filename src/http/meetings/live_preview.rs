@@ -2,7 +2,7 @@
 
 use super::join::entitlement;
 use super::refusal::MeetingRefusal;
-use super::settings::{ask_room, is_success};
+use super::settings::ask_room;
 use crate::http::admin::read_json;
 use crate::http::clock;
 use crate::http::refusal::Refusal;
@@ -14,8 +14,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::{Deserialize, Serialize};
 use starling_integrations::jitsi;
-use starling_node::RoomCall;
-use starling_protocol::livekit as lk;
+use starling_runtime::calls::Unavailable;
 use std::sync::Arc;
 
 /// Path of the request with a token.
@@ -58,12 +57,6 @@ pub(super) async fn of_room(state: &HttpState, room: &str) -> Result<LivePreview
     let Some(reply) = ask_room(state, room, "live/state", &serde_json::json!({})).await? else {
         return Ok(LivePreview::default());
     };
-    if is_success(&reply)
-        && let Ok(preview) = serde_json::from_slice(reply.body.as_ref())
-    {
-        return Ok(preview);
-    }
-    // An older host has only LiveKit's flag.
-    let info: Option<lk::Room> = state.services()?.rooms.call_room(room, RoomCall::Room).await?.message();
-    Ok(LivePreview { recording: info.is_some_and(|info| info.active_recording), live: false })
+    serde_json::from_slice(reply.body.as_ref())
+        .map_err(|_| Unavailable::new("the room does not report its state").into())
 }
