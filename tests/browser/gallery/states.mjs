@@ -146,6 +146,11 @@ export const STATES = [
   { name: 'breakout rooms', open: '/meet?demo=4&host=1', act: activity('breakouts') },
   { name: 'breakout rooms are open', open: '/meet?demo=4&host=1&breakout=0', act: activity('breakouts') },
   { name: 'in a breakout room', open: '/meet?demo=2&breakout=1' },
+  {
+    name: 'whiteboard of a group',
+    open: '/meet?demo=2&breakout=1',
+    act: steps(activity('whiteboard'), page => page.locator('canvas.interactive').waitFor()),
+  },
   { name: 'a breakout room closes', open: '/meet?demo=2&breakout=1&closing=1' },
   { name: 'a group asks for help', open: '/meet?demo=4&host=1&breakout=0&help=1&closing=1', act: activity('breakouts') },
   { name: 'work of the groups', open: '/meet?demo=4&host=1&work=1', act: click('save-group-work') },

@@ -146,7 +146,7 @@ export async function say(page, text) {
 /** Launches a poll; the panel of the polls has to be open. */
 export async function launchPoll(page, question, options) {
   await clickButton(page, 'New poll');
-  await page.getByLabel('Question').fill(question);
+  await page.getByRole('textbox', { name: 'Question' }).fill(question);
   for (const [index, option] of options.entries()) await page.getByLabel(`Option ${index + 1}`).fill(option);
   await clickButton(page, 'Launch poll');
   await page.getByRole('dialog').waitFor({ state: 'detached' });

@@ -68,6 +68,7 @@ async function present({ stage, teacher, phone, fox }) {
   await teacher.getByRole('combobox', { name: 'Layout' }).selectOption('single-speaker');
   await teacher.click('[data-control=start-recording]');
   await phone.locator('.recorded[data-recording=on]').waitFor();
+  for (const page of [teacher, phone]) await page.click('[data-control=dismiss-signs]');
   for (const page of [phone, fox]) await awaitSlide(page, BLUE);
   await clickButton(teacher, 'Next slide');
   await drawAcross(teacher, '.slide canvas').then(() => awaitSlide(phone, GREEN));

@@ -1,6 +1,7 @@
 // The breakout rooms of the meeting. The main room has the plan, and answers requests from every room.
 import { type GroupWork, WARNING_MS } from '../core/breakouts';
 import { duration } from '../core/format';
+import { mainRoomSigns, NO_SIGNS } from '../core/signs';
 import { playSound } from '../sounds.svelte';
 import { t } from '../text';
 import type { SharedState } from '../shared-state';
@@ -35,6 +36,8 @@ export class Breakouts {
   readonly announcement = $derived(this.plan.open && this.plan.message ? t('toAllRooms', this.plan.message) : '');
   /** The time left, shortly before the rooms close. */
   countdown = $state<string>();
+  /** Whether the main room is recorded or streamed, while the user is in a breakout room. */
+  mainRoom = $state.raw(NO_SIGNS);
   readonly help = $derived((this.plan.open && this.plan.help) || []);
   readonly work = $derived(this.plan.work ?? []);
   private seenWork = $state.raw<ReadonlySet<string>>(new Set());
@@ -70,7 +73,7 @@ export class Breakouts {
     const left = (this.endsAt ?? Infinity) - now;
     const time = left <= WARNING_MS ? duration(Math.max(0, left)) : undefined;
     if (time && !this.countdown && this.plan.room) {
-      this.notices.inform(t('roomsCloseIn', { time }));
+      this.notices.inform([t('roomsCloseIn', { time }), mainRoomSigns(this.mainRoom)].filter(Boolean).join(' · '));
       playSound('closing');
     }
     this.countdown = time;

@@ -1,21 +1,20 @@
 <!-- The card over the stage while breakout rooms are open: the user's room, the time left, the host's message, and the call for help. -->
 <script lang="ts">
   import { duration } from '../../core/format';
-  import { mainRoomSigns, NO_SIGNS } from '../../core/signs';
+  import { mainRoomSigns } from '../../core/signs';
   import { watchSigns } from '../../signs-preview';
   import type { Meeting } from '../../state/meeting.svelte';
   import { t } from '../../text';
 
   let { meeting }: { meeting: Meeting } = $props();
-  const { plan, endsAt, announcement, help } = $derived(meeting.breakouts);
+  const { plan, endsAt, announcement, help, mainRoom } = $derived(meeting.breakouts);
   const hasAsked = $derived(help.includes(plan.room ?? 0));
-  let mainRoom = $state.raw(NO_SIGNS);
 
   $effect(() => {
     if (!meeting.isInBreakout) return undefined;
     return watchSigns(
       () => meeting.session.shared.request('live/preview', {}),
-      signs => signs && (mainRoom = signs),
+      signs => signs && (meeting.breakouts.mainRoom = signs),
     );
   });
 </script>
