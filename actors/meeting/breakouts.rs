@@ -1,7 +1,6 @@
 //! Breakout rooms: rooms into which the participants of a main room move for a while. The main room has the plan, and stays open while
 //! everybody is away.
 
-use crate::group_work::Round;
 use crate::request::{Caller, MeetingError, read};
 use crate::{Meeting, MeetingEffect};
 use serde::{Deserialize, Serialize};
@@ -114,6 +113,15 @@ struct Plan {
 struct Announcement {
     name: String,
     text: String,
+}
+
+/// One opening of the breakout rooms.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Round {
+    pub opened_at_ms: i64,
+    /// Names of the rooms.
+    pub rooms: Vec<String>,
 }
 
 /// Room of a participant who has been in a breakout room.

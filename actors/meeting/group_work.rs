@@ -7,7 +7,7 @@ mod handover;
 mod tests;
 
 use crate::Meeting;
-use crate::breakouts::main_room;
+use crate::breakouts::{Round, main_room};
 use crate::request::{Caller, MeetingError, read};
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -30,15 +30,6 @@ const INDEX: &str = "groups/kept/index/";
 /// Prefix of the compressed parts, as `ID/PART`.
 const CONTENT: &str = "groups/kept/content/";
 const CHAT: &str = "chat";
-
-/// One opening of the breakout rooms.
-#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
-#[serde(default)]
-pub(crate) struct Round {
-    pub opened_at_ms: i64,
-    /// Names of the rooms.
-    pub rooms: Vec<String>,
-}
 
 /// Body of [`crate::internal::KEEP_WORK`].
 #[derive(Debug, Default, Serialize, Deserialize)]

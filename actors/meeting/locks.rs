@@ -1,7 +1,7 @@
 //! Locks: features that hosts withhold from everybody, with exceptions for single participants. The main room of a meeting has the
 //! rules, and its breakout rooms have copies of them.
 
-use crate::group_work::Round;
+use crate::breakouts::Round;
 use crate::lock_set::{Lock, Locks};
 use crate::request::{Caller, MeetingError, read};
 use crate::{Meeting, MeetingEffect};

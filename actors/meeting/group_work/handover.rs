@@ -1,6 +1,7 @@
 //! The breakout room's side: it sends its work to the main room after each departure, until the main room acknowledges the copy.
 
-use super::{CHAT, Round, Work};
+use super::{CHAT, Work};
+use crate::breakouts::Round;
 use crate::request::{MeetingError, read};
 use crate::{BreakoutEffect, Meeting, MeetingEffect, chat};
 use flate2::Compression;
