@@ -10,7 +10,6 @@ use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use starling_actor_types::blob::Blob;
 use starling_actor_types::encoding::encode;
-use starling_protocol::id::SID_RANDOM_LENGTH;
 use std::io::Read as _;
 
 /// Departures within this time share one copy, milliseconds.
@@ -22,9 +21,9 @@ const ATTEMPTS_MS: i64 = 60_000;
 const MEMBERS_MAX: usize = 2_000;
 /// Pictures of one whiteboard: as many as a room has chat files.
 const PICTURES_MAX: usize = 1_000;
-/// Prefix and length of the ids of chat files.
+/// Prefix and greatest length of the ids of chat files.
 const FILE_PREFIX: &[u8] = b"FI_";
-const FILE_ID_BYTES: usize = FILE_PREFIX.len() + SID_RANDOM_LENGTH;
+const FILE_ID_BYTES_MAX: usize = 64;
 
 const OWN: &str = "groups/own/";
 const ROUND: &str = "groups/own/round";
@@ -112,9 +111,10 @@ impl Meeting {
     }
 }
 
-/// The ids of chat files in a document. Yjs stores strings as plain UTF-8.
+/// The ids of chat files in a document. They are strings in JSON, which Yjs stores as plain UTF-8.
 fn file_ids(document: &[u8]) -> impl Iterator<Item = String> {
-    let ids = document.windows(FILE_ID_BYTES).filter(|id| id.starts_with(FILE_PREFIX));
+    let strings = document.split(|byte| *byte == b'"');
+    let ids = strings.filter(|id| id.starts_with(FILE_PREFIX) && id.len() <= FILE_ID_BYTES_MAX);
     ids.filter_map(|id| String::from_utf8(id.to_vec()).ok())
 }
 

@@ -8,7 +8,7 @@ use starling_protocol::livekit as lk;
 use yrs::{Doc, Text as _, Transact as _};
 
 const ROOM: &str = "class/breakout-1";
-const PICTURE: &str = "FI_abcdefghijkl";
+const PICTURE: &str = "FI_6b36e8a0abcdefghijkl";
 
 fn person(identity: &str) -> Caller {
     Caller { identity: identity.into(), is_host: identity == "host", may_write: true, ..Caller::default() }
@@ -40,7 +40,7 @@ fn closed() -> (Meeting, Meeting) {
     let doc = Doc::new();
     let text = doc.get_or_insert_text("text");
     let mut transaction = doc.transact_mut();
-    text.push(&mut transaction, PICTURE);
+    text.push(&mut transaction, &json!({ "id": PICTURE }).to_string());
     let update = BASE64_STANDARD.encode(transaction.encode_update_v1());
     ask(&mut room, "ana", "documents/update", &json!({ "document": "whiteboard", "update": update }));
     say(&mut room, "public", &[]);
