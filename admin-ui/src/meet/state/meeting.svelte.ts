@@ -9,12 +9,12 @@ import type { Lock } from '../core/locks';
 import type { Person } from '../core/model';
 import { keepUnchanged } from '../core/people';
 import { addReaction, expireReactions, type ShownReaction } from '../core/reactions';
+import { isTyping } from '../core/shortcuts';
 import type { Invitations } from '../entry';
 import type { Host } from '../host';
 import type { Recording, Session, SessionListener } from '../session';
 import { playSound } from '../sounds.svelte';
 import { t } from '../text';
-import { interruptTyping } from '../typing-guard';
 import { Breakouts } from './breakouts.svelte';
 import { announceChanges } from './changes';
 import { announcement } from './chat.svelte';
@@ -228,7 +228,7 @@ export class Meeting {
     this.focusesPanel = false;
     // The next stroke would change the drawing of the new room.
     this.showsWhiteboard = false;
-    if (interruptTyping()) this.notices.inform(t('movedWhileTyping'));
+    if (isTyping(document.activeElement)) this.notices.inform(t('movedWhileTyping'));
     // A dialog or question was about the other room, and its people have not left.
     this.dialog = this.dialog === 'settings' ? 'settings' : undefined;
     this.notices.question = undefined;
