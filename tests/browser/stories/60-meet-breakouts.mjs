@@ -65,7 +65,7 @@ export default {
       await awaitConnected([ada, bob, cem]);
       await ada.getByLabel('Message all rooms').fill('Five more minutes');
       await ada.keyboard.press('Enter');
-      for (const page of [bob, cem]) await page.getByText('Ada to all rooms: Five more minutes').waitFor();
+      for (const page of [bob, cem]) await page.locator('.breakout-message').getByText('Ada to all rooms: Five more minutes').waitFor();
       problems.push(...(await lookAt(stage, bob, 'breakouts-guest')));
 
       await clickButton(ada.locator('[data-card=help]'), 'Dismiss');
