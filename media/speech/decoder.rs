@@ -7,6 +7,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 
 /// Samples of the longest Opus packet (RFC 6716, section 3.2.5).
 const SAMPLES_MAX: usize = 120 * SAMPLES_PER_MS;
+/// Opus packets up to this size are silence: discontinuous transmission, and the filling of a recording's gaps. Decoding them yields
+/// bursts that pass for speech.
+const SILENT_BYTES_MAX: usize = 3;
 
 #[derive(Default)]
 pub(crate) struct Decoder {
@@ -22,10 +25,10 @@ impl std::fmt::Debug for Decoder {
 }
 
 impl Decoder {
-    /// The samples of a payload; none if it is damaged.
+    /// The samples of a payload; none if it is silent or damaged.
     pub(crate) fn decode(&mut self, codec: Codec, payload: &[u8]) -> Vec<i16> {
         let expand = match codec {
-            Codec::Opus if !payload.is_empty() => return self.decode_opus(payload).unwrap_or_default(),
+            Codec::Opus if payload.len() > SILENT_BYTES_MAX => return self.decode_opus(payload).unwrap_or_default(),
             Codec::Pcmu => mu_law,
             Codec::Pcma => a_law,
             _ => return Vec::new(),

@@ -99,6 +99,13 @@ fn damaged_packets_leave_the_decoder_usable() {
 }
 
 #[test]
+fn discontinuous_transmission_after_speech_is_silent() {
+    let (mut decoder, payloads) = (Decoder::default(), payloads());
+    payloads[..50].iter().for_each(|payload| drop(decoder.decode(Codec::Opus, payload)));
+    assert!(decoder.decode(Codec::Opus, &payloads[50][..1]).is_empty());
+}
+
+#[test]
 fn g711_is_expanded_and_doubled() {
     assert_eq!(Decoder::default().decode(Codec::Pcmu, &[0xff, 0x80, 0x00]), [0, 0, 16_062, 32_124, 0, -32_124]);
     assert_eq!(Decoder::default().decode(Codec::Pcma, &[0xd5, 0xaa, 0x2a]), [4, 8, 16_132, 32_256, 0, -32_256]);

@@ -13,8 +13,6 @@ const TIMESTAMP: u64 = 0x67;
 const SIMPLE_BLOCK: u64 = 0x23;
 /// Difference between the samples and the times of their blocks from which silence is added, or a block is left out.
 const DRIFT_MS_MAX: i64 = 40;
-/// Opus frames up to this size are silent: discontinuous transmission, and the filling of gaps.
-const SILENT_BYTES_MAX: usize = 3;
 
 /// Passes each utterance to `add`. The file must be one that `starling_recording` has just written.
 ///
@@ -37,7 +35,7 @@ pub fn read_utterances(
         Read::take(&mut *file, size).read_to_end(&mut body)?;
         match (id, &body[..]) {
             (TIMESTAMP, bytes) => cluster_ms = bytes.iter().fold(0, |sum, byte| sum << 8 | i64::from(*byte)),
-            (SIMPLE_BLOCK, [_track, high, low, _flags, frame @ ..]) if frame.len() > SILENT_BYTES_MAX => {
+            (SIMPLE_BLOCK, [_track, high, low, _flags, frame @ ..]) => {
                 let gap_ms =
                     cluster_ms + i64::from(i16::from_be_bytes([*high, *low])) - (pushed / SAMPLES_PER_MS) as i64;
                 let silence = std::iter::repeat_n(

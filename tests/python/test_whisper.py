@@ -100,6 +100,7 @@ async def test_whisper_gives_each_sentence_its_words_speaker_and_time(sentences,
             for index, (who, samples, _) in enumerate(sentences):
                 times.append((time.time(), time.time() + len(samples) / RATE))
                 await {"ada": ada, "bob": bob}[who].say(samples, SILENCE_S if index % 5 == 4 else 1)
+            await until("the last caption", lambda: cem.captions and "name" in words(cem.captions[-1]["text"]), 30)
         info = await composed(node, info)
         found = await transcript(node, info)
 
@@ -125,6 +126,7 @@ async def test_whisper_gives_each_sentence_its_words_speaker_and_time(sentences,
                 delays.append(min((word_errors(said, captions[: index + 1]), each["at"]) for index, each in enumerate(captions))[1] - end)
         errors += word_errors(said, captions)
     say(f"captions: {errors} errors in {total} words; {statistics.median(delays):.1f} s after a sentence ({min(delays):.1f} to {max(delays):.1f} s)")
+    assert len(cem.captions) <= len(sentences), "silence has no caption"
     assert errors < 0.15 * total, cem.captions
 
 
