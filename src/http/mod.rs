@@ -32,6 +32,7 @@ mod response;
 pub(crate) mod rtc;
 mod start_wait;
 mod state;
+mod transcript_files;
 mod transcripts;
 mod twirp;
 mod watch;
@@ -67,7 +68,7 @@ pub fn router(state: Arc<HttpState>) -> Router {
         .merge(admin::router())
         .merge(egress::router())
         .merge(watch::router())
-        .merge(transcripts::router())
+        .merge(transcript_files::router())
         .merge(whip::router())
         .merge(files::router())
         .route("/meet", get(assets::meet))

@@ -41,7 +41,7 @@ fn receivers(room: &mut Room) -> Vec<usize> {
 
 #[test]
 fn captions_go_to_readers_and_end_with_the_last_one() {
-    assert!(orders(&mut captioned(false).0).is_empty());
+    assert_eq!(orders(&mut captioned(false).0), ["end"], "without an endpoint");
     let (mut room, _, bob) = captioned(true);
     assert_eq!(orders(&mut room), ["TR_1"]);
     assert!(!room.state.info().active_recording);
