@@ -83,7 +83,9 @@ async def recorded(node, speaker: Speaker):
     """Records the speaker's room, whose file is composed afterwards."""
     async with egress_api(node) as egress:
         files = [api.EncodedFileOutput(file_type=api.EncodedFileType.OGG)]
-        info = await egress.start_room_composite_egress(api.RoomCompositeEgressRequest(room_name=speaker.room.name, audio_only=True, file_outputs=files))
+        info = await egress.start_room_composite_egress(
+            api.RoomCompositeEgressRequest(room_name=speaker.room.name, audio_only=True, file_outputs=files)
+        )
         await until("it is recorded", lambda: speaker.room.is_recording)
         yield info
         await egress.stop_egress(api.StopEgressRequest(egress_id=info.egress_id))
