@@ -6,7 +6,7 @@ use crate::live::Composer;
 use crate::recorder::RecorderMessage;
 use crate::shared_store::{FirstScan, UploadedRecordings};
 use crate::speech::sessions::CaptionSessions;
-use crate::speech::tap::Wanted;
+use crate::speech::wanted::Wanted;
 use crate::state::EgressState;
 use ractor::{ActorRef, RpcReplyPort};
 use starling_media::id::RoomKey;

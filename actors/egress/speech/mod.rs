@@ -3,7 +3,7 @@
 //! - `endpoint`: the HTTP client
 //! - `queue`, `job`, `sound`: which node transcribes a recording, its requests, and the speech in its tracks
 //! - `transcripts`: reads and repeats a transcript, on any node
-//! - `tap`, `sessions`: captions at a room's host, and at the node with the role `transcode`
+//! - `tap` with `wanted`, `sessions`: captions at a room's host, and at the node with the role `transcode`
 
 mod endpoint;
 mod job;
@@ -12,6 +12,7 @@ pub(crate) mod sessions;
 mod sound;
 pub(crate) mod tap;
 mod transcripts;
+pub(crate) mod wanted;
 
 pub(crate) use endpoint::Endpoint;
 pub use endpoint::TranscriptionConfig;

@@ -2,19 +2,20 @@
 //! the texts to the room.
 
 use super::sessions::{CaptionFeed, CaptionResults, CaptionSessions};
+use super::wanted::Wanted;
 use crate::live::transcoders;
 use crate::node_selection::is_available;
 use crate::recorder::{Peer, RecorderState};
 use crate::wire::{EgressAnswer, EgressCall, NodeCall};
 use starling_cluster::member::{MemberId, Role};
-use starling_core::{CaptionEvent, RoomInput, Roster, Selection};
+use starling_core::{CaptionEvent, RoomInput, Selection};
 use starling_media::codec::ExtensionIds;
 use starling_media::command::MediaCommand;
 use starling_media::id::RoomKey;
 use starling_media::packet::rtp;
 use starling_rooms::NodeContext;
 use starling_runtime::{clock, node_calls};
-use starling_speech::{MICROPHONES_MAX, Packet};
+use starling_speech::Packet;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::watch;
@@ -27,32 +28,6 @@ const CALL_TIMEOUT: Duration = Duration::from_secs(2);
 const SEARCH_PAUSE: Duration = Duration::from_secs(1);
 /// Packets of one feed, at most about 1 MB. Further ones count as silence.
 const PACKETS_MAX: usize = 800;
-
-/// The microphones that need captions.
-#[derive(Debug, Default)]
-pub(crate) struct Wanted {
-    pub roster: Arc<Roster>,
-    /// Sids of the participants who spoke last, the latest first.
-    speakers: Vec<String>,
-}
-
-impl Wanted {
-    pub(crate) fn spoke(&mut self, sids: &[String]) {
-        self.speakers.retain(|sid| !sids.contains(sid));
-        self.speakers.splice(..0, sids.iter().cloned());
-        self.speakers.truncate(MICROPHONES_MAX);
-    }
-
-    /// The open microphones of the latest speakers, and others while there are places.
-    fn selected(&self) -> Roster {
-        let mut all = Vec::from_iter(&self.roster.participants);
-        all.sort_by_cached_key(|it| {
-            let rank = self.speakers.iter().position(|sid| *sid == it.sid).unwrap_or(MICROPHONES_MAX);
-            (it.tracks.iter().all(|track| track.info.muted), rank)
-        });
-        Roster { participants: all.into_iter().take(MICROPHONES_MAX).cloned().collect(), ..Roster::default() }
-    }
-}
 
 #[derive(Debug)]
 pub(crate) struct Tap {
