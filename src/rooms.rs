@@ -163,7 +163,12 @@ pub fn rooms_config(
     let data_dir = crate::cluster::data_dir(config);
     let storage =
         StorageConfig { bucket: Some(config.storage.clone()).filter(|url| !url.is_empty()), data_dir, directory };
-    let objects = ObjectsConfig { uploads, keep_reports: config.report.keep, keep_recordings: config.recording.keep };
+    let objects = ObjectsConfig {
+        uploads,
+        keep_reports: config.report.keep,
+        keep_content: config.report.content_retention(),
+        keep_recordings: config.recording.keep,
+    };
     Ok(NodeConfig { rooms, egress, storage, objects, issuer: None })
 }
 

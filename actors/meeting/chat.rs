@@ -8,6 +8,7 @@ use crate::records::Records;
 use crate::request::{Caller, MeetingError, read};
 use crate::text_stream::{FinishedStream, TEXT_BYTES_MAX, TextStreams};
 use serde::{Deserialize, Serialize};
+use starling_actor_types::shared_content::Post;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::data_packet::Value;
 use starling_protocol::livekit::data_stream::header::ContentHeader;
@@ -100,11 +101,20 @@ pub(crate) fn perform(
     Ok(serde_json::json!({ "now": now_ms, "messages": messages }))
 }
 
+/// The messages to everybody, oldest first.
+fn public(records: &Records) -> impl Iterator<Item = Message> {
+    records.with_prefix::<StoredMessage>(PREFIX).map(|(_, stored)| stored.message).filter(|it| it.to.is_empty())
+}
+
 /// The messages to everybody, as `{"messages": […]}`; `None` if there are none.
 pub(crate) fn public_history(records: &Records) -> Option<serde_json::Value> {
-    let all = records.with_prefix::<StoredMessage>(PREFIX).map(|(_, stored)| stored.message);
-    let messages: Vec<Message> = all.filter(|message| message.to.is_empty()).collect();
+    let messages: Vec<Message> = public(records).collect();
     (!messages.is_empty()).then(|| serde_json::json!({ "messages": messages }))
+}
+
+/// The same for a report.
+pub(crate) fn public_messages(records: &Records) -> Vec<Post> {
+    public(records).map(|Message { at, identity, name, text, .. }| Post { at_ms: at, identity, name, text }).collect()
 }
 
 impl Meeting {

@@ -25,7 +25,9 @@ use update_format::{check_update, check_vector};
 use versions::{Edit, Versions};
 use yrs::updates::decoder::Decode as _;
 use yrs::updates::encoder::Encode as _;
-use yrs::{ClientID, Doc, IdSet, OffsetKind, Options, ReadTxn as _, StateVector, Transact as _, Update};
+use yrs::{
+    ClientID, Doc, GetString as _, IdSet, OffsetKind, Options, ReadTxn as _, StateVector, Transact as _, Update,
+};
 
 /// Type of the events with updates. An event without content asks the pages for what this host may lack.
 pub(crate) const EVENT: &str = "documents";
@@ -214,6 +216,15 @@ impl Documents {
             stored?;
         }
         Ok((change, complete))
+    }
+
+    /// The text of the notes.
+    pub(crate) fn notes(&self, records: &Records) -> String {
+        let text = |document: &Document| {
+            let transaction = document.doc.transact();
+            transaction.get_text("text").map(|text| text.get_string(&transaction)).unwrap_or_default()
+        };
+        self.open.get(&Name::Notes).map_or_else(|| text(&Document::load(records, Name::Notes)), text)
     }
 
     fn open(&mut self, records: &Records, name: Name) -> &mut Document {

@@ -12,6 +12,7 @@ mod entry;
 mod files;
 mod group_work;
 pub mod internal;
+mod kept_content;
 mod lock_set;
 mod locks;
 mod messages;
@@ -192,6 +193,7 @@ impl Meeting {
             "locks" => self.perform_locks(caller, method, body, now_ms),
             "chat" => chat::perform(&self.records, caller, method, now_ms),
             "breakouts" => self.perform_breakouts(caller, method, body, now_ms),
+            "content" if method == "discard" => self.discard_content(caller, now_ms),
             "entry" => self.perform_entry(caller, method, body, now_ms),
             "microphones" if method == "rule" => self.set_microphone_rule(caller, body, now_ms),
             "polls" if method == "list" => {

@@ -77,7 +77,8 @@ impl Meeting {
     }
 
     pub(crate) fn has_lock_rules(&self) -> bool {
-        self.records.sizes(RULES).any(|(key, _)| !key.starts_with(crate::restrictions::DISABLED))
+        let others = [crate::restrictions::DISABLED, crate::kept_content::KEEPS_CONTENT];
+        self.records.sizes(RULES).any(|(key, _)| !others.iter().any(|other| key.starts_with(other)))
     }
 
     /// Refuses a participant to whom the lock applies.

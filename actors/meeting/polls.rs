@@ -5,6 +5,7 @@ use crate::request::{Caller, MeetingError, check_id, read};
 use crate::throttle::Throttle;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use starling_actor_types::shared_content::PollResult;
 use std::collections::BTreeMap;
 
 /// Polls of one meeting.
@@ -264,6 +265,15 @@ fn list(records: &Records, tallies: &mut Tallies, caller: &Caller) -> Vec<PollVi
     let mut views: Vec<PollView> = polls.map(|(id, poll)| view(records, tallies, caller, id, poll)).collect();
     views.sort_by(|a, b| (a.created_at_ms, &a.id).cmp(&(b.created_at_ms, &b.id)));
     views
+}
+
+/// The results of all polls, without names.
+pub(crate) fn totals(records: &Records) -> Vec<PollResult> {
+    let result = |PollView { question, options, voters, results, .. }| {
+        let votes = results.into_iter().flatten().map(|result| result.votes);
+        PollResult { question, options: options.into_iter().zip(votes).collect(), voters }
+    };
+    list(records, &mut Tallies::new(), &Caller { is_host: true, ..Caller::default() }).into_iter().map(result).collect()
 }
 
 /// The votes for each option. Only the names, which are part of the response, need the records of the votes.

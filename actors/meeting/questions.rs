@@ -6,6 +6,7 @@ use crate::request::{Caller, MeetingError, check_id, read};
 use crate::throttle::Throttle;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
+use starling_actor_types::shared_content::Post;
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -176,6 +177,19 @@ fn question_key(id: &str) -> String {
 
 fn vote_key(id: &str, identity: &str) -> String {
     format!("{VOTES}{id}/{identity}")
+}
+
+/// All questions, oldest first.
+pub(crate) fn all(records: &Records) -> Vec<Post> {
+    let post = |(_, it): (&str, Question)| Post {
+        at_ms: it.created_at_ms,
+        identity: it.author,
+        name: it.author_name,
+        text: it.text,
+    };
+    let mut posts: Vec<Post> = records.with_prefix(ASKED).map(post).collect();
+    posts.sort();
+    posts
 }
 
 fn find(records: &Records, id: &str) -> Result<Question, MeetingError> {

@@ -1,12 +1,14 @@
 //! Tags in a room's settings that configure its meeting.
 
 use crate::Meeting;
+use crate::kept_content::KEEPS_CONTENT;
 use std::collections::HashMap;
 
 const CAMERAS_MAX: &str = "starling.cameras_max";
 const DISABLED: &str = "starling.disabled";
 const MAY_UNMUTE: &str = "starling.may_unmute";
 const ENTRY: &str = "starling.entry";
+const KEEP_CONTENT: &str = "starling.keep_content";
 const LOCKS: &str = "starling.locks";
 const WAIT_FOR_HOST: &str = "starling.wait_for_host";
 const WEBINAR: &str = "starling.webinar";
@@ -47,6 +49,11 @@ impl Meeting {
         }
         if value(CAMERAS_MAX, self.cameras_max().is_some()).is_some_and(|max| !self.configure_cameras_max(max, at_ms)) {
             invalid.push(CAMERAS_MAX);
+        }
+        match value(KEEP_CONTENT, self.records.contains(KEEPS_CONTENT)).map(|flag| flag.parse()) {
+            Some(Ok(keeps)) => self.set_keeps_content(keeps, at_ms),
+            Some(Err(_)) => invalid.push(KEEP_CONTENT),
+            None => {}
         }
         invalid
     }

@@ -3,7 +3,7 @@
 
 use crate::entry::{BUCKET, Content, CopyState, Description, Entry};
 use crate::files::uploaded_ms;
-use crate::keys::{CONNECTIONS, Kind, RECORDINGS, REPORTS, TRANSCRIPTS, UPLOADS, id_of};
+use crate::keys::{CONNECTIONS, CONTENT, Kind, RECORDINGS, REPORTS, TRANSCRIPTS, UPLOADS, id_of};
 use crate::own_copies::Depth;
 use crate::reads::Source;
 use crate::reports::{described, parse};
@@ -85,7 +85,7 @@ impl Objects {
         source: &Source,
         unseen: &mut BTreeSet<String>,
     ) -> Result<(), Unavailable> {
-        for folder in [REPORTS, CONNECTIONS, UPLOADS, RECORDINGS, TRANSCRIPTS] {
+        for folder in [REPORTS, CONNECTIONS, CONTENT, UPLOADS, RECORDINGS, TRANSCRIPTS] {
             let mut batches = store.scan(folder).try_chunks(CHUNK);
             while let Some(batch) = batches.try_next().await.map_err(|error| failure("list", folder, &error.1))? {
                 for id in self.import_all(batch, source).await? {

@@ -7,6 +7,9 @@ pub(crate) const UPLOADS: &str = "uploads";
 pub(crate) const REPORTS: &str = "reports";
 pub(crate) const CONNECTIONS: &str = "connections";
 pub(crate) const TRANSCRIPTS: &str = "transcripts";
+pub(crate) const CONTENT: &str = "content";
+/// End of the id of the part with a room's chat, notes and polls.
+pub(crate) const CONTENT_PART: &str = "-sharedcontent";
 pub(crate) const RECORDINGS: &str = "recordings";
 
 /// The kind of an object, which follows from its id.
@@ -18,7 +21,7 @@ pub enum Kind {
     File,
     /// `RM_…`: the report of a room.
     Report,
-    /// `RM_…-…`: the part of a report in which one host has logged the connections.
+    /// `RM_…-…`: a part of a report: the connections that one host has logged, or the room's shared content.
     Connections,
     /// `EG_…-…`: one version of the transcript of a recording.
     Transcript,
@@ -53,8 +56,8 @@ pub(crate) fn id_of(key: &str) -> Option<&str> {
     let (id, kind) = match key.split('/').collect::<Vec<_>>()[..] {
         [UPLOADS, room, id, _] if room.len() == 32 && u128::from_str_radix(room, 16).is_ok() => (id, Kind::File),
         [REPORTS, name] => (name.strip_suffix(".json")?, Kind::Report),
-        [CONNECTIONS, name] => (name.strip_suffix(".json")?, Kind::Connections),
         [TRANSCRIPTS, name] => (name.strip_suffix(".json")?, Kind::Transcript),
+        [CONNECTIONS | CONTENT, name] => (name.strip_suffix(".json")?, Kind::Connections),
         [RECORDINGS, id, "result"] => (id, Kind::Recording),
         _ => return None,
     };
@@ -62,7 +65,8 @@ pub(crate) fn id_of(key: &str) -> Option<&str> {
 }
 
 pub(crate) fn report_key(id: &str) -> String {
-    format!("{}/{id}.json", if id.contains('-') { CONNECTIONS } else { REPORTS })
+    let parts = if id.ends_with(CONTENT_PART) { CONTENT } else { CONNECTIONS };
+    format!("{}/{id}.json", if id.contains('-') { parts } else { REPORTS })
 }
 
 pub(crate) fn recording_key(id: &str) -> String {

@@ -45,5 +45,6 @@ pub use repair::{CopyStatus, RunningRooms};
 pub use service::{Objects, ObjectsConfig};
 pub use starling_actor_types::connection_log::{ConnectionEvent, ConnectionLog, Sample};
 pub use starling_actor_types::report::{Act, Attendance, Report, TrackUse};
+pub use starling_actor_types::shared_content::{Post, SharedContent};
 pub use wire::{NODE_CALL_TIMEOUT, StorageAnswer, StorageCall};
 pub use writes::PutError;

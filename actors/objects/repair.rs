@@ -207,12 +207,18 @@ impl Objects {
 
     /// Whether the retention has passed, by this node's clock and settings.
     pub fn is_expired(&self, entry: &Entry) -> bool {
-        let keep = self.retention(entry.kind());
-        !keep.is_zero() && entry.about.kept_since_ms <= now_ms().saturating_sub(millis(keep))
+        self.expiry_ms(entry).is_some_and(|expiry_ms| expiry_ms <= now_ms())
+    }
+
+    /// The end of an object's retention; `None` if it is kept forever.
+    pub fn expiry_ms(&self, entry: &Entry) -> Option<i64> {
+        let keep = if entry.is_shared_content() { self.config.keep_content } else { self.retention(entry.kind()) };
+        (!keep.is_zero()).then(|| entry.about.kept_since_ms.saturating_add(millis(keep)))
     }
 
     fn round(&self) -> Duration {
         let times = [Kind::Recording, Kind::File, Kind::Report].map(|kind| self.retention(kind) / 2);
-        times.into_iter().filter(|time| !time.is_zero()).fold(ROUND, Duration::min).max(Duration::from_secs(1))
+        let times = times.into_iter().chain([self.config.keep_content / 2]);
+        times.filter(|time| !time.is_zero()).fold(ROUND, Duration::min).max(Duration::from_secs(1))
     }
 }

@@ -2,7 +2,7 @@
 //! erased. A node that has another version than the catalog merges the two.
 
 use crate::entry::{BUCKET, Content, CopyState, Description, Entry, Person};
-use crate::keys::{Kind, report_key};
+use crate::keys::{CONTENT_PART, Kind, report_key};
 use crate::plan::{Verdict, judge};
 use crate::reads::{Source, no_copy};
 use crate::report_json::{decode, encode, matches_checksum};
@@ -12,6 +12,7 @@ use bytes::{Bytes, BytesMut};
 use futures_util::{StreamExt, stream};
 use starling_actor_types::connection_log::ConnectionLog;
 use starling_actor_types::report::Report;
+use starling_actor_types::shared_content::SharedContent;
 use starling_cluster::member::MemberId;
 use starling_runtime::calls::Unavailable;
 use starling_runtime::node_calls::other_nodes;
@@ -26,6 +27,20 @@ const RETRY_PAUSE: Duration = Duration::from_secs(2);
 const ATTEMPTS_MAX: u32 = 24;
 const REPORT_BYTES_MAX: usize = 64 << 20;
 
+impl Entry {
+    /// The entry by which a room's report is deleted, even before it exists.
+    #[must_use]
+    pub fn of_report(sid: &str) -> Self {
+        Self::new(report_key(sid), Description::default())
+    }
+
+    /// Whether this is the chat, notes and polls of a room.
+    #[must_use]
+    pub fn is_shared_content(&self) -> bool {
+        self.id.ends_with(CONTENT_PART)
+    }
+}
+
 impl Objects {
     /// The report of a room.
     ///
@@ -37,7 +52,7 @@ impl Objects {
         }
         self.complete().await?;
         // Without an entry, an older version may have written it.
-        let entry = self.entry(sid).unwrap_or_else(|| Entry::new(report_key(sid), Description::default()));
+        let entry = self.entry(sid).unwrap_or_else(|| Entry::of_report(sid));
         if entry.is_deleted() {
             return Ok(None);
         }
@@ -58,6 +73,17 @@ impl Objects {
         }
         logs.sort_by_key(|log| log.started_ms);
         Ok(logs)
+    }
+
+    /// The chat, notes and polls of a room with their expiry; `None` if it has not kept them.
+    ///
+    /// # Errors
+    /// If no good copy can be reached.
+    pub async fn shared_content(&self, sid: &str) -> Result<Option<(SharedContent, Option<i64>)>, Unavailable> {
+        self.complete().await?;
+        let Some(part) = self.catalog().get(&format!("{sid}{CONTENT_PART}")).cloned() else { return Ok(None) };
+        let report = self.without_erased(&part.id, self.read_report(&part).await?.0);
+        Ok(report.content.map(|content| (*content, self.expiry_ms(&part))))
     }
 
     /// An entry for a backup. That of a report comes with its bytes, because they can change.
@@ -111,7 +137,16 @@ impl Objects {
     ///
     /// # Errors
     /// If this node cannot store it.
-    pub async fn add_report(&self, id: &str, report: Report) -> Result<(), Unavailable> {
+    pub async fn add_report(&self, id: &str, mut report: Report) -> Result<(), Unavailable> {
+        // The content comes first: once the report exists, readers take the room's data as complete.
+        if let Some(content) = report.content.take_if(|_| id == room_sid(id)) {
+            let part = Report { content: Some(content), participants: Vec::new(), ..report.clone() };
+            self.store_report(&format!("{id}{CONTENT_PART}"), part).await?;
+        }
+        self.store_report(id, report).await
+    }
+
+    async fn store_report(&self, id: &str, report: Report) -> Result<(), Unavailable> {
         self.loaded().await;
         let lock = self.lock(id).await;
         self.rewrite_report(id, Some(report)).await?;
@@ -217,6 +252,9 @@ impl Objects {
         if !erased.is_empty() {
             report.participants.retain(|it| !erased.contains(&Person::with_identity(&it.identity)));
             report.connections.retain(|it| !erased.contains(&Person::with_identity(&it.identity)));
+            if let Some(content) = &mut report.content {
+                content.erase(|author| erased.contains(&Person::with_identity(author)));
+            }
         }
         report
     }
@@ -240,6 +278,7 @@ pub(crate) fn described(mut entry: Entry, report: &Report, bytes: &[u8], version
         report.participants.iter().flat_map(|it| [Person::with_identity(&it.identity), Person::named(&it.name)]),
     );
     entry.people.extend(report.connections.iter().map(|it| Person::with_identity(&it.identity)));
+    entry.people.extend(report.content.iter().flat_map(|it| it.authors()).map(Person::with_identity));
     entry.about = Description {
         version,
         time_ms: report.ended_ms,

@@ -33,6 +33,8 @@ pub struct ObjectsConfig {
     pub uploads: UploadLimits,
     /// Reports of rooms.
     pub keep_reports: Duration,
+    /// Chat, notes and polls of rooms.
+    pub keep_content: Duration,
     /// Recordings.
     pub keep_recordings: Duration,
 }

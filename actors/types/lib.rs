@@ -9,5 +9,6 @@ pub mod encoding;
 pub mod ids;
 pub mod live_setting;
 pub mod report;
+pub mod shared_content;
 pub mod stream_url;
 pub mod unavailable;

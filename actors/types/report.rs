@@ -1,6 +1,7 @@
 //! Report of an ended room: participants, their duration, speaking time and connection quality.
 
 use crate::connection_log::ConnectionLog;
+use crate::shared_content::SharedContent;
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
 
@@ -21,6 +22,9 @@ pub struct Report {
     /// Only in the parts of a report that single hosts write, ordered by sid.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub connections: Vec<ConnectionLog>,
+    /// Only if the room keeps it. It is stored as a part of its own, which has another retention and other readers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub content: Option<Box<SharedContent>>,
 }
 
 /// Attendance of one participant, summed over all of its sessions.
@@ -109,6 +113,8 @@ impl Report {
         connections.dedup_by(|shorter, longer| shorter.sid == longer.sid);
         Self {
             connections,
+            // A union would bring deleted messages back.
+            content: self.content.max(other.content),
             started_ms: self.started_ms.min(other.started_ms),
             ended_ms: self.ended_ms.max(other.ended_ms),
             participants: attendances.into_values().collect(),

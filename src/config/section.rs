@@ -454,11 +454,21 @@ pub struct Report {
     /// Time for which a report is stored, with the names of the participants and their times; 0 = forever.
     #[serde(with = "duration")]
     pub keep: Duration,
+    /// Time for which the chat, notes and polls of meetings that keep them are stored; 0 = as long as the report.
+    #[serde(with = "duration")]
+    pub keep_content: Duration,
+}
+
+impl Report {
+    /// `keep_content` with its default applied.
+    pub(crate) fn content_retention(&self) -> Duration {
+        if self.keep_content.is_zero() { self.keep } else { self.keep_content }
+    }
 }
 
 impl Default for Report {
     fn default() -> Self {
-        Self { keep: Duration::from_secs(90 * 24 * 3_600) }
+        Self { keep: Duration::from_secs(90 * 24 * 3_600), keep_content: Duration::ZERO }
     }
 }
 

@@ -30,7 +30,11 @@ impl RoomState {
     /// The room, if this part decides for it, and its report as last recorded.
     #[must_use]
     pub fn report_so_far(&self) -> (Option<lk::Room>, Report) {
-        (self.part.decides().then(|| self.info()), self.recorded_report())
+        (self.part.decides().then(|| self.info()), self.with_content(self.recorded_report()))
+    }
+
+    pub(super) fn with_content(&self, report: Report) -> Report {
+        Report { content: self.meeting.kept_content(), ..report }
     }
 
     fn recorded_report(&self) -> Report {
@@ -42,6 +46,7 @@ impl RoomState {
             ended_ms: participants.values().map(|attendance| attendance.left_ms).max().unwrap_or(started_ms),
             participants: participants.values().cloned().collect(),
             connections: Vec::new(),
+            content: None,
         }
     }
 

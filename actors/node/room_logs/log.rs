@@ -106,7 +106,7 @@ impl RoomLog {
         let (connections, participants) = (self.sessions.values().cloned().collect(), Vec::new());
         Some((
             format!("{}-{}", self.report.sid, self.id),
-            Report { ended_ms, connections, participants, ..self.report.clone() },
+            Report { ended_ms, connections, participants, content: None, ..self.report.clone() },
         ))
     }
 }

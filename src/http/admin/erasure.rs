@@ -117,6 +117,11 @@ pub(super) async fn erase_person(change: ChangeRequest<ErasureRequest>) -> Answe
         .select(|it| (it.kind() != Kind::Recording && (it.has(person) || is_pending(it))).then(|| it.clone()))
         .await;
     let mut remaining = kept_objects(rooms, person, &entries.iter().map(Entry::room_tag).collect()).await;
+    for entry in &entries {
+        if objects.catalog().parts_of(&entry.id).any(Entry::is_shared_content) {
+            remaining.push(format!("notes and polls of {}: they name no authors", entry.id));
+        }
+    }
     let owned = change
         .state
         .stored_meetings()
