@@ -377,6 +377,8 @@ upload:
 report:
   # Time for which the report of an ended room is stored, with its participants and their times; 0s = forever.
   keep: 2160h
+  # Time for which the public chat, notes and polls of meetings that keep them are stored, at most report.keep; 0s = as long as the report.
+  keep_content: 0s
 
 signal:
   # Seconds between a client's pings (at least 1), and seconds without an answer after which the client resumes (more
@@ -459,6 +461,8 @@ meetings:
   logo: ""
   # Accent colour of the meeting page, such as "#1a73e8"; empty = the built-in one. Without the quotes, # begins a comment.
   color: ""
+  # Whether anybody can open the start page as the user "demo", as long as there is no other login. Only in development mode.
+  demo: false
 
 # Port of /metrics; 0 = off. LiveKit's older name of prometheus.port, which overrides it when set.
 prometheus_port: 0

@@ -106,16 +106,33 @@ pub struct Meetings {
     pub logo: String,
     /// Accent colour of the pages, `#rrggbb`; empty = the built-in one.
     pub color: String,
+    /// Whether anybody can be the user `demo` without a password, as long as there is no other login.
+    pub demo: bool,
 }
 
 impl Default for Meetings {
     fn default() -> Self {
-        let (access, users, openid, embed_origins, logo, color) = Default::default();
-        Self { access, users, session: 7 * 24 * 3_600, openid, embed_origins, name: "Starling".into(), logo, color }
+        let (access, users, openid, embed_origins, logo, color, demo) = Default::default();
+        Self {
+            access,
+            users,
+            session: 7 * 24 * 3_600,
+            openid,
+            embed_origins,
+            name: "Starling".into(),
+            logo,
+            color,
+            demo,
+        }
     }
 }
 
 impl Meetings {
+    /// Whether the user `demo` exists.
+    pub(crate) fn has_demo_user(&self) -> bool {
+        self.demo && self.users.is_empty() && self.openid.issuer.is_empty()
+    }
+
     /// Settings of the provider with which nobody can log in, each with the consequence.
     pub(crate) fn openid_problems(&self) -> Vec<(&'static str, String)> {
         let OpenId { issuer, domains, .. } = &self.openid;

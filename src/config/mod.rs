@@ -254,6 +254,17 @@ impl Config {
         self.transcription.add_errors(&mut errors);
         errors.extend(self.admin.validate().err());
         self.meetings.add_errors(&mut errors);
+        if self.meetings.demo && !self.development {
+            errors.push(ConfigError::Bounds {
+                name: "meetings.demo",
+                value: "true".into(),
+                bounds: "false outside development mode",
+            });
+        }
+        if !self.report.keep.is_zero() && self.report.keep_content > self.report.keep {
+            let value = format!("{}s", self.report.keep_content.as_secs());
+            errors.push(ConfigError::Bounds { name: "report.keep_content", value, bounds: "at most report.keep" });
+        }
         self.integrations.add_errors(&self.keys, &mut errors);
         let Signal { ping_interval: interval, ping_timeout: timeout } = self.signal;
         if interval != 0 && timeout <= interval {

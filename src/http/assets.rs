@@ -35,6 +35,14 @@ pub(super) async fn watch(State(state): State<Arc<HttpState>>) -> Response {
     html(named_page("watch/index.html", &state))
 }
 
+/// The page of a past meeting.
+pub(super) async fn past(State(state): State<Arc<HttpState>>) -> Response {
+    let mut response = html(named_page("past/index.html", &state));
+    // Another site could trick the owner into a click on its buttons.
+    response.headers_mut().insert(header::X_FRAME_OPTIONS, HeaderValue::from_static("SAMEORIGIN"));
+    response
+}
+
 /// `/w/{id}/{link}` and `/w/{id}`: the player of a live stream.
 pub(super) async fn live(State(state): State<Arc<HttpState>>) -> Response {
     html(named_page("live/index.html", &state))

@@ -79,7 +79,7 @@ impl Download<'_> {
 }
 
 /// `Content-Disposition`, with an ASCII name for clients that do not support `filename*` (RFC 6266 §4.3).
-fn disposition(path: &str, is_shown: bool) -> String {
+pub(super) fn disposition(path: &str, is_shown: bool) -> String {
     let name = path.rsplit('/').next().unwrap_or_default();
     let is_plain = |letter: char| letter.is_ascii_graphic() && !"\"\\%".contains(letter);
     let plain: String = name.chars().map(|letter| if is_plain(letter) { letter } else { '_' }).collect();

@@ -2,6 +2,7 @@
 
 use super::admin::may_look;
 use super::download::Download;
+use super::recording_access::is_unshared;
 use super::refusal::Refusal;
 use super::response::{open_to_pages, preflight};
 use super::state::HttpState;
@@ -158,9 +159,17 @@ pub(super) async fn permitted_recording(
     uri: &Uri,
     headers: &HeaderMap,
 ) -> Result<lk::EgressInfo, Refusal> {
-    let has_link = has_link(state, uri, id) || playback(state, uri, id).await?.is_some();
+    let has_link = has_link(state, uri, id).await? || playback(state, uri, id).await?.is_some();
     let grants = record_grants(state, uri, headers).filter(|_| !has_link);
+    // A host's token must not get around the owner's decision.
+    if grants.as_ref().is_some_and(|grants| grants.only_room) && is_unshared(state, id).await? {
+        return Err(Refusal::Permission);
+    }
     if grants.is_none() && !has_link {
+        // Otherwise an operator who tries a withdrawn link would find it working.
+        if access::query(uri).contains_key("link") {
+            return Err(Refusal::Permission);
+        }
         may_look(state, remote, headers)?;
     }
     let rooms = Arc::clone(&state.services()?.rooms);

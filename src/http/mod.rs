@@ -25,6 +25,7 @@ mod passwords;
 mod pasted_links;
 mod proxy_protocol;
 mod public_name;
+mod recording_access;
 mod recording_link;
 pub(crate) mod redirect;
 mod refusal;

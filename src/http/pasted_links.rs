@@ -78,6 +78,8 @@ fn clean(mut segments: &[&str]) -> Option<String> {
         [page] => Some(format!("/{}", trimmed(page))).filter(|page| page == "/meet" || page == "/admin"),
         [page @ ("m" | "w"), name] => Some(format!("/{page}/{}", trimmed(name))),
         [page @ ("m" | "r" | "w"), name, link] => Some(format!("/{page}/{name}/{}", clean_link(link))),
+        ["p", room, id] => Some(format!("/p/{room}/{}", trimmed(id))),
+        ["p", room, id, link] => Some(format!("/p/{room}/{id}/{}", clean_link(link))),
         ["admin", "api", ..] => None,
         ["admin", view] => Some(format!("/admin/{}", trimmed(view))),
         // The last segment is a name, which may end with punctuation.

@@ -1,13 +1,19 @@
 //! One stored meeting. Each setting has a version of its own, so that changes of different settings at different nodes all last.
 
+use super::schedule::{Schedule, ScheduleFields};
 use super::settings::{Change, Settings};
 use serde::{Deserialize, Serialize};
 use starling_meeting::Lock;
-use starling_registry::{Version, version_after};
+use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
+use starling_registry::{Version, all_but_latest, version_after};
 use std::collections::BTreeMap;
 
 /// Rooms whose reports a meeting remembers, breakout rooms included; beyond them the oldest goes.
 pub(crate) const ROOMS_MAX: usize = 200;
+/// Past meetings that are shared at a time. As many withdrawn shares are remembered.
+pub(super) const SHARES_MAX: usize = 1_000;
+/// Time for which the link of a series outlasts it, seconds, for a meeting that runs late or is postponed.
+const SERIES_GRACE_S: i64 = 30 * 24 * 3_600;
 
 /// A value with the version of its last change, which decides their order.
 type Versioned<T> = (Version, T);
@@ -22,6 +28,16 @@ pub(crate) struct Origin {
     pub(crate) owner: Option<String>,
     /// Whether the owner has created it on the start page.
     pub(crate) is_reserved: bool,
+}
+
+/// The sharing of a past meeting's page.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
+#[serde(default)]
+pub(crate) struct Share {
+    /// Random number that the link signs, so that sharing again does not revive an earlier link.
+    pub(crate) key: u32,
+    /// Whether readers also see the attendance and the breakout rooms.
+    pub(crate) is_complete: bool,
 }
 
 /// A meeting, as nodes exchange and store it.
@@ -42,6 +58,26 @@ pub(crate) struct StoredMeeting {
     locks: BTreeMap<String, Versioned<bool>>,
     /// Rooms in which the meeting took place, by sid: creation in seconds since the epoch, and the breakout room's number or 0.
     pub(crate) rooms: BTreeMap<String, (i64, usize)>,
+    #[serde(skip_serializing_if = "is_default")]
+    is_webinar: Versioned<bool>,
+    #[serde(skip_serializing_if = "is_default")]
+    keeps_content: Versioned<bool>,
+    /// [`ScheduleFields`] as JSON, so that the rules of later versions are kept.
+    #[serde(skip_serializing_if = "is_default")]
+    schedule: Versioned<Option<String>>,
+    /// Time up to which all links are withdrawn, seconds since the epoch.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) links_withdrawn_s: i64,
+    /// By the sid of the main room.
+    #[serde(skip_serializing_if = "is_default")]
+    shares: BTreeMap<String, Versioned<Option<Share>>>,
+    /// Last time that the owner stopped sharing, milliseconds since the epoch.
+    #[serde(skip_serializing_if = "is_default")]
+    unshared_ms: i64,
+}
+
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }
 
 impl StoredMeeting {
@@ -73,7 +109,62 @@ impl StoredMeeting {
             has_waiting_room: self.has_waiting_room.1,
             waits_for_host: self.waits_for_host.1,
             locks: Lock::ALL.into_iter().filter(is_locked).collect(),
+            is_webinar: self.is_webinar.1,
+            keeps_content: self.keeps_content.1,
         }
+    }
+
+    pub(crate) fn schedule(&self) -> Option<Schedule> {
+        serde_json::from_str::<ScheduleFields>(self.schedule.1.as_ref()?).ok()?.try_into().ok()
+    }
+
+    /// The last change of the title, the schedule or the link.
+    pub(super) fn invitation_changed_ms(&self) -> i64 {
+        // A withdrawal is dated ahead.
+        self.title.0.0.max(self.schedule.0.0).max((self.links_withdrawn_s - TOKEN_LEEWAY_SECONDS) * 1_000)
+    }
+
+    /// Date of the oldest link of a series that is valid, seconds since the epoch.
+    pub(crate) fn first_link_s(&self) -> i64 {
+        (self.created_ms() / 1_000).max(self.links_withdrawn_s + 1)
+    }
+
+    /// Whether the link of the series has expired. The removal of the date ends a series too.
+    pub(crate) fn is_series_over(&self, now_s: i64) -> bool {
+        let since_s = now_s - SERIES_GRACE_S;
+        self.schedule().map_or(self.schedule.0.0 / 1_000 < since_s, |schedule| schedule.next_start(since_s).is_none())
+    }
+
+    /// Whether a room of this name belongs to the owner. An application may use a name that a user has typed too.
+    pub(crate) fn took_place_in(&self, sid: &str, started_ms: i64) -> bool {
+        let is_forgotten = || {
+            self.rooms.len() >= ROOMS_MAX && self.rooms.values().all(|(created_s, _)| started_ms / 1_000 <= *created_s)
+        };
+        self.rooms.contains_key(sid) || started_ms >= self.created_ms() && (self.is_reserved() || is_forgotten())
+    }
+
+    pub(crate) fn share(&self, sid: &str) -> Option<Share> {
+        self.shares.get(sid)?.1
+    }
+
+    pub(crate) fn shares(&self) -> impl Iterator<Item = Share> {
+        self.shares.values().filter_map(|(_, share)| *share)
+    }
+
+    pub(crate) fn last_unshared_ms(&self) -> i64 {
+        self.unshared_ms
+    }
+
+    /// Returns `false` if too many are shared.
+    pub(super) fn set_share(&mut self, sid: &str, share: Option<Share>, now: Version) -> bool {
+        if share.is_none() {
+            self.unshared_ms = now.0.max(self.unshared_ms + 1);
+        } else if self.share(sid).is_none() && self.shares().count() >= SHARES_MAX {
+            return false;
+        }
+        let field = self.shares.entry(sid.to_owned()).or_default();
+        *field = (version_after(field.0, now), share);
+        true
     }
 
     pub(super) fn apply(&mut self, change: &Change, now: Version) {
@@ -85,6 +176,12 @@ impl StoredMeeting {
         set(&mut self.title, change.title.clone().map(Some), now);
         set(&mut self.has_waiting_room, change.has_waiting_room, now);
         set(&mut self.waits_for_host, change.waits_for_host, now);
+        set(&mut self.is_webinar, change.is_webinar, now);
+        set(&mut self.keeps_content, change.keeps_content, now);
+        let schedule = change.schedule.as_ref().map(|it| serde_json::to_string(&it.as_ref()?.fields).ok());
+        // Saving a meeting without a date again must not revive the link of its series.
+        let schedule = schedule.filter(|new| *new != self.schedule.1);
+        set(&mut self.schedule, schedule, now);
         for (lock, is_locked) in &change.locks {
             set(self.locks.entry(lock.name().to_owned()).or_default(), Some(*is_locked), now);
         }
@@ -109,6 +206,18 @@ impl StoredMeeting {
         later(&mut self.title, other.title);
         later(&mut self.has_waiting_room, other.has_waiting_room);
         later(&mut self.waits_for_host, other.waits_for_host);
+        later(&mut self.is_webinar, other.is_webinar);
+        later(&mut self.keeps_content, other.keeps_content);
+        later(&mut self.schedule, other.schedule);
+        later(&mut self.links_withdrawn_s, other.links_withdrawn_s);
+        later(&mut self.unshared_ms, other.unshared_ms);
+        for (sid, share) in other.shares {
+            later(self.shares.entry(sid).or_default(), share);
+        }
+        let withdrawn = self.shares.iter().filter(|(_, (_, share))| share.is_none());
+        for sid in all_but_latest(withdrawn.map(|(sid, (version, _))| (version.0, sid)), SHARES_MAX) {
+            self.shares.remove(&sid);
+        }
         for (name, lock) in other.locks {
             later(self.locks.entry(name).or_default(), lock);
         }

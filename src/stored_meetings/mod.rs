@@ -1,10 +1,14 @@
 //! Meetings that keep their title, owner and settings after their room has ended. Every node has all of them.
 
+mod calendar_file;
 mod meeting;
+mod schedule;
 mod settings;
 mod table;
 
-pub(crate) use meeting::{Origin, StoredMeeting};
+pub(crate) use calendar_file::calendar_file;
+pub(crate) use meeting::{Origin, Share, StoredMeeting};
+pub(crate) use schedule::{Schedule, ScheduleFields};
 pub(crate) use settings::{Change, Settings, TITLE_CHARS_MAX};
 pub(crate) use table::TooManyMeetings;
 
@@ -43,6 +47,10 @@ impl StoredMeetings {
     /// Waits until a meeting that this node lacks does not exist.
     pub(crate) async fn complete(&self) -> Result<(), Unavailable> {
         self.0.complete().await
+    }
+
+    pub(crate) fn is_complete(&self) -> bool {
+        self.0.is_complete()
     }
 
     pub(crate) fn get(&self, room: &str) -> Option<StoredMeeting> {
@@ -109,6 +117,24 @@ impl StoredMeetings {
             meeting.rooms.insert(sid, (created_s, breakout));
             self.0.publish(meeting).await;
         }
+    }
+
+    /// Records that all links up to this time are withdrawn. Unlike the table of withdrawals, the meeting never forgets that.
+    pub(crate) async fn record_withdrawal(&self, room: &str, until_s: i64) {
+        if let Some(mut meeting) = self.get(room) {
+            meeting.links_withdrawn_s = until_s;
+            self.0.publish(meeting).await;
+        }
+    }
+
+    /// Shares the page of a past meeting, or with `None` stops that.
+    pub(crate) async fn set_share(&self, room: &str, sid: &str, share: Option<Share>) -> Result<(), TooManyMeetings> {
+        let Some(mut meeting) = self.get(room) else { return Ok(()) };
+        if !meeting.set_share(sid, share, next_version((0, 0))) {
+            return Err(TooManyMeetings::Shared);
+        }
+        self.0.publish(meeting).await;
+        Ok(())
     }
 
     /// Waits until all changes are in the storage.

@@ -1,5 +1,6 @@
 //! The settings of a meeting, changes to them, and the tags with which a room begins.
 
+use super::schedule::Schedule;
 use starling_meeting::Lock;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,12 +15,15 @@ pub(crate) struct Settings {
     pub(crate) waits_for_host: bool,
     /// Locks for everybody.
     pub(crate) locks: BTreeSet<Lock>,
+    pub(crate) is_webinar: bool,
+    /// Whether the public chat, notes and polls are stored when a room ends.
+    pub(crate) keeps_content: bool,
 }
 
 impl Settings {
     /// Whether the settings restrict guests.
     pub(crate) fn restrict_guests(&self) -> bool {
-        self.has_waiting_room || self.waits_for_host || !self.locks.is_empty()
+        self.has_waiting_room || self.waits_for_host || !self.locks.is_empty() || self.is_webinar
     }
 
     /// Tags that give a new room these settings.
@@ -29,6 +33,8 @@ impl Settings {
             self.has_waiting_room.then(|| ("starling.entry", "waiting".to_owned())),
             self.waits_for_host.then(|| ("starling.wait_for_host", "true".to_owned())),
             (!locks.is_empty()).then(|| ("starling.locks", locks.join(","))),
+            self.is_webinar.then(|| ("starling.webinar", "true".to_owned())),
+            self.keeps_content.then(|| ("starling.keep_content", "true".to_owned())),
         ];
         tags.into_iter().flatten().collect()
     }
@@ -41,4 +47,8 @@ pub(crate) struct Change {
     pub(crate) has_waiting_room: Option<bool>,
     pub(crate) waits_for_host: Option<bool>,
     pub(crate) locks: BTreeMap<Lock, bool>,
+    pub(crate) is_webinar: Option<bool>,
+    pub(crate) keeps_content: Option<bool>,
+    /// `Some(None)` removes the date.
+    pub(crate) schedule: Option<Option<Schedule>>,
 }

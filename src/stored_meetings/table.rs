@@ -1,6 +1,6 @@
 //! All stored meetings of the cluster, with their limits.
 
-use super::meeting::{Origin, StoredMeeting};
+use super::meeting::{Origin, SHARES_MAX, StoredMeeting};
 use super::settings::Change;
 use starling_cluster::messaging::Topic;
 use starling_registry::{Table, Version, all_but_latest};
@@ -32,6 +32,8 @@ pub(crate) enum TooManyMeetings {
     WithoutOwner,
     #[error("this cluster stores {MEETINGS_MAX} meetings, which is the limit")]
     OfCluster,
+    #[error("{SHARES_MAX} past meetings of this meeting are shared, which is the limit")]
+    Shared,
 }
 
 /// Meetings and deletions by room.
@@ -161,8 +163,8 @@ impl Table for MeetingTable {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::stored_meetings::Settings;
     use crate::stored_meetings::meeting::ROOMS_MAX;
+    use crate::stored_meetings::{ScheduleFields, Settings, Share};
     use starling_meeting::Lock;
 
     fn origin(owner: Option<&str>, created_ms: i64) -> Origin {
@@ -189,7 +191,7 @@ mod tests {
             created("a", None, 3, &locks(Lock::Notes)),
         ];
         let locks = [Lock::Chat, Lock::Notes].into();
-        let expected = Settings { title: Some("New".into()), has_waiting_room: true, waits_for_host: false, locks };
+        let expected = Settings { title: Some("New".into()), has_waiting_room: true, locks, ..Settings::default() };
         for turn in 0..6 {
             changes.swap(turn % 2, turn % 2 + 1);
             let merged = table(changes.clone());
@@ -240,6 +242,26 @@ mod tests {
         assert_eq!(kept.map(|it| it.room.as_str()).collect::<Vec<_>>(), ["owned", "used"]);
         let rooms = &table.get("owned").unwrap().rooms;
         assert!(rooms.len() == ROOMS_MAX && !rooms.contains_key("RM_0"));
+    }
+
+    #[test]
+    fn link_of_a_series_expires_30_days_after_its_last_date() {
+        let fields = r#"{"start":"2027-01-04T10:00","time_zone":"UTC","minutes":60,"repeat":{"every":"week","until":"2032-01-07"}}"#;
+        let schedule = serde_json::from_str::<ScheduleFields>(fields).unwrap().try_into().unwrap();
+        let meeting = created("a", None, 1, &Change { schedule: Some(Some(schedule)), ..Change::default() });
+        let expiry_s = "2032-02-04T11:00Z".parse::<jiff::Timestamp>().unwrap().as_second();
+        assert_eq!([0, expiry_s - 1, expiry_s].map(|now_s| meeting.is_series_over(now_s)), [false, false, true]);
+    }
+
+    #[test]
+    fn older_copies_undo_no_withdrawal_and_no_setting() {
+        let change = Change { is_webinar: Some(true), keeps_content: Some(true), ..Change::default() };
+        let (mut shared, released) = (created("a", None, 1, &change), created("a", None, 1, &Change::default()));
+        shared.set_share("RM_a", Some(Share::default()), (9, 0));
+        let mut withdrawn = shared.clone();
+        withdrawn.set_share("RM_a", None, (2, 0));
+        withdrawn.links_withdrawn_s = 5;
+        assert_eq!(table([withdrawn.clone(), shared, released]).get("a"), Some(&withdrawn));
     }
 
     #[test]

@@ -29,8 +29,11 @@ class User:
         self.browser = requests.Session()
         self.ask(node, "POST", "session", user="ada", password="correct horse")
 
+    def send(self, node, method: str, path: str, **body) -> requests.Response:
+        return self.browser.request(method, f"http://{node.address}/meet/{path}", json=body, timeout=30)
+
     def ask(self, node, method: str, path: str, **body) -> dict:
-        response = self.browser.request(method, f"http://{node.address}/meet/{path}", json=body, timeout=30)
+        response = self.send(node, method, path, **body)
         assert response.ok, response.text
         return response.json() if response.content else {}
 

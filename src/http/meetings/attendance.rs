@@ -23,23 +23,23 @@ const PARALLEL_READS: usize = 16;
 
 /// The report of a room that has ended, or the answer of a running one to `attendance/state`.
 #[derive(Debug, Default, Deserialize)]
-struct RoomAttendance {
+pub(super) struct RoomAttendance {
     /// `None` if nobody has joined.
-    report: Option<Report>,
+    pub(super) report: Option<Report>,
     /// Identities of the participants who are in the room now.
-    present: BTreeSet<String>,
+    pub(super) present: BTreeSet<String>,
 }
 
 /// One time that a meeting took place. Times are seconds since the epoch.
 #[derive(Debug, PartialEq, Serialize)]
-struct Session {
+pub(super) struct Session {
     started_at: i64,
     ended_at: Option<i64>,
-    people: Vec<Person>,
+    pub(super) people: Vec<Person>,
 }
 
 #[derive(Debug, PartialEq, Serialize)]
-struct Person {
+pub(super) struct Person {
     identity: String,
     name: String,
     /// Other names that the person had in this session.
@@ -75,7 +75,7 @@ async fn read_rooms(state: &HttpState, meeting: &StoredMeeting) -> Result<Vec<Ro
     Ok(found)
 }
 
-async fn running_room(state: &HttpState, room: String) -> Result<RoomAttendance, Refusal> {
+pub(super) async fn running_room(state: &HttpState, room: String) -> Result<RoomAttendance, Refusal> {
     let Some(reply) = ask_room(state, &room, "attendance/state", &json!({})).await? else {
         return Ok(RoomAttendance::default());
     };
@@ -91,7 +91,7 @@ fn sessions(rooms: Vec<RoomAttendance>) -> Vec<Session> {
     groups.filter(|rooms| main_room(&rooms[0].0.room).is_none()).map(session).rev().collect()
 }
 
-fn session(rooms: &[(Report, BTreeSet<String>)]) -> Session {
+pub(super) fn session(rooms: &[(Report, BTreeSet<String>)]) -> Session {
     let mut stays: BTreeMap<&str, Vec<_>> = BTreeMap::new();
     for stay in rooms.iter().flat_map(|(report, _)| &report.participants) {
         stays.entry(&stay.identity).or_default().push(stay);

@@ -98,7 +98,11 @@ pub(super) async fn join(
     let token = token::sign(&claims, key, secret).map_err(|_| Refusal::Starting)?;
     metrics::counter!("starling_meetings_tokens_total", "role" => role.name()).increment(1);
     let url = access::websocket_url(&state, &headers);
-    Ok(json(StatusCode::OK, &json!({ "token": token, "url": url, "role": role, "title": settings.title })))
+    let kept = state.meetings.retention.body(&settings);
+    Ok(json(
+        StatusCode::OK,
+        &json!({ "token": token, "url": url, "role": role, "title": settings.title, "kept": kept }),
+    ))
 }
 
 /// Gives a meeting its title, and returns it if the meeting keeps it. Neither a limit nor a slow storage keeps the host out.
@@ -120,6 +124,8 @@ pub(super) struct Entitlement {
     user: Option<String>,
     /// The holder of a valid token of Jitsi.
     visitor: Option<Visitor>,
+    /// Whether the holder may have the link of the whole series, which outlasts other links.
+    pub(super) covers_series: bool,
 }
 
 /// Checks a token of Jitsi. A login counts for nothing then, because any site may control the page.
@@ -131,7 +137,7 @@ fn entitlement_by_jwt(state: &HttpState, room: &str, jwt: &str, now: i64) -> Res
     if main_room(room).is_some() {
         return Err(MeetingRefusal::BreakoutRoom);
     }
-    Ok(Entitlement { by_link: None, user: None, visitor: Some(visitor) })
+    Ok(Entitlement { by_link: None, user: None, visitor: Some(visitor), covers_series: false })
 }
 
 /// Checks link and login.
@@ -154,12 +160,14 @@ pub(super) fn entitlement(
         MeetingAccess::Link if !is_user && link.is_none() => return Err(MeetingRefusal::LinkRequired),
         _ => {}
     }
-    let by_link = match link.map(|link| check_link(state, room, link, now)) {
+    let link = match link.map(|link| check_series(state, room, check_link(state, room, link, now)?, now)) {
         // Users need no link, so that an old one does not keep them out.
         Some(Err(refusal)) if !is_user => return Err(refusal),
-        checked => checked.and_then(Result::ok).map(|link| link.role),
+        checked => checked.and_then(Result::ok),
     };
-    Ok(Entitlement { by_link, user, visitor: None })
+    let covers_series =
+        is_user || state.meetings.config.access == MeetingAccess::Open || link.is_some_and(|link| link.is_of_series());
+    Ok(Entitlement { by_link: link.map(|link| link.role), user, visitor: None, covers_series })
 }
 
 /// The highest one of the roles that the link, the ownership and `meetings.access` give. `as_host` is the identity that the browser
@@ -167,7 +175,7 @@ pub(super) fn entitlement(
 async fn role(
     state: &HttpState,
     room: &str,
-    Entitlement { by_link, user, visitor }: &Entitlement,
+    Entitlement { by_link, user, visitor, .. }: &Entitlement,
     meeting: Option<&StoredMeeting>,
     as_host: Option<String>,
 ) -> Result<Role, MeetingRefusal> {
@@ -248,4 +256,17 @@ pub(super) fn check_link(state: &HttpState, room: &str, link: &str, now: i64) ->
         return Err(MeetingRefusal::LinkWithdrawn);
     }
     Ok(link)
+}
+
+/// The link of a series has no expiry of its own, and outlasts the table of withdrawals: its meeting decides.
+fn check_series(state: &HttpState, room: &str, link: MeetingLink, now: i64) -> Result<MeetingLink, MeetingRefusal> {
+    // Callers check again once the table is complete.
+    let Some(stored) = state.meetings.stored.get().filter(|it| link.is_of_series() && it.is_complete()) else {
+        return Ok(link);
+    };
+    match stored.get(room).filter(|meeting| link.created_at >= meeting.first_link_s()) {
+        None => Err(MeetingRefusal::LinkWithdrawn),
+        Some(meeting) if meeting.is_series_over(now) => Err(MeetingRefusal::LinkExpired),
+        Some(_) => Ok(link),
+    }
 }

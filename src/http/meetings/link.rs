@@ -3,7 +3,7 @@
 //! | bits | |
 //! |---|---|
 //! | 32 | creation, seconds since the epoch |
-//! | 25 | validity, seconds |
+//! | 25 | validity, seconds; all ones: as long as the meeting's series |
 //! | 2 | role: 0 = guest, 1 = host |
 //! | 5 | number, which distinguishes links of the same second |
 //! | 64 | HMAC-SHA256 of the fields above and the name of the room, truncated |
@@ -16,6 +16,8 @@ use starling_protocol::keys::{KeyRing, Secret};
 
 /// Longest validity of a link, seconds: 366 days.
 pub(super) const VALIDITY_MAX_S: i64 = 366 * 24 * 3_600;
+/// Marks a link that lasts as long as the series of its meeting. Released nodes read it as 388 days.
+pub(super) const VALIDITY_OF_SERIES: i64 = 0x1ff_ffff;
 /// Bytes of the fields, and of the code that authenticates them.
 const FIELDS_BYTES: usize = 8;
 
@@ -33,7 +35,7 @@ pub(super) enum LinkError {
 pub(super) struct MeetingLink {
     /// Unix time of its creation, seconds.
     pub(super) created_at: i64,
-    /// Validity, seconds; at most [`VALIDITY_MAX_S`].
+    /// Validity, seconds; at most [`VALIDITY_MAX_S`], or [`VALIDITY_OF_SERIES`].
     pub(super) validity_s: i64,
     pub(super) role: Role,
     /// Number below 32.
@@ -43,7 +45,11 @@ pub(super) struct MeetingLink {
 impl MeetingLink {
     /// Unix time at which the link expires.
     pub(super) fn expires_at(&self) -> i64 {
-        self.created_at + self.validity_s
+        if self.is_of_series() { i64::MAX } else { self.created_at + self.validity_s }
+    }
+
+    pub(super) fn is_of_series(&self) -> bool {
+        self.validity_s == VALIDITY_OF_SERIES
     }
 
     /// Text of the link for a room, after the room's name in the URL.

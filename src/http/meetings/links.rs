@@ -75,7 +75,7 @@ pub(super) async fn create(
         let error = format!("expires_s is {validity_s}, but must be from 1 to {VALIDITY_MAX_S} (366 days)");
         return Err(Refusal::Body(error).into());
     }
-    let change = SettingsRequest { title, entry, wait_for_host, locks }.change()?;
+    let change = SettingsRequest { title, entry, wait_for_host, locks, ..SettingsRequest::default() }.change()?;
     if change != Change::default() {
         settings::change(&state, &room, &change).await?;
     } else if let Some(stored) = state.meetings.stored.get() {

@@ -26,6 +26,9 @@ const PASSWORD: &str = "password";
 /// Value of the token's `metadata` after a login at the provider. Versions that leave it empty admit personal Google accounts.
 const OPENID: &str = "openid";
 
+/// Makes a request that of the user `demo`. Unlike a cookie, it lets one tab be the host and another one a guest.
+const DEMO_HEADER: &str = "x-starling-demo";
+
 /// A user of the meeting page.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct MeetingUser {
@@ -53,6 +56,9 @@ pub(super) struct Login {
 
 /// The user who has logged in, if the cookie is valid.
 pub(super) fn user(state: &HttpState, headers: &HeaderMap, now: i64) -> Option<MeetingUser> {
+    if state.meetings.config.has_demo_user() && headers.contains_key(DEMO_HEADER) {
+        return Some(MeetingUser { id: "demo".into(), name: "demo".into(), by_password: true });
+    }
     let claims = token::verify(COOKIE.read(headers)?, &derive_all(&state.keys.get(), LOGINS), now).ok()?;
     let by_password = claims.metadata == PASSWORD;
     let config = &state.meetings.config;

@@ -6,6 +6,7 @@ mod breakouts;
 mod embed;
 mod embed_origins;
 mod identity;
+mod invitation;
 pub(super) mod jitsi;
 mod join;
 mod link;
@@ -16,14 +17,17 @@ mod logo;
 mod openid;
 mod own_meetings;
 mod own_recordings;
+mod past;
 mod refusal;
 pub(super) mod removal;
+mod retention;
 mod role;
 mod room;
 pub(super) mod running;
 mod session;
 mod settings;
 pub(super) mod state;
+pub(super) mod watch_link;
 mod webinar;
 
 use super::assets;
@@ -44,9 +48,12 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
     let for_tokens = Router::new()
         .route("/meet/links", post(links::create).options(preflight))
         .route("/meet/links/withdraw", post(links::withdraw).options(preflight))
+        .route("/meet/meetings/{room}/stream", get(watch_link::stream))
+        .route("/meet/meetings/{room}/stream/nodes", get(watch_link::nodes))
         .layer(from_fn(open_to_pages));
     Router::new()
         .merge(for_tokens)
+        .merge(past::router())
         .route("/m/{room}", get(assets::meet))
         .route("/m/{room}/{link}", get(assets::meet))
         .route("/meet/embed.js", get(embed::script))
@@ -56,9 +63,11 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
         .route("/meet/login", get(openid::begin))
         .route("/meet/login/callback", get(openid::complete))
         .route("/meet/logo", get(logo::logo))
+        .route("/meet/exists", get(own_meetings::exists))
         .route("/meet/meetings", get(own_meetings::list).post(own_meetings::create))
         .route("/meet/meetings/{room}", patch(own_meetings::change).delete(own_meetings::delete))
         .route("/meet/meetings/{room}/attendance", get(attendance::list))
+        .route("/meet/meetings/{room}/calendar.ics", get(invitation::calendar))
         .route("/meet/recordings", get(own_recordings::list))
         .route("/meet/session", get(session::session).post(login::log_in).delete(login::log_out))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))

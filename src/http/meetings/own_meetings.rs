@@ -1,14 +1,14 @@
 //! `/meet/meetings`: the meetings of the user who has logged in.
 
-use super::link::{MeetingLink, VALIDITY_MAX_S};
-use super::links::{link_path, room_path};
+use super::invitation::guest_path;
 use super::login::owner;
+use super::past::deletion::erase;
+use super::past::sessions::Archive;
 use super::refusal::MeetingRefusal;
 use super::removal::delete_stored;
-use super::role::Role;
-use super::settings::{self, Entry, SettingsRequest, enforceable, origin};
-use crate::config::MeetingAccess;
-use crate::http::access::public_url;
+use super::settings::{self, Entry, SettingsRequest, check_nodes, origin};
+use super::watch_link::watch_path;
+use crate::http::access::{public_url, query};
 use crate::http::admin::read_json;
 use crate::http::clock;
 use crate::http::refusal::Refusal;
@@ -16,15 +16,20 @@ use crate::http::response::json;
 use crate::http::state::HttpState;
 use crate::stored_meetings::{Origin, StoredMeeting};
 use axum::body::Bytes;
-use axum::extract::{Path, State};
-use axum::http::{HeaderMap, StatusCode};
+use axum::extract::{Path, Query, State};
+use axum::http::{HeaderMap, StatusCode, Uri};
 use axum::response::Response;
 use rand::Rng;
+use serde::Deserialize;
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-/// Time for which a meeting is listed with the same link, seconds. The link is then valid for at least as long again.
-const SAME_LINK_S: i64 = VALIDITY_MAX_S / 2;
+#[derive(Debug, Default, Deserialize)]
+#[serde(default)]
+struct DeleteQuery {
+    /// Also deletes the past meetings.
+    erase: bool,
+}
 
 /// Lists the meetings of the logged-in user.
 /// `GET /meet/meetings`.
@@ -43,7 +48,7 @@ pub(super) async fn create(
 ) -> Result<Response, MeetingRefusal> {
     let owner = owner(&state, &headers)?;
     let change = read_json::<SettingsRequest>(&headers, &request)?.change()?;
-    enforceable(&state, &change.locks)?;
+    check_nodes(&state, &change)?;
     if change.title.is_none() {
         return Err(Refusal::Body("title is missing".into()).into());
     }
@@ -59,7 +64,7 @@ pub(super) async fn create(
     Ok(json(StatusCode::OK, &body(&state, &headers, &meeting)?))
 }
 
-/// Changes a meeting's title, entry rules or locks.
+/// Changes a meeting's title, schedule or rules.
 /// `PATCH /meet/meetings/{room}`.
 pub(super) async fn change(
     State(state): State<Arc<HttpState>>,
@@ -73,16 +78,36 @@ pub(super) async fn change(
     Ok(json(StatusCode::OK, &body(&state, &headers, &meeting)?))
 }
 
-/// `DELETE /meet/meetings/{room}`: withdraws the links of a meeting and forgets it. Participants who are in the meeting stay.
+/// `DELETE /meet/meetings/{room}`: withdraws all links of a meeting and deletes it; with `?erase=true`, also its past meetings.
 pub(super) async fn delete(
     State(state): State<Arc<HttpState>>,
     Path(room): Path<String>,
+    uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, MeetingRefusal> {
     let owner = owner(&state, &headers)?;
+    let Query(query) = Query::<DeleteQuery>::try_from_uri(&uri).map_err(|error| Refusal::Query(error.body_text()))?;
+    if query.erase
+        && let Some(meeting) = state.stored_meetings().await?.get(&room).filter(|it| it.owner() == Some(&owner))
+    {
+        erase(&state, &meeting, Archive::open(&state).await?.sessions(&meeting)).await?;
+    }
     delete_stored(&state, &room, |meeting| meeting.owner() == Some(&owner)).await?;
     tracing::info!(owner, room, "meeting deleted");
     Ok(json(StatusCode::OK, &json!({ "done": "deleted" })))
+}
+
+/// Whether a room is running or has a stored meeting, for a logged-in user who has typed its name.
+pub(super) async fn exists(
+    State(state): State<Arc<HttpState>>,
+    uri: Uri,
+    headers: HeaderMap,
+) -> Result<Response, MeetingRefusal> {
+    owner(&state, &headers)?;
+    let room = query(&uri).remove("room").ok_or(Refusal::NoRoom)?;
+    let exists = state.stored_meetings().await?.get(&room).is_some()
+        || !state.services()?.rooms.list_rooms(vec![room]).await.map_err(Refusal::from)?.is_empty();
+    Ok(json(StatusCode::OK, &json!({ "exists": exists })))
 }
 
 /// The meeting of a room, if it belongs to the user who has logged in.
@@ -106,6 +131,7 @@ fn random_room() -> String {
 
 fn body(state: &HttpState, headers: &HeaderMap, meeting: &StoredMeeting) -> Result<Value, Refusal> {
     let (settings, path) = (meeting.settings(), guest_path(state, meeting)?);
+    let schedule = meeting.schedule();
     Ok(json!({
         "room": meeting.room,
         "title": settings.title.as_ref().unwrap_or(&meeting.room),
@@ -114,27 +140,11 @@ fn body(state: &HttpState, headers: &HeaderMap, meeting: &StoredMeeting) -> Resu
         "entry": Entry::of(settings.has_waiting_room),
         "wait_for_host": settings.waits_for_host,
         "locks": settings.locks,
+        "webinar": settings.is_webinar,
+        "watch_path": watch_path(state, meeting)?,
+        "keep_content": settings.keeps_content,
+        "next_start": schedule.as_ref().and_then(|schedule| schedule.next_start(clock::now_s())),
+        "schedule": schedule.map(|schedule| schedule.fields),
         "created_at": meeting.created_ms() / 1_000,
     }))
-}
-
-/// The path with which guests join. Every node derives the same link, and the next one once that is withdrawn.
-fn guest_path(state: &HttpState, meeting: &StoredMeeting) -> Result<String, Refusal> {
-    let room = &meeting.room;
-    // Without a link, the page would join the room in lower case.
-    if state.meetings.config.access != MeetingAccess::Link && *room == room.trim().to_lowercase() {
-        return Ok(room_path(room));
-    }
-    let rooms = &state.services()?.rooms;
-    let first_s = (meeting.created_ms() / 1_000).max(rooms.links_withdrawn_until(room) + 1);
-    let since_s = first_s + (clock::now_s() - first_s).max(0) / SAME_LINK_S * SAME_LINK_S;
-    let link = |index: u8| MeetingLink {
-        created_at: since_s + i64::from(index / 32),
-        validity_s: VALIDITY_MAX_S,
-        role: Role::Guest,
-        number: index % 32,
-    };
-    // Fewer links than these can be withdrawn one by one.
-    let valid = (0..=u8::MAX).map(link).find(|link| !rooms.is_link_withdrawn(room, &link.id(), link.created_at));
-    link_path(state, room, &valid.ok_or(Refusal::Unknown("link that is not withdrawn"))?, None)
 }

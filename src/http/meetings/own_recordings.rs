@@ -2,6 +2,7 @@
 
 use super::login::owner;
 use super::refusal::MeetingRefusal;
+use crate::http::recording_access::{for_owner, is_unshared, short_link};
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
@@ -26,37 +27,71 @@ pub(super) async fn list(State(state): State<Arc<HttpState>>, headers: HeaderMap
     let all = state.services()?.rooms.recordings(EgressFilter::default()).await.map_err(Refusal::from)?;
     let mut own: Vec<_> = all.iter().filter_map(|info| Some((info, meeting_of(info, &meetings)?))).collect();
     own.sort_by_key(|(info, _)| std::cmp::Reverse(started_ns(info)));
-    let recordings: Result<Vec<Value>, _> = own.into_iter().map(|(info, it)| body(&state, info, it)).collect();
-    Ok(json(StatusCode::OK, &json!({ "recordings": recordings? })))
+    let mut recordings = Vec::new();
+    for (info, meeting) in own {
+        recordings.push(body(&state, info, meeting).await?);
+    }
+    Ok(json(StatusCode::OK, &json!({ "recordings": recordings })))
+}
+
+/// A recording of a past meeting of the user who has logged in.
+pub(super) async fn own_recording(
+    state: &HttpState,
+    headers: &HeaderMap,
+    id: &str,
+) -> Result<EgressInfo, MeetingRefusal> {
+    let owner = owner(state, headers)?;
+    let meetings = state.stored_meetings().await?.of_owner(&owner);
+    let is_own = |info: &EgressInfo| {
+        let room = main_room(&info.room_name).map_or(info.room_name.as_str(), |(main, _)| main);
+        meetings.iter().any(|it| it.room == room && it.took_place_in(&info.room_id, started_ns(info) / 1_000_000))
+    };
+    Ok(watch::find(&*state.services()?.rooms, id).await?.filter(is_own).ok_or(Refusal::Unknown("recording"))?)
+}
+
+/// Whether an egress is a recording, and not only a stream.
+pub(super) fn has_file(info: &EgressInfo) -> bool {
+    !info.file_results.is_empty() || info.stream_results.is_empty() && !has_cuts(info)
 }
 
 /// The meeting of which a file is recorded. Earlier recordings of a room with the same name are those of other people.
 fn meeting_of<'a>(info: &EgressInfo, meetings: &'a [StoredMeeting]) -> Option<&'a StoredMeeting> {
     let room = main_room(&info.room_name).map_or(info.room_name.as_str(), |(main, _)| main);
-    let is_only_stream = info.file_results.is_empty() && (!info.stream_results.is_empty() || has_cuts(info));
-    meetings.iter().find(|it| !is_only_stream && it.room == room && it.created_ms() <= started_ns(info) / 1_000_000)
+    meetings.iter().find(|it| has_file(info) && it.room == room && it.created_ms() <= started_ns(info) / 1_000_000)
 }
 
 /// A recording that is starting has no start yet.
-fn started_ns(info: &EgressInfo) -> i64 {
+pub(super) fn started_ns(info: &EgressInfo) -> i64 {
     if info.started_at > 0 { info.started_at } else { info.updated_at }
 }
 
-fn body(state: &HttpState, info: &EgressInfo, meeting: &StoredMeeting) -> Result<Value, Refusal> {
+pub(super) fn duration_s(info: &EgressInfo) -> Option<i64> {
     let file = info.file_results.first().filter(|file| !file.location.is_empty());
-    let status = match info.status() {
+    file.map(|file| (file.duration + NS_PER_S / 2) / NS_PER_S)
+}
+
+pub(super) fn status(info: &EgressInfo) -> &'static str {
+    match info.status() {
         EgressStatus::EgressStarting | EgressStatus::EgressActive => "recording",
         EgressStatus::EgressEnding => "preparing",
-        EgressStatus::EgressComplete | EgressStatus::EgressLimitReached if file.is_some() => "ready",
+        EgressStatus::EgressComplete | EgressStatus::EgressLimitReached if duration_s(info).is_some() => "ready",
         _ => "failed",
+    }
+}
+
+async fn body(state: &HttpState, info: &EgressInfo, meeting: &StoredMeeting) -> Result<Value, Refusal> {
+    let (id, status) = (&info.egress_id, status(info));
+    let path = match status {
+        "failed" => None,
+        _ if is_unshared(state, id).await? => Some(format!("/r/{id}/{}", short_link(state, &for_owner(id, meeting))?)),
+        _ => Some(watch::recording_path(state, id)?),
     };
-    let path = (status != "failed").then(|| watch::recording_path(state, &info.egress_id)).transpose()?;
     Ok(json!({
         "id": info.egress_id,
         "room": meeting.room,
         "title": meeting.settings().title.unwrap_or_else(|| meeting.room.clone()),
         "started_at": started_ns(info) / NS_PER_S,
-        "duration_s": file.map(|file| (file.duration + NS_PER_S / 2) / NS_PER_S),
+        "duration_s": duration_s(info),
         "status": status,
         "path": path,
     }))

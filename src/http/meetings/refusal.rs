@@ -27,6 +27,10 @@ pub(super) enum MeetingRefusal {
     BreakoutRoom,
     #[error("this meeting belongs to an application: join it from there")]
     ApplicationRoom,
+    #[error("this meeting is still running: end it first")]
+    Running,
+    #[error("a recording is still running or being processed: try again when it is ready")]
+    RecordingUnfinished,
     #[error("jwt: {0}")]
     Jwt(TokenError),
     #[error(transparent)]
@@ -47,6 +51,8 @@ impl MeetingRefusal {
             Self::LinkRequired | Self::ApplicationRoom => Some("link_required"),
             Self::LoginRequired => Some("login_required"),
             Self::TooMany(_) => Some("too_many_meetings"),
+            Self::Running => Some("meeting_running"),
+            Self::RecordingUnfinished => Some("recording_unfinished"),
             Self::BreakoutRoom | Self::Other(_) => None,
         }
     }
@@ -59,7 +65,7 @@ impl IntoResponse for MeetingRefusal {
             Self::LinkInvalid | Self::BreakoutRoom | Self::ApplicationRoom | Self::Jwt(_) => StatusCode::FORBIDDEN,
             Self::LinkExpired | Self::LinkWithdrawn => StatusCode::GONE,
             Self::LinkRequired | Self::LoginRequired => StatusCode::UNAUTHORIZED,
-            Self::TooMany(_) => StatusCode::CONFLICT,
+            Self::TooMany(_) | Self::Running | Self::RecordingUnfinished => StatusCode::CONFLICT,
             Self::Other(refusal) => return refusal.response(),
         };
         json(status, &json!({ "code": self.code(), "msg": self.to_string() }))

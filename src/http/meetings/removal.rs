@@ -1,9 +1,10 @@
 //! Withdrawal of all links to a meeting, and its deletion by its owner or an operator.
 
 use super::link::VALIDITY_MAX_S;
-use crate::http::clock;
+use super::past::sessions::{Archive, Session};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
+use crate::http::{clock, recording_access};
 use crate::stored_meetings::StoredMeeting;
 use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
 use starling_revocation::Revocation;
@@ -13,12 +14,15 @@ pub(super) async fn withdraw_all(state: &HttpState, room: &str) -> Result<(), Re
     // Links that were created in the second of the previous withdrawal are dated one second later.
     let until = clock::now_s().max(rooms.links_withdrawn_until(room) + 1);
     // The link of a stored meeting has the date of its creation, by the clock of another node.
-    let until = until.max(state.stored_meetings().await?.get(room).map_or(0, |meeting| meeting.created_ms() / 1_000));
+    let stored = state.stored_meetings().await?;
+    let until = until.max(stored.get(room).map_or(0, |meeting| meeting.created_ms() / 1_000));
     rooms.withdraw_links(Revocation::of_all_links(room, until, until + TOKEN_LEEWAY_SECONDS + VALIDITY_MAX_S)).await?;
-    Ok(rooms.store_withdrawn_links().await?)
+    stored.record_withdrawal(room, rooms.links_withdrawn_until(room)).await;
+    tokio::try_join!(rooms.store_withdrawn_links(), stored.store())?;
+    Ok(())
 }
 
-/// Deletes a meeting with its links. One that the caller may not delete counts as unknown.
+/// Deletes a meeting with its links, and those to its recordings. One that the caller may not delete counts as unknown.
 pub(crate) async fn delete_stored(
     state: &HttpState,
     room: &str,
@@ -26,7 +30,12 @@ pub(crate) async fn delete_stored(
 ) -> Result<(), Refusal> {
     let stored = state.stored_meetings().await?;
     let meeting = stored.get(room).filter(may_delete);
-    if meeting.is_some() {
+    if let Some(meeting) = &meeting {
+        // Without the meeting, its owner could no longer stop the sharing.
+        if meeting.owner().is_some() && state.services()?.rooms.node().is_some() {
+            let sessions = Archive::open(state).await?.sessions(meeting);
+            recording_access::unshare(state, sessions.iter().flat_map(Session::recording_ids).collect()).await?;
+        }
         // The links go first: without the meeting, they would lead past its waiting room.
         withdraw_all(state, room).await?;
         stored.delete(room).await;

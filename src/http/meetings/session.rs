@@ -29,6 +29,8 @@ pub(super) async fn session(State(state): State<Arc<HttpState>>, uri: Uri, heade
         Ok(entitlement) if !room.is_empty() => joins_as_viewer(&state, room, entitlement, meeting.as_ref()).await,
         _ => false,
     };
+    let schedule = meeting.as_ref().and_then(|meeting| meeting.schedule());
+    let kept = state.meetings.retention.body(&meeting.as_ref().map(|meeting| meeting.settings()).unwrap_or_default());
     let brand = json!({
         "name": config.name,
         "logo": state.meetings.logo.as_ref().map(|_| "/meet/logo"),
@@ -43,6 +45,10 @@ pub(super) async fn session(State(state): State<Arc<HttpState>>, uri: Uri, heade
         "title": title,
         "viewer": is_viewer,
         "brand": brand,
+        "demo": config.has_demo_user(),
+        "kept": kept,
+        "next_start": schedule.as_ref().and_then(|schedule| schedule.next_start(now)),
+        "calendar": schedule.is_some() && entitlement.is_ok_and(|it| it.covers_series),
     });
     json(StatusCode::OK, &answer)
 }

@@ -3,9 +3,9 @@
 use super::refusal::MeetingRefusal;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::stored_meetings::{Change, Origin, Settings, StoredMeeting, TITLE_CHARS_MAX};
+use crate::stored_meetings::{Change, Origin, Schedule, ScheduleFields, Settings, StoredMeeting, TITLE_CHARS_MAX};
 use axum::http::StatusCode;
-use serde::{Deserialize, Serialize};
+use serde::{Deserialize, Deserializer, Serialize};
 use serde_json::{Value, json};
 use starling_meeting::{Caller, Lock, Reply};
 use starling_node::{RoomAnswer, RoomCall, Unavailable};
@@ -35,12 +35,25 @@ pub(super) struct SettingsRequest {
     pub(super) wait_for_host: Option<bool>,
     /// All locks for everybody; the others end.
     pub(super) locks: Option<Vec<Lock>>,
+    pub(super) webinar: Option<bool>,
+    pub(super) keep_content: Option<bool>,
+    /// `null` removes the date.
+    #[serde(deserialize_with = "present")]
+    pub(super) schedule: Option<Option<ScheduleFields>>,
+}
+
+fn present<'de, D: Deserializer<'de>, T: Deserialize<'de>>(field: D) -> Result<Option<T>, D::Error> {
+    T::deserialize(field).map(Some)
 }
 
 impl SettingsRequest {
     pub(super) fn change(self) -> Result<Change, Refusal> {
         let locks = self.locks.map(|locks| Lock::ALL.map(|lock| (lock, locks.contains(&lock))));
+        let schedule = self.schedule.map(|fields| fields.map(Schedule::try_from).transpose()).transpose();
         Ok(Change {
+            schedule: schedule.map_err(|error| Refusal::Body(format!("schedule: {error}")))?,
+            is_webinar: self.webinar,
+            keeps_content: self.keep_content,
             title: self.title.as_deref().map(checked_title).transpose()?,
             has_waiting_room: self.entry.map(|entry| entry == Entry::Waiting),
             waits_for_host: self.wait_for_host,
@@ -51,14 +64,15 @@ impl SettingsRequest {
 
 /// A title without its outer spaces.
 pub(super) fn checked_title(title: &str) -> Result<String, Refusal> {
-    let (title, length) = (title.trim(), title.trim().chars().count());
+    let title = title.trim().replace("\r\n", "\n");
+    let length = title.chars().count();
     if !(1..=TITLE_CHARS_MAX).contains(&length) {
         return Err(Refusal::Body(format!("title has {length} characters, but must have 1 to {TITLE_CHARS_MAX}")));
     }
-    if title.contains(char::is_control) {
-        return Err(Refusal::Body("title must be one line without control characters".into()));
+    if title.contains(|letter: char| letter.is_control() && letter != '\n') {
+        return Err(Refusal::Body("title must have no control characters except line breaks".into()));
     }
-    Ok(title.to_owned())
+    Ok(title)
 }
 
 /// The origin of a meeting that is first stored now.
@@ -68,18 +82,45 @@ pub(super) fn origin(owner: Option<String>) -> Origin {
 
 /// The `roomConfig` of a token, with which a new room has these settings.
 pub(super) fn room_config(settings: &Settings) -> Option<Value> {
-    settings.restrict_guests().then(|| json!({ "tags": settings.tags() }))
+    Some(settings.tags()).filter(|tags| !tags.is_empty()).map(|tags| json!({ "tags": tags }))
 }
 
 /// Changes a meeting on all nodes, in its room if that is running, and in the storage.
 pub(super) async fn change(state: &HttpState, room: &str, change: &Change) -> Result<StoredMeeting, MeetingRefusal> {
     let stored = state.stored_meetings().await?;
-    enforceable(state, &change.locks)?;
+    // A form sends all settings. These must not undo what a host has chosen for the running meeting only.
+    let before = stored.get(room).map(|meeting| meeting.settings()).unwrap_or_default();
+    let change = &Change {
+        is_webinar: change.is_webinar.filter(|new| *new != before.is_webinar),
+        keeps_content: change.keeps_content.filter(|new| *new != before.keeps_content),
+        ..change.clone()
+    };
+    check_nodes(state, change)?;
+    // The participants have seen that their chat is not kept.
+    if change.keeps_content == Some(true)
+        && !state.services()?.rooms.list_rooms(vec![room.to_owned()]).await.map_err(Refusal::from)?.is_empty()
+    {
+        return Err(MeetingRefusal::Running);
+    }
     let meeting = stored.change(room, origin(None), change).await?;
     let (applied, is_stored) = tokio::join!(apply_to_room(state, room, change), stored.store());
     is_stored.map_err(Refusal::from)?;
     applied?;
     Ok(meeting)
+}
+
+/// Refuses settings that a node of the cluster would ignore.
+pub(super) fn check_nodes(state: &HttpState, change: &Change) -> Result<(), Refusal> {
+    enforceable(state, &change.locks)?;
+    let needs = [(change.is_webinar, "prepared webinars"), (change.keeps_content, "keeping chat, notes and polls")];
+    needs.iter().filter(|(is_on, _)| *is_on == Some(true)).try_for_each(|(_, feature)| require_upgraded(state, feature))
+}
+
+/// Fails while the cluster has a released node, which lacks this feature.
+pub(super) fn require_upgraded(state: &HttpState, feature: &str) -> Result<(), Refusal> {
+    let view = state.services()?.view.borrow();
+    let older = view.living().find(|member| member.predates_integrations());
+    older.map_or(Ok(()), |it| Err(Refusal::InUse(format!("node {} needs an upgrade for {feature}", it.id.node_id))))
 }
 
 /// The changes of locks that every node understands. Released nodes cannot hide guests from each other.
@@ -101,6 +142,8 @@ async fn apply_to_room(state: &HttpState, room: &str, change: &Change) -> Result
     let requests = [
         (!change.locks.is_empty()).then(|| ("locks/set", json!({ "locks": locks }))),
         (!entry.is_empty()).then(|| ("entry/mode", entry.into())),
+        change.is_webinar.map(|is_on| ("webinar/mode", json!({ "on": is_on }))),
+        (change.keeps_content == Some(false)).then(|| ("content/discard", json!({}))),
     ];
     for (path, body) in requests.into_iter().flatten() {
         if let Some(reply) = ask_room(state, room, path, &body).await?.filter(|reply| !is_success(reply)) {

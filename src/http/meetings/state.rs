@@ -2,6 +2,8 @@
 
 use super::embed_origins::EmbedOrigins;
 use super::openid::provider::Provider;
+use super::retention::Retention;
+use super::watch_link::RunningStreams;
 use crate::config::{Config, Logo, Meetings};
 use crate::stored_meetings::StoredMeetings;
 use std::sync::{Arc, OnceLock};
@@ -18,6 +20,8 @@ pub(super) const OPENID_LOGINS: &str = "starling meeting OpenID Connect login";
 pub(crate) struct MeetingState {
     pub(crate) config: Meetings,
     pub(super) logo: Option<Logo>,
+    pub(super) retention: Retention,
+    pub(super) streams: RunningStreams,
     /// Set once the node has joined its cluster.
     pub(crate) stored: OnceLock<Arc<StoredMeetings>>,
     /// Sites that may embed the meeting page.
@@ -34,6 +38,8 @@ impl MeetingState {
         let logo = Logo::read(&config.meetings.logo).inspect_err(|error| tracing::error!(%error, "logo not read"));
         Self {
             logo: logo.ok().flatten(),
+            retention: Retention::new(config),
+            streams: RunningStreams::default(),
             stored: OnceLock::new(),
             provider: Provider::new(&config.meetings.openid),
             public_url: config.public_url().unwrap_or_default(),

@@ -1,8 +1,9 @@
 //! The playlist and the media files of a live stream: with a link, or without one if `egress.public_hls` is on.
 
-use super::{find, is_link};
+use super::find;
 use crate::http::access::query;
 use crate::http::other_nodes::other_nodes;
+use crate::http::recording_access::{for_viewers, is_link};
 use crate::http::refusal::Refusal;
 use crate::http::response::text;
 use crate::http::state::HttpState;
@@ -40,8 +41,13 @@ pub(super) async fn file(State(state): State<Arc<HttpState>>, Path(address): Pat
 
 async fn answer(state: &HttpState, Address { id, link, file }: Address, uri: &Uri) -> Result<Response, Refusal> {
     let rooms = Arc::clone(&state.services()?.rooms);
-    if !link.map_or_else(|| rooms.is_hls_public(), |link| is_link(state, &link, &id)) {
+    let is_valid = |link: String| is_link(state, &link, &id) || is_link(state, &link, &for_viewers(&id));
+    if !link.map_or_else(|| rooms.is_hls_public(), is_valid) {
         return Ok(text(StatusCode::UNAUTHORIZED, "permissions denied: the link is missing, wrong or has expired"));
+    }
+    // Nodes keep the last segments for a while after the end.
+    if rooms.node().is_some_and(|node| node.objects().catalog().is_deleted(&id)) {
+        return Err(Refusal::Unknown("stream"));
     }
     if file == NODES {
         // Without a link, only the id of a running stream is a permission.

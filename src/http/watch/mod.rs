@@ -8,13 +8,14 @@ use super::access::{self, public_url, query};
 use super::admin::read_json;
 use super::assets;
 use super::clock;
+use super::meetings::watch_link::watch_path;
+use super::recording_access::{VALIDITY_MAX_S, is_link, is_unshared, opens};
 use super::recording_link::{self, RECORDING_LINKS};
 use super::refusal::Refusal;
 use super::response::{json, open_to_pages, preflight};
 use super::state::HttpState;
 use super::transcripts::transcript_state;
 use super::twirp::grants::may_record_room;
-use crate::derived_keys::derive_all;
 use crate::room_backend::RoomBackend;
 use axum::Router;
 use axum::body::Bytes;
@@ -32,9 +33,8 @@ use starling_protocol::livekit::EgressStatus;
 use starling_protocol::token::VideoGrants;
 use std::sync::Arc;
 
-/// Validity of a link whose request has none, and the longest one, seconds: 30 and 366 days.
+/// Validity of a link whose request has none, seconds: 30 days.
 const VALIDITY_S: i64 = 30 * 24 * 3_600;
-const VALIDITY_MAX_S: i64 = 366 * 24 * 3_600;
 
 /// Routes, also for pages that continue here and have another origin.
 pub(super) fn router() -> Router<Arc<HttpState>> {
@@ -58,8 +58,9 @@ struct LinkRequest {
 }
 
 /// Whether the request has a valid link to this recording, in the parameter `link`.
-pub(super) fn has_link(state: &HttpState, uri: &Uri, id: &str) -> bool {
-    query(uri).get("link").is_some_and(|link| is_link(state, link, id))
+pub(super) async fn has_link(state: &HttpState, uri: &Uri, id: &str) -> Result<bool, Refusal> {
+    let Some(link) = query(uri).remove("link") else { return Ok(false) };
+    opens(state, &link, id).await
 }
 
 /// The recording of an application to which the parameter `link` leads.
@@ -73,10 +74,6 @@ pub(super) async fn playback(state: &HttpState, uri: &Uri, id: &str) -> Result<O
 /// Whether a token is that of a host in an application's meeting. The application decides who watches its recording.
 pub(super) fn is_application_host(grants: &VideoGrants) -> bool {
     grants.only_room && is_meeting_room(&grants.room)
-}
-
-fn is_link(state: &HttpState, link: &str, id: &str) -> bool {
-    recording_link::is_valid(link, id, &derive_all(&state.keys.get(), RECORDING_LINKS), clock::now_s())
 }
 
 /// The last part of a new link, and its expiry.
@@ -114,6 +111,9 @@ async fn create(
     let rooms = Arc::clone(&state.services()?.rooms);
     let recording = find(&*rooms, &id).await?.filter(|info| may_record_room(&grants, &info.room_name).is_ok());
     let recording = recording.ok_or(Refusal::Unknown("recording"))?;
+    if is_unshared(&state, &id).await? {
+        return Err(Refusal::InUse("the owner of the meeting has stopped sharing this recording".into()));
+    }
     let validity_s = expires_s.unwrap_or(VALIDITY_S);
     if !(1..=VALIDITY_MAX_S).contains(&validity_s) {
         let error = format!("expires_s is {validity_s}, but must be from 1 to {VALIDITY_MAX_S} (366 days)");
@@ -127,6 +127,9 @@ async fn create(
     let mut answer = json!({ "url": format!("{base}{path}"), "path": path, "expires_at": expires_at });
     if is_live {
         answer["playlist"] = format!("{base}/hls/{id}/{link}/{}", hls::PLAYLIST).into();
+        if let Some(meeting) = state.meetings.stored.get().and_then(|stored| stored.get(&recording.room_name)) {
+            answer["watch_path"] = watch_path(&state, &meeting)?.into();
+        }
     }
     Ok(json(StatusCode::OK, &answer))
 }
@@ -135,7 +138,7 @@ async fn create(
 /// `GET /recordings/{id}/status?link=…`: `{"room": "weekly-board", "status": "EGRESS_ENDING", "percent": 40, …}`.
 async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri: Uri) -> Result<Response, Refusal> {
     let (title, parts) = playback(&state, &uri, &id).await?.map(|it| (it.title, it.parts)).unzip();
-    if title.is_none() && !has_link(&state, &uri, &id) {
+    if title.is_none() && !has_link(&state, &uri, &id).await? {
         return Err(Refusal::Permission);
     }
     let rooms = Arc::clone(&state.services()?.rooms);

@@ -1,0 +1,177 @@
+//! The list of a user's past meetings, and the content of one.
+
+use super::sessions::{Archive, Session, number_of};
+use super::sharing::{page_path, share_of_link, shared_path};
+use crate::http::access::query;
+use crate::http::meetings::attendance::{RoomAttendance, running_room, session as attendance};
+use crate::http::meetings::login::owner;
+use crate::http::meetings::own_meetings::own_meeting;
+use crate::http::meetings::own_recordings::{duration_s, started_ns, status};
+use crate::http::meetings::refusal::MeetingRefusal;
+use crate::http::recording_access::{for_owner, for_page, is_unshared, lasting_link, short_link};
+use crate::http::refusal::Refusal;
+use crate::http::response::json;
+use crate::http::state::HttpState;
+use crate::stored_meetings::{Share, StoredMeeting};
+use axum::extract::{Path, Query, State};
+use axum::http::{HeaderMap, StatusCode, Uri};
+use axum::response::Response;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use starling_objects::{Objects, Post, SharedContent};
+use std::cmp::Reverse;
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+/// Past meetings in one response.
+const PAGE_SIZE: usize = 20;
+
+#[derive(Debug, Deserialize)]
+#[serde(deny_unknown_fields)]
+struct ListQuery {
+    /// `next` of the previous response.
+    before: Option<i64>,
+}
+
+/// Lists the past meetings of the logged-in user, the newest first.
+pub(super) async fn list(
+    State(state): State<Arc<HttpState>>,
+    uri: Uri,
+    headers: HeaderMap,
+) -> Result<Response, MeetingRefusal> {
+    let owner = owner(&state, &headers)?;
+    let Query(ListQuery { before }) = Query::try_from_uri(&uri).map_err(|error| Refusal::Query(error.body_text()))?;
+    let (meetings, archive) = (state.stored_meetings().await?.of_owner(&owner), Archive::open(&state).await?);
+    let mut newest: Vec<(&StoredMeeting, Session)> = Vec::new();
+    for meeting in &meetings {
+        let is_listed = |it: &Session| {
+            before.is_none_or(|before| it.started_ms < before)
+                && (it.object(&it.id).is_some() || it.recordings().next().is_some())
+        };
+        newest.extend(archive.sessions(meeting).into_iter().filter(is_listed).map(|session| (meeting, session)));
+        newest.sort_by_key(|(_, session)| Reverse(session.started_ms));
+        newest.truncate(PAGE_SIZE + 1);
+        tokio::task::yield_now().await;
+    }
+    let next = newest.get(PAGE_SIZE).map(|(_, session)| session.started_ms + 1);
+    let past = Vec::from_iter(newest.iter().take(PAGE_SIZE).map(|(meeting, session)| {
+        let mut row = summary(meeting, session);
+        row["path"] = page_path(meeting, &session.id).into();
+        row["recordings"] = session.recordings().count().into();
+        row["participants"] = json!(session.object(&session.id).map(|report| report.about.participants));
+        row["shared"] = meeting.share(&session.id).is_some().into();
+        row
+    }));
+    Ok(json(StatusCode::OK, &json!({ "past": past, "next": next })))
+}
+
+/// Recordings, chat, notes, polls and attendance of a past meeting, for its owner or with its link.
+pub(super) async fn read(
+    State(state): State<Arc<HttpState>>,
+    Path((room, id)): Path<(String, String)>,
+    uri: Uri,
+    headers: HeaderMap,
+) -> Result<Response, MeetingRefusal> {
+    let (meeting, share) = match query(&uri).get("link") {
+        Some(link) => share_of_link(&state, &room, &id, link).await.map(|(meeting, share)| (meeting, Some(share)))?,
+        None => (own_meeting(&state, &headers, &room).await?, None),
+    };
+    let archive = Archive::open(&state).await?;
+    let (session, objects) = (archive.session(&meeting, &id)?, archive.objects);
+    let is_complete = share.is_none_or(|share| share.is_complete);
+    let mut body = summary(&meeting, &session);
+    body["recordings"] = recordings(&state, objects, (&meeting, &session), share).await?.into();
+    let mut rooms = Vec::new();
+    for (sid, number) in session.rooms.iter().filter(|(_, number)| is_complete || *number == 0) {
+        let content = objects.shared_content(sid).await.map_err(Refusal::from)?;
+        rooms.extend(content.map(|(content, expires_ms)| content_body(*number, &content, expires_ms)));
+    }
+    body["rooms"] = rooms.into();
+    body["people"] = if is_complete { people(&state, objects, &room, &session).await? } else { Value::Null };
+    body["people_expire_at"] = json!(expires_at(objects, &session, &id));
+    // The room writes its report when it ends, and retention leaves a tombstone.
+    let is_recent = meeting.rooms.iter().filter(|(_, room)| room.1 == 0).max_by_key(|(_, room)| **room);
+    body["running"] = (session.object(&id).is_none()
+        && !objects.catalog().is_deleted(&id)
+        && is_recent
+            .is_some_and(|(sid, (created_s, _))| *sid == id && !state.meetings.retention.has_passed(*created_s)))
+    .into();
+    if share.is_none() {
+        body["link"] = json!(meeting.share(&id).map(|share| shared_path(&state, &meeting, &id, share)).transpose()?);
+    }
+    Ok(json(StatusCode::OK, &body))
+}
+
+fn summary(meeting: &StoredMeeting, session: &Session) -> Value {
+    json!({
+        "id": session.id,
+        "room": meeting.room,
+        "title": meeting.title().unwrap_or(&meeting.room),
+        "started_at": session.started_ms / 1_000,
+        "ended_at": session.object(&session.id).map(|report| report.about.time_ms / 1_000),
+    })
+}
+
+fn expires_at(objects: &Objects, session: &Session, id: &str) -> Option<i64> {
+    Some(objects.expiry_ms(session.object(id)?)? / 1_000)
+}
+
+/// `share` is `None` for the owner.
+async fn recordings(
+    state: &HttpState,
+    objects: &Objects,
+    (meeting, session): (&StoredMeeting, &Session),
+    share: Option<Share>,
+) -> Result<Vec<Value>, Refusal> {
+    let mut bodies = Vec::new();
+    for info in session.recordings() {
+        let (id, breakout) = (&info.egress_id, number_of(&info.room_name));
+        let link = match share {
+            Some(share) if breakout > 0 && !share.is_complete => continue,
+            Some(share) => lasting_link(state, &for_page(id, share))?,
+            None => short_link(state, &for_owner(id, meeting))?,
+        };
+        // These links need the recording's entry in the catalog.
+        let status = if status(info) == "ready" && session.object(id).is_none() { "preparing" } else { status(info) };
+        bodies.push(json!({
+            "id": id,
+            "breakout": breakout,
+            "started_at": started_ns(info) / 1_000_000_000,
+            "duration_s": duration_s(info),
+            "status": status,
+            "path": (status == "ready").then(|| format!("/r/{id}/{link}")),
+            "links_withdrawn": is_unshared(state, id).await?,
+            "expires_at": expires_at(objects, session, id),
+        }));
+    }
+    Ok(bodies)
+}
+
+fn content_body(breakout: usize, content: &SharedContent, expires_ms: Option<i64>) -> Value {
+    let posts = |posts: &[Post]| {
+        let name = |post: &Post| if post.name.is_empty() { post.identity.clone() } else { post.name.clone() };
+        Value::from_iter(posts.iter().map(|it| json!({ "at": it.at_ms / 1_000, "name": name(it), "text": it.text })))
+    };
+    json!({
+        "breakout": breakout,
+        "chat": posts(&content.chat),
+        "notes": content.notes,
+        "polls": content.polls,
+        "questions": posts(&content.questions),
+        "expires_at": expires_ms.map(|ms| ms / 1_000),
+    })
+}
+
+/// `null` once the report has expired.
+async fn people(state: &HttpState, objects: &Objects, room: &str, session: &Session) -> Result<Value, Refusal> {
+    let mut reports = Vec::new();
+    if session.object(&session.id).is_none() {
+        let RoomAttendance { report, present } = running_room(state, room.to_owned()).await?;
+        let Some(report) = report.filter(|report| report.sid == session.id) else { return Ok(Value::Null) };
+        reports.push((report, present));
+    }
+    for (sid, _) in session.rooms.iter().filter(|(sid, _)| session.object(sid).is_some()) {
+        reports.extend(objects.report(sid).await?.map(|report| (report, BTreeSet::new())));
+    }
+    Ok(json!(attendance(&reports).people))
+}

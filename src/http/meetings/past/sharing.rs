@@ -1,0 +1,94 @@
+//! The link to the page of a past meeting.
+
+use super::sessions::Archive;
+use crate::http::admin::read_json;
+use crate::http::meetings::own_meetings::own_meeting;
+use crate::http::meetings::refusal::MeetingRefusal;
+use crate::http::meetings::settings::require_upgraded;
+use crate::http::pasted_links::encode;
+use crate::http::recording_access::{self, is_link, lasting_link};
+use crate::http::refusal::Refusal;
+use crate::http::response::json;
+use crate::http::state::HttpState;
+use crate::stored_meetings::{Share, StoredMeeting};
+use axum::body::Bytes;
+use axum::extract::{Path, State};
+use axum::http::{HeaderMap, StatusCode};
+use axum::response::Response;
+use serde::Deserialize;
+use serde_json::{Value, json};
+use std::sync::Arc;
+
+#[derive(Debug, Default, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+struct ShareRequest {
+    /// Includes the attendance and the breakout rooms.
+    complete: bool,
+}
+
+/// Shares the page of a past meeting by a link.
+pub(super) async fn share(
+    State(state): State<Arc<HttpState>>,
+    Path((room, id)): Path<(String, String)>,
+    headers: HeaderMap,
+    body: Bytes,
+) -> Result<Response, MeetingRefusal> {
+    let meeting = own_meeting(&state, &headers, &room).await?;
+    let ShareRequest { complete } = read_json(&headers, &body)?;
+    Archive::open(&state).await?.session(&meeting, &id)?;
+    let share = Share { key: meeting.share(&id).map_or_else(rand::random, |share| share.key), is_complete: complete };
+    let stored = state.stored_meetings().await?;
+    stored.set_share(&room, &id, Some(share)).await?;
+    stored.store().await.map_err(Refusal::from)?;
+    tracing::info!(room, sid = id, "past meeting shared");
+    Ok(json(StatusCode::OK, &shared_path(&state, &meeting, &id, share)?))
+}
+
+/// Withdraws the link to a past meeting, and all links to its recordings.
+pub(super) async fn unshare(
+    State(state): State<Arc<HttpState>>,
+    Path((room, id)): Path<(String, String)>,
+    headers: HeaderMap,
+) -> Result<Response, MeetingRefusal> {
+    let meeting = own_meeting(&state, &headers, &room).await?;
+    let session = Archive::open(&state).await?.session(&meeting, &id)?;
+    let stored = state.stored_meetings().await?;
+    stored.set_share(&room, &id, None).await?;
+    recording_access::unshare(&state, session.recording_ids()).await?;
+    stored.store().await.map_err(Refusal::from)?;
+    if session.recordings().next().is_some() {
+        require_upgraded(&state, "refusing the links to this recording")?;
+    }
+    tracing::info!(room, sid = id, "past meeting no longer shared");
+    Ok(json(StatusCode::OK, &json!({ "done": "withdrawn" })))
+}
+
+/// The owner's page.
+pub(super) fn page_path(meeting: &StoredMeeting, id: &str) -> String {
+    format!("/p/{}/{id}", encode(&meeting.room))
+}
+
+pub(super) fn shared_path(
+    state: &HttpState,
+    meeting: &StoredMeeting,
+    id: &str,
+    share: Share,
+) -> Result<Value, Refusal> {
+    let path = format!("{}/{}", page_path(meeting, id), lasting_link(state, &subject(id, share))?);
+    Ok(json!({ "path": path, "complete": share.is_complete }))
+}
+
+pub(super) async fn share_of_link(
+    state: &HttpState,
+    room: &str,
+    id: &str,
+    link: &str,
+) -> Result<(StoredMeeting, Share), Refusal> {
+    let meeting = state.stored_meetings().await?.get(room);
+    let share = meeting.as_ref().and_then(|it| it.share(id)).filter(|share| is_link(state, link, &subject(id, *share)));
+    meeting.zip(share).ok_or(Refusal::Unknown("past meeting"))
+}
+
+fn subject(id: &str, share: Share) -> String {
+    format!("{id} {}", share.key)
+}

@@ -1,0 +1,84 @@
+//! The links that open a recording or a stream. All have the form of `recording_link`, but sign different subjects, so that each kind
+//! ends in its own way.
+//!
+//! | kind | ends when |
+//! |---|---|
+//! | plain, from a host or an application | it expires, or the meeting's owner stops sharing |
+//! | of a past meeting's page | the owner stops sharing that page |
+//! | of the owner | a day has passed, or the owner stops sharing any page of the meeting |
+
+use super::clock;
+use super::recording_link::{self, RECORDING_LINKS};
+use super::refusal::Refusal;
+use super::state::HttpState;
+use crate::derived_keys::derive_all;
+use crate::stored_meetings::{Share, StoredMeeting};
+use starling_meeting::breakouts::main_room;
+use starling_revocation::Revocation;
+
+/// Longest validity of a plain link, seconds: 366 days.
+pub(super) const VALIDITY_MAX_S: i64 = 366 * 24 * 3_600;
+/// Time for which [`short_link`] stays the same, seconds. It is then valid for as long again.
+const SAME_LINK_S: i64 = 12 * 3_600;
+/// Stands for all plain links of a recording in the table of withdrawn links. No link to a meeting has this id.
+const PLAIN_LINKS: &str = "recording";
+
+/// A link without an expiry. It ends when its subject changes.
+pub(super) fn lasting_link(state: &HttpState, subject: &str) -> Result<String, Refusal> {
+    Ok(recording_link::encode(subject, u32::MAX, &state.link_secret(None, RECORDING_LINKS)?))
+}
+
+/// A link for up to a day, which is the same at all nodes.
+pub(super) fn short_link(state: &HttpState, subject: &str) -> Result<String, Refusal> {
+    let expires_at = u32::try_from((clock::now_s() / SAME_LINK_S + 2) * SAME_LINK_S).unwrap_or(u32::MAX);
+    Ok(recording_link::encode(subject, expires_at, &state.link_secret(None, RECORDING_LINKS)?))
+}
+
+pub(super) fn is_link(state: &HttpState, link: &str, subject: &str) -> bool {
+    recording_link::is_valid(link, subject, &derive_all(&state.keys.get(), RECORDING_LINKS), clock::now_s())
+}
+
+pub(super) fn for_owner(id: &str, meeting: &StoredMeeting) -> String {
+    format!("{id} owner {} {}", meeting.created_ms(), meeting.last_unshared_ms())
+}
+
+pub(super) fn for_page(id: &str, share: Share) -> String {
+    format!("{id} page {} {}", share.key, share.is_complete)
+}
+
+/// Opens the live stream of an egress, but not its file.
+pub(super) fn for_viewers(id: &str) -> String {
+    format!("{id} live")
+}
+
+/// Whether a link of any kind opens this recording.
+pub(super) async fn opens(state: &HttpState, link: &str, id: &str) -> Result<bool, Refusal> {
+    if is_link(state, link, id) {
+        return Ok(!is_unshared(state, id).await?);
+    }
+    let Some(node) = state.services()?.rooms.node() else { return Ok(false) };
+    node.objects().complete().await?;
+    let Some(room) = node.objects().entry(id).map(|entry| entry.about.room) else { return Ok(false) };
+    let room = main_room(&room).map_or(room.as_str(), |(main, _)| main);
+    let Some(meeting) = state.stored_meetings().await?.get(room) else { return Ok(false) };
+    let mut subjects = meeting.shares().map(|share| for_page(id, share)).chain([for_owner(id, &meeting)]);
+    Ok(subjects.any(|subject| is_link(state, link, &subject)))
+}
+
+/// Whether the owner has withdrawn the plain links of a recording.
+pub(super) async fn is_unshared(state: &HttpState, id: &str) -> Result<bool, Refusal> {
+    let rooms = &state.services()?.rooms;
+    rooms.complete_revocations().await?;
+    Ok(rooms.is_link_withdrawn(id, PLAIN_LINKS, i64::MAX))
+}
+
+/// Withdraws the plain links of recordings on all nodes.
+pub(super) async fn unshare(state: &HttpState, ids: Vec<String>) -> Result<(), Refusal> {
+    let rooms = &state.services()?.rooms;
+    // The margin is for nodes whose clock is fast.
+    let ends_at = clock::now_s() + VALIDITY_MAX_S + SAME_LINK_S;
+    for id in ids {
+        rooms.withdraw_links(Revocation::of_link(&id, PLAIN_LINKS, ends_at)).await?;
+    }
+    Ok(rooms.store_withdrawn_links().await?)
+}
