@@ -12,6 +12,10 @@ UI_SOURCES := $(shell find admin-ui -type f -not -path '*/node_modules/*' -not -
 
 .PHONY: run package cluster test test-all bench bench-cluster bench-school capacity overload failover quality conformance gallery reference chaos fmt lint node release aws-lc ui fuzz
 
+# The start page and a host's controls, without a login. Flags and a configuration file override these variables.
+run cluster: export STARLING_MEETINGS_ACCESS ?= open
+run cluster: export STARLING_MEETINGS_DEMO ?= true
+
 ## runs a development node with its web pages: make run ARGS="--port 8880"
 run: node
 	exec target/release/starling --dev $(ARGS)

@@ -1,4 +1,4 @@
-// Four pages with shared assets. `npm run dev` forwards API requests to a node on port 7880.
+// Five pages with shared assets. `npm run dev` forwards API requests to a node on port 7880.
 import { svelte } from '@sveltejs/vite-plugin-svelte';
 import type { Plugin } from 'vite';
 import { defineConfig } from 'vitest/config';
@@ -14,6 +14,8 @@ const proxy = {
   '/meet/login': { target: NODE_ORIGIN },
   '/meet/logo': { target: NODE_ORIGIN },
   '/meet/meetings': { target: NODE_ORIGIN },
+  '/meet/exists': { target: NODE_ORIGIN },
+  '/meet/past': { target: NODE_ORIGIN },
   '/meet/recordings': { target: NODE_ORIGIN },
   '/meet/session': { target: NODE_ORIGIN },
   '/meet/token': { target: NODE_ORIGIN },
@@ -70,7 +72,7 @@ export default defineConfig({
     // The report would compress every file a second time.
     reportCompressedSize: false,
     rollupOptions: {
-      input: { meet: 'meet/index.html', admin: 'admin/index.html', watch: 'watch/index.html', live: 'live/index.html' },
+      input: { meet: 'meet/index.html', admin: 'admin/index.html', watch: 'watch/index.html', live: 'live/index.html', past: 'past/index.html' },
       // React's packages have a directive for servers.
       onwarn: (warning, warn) => void (warning.code !== 'MODULE_LEVEL_DIRECTIVE' && warn(warning)),
     },

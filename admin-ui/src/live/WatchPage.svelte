@@ -1,36 +1,56 @@
-<!-- The watch page of a live stream, at /w/ID/LINK or /w/ID. -->
+<!-- The watch page of a live stream, at /w/ID/LINK or /w/ID. A webinar's is at /w/ROOM/LINK, and shows each of its streams in turn. -->
 <script lang="ts">
   import { onMount } from 'svelte';
   import { brand } from '../meet/brand.svelte';
   import type { RecordingStatus } from '../meet/core/recordings';
   import { OtherNodes } from '../meet/other-nodes';
   import { apiBase } from '../meet/recording';
-  import { language } from '../meet/text';
+  import { currentLocale, language, t } from '../meet/text';
   import { basePath } from '../shared/base-path';
   import { canPlay, play } from './player';
   import { TEXTS } from './text';
 
   type Stream = 'waiting' | 'live' | 'interrupted' | 'ended' | 'gone' | 'unsupported';
 
+  interface Webinar {
+    readonly title: string | null;
+    readonly next_start: number | null;
+    readonly over: boolean;
+    readonly playlist: string | null;
+  }
+
   const RETRY_MS = 1000;
+  /** Interval at which the page asks whether a webinar has gone live. */
+  const WEBINAR_MS = 3000;
   /** A machine without power never answers. */
   const PROBE_MS = 4000;
   const NODES_MS = 60_000;
   const [id, link] = location.pathname.slice(basePath.length).split('/').slice(2);
   const otherNodes = new OtherNodes();
   let node = location.origin + basePath;
-  const address = (file: string): string => `${node}/hls/${id}/${link ? `${link}/` : ''}${file}`;
-  const readNodes = (): void => void otherNodes.load(address('nodes.json'));
+  const isWebinar = link !== undefined && !id?.startsWith('EG_');
+  /** Path of the stream's files. */
+  let folder = `/hls/${id}/${link ? `${link}/` : ''}`;
+  const address = (file: string): string => node + folder + file;
+  const readNodes = (): void => void otherNodes.load(isWebinar ? `${node}/meet/meetings/${id}/stream/nodes?link=${link}` : address('nodes.json'));
+  const dates = new Intl.DateTimeFormat(currentLocale(), { dateStyle: 'full', timeStyle: 'short' });
+  let nextStart = $state<number | null>(null);
   const texts = TEXTS[language()];
   let video: HTMLVideoElement;
   let stream = $state<Stream>('waiting');
   let title = $state(texts.title);
   let isMuted = $state(false);
 
+  /** After a failure, the next request goes to another node. */
+  async function get(path: string): Promise<Response | undefined> {
+    const response = await fetch(node + path, { cache: 'no-store', signal: AbortSignal.timeout(PROBE_MS) }).catch(() => undefined);
+    if (!response || response.status >= 500) node = apiBase((await otherNodes.successorOf(node)) ?? node);
+    return response;
+  }
+
   /** The state that the playlist shows; `undefined` if it is not there yet. */
   async function probe(): Promise<Stream | undefined> {
-    const response = await fetch(address('index.m3u8'), { cache: 'no-store', signal: AbortSignal.timeout(PROBE_MS) }).catch(() => undefined);
-    if (!response || response.status >= 500) node = apiBase((await otherNodes.successorOf(node)) ?? node);
+    const response = await get(`${folder}index.m3u8`);
     if (response?.status === 401 || response?.status === 404) return 'gone';
     if (response?.status === 410) return 'ended';
     const text = response?.ok ? await response.text().catch(() => undefined) : undefined;
@@ -47,7 +67,6 @@
 
   /** Plays the stream, and returns the state with which it is over. */
   async function watch(): Promise<Stream> {
-    if (!canPlay(video)) return 'unsupported';
     for (;;) {
       const found = await probe();
       if (found === 'gone' || found === 'ended') return found;
@@ -64,9 +83,26 @@
     }
   }
 
-  onMount(() => {
-    readTitle().catch(() => undefined);
-    void watch().then(last => (stream = last));
+  async function followWebinar(): Promise<Stream> {
+    for (let waited = 0; ; waited += WEBINAR_MS) {
+      if (waited % NODES_MS === 0) readNodes();
+      const response = await get(`/meet/meetings/${id}/stream?link=${link}`);
+      if (response?.status === 404) return 'gone';
+      const webinar: Webinar | undefined = response?.ok ? await response.json().catch(() => undefined) : undefined;
+      if (webinar) [title, nextStart] = [webinar.title ?? title, webinar.next_start];
+      if (webinar?.playlist) {
+        folder = webinar.playlist.replace('index.m3u8', '');
+        await watch();
+      }
+      if (webinar?.playlist || webinar?.over) stream = 'ended';
+      await new Promise(resolve => setTimeout(resolve, WEBINAR_MS));
+    }
+  }
+
+  onMount(async () => {
+    if (!isWebinar) readTitle().catch(() => undefined);
+    if (canPlay(video)) stream = await (isWebinar ? followWebinar() : watch());
+    else stream = 'unsupported';
   });
 </script>
 
@@ -83,6 +119,6 @@
     <!-- svelte-ignore a11y_media_has_caption -->
     <!-- biome-ignore lint/a11y/useMediaCaption: streams have no captions. -->
     <video controls playsinline aria-label={texts.title} onplaying={() => (stream = 'live')} bind:muted={isMuted} bind:this={video}></video>
-    <p role="status">{texts[stream]}</p>
+    <p role="status">{texts[stream]}{stream === 'waiting' && nextStart ? ` ${t('scheduledFor', { date: dates.format(nextStart * 1000) })}` : ''}</p>
   </div>
 </main>

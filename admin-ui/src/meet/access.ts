@@ -4,6 +4,7 @@ import { tokenPath } from './core/params';
 import { type JoinFailure, joinProblem } from './core/problems';
 import type { EntryProblem } from './entry';
 import { apiBase } from './recording';
+import type { Kept } from './retention.svelte';
 import { t } from './text';
 
 export interface Access {
@@ -11,6 +12,7 @@ export interface Access {
   readonly url: string | undefined;
   /** The stored title of the meeting. */
   readonly title?: string | null;
+  readonly kept?: Kept | null;
 }
 
 /** Timeout of a request, milliseconds. */

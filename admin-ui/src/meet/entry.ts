@@ -5,7 +5,9 @@ import { recall, remember } from '../shared/store';
 import type { Access } from './access';
 import { applyBrand, type Brand } from './brand.svelte';
 import { joinProblem } from './core/problems';
+import { isDemoHost, setDemoHost } from './demo-login';
 import { apiBase } from './recording';
+import type { Kept } from './retention.svelte';
 import { t } from './text';
 import { post } from './twirp';
 
@@ -41,6 +43,12 @@ export interface Entry {
   readonly title?: string | null;
   /** Whether that meeting is a running webinar, of which the user would be a viewer. */
   readonly viewer?: boolean;
+  /** The next start of that meeting in seconds since the epoch, and whether the user may have its calendar file. */
+  readonly next_start?: number | null;
+  readonly calendar?: boolean;
+  readonly kept?: Kept | null;
+  /** Whether a tab can be the host without a password. */
+  readonly demo?: boolean;
   readonly brand?: Brand;
 }
 
@@ -61,12 +69,16 @@ export function meetingPath(pathname: string, base = ''): MeetingPath | undefine
   }
 }
 
-export const request = (path: string, method: string, body?: object): Promise<Response> =>
+export const calendarPath = ({ room, link }: MeetingPath): string =>
+  `${basePath}/meet/meetings/${encodeURIComponent(room)}/calendar.ics${link ? `?link=${link}` : ''}`;
+
+export const request = (path: string, method: string, body?: object, timeout = TIMEOUT): Promise<Response> =>
   fetch(`${basePath}${path}`, {
     method,
     cache: 'no-store',
-    signal: AbortSignal.timeout(TIMEOUT),
-    ...(body ? { headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) } : {}),
+    signal: AbortSignal.timeout(timeout),
+    headers: { ...(body && { 'content-type': 'application/json' }), ...(isDemoHost() && { 'x-starling-demo': '1' }) },
+    ...(body ? { body: JSON.stringify(body) } : {}),
   });
 
 /** `undefined` if the server has no such access, or does not respond. */
@@ -102,10 +114,10 @@ function browserSecret(): string {
 }
 
 /** A token for the room, by the link, by the login, by Jitsi's token, or for everybody. */
-export async function enter(room: string, name: string, pass: Partial<Record<'link' | 'jwt' | 'title', string | undefined>>): Promise<Access | { readonly refused: EntryProblem } | { readonly problem: string }> {
+export async function enter(room: string, name: string, pass: Partial<Record<'link' | 'jwt' | 'title' | 'browser', string | undefined>>): Promise<Access | { readonly refused: EntryProblem } | { readonly problem: string }> {
   let response: Response;
   try {
-    response = await request('/meet/join', 'POST', { room, name, ...pass, browser: browserSecret() });
+    response = await request('/meet/join', 'POST', { room, name, ...pass, browser: pass.browser ?? browserSecret() });
   } catch {
     return { problem: t('serverUnreachable') };
   }
@@ -127,6 +139,7 @@ export async function logIn(user: string, password: string): Promise<string | un
 }
 
 export async function logOut(): Promise<void> {
+  if (isDemoHost()) setDemoHost(false);
   await request('/meet/session', 'DELETE').catch(() => undefined);
 }
 

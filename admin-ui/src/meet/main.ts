@@ -6,25 +6,27 @@ import '../style/lobby.css';
 import '../style/meeting.css';
 import '../style/polls.css';
 import '../style/documents.css';
-import '../style/start.css';
 import { basePath } from '../shared/base-path';
 import { recall } from '../shared/store';
 import { applyTheme } from '../shared/theme.svelte';
 import { type Access, type AccessResult, refusalOf, requestToken } from './access';
 import { keepOpen, readArrival, readWelcome, rememberEnd } from './arrival';
 import { cameraBackground } from './background.svelte';
+import { destinationOf } from './core/destination';
 import type { JoinRequest } from './core/embed';
 import { isBusy, retryDelay } from './core/join-retry';
 import { withOptions } from './core/page-options';
 import { addressOf, inviteLink, makeIdentity, readParams, roomKey, signalUrl } from './core/params';
 import { farewell, type JoinFailure, joinProblem } from './core/problems';
 import { readToken, tokenProblem } from './core/token';
+import { isDemoHost, setDemoHost, tabSecret } from './demo-login';
 import { applyAppearance, Embedding } from './embed';
-import { ENTRY_TEXTS, enter, type Entry, type EntryProblem, invitations, logOut, meetingPath, readEntry, takeLoginFailure } from './entry';
+import { calendarPath, ENTRY_TEXTS, enter, type Entry, type EntryProblem, invitations, logOut, meetingPath, readEntry, takeLoginFailure } from './entry';
 import type { JitsiFrame } from './jitsi/frame.svelte';
 import { readFragment } from './jitsi/link';
 import { joinFailure, LiveSession } from './live';
 import { type CurrentMeeting, meetingBeforeReload, storeMeeting } from './reload';
+import { keepsContent, keptText, retention } from './retention.svelte';
 import { Lobby, type LobbyChoice } from './state/lobby.svelte';
 import { Meeting } from './state/meeting.svelte';
 import { type Account, currentScreen, showScreen } from './state/screen.svelte';
@@ -50,6 +52,7 @@ applyAppearance(params);
 if (params.hide.includes('backgrounds')) cameraBackground.skipStored();
 /** The meeting in the path of the page. */
 const path = arrival.jitsiRoom ? { room: roomKey(arrival.jitsiRoom), link: undefined } : meetingPath(location.pathname, basePath);
+const isAtStart = !path && !params.room && !params.embed;
 /** Access without a token, if the server has it. */
 let entry: Entry | undefined;
 let loginFailure = takeLoginFailure();
@@ -92,11 +95,33 @@ function identityFor(name: string): string {
 
 /** A token for the room: the one from before a reload, the user's own, or a new one. */
 async function accessTo(room: string, name: string, pass: string | undefined, token: string | undefined): Promise<AccessResult> {
-  if (!entry && !jwt && !token) return requestToken(room, identityFor(name), name);
+  // Scripts for development mode name their identities.
+  if ((!entry || (entry.demo && params.identity)) && !jwt && !token) return requestToken(room, identityFor(name), name);
   const earlier: Access | undefined = pass ? { token: pass, url: signalUrl(location.origin + basePath) } : undefined;
   if (earlier?.url && !(await refusalOf(earlier.url, earlier.token))) return earlier;
   if (token) return { token, url: undefined };
-  return enter(room, name, arrival.jitsiRoom ? { jwt } : { link: path?.link, title: meeting.title });
+  return enter(room, name, arrival.jitsiRoom ? { jwt } : { link: path?.link, title: meeting.title, browser: entry?.demo ? tabSecret() : undefined });
+}
+
+/** Reads the access mode and the facts about the meeting in the page's address. */
+async function loadEntry(): Promise<void> {
+  const named = path ?? (params.room ? { room: params.exact ? params.room : roomKey(params.room), link: undefined } : undefined);
+  entry = await readEntry(named);
+  if (entry?.demo && isAtStart && !meeting.token && isDemoHost() === undefined) {
+    setDemoHost(true);
+    entry = await readEntry(named);
+  }
+  retention.kept = entry?.kept ?? null;
+}
+
+/** Follows a link or the title of an own meeting in the field for the room. Returns `false` for the name of a room. */
+async function followsText(text: string, refuse: (problem: string) => void): Promise<boolean> {
+  const own = entry?.user ? await (await import('./my-meetings')).listMeetings() : [];
+  const found = destinationOf(text, own.filter(({ room }) => room !== roomKey(text)), location.origin + basePath);
+  if (found.kind === 'link') location.assign(found.url);
+  if (found.kind === 'meetings') location.assign(basePath + (found.meetings.length === 1 ? found.meetings[0]?.path : '/meet'));
+  if (found.kind === 'other-link') refuse(t('notMeetingLink'));
+  return found.kind !== 'name';
 }
 
 /** Shows why the user cannot join, or the login. */
@@ -104,18 +129,18 @@ function showLogin(problem: EntryProblem | undefined): void {
   if (!entry) return;
   if (problem) embedding?.failed(t(ENTRY_TEXTS[problem][0]));
   const back = problem ? undefined : () => void showLobby().preview.start();
-  showScreen({ kind: 'login', problem, entry, failure: loginFailure, loggedIn: () => void restart(), back });
+  showScreen({ kind: 'login', problem, isAtStart, entry, failure: loginFailure, loggedIn: () => void restart(), back });
   loginFailure = undefined;
 }
 
 /** Whether the user may join. If not, the page shows the reason. */
 async function mayJoin(): Promise<boolean> {
   const preview = meeting.token ? willBeViewer(meeting.token) : undefined;
-  entry = await readEntry(path);
+  await loadEntry();
   isViewer = (await preview) ?? entry?.viewer ?? false;
   if (meeting.token || jwt || !entry) return true;
   if (entry.title) meeting = { ...meeting, title: entry.title };
-  if (entry.user && !meeting.name) meeting = { ...meeting, name: entry.user };
+  if (entry.user && !entry.demo && !meeting.name) meeting = { ...meeting, name: entry.user };
   if (!entry.problem && !loginFailure) return true;
   showLogin(entry.problem ?? undefined);
   return false;
@@ -129,13 +154,14 @@ async function restart(): Promise<void> {
 /** The start page for users whose address names no meeting, otherwise the lobby. */
 function showFirstScreen(): Lobby | undefined {
   const account = accountOf(() => undefined);
-  if (account?.user && !path && !params.room && !params.embed) {
+  if (account?.user && isAtStart) {
     const join = (room: string): void => {
-      meeting = { ...meeting, room, title: undefined };
-      void showLobby().preview.start();
+      const address = new URL(firstAddress);
+      address.searchParams.set('room', room);
+      location.assign(address);
     };
     history.replaceState(null, '', firstAddress);
-    showScreen({ kind: 'start', account, join });
+    showScreen({ kind: 'start', account, join, isDemo: entry?.demo ?? false });
     return undefined;
   }
   const lobby = showLobby();
@@ -145,10 +171,12 @@ function showFirstScreen(): Lobby | undefined {
 
 /** `leave` runs before the screen changes. */
 function accountOf(leave: () => void): Account | undefined {
-  if (!entry || meeting.token || jwt || !(entry.passwords || entry.openid)) return undefined;
+  if (!entry || meeting.token || jwt || !(entry.passwords || entry.openid || entry.demo)) return undefined;
   const logIn = (): void => {
     leave();
-    showLogin(undefined);
+    if (!entry?.demo) return showLogin(undefined);
+    setDemoHost(true);
+    void restart();
   };
   return { user: entry.user, logIn, logOut: () => void logOut().then(leave).then(restart) };
 }
@@ -165,6 +193,10 @@ function showLobby(): Lobby {
   /** Returns the failure of the connection. Other problems are shown at once. */
   const attempt = async (choice: LobbyChoice, signal: AbortSignal): Promise<JoinFailure | void> => {
     const isExact = choice.token !== undefined || path?.link !== undefined || (params.exact && choice.room === params.room);
+    if (!isExact && roomKey(choice.room) !== roomKey(meeting.room)) {
+      const isFollowed = await followsText(choice.room, refuse).catch(() => refuse(t('serverUnreachable')));
+      if (isFollowed !== false) return;
+    }
     const room = isExact ? choice.room : roomKey(choice.room);
     const isSame = choice.token === meeting.token && (choice.token !== undefined || (room === meeting.room && choice.name === meeting.name));
     const pass = isSame ? meeting.pass : undefined;
@@ -191,6 +223,7 @@ function showLobby(): Lobby {
         lobby.leave();
         return showLogin(access.refused);
       }
+      if (access.kept !== undefined) retention.kept = access.kept;
       if (access.title) meeting = { ...meeting, title: access.title };
       session = new LiveSession({ singlePeerConnection: params.singlePeerConnection, adaptiveStream: params.adaptiveStream, showsOwnAvatars: frame !== undefined, devices: { ...lobby.preview.chosen } });
       window.starling.room = session.room;
@@ -233,7 +266,8 @@ function showLobby(): Lobby {
     lobby.leave();
   };
   const isRoomFixed = page.title !== undefined || (path !== undefined && (path.link !== undefined || Boolean(entry?.title)));
-  const lobby = new Lobby({ ...meeting, isRoomFixed, isViewer, page, join, cancel });
+  const date = { nextStart: entry?.next_start, calendar: path && entry?.calendar ? calendarPath(path) : undefined };
+  const lobby = new Lobby({ ...meeting, ...date, isRoomFixed, isViewer, page, join, cancel });
   showScreen({ kind: 'lobby', lobby, account: accountOf(leave) });
   return lobby;
 }
@@ -256,7 +290,7 @@ function enterMeeting(session: LiveSession, tracks: readonly LocalTrack[]): void
 
 /** Users have their start page, also if a link has led them to the meeting. */
 function goHome(): void {
-  if (entry?.user && path && !params.embed) location.assign(`${basePath}/meet`);
+  if (entry?.user && !isAtStart && !params.embed) location.assign(`${basePath}/meet`);
   else showFirstScreen();
 }
 
@@ -319,6 +353,7 @@ function showMeeting(session: LiveSession, tracks: readonly LocalTrack[]): void 
   session.publish(tracks);
   embedding?.joined(session);
   frame?.joined({ meeting: view, session });
+  if (retention.kept && keepsContent()) session.notify(keptText(retention.kept));
   for (const text of welcome) session.notify(text);
 }
 
@@ -379,7 +414,7 @@ async function begin(): Promise<void> {
   if (earlier) {
     meeting = earlier;
     // The token before the reload may still be valid although the link has expired.
-    entry = await readEntry(path);
+    await loadEntry();
     return rejoin();
   }
   if (!(await mayJoin())) return;

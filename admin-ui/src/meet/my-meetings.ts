@@ -1,6 +1,7 @@
-// The meetings, recordings and attendance of the user who has logged in.
+// The meetings, past meetings and attendance of the user who has logged in.
 import type { AttendedSession } from './core/attendance';
 import type { Lock } from './core/locks';
+import type { Schedule } from './core/schedule';
 import { request } from './entry';
 import { refusal } from './twirp';
 
@@ -9,28 +10,41 @@ export interface MeetingSettings {
   readonly entry: 'open' | 'waiting';
   readonly wait_for_host: boolean;
   readonly locks: readonly Lock[];
+  readonly webinar: boolean;
+  readonly keep_content: boolean;
+  readonly schedule: Schedule | null;
 }
 
 export interface StoredMeeting extends MeetingSettings {
   readonly room: string;
   /** The guest link, below the node's prefix. */
   readonly path: string;
+  readonly watch_path: string | null;
+  /** Seconds since the epoch. */
+  readonly next_start: number | null;
 }
 
-export interface StoredRecording {
+interface PastRow {
   readonly id: string;
-  readonly room: string;
-  readonly title: string | null;
+  readonly title: string;
   /** Seconds since the epoch. */
   readonly started_at: number;
-  readonly duration_s: number | null;
-  readonly status: 'recording' | 'preparing' | 'ready' | 'failed';
-  /** The player, below the node's prefix. */
-  readonly path: string | null;
+  readonly participants: number | null;
+  readonly recordings: number;
+  readonly shared: boolean;
+  readonly path: string;
 }
 
-async function call<T>(method: string, path: string, body?: object): Promise<T> {
-  const response = await request(path, method, body);
+export interface PastList {
+  readonly past: readonly PastRow[];
+  readonly next: number | null;
+}
+
+/** Timeout of a deletion, which waits for all disks, milliseconds. */
+const DELETE_MS = 300_000;
+
+export async function call<T>(method: string, path: string, body?: object): Promise<T> {
+  const response = await request(path, method, body, method === 'DELETE' ? DELETE_MS : undefined);
   if (!response.ok) throw await refusal(response);
   return JSON.parse((await response.text()) || '{}') as T;
 }
@@ -43,10 +57,12 @@ export const createMeeting = (settings: MeetingSettings): Promise<StoredMeeting>
 
 export const changeMeeting = (room: string, settings: MeetingSettings): Promise<StoredMeeting> => call('PATCH', pathOf(room), settings);
 
-export const deleteMeeting = (room: string): Promise<void> => call('DELETE', pathOf(room));
+export const deleteMeeting = (room: string): Promise<void> => call('DELETE', `${pathOf(room)}?erase=true`);
 
-export const listRecordings = async (): Promise<StoredRecording[]> =>
-  (await call<{ recordings: StoredRecording[] }>('GET', '/meet/recordings')).recordings;
+export const listPast = (before?: number | null): Promise<PastList> => call('GET', before ? `/meet/past?before=${before}` : '/meet/past');
+
+export const roomExists = async (room: string): Promise<boolean> =>
+  (await call<{ exists: boolean }>('GET', `/meet/exists?${new URLSearchParams({ room })}`)).exists;
 
 export const readAttendance = async (room: string): Promise<AttendedSession[]> =>
   (await call<{ sessions: AttendedSession[] }>('GET', `${pathOf(room)}/attendance`)).sessions;

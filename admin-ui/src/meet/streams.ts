@@ -9,7 +9,7 @@ export interface Streams {
   /** Streams of the room, also those that have ended. */
   list(): Promise<Egress[]>;
   stop(id: string): Promise<void>;
-  /** Creates a link to the watch page of a stream. */
+  /** Creates a link to the watch page of a stream, or returns the permanent one of a webinar. */
   watchLink(id: string): Promise<string>;
 }
 
@@ -23,6 +23,9 @@ export function streamsOf(room: () => string, access: () => { url: string; token
     },
     list: async () => ((await call<{ items?: Egress[] }>('ListEgress', { room_name: room() })).items ?? []).filter(isStream),
     stop: async (id) => void (await call('StopEgress', { egress_id: id })),
-    watchLink: async (id) => apiBase(access().url) + (await send<{ path: string }>(`/recordings/${id}/links`, {})).path,
+    watchLink: async (id) => {
+      const { path, watch_path } = await send<{ path: string; watch_path?: string | null }>(`/recordings/${id}/links`, {});
+      return apiBase(access().url) + (watch_path ?? path);
+    },
   };
 }

@@ -8,6 +8,7 @@ export class ApiError extends Error {
   constructor(
     readonly status: number,
     message: string,
+    readonly code?: string,
   ) {
     super(message);
   }
@@ -30,7 +31,8 @@ export async function refusal(response: Response): Promise<ApiError> {
   const text = await response.text().catch(() => '');
   const isPlain = response.headers.get('content-type')?.startsWith('text/plain');
   try {
-    return new ApiError(response.status, (isPlain ? text : (JSON.parse(text) as { msg?: string }).msg) || `HTTP ${response.status}`);
+    const { msg, code }: { msg?: string; code?: string } = isPlain ? { msg: text } : JSON.parse(text);
+    return new ApiError(response.status, msg || `HTTP ${response.status}`, code);
   } catch {
     return new ApiError(response.status, `HTTP ${response.status}`);
   }

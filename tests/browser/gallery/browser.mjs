@@ -75,8 +75,8 @@ export class Gallery {
 
 /** Serves a page or one of its files. Nodes insert the absolute address of the files too. */
 function answer(url, response) {
-  const isPage = /^\/(meet|m|r|admin)(\/|$)/.test(url) && !/^\/(admin\/api|meet\/.)/.test(url);
-  const folder = { admin: 'admin', r: 'watch' }[url.split('/')[1]] ?? 'meet';
+  const isPage = /^\/(meet|m|p|r|w|admin)(\/|$)/.test(url) && !/^\/(admin\/api|meet\/.)/.test(url);
+  const folder = { admin: 'admin', p: 'past', r: 'watch', w: 'live' }[url.split('/')[1]] ?? 'meet';
   const file = path.join(PAGES, isPage ? `${folder}/index.html` : path.normalize(url));
   const stored = [file, `${file}.gz`].find(existsSync);
   if (!stored || !path.extname(file)) return response.writeHead(404).end();

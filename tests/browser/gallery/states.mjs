@@ -11,6 +11,7 @@
 import { allowDevices, pluggableDevices, unplug } from '../lib/devices.mjs';
 import { BLUE, presentPdf, RED } from '../lib/pdf.mjs';
 import { playVideo } from '../lib/video_file.mjs';
+import { KEPT, NEXT_START, OWN_MEETINGS, PAST_MEETING } from './own_meetings.mjs';
 import { admin, LARGE_ROOM, loggedOut, SIX_NODES, TROUBLED } from './replies.mjs';
 
 const press = key => page => page.keyboard.press(key);
@@ -39,23 +40,10 @@ const entry = (problem, more) => ({ '/meet/session': { access: 'link', passwords
 /** The start page of a user, with the name and colour of a school. */
 const MINE = {
   ...entry(null, { user: 'ada', brand: { name: 'Northfield School', logo: null, color: '#1fb58f' } }),
-  '/meet/meetings': {
-    meetings: [
-      { room: 'a', title: 'Maths 7B', path: '/m/maths-7b-x7k2/aMo5MAJOoCJRk1c8h2vXbA', entry: 'waiting', wait_for_host: true, locks: [] },
-      { room: 'b', title: 'Staff meeting', path: '/m/staff-meeting-9q4a/h2vXbAaMo5MAJOoCJRk1c8', entry: 'open', wait_for_host: false, locks: [] },
-    ],
-  },
-  '/meet/recordings': {
-    recordings: ['preparing', 'ready'].map(status => ({
-      id: status,
-      title: 'Maths 7B',
-      started_at: 1_790_000_000,
-      duration_s: 2712,
-      status,
-      path: '/r/a/b',
-    })),
-  },
+  ...OWN_MEETINGS,
 };
+
+const ofMeeting = (title, name) => steps(button(`More options for ${title}`), page => page.getByRole('menuitem', { name }).click());
 
 const PLAYER = '/r/EG_demo/aMo5MAJOoCJRk1c8h2vXbA';
 const recording = status => ({
@@ -82,10 +70,33 @@ export const STATES = [
   { name: 'start with a link', open: '/m/weekly-board/abc', replies: entry(null), act: preview },
   { name: 'start, recorded', open: '/m/weekly-board/abc', replies: { ...entry(null), '/meet/live': { recording: true, live: true } }, act: preview },
   { name: 'my meetings', open: '/meet', replies: MINE, quick: true },
-  { name: 'my meetings, none yet', open: '/meet', replies: { ...MINE, '/meet/meetings': { meetings: [] }, '/meet/recordings': { recordings: [] } } },
+  { name: 'my meetings, none yet', open: '/meet', replies: { ...MINE, '/meet/meetings': { meetings: [] }, '/meet/past': { past: [] } } },
   { name: 'new meeting', open: '/meet', replies: MINE, act: click('new-meeting') },
+  { name: 'meeting with a date', open: '/meet', replies: MINE, act: ofMeeting('Maths 7B', 'Settings') },
+  { name: 'invitation to a webinar', open: '/meet', replies: MINE, act: ofMeeting('Open day', 'Invitation') },
+  {
+    name: 'no such meeting',
+    open: '/meet',
+    replies: { ...MINE, '/meet/exists': { exists: false } },
+    act: steps(page => page.fill('[name=room]', 'maths'), click('join-by-name')),
+  },
+  {
+    name: 'start of a scheduled meeting',
+    open: '/m/maths/abc',
+    replies: entry(null, { title: 'Maths 7B', next_start: NEXT_START, calendar: true, kept: KEPT }),
+    act: preview,
+  },
+  {
+    name: 'watch page before a webinar',
+    open: '/w/day/abc',
+    replies: { '/meet/meetings/day/stream': { title: 'Open day', next_start: NEXT_START } },
+  },
+  { name: 'past meeting', open: '/p/maths/RM_a', replies: PAST_MEETING, quick: true },
+  { name: 'past meeting, shared', open: '/p/maths/RM_a', replies: PAST_MEETING, act: click('share-past') },
+  { name: 'past meeting, deleted', open: '/p/maths/RM_a/abc' },
   { name: 'login', open: '/meet', replies: entry('login_required', { access: 'login', openid: true }), quick: true },
-  { name: 'link needed', open: '/meet', replies: entry('link_required') },
+  { name: 'login of hosts', open: '/meet', replies: entry('link_required') },
+  { name: 'link needed', open: '/m/weekly-board', replies: entry('link_required') },
   { name: 'link expired', open: '/m/weekly-board/abc', replies: entry('link_expired', { passwords: false }) },
   {
     name: 'room full',

@@ -52,7 +52,7 @@ export default {
 
     // The host logs in, and joins the same room by its name.
     const host = await stage.visit('/meet?cam=0&mic=0', { viewport: SMALL_PHONE });
-    await host.getByText('You need a link to join').waitFor();
+    await host.getByRole('heading', { name: 'Log in', exact: true }).waitFor();
     await stage.screenshot(host, 'guest-login-phone');
     problems.push(...(await fitsPhone(host, 'login')));
     await logIn(host, 'wrong');

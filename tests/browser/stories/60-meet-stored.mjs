@@ -42,7 +42,7 @@ async function createMeeting(ada) {
   await logIn(ada);
   await ada.getByText('Northfield <School>').waitFor();
   await ada.click('[data-control=new-meeting]');
-  await ada.getByLabel('Title').fill('Maths 7B');
+  await ada.getByLabel('Title', { exact: true }).fill('Maths 7B');
   await ada.getByLabel('Use a waiting room').uncheck();
   await ada.click('[data-control=save-meeting]');
   return new URL(await ada.locator('.start-link').textContent()).pathname;

@@ -36,7 +36,7 @@ async function arrive({ stage, nodes, firefox }) {
   const { page: teacher } = await stage.open(`${nodes[0].url}/meet`);
   await logIn(teacher);
   await teacher.click('[data-control=new-meeting]');
-  await teacher.getByLabel('Title').fill('Maths 7B');
+  await teacher.getByLabel('Title', { exact: true }).fill('Maths 7B');
   await teacher.click('[data-control=save-meeting]');
   const path = new URL(await teacher.locator('.start-link').textContent()).pathname;
   const [room, link] = path.split('/').slice(2);

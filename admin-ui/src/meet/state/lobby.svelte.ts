@@ -16,6 +16,9 @@ export interface LobbyOptions extends CurrentMeeting {
   readonly isViewer: boolean;
   /** The choices of the application from which the user comes. */
   readonly page?: PageOptions;
+  /** The next start of a scheduled meeting in seconds since the epoch, and the address of its calendar file. */
+  readonly nextStart?: number | null | undefined;
+  readonly calendar?: string | undefined;
   readonly join: (choice: LobbyChoice) => Promise<void>;
   readonly cancel: () => void;
 }

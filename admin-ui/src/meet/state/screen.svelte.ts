@@ -17,6 +17,8 @@ export interface Account {
 export interface LoginScreen {
   /** Why the user cannot join; `undefined` if the user only wants to log in. */
   readonly problem: EntryProblem | undefined;
+  /** The address names no meeting, so the user is probably a host. */
+  readonly isAtStart: boolean;
   readonly entry: Entry;
   /** The failure of a login at the OpenID Connect provider. */
   readonly failure: 'loginFailed' | 'loginRefused' | undefined;
@@ -27,6 +29,7 @@ export interface LoginScreen {
 
 export interface StartScreen {
   readonly account: Account;
+  readonly isDemo: boolean;
   /** Leads to the lobby of a room whose name the user has typed. */
   readonly join: (room: string) => void;
 }

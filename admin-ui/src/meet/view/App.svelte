@@ -3,12 +3,12 @@
   import { brand } from '../brand.svelte';
   import { keyGuard } from '../key-guard';
   import { currentScreen } from '../state/screen.svelte';
+  import { t } from '../text';
   import Farewell from './entrance/Farewell.svelte';
   import Lobby from './entrance/Lobby.svelte';
   import Login from './entrance/Login.svelte';
   import WaitingRoom from './entrance/WaitingRoom.svelte';
   import Meeting from './meeting/Meeting.svelte';
-  import StartPage from './start/StartPage.svelte';
 
   const screen = $derived(currentScreen());
   const title = $derived.by(() => {
@@ -26,7 +26,11 @@
   {#if shown.kind === 'login'}
     <Login {...shown} />
   {:else if shown.kind === 'start'}
-    <StartPage {...shown} />
+    {#await import('./start/StartPage.svelte') then { default: StartPage }}
+      <StartPage {...shown} />
+    {:catch}
+      <p role="alert">{t('serverUnreachable')}</p>
+    {/await}
   {:else if shown.kind === 'lobby'}
     <Lobby lobby={shown.lobby} account={shown.account} />
   {:else if shown.kind === 'waiting'}

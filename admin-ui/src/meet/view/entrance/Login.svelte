@@ -9,8 +9,9 @@
   import Brand from '../common/Brand.svelte';
   import LanguageSelect from '../common/LanguageSelect.svelte';
 
-  let { problem, entry, failure, loggedIn, back }: LoginScreen = $props();
-  const [heading, advice] = $derived(problem ? ENTRY_TEXTS[problem] : (['logIn', undefined] as const));
+  let { problem, isAtStart, entry, failure, loggedIn, back }: LoginScreen = $props();
+  const isForHosts = $derived(isAtStart && (entry.passwords || entry.openid));
+  const [heading, advice] = $derived(problem && !isForHosts ? ENTRY_TEXTS[problem] : (['logIn', undefined] as const));
   const task = new Task();
   let user = $state('');
   let password = $state('');
@@ -34,7 +35,9 @@
   <div class="card login" data-problem={problem}>
     <Brand />
     <h1>{t(heading)}</h1>
-    {#if advice}
+    {#if isForHosts && problem === 'link_required'}
+      <p>{t('logInToHost')}</p>
+    {:else if advice}
       <p>{t(advice)}</p>
       {#if entry.passwords || entry.openid}
         <p class="hint">{t('logInInstead')}</p>

@@ -4,6 +4,7 @@
   import { SvelteSet } from 'svelte/reactivity';
   import Confirm from '../../../shared/controls/Confirm.svelte';
   import Icon from '../../../shared/controls/Icon.svelte';
+  import { keepsContent } from '../../retention.svelte';
   import { loadVersions } from '../../state/documents.svelte';
   import type { Meeting } from '../../state/meeting.svelte';
   import { Task } from '../../state/task.svelte';
@@ -37,7 +38,7 @@
   });
 </script>
 
-<Confirm title={t('endForAllQuestion')} text={t('saveBeforeEnd')} verb={t('endForAll')} cancel={t('cancel')} act={end} {close}>
+<Confirm title={t('endForAllQuestion')} text={t(keepsContent() ? 'onlyWhiteboardEnds' : 'saveBeforeEnd')} verb={t('endForAll')} cancel={t('cancel')} act={end} {close}>
   <div class="offers" aria-busy={task.busy}>
     {#each offers as { name, label, isEmpty, save } (name)}
       <button type="button" class="secondary" data-save={name} disabled={isEmpty} onclick={() => task.run(() => save().then(() => saved.add(name)))}>

@@ -1,5 +1,6 @@
 <!-- The question before a host leaves, with what goes on or is lost without them. -->
 <script lang="ts">
+  import { keepsContent } from '../../retention.svelte';
   import type { Meeting } from '../../state/meeting.svelte';
   import { t } from '../../text';
   import Dialog from '../common/Dialog.svelte';
@@ -9,7 +10,7 @@
 </script>
 
 <Dialog title={t('leaveQuestion')} {close}>
-  <p>{t(isLast ? 'leaveLast' : 'leaveOthers')}</p>
+  <p>{t(isLast ? (keepsContent() ? 'onlyWhiteboardEnds' : 'leaveLast') : 'leaveOthers')}</p>
   {#if !isLast && (meeting.isLive || meeting.recording !== 'off')}
     <p><b>{t('leaveRecorded')}</b></p>
   {/if}

@@ -8,13 +8,20 @@
   import { Task } from '../../state/task.svelte';
   import { t } from '../../text';
   import Dialog from '../common/Dialog.svelte';
+  import ScheduleFields from './ScheduleFields.svelte';
 
-  const DEFAULTS: MeetingSettings = { title: '', entry: 'waiting', wait_for_host: true, locks: [] };
+  const DEFAULTS: MeetingSettings = { title: '', entry: 'waiting', wait_for_host: true, locks: [], webinar: false, keep_content: true, schedule: null };
 
-  let { meeting, saved, close }: { meeting: StoredMeeting | undefined; saved: () => Promise<void>; close: () => void } = $props();
+  let { meeting, saved, close }: { meeting: StoredMeeting | undefined; saved: (meeting: StoredMeeting) => Promise<void>; close: () => void } = $props();
   const first = untrack(() => meeting) ?? DEFAULTS;
   const task = new Task();
-  let title = $state(first.title);
+  // The field would drop a line break, and join two words.
+  const firstTitle = first.title.replaceAll('\n', ' ');
+  let title = $state(firstTitle);
+  let hasDate = $state(Boolean(first.schedule));
+  let schedule = $state<ScheduleFields>();
+  let isWebinar = $state(first.webinar);
+  let keepsContent = $state(first.keep_content);
   let hasWaitingRoom = $state(first.entry === 'waiting');
   let waitsForHost = $state(first.wait_for_host);
   const choices = $state(LOCKS.map(lock => ({ lock, isAllowed: !first.locks.includes(lock) })));
@@ -22,12 +29,8 @@
   function onsubmit(event: SubmitEvent): void {
     event.preventDefault();
     const locks = choices.filter(({ isAllowed }) => !isAllowed).map(({ lock }) => lock);
-    const settings: MeetingSettings = { title: title.trim(), entry: hasWaitingRoom ? 'waiting' : 'open', wait_for_host: waitsForHost, locks };
-    void task.run(async () => {
-      await (meeting ? changeMeeting(meeting.room, settings) : createMeeting(settings));
-      await saved();
-      close();
-    });
+    const settings: MeetingSettings = { title: title === firstTitle ? first.title : title.trim(), entry: hasWaitingRoom ? 'waiting' : 'open', wait_for_host: waitsForHost, locks, webinar: isWebinar, keep_content: keepsContent, schedule: schedule?.value() ?? null };
+    void task.run(() => (meeting ? changeMeeting(meeting.room, settings) : createMeeting(settings)).then(saved));
   }
 </script>
 
@@ -36,6 +39,15 @@
     <Field label={t('meetingTitle')}
       ><input type="text" name="title" dir="auto" autocomplete="off" maxlength="100" required data-focus bind:value={title}></Field
     >
+    <div>
+      <!-- A host would have to admit the whole audience. -->
+      <Checkbox label={t('isWebinar')} bind:checked={isWebinar} onchange={({ currentTarget }) => meeting || (hasWaitingRoom = !currentTarget.checked)} />
+      <Checkbox label={t('keepContent')} bind:checked={keepsContent} />
+      <Checkbox label={t('setDate')} bind:checked={hasDate} />
+    </div>
+    {#if hasDate}
+      <ScheduleFields schedule={first.schedule} bind:this={schedule} />
+    {/if}
     <fieldset class="choices">
       <legend>{t('whoCanJoin')}</legend>
       <Checkbox label={t('useWaitingRoom')} bind:checked={hasWaitingRoom} />

@@ -5,25 +5,23 @@
   import IconButton from '../../../shared/controls/IconButton.svelte';
   import Menu from '../../../shared/controls/Menu.svelte';
   import type { MenuItem } from '../../../shared/controls/menu';
-  import { saveText } from '../../../shared/save-file';
-  import { separatorOf, spreadsheet } from '../../../shared/spreadsheet';
   import { copyInvite } from '../../copy-invite';
-  import { attendanceRows } from '../../core/attendance';
+  import { scheduleLines } from '../../core/schedule';
   import { deleteMeeting, readAttendance, type StoredMeeting } from '../../my-meetings';
+  import { saveAttendance } from '../../save-attendance';
   import type { Notices } from '../../state/notices.svelte';
   import { t } from '../../text';
 
-  let { meeting, notices, edit, deleted }: { meeting: StoredMeeting; notices: Notices; edit: () => void; deleted: () => Promise<void> } = $props();
+  let { meeting, notices, edit, invite, deleted }: { meeting: StoredMeeting; notices: Notices; edit: () => void; invite: () => void; deleted: () => Promise<void> } = $props();
   const title = $derived(meeting.title || meeting.room);
   const link = $derived(location.origin + basePath + meeting.path);
-  const rules = $derived([meeting.entry === 'waiting' && t('waitingRoom'), meeting.wait_for_host && t('waitsForHost')].filter(Boolean).join(' · '));
+  const rules = $derived([meeting.webinar && t('webinar'), meeting.entry === 'waiting' && t('waitingRoom'), meeting.wait_for_host && t('waitsForHost')].filter(Boolean).join(' · '));
   let anchor = $state<HTMLElement>();
 
-  async function saveAttendance(): Promise<void> {
-    const rows = attendanceRows(await readAttendance(meeting.room));
-    const headings = [t('meetingStarted'), t('name'), t('joinTime'), t('leaveTime'), t('minutes'), t('earlierNames')];
-    if (rows.length === 0) notices.inform(t('noAttendance'));
-    else saveText(`${title} ${t('attendance')}.csv`, spreadsheet([headings, ...rows], separatorOf(navigator.language)), 'text/csv');
+  async function downloadAttendance(): Promise<void> {
+    const sessions = await readAttendance(meeting.room);
+    if (sessions.some(({ people }) => people.length > 0)) saveAttendance(title, sessions);
+    else notices.inform(t('noAttendance'));
   }
 
   function askToDelete(): void {
@@ -32,8 +30,9 @@
   }
 
   const items = $derived<MenuItem[]>([
+    { name: 'invitation', icon: 'send', label: t('invitation'), act: invite },
     { name: 'edit', icon: 'settings', label: t('settings'), act: edit },
-    { name: 'attendance', icon: 'save', label: t('downloadAttendance'), act: () => notices.run(saveAttendance()) },
+    { name: 'attendance', icon: 'save', label: t('downloadAttendance'), act: () => notices.run(downloadAttendance()) },
     { name: 'delete', icon: 'trash', label: t('delete'), isDangerous: true, act: askToDelete },
   ]);
 </script>
@@ -41,6 +40,9 @@
 <li data-meeting={meeting.room}>
   <div class="start-facts">
     <h2><bdi>{title}</bdi></h2>
+    {#each meeting.schedule ? scheduleLines(meeting.schedule, meeting.next_start) : [] as line}
+      <p class="start-date">{line}</p>
+    {/each}
     <p class="start-link" dir="ltr">{link}</p>
     {#if rules}
       <p>{rules}</p>

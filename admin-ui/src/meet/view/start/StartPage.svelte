@@ -1,5 +1,6 @@
-<!-- The start page of a user who has logged in: a new meeting, the user's meetings, and their recordings. -->
+<!-- The start page of a user who has logged in: a new meeting, the user's meetings, and the past ones. -->
 <script lang="ts">
+  import '../../../style/start.css';
   import Icon from '../../../shared/controls/Icon.svelte';
   import { listMeetings, type StoredMeeting } from '../../my-meetings';
   import { requestProblem } from '../../request-problem';
@@ -8,30 +9,42 @@
   import { t } from '../../text';
   import BrandHeader from '../common/BrandHeader.svelte';
   import Notices from '../common/Notices.svelte';
+  import InvitationDialog from './InvitationDialog.svelte';
+  import JoinField from './JoinField.svelte';
   import MeetingForm from './MeetingForm.svelte';
   import MeetingRow from './MeetingRow.svelte';
-  import Recordings from './Recordings.svelte';
+  import PastMeetings from './PastMeetings.svelte';
 
-  let { account, join }: StartScreen = $props();
+  let { account, join, isDemo }: StartScreen = $props();
   const notices = new NoticeState();
   let meetings = $state.raw<readonly StoredMeeting[]>();
   let problem = $state('');
   /** The meeting in the open form. */
   let edited = $state.raw<StoredMeeting | 'new'>();
-  let room = $state('');
+  let invited = $state.raw<StoredMeeting>();
+  let deletions = $state(0);
 
   async function load(): Promise<void> {
     try {
-      meetings = await listMeetings();
+      const startOf = ({ next_start }: StoredMeeting): number => next_start ?? Number.MAX_SAFE_INTEGER;
+      meetings = (await listMeetings()).toSorted((a, b) => startOf(a) - startOf(b));
       problem = '';
     } catch (error) {
       problem = requestProblem(error);
     }
   }
 
-  function onsubmit(event: SubmitEvent): void {
-    event.preventDefault();
-    join(room.trim());
+  async function saved(meeting: StoredMeeting): Promise<void> {
+    const before = edited === 'new' ? undefined : edited;
+    await load();
+    edited = undefined;
+    const hasNewDate = meeting.schedule && JSON.stringify(meeting.schedule) !== JSON.stringify(before?.schedule);
+    if (hasNewDate || (meeting.webinar && !before?.webinar)) invited = meeting;
+  }
+
+  async function deleted(): Promise<void> {
+    deletions += 1;
+    await load();
   }
 
   void load();
@@ -44,23 +57,14 @@
 <main class="lobby start">
   <BrandHeader {account} />
   <div class="start-body">
+    {#if isDemo}
+      <p class="start-demo">{t('demoHint')}</p>
+    {/if}
     <div class="start-actions">
       <button type="button" class="primary big" data-control="new-meeting" onclick={() => (edited = 'new')}>
         <Icon name="add" />{t('newMeeting')}
       </button>
-      <form class="field" {onsubmit}>
-        <input
-          type="text"
-          name="room"
-          aria-label={t('roomName')}
-          placeholder={t('roomName')}
-          autocomplete="off"
-          maxlength="128"
-          required
-          bind:value={room}
-        >
-        <button type="submit" class="secondary" data-control="join-by-name">{t('join')}</button>
-      </form>
+      <JoinField {join} />
     </div>
     <section>
       <h1>{t('myMeetings')}</h1>
@@ -71,15 +75,20 @@
       {:else if meetings}
         <ul class="start-list">
           {#each meetings as meeting (meeting.room)}
-            <MeetingRow {meeting} {notices} edit={() => (edited = meeting)} deleted={load} />
+            <MeetingRow {meeting} {notices} edit={() => (edited = meeting)} invite={() => (invited = meeting)} {deleted} />
           {/each}
         </ul>
       {/if}
     </section>
-    <Recordings />
+    {#key deletions}
+      <PastMeetings />
+    {/key}
   </div>
   {#if edited}
-    <MeetingForm meeting={edited === 'new' ? undefined : edited} saved={load} close={() => (edited = undefined)} />
+    <MeetingForm meeting={edited === 'new' ? undefined : edited} {saved} close={() => (edited = undefined)} />
+  {/if}
+  {#if invited}
+    <InvitationDialog meeting={invited} close={() => (invited = undefined)} />
   {/if}
   <Notices {notices} />
 </main>

@@ -27,7 +27,8 @@
 
   function askToStop(): void {
     const act = (): Promise<void> => run(() => streams.stop().then(() => void (isOpen && close())));
-    notices.question = { title: t('stopStreamingQuestion'), text: streams.watchLink ? t('stopStreamingText') : '', verb: t('stopStreaming'), act };
+    const isOfStream = streams.running.some(({ egress_id }) => streams.watchLink?.includes(egress_id));
+    notices.question = { title: t('stopStreamingQuestion'), text: isOfStream ? t('stopStreamingText') : '', verb: t('stopStreaming'), act };
   }
 
   /** The button that had the focus is gone. Not "Stop streaming": a second Enter after "Go live" would press it. */

@@ -1,0 +1,26 @@
+// The data that the server keeps of the meeting, and for how long.
+import { currentLocale, t } from './text';
+
+/** Seconds; 0 means until somebody deletes the data. */
+export interface Kept {
+  readonly attendance_s: number;
+  /** Of the public chat, notes and polls; `null` if they end with the meeting. */
+  readonly content_s: number | null;
+  readonly recordings_s: number;
+  readonly files_s: number;
+}
+
+export const retention = $state<{ kept: Kept | null }>({ kept: null });
+
+export const keepsContent = (): boolean => typeof retention.kept?.content_s === 'number';
+
+function period(seconds: number): string {
+  if (seconds === 0) return t('untilDeleted');
+  const [unit, length] = seconds > 3 * 86_400 || seconds % 86_400 === 0 ? ['day', 86_400] : seconds >= 3600 ? ['hour', 3600] : ['minute', 60];
+  return Math.ceil(seconds / length).toLocaleString(currentLocale(), { style: 'unit', unit, unitDisplay: 'long' });
+}
+
+export function keptText({ content_s, attendance_s, recordings_s, files_s }: Kept): string {
+  const rest = t('keptData', { attendance: period(attendance_s), files: period(files_s), recordings: period(recordings_s) });
+  return content_s === null ? rest : `${t('keptContent', { period: period(content_s) })} ${rest}`;
+}
