@@ -128,7 +128,9 @@ def test_content_outlives_a_move_a_power_loss_and_the_whole_cluster(tmp_path):
         with Session(node, host := series.host(node)):
             write_notes(node, host, "before the storm")
             operate(node, f"rooms/{series.room}/move")
-            await_stored(cluster, rooms(node)[series.room]["host"], b"before the storm")
+            await_stored(cluster, name := rooms(node)[series.room]["host"], b"before the storm")
+            # The bytes are in the file before their commit, for which this later write waits.
+            series.ada.ask(cluster.nodes[name], "PATCH", f"meetings/{series.room}", title="Storm")
             power_off(*cluster.nodes.values())
         node, _ = (cluster.start(name) for name in ("one", "two"))
         link = series.share(node, series.newest(node))
@@ -171,7 +173,7 @@ async def test_erasing_a_person_removes_their_messages_and_deleting_a_meeting_it
         node = cluster.nodes["one"]
         series = Series(node)
         host = series.host(node)
-        async with joined(node.url, host) as ada, joined(node.url, token(series.room, "cem")) as cem:
+        async with joined(f"ws://{node.address}", host) as ada, joined(f"ws://{node.address}", token(series.room, "cem")) as cem:
             await ada.publish_audio()
             request = {"room_name": series.room, "audio_only": True, "file_outputs": [{}]}
             ids = [json.loads(post(node, "/twirp/livekit.Egress/StartRoomCompositeEgress", host, request)[1])["egress_id"] for _ in range(2)]

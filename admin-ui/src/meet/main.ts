@@ -3,6 +3,7 @@ import type { LocalTrack, Room } from 'livekit-client';
 import { mount } from 'svelte';
 import '../style/base.css';
 import '../style/lobby.css';
+import '../style/notices.css';
 import '../style/meeting.css';
 import '../style/polls.css';
 import '../style/documents.css';
@@ -70,6 +71,8 @@ let meeting: CurrentMeeting = {
 let live: LiveSession | undefined;
 /** Whether the user joins a webinar as a viewer. */
 let isViewer = false;
+/** Whether the lobby has shown that the chat is kept. */
+let hasSeenRetention = false;
 let unloading = false;
 /** The application that controls this page. */
 let embedding: Embedding | undefined;
@@ -223,6 +226,7 @@ function showLobby(): Lobby {
         lobby.leave();
         return showLogin(access.refused);
       }
+      hasSeenRetention = keepsContent() && !params.autojoin;
       if (access.kept !== undefined) retention.kept = access.kept;
       if (access.title) meeting = { ...meeting, title: access.title };
       session = new LiveSession({ singlePeerConnection: params.singlePeerConnection, adaptiveStream: params.adaptiveStream, showsOwnAvatars: frame !== undefined, devices: { ...lobby.preview.chosen } });
@@ -353,7 +357,7 @@ function showMeeting(session: LiveSession, tracks: readonly LocalTrack[]): void 
   session.publish(tracks);
   embedding?.joined(session);
   frame?.joined({ meeting: view, session });
-  if (retention.kept && keepsContent()) session.notify(keptText(retention.kept));
+  if (retention.kept && keepsContent() && !hasSeenRetention) session.notify(keptText(retention.kept));
   for (const text of welcome) session.notify(text);
 }
 

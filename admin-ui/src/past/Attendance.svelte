@@ -14,11 +14,19 @@
 <Card part="attendance" expiresAt={meeting.people_expire_at} action={{ icon: 'save', label: t('downloadAttendance'), onclick: save }}>
   <table>
     <thead>
-      <tr><th>{t('name')}</th><th>{t('joinTime')}</th><th>{t('minutes')}</th></tr>
+      <tr>
+        <th>{t('name')}</th>
+        <th>{t('joinTime')}</th>
+        <th>{t('minutes')}</th>
+      </tr>
     </thead>
     <tbody>
       {#each people as { identity, name, joined_at, seconds } (identity)}
-        <tr><td><bdi>{name || identity}</bdi></td><td>{times.format(joined_at * 1000)}</td><td>{digits(Math.ceil(seconds / 60))}</td></tr>
+        <tr>
+          <td><bdi>{name || identity}</bdi></td>
+          <td>{times.format(joined_at * 1000)}</td>
+          <td>{digits(Math.ceil(seconds / 60))}</td>
+        </tr>
       {/each}
     </tbody>
   </table>

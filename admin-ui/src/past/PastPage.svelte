@@ -30,8 +30,12 @@
   let problem = $state('');
   let isSharing = $state(false);
   const title = $derived(refusal ? t(refusal) : meeting?.title);
-  const rooms = $derived(meeting?.rooms.filter(({ chat, notes, polls, questions }) => [chat, notes, polls, questions].some(it => it.length > 0)) ?? []);
-  const isPending = $derived(Boolean(problem) || meeting?.running || meeting?.recordings.some(({ status }) => status === 'recording' || status === 'preparing'));
+  const rooms = $derived(
+    meeting?.rooms.filter(({ chat, notes, polls, questions }) => [chat, notes, polls, questions].some(it => it.length > 0)) ?? [],
+  );
+  const isPending = $derived(
+    Boolean(problem) || meeting?.running || meeting?.recordings.some(({ status }) => status === 'recording' || status === 'preparing'),
+  );
 
   async function load(): Promise<void> {
     try {

@@ -1,5 +1,6 @@
 // Start of the page of a past meeting.
 import '../style/base.css';
+import '../style/notices.css';
 import '../style/watch.css';
 import './past.css';
 import { mount } from 'svelte';

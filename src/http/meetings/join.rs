@@ -210,14 +210,15 @@ async fn role(
     })
 }
 
-/// Whether a join would make the user a viewer of a running webinar.
+/// Whether a join would make the user a viewer of a webinar.
 pub(super) async fn joins_as_viewer(
     state: &HttpState,
     room: &str,
     entitlement: &Entitlement,
     meeting: Option<&StoredMeeting>,
 ) -> bool {
-    webinar::will_be_viewer(state, room, Caller::default()).await
+    let is_prepared = meeting.is_some_and(|meeting| meeting.settings().is_webinar);
+    webinar::will_be_viewer(state, room, Caller::default()).await.unwrap_or(is_prepared)
         && matches!(role(state, room, entitlement, meeting, None).await, Ok(Role::Guest))
 }
 

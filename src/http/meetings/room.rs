@@ -90,7 +90,9 @@ async fn forward(state: &HttpState, path: &str, claims: &Claims, body: Bytes) ->
     }
     let from = Caller { identity: identity.to_owned(), is_host: claims.video.room_admin, ..Caller::default() };
     if path == WEBINAR_PREVIEW {
-        return Ok(Reply::json(&serde_json::json!({ "viewer": webinar::will_be_viewer(state, room, from).await })));
+        return Ok(Reply::json(
+            &serde_json::json!({ "viewer": webinar::will_be_viewer(state, room, from).await.unwrap_or(false) }),
+        ));
     }
     let call = RoomCall::Meeting { from, path: path.to_owned(), body: body.into() };
     match state.services()?.rooms.call_room(&claims.video.room, call).await? {

@@ -9,11 +9,11 @@ use std::time::Duration;
 /// Time for the room's answer. The page waits for it, and the room applies its rules at the join in any case.
 const PREVIEW_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// `false` also if the room does not exist or does not answer.
-pub(super) async fn will_be_viewer(state: &HttpState, room: &str, from: Caller) -> bool {
-    let Ok(services) = state.services() else { return false };
+/// `None` if the room does not exist or does not answer.
+pub(super) async fn will_be_viewer(state: &HttpState, room: &str, from: Caller) -> Option<bool> {
+    let services = state.services().ok()?;
     let call = RoomCall::Meeting { from, path: WEBINAR_PREVIEW.into(), body: b"{}".to_vec().into() };
     let answer = tokio::time::timeout(PREVIEW_TIMEOUT, services.rooms.call_room(room, call)).await;
-    let Ok(Ok(RoomAnswer::Meeting(reply))) = answer else { return false };
-    serde_json::from_slice::<Value>(&reply.body.bytes()).is_ok_and(|preview| preview["viewer"] == true)
+    let Ok(Ok(RoomAnswer::Meeting(reply))) = answer else { return None };
+    serde_json::from_slice::<Value>(&reply.body.bytes()).ok()?["viewer"].as_bool()
 }

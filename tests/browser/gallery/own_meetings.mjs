@@ -7,17 +7,33 @@ export const NEXT_START = 1_803_891_600;
 export const KEPT = { attendance_s: DAYS_90, content_s: DAYS_90, recordings_s: 0, files_s: 86_400 };
 
 const schedule = repeat => ({ next_start: NEXT_START, schedule: { start: '2027-03-01T10:00', time_zone: 'Europe/Berlin', minutes: 45, repeat } });
-const meeting = (room, title, more) => ({ room, title, path: `/m/${room}/${LINK}`, entry: 'open', wait_for_host: false, locks: [], webinar: false, keep_content: true, ...more });
+const meeting = (room, title, more) => ({
+  room,
+  title,
+  path: `/m/${room}/${LINK}`,
+  entry: 'open',
+  wait_for_host: false,
+  locks: [],
+  webinar: false,
+  keep_content: true,
+  ...more,
+});
 
 export const OWN_MEETINGS = {
   '/meet/meetings': {
     meetings: [
-      meeting('kqzt-mwpa-xrbd', 'Maths 7B', { entry: 'waiting', wait_for_host: true, ...schedule({ every: 'week', interval: 1, weekdays: ['mo', 'th'], until: '2027-07-01' }) }),
+      meeting('kqzt-mwpa-xrbd', 'Maths 7B', {
+        entry: 'waiting',
+        wait_for_host: true,
+        ...schedule({ every: 'week', interval: 1, weekdays: ['mo', 'th'], until: '2027-07-01' }),
+      }),
       meeting('bdfg-hjkm-npqr', 'Open day', { webinar: true, watch_path: `/w/bdfg-hjkm-npqr/${LINK}`, ...schedule(null) }),
       meeting('stvw-xyzb-cdfg', 'Staff meeting'),
     ],
   },
-  '/meet/past': { past: [{ id: 'RM_a', title: 'Maths 7B', started_at: STARTED, participants: 24, recordings: 1, shared: true, path: '/p/maths/RM_a' }] },
+  '/meet/past': {
+    past: [{ id: 'RM_a', title: 'Maths 7B', started_at: STARTED, participants: 24, recordings: 1, shared: true, path: '/p/maths/RM_a' }],
+  },
 };
 
 const expires_at = STARTED + DAYS_90;

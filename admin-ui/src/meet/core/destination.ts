@@ -22,7 +22,8 @@ export function destinationOf<Meeting extends { readonly room: string; readonly 
   const wanted = simplified(text);
   const exact = own.filter(({ room, title }) => roomKey(room) === wanted || simplified(title) === wanted);
   if (exact.length > 0) return { kind: 'meetings', meetings: exact };
-  const complete = (link: string): string => (/^https?:/i.test(link) ? link : link.startsWith('/') ? base + link : `${new URL(base).protocol}//${link}`);
+  const complete = (link: string): string =>
+    /^https?:/i.test(link) ? link : link.startsWith('/') ? base + link : `${new URL(base).protocol}//${link}`;
   const links = [...text.trim().matchAll(LINKS)].map(([link]) => complete(link));
   const url = links.find(link => link.includes('/m/')) ?? links.find(link => PAGES.test(link));
   if (url) return { kind: 'link', url };

@@ -37,7 +37,9 @@ export function patternText({ every, interval, weekdays }: Repeat, start: string
   const nth = t('weeksOfMonth').split('|')[Math.ceil(day / 7) - 1] ?? '';
   if (every === 'month') return t('onDayOfMonth', { often, day });
   if (every === 'month_by_weekday') return t('onNthWeekday', { often, nth, weekday });
-  return weekdays.length > 0 ? t('onWeekdays', { often, days: new Intl.ListFormat(currentLocale()).format(weekdays.map(it => weekdayName(it))) }) : often;
+  return weekdays.length > 0
+    ? t('onWeekdays', { often, days: new Intl.ListFormat(currentLocale()).format(weekdays.map(it => weekdayName(it))) })
+    : often;
 }
 
 /** The next date in the meeting's time zone, and the recurrence. `nextStart` is in seconds since the epoch. */

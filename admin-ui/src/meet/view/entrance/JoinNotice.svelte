@@ -1,7 +1,8 @@
-<!-- The notice in the lobby and the waiting room that the meeting is recorded or streamed. -->
+<!-- The notice in the lobby and the waiting room that the meeting is recorded or streamed, and of the data that are kept. -->
 <script lang="ts">
   import Icon from '../../../shared/controls/Icon.svelte';
   import { meetingSigns, NO_SIGNS, type Signs } from '../../core/signs';
+  import { keptText, retention } from '../../retention.svelte';
   import { type ReadSigns, watchSigns } from '../../signs-preview';
   import { t } from '../../text';
 
@@ -18,5 +19,8 @@
   {/if}
   {#if !signs || (mayBeRecorded && !signs.recording)}
     <p class="hint">{t('mayBeRecorded')}</p>
+  {/if}
+  {#if retention.kept}
+    <p class="hint">{keptText(retention.kept)}</p>
   {/if}
 </div>

@@ -6,7 +6,7 @@
   import { lobbySigns } from '../../signs-preview';
   import type { Lobby } from '../../state/lobby.svelte';
   import type { Account } from '../../state/screen.svelte';
-  import { t } from '../../text';
+  import { currentLocale, t } from '../../text';
   import BrandHeader from '../common/BrandHeader.svelte';
   import DeviceCheck from './DeviceCheck.svelte';
   import JoinNotice from './JoinNotice.svelte';
@@ -46,6 +46,15 @@
       {#if lobby.options.isRoomFixed}
         <p class="fixed-room"><bdi>{lobby.options.title ?? lobby.options.room}</bdi></p>
       {/if}
+      {#if lobby.options.nextStart}
+        {@const date = new Date(lobby.options.nextStart * 1000).toLocaleString(currentLocale(), { dateStyle: 'full', timeStyle: 'short' })}
+        <p class="hint">
+          {t('scheduledFor', { date })}
+          {#if lobby.options.calendar}
+            <a href={lobby.options.calendar} download>{t('addToCalendar')}</a>
+          {/if}
+        </p>
+      {/if}
       {#if lobby.options.isViewer}
         <p class="hint">{t('youAreViewer')}</p>
       {/if}
@@ -73,16 +82,7 @@
         </Field>
         {#if !lobby.options.isRoomFixed}
           <Field label={t('room')}>
-            <input
-              type="text"
-              name="room"
-              autocomplete="off"
-              maxlength="128"
-              required
-              placeholder={t('roomHint')}
-              spellcheck="false"
-              bind:value={lobby.room}
-            >
+            <input type="text" name="room" autocomplete="off" required placeholder={t('roomHint')} spellcheck="false" bind:value={lobby.room}>
           </Field>
         {/if}
       {/if}

@@ -38,7 +38,14 @@
   });
 </script>
 
-<Confirm title={t('endForAllQuestion')} text={t(keepsContent() ? 'onlyWhiteboardEnds' : 'saveBeforeEnd')} verb={t('endForAll')} cancel={t('cancel')} act={end} {close}>
+<Confirm
+  title={t('endForAllQuestion')}
+  text={t(keepsContent() ? 'onlyWhiteboardEnds' : 'saveBeforeEnd')}
+  verb={t('endForAll')}
+  cancel={t('cancel')}
+  act={end}
+  {close}
+>
   <div class="offers" aria-busy={task.busy}>
     {#each offers as { name, label, isEmpty, save } (name)}
       <button type="button" class="secondary" data-save={name} disabled={isEmpty} onclick={() => task.run(() => save().then(() => saved.add(name)))}>

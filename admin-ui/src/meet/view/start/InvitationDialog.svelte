@@ -45,6 +45,8 @@
         <Icon name="save" />{t('addToCalendar')}
       </a>
     {/if}
-    <button type="button" class="primary" data-focus onclick={copy}><span aria-live="polite">{t(isCopied ? 'copied' : 'copyInvitation')}</span></button>
+    <button type="button" class="primary" data-focus onclick={copy}>
+      <span aria-live="polite">{t(isCopied ? 'copied' : 'copyInvitation')}</span>
+    </button>
   </footer>
 </Dialog>

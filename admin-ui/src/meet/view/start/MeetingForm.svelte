@@ -10,9 +10,18 @@
   import Dialog from '../common/Dialog.svelte';
   import ScheduleFields from './ScheduleFields.svelte';
 
-  const DEFAULTS: MeetingSettings = { title: '', entry: 'waiting', wait_for_host: true, locks: [], webinar: false, keep_content: true, schedule: null };
+  const DEFAULTS: MeetingSettings = {
+    title: '',
+    entry: 'waiting',
+    wait_for_host: true,
+    locks: [],
+    webinar: false,
+    keep_content: true,
+    schedule: null,
+  };
 
-  let { meeting, saved, close }: { meeting: StoredMeeting | undefined; saved: (meeting: StoredMeeting) => Promise<void>; close: () => void } = $props();
+  let { meeting, saved, close }: { meeting: StoredMeeting | undefined; saved: (meeting: StoredMeeting) => Promise<void>; close: () => void } =
+    $props();
   const first = untrack(() => meeting) ?? DEFAULTS;
   const task = new Task();
   // The field would drop a line break, and join two words.
@@ -29,7 +38,15 @@
   function onsubmit(event: SubmitEvent): void {
     event.preventDefault();
     const locks = choices.filter(({ isAllowed }) => !isAllowed).map(({ lock }) => lock);
-    const settings: MeetingSettings = { title: title === firstTitle ? first.title : title.trim(), entry: hasWaitingRoom ? 'waiting' : 'open', wait_for_host: waitsForHost, locks, webinar: isWebinar, keep_content: keepsContent, schedule: schedule?.value() ?? null };
+    const settings: MeetingSettings = {
+      title: title === firstTitle ? first.title : title.trim(),
+      entry: hasWaitingRoom ? 'waiting' : 'open',
+      wait_for_host: waitsForHost,
+      locks,
+      webinar: isWebinar,
+      keep_content: keepsContent,
+      schedule: schedule?.value() ?? null,
+    };
     void task.run(() => (meeting ? changeMeeting(meeting.room, settings) : createMeeting(settings)).then(saved));
   }
 </script>
@@ -41,7 +58,11 @@
     >
     <div>
       <!-- A host would have to admit the whole audience. -->
-      <Checkbox label={t('isWebinar')} bind:checked={isWebinar} onchange={({ currentTarget }) => meeting || (hasWaitingRoom = !currentTarget.checked)} />
+      <Checkbox
+        label={t('isWebinar')}
+        bind:checked={isWebinar}
+        onchange={({ currentTarget }) => meeting || (hasWaitingRoom = !currentTarget.checked)}
+      />
       <Checkbox label={t('keepContent')} bind:checked={keepsContent} />
       <Checkbox label={t('setDate')} bind:checked={hasDate} />
     </div>

@@ -12,10 +12,20 @@
   import type { Notices } from '../../state/notices.svelte';
   import { t } from '../../text';
 
-  let { meeting, notices, edit, invite, deleted }: { meeting: StoredMeeting; notices: Notices; edit: () => void; invite: () => void; deleted: () => Promise<void> } = $props();
+  let {
+    meeting,
+    notices,
+    edit,
+    invite,
+    deleted,
+  }: { meeting: StoredMeeting; notices: Notices; edit: () => void; invite: () => void; deleted: () => Promise<void> } = $props();
   const title = $derived(meeting.title || meeting.room);
   const link = $derived(location.origin + basePath + meeting.path);
-  const rules = $derived([meeting.webinar && t('webinar'), meeting.entry === 'waiting' && t('waitingRoom'), meeting.wait_for_host && t('waitsForHost')].filter(Boolean).join(' · '));
+  const rules = $derived(
+    [meeting.webinar && t('webinar'), meeting.entry === 'waiting' && t('waitingRoom'), meeting.wait_for_host && t('waitsForHost')]
+      .filter(Boolean)
+      .join(' · '),
+  );
   let anchor = $state<HTMLElement>();
 
   async function downloadAttendance(): Promise<void> {

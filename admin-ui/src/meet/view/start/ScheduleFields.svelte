@@ -30,7 +30,9 @@
 </script>
 
 <div class="schedule-row">
-  <Field label={t('startsAt')}><input type="datetime-local" name="start" min="2000-01-01T00:00" max="2099-12-31T23:59" required bind:value={start}></Field>
+  <Field label={t('startsAt')}
+    ><input type="datetime-local" name="start" min="2000-01-01T00:00" max="2099-12-31T23:59" required bind:value={start}></Field
+  >
   <Field label={t('minutes')}><input type="number" name="minutes" min="1" max="1440" required bind:value={minutes}></Field>
 </div>
 <Field label={t('timeZone')}>
