@@ -177,7 +177,8 @@ async function afterwards({ stage, teacher, phone, nodes }) {
   for (const name of ['"ليلى الحسن"', '"Jonas"', '"Ms Ada"', `"'=1+1"`]) assert.ok(table.includes(name), `${name} is missing in\n${table}`);
   await stage.screenshot(teacher, 'lesson-start-page');
 
-  await teacher.getByRole('link', { name: 'Watch recording' }).click();
+  await teacher.getByRole('link', { name: 'Open' }).click();
+  await teacher.locator('video').waitFor({ timeout: 300_000 });
   await until('the recording has a length', () => teacher.locator('video').evaluate(video => video.duration > 1));
   await teacher.locator('video').evaluate(video => new Promise(onseeked => Object.assign(video, { onseeked, currentTime: video.duration - 0.5 })));
   await stage.screenshot(teacher, 'lesson-recording');
