@@ -191,7 +191,7 @@ async def test_erasing_a_person_removes_their_messages_and_deleting_a_meeting_it
         assert b"by a guest" not in on_disks(cluster)
 
         def statuses():
-            return [requests.get(f"http://{node.address}{file}", headers={"Host": "meet.example.org"}, timeout=10).status_code for file in files]
+            return [requests.get(f"http://{node.address}{file}", timeout=10).status_code for file in files]
 
         series.ada.ask(node, "DELETE", f"recordings/{ids[0]}")
         assert statuses() == [404, 200]

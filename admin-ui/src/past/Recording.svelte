@@ -9,7 +9,7 @@
   import { basePath } from '../shared/base-path';
   import Player from '../watch/Player.svelte';
   import Card from './Card.svelte';
-  import { deleteRecording, isOwnersPage, type PastRecording } from './past-meeting';
+  import { deleteRecording, isOwnersPage, type PastRecording, repeatTranscript } from './past-meeting';
 
   let { recording, title, notices, deleted }: { recording: PastRecording; title: string; notices: Notices; deleted: () => Promise<void> } = $props();
   const path = $derived(recording.path);
@@ -29,7 +29,7 @@
 >
   {#if path}
     {#await call<RecordingStatus>('GET', filePath(path, '/status')) then status}
-      <Player {status} {title} file={basePath + filePath(path)} />
+      <Player {status} {title} file={basePath + filePath(path)} onrepeat={isOwnersPage ? () => repeatTranscript(recording.id) : undefined} />
     {:catch error}
       <p role="alert">{requestProblem(error)}</p>
     {/await}

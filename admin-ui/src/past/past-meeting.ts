@@ -62,3 +62,5 @@ export const share = (complete: boolean): Promise<void> => call('POST', `${path}
 export const stopSharing = (): Promise<void> => call('DELETE', `${path}/link`);
 
 export const deleteRecording = (recording: string): Promise<void> => call('DELETE', `/meet/recordings/${recording}`);
+
+export const repeatTranscript = (recording: string): Promise<void> => call('POST', `/meet/recordings/${recording}/transcribe`);

@@ -69,6 +69,7 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
         .route("/meet/meetings/{room}/attendance", get(attendance::list))
         .route("/meet/meetings/{room}/calendar.ics", get(invitation::calendar))
         .route("/meet/recordings", get(own_recordings::list))
+        .route("/meet/recordings/{id}/transcribe", post(own_recordings::transcribe))
         .route("/meet/session", get(session::session).post(login::log_in).delete(login::log_out))
         .layer(DefaultBodyLimit::max(BODY_BYTES_MAX))
         .merge(room::router())

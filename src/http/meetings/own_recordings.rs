@@ -1,4 +1,4 @@
-//! `GET /meet/recordings`: the recordings of the meetings of the user who has logged in.
+//! `/meet/recordings`: the recordings of the meetings of the user who has logged in.
 
 use super::login::owner;
 use super::refusal::MeetingRefusal;
@@ -6,9 +6,10 @@ use crate::http::recording_access::{for_owner, is_unshared, short_link};
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
+use crate::http::transcripts::repeat_transcript;
 use crate::http::watch;
 use crate::stored_meetings::StoredMeeting;
-use axum::extract::State;
+use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde_json::{Value, json};
@@ -32,6 +33,17 @@ pub(super) async fn list(State(state): State<Arc<HttpState>>, headers: HeaderMap
         recordings.push(body(&state, info, meeting).await?);
     }
     Ok(json(StatusCode::OK, &json!({ "recordings": recordings })))
+}
+
+/// Requests the missing parts of a transcript, for the recording's owner.
+pub(super) async fn transcribe(
+    State(state): State<Arc<HttpState>>,
+    Path(id): Path<String>,
+    headers: HeaderMap,
+) -> Result<Response, MeetingRefusal> {
+    own_recording(&state, &headers, &id).await?;
+    repeat_transcript(&state, &id).await?;
+    Ok(json(StatusCode::OK, &json!({ "done": "requested" })))
 }
 
 /// A recording of a past meeting of the user who has logged in.
