@@ -17,10 +17,10 @@ def source(file: Path) -> str:
 
 
 def function(file: Path, path: str) -> Function:
-    """The function that `file` calls `name` or `module::name`. The module is in the file's folder or the one above."""
+    """The function that `file` calls `name` or `module::name`. The module is in the file's folder or up to two above."""
     *modules, name = path.split("::")
     module = "/".join(modules)
-    files = [folder / f"{module}{end}" for folder in file.parents[:2] for end in (".rs", "/mod.rs")] if module else [file]
+    files = [folder / f"{module}{end}" for folder in file.parents[:3] for end in (".rs", "/mod.rs")] if module else [file]
     pattern = rf"^((?:///.*\n)*)(?:#\[.*\n)*(?:pub\S* )?(?:async )?fn {name}\b((?s:.*?))^\}}"
     for candidate in filter(Path.exists, files):
         if found := re.search(pattern, source(candidate), re.MULTILINE):
