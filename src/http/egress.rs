@@ -2,7 +2,7 @@
 
 use super::admin::may_look;
 use super::download::Download;
-use super::recording_access::is_unshared;
+use super::recording_access::{check_host, is_unshared};
 use super::refusal::Refusal;
 use super::response::{open_to_pages, preflight};
 use super::state::HttpState;
@@ -160,9 +160,10 @@ pub(super) async fn permitted_recording(
     headers: &HeaderMap,
 ) -> Result<lk::EgressInfo, Refusal> {
     let has_link = has_link(state, uri, id).await? || playback(state, uri, id).await?.is_some();
-    let grants = record_grants(state, uri, headers).filter(|_| !has_link);
+    let claims = recorder_claims(state, uri, headers).filter(|_| !has_link);
+    let grants = claims.as_ref().map(|claims| &claims.video);
     // A host's token must not get around the owner's decision.
-    if grants.as_ref().is_some_and(|grants| grants.only_room) && is_unshared(state, id).await? {
+    if grants.is_some_and(|grants| grants.only_room) && is_unshared(state, id).await? {
         return Err(Refusal::Permission);
     }
     if grants.is_none() && !has_link {
@@ -174,8 +175,11 @@ pub(super) async fn permitted_recording(
     }
     let rooms = Arc::clone(&state.services()?.rooms);
     let info = find(&*rooms, id).await?.unwrap_or_default();
-    if grants.is_some_and(|grants| may_record_room(&grants, &info.room_name).is_err()) {
+    if grants.is_some_and(|grants| may_record_room(grants, &info.room_name).is_err()) {
         return Err(Refusal::Unknown("recording"));
+    }
+    if let Some(claims) = &claims {
+        check_host(state, claims, &info).await?;
     }
     Ok(info)
 }
@@ -224,10 +228,10 @@ fn content_type(start: &[u8]) -> &'static str {
     }
 }
 
-/// Grants of a token with roomRecord.
-fn record_grants(state: &HttpState, uri: &Uri, headers: &HeaderMap) -> Option<VideoGrants> {
+/// Claims of a token with roomRecord.
+fn recorder_claims(state: &HttpState, uri: &Uri, headers: &HeaderMap) -> Option<Claims> {
     let claims = access::claims(headers, &access::query(uri), &state.keys.get(), clock::now_s()).ok()??;
-    Some(claims.video).filter(|grants| grants.room_record && !is_application_host(grants))
+    Some(claims).filter(|claims| claims.video.room_record && !is_application_host(&claims.video))
 }
 
 #[cfg(test)]

@@ -74,6 +74,9 @@ pub(crate) struct StoredMeeting {
     /// Last time that the owner stopped sharing, milliseconds since the epoch.
     #[serde(skip_serializing_if = "is_default")]
     unshared_ms: i64,
+    /// The titles of past meetings, by the time at which each was replaced.
+    #[serde(skip_serializing_if = "is_default")]
+    earlier_titles: BTreeMap<i64, String>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
@@ -92,6 +95,12 @@ impl StoredMeeting {
 
     pub(crate) fn title(&self) -> Option<&str> {
         self.title.1.as_deref()
+    }
+
+    /// The title that the meeting had at this time. A recording that has no start yet has the present one.
+    pub(crate) fn title_when(&self, time_ms: i64) -> Option<&str> {
+        let earlier = self.earlier_titles.range(time_ms..).next().filter(|_| time_ms > 0);
+        earlier.map(|(_, title)| title.as_str()).or_else(|| self.title())
     }
 
     pub(crate) fn created_ms(&self) -> i64 {
@@ -173,6 +182,13 @@ impl StoredMeeting {
                 *field = (version_after(field.0, now), value);
             }
         }
+        let renamed_s = self.earlier_titles.last_key_value().map_or(0, |(at_ms, _)| at_ms / 1_000);
+        if let (Some(old), Some(new)) = (&self.title.1, &change.title)
+            && old != new
+            && self.rooms.values().any(|(created_s, _)| *created_s >= renamed_s)
+        {
+            self.earlier_titles.insert(now.0, old.clone());
+        }
         set(&mut self.title, change.title.clone().map(Some), now);
         set(&mut self.has_waiting_room, change.has_waiting_room, now);
         set(&mut self.waits_for_host, change.waits_for_host, now);
@@ -211,6 +227,12 @@ impl StoredMeeting {
         later(&mut self.schedule, other.schedule);
         later(&mut self.links_withdrawn_s, other.links_withdrawn_s);
         later(&mut self.unshared_ms, other.unshared_ms);
+        for (until_ms, title) in other.earlier_titles {
+            later(self.earlier_titles.entry(until_ms).or_default(), title);
+        }
+        while self.earlier_titles.len() > ROOMS_MAX {
+            self.earlier_titles.pop_first();
+        }
         for (sid, share) in other.shares {
             later(self.shares.entry(sid).or_default(), share);
         }

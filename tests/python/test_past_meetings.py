@@ -74,6 +74,7 @@ def test_link_shows_one_date_and_breakout_rooms_only_on_request():
         one, two = cluster.nodes.values()
         series = Series(one)
         first = series.hold(one, "first week")
+        series.ada.ask(one, "PATCH", f"meetings/{series.room}", title="Renamed")
         with Session(one, host := series.host(one)), Session(two, series.guest(two)) as pupil:
             write_notes(one, host, "second week")
             assert ask(one, "/files?name=plan.txt", host, b"second file")[0] == 201
@@ -85,6 +86,7 @@ def test_link_shows_one_date_and_breakout_rooms_only_on_request():
         second = series.newest(two, 2)
         until("the group's notes are stored", lambda: series.notes(two, second) == ["second week", "second group"], 60)
 
+        assert [series.ada.ask(two, "GET", past)["title"] for past in (first, second)] == ["Sync", "Renamed"]
         link = series.share(one, second)
         page = json.loads(get(two, link)[1])
         assert ([room["notes"] for room in page["rooms"]], page["people"], "link" in page) == (["second week"], None, False)
@@ -193,11 +195,16 @@ async def test_erasing_a_person_removes_their_messages_and_deleting_a_meeting_it
         def statuses():
             return [requests.get(f"http://{node.address}{file}", timeout=10).status_code for file in files]
 
+        def by_token(access):
+            return ask(node, f"/recordings/{ids[1]}", access)[0], post(node, f"/recordings/{ids[1]}/links", access, {})[0]
+
+        with Session(node, later := series.host(node)):
+            assert by_token(later) == (401, 401), "the host of another date"
         series.ada.ask(node, "DELETE", f"recordings/{ids[0]}")
         assert statuses() == [404, 200]
         series.ada.ask(node, "DELETE", f"meetings/{series.room}")
         assert statuses() == [404, 401]
-        assert (ask(node, f"/recordings/{ids[1]}", host)[0], post(node, f"/recordings/{ids[1]}/links", host, {})[0]) == (401, 409)
+        assert by_token(host) == (401, 409)
         assert ask(node, f"/recordings/{ids[1]}", token("", "ops", {"roomRecord": True}))[0] == 200, "without erase, operators keep it"
 
 

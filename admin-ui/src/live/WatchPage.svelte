@@ -2,6 +2,7 @@
 <script lang="ts">
   import { onMount } from 'svelte';
   import { brand } from '../meet/brand.svelte';
+  import { startTime } from '../meet/core/format';
   import type { RecordingStatus } from '../meet/core/recordings';
   import { OtherNodes } from '../meet/other-nodes';
   import { apiBase } from '../meet/recording';
@@ -33,7 +34,6 @@
   let folder = `/hls/${id}/${link ? `${link}/` : ''}`;
   const address = (file: string): string => node + folder + file;
   const readNodes = (): void => void otherNodes.load(isWebinar ? `${node}/meet/meetings/${id}/stream/nodes?link=${link}` : address('nodes.json'));
-  const dates = new Intl.DateTimeFormat(currentLocale(), { dateStyle: 'full', timeStyle: 'short' });
   let nextStart = $state<number | null>(null);
   const texts = TEXTS[language()];
   let video: HTMLVideoElement;
@@ -119,6 +119,8 @@
     <!-- svelte-ignore a11y_media_has_caption -->
     <!-- biome-ignore lint/a11y/useMediaCaption: streams have no captions. -->
     <video controls playsinline aria-label={texts.title} onplaying={() => (stream = 'live')} bind:muted={isMuted} bind:this={video}></video>
-    <p role="status">{texts[stream]}{stream === 'waiting' && nextStart ? ` ${t('scheduledFor', { date: dates.format(nextStart * 1000) })}` : ''}</p>
+    <p role="status">
+      {texts[stream]}{stream === 'waiting' && nextStart ? ` ${t('scheduledFor', { date: startTime(nextStart, currentLocale()) })}` : ''}
+    </p>
   </div>
 </main>

@@ -9,7 +9,7 @@ use super::admin::read_json;
 use super::assets;
 use super::clock;
 use super::meetings::watch_link::watch_path;
-use super::recording_access::{VALIDITY_MAX_S, is_link, is_unshared, opens};
+use super::recording_access::{VALIDITY_MAX_S, check_host, is_link, is_unshared, opens};
 use super::recording_link::{self, RECORDING_LINKS};
 use super::refusal::Refusal;
 use super::response::{json, open_to_pages, preflight};
@@ -101,16 +101,18 @@ async fn create(
 ) -> Result<Response, Refusal> {
     let LinkRequest { expires_s } = read_json(&headers, &body)?;
     let claims = access::claims(&headers, &query(&uri), &state.keys.get(), clock::now_s())?;
-    let (grants, key) = claims.map(|it| (it.video, it.iss)).ok_or(Refusal::Permission)?;
-    if is_application_host(&grants) {
+    let claims = claims.ok_or(Refusal::Permission)?;
+    let (grants, key) = (&claims.video, &claims.iss);
+    if is_application_host(grants) {
         return Err(Refusal::Permission);
     }
     if !grants.room_record {
         return Err(Refusal::Grant { grant: "roomRecord" });
     }
     let rooms = Arc::clone(&state.services()?.rooms);
-    let recording = find(&*rooms, &id).await?.filter(|info| may_record_room(&grants, &info.room_name).is_ok());
+    let recording = find(&*rooms, &id).await?.filter(|info| may_record_room(grants, &info.room_name).is_ok());
     let recording = recording.ok_or(Refusal::Unknown("recording"))?;
+    check_host(&state, &claims, &recording).await?;
     if is_unshared(&state, &id).await? {
         return Err(Refusal::InUse("the owner of the meeting has stopped sharing this recording".into()));
     }
@@ -119,10 +121,16 @@ async fn create(
         let error = format!("expires_s is {validity_s}, but must be from 1 to {VALIDITY_MAX_S} (366 days)");
         return Err(Refusal::Body(error));
     }
-    let (link, expires_at) = new_link(&state, &id, validity_s, Some(&key))?;
+    let (link, expires_at) = new_link(&state, &id, validity_s, Some(key))?;
     let is_live = is_served(&recording);
     let path = format!("/{}/{id}/{link}", if is_live { "w" } else { "r" });
-    tracing::info!(recording = id, room = recording.room_name, validity_s, "link to a recording created");
+    tracing::info!(
+        who = claims.identity(),
+        recording = id,
+        room = recording.room_name,
+        validity_s,
+        "link to a recording created"
+    );
     let base = public_url(&state, &headers);
     let mut answer = json!({ "url": format!("{base}{path}"), "path": path, "expires_at": expires_at });
     if is_live {
@@ -156,7 +164,7 @@ async fn status(State(state): State<Arc<HttpState>>, Path(id): Path<String>, uri
     let meeting = state.stored_meetings().await.ok().and_then(|stored| stored.get(&info.room_name));
     let answer = json!({
         "room": info.room_name,
-        "title": title.or_else(|| meeting?.settings().title),
+        "title": title.or_else(|| meeting?.title_when(info.started_at / 1_000_000).map(str::to_owned)),
         "parts": parts,
         "status": info.status().as_str_name(),
         "percent": percent,

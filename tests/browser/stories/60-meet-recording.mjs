@@ -62,7 +62,7 @@ export default {
       const stranger = new URL(player.url());
       stranger.pathname = stranger.pathname.replace(/.$/, last => (last === 'A' ? 'B' : 'A'));
       await player.goto(String(stranger));
-      await player.getByText('This link has expired').waitFor();
+      await player.getByText('This link is no longer valid').waitFor();
     });
   },
 };

@@ -32,7 +32,6 @@ export default {
       await ada.click('[data-control=mic]');
       for (let stream = 0; stream < 2; stream++) {
         await openActivity(ada, 'live');
-        await ada.selectOption('[name=destination]', 'watch');
         await ada.click('[data-control=start-stream]');
         assert.equal(await ada.getByLabel('Link for viewers').inputValue(), watchLink);
         await viewer.locator('[data-stream=live]').waitFor({ timeout: LIVE_MS });

@@ -2,7 +2,22 @@
 import assert from 'node:assert/strict';
 import { until } from '../lib/check.mjs';
 import { awaitMembers, getAdmin, withCluster } from '../lib/cluster.mjs';
-import { actOn, attachFile, awaitConnected, clickButton, download, followLink, inMeeting, killHost, launchPoll, logIn, lookAt, openActivity, say, WITH_LOGIN } from '../lib/meeting.mjs';
+import {
+  actOn,
+  attachFile,
+  awaitConnected,
+  clickButton,
+  download,
+  followLink,
+  inMeeting,
+  killHost,
+  launchPoll,
+  logIn,
+  lookAt,
+  openActivity,
+  say,
+  WITH_LOGIN,
+} from '../lib/meeting.mjs';
 import { SPEAKING, withTranscription } from '../lib/transcription.mjs';
 
 const NAMES = ['one', 'two', 'three'];
@@ -45,7 +60,9 @@ async function hold({ ada, bob, nodes, endpoint }, path) {
   await bob.goto(`${nodes[1].url}${path}?cam=0&name=Bob`);
   for (const notice of ['polls and questions are kept (90 days)', 'being recorded', 'Scheduled for']) await bob.getByText(notice).waitFor();
   await bob.click('[data-control=join]');
-  const [recording] = await until('Bob has the link', () => bob.evaluate(() => /\/r\/EG_\w+\/[\w-]+/.exec(sessionStorage.getItem('starling.recordings'))));
+  const [recording] = await until('Bob has the link', () =>
+    bob.evaluate(() => /\/r\/EG_\w+\/[\w-]+/.exec(sessionStorage.getItem('starling.recordings'))),
+  );
   await ada.click('[data-control=captions]');
   await openActivity(ada, 'polls');
   await launchPoll(ada, 'Ship it?', ['Yes', 'No']);
@@ -77,9 +94,13 @@ async function hold({ ada, bob, nodes, endpoint }, path) {
 
 async function assertContent(page) {
   await page.getByRole('heading', { name: TITLE }).waitFor();
-  await part(page, 'recording').getByText('We ship on Friday.').first().waitFor({ timeout: PROCESSED_MS });
+  await part(page, 'recording').getByText('Approved.').first().waitFor({ timeout: PROCESSED_MS });
   await until('the recording plays', () => page.locator('video').evaluate(video => video.duration > 8));
-  assert.deepEqual(await part(page, 'chat').locator('.past-text').allTextContents(), ['<i>before</i> the crash', 'plan.txt', 'after the crash']);
+  assert.deepEqual(await part(page, 'chat').locator('.past-text').allTextContents(), [
+    '<i>before</i> the crash',
+    'plan.txt (2 bytes)',
+    'after the crash',
+  ]);
   assert.match(await part(page, 'notes').innerText(), /Decided: ship it/);
   assert.match(await part(page, 'polls').innerText(), /Yes\s1 vote\sNo\s0 votes/);
 }
@@ -116,7 +137,7 @@ async function tell(stage, nodes, endpoint) {
   await ada.goto(`${alive[0].url}/meet`);
   await ada.getByRole('link', { name: 'Open' }).click();
   await ada.getByText('Parts of the transcript are missing').waitFor({ timeout: PROCESSED_MS });
-  endpoint.answer = 'We ship on Friday.';
+  endpoint.answer = 'Approved.';
   await clickButton(ada, 'Try again');
   await assertContent(ada);
   assert.deepEqual(await part(ada, 'attendance').locator('bdi').allTextContents(), ['Ada', 'Bob']);
@@ -126,7 +147,11 @@ async function tell(stage, nodes, endpoint) {
   const first = [...guests, ...(await share(ada, bob)), await ada.getAttribute('video', 'src')];
   await assertAnswers(alive, first, [200]);
   await ada.click('[data-control=stop-sharing]');
-  const second = [...(await share(ada, bob)), await ada.getAttribute('video', 'src'), path.replace(/\/m\/(.+)\//, '/meet/meetings/$1/calendar.ics?link=')];
+  const second = [
+    ...(await share(ada, bob)),
+    await ada.getAttribute('video', 'src'),
+    path.replace(/\/m\/(.+)\//, '/meet/meetings/$1/calendar.ics?link='),
+  ];
   await assertAnswers(alive, first, [401, 404]);
   await assertAnswers(alive, second, [200]);
 

@@ -66,3 +66,7 @@ export function bitRate(kilobits: number, locale?: string): string {
 export function percent(share: number, locale?: string): string {
   return new Intl.NumberFormat(locale, { style: 'percent', maximumFractionDigits: 1 }).format(share);
 }
+
+/** A start in seconds since the epoch, in the user's time zone. It names the zone, which may differ from that of the invitation. */
+export const startTime = (seconds: number, locale: string | undefined): string =>
+  new Date(seconds * 1000).toLocaleString(locale, { weekday: 'long', year: 'numeric', month: 'long', day: 'numeric', hour: 'numeric', minute: '2-digit', timeZoneName: 'short' });

@@ -106,7 +106,7 @@ fn summary(meeting: &StoredMeeting, session: &Session) -> Value {
     json!({
         "id": session.id,
         "room": meeting.room,
-        "title": meeting.title().unwrap_or(&meeting.room),
+        "title": meeting.title_when(session.started_ms).unwrap_or(&meeting.room),
         "started_at": session.started_ms / 1_000,
         "ended_at": session.object(&session.id).map(|report| report.about.time_ms / 1_000),
     })

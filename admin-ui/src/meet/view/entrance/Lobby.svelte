@@ -2,6 +2,7 @@
 <script lang="ts">
   import { onMount } from 'svelte';
   import Field from '../../../shared/controls/Field.svelte';
+  import { startTime } from '../../core/format';
   import { readToken, tokenProblem } from '../../core/token';
   import { lobbySigns } from '../../signs-preview';
   import type { Lobby } from '../../state/lobby.svelte';
@@ -47,7 +48,7 @@
         <p class="fixed-room"><bdi>{lobby.options.title ?? lobby.options.room}</bdi></p>
       {/if}
       {#if lobby.options.nextStart}
-        {@const date = new Date(lobby.options.nextStart * 1000).toLocaleString(currentLocale(), { dateStyle: 'full', timeStyle: 'short' })}
+        {@const date = startTime(lobby.options.nextStart, currentLocale())}
         <p class="hint">
           {t('scheduledFor', { date })}
           {#if lobby.options.calendar}

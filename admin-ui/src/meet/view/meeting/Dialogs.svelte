@@ -26,7 +26,7 @@
 {:else if meeting.dialog === 'record'}
   <RecordDialog {meeting} {close} />
 {:else if meeting.dialog === 'live'}
-  <GoLiveDialog streams={meeting.streams} notices={meeting.notices} {close} />
+  <GoLiveDialog streams={meeting.streams} isWebinar={meeting.room.webinar.isOn} notices={meeting.notices} {close} />
 {:else if meeting.dialog === 'obs'}
   <ObsDialog ingresses={meeting.session.ingresses} notices={meeting.notices} {close} />
 {:else if meeting.dialog === 'group-work'}

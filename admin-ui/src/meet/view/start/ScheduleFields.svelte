@@ -6,6 +6,8 @@
   import { patternText, type Repeat, type Schedule, WEEKDAYS, weekdayName, weekdayOf } from '../../core/schedule';
   import { t } from '../../text';
 
+  /** A single meeting may not be further in the past, in whichever time zone. */
+  const DAY_MS = 86_400_000;
   const PERIODS = ['day', 'week', 'month', 'month_by_weekday'] as const;
 
   let { schedule }: { schedule: Schedule | null } = $props();
@@ -31,7 +33,14 @@
 
 <div class="schedule-row">
   <Field label={t('startsAt')}
-    ><input type="datetime-local" name="start" min="2000-01-01T00:00" max="2099-12-31T23:59" required bind:value={start}></Field
+    ><input
+      type="datetime-local"
+      name="start"
+      min={every || start === first?.start ? '2000-01-01T00:00' : `${new Date(Date.now() - DAY_MS).toISOString().slice(0, 10)}T00:00`}
+      max="2099-12-31T23:59"
+      required
+      bind:value={start}
+    ></Field
   >
   <Field label={t('minutes')}><input type="number" name="minutes" min="1" max="1440" required bind:value={minutes}></Field>
 </div>

@@ -13,7 +13,7 @@
 
   const STATES = { connecting: 'streamConnecting', live: 'live', failed: 'streamFailed' } as const;
 
-  let { streams, notices, close }: { streams: LiveStreams; notices: Notices; close: () => void } = $props();
+  let { streams, isWebinar, notices, close }: { streams: LiveStreams; isWebinar: boolean; notices: Notices; close: () => void } = $props();
   const form = $props.id();
   const task = new Task();
   const isStreaming = $derived(streams.running.length > 0);
@@ -58,7 +58,7 @@
     <CopyField name="watch-link" label={t('watchLink')} value={streams.watchLink} />
   {/if}
   {#if !isStreaming}
-    <GoLiveForm id={form} bind:server start={(url, layout) => run(() => streams.start(url, layout))} />
+    <GoLiveForm id={form} {isWebinar} bind:server start={(url, layout) => run(() => streams.start(url, layout))} />
   {/if}
   <p class="note error" role="alert" dir="auto">{task.problem}</p>
   <footer>

@@ -12,11 +12,12 @@
   /** `start` gets no URL for the watch page. `server` outlives the form, for a second attempt. */
   let {
     id,
+    isWebinar,
     server = $bindable(),
     start,
-  }: { id: string; server: string; start: (url: string | undefined, layout: RecordingLayout) => void } = $props();
+  }: { id: string; isWebinar: boolean; server: string; start: (url: string | undefined, layout: RecordingLayout) => void } = $props();
   const names = $derived({ youtube: 'YouTube', twitch: 'Twitch', facebook: 'Facebook', custom: t('otherServer'), watch: t('watchPage') });
-  let destination = $state(DESTINATIONS.find(name => name === recall('stream.destination')) ?? DESTINATIONS[0]);
+  let destination = $state(DESTINATIONS.find(name => name === (isWebinar ? 'watch' : recall('stream.destination'))) ?? DESTINATIONS[0]);
   let layout = $state<RecordingLayout>(VIDEO_LAYOUTS.find(name => name === recall('stream.layout')) ?? 'speaker');
   let key = $state('');
 
