@@ -12,6 +12,7 @@ mod development;
 mod dot_names;
 mod download;
 mod egress;
+mod egress_facts;
 mod encoding;
 mod files;
 mod http2;

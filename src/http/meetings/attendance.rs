@@ -1,6 +1,6 @@
 //! `GET /meet/meetings/{room}/attendance`: the participants of each session of a meeting, from the reports of its rooms.
 
-use super::own_meetings::own_meeting;
+use super::ownership::own_meeting;
 use super::refusal::MeetingRefusal;
 use super::settings::ask_room;
 use crate::http::refusal::Refusal;

@@ -2,6 +2,7 @@
 
 use super::invitation::guest_path;
 use super::login::owner;
+use super::ownership::own_meeting;
 use super::past::deletion::erase;
 use super::past::sessions::Archive;
 use super::refusal::MeetingRefusal;
@@ -108,17 +109,6 @@ pub(super) async fn exists(
     let exists = state.stored_meetings().await?.get(&room).is_some()
         || !state.services()?.rooms.list_rooms(vec![room]).await.map_err(Refusal::from)?.is_empty();
     Ok(json(StatusCode::OK, &json!({ "exists": exists })))
-}
-
-/// The meeting of a room, if it belongs to the user who has logged in.
-pub(super) async fn own_meeting(
-    state: &HttpState,
-    headers: &HeaderMap,
-    room: &str,
-) -> Result<StoredMeeting, MeetingRefusal> {
-    let owner = owner(state, headers)?;
-    let meeting = state.stored_meetings().await?.get(room);
-    Ok(meeting.filter(|meeting| meeting.owner() == Some(&owner)).ok_or(Refusal::Unknown("meeting"))?)
 }
 
 /// A name such as `kqzt-mwpa-xrbd`. Its 52 random bits make it unique, and hard to guess where guests need no link.

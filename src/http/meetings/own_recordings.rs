@@ -2,6 +2,7 @@
 
 use super::login::owner;
 use super::refusal::MeetingRefusal;
+use crate::http::egress_facts::{NS_PER_S, duration_s, has_file, started_ns, status};
 use crate::http::recording_access::{for_owner, is_unshared, short_link};
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
@@ -13,13 +14,10 @@ use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde_json::{Value, json};
-use starling_core::cuts::has_cuts;
 use starling_egress::EgressFilter;
 use starling_meeting::breakouts::main_room;
-use starling_protocol::livekit::{EgressInfo, EgressStatus};
+use starling_protocol::livekit::EgressInfo;
 use std::sync::Arc;
-
-const NS_PER_S: i64 = 1_000_000_000;
 
 /// Lists the recordings, the newest first.
 pub(super) async fn list(State(state): State<Arc<HttpState>>, headers: HeaderMap) -> Result<Response, MeetingRefusal> {
@@ -61,34 +59,10 @@ pub(super) async fn own_recording(
     Ok(watch::find(&*state.services()?.rooms, id).await?.filter(is_own).ok_or(Refusal::Unknown("recording"))?)
 }
 
-/// Whether an egress is a recording, and not only a stream.
-pub(super) fn has_file(info: &EgressInfo) -> bool {
-    !info.file_results.is_empty() || info.stream_results.is_empty() && !has_cuts(info)
-}
-
 /// The meeting of which a file is recorded. Earlier recordings of a room with the same name are those of other people.
 fn meeting_of<'a>(info: &EgressInfo, meetings: &'a [StoredMeeting]) -> Option<&'a StoredMeeting> {
     let room = main_room(&info.room_name).map_or(info.room_name.as_str(), |(main, _)| main);
     meetings.iter().find(|it| has_file(info) && it.room == room && it.created_ms() <= started_ns(info) / 1_000_000)
-}
-
-/// A recording that is starting has no start yet.
-pub(super) fn started_ns(info: &EgressInfo) -> i64 {
-    if info.started_at > 0 { info.started_at } else { info.updated_at }
-}
-
-pub(super) fn duration_s(info: &EgressInfo) -> Option<i64> {
-    let file = info.file_results.first().filter(|file| !file.location.is_empty());
-    file.map(|file| (file.duration + NS_PER_S / 2) / NS_PER_S)
-}
-
-pub(super) fn status(info: &EgressInfo) -> &'static str {
-    match info.status() {
-        EgressStatus::EgressStarting | EgressStatus::EgressActive => "recording",
-        EgressStatus::EgressEnding => "preparing",
-        EgressStatus::EgressComplete | EgressStatus::EgressLimitReached if duration_s(info).is_some() => "ready",
-        _ => "failed",
-    }
 }
 
 async fn body(state: &HttpState, info: &EgressInfo, meeting: &StoredMeeting) -> Result<Value, Refusal> {

@@ -10,7 +10,7 @@ use starling_protocol::token::TokenError;
 
 /// Reason why a request of the meeting page is refused.
 #[derive(Debug, thiserror::Error)]
-pub(super) enum MeetingRefusal {
+pub(crate) enum MeetingRefusal {
     #[error("meetings.access is off: joining needs an access token")]
     Off,
     #[error("this link is not valid: it is incomplete, changed, or for another meeting")]

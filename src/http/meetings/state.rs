@@ -3,7 +3,7 @@
 use super::embed_origins::EmbedOrigins;
 use super::openid::provider::Provider;
 use super::retention::Retention;
-use super::watch_link::RunningStreams;
+use super::running_streams::RunningStreams;
 use crate::config::{Config, Logo, Meetings};
 use crate::stored_meetings::StoredMeetings;
 use std::sync::{Arc, OnceLock};

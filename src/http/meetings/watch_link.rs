@@ -1,56 +1,19 @@
 //! The watch link of a webinar. It exists before any stream, and leads to the one that is running.
 
 use crate::http::access::query;
+use crate::http::clock;
 use crate::http::other_nodes::other_nodes;
 use crate::http::pasted_links::encode;
 use crate::http::recording_access::{for_viewers, is_link, lasting_link, short_link};
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
-use crate::http::{clock, watch};
 use crate::stored_meetings::StoredMeeting;
 use axum::extract::{Path, State};
 use axum::http::{StatusCode, Uri};
 use axum::response::Response;
 use serde_json::json;
-use starling_egress::EgressFilter;
-use starling_node::Unavailable;
-use starling_protocol::livekit::EgressStatus;
-use starling_runtime::clock::now;
-use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::{Duration, Instant};
-use tokio::sync::Mutex;
-
-/// Age up to which the list of streams is reused.
-const LIST_AGE_MAX: Duration = Duration::from_secs(1);
-
-/// Id of the newest stream with a watch page, by room.
-type Streams = Result<BTreeMap<String, String>, Unavailable>;
-
-/// The cluster's streams. However many viewers wait, a node asks the others once a second.
-#[derive(Debug, Default)]
-pub(super) struct RunningStreams(Mutex<Option<(Instant, Streams)>>);
-
-impl RunningStreams {
-    async fn of_room(&self, state: &HttpState, room: &str) -> Result<Option<String>, Refusal> {
-        let mut known = self.0.lock().await;
-        let fresh = match known.take().filter(|(at, _)| now() < *at + LIST_AGE_MAX) {
-            Some(fresh) => fresh,
-            None => {
-                let active =
-                    state.node()?.egress().recordings(&EgressFilter { active: true, ..Default::default() }).await;
-                let streams = active.map(|all| {
-                    let live =
-                        all.into_iter().filter(|it| it.status() < EgressStatus::EgressEnding && watch::is_served(it));
-                    live.rev().map(|info| (info.room_name, info.egress_id)).collect()
-                });
-                (now(), streams)
-            }
-        };
-        Ok(known.insert(fresh).1.as_ref().map_err(Clone::clone)?.get(room).cloned())
-    }
-}
 
 /// `/w/ROOM/LINK`, if the meeting is a webinar.
 pub(crate) fn watch_path(state: &HttpState, meeting: &StoredMeeting) -> Result<Option<String>, Refusal> {
@@ -65,7 +28,7 @@ pub(super) async fn stream(
     uri: Uri,
 ) -> Result<Response, Refusal> {
     let meeting = webinar(&state, &room, &uri).await?;
-    let id = state.meetings.streams.of_room(&state, &room).await?;
+    let id = state.meetings.streams.of_room(state.node()?, &room).await?;
     let playlist = |id| Ok::<_, Refusal>(format!("/hls/{id}/{}/index.m3u8", short_link(&state, &for_viewers(id))?));
     let schedule = meeting.schedule();
     let next_start = schedule.as_ref().and_then(|schedule| schedule.next_start(clock::now_s()));

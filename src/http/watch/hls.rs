@@ -2,6 +2,7 @@
 
 use super::find;
 use crate::http::access::query;
+use crate::http::egress_facts::is_served;
 use crate::http::other_nodes::other_nodes;
 use crate::http::recording_access::{for_viewers, is_link};
 use crate::http::refusal::Refusal;
@@ -11,7 +12,6 @@ use axum::extract::{Path, State};
 use axum::http::{StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
-use starling_core::Plan;
 use starling_egress::{HlsFile, HlsRequest};
 use starling_protocol::livekit as lk;
 use std::sync::Arc;
@@ -26,11 +26,6 @@ pub(super) struct Address {
     id: String,
     link: Option<String>,
     file: String,
-}
-
-/// Whether every node serves this egress as HLS.
-pub(crate) fn is_served(info: &lk::EgressInfo) -> bool {
-    Plan::of_request(info.request.as_ref()).is_ok_and(|plan| plan.cuts.is_served())
 }
 
 /// A playlist or segment of a live stream.

@@ -2,7 +2,7 @@
 
 mod hls;
 
-pub(super) use hls::is_served;
+pub(super) use super::egress_facts::is_served;
 
 use super::access::{self, public_url, query};
 use super::admin::read_json;

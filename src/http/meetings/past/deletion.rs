@@ -1,8 +1,9 @@
 //! Deletion of past meetings and recordings by their owner.
 
 use super::sessions::{Archive, Session};
-use crate::http::meetings::own_meetings::own_meeting;
-use crate::http::meetings::own_recordings::{has_file, own_recording};
+use crate::http::egress_facts::has_file;
+use crate::http::meetings::own_recordings::own_recording;
+use crate::http::meetings::ownership::own_meeting;
 use crate::http::meetings::refusal::MeetingRefusal;
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
@@ -49,7 +50,7 @@ pub(super) async fn delete_recording(
 }
 
 /// Deletes everything of these sessions. If one of them has not finished, it deletes nothing.
-pub(in crate::http::meetings) async fn erase(
+pub(crate) async fn erase(
     state: &HttpState,
     meeting: &StoredMeeting,
     sessions: Vec<Session>,

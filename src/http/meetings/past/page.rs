@@ -3,10 +3,10 @@
 use super::sessions::{Archive, Session, number_of};
 use super::sharing::{page_path, share_of_link, shared_path};
 use crate::http::access::query;
+use crate::http::egress_facts::{duration_s, started_ns, status};
 use crate::http::meetings::attendance::{RoomAttendance, running_room, session as attendance};
 use crate::http::meetings::login::owner;
-use crate::http::meetings::own_meetings::own_meeting;
-use crate::http::meetings::own_recordings::{duration_s, started_ns, status};
+use crate::http::meetings::ownership::own_meeting;
 use crate::http::meetings::refusal::MeetingRefusal;
 use crate::http::recording_access::{for_owner, for_page, is_unshared, lasting_link, short_link};
 use crate::http::refusal::Refusal;

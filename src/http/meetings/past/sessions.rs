@@ -1,7 +1,7 @@
 //! Groups the reports, recordings and chat files of a stored meeting by the times that it took place. Each kind has its own retention, so
 //! any of them may be missing.
 
-use crate::http::meetings::own_recordings::{has_file, started_ns};
+use crate::http::egress_facts::{has_file, started_ns};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use crate::stored_meetings::StoredMeeting;

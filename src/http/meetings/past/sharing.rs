@@ -2,7 +2,7 @@
 
 use super::sessions::Archive;
 use crate::http::admin::read_json;
-use crate::http::meetings::own_meetings::own_meeting;
+use crate::http::meetings::ownership::own_meeting;
 use crate::http::meetings::refusal::MeetingRefusal;
 use crate::http::meetings::settings::require_upgraded;
 use crate::http::pasted_links::encode;

@@ -80,8 +80,8 @@
         <Checkbox label={t(LOCK_TEXTS[choice.lock].allow)} bind:checked={choice.isAllowed} />
       {/each}
     </fieldset>
-    <p class="note error" role="alert">{task.problem}</p>
     <footer>
+      <p class="note error" role="alert">{task.problem}</p>
       <button type="submit" class="primary" data-control="save-meeting" aria-busy={task.busy}>{t(meeting ? 'save' : 'createMeeting')}</button>
     </footer>
   </form>

@@ -1,0 +1,36 @@
+//! Facts about a recording or stream, as the pages show them.
+
+use starling_core::Plan;
+use starling_core::cuts::has_cuts;
+use starling_protocol::livekit::{EgressInfo, EgressStatus};
+
+pub(super) const NS_PER_S: i64 = 1_000_000_000;
+
+/// Whether an egress is a recording, and not only a stream.
+pub(super) fn has_file(info: &EgressInfo) -> bool {
+    !info.file_results.is_empty() || info.stream_results.is_empty() && !has_cuts(info)
+}
+
+/// A recording that is starting has no start yet.
+pub(super) fn started_ns(info: &EgressInfo) -> i64 {
+    if info.started_at > 0 { info.started_at } else { info.updated_at }
+}
+
+pub(super) fn duration_s(info: &EgressInfo) -> Option<i64> {
+    let file = info.file_results.first().filter(|file| !file.location.is_empty());
+    file.map(|file| (file.duration + NS_PER_S / 2) / NS_PER_S)
+}
+
+pub(super) fn status(info: &EgressInfo) -> &'static str {
+    match info.status() {
+        EgressStatus::EgressStarting | EgressStatus::EgressActive => "recording",
+        EgressStatus::EgressEnding => "preparing",
+        EgressStatus::EgressComplete | EgressStatus::EgressLimitReached if duration_s(info).is_some() => "ready",
+        _ => "failed",
+    }
+}
+
+/// Whether every node serves this egress as HLS.
+pub(crate) fn is_served(info: &EgressInfo) -> bool {
+    Plan::of_request(info.request.as_ref()).is_ok_and(|plan| plan.cuts.is_served())
+}
