@@ -197,6 +197,7 @@ async fn login_of_the_meeting_page_is_valid_for_nothing_else() {
     let (_, session) = server.get("/meet/session", &cookie).await;
     let expected = json!({
         "access": "login", "passwords": true, "openid": false, "user": "ada", "problem": null, "title": null, "viewer": false,
+        "calendar": false, "demo": false, "kept": null, "next_start": null,
         "brand": { "name": "Starling", "logo": null, "color": null },
     });
     assert_eq!(serde_json::from_str::<serde_json::Value>(&session).expect("JSON"), expected);
