@@ -356,16 +356,20 @@ async fn greetings_report_why_they_fail(node: &Node, other: &Other) {
 
 async fn a_killed_peer_is_lost_and_then_refused(node: &mut Node, other: &mut Other) {
     let (links, to) = (node.links.clone(), other.id.clone());
-    let pending = tokio::spawn(async move { links.call(&to, MUTE, Bytes::new(), TIMEOUT).await });
+    let mut pending = std::pin::pin!(links.call(&to, MUTE, Bytes::new(), TIMEOUT));
     // The call has been sent once a later one is answered.
-    report(node, &other.id).await;
+    tokio::select! {
+        biased;
+        answer = &mut pending => panic!("the call has ended early: {answer:?}"),
+        _ = report(node, &other.id) => {}
+    }
     let began = Instant::now();
     other.kill();
     expect(node, &LinkEvent::Lost(other.id.clone())).await;
     let lost = began.elapsed();
     expect(node, &LinkEvent::Refused(other.id.clone())).await;
     println!("killed: lost after {lost:?}, refused after {:?}", began.elapsed());
-    assert_eq!(pending.await.expect("the task ends"), Err(CallError::LinkLost(other.id.clone())));
+    assert_eq!(pending.await, Err(CallError::LinkLost(other.id.clone())));
     let gone = node.links.cast(&other.id, NUMBERS, Urgency::Needed, Bytes::new());
     assert_eq!(gone, Err(CastError::NoLink(other.id.clone())));
 }
