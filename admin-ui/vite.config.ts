@@ -31,8 +31,8 @@ const proxy = {
 const SENT_AS_BUILT = /\.(avif|gif|html|jpe?g|mp3|ogg|opus|png|webp|woff2?)$/;
 /** Files that also get a copy in Brotli. Copies of WebAssembly, models, PDF.js and Excalidraw would add megabytes to the binary. */
 const WITH_BROTLI = /^assets\/(?!pdf|vision_wasm|whiteboard)[^/]*\.(css|js|svg)$/;
-/** The levels 10 and 11 save little more, but would take longer than the rest of the build. */
-const BROTLI_QUALITY = 9;
+/** Level 11 saves 7 %, but for all files it would take longer than the rest of the build. The first screen is worth it. */
+const brotliQuality = (name: string): number => (name.startsWith('assets/meet-') ? 11 : 9);
 
 /** Loads a module of Node.js, whose types the pages' sources must not see. */
 const nodeModule = (name: string) => import(/* @vite-ignore */ `node:${name}`);
@@ -43,8 +43,8 @@ const compressAssets: Plugin = {
   apply: (_, { mode }) => mode === 'production',
   async writeBundle({ dir }, bundle) {
     const [fs, util, zlib] = await Promise.all(['fs/promises', 'util', 'zlib'].map(nodeModule));
-    const brotliOptions = { params: { [zlib.constants.BROTLI_PARAM_QUALITY]: BROTLI_QUALITY } };
     const compress = async (name: string): Promise<void> => {
+      const brotliOptions = { params: { [zlib.constants.BROTLI_PARAM_QUALITY]: brotliQuality(name) } };
       const path = `${dir}/${name}`;
       const content = await fs.readFile(path);
       await fs.writeFile(`${path}.gz`, await util.promisify(zlib.gzip)(content));
