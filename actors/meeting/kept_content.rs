@@ -5,7 +5,7 @@ use crate::{Meeting, chat, polls, questions};
 use serde_json::{Value, json};
 use starling_actor_types::shared_content::SharedContent;
 
-/// It is among the rules of locks, so breakout rooms have a copy.
+/// Key of the setting. Its prefix is that of locks, which breakout rooms inherit.
 pub(crate) const KEEPS_CONTENT: &str = "locks/rules/keeps-content";
 
 impl Meeting {

@@ -17,7 +17,7 @@ const DRIFT_MS_MAX: i64 = 40;
 /// Passes each utterance to `add`. The file must be one that `starling_recording` has just written.
 ///
 /// # Errors
-/// Those of `file` and `add`.
+/// If reading `file` fails, or `add` returns an error.
 pub fn read_utterances(
     file: &mut dyn BufRead,
     codec: Codec,
