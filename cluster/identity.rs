@@ -75,7 +75,17 @@ pub struct Identity {
     pub node_id: NodeId,
     /// The id of this process.
     pub boot_id: BootId,
-    _lock: Option<File>,
+    _lock: Option<Lock>,
+}
+
+#[derive(Debug)]
+struct Lock(File);
+
+impl Drop for Lock {
+    /// Closing the file is not enough: a child process has a copy of it between `fork` and `exec`.
+    fn drop(&mut self) {
+        let _ = self.0.unlock();
+    }
 }
 
 #[derive(Debug, Serialize, Deserialize)]
@@ -114,7 +124,7 @@ impl Identity {
             }
             written => written?,
         }
-        Ok(Self { node_id, boot_id, _lock: Some(lock) })
+        Ok(Self { node_id, boot_id, _lock: Some(Lock(lock)) })
     }
 
     /// Checks whether a node could use the data directory, without changing or locking it: it may belong to a running
@@ -371,6 +381,7 @@ mod tests {
         let first = load(&folder, NOW).unwrap();
         let error = load(&folder, NOW).unwrap_err();
         assert!(matches!(&error, IdentityError::InUse { path } if *path == folder), "{error}");
+        let _copy_of_a_child = first._lock.as_ref().unwrap().0.try_clone().unwrap();
         drop(first);
         assert_eq!(load(&folder, NOW).unwrap().boot_id.number(), NOW + 1, "the refused process used up a boot id");
         fs::remove_dir_all(folder).unwrap();
