@@ -33,6 +33,8 @@ pub struct HostedRoom {
     view: Option<Arc<View>>,
     replicator: Replicator,
     stage: stage::Stage,
+    /// The latest migration that was cancelled.
+    cancelled: Option<Epoch>,
     /// Outputs that wait for the standby, for `REPLICA_LAG_MAX` at most.
     held: replication::Held,
     /// Outputs of the server API, which wait for the standby without a limit.
@@ -59,6 +61,7 @@ impl HostedRoom {
             view: None,
             replicator: Replicator::new(epoch),
             stage: stage::Stage::Serving,
+            cancelled: None,
             held: replication::Held::default(),
             held_for_calls: replication::Held::default(),
             rpcs: BTreeMap::new(),

@@ -150,6 +150,13 @@ impl HostedRoom {
 
     /// Step 3: stops all changes and sends the last version to the target.
     pub(super) fn freeze(&mut self, to: &MemberId, epoch: Epoch, now: Instant) {
+        // The thaw can overtake the freeze while participants pause, and no second one follows.
+        if self.cancelled.as_ref().is_some_and(|cancelled| epoch <= *cancelled) {
+            if self.is_serving() {
+                self.emit(RoomEffect::ContinueRequests);
+            }
+            return self.emit(RoomEffect::FreezeFailed { epoch });
+        }
         // Data messages that wait for an earlier one belong into that version.
         self.room.flush_reorder_buffers(now);
         self.room.flush_audience(now);
@@ -190,6 +197,7 @@ impl HostedRoom {
     /// The room stays here. Returns the queued inputs. Sessions may be paused even if the room was never frozen.
     pub(super) fn thaw(&mut self, epoch: &Epoch) -> VecDeque<RoomInput> {
         self.emit(RoomEffect::ContinueRequests);
+        self.cancelled = self.cancelled.take().max(Some(epoch.clone()));
         let Stage::Frozen { epoch: frozen, queued, .. } = &mut self.stage else { return VecDeque::new() };
         if frozen != epoch {
             return VecDeque::new();

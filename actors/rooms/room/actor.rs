@@ -175,7 +175,7 @@ impl RunningRoom {
     async fn dispatch(&mut self, message: RoomMessage) {
         match message {
             RoomMessage::Input(RoomInput::Thaw(cancelled)) => {
-                // No second thaw would follow a postponed freeze.
+                // Participants need not pause for a migration that is cancelled.
                 self.postponed.retain(|it| !matches!(it, RoomMessage::Freeze { epoch, .. } if *epoch == cancelled));
                 self.input(RoomInput::Thaw(cancelled));
             }

@@ -46,6 +46,23 @@ fn frozen_room_changes_nothing_until_it_thaws() {
 }
 
 #[test]
+fn freeze_that_its_thaw_has_overtaken_leaves_the_room_running() {
+    let mut host = Host::new();
+    host.join("ada");
+    host.replicate();
+    host.input(RoomInput::Thaw(epoch(2)));
+    host.input(RoomInput::Thaw(epoch(3)));
+    host.effects.clear();
+    for cancelled in [2, 3] {
+        host.input(RoomInput::Freeze { to: member("ND_standby"), epoch: epoch(cancelled) });
+        assert!(host.room.is_serving());
+    }
+    assert_eq!(host.count(|effect| matches!(effect, RoomEffect::ContinueRequests)), 2);
+    host.input(RoomInput::Freeze { to: member("ND_standby"), epoch: epoch(4) });
+    assert!(host.room.is_frozen());
+}
+
+#[test]
 fn full_queue_cancels_the_migration() {
     let (mut host, sid) = frozen();
     (0..=QUEUED_INPUTS_MAX).for_each(|_| host.send(&sid, Channel::Lossy, 0, Vec::new()));
