@@ -71,7 +71,7 @@ class Stage:
         self.testbed = await self._cluster()
 
     async def _cluster(self) -> Testbed:
-        priority = ORDINARY if self.scenario.soaks else URGENT if self.size.timed else ()
+        priority = URGENT if self.size.timed and not self.scenario.soaks else ORDINARY
         return await asyncio.to_thread(Testbed, self.namespaces, priority=priority, services=self.scenario.services, flags=self.scenario.flags)
 
     async def agent(self, name: str, kind: str) -> SdkProgram:
