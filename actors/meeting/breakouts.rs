@@ -1,12 +1,15 @@
 //! Breakout rooms: rooms into which the participants of a main room move for a while. The main room has the plan, and stays open while
 //! everybody is away.
 
+mod closing;
+mod help;
+
 use crate::request::{Caller, MeetingError, read};
 use crate::{Meeting, MeetingEffect};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use starling_actor_types::blob::Blob;
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
 /// Breakout rooms of one meeting.
 pub const ROOMS_MAX: usize = 50;
@@ -16,11 +19,6 @@ const ROOM_NAME_BYTES_MAX: usize = 100;
 const MESSAGE_BYTES_MAX: usize = 2_000;
 /// Longest time for which breakout rooms are open, and that without a timer: the main room closes after it if all have left.
 const MINUTES_MAX: usize = 240;
-/// Longest countdown before the rooms close, seconds.
-const COUNTDOWN_SECONDS_MAX: usize = 600;
-/// Interval and duration of the attempts to call everybody back. Participants who reconnect miss some.
-const RECALL_INTERVAL_MS: i64 = 2_000;
-const RECALL_MS: i64 = 20_000;
 /// Interval at which open breakout rooms receive the rules again, in case they have missed a change.
 const SHARING_INTERVAL_MS: i64 = 10_000;
 
@@ -362,48 +360,12 @@ impl Meeting {
         Ok(())
     }
 
-    /// Asks for a host, or ends the request. Guests can do so only for their own room.
-    fn ask_for_help(&mut self, caller: &Caller, request: &HelpBody, now_ms: i64) -> Result<(), MeetingError> {
-        if !(1..=self.open_plan()?.rooms.len()).contains(&request.room) {
-            return Err(MeetingError::NoSuch("breakout room"));
-        }
-        if self.records.get::<Place>(&place_key(&caller.identity)).is_none_or(|place| place.room != request.room) {
-            caller.require_host()?;
-        }
-        self.set_help(request.room, request.wanted, now_ms)
-    }
-
-    /// Informs the group and the hosts of a change, wherever they are.
-    fn set_help(&mut self, room: usize, is_wanted: bool, now_ms: i64) -> Result<(), MeetingError> {
-        let mut plan = self.open_plan()?;
-        if plan.help.contains(&room) == is_wanted {
-            return Ok(());
-        }
-        plan.help.retain(|other| *other != room);
-        plan.help.extend(is_wanted.then_some(room));
-        self.records.change(PLAN, &plan, now_ms);
-        let places = self.records.with_prefix::<Place>(PLACES);
-        let hosts = places.filter(|(identity, place)| place.room > 0 && (place.is_host || self.is_cohost(identity)));
-        let rooms: BTreeSet<usize> = hosts.map(|(_, place)| place.room).chain([room]).collect();
-        let send = |room| BreakoutEffect::Send { room, payload: crate::event_payload("breakouts", &()) };
-        self.effects.extend(rooms.into_iter().map(send).map(MeetingEffect::Breakout));
-        self.send_to_hosts("breakouts", &());
-        Ok(())
-    }
-
     /// Moves the caller: hosts to any room, others if they may choose. Everybody may return to the main room.
     fn choose_breakout(&mut self, caller: &Caller, room: usize, now_ms: i64) -> Result<(), MeetingError> {
         if room > 0 && !self.open_plan()?.may_choose {
             caller.require_host()?;
         }
         self.assign_breakouts(&BTreeMap::from([(caller.identity.clone(), room)]), now_ms)
-    }
-
-    fn set_breakout_timer(&mut self, minutes: Option<usize>, now_ms: i64) -> Result<(), MeetingError> {
-        let (has_timer, ends_at_ms) = (minutes.is_some(), end_ms(minutes, now_ms)?);
-        self.records.put(PLAN, &Plan { has_timer, ends_at_ms, ..self.open_plan()? }, now_ms)?;
-        self.announce_breakouts(now_ms);
-        Ok(())
     }
 
     fn send_to_breakouts(&mut self, caller: &Caller, message: &MessageBody, now_ms: i64) -> Result<(), MeetingError> {
@@ -414,78 +376,6 @@ impl Meeting {
         let event = json!({ "id": message.id, "name": caller.name, "text": message.text });
         self.send_to_all_rooms(plan.rooms.len(), "breakouts-message", &event);
         Ok(())
-    }
-
-    /// The countdown is a timer, which released hosts continue. It never extends the time, so a repeated request changes nothing.
-    fn close_breakouts_in(&mut self, seconds: u32, now_ms: i64) -> Result<(), MeetingError> {
-        check("countdown in seconds", usize::try_from(seconds).unwrap_or(usize::MAX), COUNTDOWN_SECONDS_MAX)?;
-        if seconds == 0 {
-            self.close_breakouts(now_ms);
-        } else if let Ok(plan) = self.open_plan() {
-            let ends_at_ms = plan.ends_at_ms.min(now_ms + i64::from(seconds) * 1_000);
-            self.records.change(PLAN, &Plan { has_timer: true, ends_at_ms, ..plan }, now_ms);
-            self.announce_breakouts(now_ms);
-        }
-        Ok(())
-    }
-
-    fn close_breakouts(&mut self, now_ms: i64) {
-        let Ok(plan) = self.open_plan() else { return };
-        self.records.change(
-            PLAN,
-            &Plan { recall_until_ms: Some(now_ms + RECALL_MS), help: Vec::new(), ..plan },
-            now_ms,
-        );
-        self.next_recall_ms = now_ms;
-        self.announce_breakouts(now_ms);
-        self.update_breakouts(now_ms);
-    }
-
-    /// The meeting has ended for everybody.
-    pub fn end(&mut self) {
-        let rooms = self.records.get::<Plan>(PLAN).map_or(0, |plan| plan.all_rooms());
-        self.effects.extend((1..=rooms).map(|room| MeetingEffect::Breakout(BreakoutEffect::Close { room })));
-    }
-
-    pub(crate) fn next_breakout_deadline(&self) -> Option<i64> {
-        let plan = self.records.get::<Plan>(PLAN)?;
-        if plan.recall_until_ms.is_some() {
-            return Some(self.next_recall_ms);
-        }
-        let recall = (plan.former_rooms > 0).then_some(self.next_recall_ms);
-        let sharing = self.has_lock_rules().then_some(self.next_sharing_ms);
-        [Some(plan.ends_at_ms), recall, sharing].into_iter().flatten().min()
-    }
-
-    /// Closes breakout rooms whose time is over, and calls everybody back until all had the time to reconnect.
-    pub(crate) fn update_breakouts(&mut self, now_ms: i64) {
-        let Some(plan) = self.records.get::<Plan>(PLAN) else { return };
-        match plan.recall_until_ms {
-            None if plan.ends_at_ms <= now_ms => self.close_breakouts(now_ms),
-            Some(until_ms) if until_ms <= now_ms => {
-                self.records.remove(PLAN);
-                self.records.remove_prefix(PLACES);
-            }
-            Some(_) => self.recall(plan.all_rooms(), now_ms),
-            None => {
-                if self.has_lock_rules() && self.next_sharing_ms <= now_ms {
-                    self.share_rules(now_ms);
-                }
-                if plan.former_rooms > 0 && plan.opened_at_ms + RECALL_MS <= now_ms {
-                    self.remove_places(|place| place.next.is_some());
-                    self.records.change(PLAN, &Plan { former_rooms: 0, ..plan }, now_ms);
-                } else if plan.former_rooms > 0 {
-                    self.recall(plan.former_rooms, now_ms);
-                }
-            }
-        }
-    }
-
-    fn recall(&mut self, rooms: usize, now_ms: i64) {
-        if self.next_recall_ms <= now_ms {
-            self.next_recall_ms = now_ms + RECALL_INTERVAL_MS;
-            self.effects.extend((1..=rooms).map(|room| MeetingEffect::Breakout(BreakoutEffect::Recall { room })));
-        }
     }
 
     fn announce_breakouts(&mut self, now_ms: i64) {
