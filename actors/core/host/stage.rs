@@ -97,11 +97,19 @@ impl HostedRoom {
         if let Stage::Frozen { queued, .. } | Stage::Leaving { queued, .. } = &self.stage { queued.len() } else { 0 }
     }
 
-    /// Removes the queued data messages of a leaving room, so that they travel with its sessions.
+    /// The queued data messages of a leaving room, which travel with its sessions.
+    #[must_use]
+    pub fn late_data(&self) -> Vec<LateMessage> {
+        let Stage::Leaving { queued, .. } = &self.stage else { return Vec::new() };
+        queued.iter().filter_map(late_message).collect()
+    }
+
+    /// Removes these messages from the queue.
     pub fn take_late_data(&mut self) -> Vec<LateMessage> {
-        let Stage::Leaving { queued, .. } = &mut self.stage else { return Vec::new() };
-        let late = queued.iter().filter_map(late_message).collect();
-        queued.retain(|input| !matches!(input, RoomInput::Data { .. }));
+        let late = self.late_data();
+        if let Stage::Leaving { queued, .. } = &mut self.stage {
+            queued.retain(|input| !matches!(input, RoomInput::Data { .. }));
+        }
         late
     }
 

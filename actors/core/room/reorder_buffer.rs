@@ -5,6 +5,7 @@
 use crate::room::RoomState;
 use crate::room::data::DropReason;
 use crate::state::member::Member;
+use crate::state::reorder_buffer::RELAYED_WAIT;
 use starling_media_types::codec::Channel;
 use std::time::Instant;
 
@@ -14,6 +15,13 @@ impl RoomState {
         let next = |member: &mut Member| member.reorder_buffer.pop(member.reliable_sequence, now);
         while let Some(packet) = self.members.get_mut(sid).and_then(next) {
             DropReason::count(self.forward(sid, Channel::Reliable, packet, now));
+        }
+    }
+
+    /// Waits longer for missing messages of a participant, because the former host may still pass them on.
+    pub(crate) fn await_relayed(&mut self, sid: &str, now: Instant) {
+        if let Some(member) = self.members.get_mut(sid) {
+            member.reorder_buffer.relayed_until = Some(now + RELAYED_WAIT);
         }
     }
 

@@ -47,6 +47,9 @@ impl RoomState {
         self.server_calls.restore(&self.log, now);
         self.resend_webhooks();
         let restored = self.restore_sessions(sessions, now);
+        if self.has_migrated {
+            restored.iter().for_each(|sid| self.await_relayed(sid, now));
+        }
         self.with_recordings(now, |it, cx| it.resume(cx));
         self.with_agents(now, |it, cx| it.continue_jobs(cx));
         self.repeat_recent_messages();
@@ -176,6 +179,9 @@ impl RoomState {
             let lag =
                 Duration::from_millis(self.calendar.unix_ms(now).saturating_sub(since_ms).try_into().unwrap_or(0));
             session.inbox.doubt(if is_rescued { RESCUED_REPLAY_AGE + lag } else { IN_FLIGHT_REPLAY_AGE });
+            if !is_rescued {
+                self.await_relayed(&sid, now);
+            }
             self.speakers.schedule_resync(&sid, now);
             self.replay(&sid, now);
         }

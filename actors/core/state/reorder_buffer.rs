@@ -4,8 +4,12 @@ use starling_protocol::livekit as lk;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
-/// Maximum wait for a missing message: the longest delay of a datagram relayed by the former host.
+/// Maximum wait for a missing message.
 pub(crate) const REORDER_WAIT: Duration = Duration::from_millis(250);
+
+/// Time after a migration for which a missing message may be on its way through the former host. Busy nodes relay slowly, while the
+/// client's later messages arrive directly.
+pub(crate) const RELAYED_WAIT: Duration = Duration::from_secs(5);
 
 /// Messages that wait in one buffer. A full buffer no longer waits for missing ones.
 pub(crate) const REORDER_MESSAGES_MAX: usize = 256;
@@ -18,6 +22,8 @@ pub(crate) struct ReorderBuffer {
     pub deadline: Option<Instant>,
     /// Whether the sender's first message may be on its way from a former host.
     pub awaits_first: bool,
+    /// No message is given up before this time.
+    pub relayed_until: Option<Instant>,
 }
 
 impl ReorderBuffer {
@@ -29,7 +35,8 @@ impl ReorderBuffer {
         }
         self.waiting.insert(packet.sequence, packet);
         let is_full = self.waiting.len() >= REORDER_MESSAGES_MAX;
-        self.deadline = Some(if is_full { now } else { self.deadline.unwrap_or(now + REORDER_WAIT) });
+        self.deadline =
+            if is_full { Some(now) } else { self.deadline.or(self.relayed_until.max(Some(now + REORDER_WAIT))) };
         None
     }
 

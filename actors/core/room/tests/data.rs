@@ -1,7 +1,7 @@
 //! Data between participants.
 
 use super::*;
-use crate::state::reorder_buffer::{REORDER_MESSAGES_MAX, REORDER_WAIT};
+use crate::state::reorder_buffer::{RELAYED_WAIT, REORDER_MESSAGES_MAX, REORDER_WAIT};
 
 #[test]
 fn data_carries_true_sender_and_reaches_only_destinations() {
@@ -40,6 +40,42 @@ fn overtaken_message_is_awaited_for_limited_time() {
     assert!(room.send(&alice, &user(1_000, &[])).is_empty());
     room.state.remove(&alice, DisconnectReason::ClientInitiated, room.now);
     assert_eq!(sequences(room.sent()), [1_000], "leaving flushes the buffer");
+}
+
+#[test]
+fn message_that_a_busy_former_host_relays_is_awaited() {
+    let mut room = Room::new();
+    let (alice, bob) = (room.join("alice"), room.join("bob"));
+    room.open(&bob);
+    room.send(&alice, &user(1, &[]));
+    let session = crate::ImportedSession {
+        sid: alice.clone(),
+        data_peer: PeerId(99),
+        open_channels: Vec::new(),
+        is_rescued: false,
+    };
+    room.state.sessions_imported(vec![session], room.now);
+    assert!(room.send(&alice, &user(3, &[])).is_empty());
+    room.pass(Duration::from_secs(2));
+    let sent = room.send(&alice, &user(2, &[]));
+    assert_eq!(sent.iter().map(|(_, packet)| packet.sequence).collect::<Vec<_>>(), [2, 3]);
+    assert!(room.send(&alice, &user(5, &[])).is_empty());
+    room.pass(RELAYED_WAIT);
+    assert_eq!(room.sent().len(), 1, "a lost message holds the others back no longer");
+}
+
+#[test]
+fn resumed_client_does_not_overtake_its_messages_at_the_former_host() {
+    let mut room = Room::new();
+    let alice = room.join("alice");
+    room.send(&alice, &user(1, &[]));
+    let (config, calendar) = (Arc::clone(&room.state.config), room.state.calendar);
+    room.state =
+        RoomState::new(config, RoomKey(2), "room", Numbers::default(), calendar, 8).arrive(room.state.document());
+    room.send(&alice, &user(3, &[]));
+    room.pass(Duration::from_secs(2));
+    room.send(&alice, &user(2, &[]));
+    assert_eq!(room.state.log.messages().iter().map(|it| it.sequence).collect::<Vec<_>>(), [1, 2, 3]);
 }
 
 #[test]

@@ -188,7 +188,7 @@ impl RunningRoom {
     async fn transfer_sessions(&mut self, outgoing: OutgoingMigration) -> BTreeSet<String> {
         let OutgoingMigration { sessions, states, exporting_since, .. } = outgoing;
         let mut states = states.unwrap_or_default();
-        let late = self.core.take_late_data();
+        let late = self.core.late_data();
         let Some((winner, epoch)) = self.core.leaving_for() else { return BTreeSet::new() };
         let (mut exported, mut packed) = (Vec::new(), BTreeSet::new());
         for mut session in sessions {
@@ -217,12 +217,18 @@ impl RunningRoom {
         fixed.into_iter().for_each(|session| migration::relay_to(&self.context, &winner, &connected(session), true));
         let mut imported = BTreeSet::new();
         for batch in self.batches(exported, late) {
-            let (room, batch) = (self.name(), Box::new(batch));
+            let (room, has_late_data, batch) = (self.name(), !batch.late.is_empty(), Box::new(batch));
             let Ok(body) = encode(&Call::ImportSessions { room: room.clone(), epoch: epoch.clone(), batch }) else {
                 continue;
             };
             match self.context.cluster.call(&winner, MIGRATION, body, TRANSFER_TIMEOUT).await {
-                Ok(answer) => imported.extend(decode::<Vec<String>>(&answer).unwrap_or_default()),
+                Ok(answer) => {
+                    imported.extend(decode::<Vec<String>>(&answer).unwrap_or_default());
+                    // Without an answer the messages stay queued, and follow when the room departs.
+                    if has_late_data {
+                        self.core.take_late_data();
+                    }
+                }
                 Err(error) => tracing::warn!(%room, %winner, %error, "sessions not transferred, their clients resume"),
             }
         }
