@@ -20,6 +20,7 @@ CHAOS = {"smoke": (3, 3, 30), "returns": (2, 2, 12)}  # scenario: nodes, rooms, 
 GATE_FAILOVER = "1,5"
 # Files whose results depend on the machine's load.
 ALONE = {
+    "test_encoders.py",
     "test_overload.py",
     "test_load_test.py",
     "test_streams.py",
