@@ -162,6 +162,15 @@ export const STATES = [
     open: '/meet?demo=2&breakout=1',
     act: steps(activity('whiteboard'), page => page.locator('canvas.interactive').waitFor()),
   },
+  {
+    name: 'whiteboard of a group, small turned phone',
+    open: '/meet?demo=2&breakout=1',
+    act: steps(
+      activity('whiteboard'),
+      page => page.setViewportSize({ width: 667, height: 375 }),
+      page => page.locator('canvas.interactive').waitFor(),
+    ),
+  },
   { name: 'a breakout room closes', open: '/meet?demo=2&breakout=1&closing=1' },
   { name: 'a group asks for help', open: '/meet?demo=4&host=1&breakout=0&help=1&closing=1', act: activity('breakouts') },
   { name: 'work of the groups', open: '/meet?demo=4&host=1&work=1', act: click('save-group-work') },

@@ -94,6 +94,10 @@ export default {
       );
       await dora.click('[data-control=save-group-work]');
       assert.match(String(await download(dora, () => clickButton(dora, 'Save chat'))), /Chat in Room 2.*The answer is 56/s);
+      await dora.reload();
+      await dora.click('[data-control=activities]');
+      await dora.locator('.menu').getByText('Work from breakout rooms').waitFor();
+      assert.equal(await dora.locator('[data-control=save-group-work]').count(), 0, 'the card does not return');
       await dora.evaluate(() => window.starling.room.disconnect());
       await ada.getByLabel('Room for Dora').waitFor({ state: 'detached' });
 

@@ -1,8 +1,8 @@
 // Text that misses its field, with the focus in each place where it can end up.
 import assert from 'node:assert/strict';
-import { clickButton, inMeeting, joinMeeting } from '../lib/meeting.mjs';
+import { clickButton, inMeeting, joinMeeting, openActivity } from '../lib/meeting.mjs';
 
-const TEXT = ' can we move  the quick brown fox, or just say hi to the lazy dog\n';
+const TEXT = ' can we move  the quick brown fox? or just say hi to the lazy dog\n';
 
 /** Runs in a page: records every operated control and every opened device. */
 function recordEffects() {
@@ -16,6 +16,7 @@ async function typeAstray(page, where, text = TEXT) {
   await page.evaluate(() => window.effects.splice(0));
   await page.keyboard.type(text);
   assert.deepEqual(await page.evaluate(() => window.effects), [], where);
+  assert.equal(await page.getByRole('dialog', { name: 'Keyboard shortcuts' }).count(), 0, where);
 }
 
 export default {
@@ -52,7 +53,14 @@ export default {
 
     await ada.locator('[data-panel=chat] textarea').press('Control+d');
     await awaitButton('Mute microphone');
+    await openActivity(ada, 'whiteboard');
+    await ada.click('canvas.interactive');
     await ada.keyboard.press('Control+d');
+    await awaitButton('Unmute microphone');
+    await ada.evaluate(() => window.effects.splice(0));
+    await ada.keyboard.press('Control+d');
+    assert.deepEqual(await ada.evaluate(() => window.effects), [], 'duplicating a shape does not unmute');
+    await ada.click('[data-panel=chat] textarea');
     const otherTab = await joinMeeting(stage, stage.node, 'Ada', { mic: '0' });
     while (!(await otherTab.locator('[data-control=leave]').isVisible())) await ada.keyboard.type('so', { delay: 50 });
     await ada.locator('.farewell button:focus').waitFor();

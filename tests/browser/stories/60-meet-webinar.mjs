@@ -121,7 +121,10 @@ async function tell(stage, node) {
   await actOn(ada, 'Bob', 'Invite on stage');
   const mark = ada.locator('[data-person=bob] .stage-mark');
   await mark.getByText('Invited on stage').waitFor();
-  await clickButton(bob, 'Stay in the audience');
+  await clickButton(bob, 'Raise hand');
+  await bob.getByRole('button', { name: 'Lower hand' }).waitFor();
+  await Promise.all([ada.getByText('Bob is back in the audience.').first().waitFor(), clickButton(bob, 'Stay in the audience')]);
+  await bob.getByRole('button', { name: 'Raise hand' }).waitFor();
   await mark.waitFor({ state: 'detached' });
   await ada.waitForResponse(async response => response.url().endsWith('people/search') && (await response.json()).people[0].viewer);
   await actOn(ada, 'Bob', 'Invite on stage');

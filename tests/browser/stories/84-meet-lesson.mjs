@@ -64,7 +64,7 @@ async function arrive({ stage, nodes, firefox }) {
 async function present({ stage, teacher, phone, fox }) {
   await presentPdf(teacher, [BLUE, GREEN]);
   await teacher.click('[data-control=record]');
-  await teacher.getByText("The whiteboard, notes and chat aren't").waitFor();
+  await teacher.getByText('The whiteboard appears only while someone presents it').waitFor();
   await teacher.getByRole('combobox', { name: 'Layout' }).selectOption('single-speaker');
   await teacher.click('[data-control=start-recording]');
   await phone.locator('.recorded[data-recording=on]').waitFor();

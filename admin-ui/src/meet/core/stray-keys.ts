@@ -38,6 +38,7 @@ export function isStray(history: InputHistory, { key, focus, at }: Keystroke): b
   const isText = isMidText(history, at);
   // Arrows turn slides and change radio buttons.
   if (key.startsWith('Arrow')) return isText && focus !== 'menu';
+  if (key === '?' && isText) return true;
   if (focus === 'page') return false;
   if (key === 'Enter' && focus === 'dialog-control') return isText;
   const operates = key === ' ' || key === 'Enter' || (focus === 'select' && isCharacter(key));

@@ -2,6 +2,7 @@
 import { type GroupWork, WARNING_MS } from '../core/breakouts';
 import { duration } from '../core/format';
 import { mainRoomSigns, NO_SIGNS } from '../core/signs';
+import { recall, remember } from '../../shared/store';
 import { playSound } from '../sounds.svelte';
 import { t } from '../text';
 import type { SharedState } from '../shared-state';
@@ -40,7 +41,7 @@ export class Breakouts {
   mainRoom = $state.raw(NO_SIGNS);
   readonly help = $derived((this.plan.open && this.plan.help) || []);
   readonly work = $derived(this.plan.work ?? []);
-  private seenWork = $state.raw<ReadonlySet<string>>(new Set());
+  private seenWork = $state.raw<ReadonlySet<string>>(new Set(recall('seenWork')?.split(' ')));
   readonly hasNewWork = $derived(!this.plan.open && this.work.some(({ id }) => !this.seenWork.has(id)));
   /** Numbers of the latest request, and of the latest one that was answered: responses can overtake each other. */
   private requested = 0;
@@ -80,7 +81,9 @@ export class Breakouts {
   }
 
   markWorkSeen(): void {
-    this.seenWork = new Set(this.work.map(({ id }) => id));
+    const ids = this.work.map(({ id }) => id);
+    this.seenWork = new Set(ids);
+    remember('seenWork', ids.join(' '));
   }
 
   refresh(): void {

@@ -1,6 +1,7 @@
 // Webinar mode of one room, and its questions.
 import { newId } from '../../shared/new-id';
 import type { Question } from '../core/questions';
+import { t } from '../text';
 import type { RoomContext } from './context';
 
 interface Mode {
@@ -17,6 +18,8 @@ export class Webinar {
   readonly unanswered = $derived(this.questions.filter(({ answered }) => !answered).length);
   /** Number of requests and changes of the mode, by which a late response is recognised. */
   private version = 0;
+  /** Names of the people whom this host has invited on stage, by identity. */
+  private readonly invited = new Map<string, string>();
   private isWatched = false;
   private isReading = false;
   private isOutdated = false;
@@ -46,6 +49,12 @@ export class Webinar {
     return this.context.notices.run(this.context.channel.request<Mode>('webinar/mode', { on }).then(mode => this.setMode(mode)));
   }
 
+  async invite(identity: string, name: string): Promise<void> {
+    if (!(await this.setOnStage(identity, true))) return;
+    this.invited.set(identity, name);
+    this.context.notices.inform(t('invitedOnStage', { name }));
+  }
+
   setOnStage(identity: string, isOnStage: boolean): Promise<boolean> {
     return this.context.notices.run(this.context.channel.request('webinar/stage', { identity, on_stage: isOnStage }));
   }
@@ -68,6 +77,11 @@ export class Webinar {
 
   private setMode({ on = false, stage }: Mode): void {
     this.version += 1;
+    for (const [identity, name] of this.invited) {
+      if (!this.stage.has(identity) || stage?.includes(identity)) continue;
+      this.invited.delete(identity);
+      if (on) this.context.notices.inform(t('backInAudience', { name }));
+    }
     this.stage = new Set(stage);
     this.isOn = on;
     if (on) void this.refresh();

@@ -157,6 +157,7 @@ export const ar: Texts = {
   deletePastText: 'سيُحذف كل ما في هذه الصفحة وملفات الدردشة نهائيًا. لن تتأثر المواعيد الأخرى.',
   deleteRecording: 'حذف التسجيل',
   deleteRecordingText: 'سيُحذف التسجيل ونصه نهائيًا.',
+  backInAudience: 'تمت عودة {name} إلى الجمهور.',
   downloadAttendance: 'تنزيل سجل الحضور (CSV)',
   attendance: 'سجل الحضور',
   noAttendance: 'لم يحضر أحد هذا الاجتماع بعد.',

@@ -157,6 +157,7 @@ export const de: Texts = {
   deletePastText: 'Alles auf dieser Seite und die Dateien aus dem Chat werden endgültig gelöscht. Andere Termine bleiben erhalten.',
   deleteRecording: 'Aufzeichnung löschen',
   deleteRecordingText: 'Aufzeichnung und Transkript werden endgültig gelöscht.',
+  backInAudience: '{name} ist wieder im Publikum.',
   downloadAttendance: 'Teilnahmeliste herunterladen (CSV)',
   attendance: 'Teilnahmeliste',
   noAttendance: 'An diesem Meeting hat noch niemand teilgenommen.',

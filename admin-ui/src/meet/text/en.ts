@@ -157,6 +157,7 @@ export const en = {
   deletePastText: "Everything on this page, and the files from its chat, will be deleted for good. Other dates aren't affected.",
   deleteRecording: 'Delete recording',
   deleteRecordingText: 'The recording and its transcript will be deleted for good.',
+  backInAudience: '{name} is back in the audience.',
   downloadAttendance: 'Download attendance (CSV)',
   attendance: 'Attendance',
   noAttendance: 'No one has attended this meeting yet.',

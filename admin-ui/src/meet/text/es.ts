@@ -157,6 +157,7 @@ export const es: Texts = {
   deletePastText: 'Todo lo de esta página y los archivos del chat se eliminarán para siempre. Las demás fechas no cambian.',
   deleteRecording: 'Eliminar grabación',
   deleteRecordingText: 'La grabación y su transcripción se eliminarán para siempre.',
+  backInAudience: '{name} ha vuelto al público.',
   downloadAttendance: 'Descargar asistencia (CSV)',
   attendance: 'Asistencia',
   noAttendance: 'Aún no ha asistido nadie a esta reunión.',

@@ -157,6 +157,7 @@ export const fr: Texts = {
   deletePastText: 'Le contenu de cette page et les fichiers du chat seront définitivement supprimés. Les autres dates sont conservées.',
   deleteRecording: 'Supprimer l’enregistrement',
   deleteRecordingText: 'L’enregistrement et sa transcription seront définitivement supprimés.',
+  backInAudience: '{name} est de retour dans le public.',
   downloadAttendance: 'Télécharger la liste de présence (CSV)',
   attendance: 'Liste de présence',
   noAttendance: 'Personne n’a encore participé à cette réunion.',

@@ -157,6 +157,7 @@ export const hi: Texts = {
   deletePastText: 'इस पेज की हर चीज़ और चैट की फ़ाइलें हमेशा के लिए मिट जाएँगी। बाकी तारीखों पर असर नहीं होगा।',
   deleteRecording: 'रिकॉर्डिंग मिटाएँ',
   deleteRecordingText: 'रिकॉर्डिंग और उसका ट्रांसक्रिप्ट हमेशा के लिए मिट जाएँगे।',
+  backInAudience: '{name} अब फिर से दर्शकों में हैं।',
   downloadAttendance: 'उपस्थिति डाउनलोड करें (CSV)',
   attendance: 'उपस्थिति',
   noAttendance: 'इस मीटिंग में अब तक कोई शामिल नहीं हुआ है।',

@@ -157,6 +157,7 @@ export const ja: Texts = {
   deletePastText: 'このページの内容とチャットのファイルは完全に削除されます。他の回には影響しません。',
   deleteRecording: '録画を削除',
   deleteRecordingText: '録画と文字起こしは完全に削除されます。',
+  backInAudience: '{name}さんは視聴者に戻りました。',
   downloadAttendance: '出席状況をダウンロード（CSV）',
   attendance: '出席状況',
   noAttendance: 'この会議にはまだ誰も出席していません。',

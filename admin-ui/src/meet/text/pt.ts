@@ -157,6 +157,7 @@ export const pt: Texts = {
   deletePastText: 'Tudo nesta página e os arquivos do chat serão excluídos de vez. As outras datas não mudam.',
   deleteRecording: 'Excluir gravação',
   deleteRecordingText: 'A gravação e a transcrição serão excluídas de vez.',
+  backInAudience: '{name} voltou para a plateia.',
   downloadAttendance: 'Baixar lista de presença (CSV)',
   attendance: 'Lista de presença',
   noAttendance: 'Ninguém participou desta reunião ainda.',

@@ -157,6 +157,7 @@ export const zh: Texts = {
   deletePastText: '此页面的所有内容和聊天文件将被永久删除。其他场次不受影响。',
   deleteRecording: '删除录制内容',
   deleteRecordingText: '录制内容及其转写文本将被永久删除。',
+  backInAudience: '{name} 已回到观众席。',
   downloadAttendance: '下载参会记录（CSV）',
   attendance: '参会记录',
   noAttendance: '还没有人参加过此会议。',

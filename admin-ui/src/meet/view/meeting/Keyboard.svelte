@@ -48,7 +48,17 @@
     else perform(action);
   }
 
+  /** On the whiteboard, the keys turn devices only off: nobody goes on air by duplicating a shape. */
+  function onkeydowncapture(event: KeyboardEvent): void {
+    if (!document.activeElement?.closest('.excalidraw')) return;
+    const action = actionOf(event, true, IS_APPLE);
+    if (!((action === 'mic' && meeting.me?.micOn) || (action === 'camera' && meeting.me?.cameraOn))) return;
+    event.preventDefault();
+    event.stopPropagation();
+    if (!event.repeat) perform(action);
+  }
+
   onDestroy(() => clearTimeout(hold));
 </script>
 
-<svelte:window {onkeydown} onkeyup={event => event.key === ' ' && release()} onblur={release} />
+<svelte:window {onkeydown} {onkeydowncapture} onkeyup={event => event.key === ' ' && release()} onblur={release} />

@@ -35,8 +35,8 @@ export function audienceActions(meeting: Meeting, person: FoundPerson): MenuItem
 }
 
 /** A member of the audience gets a tile only with its first track, so the host needs a confirmation. */
-export async function inviteOnStage({ room, notices }: Meeting, { identity, name }: FoundPerson): Promise<void> {
-  if (await room.webinar.setOnStage(identity, true)) notices.inform(t('invitedOnStage', { name }));
+export function inviteOnStage({ room }: Meeting, { identity, name }: FoundPerson): Promise<void> {
+  return room.webinar.invite(identity, name);
 }
 
 function stageAction(meeting: Meeting, person: FoundPerson & Partial<Person>): Entry {

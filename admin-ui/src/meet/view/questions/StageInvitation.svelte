@@ -13,8 +13,20 @@
 
   $effect(() => untrack(() => playSound('knock')));
   $effect(() => {
-    if (isPublishing(me)) isAnswered = true;
+    if (!isAnswered && isPublishing(me)) {
+      isAnswered = true;
+      lowerHand();
+    }
   });
+
+  function lowerHand(): void {
+    if (me.handAt) void meeting.notices.run(meeting.session.raiseHand(false));
+  }
+
+  function decline(): void {
+    lowerHand();
+    void meeting.room.webinar.setOnStage(me.identity, false);
+  }
 </script>
 
 {#if !isAnswered}
@@ -22,7 +34,7 @@
     <p>{t('youAreInvited')}</p>
     <span class="card-buttons">
       <button type="button" class="primary slim" onclick={() => meeting.session.setMic(true)}>{t('unmute')}</button>
-      <button type="button" class="secondary slim" onclick={() => meeting.room.webinar.setOnStage(me.identity, false)}>{t('stayInAudience')}</button>
+      <button type="button" class="secondary slim" onclick={decline}>{t('stayInAudience')}</button>
       <IconButton icon="close" label={t('dismiss')} onclick={() => (isAnswered = true)} />
     </span>
   </div>
