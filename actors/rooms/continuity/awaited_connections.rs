@@ -105,7 +105,7 @@ impl RunningRoom {
             return;
         }
         let Some((host, batch)) = self.awaited.take(&join.parameters.participant_sid, clock::now()) else { return };
-        for sid in self.import_sessions(&host, batch).await {
+        for sid in self.import_sessions(&host, batch).await.unwrap_or_default() {
             metrics::counter!("starling_spares_used_total").increment(1);
             tracing::info!(%sid, %host, "connections of a silent host continue here");
         }

@@ -53,7 +53,7 @@ pub enum RoomMessage {
     /// Migration, source: the next step of moving the sessions with their connections.
     Migration(MigrationStep),
     /// Migration, target: continue these sessions. The reply lists the sids of the sessions that continue here.
-    ImportSessions { from: MemberId, batch: Box<TransferBatch>, reply: RpcReplyPort<Vec<String>> },
+    ImportSessions { from: MemberId, batch: Box<TransferBatch>, reply: RpcReplyPort<Option<Vec<String>>> },
     /// Migration, target: a client's WebSocket follows its session to this node.
     AttachWebSocket { sid: String, ticket: u64, signal_node: NodeId, reply: RpcReplyPort<Option<Session>> },
     /// An event of the session checkpoints.

@@ -159,7 +159,7 @@ impl RunningRoom {
                 self.connections.is_claiming = false;
                 if let Some((host, handed)) = claimed {
                     let (room, sessions) = (self.name(), handed.sessions.len());
-                    let taken = self.import_sessions(&host, *handed).await.len();
+                    let taken = self.import_sessions(&host, *handed).await.map_or(0, |sids| sids.len());
                     metrics::counter!("starling_spares_used_total").increment(taken as u64);
                     tracing::info!(%room, %host, sessions, taken, "connections of a failed host continue here");
                 } else {

@@ -34,10 +34,10 @@ struct ImportingPeer {
 
 impl RunningRoom {
     /// Step 8: continues transferred sessions whose clients have not resumed by themselves. Returns the sids of those that
-    /// continue here.
-    pub(crate) async fn import_sessions(&mut self, from: &MemberId, batch: TransferBatch) -> Vec<String> {
+    /// continue here, or `None` if the room takes nothing of the batch, not even its messages.
+    pub(crate) async fn import_sessions(&mut self, from: &MemberId, batch: TransferBatch) -> Option<Vec<String>> {
         if !self.core.is_serving() || self.core.room().is_retired() {
-            return Vec::new();
+            return None;
         }
         let TransferBatch { tracks, sessions, late } = batch;
         let keys = Arc::new(self.track_keys(&tracks, &sessions));
@@ -97,7 +97,7 @@ impl RunningRoom {
         }
         let imported = sessions.iter().map(|session| session.sid.clone()).collect();
         self.input(RoomInput::SessionsImported { sessions, late });
-        imported
+        Some(imported)
     }
 
     fn close_peers(&self, from: &MemberId, peers: &[ImportingPeer]) {

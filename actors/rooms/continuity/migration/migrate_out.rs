@@ -223,8 +223,9 @@ impl RunningRoom {
             };
             match self.context.cluster.call(&winner, MIGRATION, body, TRANSFER_TIMEOUT).await {
                 Ok(answer) => {
-                    imported.extend(decode::<Vec<String>>(&answer).unwrap_or_default());
-                    // Without an answer the messages stay queued, and follow when the room departs.
+                    // After a refusal, or without an answer, the messages stay queued and follow when the room departs.
+                    let Ok(Some(sids)) = decode::<Option<Vec<String>>>(&answer) else { continue };
+                    imported.extend(sids);
                     if has_late_data {
                         self.core.take_late_data();
                     }

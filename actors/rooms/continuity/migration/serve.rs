@@ -31,9 +31,9 @@ pub(crate) async fn serve(context: &Arc<NodeContext>, from: MemberId, body: &[u8
             let imported = match actor {
                 Some(actor) => {
                     let message = |reply| RoomMessage::ImportSessions { from, batch, reply };
-                    ask_within(&actor, TRANSFER_TIMEOUT, message).await.unwrap_or_default()
+                    ask_within(&actor, TRANSFER_TIMEOUT, message).await.flatten()
                 }
-                None => Vec::new(),
+                None => None,
             };
             encode(&imported)
         }

@@ -22,7 +22,8 @@ pub(crate) enum Call {
     /// Source to target: does the room run there? The reply is a `bool`; the target waits a moment for the room to start.
     #[serde(rename = "Expect")]
     AwaitRoom { room: String, epoch: Epoch },
-    /// Source to target: continue these sessions. The reply lists the sids of the sessions that the target continues.
+    /// Source to target: continue these sessions. The reply lists the sids of the sessions that the target continues, or is
+    /// nil if the room has not taken the batch.
     #[serde(rename = "Hand")]
     ImportSessions {
         room: String,
