@@ -33,8 +33,8 @@ pub struct HostedRoom {
     view: Option<Arc<View>>,
     replicator: Replicator,
     stage: stage::Stage,
-    /// The latest migration that was cancelled.
-    cancelled: Option<Epoch>,
+    /// The latest migrations that were cancelled. A later one may have a lower epoch, if its directory node is new.
+    cancelled: VecDeque<Epoch>,
     /// Outputs that wait for the standby, for `REPLICA_LAG_MAX` at most.
     held: replication::Held,
     /// Outputs of the server API, which wait for the standby without a limit.
@@ -61,7 +61,7 @@ impl HostedRoom {
             view: None,
             replicator: Replicator::new(epoch),
             stage: stage::Stage::Serving,
-            cancelled: None,
+            cancelled: VecDeque::new(),
             held: replication::Held::default(),
             held_for_calls: replication::Held::default(),
             rpcs: BTreeMap::new(),

@@ -16,6 +16,9 @@ use starling_protocol::livekit::DisconnectReason;
 use std::collections::{BTreeSet, VecDeque};
 use std::time::{Duration, Instant};
 
+/// Cancelled migrations whose freeze may still arrive.
+const CANCELLED_MAX: usize = 16;
+
 /// Time for which a source forwards media after its room has left, for clients that have not resumed at the target yet.
 pub(super) const LINGER: Duration = Duration::from_secs(10);
 /// Inputs that wait for a migrating room. Beyond the limit, a frozen room thaws and stays here, and a room that has
@@ -159,7 +162,7 @@ impl HostedRoom {
     /// Step 3: stops all changes and sends the last version to the target.
     pub(super) fn freeze(&mut self, to: &MemberId, epoch: Epoch, now: Instant) {
         // The thaw can overtake the freeze while participants pause, and no second one follows.
-        if self.cancelled.as_ref().is_some_and(|cancelled| epoch <= *cancelled) {
+        if self.cancelled.contains(&epoch) {
             if self.is_serving() {
                 self.emit(RoomEffect::ContinueRequests);
             }
@@ -205,7 +208,8 @@ impl HostedRoom {
     /// The room stays here. Returns the queued inputs. Sessions may be paused even if the room was never frozen.
     pub(super) fn thaw(&mut self, epoch: &Epoch) -> VecDeque<RoomInput> {
         self.emit(RoomEffect::ContinueRequests);
-        self.cancelled = self.cancelled.take().max(Some(epoch.clone()));
+        self.cancelled.truncate(CANCELLED_MAX - 1);
+        self.cancelled.push_front(epoch.clone());
         let Stage::Frozen { epoch: frozen, queued, .. } = &mut self.stage else { return VecDeque::new() };
         if frozen != epoch {
             return VecDeque::new();

@@ -63,6 +63,16 @@ fn freeze_that_its_thaw_has_overtaken_leaves_the_room_running() {
 }
 
 #[test]
+fn cancelled_migration_does_not_block_one_with_a_lower_epoch() {
+    let mut host = Host::new();
+    host.join("ada");
+    host.replicate();
+    host.input(RoomInput::Thaw(epoch(9)));
+    host.input(RoomInput::Freeze { to: member("ND_standby"), epoch: epoch(2) });
+    assert!(host.room.is_frozen());
+}
+
+#[test]
 fn full_queue_cancels_the_migration() {
     let (mut host, sid) = frozen();
     (0..=QUEUED_INPUTS_MAX).for_each(|_| host.send(&sid, Channel::Lossy, 0, Vec::new()));
