@@ -4,20 +4,17 @@
 use crate::error::IngressError;
 use crate::running::End;
 use crate::service::Ingress;
-use starling_core::{Join, WHIP_CLIENT};
-use starling_node::{ParticipantKey, StreamGuard};
-use starling_protocol::join::{Dialect, JoinParameters};
+use starling_core::WHIP_CLIENT;
+use starling_node::{LocalSession, ParticipantKey, StreamGuard};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::livekit::signal_request::Message as Request;
 use starling_protocol::livekit::signal_response::Message as Response;
 use starling_protocol::token::Claims;
-use starling_rooms::{Session, SessionOutput};
 use starling_runtime::calls::Unavailable;
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::task::JoinHandle;
 
 /// The version of LiveKit's protocol with one peer connection.
 const PROTOCOL: i32 = 17;
@@ -64,9 +61,7 @@ pub(crate) struct Signalling {
     service: Arc<Ingress>,
     participant: ParticipantKey,
     remote: SocketAddr,
-    session: Session,
-    /// Attaches the session at its next host. It is a task, because a second attempt would be refused.
-    successor: Option<JoinHandle<Option<Session>>>,
+    session: LocalSession,
     pub(crate) joined: lk::JoinResponse,
     offers: u32,
     _stream: StreamGuard,
@@ -95,8 +90,8 @@ impl Signalling {
         request: lk::JoinRequest,
     ) -> Result<Self, IngressError> {
         let participant = (claims.video.room.clone(), claims.sub.clone());
-        let session = service.rooms.join(join_of(claims, remote, request)).await?;
-        let Some(Response::Join(joined)) = session.first.message() else {
+        let session = LocalSession::open(&service.rooms, LocalSession::join_of(claims, remote, request)).await?;
+        let Some(Response::Join(joined)) = session.first() else {
             return Err(Unavailable::new("the room is moving").into());
         };
         service.sessions.lock().push(participant.clone());
@@ -105,7 +100,6 @@ impl Signalling {
             participant,
             remote,
             session,
-            successor: None,
             joined,
             offers: 0,
             _stream: service.rooms.count_stream(),
@@ -114,45 +108,26 @@ impl Signalling {
 
     /// Replaces the channel, and returns its first message.
     pub(crate) async fn resume(&mut self, claims: Claims, request: lk::JoinRequest) -> Option<Response> {
-        self.session = self.service.rooms.join(join_of(claims, self.remote, request)).await.ok()?;
-        self.successor = None;
-        self.session.first.message()
+        self.session =
+            LocalSession::open(&self.service.rooms, LocalSession::join_of(claims, self.remote, request)).await.ok()?;
+        self.session.first()
     }
 
     /// If the session has ended, [`Self::next`] says so.
     pub(crate) fn send(&self, request: Request) {
-        let _ = self.session.requests.send(lk::SignalRequest { message: Some(request) });
+        self.session.send(request);
     }
 
     /// The next message of the room. The future may be dropped at any time.
     pub(crate) async fn next(&mut self) -> Result<Response, Ended> {
-        let moved = || Ended { reason: lk::DisconnectReason::Migration, may_return: true, may_resume: true };
-        loop {
-            if let Some(successor) = &mut self.successor {
-                let session = successor.await.ok().flatten();
-                self.successor = None;
-                self.session = session.ok_or_else(moved)?;
+        match self.session.next().await {
+            Some(Response::Leave(leave)) => {
+                let may_return =
+                    leave.action() != Action::Disconnect || leave.reason() == lk::DisconnectReason::ServerShutdown;
+                Err(Ended { reason: leave.reason(), may_return, may_resume: leave.action() == Action::Resume })
             }
-            match self.session.responses.recv().await {
-                Some(SessionOutput::Signal(response)) => match response.message() {
-                    Some(Response::Leave(leave)) => {
-                        let may_return = leave.action() != Action::Disconnect
-                            || leave.reason() == lk::DisconnectReason::ServerShutdown;
-                        return Err(Ended {
-                            reason: leave.reason(),
-                            may_return,
-                            may_resume: leave.action() == Action::Resume,
-                        });
-                    }
-                    Some(message) => return Ok(message),
-                    None => {}
-                },
-                Some(SessionOutput::HandedOver(successor)) => {
-                    let rooms = self.service.rooms.clone();
-                    self.successor = Some(tokio::spawn(async move { rooms.follow_session(&successor).await }));
-                }
-                Some(SessionOutput::Close) | None => return Err(moved()),
-            }
+            Some(message) => Ok(message),
+            None => Err(Ended { reason: lk::DisconnectReason::Migration, may_return: true, may_resume: true }),
         }
     }
 
@@ -222,10 +197,4 @@ impl Drop for Signalling {
             sessions.swap_remove(index);
         }
     }
-}
-
-fn join_of(claims: Claims, remote: SocketAddr, request: lk::JoinRequest) -> Join {
-    let mut parameters = JoinParameters::from_request(Dialect::SinglePeer, request);
-    parameters.client.address = remote.ip().to_string();
-    Join { claims, parameters, remote, rejoins: false, routing: Default::default() }
 }
