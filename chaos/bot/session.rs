@@ -179,6 +179,7 @@ impl Bot {
                     self.roster = Roster::default();
                     BotEvent::Reconnected { why }
                 }
+                Event::Dtmf(_) => continue,
                 Event::Connected => BotEvent::Connected,
                 Event::AddressChanged(to) => BotEvent::AddressChanged { to: to.to_string() },
                 Event::Negotiated => {

@@ -20,6 +20,13 @@ pub struct ChatMessage {
     pub skipped: u32,
 }
 
+/// Content of a data packet.
+#[derive(Debug, PartialEq)]
+pub(super) enum Received {
+    Chat(ChatMessage),
+    Dtmf(proto::SipDtmf),
+}
+
 /// Chat state of one session.
 #[derive(Debug, Default)]
 pub(super) struct Chat {
@@ -36,12 +43,16 @@ pub(super) struct Chat {
 impl Chat {
     /// Creates a message; `None` if it has to wait for [`Chat::take_unacked`].
     pub(super) fn create(&mut self, identity: &str, payload: Vec<u8>) -> Option<Vec<u8>> {
-        self.sequence += 1;
+        self.create_packet(identity, Value::User(proto::UserPacket { payload, ..Default::default() }))
+    }
 
+    /// The same for any kind of packet.
+    pub(super) fn create_packet(&mut self, identity: &str, value: Value) -> Option<Vec<u8>> {
+        self.sequence += 1;
         let packet = proto::DataPacket {
             participant_identity: identity.to_owned(),
             sequence: self.sequence,
-            value: Some(Value::User(proto::UserPacket { payload, ..Default::default() })),
+            value: Some(value),
             ..Default::default()
         };
         let message = packet.encode_to_vec();
@@ -59,6 +70,8 @@ impl Chat {
 
     /// Drops the messages that the server has received, up to sequence number `last`.
     pub(super) fn acknowledge(&mut self, last: u32) {
+        // A client that has taken a session over continues its numbers.
+        self.sequence = self.sequence.max(last);
         self.unacked.retain(|(sequence, _)| *sequence > last);
         self.is_paused = true;
     }
@@ -80,16 +93,23 @@ impl Chat {
         self.last_received.iter().map(state).collect()
     }
 
-    /// Decodes a message; `None` for duplicates, which SDKs hide too, and for other packets than those of users.
-    pub(super) fn receive(&mut self, message: &[u8]) -> Option<ChatMessage> {
+    /// Decodes a message; `None` for duplicates, which SDKs hide too, and for other packets than those of users and keypads.
+    pub(super) fn receive(&mut self, message: &[u8]) -> Option<Received> {
         let (packet, mut skipped) = (proto::DataPacket::decode(message).ok()?, 0);
         if packet.sequence > 0 {
             let last = self.last_received.entry(packet.participant_sid).or_insert(packet.sequence - 1);
             skipped = packet.sequence.checked_sub(*last)?.checked_sub(1)?;
             *last = packet.sequence;
         }
-        let Some(Value::User(user)) = packet.value else { return None };
-        Some(ChatMessage { sender: packet.participant_identity, payload: user.payload, skipped })
+        match packet.value? {
+            Value::User(user) => Some(Received::Chat(ChatMessage {
+                sender: packet.participant_identity,
+                payload: user.payload,
+                skipped,
+            })),
+            Value::SipDtmf(key) => Some(Received::Dtmf(key)),
+            _ => None,
+        }
     }
 }
 
@@ -115,7 +135,10 @@ mod tests {
     fn a_repeated_message_is_dropped() {
         let (mut ada, mut bob) = (Chat::default(), Chat::default());
         let first = ada.create("ada", vec![7]).expect("the chat is not paused");
-        assert_eq!(bob.receive(&first), Some(ChatMessage { sender: "ada".into(), payload: vec![7], skipped: 0 }));
+        assert_eq!(
+            bob.receive(&first),
+            Some(Received::Chat(ChatMessage { sender: "ada".into(), payload: vec![7], skipped: 0 }))
+        );
         assert_eq!(bob.receive(&first), None);
         assert_eq!(bob.receive_states()[0].last_seq, 1);
         assert_eq!(bob.receive(b"\xff\xff"), None);
@@ -125,6 +148,8 @@ mod tests {
     fn only_messages_after_the_first_received_one_count_as_skipped() {
         let (mut ada, mut bob) = (Chat::default(), Chat::default());
         let sent: Vec<_> = (0..6).filter_map(|number| ada.create("ada", vec![number])).collect();
-        assert_eq!([2, 5].map(|number| bob.receive(&sent[number]).unwrap().skipped), [0, 2]);
+        for (number, skipped) in [(2, 0), (5, 2)] {
+            assert!(matches!(bob.receive(&sent[number]), Some(Received::Chat(it)) if it.skipped == skipped));
+        }
     }
 }

@@ -2,7 +2,7 @@
 //! in, requests and datagrams come out. A resume follows the SDKs: SyncState, an offer that restarts ICE, then the
 //! reliable messages that the server has not received.
 
-use crate::chat::Chat;
+use crate::chat::{Chat, Received};
 use crate::event::Event;
 use crate::options::{ClientOptions, Feedback, Publication};
 use crate::outbox::Outbox;
@@ -90,6 +90,27 @@ impl Client {
             events: VecDeque::new(),
             leave_action: None,
         }
+    }
+
+    /// Continues the session of a client that is gone, before the first request. `published` describes the tracks of the options.
+    ///
+    /// The SyncState describes a server with an unknown ICE fragment and no data channels, so that the host opens a new connection.
+    pub fn take_over(&mut self, sid: String, published: impl IntoIterator<Item = proto::TrackPublishedResponse>) {
+        for (track, known) in self.sections.published.iter_mut().zip(published) {
+            track.request.cid.clone_from(&known.cid);
+            self.published.extend(known.track.is_some().then_some(known));
+        }
+        let empty = ClientOptions { tracks: Vec::new(), subscribes: false, ..self.options.clone() };
+        let sdp = Sections::new(&empty).offer(self.transport.local(), 0);
+        let description =
+            |kind: &str| proto::SessionDescription { r#type: kind.into(), sdp: sdp.clone(), ..Default::default() };
+        self.last_negotiation = Some((description("offer"), description("answer")));
+        self.sid = sid;
+    }
+
+    /// Adds sections for received audio to the next offer, which saves the negotiation that would ask for them.
+    pub fn expect_audio(&mut self, tracks: u32) {
+        self.sections.add(tracks, 0);
     }
 
     /// Join request of the next WebSocket: with the tracks and the offer, or for a resume.
@@ -199,7 +220,8 @@ impl Client {
     fn handle_reconnect(&mut self, response: &proto::ReconnectResponse) {
         self.chat.acknowledge(response.last_message_seq);
         let (offer, answer) = self.last_negotiation.clone().unzip();
-        let channels = CHANNELS.iter().map(|&(stream, label)| proto::DataChannelInfo {
+        let has_channels = offer.as_ref().is_none_or(|offer| offer.id > 0);
+        let channels = CHANNELS.iter().filter(|_| has_channels).map(|&(stream, label)| proto::DataChannelInfo {
             label: label.into(),
             id: stream.into(),
             target: proto::SignalTarget::Publisher as i32,
@@ -260,7 +282,10 @@ impl Client {
     fn handle_transport_events(&mut self, now: Instant) {
         while let Some(event) = self.transport.poll_event() {
             match event {
-                ClientEvent::Data(message) => self.events.extend(self.chat.receive(&message).map(Event::Chat)),
+                ClientEvent::Data(message) => self.events.extend(self.chat.receive(&message).map(|it| match it {
+                    Received::Chat(message) => Event::Chat(message),
+                    Received::Dtmf(key) => Event::Dtmf(key),
+                })),
                 ClientEvent::Connected => self.events.push_back(Event::Connected),
                 ClientEvent::DataOpen => self.resend_unacked(now),
                 ClientEvent::AddressChanged(to) => self.events.push_back(Event::AddressChanged(to)),
@@ -285,6 +310,14 @@ impl Client {
     /// Sends a message to all participants on the reliable data channel.
     pub fn send_chat(&mut self, payload: Vec<u8>, now: Instant) {
         if let Some(message) = self.chat.create(&self.options.identity, payload) {
+            self.transport.send(message, now);
+        }
+    }
+
+    /// Sends a key of a telephone keypad to all participants.
+    pub fn send_dtmf(&mut self, key: proto::SipDtmf, now: Instant) {
+        if let Some(message) = self.chat.create_packet(&self.options.identity, proto::data_packet::Value::SipDtmf(key))
+        {
             self.transport.send(message, now);
         }
     }

@@ -38,4 +38,6 @@ pub enum Event {
     AddressChanged(SocketAddr),
     /// A message arrived on a data channel.
     Chat(ChatMessage),
+    /// A participant pressed a key of a telephone keypad.
+    Dtmf(starling_protocol::livekit::SipDtmf),
 }

@@ -37,7 +37,8 @@ pub struct LocalTrack {
     pub ssrcs: Vec<(u32, u32)>,
     /// Its section: one digit.
     pub mid: u8,
-    pub(crate) request: AddTrackRequest,
+    /// Its announcement.
+    pub request: AddTrackRequest,
 }
 
 impl LocalTrack {

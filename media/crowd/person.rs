@@ -197,7 +197,7 @@ impl Person {
                     }
                 }
                 Event::SignalLost(why) => counts.add_reason(format!("interrupted: {why}"), 1),
-                Event::Disconnected(_) => {}
+                Event::Disconnected(_) | Event::Dtmf(_) => {}
             }
         }
     }
