@@ -320,6 +320,25 @@ ingress:
   rtmp_base_url: ""
   whip_base_url: ""
 
+# Telephone calls over SIP.
+telephone:
+  # UDP and TCP port, usually 5060. 0 keeps all these ports closed.
+  port: 0
+  # SIP over TLS with the certificate of HTTPS, usually 5061; 0 = closed.
+  tls_port: 0
+  # UDP ports for sound. Each call takes an even one.
+  rtp_ports: "10000-11999"
+  # The IP address of these ports. Empty = all of IPv4, or loopback in development mode.
+  bind_address: ""
+  # The IP address at which providers reach them. Empty = bind_address, or else the address of media.
+  address: ""
+  # Calls of this node at a time.
+  calls_max: 500
+  # Folder with WAV files that replace spoken prompts.
+  prompts: ""
+  # Accounts at providers or exchanges, the same on all nodes. docs/telephone.md lists their settings.
+  providers: []
+
 # Applications with a plugin for BigBlueButton or Jitsi, each as `name: secret`. `starling integrations` prints what to paste there.
 integrations:
   # Shared secrets for BigBlueButton's API. An application sees only the meetings and recordings under its name.

@@ -54,6 +54,9 @@ pub struct Claims {
     /// Role in the admin API: `operator`, `viewer`; empty = none.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub admin: String,
+    /// Grants of the SIP API: `admin` and `call`. Another shape grants nothing, and leaves the token valid.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub sip: Option<serde_json::Value>,
     /// Room grants.
     pub video: VideoGrants,
 }

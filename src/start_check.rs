@@ -38,6 +38,7 @@ pub fn start_errors(config: &Config) -> Vec<StartError> {
     errors.extend(port_errors(config));
     errors.extend(config.tls.files().and_then(|files| files.load().err()).map(StartError::Certificate));
     errors.extend(Logo::read(&config.meetings.logo).err().map(StartError::from));
+    errors.extend(config.telephone.read_prompts().err().map(StartError::from));
     errors.extend(interface_error(config));
     errors.extend(resolve_advertise(config).err().map(StartError::Advertise));
     errors
@@ -56,6 +57,9 @@ pub fn start_warnings(config: &Config) -> Vec<Warning> {
                 format!("the secret of {key:?} has {bytes} bytes and can be guessed; use at least {SECRET_BYTES_MIN}");
             warning(setting, text)
         }));
+    }
+    if config.telephone.port == 0 && !config.telephone.providers.is_empty() {
+        warnings.push(warning("telephone.providers", "this node takes no calls until telephone.port is set".into()));
     }
     let has_webhooks = !config.webhook.urls.is_empty() && !config.keys.is_empty();
     if has_webhooks && config.keys.secret(&config.webhook.api_key).is_none() {

@@ -43,7 +43,7 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it. All may use the first.
-const CRATES: [(&str, &str); 36] = [
+const CRATES: [(&str, &str); 39] = [
     ("protocol/backoff", ""),
     ("protocol", ""),
     ("cluster/types", "protocol"),
@@ -85,6 +85,9 @@ const CRATES: [(&str, &str); 36] = [
     ("media/load", "certificates crowd protocol"),
     ("actors/integrations", "cluster core egress meeting node objects protocol registry runtime storage webhooks"),
     ("actors/ingress", "client cluster core live media node protocol recording registry rooms rtmp runtime"),
+    ("media/sip", ""),
+    ("media/voice", "live media sip"),
+    ("actors/telephone", "certificates client cluster core node placement protocol registry runtime sip voice"),
     (".", ANY),
 ];
 const ANY: &str = "*";
@@ -117,7 +120,7 @@ const STATE_MACHINES: [&str; 11] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 63] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 66] = [
     ("protocol", &["starling_"]),
     ("protocol/backoff", EFFECTS),
     ("cluster/types", EFFECTS),
@@ -165,6 +168,9 @@ const MUST_NOT_KNOW: [(&str, &[&str]); 63] = [
     ("actors/integrations", &["axum"]),
     ("media/rtmp", EFFECTS),
     ("media/speech", EFFECTS),
+    ("media/sip", EFFECTS),
+    ("media/voice", EFFECTS),
+    ("actors/telephone", &["axum"]),
     ("actors/certificates", &["axum", "starling_rooms"]),
     ("actors/node", &["axum"]),
     ("src", &["HostedRoom", "starling_media::transport"]),

@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 type Target = fn(&[u8]);
 
 /// Fuzz targets by their folder in `media/fuzz/corpus`.
-const TARGETS: [(&str, Target); 16] = [
+const TARGETS: [(&str, Target); 18] = [
     ("offer", starling_media::sdp::fuzz::fuzz_offer),
     ("answer", starling_media::sdp::fuzz::fuzz_answer),
     ("resume", starling_media::sdp::fuzz::fuzz_resume),
@@ -19,6 +19,8 @@ const TARGETS: [(&str, Target); 16] = [
     ("remux", starling_recording::fuzz::fuzz_remux),
     ("manifest", starling_recording::fuzz::fuzz_manifest),
     ("rtmp", starling_rtmp::fuzz::fuzz_session),
+    ("sip", |bytes| starling_sip::fuzz::fuzz_call(bytes, starling_runtime::clock::now())),
+    ("voice", starling_voice::fuzz::fuzz_line),
     ("frame", starling_protocol::fuzz::frames),
     ("join_request", starling_protocol::fuzz::join_request),
     ("tail", starling_protocol::fuzz::partial_message),

@@ -1,6 +1,6 @@
 //! Heartbeats of hosts: they show a silent host seconds before the membership does. A state machine without I/O.
 //!
-//! A node with participants sends heartbeats to three *watchers*. A watcher that misses them probes the host, and then reports the
+//! A node with participants or calls sends heartbeats to three *watchers*. A watcher that misses them probes the host, and then reports the
 //! silence to all members. Each member probes the host itself, and marks it as *unresponsive* if that fails too. So no node acts on
 //! its own silence alone, or on another node's word alone. The host's next datagram ends the mark.
 //!
@@ -202,11 +202,11 @@ pub fn is_supported(view: &View) -> bool {
     view.living().filter_map(|member| member.metadata.as_ref()).all(|metadata| metadata.has_heartbeats)
 }
 
-/// The members that follow this node in the order of ids, those of its region first. None if the node has no participants, or if no
+/// The members that follow this node in the order of ids, those of its region first. None if the node has no participants or calls, or if no
 /// third node could confirm a report.
 fn watchers(view: &View) -> Vec<MemberId> {
     let own = view.alive(&view.me).and_then(|me| me.metadata.as_ref());
-    let Some(own) = own.filter(|own| own.load.participants > 0) else { return Vec::new() };
+    let Some(own) = own.filter(|own| own.load.participants > 0 || own.load.calls > 0) else { return Vec::new() };
     let mut others: Vec<&Member> = view.living().filter(|it| it.id != view.me && it.metadata.is_some()).collect();
     if others.len() < 2 {
         return Vec::new();

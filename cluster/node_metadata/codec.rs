@@ -20,6 +20,7 @@ const SUBROOMS: &str = "sub";
 const HEARTBEATS: &str = "beat";
 const CATALOG: &str = "cat";
 const INTEGRATIONS: &str = "int";
+const TELEPHONE: &str = "tel";
 const HEALTH: &str = "health";
 /// Written last and therefore received last: metadata counts as complete once this key is there.
 const READY: &str = "ready";
@@ -55,6 +56,7 @@ pub fn encode(metadata: &NodeMetadata) -> Result<Vec<(&'static str, String)>, Me
         (HEARTBEATS, format_flag(metadata.has_heartbeats).to_owned()),
         (CATALOG, format_flag(metadata.has_catalog).to_owned()),
         (INTEGRATIONS, format_flag(metadata.has_integrations).to_owned()),
+        (TELEPHONE, format_flag(metadata.has_telephone).to_owned()),
         (READY, format_flag(metadata.ready).to_owned()),
     ];
     match pairs.iter().find(|(_, value)| value.len() > METADATA_VALUE_BYTES_MAX) {
@@ -93,6 +95,7 @@ pub fn decode<'a>(
             DRAINING => assign(&mut metadata.draining, parse_flag(value)),
             SUBROOMS => assign(&mut metadata.runs_subrooms, parse_flag(value)),
             CATALOG => assign(&mut metadata.has_catalog, parse_flag(value)),
+            TELEPHONE => assign(&mut metadata.has_telephone, parse_flag(value)),
             INTEGRATIONS => assign(&mut metadata.has_integrations, parse_flag(value)),
             HEARTBEATS => assign(&mut metadata.has_heartbeats, parse_flag(value)),
             READY => {
@@ -209,6 +212,7 @@ fn format_load(load: Load) -> String {
         noticing_participants,
         refused_rooms,
         shedding,
+        calls,
     } = load;
     let RecordingLoad {
         capturing,
@@ -229,13 +233,13 @@ fn format_load(load: Load) -> String {
         .as_flattened()
         .iter()
         .chain([&egress_kbps, &ffmpeg_millicores, &capture_slots, &unstarted, &noticing_participants, &refused_rooms])
-        .chain([&stream_millicores, &waiting_stream_millicores, &u32::from(shedding)])
+        .chain([&stream_millicores, &waiting_stream_millicores, &u32::from(shedding), &calls])
         .map(u32::to_string)
         .collect::<Vec<_>>()
         .join(",")
 }
 
-/// Parses a load. Earlier versions publish only the first 4, 6, 10, 11, 12, 16 or 18 numbers.
+/// Parses a load. Earlier versions publish only the first 4, 6, 10, 11, 12, 16, 18 or 19 numbers.
 fn load(value: &str) -> Option<Load> {
     let [cpu_millicores, egress_mbps, rooms, participants] = numbers(value)?;
     let [_, _, _, _, control_lag_ms, media_lag_ms] = numbers(value).unwrap_or_default();
@@ -256,6 +260,7 @@ fn load(value: &str) -> Option<Load> {
     };
     let [.., egress_kbps] = numbers::<11>(value).unwrap_or_default();
     let [.., shedding] = numbers::<19>(value).unwrap_or_default();
+    let [.., calls] = numbers::<20>(value).unwrap_or_default();
     Some(Load {
         cpu_millicores,
         egress_mbps,
@@ -268,6 +273,7 @@ fn load(value: &str) -> Option<Load> {
         noticing_participants,
         refused_rooms,
         shedding: u8::try_from(shedding).unwrap_or(u8::MAX),
+        calls,
     })
 }
 

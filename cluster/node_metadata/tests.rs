@@ -42,6 +42,7 @@ fn metadata(member: &MemberId) -> NodeMetadata {
             noticing_participants: 6,
             refused_rooms: 7,
             shedding: 3,
+            calls: 2,
         },
         http: "http://10.0.0.1:7880".to_owned(),
         media: MediaAddresses::ranges(
@@ -53,6 +54,7 @@ fn metadata(member: &MemberId) -> NodeMetadata {
         has_heartbeats: true,
         has_catalog: true,
         has_integrations: true,
+        has_telephone: true,
         health: Health { fault: Some(Fault::PacketLoss), is_out_of_service: true },
         ready: true,
         draining: false,
@@ -81,7 +83,7 @@ fn metadata_has_the_keys_that_released_nodes_read() {
     let text: Vec<String> = pairs.iter().map(|(key, value)| format!("{key}={value}")).collect();
     assert_eq!(
         text.join(" "),
-        "http=http://10.0.0.1:7880 media=10.0.0.1@7882-7883,2001:db8::1@7882-7882 roles=room,transcode region=eu, west=1 ver=0.1.0 cap=4000,1000 load=350,20,3,17,0,64,5,2,1,1,18432,900,8,4,6,7,900,400,3 health=packet_loss,1 drain=0 sub=1 beat=1 cat=1 int=1 ready=1"
+        "http=http://10.0.0.1:7880 media=10.0.0.1@7882-7883,2001:db8::1@7882-7882 roles=room,transcode region=eu, west=1 ver=0.1.0 cap=4000,1000 load=350,20,3,17,0,64,5,2,1,1,18432,900,8,4,6,7,900,400,3,2 health=packet_loss,1 drain=0 sub=1 beat=1 cat=1 int=1 tel=1 ready=1"
     );
 }
 

@@ -95,6 +95,9 @@ pub struct Load {
     /// 3 also lowest frame rate, 4 only cameras of speakers, 5 no cameras, 6 shared screens at their lowest rate, 7 no video.
     #[serde(default)]
     pub shedding: u8,
+    /// Telephone calls. 0 from nodes of earlier versions.
+    #[serde(default)]
+    pub calls: u32,
 }
 
 impl Load {
@@ -200,6 +203,9 @@ pub struct NodeMetadata {
     /// The node has the meetings of applications, and the locks that hide guests. False from nodes of earlier versions.
     #[serde(default)]
     pub has_integrations: bool,
+    /// The node has a SIP port. False from nodes of earlier versions.
+    #[serde(default)]
+    pub has_telephone: bool,
     /// The node accepts rooms. False until it has joined the cluster.
     pub ready: bool,
     /// The node accepts no new rooms and migrates those that it hosts.
@@ -226,6 +232,7 @@ impl NodeMetadata {
             has_heartbeats: true,
             has_catalog: true,
             has_integrations: true,
+            has_telephone: false,
             ready: true,
             draining: false,
             health: Health::default(),

@@ -24,4 +24,5 @@ mod track;
 pub use engine::{Engine, EngineEvent};
 pub use feed::{Demand, Feed, Record};
 pub use ffmpeg::VideoEncoder;
+pub use mixer::limit;
 pub use picture::Size;

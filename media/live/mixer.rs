@@ -46,7 +46,9 @@ impl Mixer {
 }
 
 /// Maps the range above the knee into the remaining headroom.
-fn limit(sum: i32) -> i16 {
+#[inline]
+#[must_use]
+pub fn limit(sum: i32) -> i16 {
     let (level, headroom) = (i64::from(sum).abs(), i64::from(i32::from(i16::MAX) - KNEE));
     let excess = (level - i64::from(KNEE)).max(0);
     ((level - excess + excess * headroom / (excess + headroom)) * i64::from(sum.signum())) as i16

@@ -20,6 +20,7 @@ pub(crate) mod replay_window;
 mod sctp;
 mod sctp_filter;
 mod sctp_previous_association;
+pub mod sdes;
 mod srtp;
 mod srtp_cipher;
 mod state;

@@ -61,7 +61,7 @@ impl std::fmt::Debug for Keys {
 }
 
 impl Keys {
-    fn new(profile: SrtpProfile, key: &[u8; 16], salt: &[u8]) -> Self {
+    pub(super) fn new(profile: SrtpProfile, key: &[u8; 16], salt: &[u8]) -> Self {
         Self { profile, key: *key, salt: salt.to_vec() }
     }
 
@@ -124,7 +124,7 @@ pub(super) struct Sources {
 }
 
 impl Sources {
-    fn window(&self, ssrc: u32) -> Option<&ReplayWindow> {
+    pub(super) fn window(&self, ssrc: u32) -> Option<&ReplayWindow> {
         let at = self.entries.binary_search_by_key(&ssrc, |source| source.ssrc).ok()?;
         Some(&self.entries[at].window)
     }
@@ -140,7 +140,7 @@ impl Sources {
         (self.decrypted.saturating_sub(source.last_packet) >= limits::SOURCE_IDLE_PACKETS).then_some(at)
     }
 
-    fn accept(&mut self, ssrc: u32, index: u64, max: usize) {
+    pub(super) fn accept(&mut self, ssrc: u32, index: u64, max: usize) {
         self.decrypted += 1;
         let last_packet = self.decrypted;
         match self.entries.binary_search_by_key(&ssrc, |source| source.ssrc) {

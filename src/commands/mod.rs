@@ -30,4 +30,5 @@ mod setup;
 mod status;
 mod storage_status;
 mod stream;
+mod telephone_status;
 mod token;

@@ -166,8 +166,11 @@ fn left(progress: &Value) -> Option<String> {
         .then(|| format!("{count} rooms did not move (drain is {stage}):{}", rooms.collect::<String>()));
     let data = progress["data_why"].as_str().map(|_| text(&progress["data_why"]));
     let streams = progress["streams_left"].as_u64().filter(|count| *count > 0);
-    let streams = streams
-        .map(|count| format!("RTMP, WHIP or WHEP streams still use the node ({count}); stopping it disconnects them"));
+    let streams = streams.map(|count| {
+        format!(
+            "telephone calls, or RTMP, WHIP or WHEP streams still use the node ({count}); stopping it disconnects them"
+        )
+    });
     let reasons: Vec<String> = rooms.into_iter().chain(data).chain(streams).collect();
     Some(if reasons.is_empty() {
         format!("the drain is {stage}: the node has not copied all of its data")

@@ -4,7 +4,7 @@ use crate::commands::admin_client::{AdminClient, AdminError};
 use crate::commands::large_room_tables::{large_rooms, nodes_and_trunks};
 use crate::commands::operator_cli::ApiFlags;
 use crate::commands::output::{print, println};
-use crate::commands::storage_status;
+use crate::commands::{storage_status, telephone_status};
 use serde_json::Value;
 use starling::config::AdminRole;
 
@@ -25,11 +25,17 @@ pub(crate) fn run(arguments: &ApiFlags, now_s: fn() -> i64) -> Result<(), Box<dy
         Ok::<_, AdminError>((cluster, rooms, scaling, trunks))
     })?;
     let request = |path| storage_status::request(&client, path);
-    let (storage, settings) =
-        runtime.block_on(async { tokio::join!(request("/admin/api/v1/storage"), request("/admin/api/v1/settings")) });
+    let (storage, settings, telephone) = runtime.block_on(async {
+        tokio::join!(
+            request("/admin/api/v1/storage"),
+            request("/admin/api/v1/settings"),
+            request("/admin/api/v1/telephone")
+        )
+    });
     if arguments.json {
         let mut all = serde_json::json!({ "cluster": cluster, "rooms": rooms, "scaling": scaling });
-        for (name, part) in [("trunks", trunks), ("storage", storage), ("settings", settings)] {
+        for (name, part) in [("trunks", trunks), ("storage", storage), ("settings", settings), ("telephone", telephone)]
+        {
             if !part.is_null() {
                 all[name] = part;
             }
@@ -38,6 +44,7 @@ pub(crate) fn run(arguments: &ApiFlags, now_s: fn() -> i64) -> Result<(), Box<dy
     } else {
         print!("{}\n{}{}", members_table(&cluster), pools_table(&scaling), rooms_table(&rooms));
         print!("{}{}", nodes_and_trunks(&rooms, &trunks), storage_status::lines(&storage, &settings));
+        print!("{}", telephone_status::lines(&telephone, now_s()));
     }
     Ok(())
 }

@@ -44,6 +44,9 @@ pub enum ConfigError {
         /// Accepted values.
         bounds: &'static str,
     },
+    /// A setting of the telephone is wrong.
+    #[error("telephone.{0}")]
+    Telephone(String),
     /// A setting of the scaling policy is missing or wrong.
     #[error("{setting} {problem}")]
     Scaling {

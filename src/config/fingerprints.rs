@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// Settings, and sections whose settings are compared one by one.
-const COMPARED: [&str; 14] = [
+const COMPARED: [&str; 15] = [
     "admin.users",
     "egress.public_hls",
     "egress.storage",
@@ -18,6 +18,7 @@ const COMPARED: [&str; 14] = [
     "room",
     "scaling",
     "storage",
+    "telephone.providers",
     "transcription.url",
     "upload",
     "webhook",

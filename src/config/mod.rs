@@ -22,6 +22,7 @@ mod presets;
 mod scaling;
 mod section;
 mod shared;
+mod telephone;
 mod text;
 mod tls;
 mod transcription;
@@ -51,6 +52,7 @@ pub use section::{
 };
 pub use shared::shared_settings;
 pub use starling_webhooks::{Webhook, WebhookFilter};
+pub use telephone::Telephone;
 pub use text::read_file;
 pub use tls::Tls;
 pub use transcription::Transcription;
@@ -141,6 +143,8 @@ pub struct Config {
     pub transcription: Transcription,
     /// Streams into rooms.
     pub ingress: Ingress,
+    /// Telephone calls.
+    pub telephone: Telephone,
     /// Chat files.
     pub upload: Upload,
     /// Reports of ended rooms.
@@ -197,6 +201,7 @@ impl Default for Config {
             egress: Egress::default(),
             transcription: Transcription::default(),
             ingress: Ingress::default(),
+            telephone: Telephone::default(),
             upload: Upload::default(),
             report: Report::default(),
             webhook: Webhook::default(),
@@ -251,6 +256,7 @@ impl Config {
         self.scaling.check_slots(&self.roles, self.recording.max_captures, &mut errors);
         self.tls.add_errors(&mut errors);
         self.egress.add_errors(&mut errors);
+        self.telephone.add_errors(self.tls.is_on(), &mut errors);
         self.transcription.add_errors(&mut errors);
         errors.extend(self.admin.validate().err());
         self.meetings.add_errors(&mut errors);
@@ -334,7 +340,13 @@ impl Config {
             ("prometheus_port", metrics),
             ("cluster.port", cluster),
         ];
-        let tls = [("tls.port", https), ("tls.redirect_port", redirect), ("ingress.rtmp_port", self.ingress.rtmp_port)];
+        let tls = [
+            ("tls.port", https),
+            ("tls.redirect_port", redirect),
+            ("ingress.rtmp_port", self.ingress.rtmp_port),
+            ("telephone.port", self.telephone.port),
+            ("telephone.tls_port", self.telephone.tls_port),
+        ];
         let tls = tls.iter().flat_map(|(name, port)| others.map(|(other, used)| (*name, *port, other, used)));
         let same = pairs.into_iter().chain(tls).filter(|(_, port, _, other)| *port != 0 && port == other);
         errors.extend(same.map(|(first, port, second, _)| ConfigError::SamePort { first, second, port }));

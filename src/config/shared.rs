@@ -2,7 +2,7 @@
 
 use super::yaml::{self, Node, Value};
 
-const SHARED: [&str; 21] = [
+const SHARED: [&str; 22] = [
     "admin",
     "audio",
     "egress",
@@ -19,6 +19,7 @@ const SHARED: [&str; 21] = [
     "room",
     "scaling",
     "signal",
+    "telephone",
     "transcription",
     "trusted_proxies",
     "upload",
@@ -33,6 +34,9 @@ pub fn shared_settings(file: &str) -> String {
     if let Some(Node { value: Value::Section(admin), .. }) = all.get_mut("admin") {
         // The address of one node.
         admin.remove("url");
+    }
+    if let Some(Node { value: Value::Section(telephone), .. }) = all.get_mut("telephone") {
+        telephone.retain(|key, _| !key.ends_with("address"));
     }
     let shared = all.iter().filter(|(key, _)| SHARED.contains(&key.as_str()));
     shared.map(|(key, node)| format!("{key}:{}\n", block(node, "\n  "))).collect()

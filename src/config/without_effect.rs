@@ -167,7 +167,7 @@ pub const WITHOUT_EFFECT: &[WithoutEffect] = &[
     row("rtc.use_mdns", &[], "clients receive IP addresses in place of mDNS names"),
     row("rtc.use_stun_port_as_ice", &[], "clients receive the ports of this node, which its NAT has to keep"),
     row("signal_relay", &[], DIRECT_LINKS),
-    row("sip", &[], "telephones cannot join rooms, because Starling has no SIP"),
+    row("sip", &[], "no effect, because the nodes take calls themselves: see the section telephone"),
     row("trace", &[], "no traces are sent to Jaeger"),
     row("turn", &[], "no effect, because it is no setting of LiveKit's TURN server"),
     row(

@@ -19,7 +19,7 @@ mod http2;
 mod ingress_state;
 pub(crate) mod listen;
 mod login_attempts;
-mod meetings;
+pub(crate) mod meetings;
 mod monitoring;
 mod other_nodes;
 mod passwords;

@@ -27,6 +27,7 @@ use starling_protocol::response::EncodedResponse;
 use starling_registry::Calls;
 use starling_runtime::live_setting::LiveSetting;
 use starling_storage::{GuardedClient, Storage};
+use starling_telephone::Telephone;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
@@ -51,6 +52,9 @@ pub struct HttpState {
     pub(crate) admin: AdminState,
     pub(super) meetings: MeetingState,
     pub(crate) ingress: IngressState,
+    pub(crate) telephone_settings: crate::config::Telephone,
+    /// Set once the node has joined its cluster.
+    pub(crate) telephone: OnceLock<Arc<Telephone>>,
     pub(super) integrations: Integrations,
     /// Set once the node has joined its cluster.
     pub(super) bigbluebutton: OnceLock<Arc<BigBlueButton>>,
@@ -103,6 +107,8 @@ impl HttpState {
             admin: AdminState::new(config.admin.clone(), config.scaling.policy()),
             meetings: MeetingState::new(config),
             ingress: IngressState::new(config.ingress.clone()),
+            telephone_settings: config.telephone.clone(),
+            telephone: OnceLock::new(),
             integrations: config.integrations.clone(),
             bigbluebutton: OnceLock::new(),
             passwords: Passwords::default(),
@@ -157,8 +163,15 @@ impl HttpState {
         tasks: &mut JoinSet<()>,
     ) {
         let (secrets, keys, limits) = (self.integrations.bigbluebutton.clone(), self.keys.clone(), self.limits.clone());
-        let options =
-            bigbluebutton::Options { secrets, keys, limits, auto_create: self.auto_create, client, isolation };
+        let options = bigbluebutton::Options {
+            secrets,
+            keys,
+            limits,
+            auto_create: self.auto_create,
+            dial_number: self.telephone_settings.numbers().into_iter().next(),
+            client,
+            isolation,
+        };
         self.bigbluebutton.get_or_init(|| BigBlueButton::start(rooms, options, inboxes, tasks));
     }
 
@@ -166,6 +179,10 @@ impl HttpState {
     pub(super) fn application_of(&self, room: &str) -> Result<Option<&BigBlueButton>, Unavailable> {
         let service = || self.bigbluebutton.get().map(Arc::as_ref).ok_or_else(|| Unavailable::new("node is starting"));
         is_meeting_room(room).then(service).transpose()
+    }
+
+    pub(super) fn telephone(&self) -> Result<&Telephone, Unavailable> {
+        self.telephone.get().map(Arc::as_ref).ok_or_else(|| Unavailable::new("node is starting"))
     }
 
     /// Ends the application's meeting in a room that is about to be closed, so that no token opens the room again.

@@ -155,6 +155,7 @@ async fn observe(state: &HttpState, rooms: &Rooms) -> Observation {
     let metrics = counted.filter(|_| before == registered);
     let mut websockets = state.connected.participants();
     websockets.extend(state.ingress.service().iter().flat_map(|ingress| ingress.participants()));
+    websockets.extend(state.telephone.get().iter().flat_map(|telephone| telephone.participants()));
     let (listed, expected) = tokio::join!(rooms.participants_in_rooms(), rooms.cluster_census());
     if let Some(only_rooms) = &expected.only_rooms {
         websockets.retain(|(room, _)| only_rooms.contains(room));

@@ -12,6 +12,7 @@ use starling_ingress::Reservations;
 use starling_media::command::{MediaCommand, WorkerLoad};
 use starling_media::worker::MediaPlane;
 use starling_node::Rooms;
+use starling_telephone::Telephone;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::sync::oneshot;
@@ -103,15 +104,22 @@ pub(crate) async fn report(
     rooms: Rooms,
     media: MediaPlane,
     ingress: Arc<Reservations>,
+    telephone: Arc<Telephone>,
     capacity: Capacity,
 ) {
     metrics::gauge!("starling_node_capacity_cpu_millicores").set(f64::from(capacity.cpu_millicores));
     metrics::gauge!("starling_node_capacity_egress_mbps").set(f64::from(capacity.egress_mbps));
     let overload = rooms.monitor_overload(capacity, cpu_millicores);
-    tokio::join!(overload, publish(&cluster, &rooms, &media, &ingress));
+    tokio::join!(overload, publish(&cluster, &rooms, &media, &ingress, &telephone));
 }
 
-async fn publish(cluster: &Cluster, rooms_here: &Rooms, media: &MediaPlane, ingress: &Reservations) {
+async fn publish(
+    cluster: &Cluster,
+    rooms_here: &Rooms,
+    media: &MediaPlane,
+    ingress: &Reservations,
+    telephone: &Telephone,
+) {
     let mut workers = vec![WorkerLoad::default(); media.worker_count()];
     let mut meter = LoadMeter::new(read(media, &mut workers, true).await, Instant::now());
     let mut load = Load::default();
@@ -142,6 +150,7 @@ async fn publish(cluster: &Cluster, rooms_here: &Rooms, media: &MediaPlane, ingr
             noticing_participants: rooms_here.noticing_participants(),
             refused_rooms: rooms_here.refused_rooms(),
             shedding: rooms_here.shedding_level(),
+            calls: telephone.call_count() as u32,
         };
         export(&load, rooms_here.subroom_count(), lag, &workers);
         rooms_here.record_load(&load);
@@ -159,6 +168,7 @@ fn export(load: &Load, subrooms: u32, (control, media): (Duration, Duration), wo
     metrics::gauge!("starling_node_rooms").set(f64::from(rooms));
     metrics::gauge!("starling_node_subrooms").set(f64::from(subrooms));
     metrics::gauge!("starling_node_participants").set(f64::from(load.participants));
+    metrics::gauge!("starling_node_telephone_calls").set(f64::from(load.calls));
     metrics::gauge!("starling_node_shedding_level").set(f64::from(load.shedding));
     for (of, lag) in [("control", control), ("media", media)] {
         metrics::gauge!("starling_node_lag_seconds", "of" => of).set(lag.as_secs_f64());

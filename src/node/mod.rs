@@ -5,6 +5,7 @@ pub(crate) mod http_servers;
 mod https_certificate;
 mod ingress;
 mod restart;
+mod telephone;
 
 pub use http_servers::ListenError;
 
@@ -39,6 +40,7 @@ use starling_node::{ClusterConnection, DrainPlan, NodeConfig, Rooms};
 use starling_registry::Calls;
 use starling_storage::GuardedClient;
 use starling_storage::StorageError;
+use starling_telephone::Telephone;
 use starling_webhooks::WebhookSender;
 use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
@@ -81,6 +83,9 @@ pub enum StartError {
     /// The rooms do not start.
     #[error("rooms cannot start")]
     Rooms(#[from] starling_rooms::StartError),
+    /// The telephone service does not start.
+    #[error("the telephone service cannot start: {0}")]
+    Telephone(std::io::Error),
     /// The cluster key cannot be read.
     #[error(transparent)]
     ClusterKey(#[from] KeyError),
@@ -123,7 +128,8 @@ pub struct Node {
     /// Tasks that serve `turn.udp_port`.
     turn_tasks: JoinSet<()>,
     ingress: RunningIngress,
-    /// Tasks of the stored meetings, and of the meetings of applications.
+    telephone: Arc<Telephone>,
+    /// Tasks of the stored meetings, the meetings of applications, and the telephone.
     meeting_tasks: JoinSet<()>,
     drain: DrainPlan,
     webhook: Arc<WebhookSender>,
@@ -172,6 +178,7 @@ impl Node {
 
         let (media, turn) = start_media(&config, &ports).await?;
         metadata.media = media_addresses(&media.plane);
+        let sip_ports = telephone::open(&config, &metadata.media, &certificate.certificates)?;
         let (state, sessions_gone) = HttpState::new(&config, media.plane.clone(), metrics);
         let mut rooms_config = rooms_config(&config, state.keys.clone(), &metadata)?;
         rooms_config.issuer = certificate.issuer.clone();
@@ -205,11 +212,12 @@ impl Node {
             &mut meeting_tasks,
         );
         let ingress = RunningIngress::start(&state, rooms.clone(), calls.ingress, rtmp);
+        let telephone = telephone::start(&state, &rooms, sip_ports, calls.telephone, &mut meeting_tasks)?;
         state.start_serving(Arc::new(rooms.clone()), cluster.view());
         inherited_websockets.continue_all(&state);
         state.has_handoff.store(false, Ordering::Release);
 
-        let mut tasks = start_tasks(&config, &state, &cluster, &rooms, &ingress, metadata.capacity);
+        let mut tasks = start_tasks(&config, &state, &cluster, &rooms, &ingress, &telephone, metadata.capacity);
         let may_drain = config.cluster.drain_on_fault;
         tasks.push(tokio::spawn(health::run(cluster.clone(), media.plane, rooms.clone(), calls.health, may_drain)));
         tasks.extend(certificate.renew(Arc::new(cluster.clone())));
@@ -224,6 +232,7 @@ impl Node {
             tasks,
             turn_tasks,
             ingress,
+            telephone,
             meeting_tasks,
             drain: drain_plan(&config, store.is_some()),
             webhook,
@@ -281,7 +290,8 @@ impl Node {
     /// other node could host a room.
     pub async fn drain(&self) {
         self.rooms.drain(self.drain);
-        self.rooms.drained().await;
+        // Calls that cannot move are hung up after the deadline.
+        let _ = tokio::join!(self.rooms.drained(), timeout(self.drain.deadline, self.telephone.drained()));
         if self.store.is_none() {
             // Clients that resume now must not reach this node again.
             self.http_servers.close_ports().await;
@@ -330,6 +340,7 @@ impl Node {
     /// Stops the parts of the node. If other nodes can host rooms, it leaves the cluster before its rooms stop, so that
     /// their standbys take over at once; otherwise it leaves at the end.
     async fn stop_parts(mut self) {
+        self.telephone.close().await;
         self.ingress.service.close_sessions().await;
         if let Some(store) = self.store {
             let sockets = std::mem::take(&mut self.http_servers.sockets);
@@ -411,6 +422,7 @@ struct DivertedCalls {
     ingress: Calls,
     meetings: Calls,
     health: Calls,
+    telephone: starling_telephone::Inboxes,
     bigbluebutton: bigbluebutton::Inboxes,
 }
 
@@ -431,9 +443,10 @@ async fn join_cluster(
     let (deliver, meetings) = stored_meetings::divert_calls(deliver);
     let (deliver, health) = starling_registry::divert_calls(health::TOPIC, deliver);
     let (deliver, bigbluebutton) = bigbluebutton::divert_calls(deliver);
+    let (deliver, telephone) = starling_telephone::divert_calls(deliver);
     let cluster = Cluster::start(cluster::cluster_config(config, keys, addresses, metadata.clone()), deliver).await?;
     let connection = ClusterConnection { cluster: Arc::new(cluster.clone()), inbox };
-    Ok((cluster, connection, DivertedCalls { ingress, meetings, health, bigbluebutton }))
+    Ok((cluster, connection, DivertedCalls { ingress, meetings, health, telephone, bigbluebutton }))
 }
 
 /// Starts the tasks that watch a serving node. Returns those that have to be aborted when it stops.
@@ -443,6 +456,7 @@ fn start_tasks(
     cluster: &Cluster,
     rooms: &Rooms,
     ingress: &RunningIngress,
+    telephone: &Arc<Telephone>,
     capacity: Capacity,
 ) -> Vec<JoinHandle<()>> {
     tokio::spawn(resources::report(cluster::data_dir(config)));
@@ -451,7 +465,14 @@ fn start_tasks(
     tokio::spawn(crate::http::admin::live::poll_cluster(Arc::clone(state)));
     let reserved = Arc::clone(&ingress.reservations);
     vec![
-        tokio::spawn(load::report(cluster.clone(), rooms.clone(), state.media.clone(), reserved, capacity)),
+        tokio::spawn(load::report(
+            cluster.clone(),
+            rooms.clone(),
+            state.media.clone(),
+            reserved,
+            Arc::clone(telephone),
+            capacity,
+        )),
         tokio::spawn(audit::watch(Arc::clone(state), rooms.clone())),
         tokio::spawn(advise(Arc::clone(state), cluster.clone())),
     ]
@@ -488,6 +509,7 @@ fn node_metadata(config: &Config, identity: &Identity) -> NodeMetadata {
         version: format!("{VERSION}+{COMMIT}"),
         roles: config.roles.iter().copied().collect(),
         capacity: capacity(config.capacity),
+        has_telephone: config.telephone.port != 0,
         ready: false,
         ..NodeMetadata::new(identity.member())
     }

@@ -15,7 +15,7 @@ const ZONE_YEARS: i16 = 12;
 const LOCAL_TIME: &str = "%Y%m%dT%H%M%S";
 
 /// The file, with `url` as the place; `None` for a meeting without a date.
-pub(crate) fn calendar_file(meeting: &StoredMeeting, url: &str) -> Option<String> {
+pub(crate) fn calendar_file(meeting: &StoredMeeting, url: &str, dial_in: &str) -> Option<String> {
     let schedule = meeting.schedule()?;
     let (zone, start) = (schedule.zone.iana_name()?, schedule.start);
     let end = Timestamp::from_second(schedule.start_on(start.date())?.as_second() + schedule.seconds()).ok()?;
@@ -43,7 +43,7 @@ pub(crate) fn calendar_file(meeting: &StoredMeeting, url: &str) -> Option<String
         },
         format!("SUMMARY:{}", escaped(meeting.title().unwrap_or(&meeting.room))),
         format!("LOCATION:{}", escaped(url)),
-        format!("DESCRIPTION:{}", escaped(url)),
+        format!("DESCRIPTION:{}{}", escaped(url), escaped(dial_in)),
         format!("URL:{url}"),
     ]);
     lines.extend(schedule.rule().map(|rule| format!("RRULE:{rule}")));

@@ -12,13 +12,14 @@ use tracing_subscriber::reload::Handle;
 const LIVEKIT_LEVELS: [(&str, &str); 4] =
     [("warning", "warn"), ("dpanic", "error"), ("panic", "error"), ("fatal", "error")];
 /// Crates of a node that write log lines.
-const CRATES: [&str; 21] = [
+const CRATES: [&str; 22] = [
     "starling",
     "starling_agents",
     "starling_certificates",
     "starling_cluster",
     "starling_egress",
     "starling_ingress",
+    "starling_telephone",
     "starling_integrations",
     "starling_load_test",
     "starling_media",

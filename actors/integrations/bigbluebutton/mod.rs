@@ -8,6 +8,7 @@
 
 mod callbacks;
 mod calls;
+mod dial_in;
 mod documents;
 mod events;
 mod failure;

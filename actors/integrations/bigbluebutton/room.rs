@@ -158,7 +158,8 @@ impl BigBlueButton {
             .into_iter()
             .filter_map(RoomAnswer::message::<lk::ListParticipantsResponse>);
         let has_entered = |it: &lk::ParticipantInfo| {
-            it.kind() == lk::participant_info::Kind::Standard && !it.permission.as_ref().is_some_and(|it| it.hidden)
+            matches!(it.kind(), lk::participant_info::Kind::Standard | lk::participant_info::Kind::Sip)
+                && !it.permission.as_ref().is_some_and(|it| it.hidden)
         };
         Ok(lists.flat_map(|list| list.participants).filter(has_entered).collect())
     }

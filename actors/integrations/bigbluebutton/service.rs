@@ -58,6 +58,8 @@ pub struct Options {
     pub limits: LiveSetting<Limits>,
     /// `room.auto_create`.
     pub auto_create: bool,
+    /// The number for dial-in, if there is one.
+    pub dial_number: Option<String>,
     /// The client for addresses that applications name.
     pub client: GuardedClient,
     /// Whether the node has started without the others.

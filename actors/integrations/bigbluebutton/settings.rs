@@ -17,6 +17,9 @@ pub(super) struct Settings {
     pub(super) viewer_password: String,
     pub(super) moderator_password: String,
     pub(super) voice_bridge: String,
+    /// Empty for a meeting without dial-in.
+    #[serde(default, skip_serializing_if = "String::is_empty")]
+    pub(super) dial_number: String,
     pub(super) logout_url: Option<String>,
     /// Plain texts for everybody, and for moderators.
     pub(super) welcome: Vec<String>,
@@ -56,6 +59,7 @@ impl Settings {
             base_url: request.base_url.clone(),
             viewer_password: password("attendeePW"),
             moderator_password: password("moderatorPW"),
+            dial_number: String::new(),
             voice_bridge: request.get("voiceBridge").unwrap_or("0").into(),
             logout_url: request.address("logoutURL")?,
             welcome: texts(&["welcome", "bannerText"]),

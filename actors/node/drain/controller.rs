@@ -207,7 +207,7 @@ impl Rooms {
         match stage {
             DrainStage::Late if left.is_empty() => {
                 let other = if self.streams_left() > 0 {
-                    "RTMP, WHIP or WHEP streams still use the node"
+                    "telephone calls, or RTMP, WHIP or WHEP streams still use the node"
                 } else {
                     "the data is still being copied"
                 };

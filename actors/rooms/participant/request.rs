@@ -33,7 +33,7 @@ impl ParticipantState {
             Request::Mute(request) => self.mute_by_client(&request.sid, request.muted, now),
             Request::Subscription(request) => self.room(FromEndpoint::UpdateSubscription(request)),
             Request::TrackSetting(request) => self.apply_track_settings(&request),
-            Request::Leave(request) => self.end(leave_reason(&request), None, true),
+            Request::Leave(request) => self.end(leave_reason(&request, self.info.kind()), None, true),
             #[expect(deprecated, reason = "replaced by UpdateTrackSettings and dynacast")]
             Request::UpdateLayers(_) => {}
             Request::SubscriptionPermission(request) => self.room(FromEndpoint::SubscriptionPermission(request)),
@@ -126,10 +126,15 @@ impl ParticipantState {
 }
 
 /// The reason that others see when a client leaves. A client cannot claim one of the server's reasons, such as a removal.
-fn leave_reason(request: &lk::LeaveRequest) -> DisconnectReason {
+fn leave_reason(request: &lk::LeaveRequest, kind: lk::participant_info::Kind) -> DisconnectReason {
     use DisconnectReason::{AgentError, ClientInitiated, UserRejected, UserUnavailable};
     match request.reason() {
         reason @ (UserUnavailable | UserRejected | AgentError) => reason,
+        reason @ (DisconnectReason::SipTrunkFailure | DisconnectReason::MediaFailure)
+            if kind == lk::participant_info::Kind::Sip =>
+        {
+            reason
+        }
         _ => ClientInitiated,
     }
 }

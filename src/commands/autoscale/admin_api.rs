@@ -114,7 +114,9 @@ fn obstacle(drain: &Value) -> String {
     match list(&drain["rooms"]).first() {
         Some(room) if room["why"].is_null() => format!("room {} has not moved in time", text(&room["room"])),
         Some(room) => format!("room {} cannot move: {}", text(&room["room"]), text(&room["why"])),
-        None if drain["streams_left"].as_u64() > Some(0) => "RTMP, WHIP or WHEP streams still use it".to_owned(),
+        None if drain["streams_left"].as_u64() > Some(0) => {
+            "telephone calls, or RTMP, WHIP or WHEP streams still use it".to_owned()
+        }
         None => drain["data_why"].as_str().unwrap_or("its data was not copied in time").to_owned(),
     }
 }

@@ -1,6 +1,6 @@
 //! Commands that open the ports of a node in ufw or firewalld. Without I/O.
 
-use starling::config::{Config, PortRange};
+use starling::config::{Config, PortRange, Telephone};
 
 /// A firewall that `starling setup` can open.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -18,7 +18,11 @@ pub(crate) fn ports(config: &Config) -> Vec<(PortRange, &'static str)> {
     let tcp = tcp.map(|port| (one(port), "tcp"));
     let udp = [config.rtc.udp_ports(), one(if tls.is_on() { tls.port } else { 0 }), one(config.cluster.port)];
     let udp = udp.into_iter().chain(config.turn_udp_port().map(one));
-    tcp.chain(udp.map(|port| (port, "udp"))).filter(|(port, _)| port.first != 0).collect()
+    let Telephone { port, tls_port, rtp_ports, .. } = config.telephone;
+    let sip = [(one(port), "udp"), (one(port), "tcp"), (one(tls_port), "tcp"), (rtp_ports, "udp")]
+        .into_iter()
+        .filter(|_| port != 0);
+    tcp.chain(udp.map(|port| (port, "udp"))).chain(sip).filter(|(port, _)| port.first != 0).collect()
 }
 
 impl Firewall {

@@ -19,6 +19,7 @@ mod objects;
 mod queries;
 pub(super) mod state;
 mod stream;
+mod telephone;
 mod whole_room;
 
 use crate::config::AdminRole;
@@ -77,6 +78,7 @@ fn api() -> OpenApiRouter<Arc<HttpState>> {
         .routes(routes!(queries::room))
         .routes(routes!(queries::quality))
         .routes(routes!(queries::trunks))
+        .routes(routes!(telephone::telephone))
         .routes(routes!(queries::events))
         .routes(routes!(objects::recordings))
         .routes(routes!(objects::reports))

@@ -1,5 +1,6 @@
 //! The guest link of a stored meeting, and the calendar file that contains it.
 
+use super::dial_in::DialInBody;
 use super::join::entitlement;
 use super::link::{MeetingLink, VALIDITY_MAX_S, VALIDITY_OF_SERIES};
 use super::links::{link_path, room_path};
@@ -59,7 +60,8 @@ pub(super) async fn calendar(
     }
     let meeting = meeting.ok_or(Refusal::Unknown("scheduled meeting"))?;
     let url = public_url(&state, &headers) + &guest_path(&state, &meeting)?;
-    let file = calendar_file(&meeting, &url).ok_or(Refusal::Unknown("scheduled meeting"))?;
+    let dial_in = DialInBody::of(&state, &meeting)?.map(|it| it.lines()).unwrap_or_default();
+    let file = calendar_file(&meeting, &url, &dial_in).ok_or(Refusal::Unknown("scheduled meeting"))?;
     let name = format!("{}.ics", meeting.title().unwrap_or(&room).replace(['/', '\n'], " "));
     let headers = [
         (header::CONTENT_TYPE, "text/calendar; charset=utf-8".to_owned()),

@@ -28,7 +28,7 @@ use starling_integrations::jitsi::{self, Visitor};
 use starling_meeting::Caller;
 use starling_meeting::breakouts::main_room;
 use starling_node::RoomCall;
-use starling_protocol::token;
+use starling_protocol::{livekit as lk, token};
 use std::sync::Arc;
 
 /// Request for a token.
@@ -225,8 +225,22 @@ pub(super) async fn joins_as_viewer(
 /// The first participant of a meeting is its host. A meeting whose participants are in breakout rooms has begun before.
 async fn has_begun(state: &HttpState, room: &str) -> Result<bool, Refusal> {
     let rooms = state.services()?.rooms.list_rooms(vec![room.to_owned()]).await?;
-    Ok(rooms.iter().any(|room| room.num_participants > 0)
+    Ok(rooms.iter().any(|room| room.num_participants > 0) && !has_only_callers(state, room).await?
         || (!rooms.is_empty() && breakouts::are_open(state, room).await?))
+}
+
+/// A telephone cannot host, and callers often come early.
+async fn has_only_callers(state: &HttpState, room: &str) -> Result<bool, Refusal> {
+    if !state.telephone.get().is_some_and(|telephone| telephone.has_calls_in(room)) {
+        return Ok(false);
+    }
+    let list = state
+        .services()?
+        .rooms
+        .call_room(room, RoomCall::Participants)
+        .await?
+        .message::<lk::ListParticipantsResponse>();
+    Ok(list.is_some_and(|list| list.participants.iter().all(|it| it.kind() != lk::participant_info::Kind::Standard)))
 }
 
 async fn is_present(state: &HttpState, room: &str, identity: Option<String>) -> Result<bool, Refusal> {

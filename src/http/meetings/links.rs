@@ -142,7 +142,12 @@ async fn withdraw_one(state: &HttpState, room: &str, link: &str) -> Result<(), M
 
 /// Checks that a request may manage the links of a room; returns the name of its sender. Hosts and applications send an
 /// access token, operators the token or login of the admin API.
-fn authorize(state: &HttpState, remote: SocketAddr, headers: &HeaderMap, room: &str) -> Result<String, MeetingRefusal> {
+pub(super) fn authorize(
+    state: &HttpState,
+    remote: SocketAddr,
+    headers: &HeaderMap,
+    room: &str,
+) -> Result<String, MeetingRefusal> {
     if state.meetings.config.access == MeetingAccess::Off {
         return Err(MeetingRefusal::Off);
     }

@@ -3,6 +3,7 @@
 
 mod attendance;
 mod breakouts;
+pub(crate) mod dial_in;
 mod embed;
 mod embed_origins;
 mod identity;
@@ -29,6 +30,7 @@ mod running_streams;
 mod session;
 mod settings;
 pub(super) mod state;
+mod telephone;
 pub(super) mod watch_link;
 mod webinar;
 
@@ -50,6 +52,8 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
     let for_tokens = Router::new()
         .route("/meet/links", post(links::create).options(preflight))
         .route("/meet/links/withdraw", post(links::withdraw).options(preflight))
+        .route("/meet/telephone", post(telephone::describe).options(preflight))
+        .route("/meet/telephone/call", post(telephone::call).options(preflight))
         .route("/meet/meetings/{room}/stream", get(watch_link::stream))
         .route("/meet/meetings/{room}/stream/nodes", get(watch_link::nodes))
         .layer(from_fn(open_to_pages));

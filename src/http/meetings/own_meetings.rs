@@ -1,5 +1,6 @@
 //! `/meet/meetings`: the meetings of the user who has logged in.
 
+use super::dial_in::DialInBody;
 use super::invitation::guest_path;
 use super::login::owner;
 use super::ownership::own_meeting;
@@ -127,6 +128,7 @@ fn body(state: &HttpState, headers: &HeaderMap, meeting: &StoredMeeting) -> Resu
         "title": settings.title.as_ref().unwrap_or(&meeting.room),
         "url": format!("{}{path}", public_url(state, headers)),
         "path": path,
+        "dial_in": DialInBody::of(state, meeting)?,
         "entry": Entry::of(settings.has_waiting_room),
         "wait_for_host": settings.waits_for_host,
         "locks": settings.locks,

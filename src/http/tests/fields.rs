@@ -17,7 +17,7 @@ const SERVICES: [&str; 4] = ["RoomService", "AgentDispatchService", "Egress", "I
 const MESSAGES: [&str; 5] =
     ["SignalRequest", "WrappedJoinRequest", "JoinRequest", "WorkerMessage", "RoomConfiguration"];
 /// Claims of LiveKit's tokens that `Claims` does not read.
-const OTHER_CLAIMS: [&str; 6] = ["identity", "sha256", "sip", "agent", "inference", "observability"];
+const OTHER_CLAIMS: [&str; 5] = ["identity", "sha256", "agent", "inference", "observability"];
 
 /// A message and one of its fields, or a service and one of its methods.
 type Field = (String, String);
@@ -71,7 +71,7 @@ fn token_fields() -> Vec<Field> {
         "canSubscribeMetrics": true, "canManageAgentSession": true, "onlyRoom": true,
     });
     let optional = json!({
-        "nbf": 1, "iat": 1, "jti": "a", "originalExp": 1, "omitsValues": true, "roomConfig": {}, "admin": "a", "video": video,
+        "nbf": 1, "iat": 1, "jti": "a", "originalExp": 1, "omitsValues": true, "roomConfig": {}, "admin": "a", "sip": {}, "video": video,
     });
     let claims: Claims = serde_json::from_value(optional).unwrap();
     assert!(!format!("{claims:?}").contains("None"), "a new optional claim needs a value here");

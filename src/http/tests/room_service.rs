@@ -158,20 +158,6 @@ async fn room_that_does_not_answer_is_unavailable_on_every_route() {
 }
 
 #[tokio::test]
-async fn services_without_support_have_empty_lists() {
-    let server = server(|_| {}).await;
-    let may = format!("{}{JSON}", administrator());
-    for (path, status, expected) in [
-        ("livekit.SIP/ListSIPDispatchRule", 200, "{\"items\":[]}"),
-        ("livekit.SIP/CreateSIPParticipant", 501, "CreateSIPParticipant is not supported"),
-    ] {
-        let (answered, _, body) = server.ask("POST", &format!("/twirp/{path}"), &may, "{}").await;
-        assert!(answered == status && body.contains(expected), "{path}: {answered} {body}");
-        assert_eq!(server.ask("POST", &format!("/twirp/{path}"), JSON, "{}").await.0, 401);
-    }
-}
-
-#[tokio::test]
 async fn protobuf_requests_have_protobuf_answers() {
     let server = server(|_| {}).await;
     let headers = format!("{}Content-Type: application/protobuf\r\n", administrator());

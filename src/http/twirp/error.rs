@@ -12,14 +12,17 @@ use starling_webhooks::WebhookError;
 /// Twirp's error codes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Code {
+    Aborted,
     AlreadyExists,
     BadRoute,
     Canceled,
+    DeadlineExceeded,
     FailedPrecondition,
     Internal,
     InvalidArgument,
     Malformed,
     NotFound,
+    PermissionDenied,
     ResourceExhausted,
     Unauthenticated,
     Unavailable,
@@ -30,9 +33,12 @@ impl Code {
     /// Name and HTTP status.
     fn describe(self) -> (&'static str, StatusCode) {
         match self {
+            Self::Aborted => ("aborted", StatusCode::CONFLICT),
             Self::AlreadyExists => ("already_exists", StatusCode::CONFLICT),
             Self::BadRoute => ("bad_route", StatusCode::NOT_FOUND),
             Self::Canceled => ("canceled", StatusCode::REQUEST_TIMEOUT),
+            Self::DeadlineExceeded => ("deadline_exceeded", StatusCode::REQUEST_TIMEOUT),
+            Self::PermissionDenied => ("permission_denied", StatusCode::FORBIDDEN),
             Self::Internal => ("internal", StatusCode::INTERNAL_SERVER_ERROR),
             Self::FailedPrecondition => ("failed_precondition", StatusCode::PRECONDITION_FAILED),
             Self::InvalidArgument => ("invalid_argument", StatusCode::BAD_REQUEST),
@@ -52,11 +58,16 @@ impl Code {
 pub(crate) struct TwirpError {
     code: Code,
     message: String,
+    meta: Vec<(&'static str, String)>,
 }
 
 impl TwirpError {
     pub(crate) fn new(code: Code, message: impl Into<String>) -> Self {
-        Self { code, message: message.into() }
+        Self { code, message: message.into(), meta: Vec::new() }
+    }
+
+    pub(super) fn with_meta(self, meta: Vec<(&'static str, String)>) -> Self {
+        Self { meta, ..self }
     }
 
     /// There is no method with this path.
@@ -68,7 +79,11 @@ impl TwirpError {
 impl IntoResponse for TwirpError {
     fn into_response(self) -> Response {
         let (code, status) = self.code.describe();
-        json(status, &json!({ "code": code, "msg": self.message }))
+        let mut body = json!({ "code": code, "msg": self.message });
+        for (name, value) in self.meta {
+            body["meta"][name] = value.into();
+        }
+        json(status, &body)
     }
 }
 

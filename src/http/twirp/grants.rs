@@ -1,7 +1,7 @@
 //! Grants of a token that calls of the server API need.
 
 use super::error::{Code, TwirpError};
-use starling_protocol::token::VideoGrants;
+use starling_protocol::token::{Claims, VideoGrants};
 
 fn check(is_granted: bool, missing: &str) -> Result<(), TwirpError> {
     let error = || TwirpError::new(Code::Unauthenticated, format!("permissions denied: the token needs {missing}"));
@@ -48,4 +48,9 @@ pub(super) fn may_administer(grants: &VideoGrants, room: &str) -> Result<(), Twi
 pub(super) fn may_manage_ingress(grants: &VideoGrants, room: &str) -> Result<(), TwirpError> {
     let is_granted = grants.ingress_admin || grants.only_room && grants.room_admin;
     check(is_granted && grants.applies_to(room), "the grant ingressAdmin")
+}
+
+/// Whether the token has `sip.admin` or `sip.call`.
+pub(super) fn may_use_sip(claims: &Claims, grant: &str) -> Result<(), TwirpError> {
+    check(claims.sip.as_ref().is_some_and(|sip| sip[grant] == true), &format!("the grant sip.{grant}"))
 }

@@ -7,6 +7,7 @@ pub(super) mod grants;
 mod ingress;
 mod newer_requests;
 mod room_service;
+mod sip;
 
 use super::refusal::Refusal;
 use super::response::{open_to_pages, preflight};
@@ -78,21 +79,11 @@ async fn dispatch(
         "livekit.Ingress" => {
             ingress::serve(state, claims, method, headers, &Call::new(service, method, headers, body)?).await
         }
+        "livekit.SIP" => sip::serve(state, claims, method, &Call::new(service, method, headers, body)?).await,
         // The extension has the messages of `StopEgress`.
         "starling.Egress" => {
             egress::pause(rooms, claims, method, &Call::new("livekit.Egress", "StopEgress", headers, body)?).await
         }
-        _ => unsupported(claims, method, &Call::new(service, method, headers, body)?),
+        _ => Err(TwirpError::no_handler(&format!("/twirp/{service}/{method}"))),
     }
-}
-
-/// Answers calls of LiveKit's services that Starling does not have, such as SIP: their lists are empty.
-fn unsupported(claims: &Claims, method: &str, call: &Call) -> Result<Response, TwirpError> {
-    if claims.iss.is_empty() {
-        return Err(TwirpError::new(Code::Unauthenticated, "permissions denied: the call has no token"));
-    }
-    if method.starts_with("List") {
-        return Ok(call.answer(&()));
-    }
-    Err(TwirpError::new(Code::Unimplemented, format!("{method} is not supported")))
 }

@@ -61,6 +61,7 @@ impl BigBlueButton {
             ));
         }
         self.options.limits.get().check_room_name(&meeting.room()).map_err(Failure::invalid)?;
+        self.add_dial_in(&mut meeting, request)?;
         self.check_addresses(meeting.settings().callback_urls().cloned().collect()).await?;
         if meeting.settings().restrictions.allow_slides() {
             self.add_documents(&mut meeting, request, body).await?;
@@ -174,7 +175,7 @@ fn summary(meeting: &Meeting) -> Xml {
             jiff::Timestamp::from_millisecond(created_ms).unwrap_or_default().strftime("%a %b %d %T UTC %Y"),
         )
         .text("voiceBridge", &settings.voice_bridge)
-        .text("dialNumber", "")
+        .text("dialNumber", &settings.dial_number)
         .text("attendeePW", &settings.viewer_password)
         .text("moderatorPW", &settings.moderator_password)
         .text("duration", settings.duration_minutes)

@@ -1,0 +1,125 @@
+//! Settings of the service.
+
+use crate::routing::numbers::network;
+use serde::{Deserialize, Serialize};
+use starling_protocol::keys::Secret;
+use starling_protocol::limits::Limits;
+use starling_runtime::live_setting::LiveSetting;
+use starling_sip::digest::Credentials;
+use starling_sip::{Encryption, Transport, Uri, check_header};
+use std::collections::BTreeMap;
+
+/// Settings of the service.
+#[derive(Debug)]
+pub struct Settings {
+    /// The operator's accounts.
+    pub providers: Vec<Provider>,
+    /// Calls of this node at a time.
+    pub calls_max: usize,
+    /// Limits of names and attributes.
+    pub limits: LiveSetting<Limits>,
+}
+
+/// An account at a provider or an exchange.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default, deny_unknown_fields)]
+pub struct Provider {
+    /// Its id as a trunk.
+    pub name: String,
+    /// The number that invitations show, and that callees see.
+    pub number: String,
+    /// Its SIP domain, with an optional port.
+    pub server: String,
+    /// The outbound proxy; empty = `server`.
+    pub proxy: String,
+    /// Transport to the server.
+    pub transport: Transport,
+    /// Whether one node registers the account.
+    pub register: bool,
+    /// The account.
+    pub username: String,
+    /// The name for authentication; empty = `username`.
+    pub auth_username: String,
+    /// The account's password.
+    pub password: Secret,
+    /// Addresses and networks from which its calls come, besides those of the server.
+    pub addresses: Vec<String>,
+    /// Use of SRTP.
+    pub encryption: Encryption,
+    /// Further headers of outgoing calls.
+    pub headers: BTreeMap<String, String>,
+    /// Beginnings of the numbers that hosts may call from the meeting page.
+    pub dial_prefixes: Vec<String>,
+    /// Such calls at a time, in the whole cluster.
+    pub dial_calls_max: u16,
+}
+
+impl Default for Provider {
+    fn default() -> Self {
+        let (name, number, server, proxy, username, auth_username, password, addresses, headers, dial_prefixes) =
+            Default::default();
+        Self {
+            name,
+            number,
+            server,
+            proxy,
+            transport: Transport::Udp,
+            register: false,
+            username,
+            auth_username,
+            password,
+            addresses,
+            encryption: Encryption::Disable,
+            headers,
+            dial_prefixes,
+            dial_calls_max: 5,
+        }
+    }
+}
+
+impl Provider {
+    /// The first wrong setting, with its rule.
+    #[must_use]
+    pub fn problem(&self) -> Option<String> {
+        let is_server = |text: &str| text.is_empty() || Uri::of_server(text).is_some();
+        let is_prefix =
+            |text: &String| !text.is_empty() && text.trim_start_matches('+').bytes().all(|it| it.is_ascii_digit());
+        let has_server = !self.server.is_empty();
+        let checks = [
+            (!self.name.is_empty(), "name is missing"),
+            (
+                self.number.len() <= 32 && self.number.chars().all(|it| "0123456789+-()./* ".contains(it)),
+                "number must be a phone number",
+            ),
+            (
+                is_server(&self.server) && is_server(&self.proxy),
+                "server and proxy must be a host or host:port, without \"sip:\"",
+            ),
+            (has_server || !self.addresses.is_empty(), "server or addresses must name the source of its calls"),
+            (!self.register || has_server && !self.username.is_empty(), "register needs server and username"),
+            (
+                self.addresses.iter().all(|it| network(it).is_some()),
+                "addresses must be IP addresses or networks such as 192.0.2.0/24",
+            ),
+            (
+                self.dial_prefixes.iter().all(is_prefix),
+                "dial_prefixes must be beginnings of numbers, such as \"+4930\"",
+            ),
+            (
+                self.dial_prefixes.is_empty() || has_server && !self.number.is_empty(),
+                "dial_prefixes needs server and number",
+            ),
+        ];
+        let wrong = checks.into_iter().find(|(is_valid, _)| !is_valid).map(|(_, rule)| rule.to_owned());
+        wrong.or_else(|| self.headers.iter().find_map(|(name, value)| check_header(name, value).err()))
+    }
+
+    pub(crate) fn credentials(&self) -> Credentials {
+        let username = if self.auth_username.is_empty() { &self.username } else { &self.auth_username };
+        Credentials { username: username.clone(), password: self.password.reveal().into() }
+    }
+
+    pub(crate) fn next_hop(&self) -> Option<Uri> {
+        Uri::of_server(&self.proxy).or_else(|| Uri::of_server(&self.server))
+    }
+}

@@ -1,0 +1,157 @@
+//! Responses to our own requests.
+
+use super::{Dialog, DialogEvent, DialogState, End, REPLIES_MAX, Stage, session_timer};
+use crate::address::{Peer, parameter};
+use crate::message::{Headers, Message, Status};
+use crate::transaction::Transaction;
+use std::time::{Duration, Instant};
+
+impl Dialog {
+    pub(super) fn handle_response(&mut self, response: &Message, now: Instant) {
+        let (is_invite, code) = (response.method == "INVITE", response.code());
+        let Some(at) = self.requests.iter().position(|request| request.is_answered_by(response)) else {
+            if is_invite && code >= 200 {
+                self.handle_further_answer(response, now);
+            }
+            return;
+        };
+        if code < 200 {
+            if is_invite {
+                self.handle_progress(at, response, now);
+            }
+            return;
+        }
+        let request = self.requests.remove(at);
+        if code < 300 {
+            if is_invite {
+                self.handle_acceptance(response, now);
+            }
+            return;
+        }
+        if is_invite {
+            self.is_proceeding = false;
+            self.acknowledge(request.peer.clone(), request.companion("ACK", response));
+        }
+        // Another node may have used higher numbers in an attempt to take over.
+        let is_outdated = code == 500 && request.message.tag("To").is_some() && response.method != "OPTIONS";
+        if is_outdated {
+            self.skip_numbers();
+        }
+        let again = |at| request.repeated(self.local, self.state.sequence + 1, at);
+        let again = match code {
+            _ if matches!(self.stage, Stage::Cancelling { .. }) => None,
+            _ if is_outdated => again(now),
+            491 => again(now + Duration::from_millis(rand::random_range(200..2_000))),
+            _ => again(now).and_then(|again| again.authorized(response, &self.state.credentials)),
+        };
+        if let Some(again) = again {
+            self.state.sequence += 1;
+            self.requests.push(again);
+        } else if let Some(status) = response.status.clone() {
+            self.handle_failure(&response.method, status);
+        }
+    }
+
+    fn handle_progress(&mut self, at: usize, response: &Message, now: Instant) {
+        (self.requests[at].send_at, self.is_proceeding) = (None, true);
+        if matches!(self.stage, Stage::Calling) {
+            // The call's owner limits the ringing.
+            self.requests[at].deadline = None;
+            self.events.extend((response.code() > 100).then_some(DialogEvent::Ringing));
+            if response.sdp().is_some_and(|early| self.state.negotiation.accept(early)) {
+                self.events.push_back(DialogEvent::Negotiated);
+            }
+        }
+        self.cancel(now);
+    }
+
+    fn handle_acceptance(&mut self, response: &Message, now: Instant) {
+        if matches!(self.stage, Stage::Calling | Stage::Cancelling { .. }) {
+            self.state.confirm(response);
+        } else {
+            self.state.follow_contact(response);
+        }
+        self.acknowledge(self.state.peer.clone(), self.state.request("ACK", response.sequence, self.local));
+        let event = match self.stage {
+            Stage::Calling => DialogEvent::Answered(response.headers.clone()),
+            Stage::Established => DialogEvent::Reinvited(Status::of(200)),
+            Stage::Cancelling { .. } => return self.bye(Headers::new(), now),
+            _ => return,
+        };
+        self.stage = Stage::Established;
+        let timer = session_timer(response);
+        self.set_timer(timer.map(|(seconds, _)| seconds), !matches!(timer, Some((_, Some("uas")))), now);
+        self.apply_answer(response, now);
+        if self.is_established() {
+            self.events.push_back(event);
+        }
+    }
+
+    /// A response whose ACK was lost, or the answer of a second phone to which a proxy has forked the call.
+    fn handle_further_answer(&mut self, response: &Message, now: Instant) {
+        let is_its_ack = |ack: &Message| {
+            ack.method == "ACK" && ack.sequence == response.sequence && ack.tag("To") == response.tag("To")
+        };
+        if let Some(ack) = self.replies.iter().find(|(_, reply)| is_its_ack(reply)) {
+            self.outbox.push_back(ack.clone());
+        } else if response.code() < 300
+            && response.tag("To") != parameter(&self.state.to, "tag")
+            && self.requests.len() < REPLIES_MAX
+        {
+            let mut fork = self.state.clone();
+            fork.confirm(response);
+            self.acknowledge(fork.peer.clone(), fork.request("ACK", response.sequence, self.local));
+            self.requests.push(Transaction::new(
+                fork.peer.clone(),
+                fork.request("BYE", fork.sequence + 1, self.local),
+                now,
+            ));
+        }
+    }
+
+    fn acknowledge(&mut self, to: Peer, ack: Message) {
+        self.remember(&to, &ack);
+        self.outbox.push_back((to, ack));
+    }
+
+    pub(super) fn apply_answer(&mut self, message: &Message, now: Instant) {
+        let had_answer = self.agreement().is_some();
+        if message.sdp().map_or(had_answer, |answer| self.state.negotiation.accept(answer)) {
+            self.events.push_back(DialogEvent::Negotiated);
+        } else {
+            self.bye(Headers::new(), now);
+            self.end(End::NoMedia);
+        }
+    }
+
+    /// Fails the pending requests, because no connection to the next hop could be opened.
+    pub fn handle_unreachable(&mut self, reason: &str) {
+        for request in std::mem::take(&mut self.requests) {
+            let code = if self.is_established() { 408 } else { 503 };
+            self.handle_failure(&request.message.method, Status(code, reason.into()));
+        }
+    }
+
+    pub(super) fn handle_failure(&mut self, method: &str, status: Status) {
+        match (method, &self.stage) {
+            ("INVITE", Stage::Calling) => self.end(End::Failed(status)),
+            ("REFER", _) => self.events.push_back(DialogEvent::Transferred(status)),
+            // No BYE follows: another node may have the call by now.
+            ("INVITE" | "OPTIONS", Stage::Established) if matches!(status.0, 408 | 481) => {
+                self.end(End::Failed(status))
+            }
+            ("INVITE", Stage::Established) => self.events.push_back(DialogEvent::Reinvited(status)),
+            _ => {}
+        }
+    }
+}
+
+impl DialogState {
+    /// Takes the callee's tag, routes and contact from its answer.
+    fn confirm(&mut self, response: &Message) {
+        self.to = response.header("To").unwrap_or_default().into();
+        self.routes = response.list("Record-Route").map(String::from).collect();
+        self.routes.reverse();
+        self.follow_contact(response);
+    }
+}

@@ -1,0 +1,89 @@
+//! Retransmission of a message until it is answered (RFC 3261 §17).
+
+use crate::address::{Local, Peer, Transport};
+use crate::digest::Credentials;
+use crate::message::Message;
+use starling_backoff::Backoff;
+use std::time::{Duration, Instant};
+
+/// T1 and T2.
+const RESEND: Backoff = Backoff::from_millis(500, 4_000);
+/// Timers B, F and H.
+pub(crate) const TIMEOUT: Duration = Duration::from_secs(32);
+/// A proxy and a server may each ask for the password, and one nonce may be stale.
+const CHALLENGES_MAX: u8 = 3;
+
+/// A request that awaits its response, or the final response to an INVITE that awaits its ACK.
+#[derive(Debug)]
+pub(crate) struct Transaction {
+    pub(crate) peer: Peer,
+    pub(crate) message: Message,
+    pub(crate) deadline: Option<Instant>,
+    pub(crate) send_at: Option<Instant>,
+    sent: u32,
+    challenges: u8,
+}
+
+impl Transaction {
+    pub(crate) fn new(peer: Peer, message: Message, now: Instant) -> Self {
+        Self { peer, message, deadline: Some(now + TIMEOUT), send_at: Some(now), sent: 0, challenges: 0 }
+    }
+
+    pub(crate) fn poll_transmit(&mut self, now: Instant) -> Option<(Peer, Message)> {
+        self.send_at.take_if(|at| *at <= now)?;
+        self.sent += 1;
+        // No proxy repeats a 200 on a later hop over UDP.
+        let repeats = self.peer.transport == Transport::Udp || self.message.code() == 200;
+        self.send_at = repeats.then(|| now + RESEND.pause(self.sent));
+        Some((self.peer.clone(), self.message.clone()))
+    }
+
+    pub(crate) const fn is_sent(&self) -> bool {
+        self.sent > 0
+    }
+
+    pub(crate) fn has_expired(&self, now: Instant) -> bool {
+        self.deadline.is_some_and(|at| at <= now)
+    }
+
+    pub(crate) fn is_answered_by(&self, response: &Message) -> bool {
+        self.message.branch() == response.branch() && self.message.method == response.method
+    }
+
+    /// The same request in a new transaction.
+    pub(crate) fn repeated(&self, local: Local, sequence: u32, at: Instant) -> Option<Self> {
+        let mut message = Message { sequence, ..self.message.clone() };
+        message.remove("Via");
+        message.headers.insert(0, ("Via".into(), local.via()));
+        (self.challenges < CHALLENGES_MAX)
+            .then(|| Self { challenges: self.challenges + 1, ..Self::new(self.peer.clone(), message, at) })
+    }
+
+    /// Adds the answer to a challenge; `None` for other responses.
+    pub(crate) fn authorized(mut self, refusal: &Message, credentials: &Credentials) -> Option<Self> {
+        let (name, value) = credentials.answer(&self.message, refusal)?;
+        self.message.remove(name);
+        self.message.headers.push((name.into(), value));
+        Some(self)
+    }
+
+    /// A CANCEL, or the ACK of a failure: both belong to the INVITE's transaction.
+    pub(crate) fn companion(&self, method: &str, to: &Message) -> Message {
+        let mut message = Message { method: method.into(), body: String::new(), ..self.message.clone() };
+        message
+            .headers
+            .retain(|(name, _)| ["Via", "From", "Call-ID", "Route", "Max-Forwards"].contains(&name.as_str()));
+        message.with("To", to.header("To").unwrap_or_default())
+    }
+}
+
+/// A request with the headers that all have.
+pub(crate) fn request(method: &str, uri: &str, sequence: u32, local: Local, [from, to, call_id]: [&str; 3]) -> Message {
+    Message { method: method.into(), uri: uri.into(), sequence, ..Message::default() }
+        .with("Via", local.via())
+        .with("Max-Forwards", 70)
+        .with("From", from)
+        .with("To", to)
+        .with("Call-ID", call_id)
+        .with("User-Agent", "Starling")
+}

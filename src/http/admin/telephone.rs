@@ -1,0 +1,101 @@
+//! Registrations and calls of the whole cluster.
+
+use super::answer::{Answer, COMMON, answer};
+use super::authentication::Viewer;
+use crate::http::refusal::Refusal;
+use crate::http::state::HttpState;
+use axum::extract::State;
+use serde::Serialize;
+use std::sync::Arc;
+use utoipa::ToSchema;
+
+/// The telephone service.
+#[derive(Debug, Serialize, ToSchema)]
+struct TelephoneBody {
+    /// The nodes with a SIP port.
+    nodes: Vec<SipNodeBody>,
+    /// Ids of such nodes that have not answered.
+    missing: Vec<String>,
+    registrations: Vec<RegistrationBody>,
+    /// All running calls, and then the last 50 that have ended within an hour.
+    calls: Vec<CallBody>,
+}
+
+/// A node with a SIP port.
+#[derive(Debug, Serialize, ToSchema)]
+struct SipNodeBody {
+    node_id: String,
+    address: String,
+    /// Why the node has last refused an incoming call.
+    last_refusal: Option<String>,
+    /// Milliseconds since the epoch.
+    last_refusal_ms: Option<i64>,
+}
+
+/// The registration of an account.
+#[derive(Debug, Serialize, ToSchema)]
+struct RegistrationBody {
+    provider: String,
+    node_id: String,
+    /// Null while the account is registered.
+    error: Option<String>,
+}
+
+/// A telephone call.
+#[derive(Debug, Serialize, ToSchema)]
+struct CallBody {
+    id: String,
+    node_id: String,
+    /// `in` or `out`.
+    direction: &'static str,
+    trunk: String,
+    /// The last digits of the other party's number.
+    number: String,
+    /// Empty before a PIN.
+    room: String,
+    /// `dialing`, `ringing`, `pin`, `automation`, `active` or `hangup`.
+    state: &'static str,
+    /// The codec, and whether SRTP is used.
+    media: String,
+    /// Milliseconds since the epoch.
+    started_ms: i64,
+    /// Why the call has ended, or cannot move to another node.
+    reason: String,
+}
+
+/// SIP ports, registrations and telephone calls.
+#[utoipa::path(get, path = "/telephone", tag = "look",
+    responses((status = 200, body = TelephoneBody), (status = "default", description = COMMON)))]
+pub(super) async fn telephone(_: Viewer, State(state): State<Arc<HttpState>>) -> Answer {
+    let service = state.telephone().map_err(Refusal::from)?;
+    let gateways = service.gateways().await;
+    let calls = service.calls().await.map_err(Refusal::from)?.into_iter().map(|(node, call)| CallBody {
+        id: call.id,
+        node_id: node.node_id.to_string(),
+        direction: if call.is_outgoing { "out" } else { "in" },
+        trunk: call.trunk,
+        number: call.number,
+        room: call.room,
+        state: call.stage.name(),
+        media: call.media,
+        started_ms: call.started_ms,
+        reason: call.reason,
+    });
+    let mut body = TelephoneBody {
+        nodes: Vec::new(),
+        missing: gateways.missing(),
+        registrations: Vec::new(),
+        calls: calls.collect(),
+    };
+    for (node, status) in gateways.answered {
+        let (node_id, (last_refusal_ms, last_refusal)) = (node.node_id.to_string(), status.last_refusal.unzip());
+        let registrations = status.registrations.into_iter();
+        body.registrations.extend(registrations.map(|it| RegistrationBody {
+            provider: it.provider,
+            node_id: node_id.clone(),
+            error: it.error,
+        }));
+        body.nodes.push(SipNodeBody { node_id, address: status.address, last_refusal, last_refusal_ms });
+    }
+    answer(&body)
+}

@@ -1,0 +1,111 @@
+//! The PINs of meetings. Every node derives them like links, so that none is stored, and withdrawing all links changes the PIN.
+
+use super::running::{record_join, update_token};
+use crate::config::MeetingAccess;
+use crate::derived_keys::derive_all;
+use crate::http::refusal::Refusal;
+use crate::http::state::HttpState;
+use crate::room_backend::BoxFuture;
+use crate::stored_meetings::StoredMeeting;
+use aws_lc_rs::hmac;
+use serde::Serialize;
+use starling_core::{Join, JoinError};
+use starling_node::{LocalSession, Rooms, Unavailable};
+use starling_protocol::keys::Secret;
+use starling_telephone::Meetings;
+use std::sync::Weak;
+
+/// Purpose of the derived keys.
+const PINS: &str = "starling meeting PIN";
+
+/// The numbers and the PIN in an invitation.
+#[derive(Debug, Serialize)]
+pub(super) struct DialInBody {
+    numbers: Vec<String>,
+    pin: String,
+}
+
+impl DialInBody {
+    /// `None` without a number, and where guests need a login.
+    pub(super) fn of(state: &HttpState, meeting: &StoredMeeting) -> Result<Option<Self>, Refusal> {
+        let body = || {
+            Ok(Self { numbers: state.telephone_settings.numbers(), pin: pin(meeting, &state.link_secret(None, PINS)?) })
+        };
+        is_offered(state).then(body).transpose()
+    }
+
+    /// Lines without words, for any language. A phone dials the PIN after the commas.
+    pub(super) fn lines(&self) -> String {
+        self.numbers
+            .iter()
+            .flat_map(|number| ["\n☎ ", number, ",,", &self.pin, "#"])
+            .chain(["\nPIN: ", &self.pin, "#"])
+            .collect()
+    }
+}
+
+pub(super) fn is_offered(state: &HttpState) -> bool {
+    matches!(state.meetings.config.access, MeetingAccess::Open | MeetingAccess::Link)
+        && !state.telephone_settings.numbers().is_empty()
+}
+
+/// The first three digits, which narrow the search among all meetings.
+fn group(room: &str) -> u32 {
+    100 + crc32fast::hash(room.as_bytes()) % 900
+}
+
+fn pin(meeting: &StoredMeeting, secret: &Secret) -> String {
+    let key = hmac::Key::new(hmac::HMAC_SHA256, secret.reveal().as_bytes());
+    let tag =
+        hmac::sign(&key, format!("{} {} {}", meeting.created_ms(), meeting.first_link_s(), meeting.room).as_bytes());
+    let number = tag.as_ref().iter().fold(0, |sum, byte| (sum * 256 + u64::from(*byte)) % 100_000_000);
+    format!("{}{number:08}", group(&meeting.room))
+}
+
+/// The meetings, as the telephone service sees them.
+#[derive(Debug)]
+pub(crate) struct DialIn {
+    pub(crate) state: Weak<HttpState>,
+    pub(crate) rooms: Rooms,
+}
+
+impl DialIn {
+    async fn search(&self, given: &str) -> Result<Option<String>, Refusal> {
+        let state = self.state.upgrade().ok_or(Refusal::Draining)?;
+        let (keys, first) =
+            (derive_all(&state.keys.get(), PINS), given.get(..3).and_then(|digits| digits.parse().ok()));
+        let has_it = |it: &StoredMeeting| {
+            Some(group(&it.room)) == first && keys.iter().any(|(_, secret)| pin(it, secret) == given)
+        };
+        let mut rooms = state.bigbluebutton.get().ok_or(Refusal::Starting)?.rooms_with_pin(given).await?;
+        if is_offered(&state) {
+            rooms.extend(state.stored_meetings().await?.page("", 2, has_it).into_iter().map(|meeting| meeting.room));
+        }
+        if rooms.len() > 1 {
+            return Err(Unavailable::new(format!(
+                "the meetings {rooms:?} have the same PIN: withdraw the links of one"
+            ))
+            .into());
+        }
+        Ok(rooms.pop())
+    }
+}
+
+impl Meetings for DialIn {
+    fn room_of<'a>(&'a self, pin: &'a str) -> BoxFuture<'a, Result<Option<String>, Unavailable>> {
+        Box::pin(async { self.search(pin).await.map_err(|refusal| Unavailable::new(refusal.to_string())) })
+    }
+
+    fn join(&self, mut join: Join) -> BoxFuture<'_, Result<LocalSession, JoinError>> {
+        let refused = |refusal| match refusal {
+            Refusal::Room(error) => error,
+            other => JoinError::Unavailable { reason: other.to_string().into() },
+        };
+        Box::pin(async move {
+            let state = self.state.upgrade().ok_or(Refusal::Draining).map_err(refused)?;
+            update_token(&state, &mut join).await.map_err(refused)?;
+            let grants = join.claims.video.clone();
+            LocalSession::open(&self.rooms, join).await.inspect(|_| record_join(&state, &grants))
+        })
+    }
+}
