@@ -6,6 +6,7 @@ import type { Access } from './access';
 import { applyBrand, type Brand } from './brand.svelte';
 import { joinProblem } from './core/problems';
 import { isDemoHost, setDemoHost } from './demo-login';
+import type { DialIn } from './core/dial-in';
 import { apiBase } from './recording';
 import type { Kept } from './retention.svelte';
 import { t } from './text';
@@ -149,17 +150,25 @@ export interface Invitations {
   create(role: Role, seconds: number): Promise<string>;
   /** Withdraws all links of the meeting. */
   withdraw(): Promise<void>;
+  telephone(): Promise<{ dial_in: DialIn | null; dial_prefixes: string[] }>;
+  /** Resolves when the guest answers. */
+  callGuest(number: string): Promise<void>;
 }
+
+/** Longer than a phone rings, milliseconds. */
+const CALL_TIMEOUT = 90_000;
 
 export function invitations(room: string, access: () => { url: string; token: string }): Invitations {
   const firstUrl = access().url;
-  const call = async (path: string, body: object): Promise<unknown> => {
+  const call = async <T>(path: string, body: object, timeoutMs?: number): Promise<T> => {
     const { url, token } = access();
-    return post(apiBase(url) + path, token, { room, ...body });
+    return post(apiBase(url) + path, token, { room, ...body }, timeoutMs);
   };
   return {
     // Others reach the cluster by the name that this browser uses, unless that node has died.
     create: async (role, seconds) => `${access().url === firstUrl ? location.origin + basePath : apiBase(access().url)}${((await call('/meet/links', { role, expires_s: seconds })) as { path: string }).path}`,
     withdraw: async () => void (await call('/meet/links/withdraw', {})),
+    telephone: () => call('/meet/telephone', {}),
+    callGuest: (number) => call('/meet/telephone/call', { number }, CALL_TIMEOUT),
   };
 }

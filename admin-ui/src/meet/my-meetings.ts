@@ -1,5 +1,6 @@
 // The meetings, past meetings and attendance of the user who has logged in.
 import type { AttendedSession } from './core/attendance';
+import type { DialIn } from './core/dial-in';
 import type { Lock } from './core/locks';
 import type { Schedule } from './core/schedule';
 import { request } from './entry';
@@ -20,6 +21,7 @@ export interface StoredMeeting extends MeetingSettings {
   /** The guest link, below the node's prefix. */
   readonly path: string;
   readonly watch_path: string | null;
+  readonly dial_in?: DialIn | null;
   /** Seconds since the epoch. */
   readonly next_start: number | null;
 }

@@ -42,6 +42,7 @@ export function personOf(p: Participant, handAt: number, showsOwnAvatar = false)
     isLocal: p.isLocal,
     isHost: isHost(p),
     isEncoder: p.kind === ParticipantKind.INGRESS,
+    isPhone: p.kind === ParticipantKind.SIP,
     isViewer: isViewer(p),
     locks: locksOf(p.attributes[LOCKS]),
     joinedAt: p.joinedAt?.getTime() ?? 0,

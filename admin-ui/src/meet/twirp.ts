@@ -15,12 +15,12 @@ export class ApiError extends Error {
 }
 
 /** `url` is a complete HTTP URL. */
-export async function post<T>(url: string, token: string, request: object): Promise<T> {
+export async function post<T>(url: string, token: string, request: object, timeoutMs = TIMEOUT): Promise<T> {
   const response = await fetch(url, {
     method: 'POST',
     headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
     body: JSON.stringify(request),
-    signal: AbortSignal.timeout(TIMEOUT),
+    signal: AbortSignal.timeout(timeoutMs),
   });
   if (response.ok) return (await response.json()) as T;
   throw await refusal(response);

@@ -12,6 +12,7 @@ export type Route =
   | { view: 'recordings' }
   | { view: 'meetings' }
   | { view: 'files' }
+  | { view: 'telephone' }
   | { view: 'reports' };
 
 export function routeOf(path: string): Route {
@@ -19,7 +20,7 @@ export function routeOf(path: string): Route {
   const decoded = decode(name);
   if (view === 'rooms') return decoded ? { view: 'room', name: decoded } : { view: 'rooms' };
   if (view === 'nodes' && decoded) return { view: 'node', name: decoded };
-  return view === 'timeline' || view === 'recordings' || view === 'reports' || view === 'meetings' || view === 'files' || view === 'scaling' ? { view } : { view: 'topology' };
+  return view === 'timeline' || view === 'recordings' || view === 'reports' || view === 'meetings' || view === 'files' || view === 'telephone' || view === 'scaling' ? { view } : { view: 'topology' };
 }
 
 export function pathOf(route: Route): string {
@@ -38,6 +39,7 @@ export function pathOf(route: Route): string {
       return `${basePath}/admin/reports`;
     case 'meetings':
     case 'files':
+    case 'telephone':
       return `${basePath}/admin/${route.view}`;
     case 'room':
       return protectDots(`${basePath}/admin/rooms/${encodeURIComponent(publicName(route.name))}`);

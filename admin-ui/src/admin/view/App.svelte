@@ -15,6 +15,7 @@
   import Scaling from './Scaling.svelte';
   import Search from './Search.svelte';
   import StatusBar from './StatusBar.svelte';
+  import Telephone from './Telephone.svelte';
   import Timeline from './Timeline.svelte';
   import Topology from './Topology.svelte';
   import Shortcuts from './Shortcuts.svelte';
@@ -31,6 +32,7 @@
     ['Past meetings', { view: 'reports' }, 'p'],
     ['Stored meetings', { view: 'meetings' }, 'm'],
     ['Files', { view: 'files' }, 'f'],
+    ['Calls', { view: 'telephone' }, 'c'],
     ['Scaling', { view: 'scaling' }, 's'],
     ['Timeline', { view: 'timeline' }, 'l'],
   ];
@@ -123,6 +125,8 @@
         <StoredMeetings />
       {:else if route.view === 'files'}
         <Files />
+      {:else if route.view === 'telephone'}
+        <Telephone />
       {:else if route.view === 'scaling'}
         <Scaling />
       {:else}

@@ -2,7 +2,7 @@
 <script lang="ts">
   import Dialog from '../../shared/controls/Dialog.svelte';
   let { close }: { close: () => void } = $props();
-  const KEYS = [['/', 'Search'], ['t', 'Topology'], ['r', 'Rooms'], ['e', 'Recordings'], ['p', 'Past meetings'], ['m', 'Stored meetings'], ['f', 'Files'], ['s', 'Scaling'], ['l', 'Timeline'], ['d', 'Light or dark theme'], ['Esc', 'Back or close'], ['?', 'Keyboard shortcuts']];
+  const KEYS = [['/', 'Search'], ['t', 'Topology'], ['r', 'Rooms'], ['e', 'Recordings'], ['p', 'Past meetings'], ['m', 'Stored meetings'], ['f', 'Files'], ['c', 'Calls'], ['s', 'Scaling'], ['l', 'Timeline'], ['d', 'Light or dark theme'], ['Esc', 'Back or close'], ['?', 'Keyboard shortcuts']];
 </script>
 
 <Dialog wide title="Keyboard shortcuts" {close}>

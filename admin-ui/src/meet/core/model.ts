@@ -23,6 +23,7 @@ export interface Person {
   readonly isHost: boolean;
   /** An encoder such as OBS, whose picture may have text at its edges. */
   readonly isEncoder?: boolean;
+  readonly isPhone?: boolean;
   /** A viewer of a webinar, who has no tile and no devices. */
   readonly isViewer?: boolean;
   /** The locks that apply to the participant. */

@@ -1,5 +1,6 @@
-<!-- The picture that an application has given a person; without one, the initials. -->
+<!-- The picture that an application has given a person; without one, a phone or the initials. -->
 <script lang="ts">
+  import Icon from '../../../shared/controls/Icon.svelte';
   import { initials } from '../../core/format';
   import type { Person } from '../../core/model';
 
@@ -9,6 +10,8 @@
 
 {#if person.avatar && person.avatar !== broken}
   <img class="portrait" src={person.avatar} alt="" referrerpolicy="no-referrer" draggable="false" onerror={() => (broken = person.avatar)}>
+{:else if person.isPhone}
+  <Icon name="phone" />
 {:else}
   {initials(person.name)}
 {/if}

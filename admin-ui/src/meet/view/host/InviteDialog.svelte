@@ -9,6 +9,7 @@
   import { Task } from '../../state/task.svelte';
   import { currentLocale, t } from '../../text';
   import Dialog from '../common/Dialog.svelte';
+  import PhoneInvite from './PhoneInvite.svelte';
 
   const VALID_HOURS = [1, 24, 7 * 24, 30 * 24, 365 * 24];
 
@@ -51,4 +52,5 @@
       <Icon name="link" />{t('copyInvite')}
     </button>
   </footer>
+  <PhoneInvite {links} />
 </Dialog>

@@ -74,13 +74,13 @@ function mediaActions(host: Host, person: Person, notices: Notices): Entry[] {
   ];
 }
 
-function roleActions(host: Host, { identity, name, isHost }: Person, notices: Notices, showPermissions: () => void): Entry[] {
+function roleActions(host: Host, { identity, name, isHost, isPhone }: Person, notices: Notices, showPermissions: () => void): Entry[] {
   const makeHost = (): void => {
     notices.question = { title: t('makeHostQuestion', { name }), verb: t('makeHostVerb'), act: () => host.makeHost(identity) };
   };
   return [
     !isHost && { name: 'permissions', icon: 'shield', label: t('changePermissions'), act: showPermissions },
-    !isHost && { name: 'cohost', icon: 'crown', label: t('makeHost', { name }), act: makeHost },
+    !isHost && !isPhone && { name: 'cohost', icon: 'crown', label: t('makeHost', { name }), act: makeHost },
     removal(host, { identity, name }, notices),
   ];
 }

@@ -2,6 +2,7 @@
 <script lang="ts">
   import { basePath } from '../../../shared/base-path';
   import Icon from '../../../shared/controls/Icon.svelte';
+  import { leftToRight, spacedPin } from '../../core/dial-in';
   import { scheduleLines } from '../../core/schedule';
   import { calendarPath, meetingPath } from '../../entry';
   import type { StoredMeeting } from '../../my-meetings';
@@ -12,9 +13,13 @@
   let { meeting, close }: { meeting: StoredMeeting; close: () => void } = $props();
   const base = location.origin + basePath;
   const text = $derived.by(() => {
-    const { title, schedule, next_start, path, watch_path } = meeting;
+    const { title, schedule, next_start, path, watch_path, dial_in } = meeting;
     const watch = watch_path ? [t('invitationWatch', { link: base + watch_path })] : [];
-    return [title, ...(schedule ? scheduleLines(schedule, next_start) : []), '', t('invitationJoin', { link: base + path }), ...watch].join('\n');
+    const ltr = (digits: string): string => (document.dir === 'rtl' ? leftToRight(digits) : digits);
+    const phone = dial_in ? [`${t('joinByPhone')}: ${ltr(dial_in.numbers.join(', '))}`, ltr(`PIN: ${spacedPin(dial_in.pin)}`)] : [];
+    return [title, ...(schedule ? scheduleLines(schedule, next_start) : []), '', t('invitationJoin', { link: base + path }), ...phone, ...watch].join(
+      '\n',
+    );
   });
   let field: HTMLTextAreaElement;
   let isCopied = $state(false);
