@@ -117,6 +117,14 @@ spec:
             - name: metrics
               containerPort: {{ . }}
             {{- end }}
+            {{- $telephone := ($.Values.config | default dict).telephone | default dict }}
+            {{- with $telephone.port }}
+            - {name: sip, containerPort: {{ int . }}, protocol: UDP}
+            - {name: sip-tcp, containerPort: {{ int . }}}
+            {{- end }}
+            {{- with $telephone.tls_port }}
+            - {name: sip-tls, containerPort: {{ int . }}}
+            {{- end }}
           livenessProbe:
             httpGet:
               path: /live
