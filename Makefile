@@ -10,7 +10,7 @@ SEQUENCES ?= 2000
 
 UI_SOURCES := $(shell find admin-ui -type f -not -path '*/node_modules/*' -not -path '*/dist/*' 2>/dev/null)
 
-.PHONY: run package cluster test test-all bench bench-cluster bench-school capacity overload failover quality conformance gallery reference chaos fmt lint node release aws-lc ui fuzz
+.PHONY: run package cluster test test-all bench bench-cluster bench-school bench-telephone capacity overload failover quality conformance gallery reference chaos fmt lint node release aws-lc ui fuzz
 
 # The start page and a host's controls, without a login. Flags and a configuration file override these variables.
 run cluster: export STARLING_MEETINGS_ACCESS ?= open
@@ -56,6 +56,12 @@ bench-cluster: ui
 	target/release/starling-bench cluster --starling target/release/starling
 	target/release/starling-bench simulated-cluster
 	target/release/starling-bench simulated-cluster --metadata
+
+## measures the CPU and memory of telephone calls, and the delay of a long one; needs Debian's sip-tester
+bench-telephone: ui
+	$(CARGO) build --release -p starling -p starling-voice --bin starling --example floor
+	tests/run --install-only
+	STARLING_BINARY="$(CURDIR)/target/release/starling" PYTHONPATH=tests/python unshare -rn tests/.venv/bin/python tests/capacity/telephone.py $(ARGS)
 
 ## measures people per core with each preset of the load test: make capacity LIVEKIT_SERVER=FILE; STARLING_BINARY=FILE skips the build
 capacity: $(if $(STARLING_BINARY),,release)

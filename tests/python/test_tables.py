@@ -186,7 +186,11 @@ def test_other_nodes_restore_a_bad_disk(fault, tmp_path):
         await_stored(cluster, "two", b"The Board", b"WHIP_INPUT")
         until(
             "the repair has ended",
-            lambda: fault != "cut" or two.log.read_text().count("are restored") == len([*TABLES, "objects", "webhook_events", "bigbluebutton"]),
+            lambda: (
+                fault != "cut"
+                or two.log.read_text().count("are restored")
+                == len([*TABLES, "objects", "webhook_events", "sip-routing", "sip-calls", "bigbluebutton"])
+            ),
         )
         until("the file is given up", lambda: fault != "cut-json" or any(file.parent.glob("storage/meetings/*.imported")))
         new_link(two, "later", "--title", "Later")

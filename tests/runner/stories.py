@@ -33,7 +33,7 @@ ALONE = {
 # Files whose failures are broken invariants.
 INVARIANTS = {"test_api_under_faults.py", "test_removed.py"}
 # Python code that changes the machine's network or cgroups, or needs them unchanged.
-USES_MACHINE = re.compile(r"Namespaces\(|ip netns add|chromium|CHROMIUM|from (systemd|scarcity) ")
+USES_MACHINE = re.compile(r"Namespaces\(|ip netns add|chromium|CHROMIUM|from (systemd|scarcity|telephone_network) ")
 PYTEST_NOTHING_CHOSEN = 5
 # pytest's totals of single files would hide the totals at the end.
 PYTEST_SUMMARY = r"^=* ?\d+ (passed|failed|skipped|error|deselected).* in [\d.]+s|^-+ generated xml|^=+ slowest durations|durations < .* hidden"

@@ -29,10 +29,10 @@ export class SdkProgram {
   events = [];
   log = '';
 
-  /** `sdk` is `python` (tests/python/participant.py) or `go` (tests/go/participant). */
-  constructor(sdk) {
+  /** `sdk` is `python` (a `file` of tests/python) or `go` (tests/go/participant). */
+  constructor(sdk, file = 'participant.py') {
     this.#sdk = sdk;
-    this.#child = sdk === 'go' ? spawn(buildGo('participant')) : spawn(PYTHON, [path.join(TESTS, 'python/participant.py')]);
+    this.#child = sdk === 'go' ? spawn(buildGo('participant')) : spawn(PYTHON, [path.join(TESTS, 'python', file)]);
     this.#child.stdin.on('error', () => {});
     this.#child.stderr.setEncoding('utf8').on('data', text => (this.log += text));
     readline.createInterface({ input: this.#child.stdout }).on('line', line => {
@@ -44,12 +44,12 @@ export class SdkProgram {
   }
 
   /** Sends a command and waits for the response. */
-  async do(command, args = {}) {
+  async do(command, args = {}, ms = PATIENCE_MS) {
     const id = ++this.#next;
     let timer;
     const { error, value } = await new Promise(resolve => {
       const fail = reason => resolve({ error: `${reason}: ${this.log.slice(-2_000)}` });
-      timer = setTimeout(fail, PATIENCE_MS, 'no answer');
+      timer = setTimeout(fail, ms, 'no answer');
       this.#gone.then(how => fail(`the process ended (${how})`));
       this.#waiting.set(id, resolve);
       this.#child.stdin.write(`${JSON.stringify({ id, person: 'participant', command, ...args })}\n`);

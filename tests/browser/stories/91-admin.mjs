@@ -72,6 +72,7 @@ async function look(page, url, problems) {
     meetings: '/admin/meetings',
     files: '/admin/files',
     scaling: '/admin/scaling',
+    telephone: '/admin/telephone',
   };
   for (const [width, height] of SIZES) {
     await page.setViewportSize({ width, height });

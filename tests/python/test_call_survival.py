@@ -1,0 +1,126 @@
+"""Telephone calls continue as the same participant when their room moves, and when their node drains or dies."""
+
+import asyncio
+import signal
+import time
+
+import pytest
+from node import token
+from participant import joined, until
+from phones import Linphone
+from sdk_client import TONE_HZ
+from telephone_network import TelephoneNetwork
+from test_dial_in import dial_in, prompts, talk
+
+from cluster import admin, metric, operate, rooms
+
+PHONES = {"baresip": {}, "srtp": {"extra": ";mediaenc=srtp-mand"}, "tcp": {}, "linphone": {"kind": Linphone}}
+CASES = [(fault, "baresip", room) for fault in ("drain", "kill", "power") for room in ("elsewhere", "same")]
+CASES += [("move", "baresip", "same"), *((fault, phone, "elsewhere") for fault in ("drain", "kill") for phone in ("srtp", "tcp", "linphone"))]
+
+
+def cause(fault: str, network, node, spare) -> None:
+    if fault == "move":
+        operate(node, "rooms/maths/move", to=spare.name)
+    elif fault == "drain":
+        assert node.stop(30) == 0
+    else:
+        if fault == "power":
+            network.spaces.unplug(node.number, "public")
+        node.kill()
+
+
+@pytest.mark.gate("kill-srtp-elsewhere", "drain-baresip-same")
+@pytest.mark.parametrize(("fault", "kind", "room"), CASES)
+async def test_call_continues(fault, kind, room, say, tmp_path):
+    with TelephoneNetwork(3, {"encryption": "allow", "transport": "tcp" if kind == "tcp" else "udp"}, prompts=prompts(tmp_path)) as network:
+        phone = network.phone(**PHONES[kind])
+        dial_in(network, phone, network.pin("maths"))
+        await until("the caller has joined", lambda: network.callers("maths"), 30)
+        node = network.cluster.nodes[network.call()["node_id"]]
+        spare = next(other for other in network.cluster.nodes.values() if other is not node)
+        host = node if room == "same" else spare
+        if rooms(node)["maths"]["host"] != host.name:
+            operate(node, "rooms/maths/move", to=host.name)
+        async with joined(f"ws://{spare.address}", token("maths", "ada")) as ada:
+            await ada.publish_audio()
+            for _ in range(4):  # until the standby has Ada's connection
+                await talk(ada, phone)
+            [before] = network.callers("maths")
+            counters = ada.audio[before["identity"]]
+
+            def missing() -> tuple[float, float]:
+                return time.monotonic() - phone.heard(TONE_HZ), (counters["frames"] - counters["audible"]) / 100
+
+            first = missing()
+            await asyncio.to_thread(cause, fault, network, node, spare)
+            for _ in range(2):
+                await talk(ada, phone)
+            at_phone, in_room = (after - earlier for after, earlier in zip(missing(), first, strict=True))
+            say(f"{fault}, {kind}, room {room}: the caller misses {at_phone:.2f} s, the room {in_room:.2f} s")
+            [after] = network.callers("maths")
+            assert (after["sid"], [it["sid"] for it in after["tracks"]]) == (before["sid"], [before["tracks"][0]["sid"]])
+            assert (network.call()["node_id"] == node.name) == (fault == "move") and ("SRTP" in network.call()["media"]) == (kind == "srtp")
+            phone.press("*6")
+            await until("keys still work", lambda: network.callers("maths")[0]["tracks"][0]["muted"])
+            await until("the account is registered", lambda: [it["error"] for it in network.status()["registrations"]] == [None])
+            phone.command("terminate" if kind == "linphone" else "hangup")
+            await until("the BYE reaches the successor", lambda: not network.callers("maths"))
+
+
+async def test_drain_waits_for_a_phone_that_cannot_follow():
+    with TelephoneNetwork(2) as network:
+        phone = network.phone()
+        dial_in(network, phone, network.pin("maths"))
+        node, other = sorted(network.cluster.nodes.values(), key=lambda it: it.name != network.call()["node_id"])
+        network.spaces.rules(network.spaces.names[-2], f"ip saddr {other.ip} drop;")
+        async with joined(f"ws://{other.address}", token("maths", "ada")) as ada:
+            await ada.publish_audio()
+            node.ask_to_stop()
+            await until("the reason is shown", lambda: "cannot move" in admin(other, "telephone")["calls"][0]["reason"])
+            await talk(ada, phone)
+            assert node.alive and "the drain waits for a telephone call" in node.tail()
+            phone.command("hangup")
+            await until("the node stops", lambda: not node.alive)
+
+
+async def test_call_and_pin_outlast_the_crash_of_the_only_node():
+    with TelephoneNetwork() as network:
+        phone, pin = network.phone(), network.pin("maths")
+        dial_in(network, phone, pin)
+        await until("the caller publishes", lambda: any(it["tracks"] for it in network.callers("maths")))
+        await asyncio.sleep(2)  # the call is written to the disk in the background
+        network.node.kill()
+        network.start(0)
+        async with joined(f"ws://{network.node.address}", token("maths", "ada")) as ada:
+            await ada.publish_audio()
+            await talk(ada, phone)
+        assert network.pin("maths") == pin
+        network.node.stop()
+        phone.ended()
+
+
+@pytest.mark.parametrize("number", ["+49200", "+49403"], ids=["follows", "refuses"])
+async def test_call_outlasts_a_pause_of_its_node(number):
+    with TelephoneNetwork(3) as network:
+        phone = network.phone(number)
+        dial_in(network, phone, network.pin("maths"))
+        node, *others = sorted(network.cluster.nodes.values(), key=lambda it: it.name != network.call()["node_id"])
+        async with joined(f"ws://{others[0].address}", token("maths", "ada")) as ada:
+            await ada.publish_audio()
+            await talk(ada, phone)
+            node.process.send_signal(signal.SIGSTOP)
+            await until("another node tries", lambda: any(metric(it, "starling_telephone_takeovers_total") for it in others))
+            node.process.send_signal(signal.SIGCONT)
+            for _ in range(2):
+                await talk(ada, phone)
+            assert (network.call()["node_id"] == node.name) == (number == "+49403")
+            if number == "+49403":
+                for attempt in (1, 2):
+                    operate(node, f"nodes/{node.name}/drain")
+                    await until(f"drain {attempt} tries to move it", lambda: "403" in network.call()["reason"])
+                    operate(node, f"nodes/{node.name}/undrain")
+                    await until("the reason is gone", lambda: not network.call()["reason"])
+                node.kill()
+                phone.ended()
+                await until("the caller has left", lambda: not network.callers("maths"), 5)
