@@ -44,7 +44,8 @@ impl Encoder {
     pub fn new(codec: Codec) -> Self {
         let opus = || {
             let mut opus = Box::new(OpusEncoder::new(RATE as i32, 1, Application::Voip).ok()?);
-            (opus.bitrate_bps, opus.complexity) = (24_000, 3);
+            // From complexity 2 on, a slower quantiser takes over a third of the time. The bit rate makes up for the simple one.
+            (opus.bitrate_bps, opus.complexity) = (28_000, 1);
             Some(opus)
         };
         let (opus, itu) = ((codec == Codec::Opus).then(opus).flatten(), itu(codec).map(audio_codec::create_encoder));
