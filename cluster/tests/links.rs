@@ -382,9 +382,9 @@ async fn a_frozen_peer_is_silent_and_uses_no_memory(node: &mut Node, other: &Oth
     let before = resident_kib();
     let (mut taken, mut droppable) = (0_u64, 0);
     for urgency in [Urgency::Droppable, Urgency::Needed] {
-        for _ in 0..20_000 {
-            let mut body = taken.to_be_bytes().to_vec();
-            body.resize(4 * 1_024, 0);
+        // The kernel closes the link if this takes longer than `TCP_USER_TIMEOUT`.
+        for _ in 0..5_000 {
+            let body = [&taken.to_be_bytes()[..], &[0; 4_088]].concat();
             if node.links.cast(&other.id, NUMBERS, urgency, body.into()).is_ok() {
                 taken += 1;
             }
@@ -395,7 +395,7 @@ async fn a_frozen_peer_is_silent_and_uses_no_memory(node: &mut Node, other: &Oth
     println!("frozen: silent after {silent:?}; {droppable} then {taken} casts taken; memory {before} → {after} KiB");
     let window = limits::WINDOW_MESSAGES as u64;
     assert_eq!((droppable, taken), (window / 2, window));
-    assert!(after < before + 64 * 1_024, "memory stays flat: {before} → {after} KiB");
+    assert!(after < before + 24 * 1_024, "memory stays flat: {before} → {after} KiB");
     other.signal("-CONT");
     println!("resumed: data after {:?}", expect(node, &LinkEvent::Recovered(other.id.clone())).await);
     let [numbers, out_of_order, ..] = report_when_window_allows(node, &other.id).await;
