@@ -37,7 +37,7 @@ pub(super) struct Chat {
     /// between would go to the old SCTP association.
     is_paused: bool,
     /// Last received sequence number of each sender, by participant sid.
-    last_received: BTreeMap<String, u32>,
+    pub(super) last_received: BTreeMap<String, u32>,
 }
 
 impl Chat {

@@ -14,7 +14,7 @@ use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::livekit::signal_request::Message as Request;
 use starling_protocol::livekit::signal_response::Message as Response;
 use starling_protocol::livekit::{self as proto, DisconnectReason};
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::net::SocketAddr;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -106,6 +106,11 @@ impl Client {
             |kind: &str| proto::SessionDescription { r#type: kind.into(), sdp: sdp.clone(), ..Default::default() };
         self.last_negotiation = Some((description("offer"), description("answer")));
         self.sid = sid;
+    }
+
+    /// The number of the last data message from each participant. A client that takes over needs them to drop repeated messages.
+    pub fn last_received(&mut self) -> &mut BTreeMap<String, u32> {
+        &mut self.chat.last_received
     }
 
     /// Adds sections for received audio to the next offer, which saves the negotiation that would ask for them.

@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from urllib.parse import quote
 
 import pytest
 from certificates import write_certificate
@@ -12,6 +13,8 @@ from phones import PHONE_HZ
 from telephone_network import CALLER, NUMBER, TelephoneNetwork
 from test_agents import AGENTS, worker
 from test_dial_in import dial_in, talk
+
+from cluster import operate, rooms
 
 
 async def test_agent_answers_reads_keys_dials_out_and_transfers():
@@ -31,6 +34,10 @@ async def test_agent_answers_reads_keys_dials_out_and_transfers():
         assert room.startswith(f"call_{CALLER}_") and (person["identity"], person["name"]) == (f"sip_{CALLER}", f"Phone {CALLER}")
         names = "callStatus phoneNumber trunkPhoneNumber trunkID ruleID".split()
         assert [person["attributes"][f"sip.{name}"] for name in names] == ["active", CALLER, NUMBER, "carrier", rule["sip_dispatch_rule_id"]]
+        # A room that fails over repeats its latest messages.
+        if rooms(first)[room]["host"] != second.name:
+            operate(first, f"rooms/{quote(room)}/move", to=second.name)
+            caller.hears(PHONE_HZ)
         caller.press("*6")
         await until("the agent repeats the keys", lambda: caller.seen("CALL_DTMF_START") == ["*", "6"])
         second.kill()
@@ -38,7 +45,8 @@ async def test_agent_answers_reads_keys_dials_out_and_transfers():
         caller.hears(PHONE_HZ)
         caller.press("1")
         colleague.hears(PHONE_HZ)
-        await until("keys still arrive, each once", lambda: caller.seen("CALL_DTMF_START") == ["*", "6", "1"])
+        await until("keys still arrive", lambda: "1" in caller.seen("CALL_DTMF_START"))
+        assert caller.seen("CALL_DTMF_START") == ["*", "6", "1"]
         caller.press("2")
         expert.hears(PHONE_HZ)
         await until("the caller has left", lambda: [it["identity"] for it in network.callers(room)] == ["colleague"])

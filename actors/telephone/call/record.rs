@@ -72,6 +72,8 @@ pub(crate) struct SeatRecord {
     pub(crate) track: Option<TrackInfo>,
     pub(crate) is_muted: bool,
     pub(crate) is_recorded: bool,
+    /// The data messages up to the last key, which a successor must not press again.
+    pub(crate) last_received: BTreeMap<String, u32>,
     pub(crate) announced: Situation,
 }
 

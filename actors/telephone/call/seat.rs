@@ -260,7 +260,11 @@ impl Seat {
             return Some(SeatEvent::Ended("the node has not reached the room for a minute".into()));
         }
         loop {
-            match self.session.poll_event(now)? {
+            let event = self.session.poll_event(now)?;
+            if matches!(event, Event::Dtmf(_)) {
+                self.record.last_received.clone_from(self.session.client.last_received());
+            }
+            match event {
                 Event::Dtmf(key) if key.digit.is_empty() => {
                     return Some(SeatEvent::Keys(KEYS.chars().skip(key.code as usize).take(1).collect()));
                 }
@@ -295,6 +299,7 @@ fn session(record: &SeatRecord, certificate: &Arc<Certificate>, now: Instant) ->
     if !record.sid.is_empty() {
         let published = record.cid.clone().map(|cid| lk::TrackPublishedResponse { cid, track: record.track.clone() });
         session.client.take_over(record.sid.clone(), published);
+        session.client.last_received().clone_from(&record.last_received);
         session.client.expect_audio(EXPECTED_TRACKS);
     }
     session
