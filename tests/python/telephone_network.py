@@ -3,7 +3,9 @@
 import asyncio
 import contextlib
 import json
+import os
 import shutil
+import signal
 import time
 from itertools import count
 from pathlib import Path
@@ -38,7 +40,10 @@ class TelephoneNetwork(contextlib.ExitStack):
             self.cluster = Cluster(args)
             self.folder = Path(self.cluster.directory.name)
             command = [shutil.which("kamailio"), "-DD", "-E", "-f", Path(__file__).with_name("kamailio.cfg"), "-l", self.provider, "-Y", self.folder]
-            self.kamailio = self.enter_context(Process([*self.spaces.prefix(-2), *command], self.folder / "kamailio.log"))
+            kamailio = Process([*self.spaces.prefix(-2), *command], self.folder / "kamailio.log", start_new_session=True)
+            # Its workers may outlive a SIGTERM.
+            self.callback(kamailio.process.wait)
+            self.callback(os.killpg, kamailio.pid, signal.SIGKILL)
             self.enter_context(self.cluster)
             provider = {"name": "carrier", "number": "+49 30 123456", "server": self.provider, "register": True, "username": "account"}
             provider |= {"password": "provider-password", "dial_prefixes": ["+49"], **(account or {})}
