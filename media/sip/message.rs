@@ -90,9 +90,9 @@ impl std::fmt::Display for Status {
 pub enum ParseError {
     /// More bytes may complete it.
     Incomplete,
-    /// It exceeds [`MESSAGE_BYTES_MAX`].
+    /// The message exceeds [`MESSAGE_BYTES_MAX`].
     TooLarge,
-    /// Its syntax is wrong, or a mandatory header is missing.
+    /// The syntax is wrong, or a mandatory header is missing.
     Malformed,
 }
 

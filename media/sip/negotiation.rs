@@ -63,7 +63,7 @@ pub struct Negotiation {
     policy: MediaPolicy,
     session_id: u32,
     pub(crate) version: u32,
-    /// It stays the same at another node, because some phones ignore a new key.
+    /// The local SRTP key. A successor keeps it, because some phones ignore a new key.
     key: [u8; 30],
     crypto_tag: u32,
     is_savp: bool,

@@ -54,6 +54,7 @@ def test_wrong_requests_name_their_field(node):
         ("CreateSIPInboundTrunk", {"trunk": {"allowed_addresses": ["a.example"]}}, "IP addresses"),
         ("CreateSIPOutboundTrunk", {"trunk": {"numbers": ["+1"], "address": "sip:a.example"}}, "address"),
         ("CreateSIPDispatchRule", {"rule": {"dispatch_rule_direct": {"room_name": "a", "pin": "12a"}}}, "pin"),
+        ("CreateSIPDispatchRule", {"dispatch_rule": {"rule": DIRECT, "media": {"encryption": "SIP_MEDIA_ENCRYPT_DISABLE"}}}, "on the trunk"),
         ("CreateSIPParticipant", {**CALL, "headers": {"X-A": "1\r\nVia: x"}}, "X-A"),
         ("CreateSIPParticipant", {**CALL, "headers": {"v": "x"}}, "reserved"),
         ("CreateSIPParticipant", {**CALL, "display_name": "a\r\nVia: x"}, "display_name"),

@@ -191,11 +191,8 @@ impl CallActor {
         let (gateway, control) = (Arc::clone(&self.gateway), &self.gateway.shared.control);
         match effect {
             Effect::CheckPin(pin) => {
-                let (party, agreement) = (self.call.party.clone(), self.call.dialog.agreement().cloned());
-                self.pending.spawn_on(
-                    async move { Input::PinChecked(gateway.check_pin(&party, &pin, agreement).await) },
-                    control,
-                );
+                let party = self.call.party.clone();
+                self.pending.spawn_on(async move { Input::PinChecked(gateway.check_pin(&party, &pin).await) }, control);
             }
             Effect::Offer(successor) => {
                 let request = Request::Adopt(self.entry().into());

@@ -16,7 +16,7 @@ use starling_protocol::token::Claims;
 use starling_runtime::clock;
 use starling_runtime::ids::Ids;
 use starling_sip::digest::{Credentials, challenge};
-use starling_sip::{ALLOW, Agreement, Dialog, Encryption, Message, Negotiation, Peer, Uri};
+use starling_sip::{ALLOW, Dialog, Message, Negotiation, Peer, Uri};
 use std::net::IpAddr;
 use std::sync::Arc;
 use std::time::Duration;
@@ -189,12 +189,7 @@ impl Gateway {
         Ok(())
     }
 
-    pub(crate) async fn check_pin(
-        &self,
-        party: &Party,
-        pin: &str,
-        agreement: Option<Agreement>,
-    ) -> Result<Option<Box<Claims>>, String> {
+    pub(crate) async fn check_pin(&self, party: &Party, pin: &str) -> Result<Option<Box<Claims>>, String> {
         let rule = self.shared.routing.registry.table().rule_for(party, Some(pin));
         let claims = match &rule {
             Some(rule) => Some(party.claims_by_rule(rule)),
@@ -214,13 +209,6 @@ impl Gateway {
             return Err(format!("the trunk has had {WRONG_PINS_MAX} wrong PINs within a minute"));
         }
         wrong.extend(claims.is_none().then_some(now));
-        // The call was answered before its rule was known.
-        let policy = rule.and_then(|rule| media(&[(&rule.media, rule.media_encryption)]).ok());
-        if policy.is_some_and(|(policy, _)| policy.encryption == Encryption::Require)
-            && agreement.is_none_or(|it| it.keys.is_none())
-        {
-            return Err("the dispatch rule requires SRTP".into());
-        }
         Ok(claims.map(Box::new))
     }
 }

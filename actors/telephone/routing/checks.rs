@@ -83,6 +83,11 @@ impl RoutingTable {
             .and(limits.check_attributes(&rule.attributes))
             .map_err(invalid)?;
         media(&[(&rule.media, rule.media_encryption)])?;
+        let has_media = rule.media_encryption != 0 || rule.media.as_ref().is_some_and(|media| media.encoded_len() > 0);
+        require(
+            pin.is_empty() || !has_media,
+            "a call is answered before its PIN, so set media and media_encryption on the trunk",
+        )?;
         let rival = self.rules().find(|other| {
             room_and_pin(other).1 == pin
                 && other.sip_dispatch_rule_id != rule.sip_dispatch_rule_id
