@@ -128,6 +128,7 @@ impl Sections {
             };
             let repair = repair.filter(|_| self.feedback == Feedback::Browser);
             let listed = repair.map(|repair| format!(" {repair}")).unwrap_or_default();
+            let g711 = if kind == MediaKind::Audio && track.is_none() { " 0 8" } else { "" };
             let encoding = match codec {
                 Codec::Opus => "opus/48000/2",
                 Codec::Vp8 => "VP8/90000",
@@ -135,9 +136,12 @@ impl Sections {
             };
             let _ = write!(
                 text,
-                "m={name} 9 UDP/TLS/RTP/SAVPF {payload_type}{listed}\r\n{transport}a=mid:{mid}\r\na=rtcp-mux\r\n\
+                "m={name} 9 UDP/TLS/RTP/SAVPF {payload_type}{listed}{g711}\r\n{transport}a=mid:{mid}\r\na=rtcp-mux\r\n\
                  a=rtpmap:{payload_type} {encoding}\r\n"
             );
+            if !g711.is_empty() {
+                text.push_str("a=rtpmap:0 PCMU/8000\r\na=rtpmap:8 PCMA/8000\r\n");
+            }
             if codec == Codec::H264 {
                 let _ = write!(
                     text,

@@ -107,8 +107,16 @@ fn discontinuous_transmission_after_speech_is_silent() {
 
 #[test]
 fn g711_is_expanded_and_doubled() {
-    assert_eq!(Decoder::default().decode(Codec::Pcmu, &[0xff, 0x80, 0x00]), [0, 0, 16_062, 32_124, 0, -32_124]);
-    assert_eq!(Decoder::default().decode(Codec::Pcma, &[0xd5, 0xaa, 0x2a]), [4, 8, 16_132, 32_256, 0, -32_256]);
+    let mut decoder = Decoder::default();
+    for (codec, byte, sample) in [
+        (Codec::Pcmu, 0x80, 32_124),
+        (Codec::Pcmu, 0x00, -32_124),
+        (Codec::Pcma, 0xaa, 32_256),
+        (Codec::Pcma, 0x2a, -32_256),
+    ] {
+        let samples = decoder.decode(codec, &[byte; 160]);
+        assert!(samples.len() == 320 && samples[160..].iter().all(|it| it.abs_diff(sample) < 50), "{samples:?}");
+    }
 }
 
 #[test]

@@ -9,6 +9,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 /// Samples of the longest packet: 120 ms.
 const SAMPLES_MAX: usize = 6 * FRAME;
 const OPUS_BYTES_MAX: usize = 400;
+/// Opus packets up to this size are silence: discontinuous transmission, and the filling of a recording's gaps.
+pub const SILENT_BYTES_MAX: usize = 3;
 
 /// The library's name of a codec other than Opus.
 fn itu(codec: Codec) -> Option<CodecType> {
@@ -86,6 +88,12 @@ impl Decoder {
     pub fn new(codec: Codec) -> Self {
         let itu = itu(codec).map(audio_codec::create_decoder);
         Self { codec, opus: None, itu, resampler: resampler(codec, RATE / 2, RATE), last: Vec::new() }
+    }
+
+    /// The codec that it decodes.
+    #[must_use]
+    pub const fn codec(&self) -> Codec {
+        self.codec
     }
 
     /// The samples of a payload; none if it is damaged.

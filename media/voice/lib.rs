@@ -15,11 +15,12 @@ mod prompts;
 #[cfg(test)]
 mod tests;
 
-pub use codec::{Decoder, Encoder};
+pub use codec::{Decoder, Encoder, SILENT_BYTES_MAX};
 pub use keypad::ringback;
 pub use line::Line;
 pub use mixer::Mixer;
 pub use prompts::{Prompt, Prompts};
+pub use starling_sip::Codec;
 
 /// Samples per second.
 const RATE: usize = 16_000;

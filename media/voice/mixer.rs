@@ -1,7 +1,7 @@
 //! The sound for one caller: the three loudest tracks of the room, chosen before decoding, and prompts.
 
 use crate::playout::Playout;
-use crate::{FRAME, Frame};
+use crate::{FRAME, Frame, SILENT_BYTES_MAX};
 use starling_sip::Codec;
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -15,8 +15,6 @@ const DECAY: f32 = 0.5;
 /// The level of a track that reports none.
 const SPEECH_LEVEL: u8 = 30;
 const SILENCE: f32 = 127.0;
-/// Opus packets up to this size are discontinuous transmission.
-const SILENT_BYTES_MAX: usize = 3;
 
 /// Mixer of one call.
 #[derive(Debug, Default)]
@@ -28,19 +26,20 @@ pub struct Mixer {
 }
 
 impl Mixer {
-    /// Takes an Opus packet of a track.
-    pub fn push(&mut self, ssrc: u32, timestamp: u32, level: Option<u8>, payload: &[u8]) {
+    /// Takes a packet of a track.
+    pub fn push(&mut self, ssrc: u32, codec: Codec, timestamp: u32, level: Option<u8>, payload: &[u8]) {
         if payload.len() <= SILENT_BYTES_MAX {
             return;
         }
         let level = f32::from(level.unwrap_or(SPEECH_LEVEL));
+        self.voices.retain(|(_, voice)| voice.ssrc != ssrc || voice.decoder.codec == codec);
         if self.voices.iter().all(|(_, voice)| voice.ssrc != ssrc) {
             self.voices.sort_by(|one, other| one.0.total_cmp(&other.0));
             if self.voices.get(VOICES_MAX - 1).is_some_and(|(quietest, _)| level + MARGIN > *quietest) {
                 return;
             }
             self.voices.truncate(VOICES_MAX - 1);
-            self.voices.push((level, Playout::new(ssrc, Codec::Opus)));
+            self.voices.push((level, Playout::new(ssrc, codec)));
         }
         if let Some((peak, voice)) = self.voices.iter_mut().find(|(_, voice)| voice.ssrc == ssrc) {
             *peak = peak.min(level);

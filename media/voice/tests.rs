@@ -116,6 +116,7 @@ fn mixer_plays_the_three_loudest_tracks() {
         for ((hertz, level), encoder) in &mut tracks {
             mixer.push(
                 (*hertz).into(),
+                Codec::Opus,
                 number * 960,
                 Some(*level),
                 &encoded(encoder, &tone([*hertz; 2], 2_000.0, number)),

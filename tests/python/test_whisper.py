@@ -9,6 +9,7 @@ import re
 import shutil
 import socket
 import statistics
+import subprocess
 import time
 from pathlib import Path
 
@@ -157,3 +158,16 @@ async def test_the_nodes_share_of_cpu_and_delay_is_small(sentences, room_name, t
         assert metric(node, "starling_transcripts_total", result="complete") == 1
     say(f"CPU per hour of speech: {job:.0f} s for a transcript, {live:.0f} s for captions, which appear {delay:.1f} s after a sentence")
     assert max(job, live) < 180
+
+
+def test_telephone_prompts_are_understood_in_narrow_band(whisper, say, tmp_path):
+    folder, errors, total = ROOT / "media/voice/prompts", 0, 0
+    for name, text in (line.split("\t") for line in (folder / "texts.tsv").read_text().splitlines()):
+        narrow = tmp_path / f"{name}.wav"
+        subprocess.run(["ffmpeg", "-v", "error", "-i", *folder.glob(f"{name}.*"), "-ar", "8000", narrow], check=True)
+        heard = requests.post(
+            f"{whisper}/audio/transcriptions", {"model": MODEL, "language": "en"}, files={"file": narrow.read_bytes()}, timeout=60
+        ).json()
+        say(f"{name}: {heard['text']}")
+        errors, total = errors + word_errors(text, [heard]), total + len(words(text))
+    assert errors < 0.15 * total

@@ -228,7 +228,12 @@ impl Seat {
             && let Ok(payload) = header.payload(packet)
         {
             let level = header.extension(packet, AUDIO_LEVEL).and_then(<[u8]>::first).map(|level| level & 0x7f);
-            mixer.push(header.ssrc, header.timestamp, level, &packet[payload]);
+            let codec = match header.payload_type {
+                0 => starling_sip::Codec::Pcmu,
+                8 => starling_sip::Codec::Pcma,
+                _ => starling_sip::Codec::Opus,
+            };
+            mixer.push(header.ssrc, codec, header.timestamp, level, &packet[payload]);
         }
     }
 
