@@ -202,3 +202,34 @@ fn peer_on_the_internet_cannot_name_private_addresses() {
         .map(|ip| peer.may_name(ip.parse().unwrap()));
     assert_eq!(named, [true, false, false, false, false]);
 }
+
+#[test]
+fn call_tries_the_next_address_until_it_has_rung() {
+    let peer = |port| Peer::new(Transport::Udp, ([192, 0, 2, 1], port).into());
+    let (mut call, now) = (dialog(1, 2).with_fallbacks((3..7).map(peer).collect()), Pair::calling(&[]).now);
+    let later = now + Duration::from_secs(4);
+    let expect = |call: &mut Dialog, method: &str, port| {
+        let (to, message) = call.poll_transmit(later).unwrap();
+        assert_eq!((message.method.as_str(), to), (method, peer(port)));
+        message
+    };
+    call.invite(Invitation::default(), now);
+    let slow = expect(&mut call, "INVITE", 2);
+    call.handle_timeout(later);
+    let refused = expect(&mut call, "INVITE", 3);
+    call.handle_unreachable(peer(2).address, "late news", later);
+    call.handle(&peer(3), &refused.response(503, "a"), later);
+    expect(&mut call, "ACK", 3);
+    expect(&mut call, "INVITE", 4);
+    call.handle_unreachable(peer(4).address, "closed", later);
+    let ringing = expect(&mut call, "INVITE", 5);
+    for (code, methods) in [(180, &["CANCEL"][..]), (200, &["ACK", "BYE"])] {
+        call.handle(&peer(2), &slow.response(code, "b"), later);
+        methods.iter().for_each(|method| drop(expect(&mut call, method, 2)));
+    }
+    for code in [180, 503] {
+        call.handle(&peer(5), &ringing.response(code, "c"), later);
+    }
+    let events = Vec::from_iter(std::iter::from_fn(|| call.poll_event()));
+    assert_eq!(events, [DialogEvent::Ringing, DialogEvent::Ended(End::Failed(Status::of(503)))]);
+}

@@ -50,11 +50,17 @@ impl Transaction {
         self.message.branch() == response.branch() && self.message.method == response.method
     }
 
-    /// The same request in a new transaction.
-    pub(crate) fn repeated(&self, local: Local, sequence: u32, at: Instant) -> Option<Self> {
+    /// The request with a new branch and number.
+    pub(crate) fn renewed(&self, local: Local, sequence: u32) -> Message {
         let mut message = Message { sequence, ..self.message.clone() };
         message.remove("Via");
         message.headers.insert(0, ("Via".into(), local.via()));
+        message
+    }
+
+    /// The same request in a new transaction.
+    pub(crate) fn repeated(&self, local: Local, sequence: u32, at: Instant) -> Option<Self> {
+        let message = self.renewed(local, sequence);
         (self.challenges < CHALLENGES_MAX)
             .then(|| Self { challenges: self.challenges + 1, ..Self::new(self.peer.clone(), message, at) })
     }

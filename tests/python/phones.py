@@ -53,12 +53,12 @@ class Phone(Process):
 
 
 class Baresip(Phone):
-    def __init__(self, prefix, folder: Path, ip: str, port: int, account: str, codec="PCMA", extra="", answers=True, hz=PHONE_HZ) -> None:
+    def __init__(self, prefix, folder: Path, ip: str, port: int, account: str, codec="PCMA", extra="", answers=True, hz=PHONE_HZ, wav=None) -> None:
         need("baresip", "baresip-core")
         modules = "".join(f"module {name}.so\n" for name in "g711 g722 opus aufile aubridge sndfile srtp".split())
         (folder / "config").write_text(
             f"sip_listen {ip}:{port}\nnet_interface {ip}\nctrl_tcp_listen {ip}:{port + 2}\nsnd_path {folder}\n"
-            f"audio_source aufile,{write_tone(folder / 'tone.wav', hz, 300)}\nausrc_srate 8000\nausrc_channels 1\n"
+            f"audio_source aufile,{wav or write_tone(folder / 'tone.wav', hz, 300)}\nausrc_srate 8000\nausrc_channels 1\n"
             "audio_player aubridge,none\naudio_alert none\nopus_stereo no\nopus_sprop_stereo no\n"
             f"module_path /usr/lib/baresip/modules\n{modules}module_tmp account.so\nmodule_app menu.so\nmodule_app ctrl_tcp.so\n"
         )

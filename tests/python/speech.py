@@ -115,13 +115,13 @@ async def transcript(node, info) -> dict:
 class MockEndpoint(ThreadingHTTPServer):
     """Gives the `answers` in turn, and repeats the last: a text, a status with a body, `HANG` or `DROP`."""
 
-    def __init__(self, *answers) -> None:
-        super().__init__(("127.0.0.1", 0), _Handler)
+    def __init__(self, *answers, ip: str = "127.0.0.1") -> None:
+        super().__init__((ip, 0), _Handler)
         self.answers, self.requests = list(answers), []
         threading.Thread(target=self.serve_forever, daemon=True).start()
 
     def flags(self, **more) -> tuple[str, ...]:
-        settings = {"url": f"http://127.0.0.1:{self.server_port}/v1", "api_key": API_KEY, **more}
+        settings = {"url": f"http://{self.server_address[0]}:{self.server_port}/v1", "api_key": API_KEY, **more}
         return tuple(part for name, value in settings.items() for part in ("--set", f"transcription.{name}={value}"))
 
     def __exit__(self, *_) -> None:

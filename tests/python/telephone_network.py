@@ -23,9 +23,9 @@ CALLER = "+4917012345678"
 
 
 class TelephoneNetwork(contextlib.ExitStack):
-    """`account` changes the provider's settings, and `settings` the section `telephone`."""
+    """`account` changes the provider's settings, and `settings` the section `telephone`. `dns` has the records of a name server, as flags of dnsmasq."""
 
-    def __init__(self, nodes: int = 1, account: dict | None = None, args: tuple = (), **settings) -> None:
+    def __init__(self, nodes: int = 1, account: dict | None = None, args: tuple = (), dns: tuple = (), **settings) -> None:
         super().__init__()
         need("kamailio", "kamailio")
         self.spaces, self.ports = Namespaces(nodes + 2, "startel", "10.68.0"), count(5070, 10)
@@ -44,6 +44,7 @@ class TelephoneNetwork(contextlib.ExitStack):
             # Its workers may outlive a SIGTERM.
             self.callback(kamailio.process.wait)
             self.callback(os.killpg, kamailio.pid, signal.SIGKILL)
+            self.with_resolver = self._serve_names(dns) if dns else ()
             self.enter_context(self.cluster)
             provider = {"name": "carrier", "number": "+49 30 123456", "server": self.provider, "register": True, "username": "account"}
             provider |= {"password": "provider-password", "dial_prefixes": ["+49"], **(account or {})}
@@ -59,6 +60,15 @@ class TelephoneNetwork(contextlib.ExitStack):
             until("one node keeps the account", self._is_settled)
             on_failure.pop_all()
 
+    def _serve_names(self, records: tuple) -> tuple[str, ...]:
+        """Returns a prefix for commands that are to ask this server, after a dead one."""
+        need("dnsmasq", "dnsmasq-base")
+        command = [*self.spaces.prefix(-2), "dnsmasq", "--no-daemon", "--no-resolv", "--no-hosts", "--conf-file=/dev/null", "--local=/#/", *records]
+        server = self.enter_context(Process(command, self.folder / "dnsmasq.log"))
+        server.await_ready("the name server runs", lambda: "started" in server.tail())
+        (self.folder / "resolv.conf").write_text(f"nameserver 127.0.0.1\nnameserver {self.provider}\n")
+        return ("unshare", "--mount", "sh", "-ec", 'mount --bind "$0" /etc/resolv.conf; exec "$@"', str(self.folder / "resolv.conf"))
+
     def _is_settled(self) -> bool:
         """While nodes join, the account changes hands, and the provider forks calls."""
         before = self.status()["registrations"]
@@ -72,10 +82,10 @@ class TelephoneNetwork(contextlib.ExitStack):
                 print(f"--- {log.name}", *lines[-40:], sep="\n")
         return super().__exit__(failure, *rest)
 
-    def start(self, number: int):
+    def start(self, number: int, *more: str):
         ip = self.spaces.addresses[number]
         flags = ("--config", str(self.folder / "node.yaml"), "--bind", ip, "--node-ip", ip, "--cluster-port", "7946", "--advertise", f"{ip}:7946")
-        node = self.cluster.start(f"node{number}", *flags, prefix=self.spaces.prefix(number))
+        node = self.cluster.start(f"node{number}", *flags, *more, prefix=(*self.spaces.prefix(number), *self.with_resolver))
         node.ip, node.number = ip, number
         return node
 

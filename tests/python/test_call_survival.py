@@ -11,8 +11,9 @@ from phones import Linphone
 from sdk_client import TONE_HZ
 from telephone_network import TelephoneNetwork
 from test_dial_in import dial_in, prompts, talk
+from test_recording_faults import fill_up, small_disk
 
-from cluster import admin, metric, operate, rooms
+from cluster import admin, members, metric, operate, rooms
 
 PHONES = {"baresip": {}, "srtp": {"extra": ";mediaenc=srtp-mand"}, "tcp": {}, "linphone": {"kind": Linphone}}
 CASES = [(fault, "baresip", room) for fault in ("drain", "kill", "power") for room in ("elsewhere", "same")]
@@ -30,7 +31,7 @@ def cause(fault: str, network, node, spare) -> None:
         node.kill()
 
 
-@pytest.mark.gate("kill-srtp-elsewhere", "drain-baresip-same")
+@pytest.mark.gate("kill-srtp-elsewhere")
 @pytest.mark.parametrize(("fault", "kind", "room"), CASES)
 async def test_call_continues(fault, kind, room, say, tmp_path):
     with TelephoneNetwork(3, {"encryption": "allow", "transport": "tcp" if kind == "tcp" else "udp"}, prompts=prompts(tmp_path)) as network:
@@ -124,3 +125,55 @@ async def test_call_outlasts_a_pause_of_its_node(number):
                 node.kill()
                 phone.ended()
                 await until("the caller has left", lambda: not network.callers("maths"), 5)
+
+
+async def test_call_is_taken_over_by_a_node_with_a_full_disk(tmp_path):
+    with small_disk(tmp_path / "disk") as disk, TelephoneNetwork(2) as network:
+        network.cluster.nodes["node1"].stop()
+        await until("the other node has the account", lambda: [it["error"] for it in network.status()["registrations"]] == [None])
+        phone, pin = network.phone(), network.pin("maths")
+        dial_in(network, phone, pin)
+        full = network.start(1, "--data-dir", str(disk))
+        network.cluster.await_all()
+        fill_up(disk)
+        async with joined(f"ws://{full.address}", token("maths", "ada")) as ada:
+            await ada.publish_audio()
+            await talk(ada, phone)
+            network.cluster.nodes["node0"].kill()
+            await until("the call has moved", lambda: network.call()["node_id"] == full.name)
+            await talk(ada, phone)
+            await until("the account has moved", lambda: [it["error"] for it in network.status()["registrations"]] == [None])
+            second = network.phone("+49222")
+            await asyncio.to_thread(dial_in, network, second, pin)
+            await talk(ada, second)
+
+
+@pytest.mark.parametrize(("nodes", "cut", "reaches_provider"), [(3, "own", True), (3, "other", True), (3, "own", False), (2, "other", False)])
+async def test_call_stays_with_its_meeting_while_a_node_is_cut_off_and_after_its_return(nodes, cut, reaches_provider, tmp_path):
+    with TelephoneNetwork(nodes, prompts=prompts(tmp_path)) as network:
+        phone, spaces = network.phone(), network.spaces
+        dial_in(network, phone, network.pin("maths"))
+        await until("the caller has joined", lambda: network.callers("maths"))
+        alone, *others = sorted(network.cluster.nodes.values(), key=lambda it: (it.name == network.call()["node_id"]) != (cut == "own"))
+        if rooms(alone)["maths"]["host"] == alone.name:
+            operate(alone, "rooms/maths/move", to=others[0].name)
+        async with joined(f"ws://{others[0].address}", token("maths", "ada")) as ada:
+            await ada.publish_audio()
+            await talk(ada, phone)
+            [before] = network.callers("maths")
+            spaces.part({alone.number})
+            if reaches_provider:
+                spaces.rules(spaces.names[alone.number], "".join(f"ip saddr {it.ip} drop;" for it in others))
+                for name in spaces.names[-2:]:
+                    spaces.rules(name, "")
+            await until("it takes the others for dead", lambda: all(members(alone)[it.name]["state"] == "dead" for it in others))
+            if nodes == 2:
+                await until("its takeover has failed", lambda: admin(alone, "telephone")["calls"][0]["state"] == "hangup", 60)
+            for _ in range(2):
+                await talk(ada, phone)
+            spaces.heal()
+            await asyncio.to_thread(network.cluster.await_all, 60)
+            for node in (alone, *others):
+                await until("the call is listed", lambda node=node: admin(node, "telephone")["calls"][0]["state"] == "active")
+                await talk(ada, phone)
+            assert [it["sid"] for it in network.callers("maths")] == [before["sid"]]

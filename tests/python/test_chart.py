@@ -239,3 +239,10 @@ def test_rtmp_service_leads_to_the_port_of_the_nodes():
     assert services["starling-rtmp"] == {**services["starling"], "type": "LoadBalancer", "ports": [{"name": "rtmp", "port": 1936}]}
     with pytest.raises(AssertionError, match=r"needs config\.ingress\.rtmp_port"):
         helm(*words)
+
+
+def test_pods_name_the_telephone_ports():
+    rendered = yaml.safe_load_all(helm("template", "starling", CHART, "--set=config.telephone.port=5060,config.telephone.tls_port=5061"))
+    [nodes] = [it for it in rendered if it and it["kind"] == "StatefulSet"]
+    ports = nodes["spec"]["template"]["spec"]["containers"][0]["ports"]
+    assert {(it["containerPort"], it.get("protocol", "TCP")) for it in ports} >= {(5060, "UDP"), (5060, "TCP"), (5061, "TCP")}

@@ -10,6 +10,7 @@ from node import token
 from participant import joined, until
 from phones import PHONE_HZ, tone_seconds, write_tone
 from sdk_client import TONE_HZ
+from speech import SENTENCE, MockEndpoint, speakers
 from telephone_network import CALLER, TelephoneNetwork
 
 from cluster import command, operate, post
@@ -176,3 +177,32 @@ async def test_first_browser_after_an_early_caller_is_the_host_and_needs_a_login
         host = network.ask("/meet/join", "maths", name="Ada")
         assert host["role"] == "host"
         assert post(network.node, "/meet/telephone/call", host["token"], {"room": "maths", "number": CALLER})[0] == 401
+
+
+async def test_caller_with_a_withheld_number_has_captions(tmp_path):
+    subprocess.run(["ffmpeg", "-v", "error", "-stream_loop", "30", "-i", SENTENCE, "-ar", "8000", "-ac", "1", tmp_path / "speech.wav"], check=True)
+    with TelephoneNetwork() as network, MockEndpoint("Good morning.", ip="10.68.0.254") as endpoint:
+        network.node.stop()
+        node = network.start(0, *endpoint.flags())
+        await until("the account is registered", lambda: network.status()["registrations"])
+        dial_in(network, network.phone("+49310000", wav=tmp_path / "speech.wav"), network.pin("maths"))
+        async with speakers(node, "maths", "ada") as (ada,):
+            ada.request(node, "read", reads=True)
+            await until("a caption arrives", lambda: ada.captions, 40)
+        [caller] = network.callers("maths")
+        assert (ada.captions[0]["identity"], ada.captions[0]["text"]) == (caller["identity"], "Good morning.")
+        assert "0000" not in caller["name"] + str(caller["attributes"]) + network.call()["number"]
+
+
+@pytest.mark.parametrize("codec", ["PCMU", "PCMA"])
+async def test_caller_hears_a_track_in_g711(codec, tmp_path):
+    with TelephoneNetwork(
+        prompts=prompts(tmp_path), args=("--set", f"room.enabled_codecs=[{{mime: audio/{codec}}}, {{mime: audio/opus}}]")
+    ) as network:
+        phone = network.phone()
+        dial_in(network, phone, network.pin("maths"))
+        async with joined(f"ws://{network.node.address}", token("maths", "ada")) as ada:
+            await ada.publish_audio(audio_encoding={"max_bitrate": 64_000})
+            await talk(ada, phone)
+            [track] = network.ask("/twirp/livekit.RoomService/GetParticipant", "maths", identity="ada")["tracks"]
+            assert track["mime_type"] == f"audio/{codec}"

@@ -60,6 +60,7 @@ def test_wrong_requests_name_their_field(node):
         ("CreateSIPParticipant", {**CALL, "display_name": "a\r\nVia: x"}, "display_name"),
         ("CreateSIPParticipant", {**CALL, "sip_call_to": "1@elsewhere"}, "sip_call_to"),
         ("CreateSIPParticipant", {**CALL, "media": {"codecs": [{"name": "G729"}]}}, "media.codecs"),
+        ("CreateSIPParticipant", {**CALL, "media": {"codecs": [{"name": "PCMA", "rate": 16_000}]}}, "rate 8000"),
         ("CreateSIPParticipant", CALL, "telephone.port"),
     ]:
         status, error = sip(node, method, **body)

@@ -14,7 +14,7 @@ from telephone_network import CALLER, NUMBER, TelephoneNetwork
 from test_agents import AGENTS, worker
 from test_dial_in import dial_in, talk
 
-from cluster import operate, rooms
+from cluster import admin, metric, operate, rooms
 
 
 async def test_agent_answers_reads_keys_dials_out_and_transfers():
@@ -140,3 +140,34 @@ def test_calls_from_the_page_keep_to_their_prefixes_and_their_limit():
             network.ask("/meet/telephone/call", "maths", 400, number=number)
         network.ask("/meet/telephone/call", "maths", number="+49 (1) 11")
         assert "dial_calls_max" in network.ask("/meet/telephone/call", "maths", 429, number="+49111")["msg"]
+
+
+@pytest.mark.parametrize("transport", ["udp", "tcp"])
+async def test_provider_is_found_by_its_srv_records_although_its_first_server_is_down(transport):
+    hosts = ("--host-record=down.test,10.68.0.3", "--host-record=up.test,10.68.0.2")
+    records = [f"--srv-host=_sip._{transport}.carrier.test,{target}" for target in ("up.test,5060,30", "unknown.test,5060,10", "down.test,5999,20")]
+    with TelephoneNetwork(account={"server": "carrier.test", "transport": transport}, dns=(*hosts, *records)) as network:
+        guest = network.phone("+49111")
+        network.ask("/meet/telephone/call", "maths", number="+49111")
+        await until("the account is registered", lambda: [it["error"] for it in network.status()["registrations"]] == [None])
+        dial_in(network, network.phone(hz=1_100), network.pin("maths"))
+        guest.hears(1_100)
+
+
+async def test_calls_count_in_the_advice_and_a_full_node_refuses_the_next():
+    with TelephoneNetwork(args=("--set", "capacity=200m", "--set", "scaling.pools={main: {max: 9}}")) as network:
+
+        def pool() -> dict:
+            return admin(network.node, "scaling")["pools"][0]
+
+        await until("the idle node is enough", lambda: pool()["needed"] == 1)
+        # Callers at the prompt are in no room, so all of this load is that of calls.
+        for number in range(40):
+            phone = network.phone(f"+492{number}", codec="opus/48000/1")
+            phone.command("dial", network.number)
+            await until("the call has its answer", lambda phone=phone: phone.seen("CALL_ESTABLISHED") or phone.seen("CALL_CLOSED"))
+            if phone.seen("CALL_CLOSED"):
+                break
+        assert number > 0 and "no CPU left" in str(network.status())
+        await until("the calls are in the load", lambda: metric(network.node, "starling_node_telephone_calls") == number)
+        await until("another node is needed", lambda: pool()["needed"] > 1)

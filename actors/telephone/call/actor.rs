@@ -8,7 +8,7 @@ use super::state::{Call, Custody};
 use crate::call_table::{CallEntry, CallSummary};
 use crate::gateway::{Gateway, Inbox, MediaSockets};
 use crate::node_calls::Request;
-use starling_registry::{Version, next_version};
+use starling_registry::{Table as _, Version, next_version};
 use starling_runtime::clock;
 use starling_sip::Dialog;
 use std::sync::Arc;
@@ -32,7 +32,7 @@ const LINGER: Duration = Duration::from_secs(4);
 /// Time without RTP after which a node that has lost the cluster stops its own: the phone has probably followed a successor.
 const FENCE_AFTER: Duration = Duration::from_secs(1);
 
-pub(crate) type AdoptionReply = oneshot::Sender<Result<(), String>>;
+type AdoptionReply = oneshot::Sender<Result<(), String>>;
 
 pub(crate) struct CallActor {
     gateway: Arc<Gateway>,
@@ -194,6 +194,10 @@ impl CallActor {
                 let party = self.call.party.clone();
                 self.pending.spawn_on(async move { Input::PinChecked(gateway.check_pin(&party, &pin).await) }, control);
             }
+            Effect::Renew => {
+                let listed = gateway.shared.calls.table().entry(&self.call.summary.id).map(|entry| entry.version);
+                (self.version, self.renew_at) = (self.version.max(listed.unwrap_or_default()), gateway.started);
+            }
             Effect::Offer(successor) => {
                 let request = Request::Adopt(self.entry().into());
                 let offer = async move {
@@ -228,7 +232,7 @@ impl CallActor {
                     && record.seat.as_ref() == self.call.seat.as_ref().map(|seat| &seat.record)
                     && record.received.map(|(ssrc, _)| ssrc) == self.call.received().map(|(ssrc, _)| ssrc)
             });
-        if is_same && now < self.renew_at || matches!(self.call.custody, Custody::Trial(_)) {
+        if is_same && now < self.renew_at || matches!(self.call.custody, Custody::Trial { .. }) {
             return;
         }
         if !self.call.has_ended() && summary.reason != self.call.summary.reason {

@@ -19,7 +19,7 @@ pub(crate) struct Transfer {
 pub(crate) enum Input {
     Sip(Peer, Box<Message>),
     /// No connection to the next hop could be opened, for this reason.
-    Unreachable(String),
+    Unreachable(std::net::SocketAddr, String),
     /// The participant for a PIN, `None` for a wrong one, or the reason why it cannot be checked.
     PinChecked(Result<Option<Box<Claims>>, String>),
     Transfer(Box<Transfer>),
@@ -30,12 +30,16 @@ pub(crate) enum Input {
     Stay,
     /// Another node has taken the call over.
     Superseded,
+    /// The table says so, perhaps because another node has taken this one for dead.
+    ListedAsEnded,
     /// The node stops.
     Stop,
 }
 
 pub(crate) enum Effect {
     CheckPin(String),
+    /// Write the call to the table again.
+    Renew,
     /// Ask this node to continue the call.
     Offer(MemberId),
     /// Answer the node that has offered the call.

@@ -35,8 +35,11 @@ pub(crate) struct Equipment {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Custody {
     Own,
-    /// A draining or suspected node has the call until the phone accepts this one, which it must by this time.
-    Trial(Instant),
+    /// Another node has the call until the phone accepts this one. The last trial follows that node's death, so a refusal ends the call.
+    Trial {
+        until: Instant,
+        is_last: bool,
+    },
     /// Another node is on trial.
     Offered,
     /// Another node has the call, and this one sends nothing more.
@@ -200,7 +203,7 @@ impl Call {
     pub(super) fn handle(&mut self, input: Input, now: Instant) {
         match input {
             Input::Sip(from, message) => self.dialog.handle(&from, &message, now),
-            Input::Unreachable(reason) => self.dialog.handle_unreachable(&reason),
+            Input::Unreachable(address, reason) => self.dialog.handle_unreachable(address, &reason, now),
             Input::PinChecked(Ok(Some(claims))) => self.enter(*claims, CallStage::Active, now),
             Input::PinChecked(Ok(None)) => {
                 self.say(Prompt::WrongPin);
@@ -223,6 +226,7 @@ impl Call {
                 self.effects.push_back(Effect::Offer(successor));
             }
             Input::HandOver(_) => {}
+            Input::ListedAsEnded => self.effects.push_back(Effect::Renew),
             Input::Stay => (self.offer_at, self.summary.reason) = (now, String::new()),
             Input::HandedOver(Ok(())) | Input::Superseded => self.custody = Custody::Gone,
             Input::HandedOver(Err(reason)) => {
@@ -266,7 +270,7 @@ impl Call {
 
     /// `code` refuses an incoming call that still rings.
     fn end(&mut self, reason: String, for_room: Reason, code: u16, now: Instant) {
-        if matches!(self.custody, Custody::Trial(_)) {
+        if matches!(self.custody, Custody::Trial { .. }) {
             self.custody = Custody::Gone;
             self.effects.push_back(Effect::Adopted(Err(reason)));
         } else if !self.has_ended() {

@@ -2,7 +2,9 @@
 
 mod admission;
 mod incoming;
+mod lookup;
 mod outgoing;
+mod reach;
 mod registrar;
 mod succession;
 mod transport;

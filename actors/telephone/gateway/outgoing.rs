@@ -43,10 +43,11 @@ impl Gateway {
         let dialog = Dialog::idle(
             random_token(),
             self.local(transport),
-            peers.swap_remove(0),
+            peers.remove(0),
             credentials,
             Negotiation::new(sockets.public, policy),
-        );
+        )
+        .with_fallbacks(peers);
         let mut call = Call::new(dialog, party, options, Arc::clone(&self.equipment), clock::calendar());
         call.dial(claims, invitation, keys, clock::now());
         CallActor::new(self, call, sockets).spawn();

@@ -120,7 +120,7 @@ impl Gateway {
                     input = inbox.inputs.recv() => input,
                     () = clock::due(registration.poll_timeout()) => None,
                 };
-                if let Some(Input::Unreachable(reason)) = input {
+                if let Some(Input::Unreachable(_, reason)) = input {
                     return Err(reason);
                 }
                 if let Some(Input::Sip(_, response)) = input

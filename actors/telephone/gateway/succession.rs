@@ -1,14 +1,15 @@
 //! Calls that change nodes: a draining node offers its own, and those of a lost node go to the first node in each call's rank.
 
 use super::Gateway;
-use crate::call::actor::{AdoptionReply, CallActor};
+use super::reach::Reach;
+use crate::call::actor::CallActor;
 use crate::call::message::Input;
 use crate::call::record::Record;
 use crate::call::state::{Call, Custody};
 use crate::call_table::{CallEntry, CallStage, CallSummary};
 use crate::shared::gateways;
 use starling_cluster::View;
-use starling_cluster::member::{LinkState, MemberId, MemberState};
+use starling_cluster::member::{LinkState, Member, MemberId, MemberState};
 use starling_registry::{Table as _, next_version};
 use starling_runtime::clock;
 use starling_sip::Dialog;
@@ -27,19 +28,31 @@ const OFFERS_AT_ONCE: usize = 5;
 const SETTLING_TIME: Duration = Duration::from_secs(2);
 /// Longest wait for these rooms.
 const ROOMS_WAIT: Duration = Duration::from_secs(10);
-/// Time in which a phone has to accept the re-INVITE of a drain, and the one that follows a suspicion.
+/// Time in which a phone has to accept the re-INVITE of a drain, and the one that follows a failure.
 const TRIAL_TIME: Duration = Duration::from_secs(4);
-const SUSPICION_TRIAL_TIME: Duration = Duration::from_secs(32);
+const FAILURE_TRIAL_TIME: Duration = Duration::from_secs(32);
 /// Time in which a starting node meets all others.
 const JOIN_TIME: Duration = Duration::from_secs(30);
 /// Time after which a call that has followed a successor has ended here, for lack of an answer to its probe.
 const DOUBT_TIME: Duration = Duration::from_secs(70);
 
+/// Why a call leaves its node.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Cause {
+    Drain,
+    Suspicion,
+    Death,
+}
+
+const fn is_reached(member: &Member) -> bool {
+    matches!(member.link, LinkState::Own | LinkState::Up)
+}
+
 impl Gateway {
     pub(super) async fn watch_cluster(self: Arc<Self>) {
         let (mut views, mut changes) = (self.shared.rooms.view(), self.shared.calls.changes());
         let (mut served_at, mut hosted_at) = (self.started, self.started);
-        let mut tried = BTreeSet::new();
+        let (mut tried, mut reach) = (BTreeSet::new(), Reach::new());
         loop {
             let view = Arc::clone(&views.borrow_and_update());
             self.note_majority(&view);
@@ -52,7 +65,10 @@ impl Gateway {
                 hosted_at = now.min(served_at + ROOMS_WAIT);
             }
             self.release_calls(&view, now > hosted_at + SETTLING_TIME);
-            self.claim_orphans(&view, &mut tried);
+            let may_run =
+                view.members.values().filter(|it| it.link != LinkState::Closed && it.state != MemberState::Left);
+            reach.update(may_run.map(|member| (member.id.clone(), is_reached(member))), now);
+            self.claim_orphans(&view, &reach, &mut tried);
             sleep(PAUSE_MIN).await;
             tokio::select! {
                 _ = views.changed() => {}
@@ -65,7 +81,7 @@ impl Gateway {
     fn note_majority(&self, view: &View) {
         let expected =
             view.members.values().filter(|member| member.is_alive() || member.state == MemberState::Dead).count();
-        let reached = view.living().filter(|member| matches!(member.link, LinkState::Own | LinkState::Up)).count();
+        let reached = view.living().filter(|member| is_reached(member)).count();
         let mut since = self.in_minority_since.lock();
         *since = (2 * reached <= expected).then(|| since.unwrap_or_else(clock::now));
     }
@@ -83,6 +99,9 @@ impl Gateway {
             if (entry.epoch, &entry.node) > (epoch, &view.me) {
                 return Some(Input::Superseded);
             }
+            if entry.summary.stage == CallStage::Hangup {
+                return Some(Input::ListedAsEnded);
+            }
             if !offers && entry.record.is_some() && !entry.summary.reason.is_empty() {
                 return Some(Input::Stay);
             }
@@ -93,8 +112,13 @@ impl Gateway {
         });
     }
 
-    /// A suspected node may only have paused. Its call gets one trial, whose failure leaves the call where it is; `tried` has these calls.
-    fn claim_orphans(self: &Arc<Self>, view: &View, tried: &mut BTreeSet<String>) {
+    /// A call gets one trial when its node is suspected, and one when it is declared dead; `tried` has these by id and epoch.
+    fn claim_orphans(
+        self: &Arc<Self>,
+        view: &View,
+        reach: &Reach<MemberId>,
+        tried: &mut BTreeSet<(String, u32, Cause)>,
+    ) {
         let is_gone = |node: &MemberId| match view.members.get(&node.node_id) {
             Some(member) if member.id != *node => member.id.boot_id > node.boot_id,
             Some(member) => !member.is_alive(),
@@ -106,52 +130,51 @@ impl Gateway {
             return;
         }
         let table = self.shared.calls.table();
-        let lost = table.running().filter(|it| is_gone(&it.node) || is_suspected(&it.node));
+        let lost = table
+            .running()
+            .filter(|it| (is_gone(&it.node) || is_suspected(&it.node)) && !reach.is_cut_off_from(&it.node));
         let orphans: Vec<CallEntry> =
             lost.filter(|it| gateways(view, &it.summary.id).first() == Some(&view.me)).cloned().collect();
         drop(table);
-        let tried = std::mem::replace(tried, orphans.iter().map(|it| it.summary.id.clone()).collect());
+        let before = std::mem::take(tried);
         for entry in orphans {
-            if !is_gone(&entry.node) {
-                if !tried.contains(&entry.summary.id) {
-                    // If the node is dead, the attempt after its death reports the reason.
-                    let _ = self.continue_call(entry, Some(SUSPICION_TRIAL_TIME), None);
-                }
-            } else if let Err(reason) = self.continue_call(entry.clone(), None, None) {
-                let reason = format!("its node was lost, and {reason}");
-                let summary =
-                    CallSummary { stage: CallStage::Hangup, reason, identity: String::new(), ..entry.summary };
-                self.shared.publish(CallEntry { version: next_version(entry.version), summary, record: None, ..entry });
+            let cause = if is_gone(&entry.node) { Cause::Death } else { Cause::Suspicion };
+            let trial = (entry.summary.id.clone(), entry.epoch, cause);
+            if !before.contains(&trial) {
+                self.runtime.spawn(Arc::clone(self).claim(entry, cause));
             }
+            tried.insert(trial);
+        }
+    }
+
+    /// A failure keeps the call's epoch and node. If that node lives after all, it corrects the entry and goes on.
+    async fn claim(self: Arc<Self>, entry: CallEntry, cause: Cause) {
+        if let (Err(reason), Cause::Death) = (self.continue_call(entry.clone(), cause).await, cause) {
+            let reason = format!("its node was lost, and {reason}");
+            let summary = CallSummary { stage: CallStage::Hangup, reason, identity: String::new(), ..entry.summary };
+            self.shared.publish(CallEntry { version: next_version(entry.version), summary, record: None, ..entry });
         }
     }
 
     /// Takes the call of a draining node, if the phone follows.
     pub(crate) async fn adopt(self: &Arc<Self>, entry: CallEntry) -> Result<(), String> {
-        let (reply, result) = oneshot::channel();
         self.check_capacity()?;
-        self.continue_call(entry, Some(TRIAL_TIME), Some(reply))?;
-        result.await.map_err(|_| "the other node has stopped")?
+        self.continue_call(entry, Cause::Drain).await
     }
 
-    fn continue_call(
-        self: &Arc<Self>,
-        entry: CallEntry,
-        trial: Option<Duration>,
-        adoption: Option<AdoptionReply>,
-    ) -> Result<(), String> {
+    async fn continue_call(self: &Arc<Self>, entry: CallEntry, cause: Cause) -> Result<(), String> {
         let Record { party, options, dialog, seat, received } = *entry.record.ok_or("the call was not established")?;
         let (sockets, local, now) = (self.open_media()?, self.local(dialog.peer.transport), clock::now());
-        let cause = if adoption.is_some() { "drain" } else { "failure" };
-        tracing::info!(call = entry.summary.id, from = %entry.node, cause, "taking a telephone call over");
-        metrics::counter!("starling_telephone_takeovers_total", "cause" => cause).increment(1);
+        let (label, time) = if cause == Cause::Drain { ("drain", TRIAL_TIME) } else { ("failure", FAILURE_TRIAL_TIME) };
+        tracing::info!(call = entry.summary.id, from = %entry.node, cause = label, "taking a telephone call over");
+        metrics::counter!("starling_telephone_takeovers_total", "cause" => label).increment(1);
         let dialog = Dialog::take_over(dialog, local, sockets.public, now);
         let mut call = Call::new(dialog, party, options, Arc::clone(&self.equipment), clock::calendar());
         call.restore(entry.summary, seat, received, now);
-        call.custody = trial.map_or(Custody::Own, |time| Custody::Trial(now + time));
-        let mut actor = CallActor::new(self, call, sockets);
-        (actor.epoch, actor.adoption) = (entry.epoch + 1, adoption);
+        call.custody = Custody::Trial { until: now + time, is_last: cause == Cause::Death };
+        let ((reply, result), mut actor) = (oneshot::channel(), CallActor::new(self, call, sockets));
+        (actor.epoch, actor.adoption) = (entry.epoch + 1, Some(reply));
         actor.spawn();
-        Ok(())
+        result.await.map_err(|_| "the other node has stopped")?
     }
 }

@@ -5,7 +5,7 @@ use crate::call::message::Input;
 use parking_lot::Mutex;
 use starling_certificates::{Certificates, tls_client};
 use starling_runtime::clock;
-use starling_sip::{MESSAGE_BYTES_MAX, Message, ParseError, Peer, Transport, Uri};
+use starling_sip::{MESSAGE_BYTES_MAX, Message, ParseError, Peer, Transport};
 use std::collections::BTreeMap;
 use std::io;
 use std::net::SocketAddr;
@@ -22,7 +22,6 @@ const CONNECTIONS_MAX: usize = 4_096;
 /// Connections from unknown addresses that have not started a call. Each has [`IO_TIMEOUT`] to do so.
 const STRANGERS_MAX: usize = 64;
 const IO_TIMEOUT: Duration = Duration::from_secs(10);
-const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_secs(30);
 const WAITING_MESSAGES_MAX: usize = 1_024;
 /// RFC 5626 §3.5.1.
@@ -57,23 +56,6 @@ impl Gateway {
             tokio::spawn(Arc::clone(self).accept_connections(TcpListener::from_std(listener)?, acceptor));
         }
         Ok(())
-    }
-
-    /// At least one address of a server.
-    pub(super) async fn resolve(&self, server: &Uri, transport: Transport) -> Result<Vec<Peer>, String> {
-        let (name, port) = (server.bare_host(), server.port.unwrap_or(transport.default_port()));
-        let found = timeout(LOOKUP_TIMEOUT, tokio::net::lookup_host((name, port)))
-            .await
-            .unwrap_or_else(|late| Err(late.into()));
-        let usable = found
-            .map_err(|error| format!("{name} cannot be resolved: {error}"))?
-            .filter(|it| it.is_ipv4() == self.bound.is_ipv4());
-        let peers: Vec<_> = usable.map(|address| Peer { name: name.into(), ..Peer::new(transport, address) }).collect();
-        if peers.is_empty() {
-            Err(format!("{name} has no address in the IP version of telephone.bind_address"))
-        } else {
-            Ok(peers)
-        }
     }
 
     async fn read_datagrams(self: Arc<Self>, socket: UdpSocket) {
@@ -171,8 +153,8 @@ impl Gateway {
         self.connections.open.lock().retain(|_, connection| !connection.is_closed());
         while let Ok(unsent) = outgoing.try_recv() {
             if let Some(route) = self.routes.lock().get(unsent.tag("From").unwrap_or_default()) {
-                let _ =
-                    route.inputs.try_send(Input::Unreachable(format!("no connection to {}: {error}", peer.address)));
+                let reason = format!("no connection to {}: {error}", peer.address);
+                let _ = route.inputs.try_send(Input::Unreachable(peer.address, reason));
             }
         }
     }

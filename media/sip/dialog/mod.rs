@@ -1,5 +1,6 @@
 //! One call from its INVITE to its BYE. `requests` handles those of the other side, `responses` the answers to our own.
 
+mod fallback;
 mod requests;
 mod responses;
 
@@ -112,6 +113,10 @@ pub struct Dialog {
     local: Local,
     stage: Stage,
     requests: Vec<Transaction>,
+    /// Further addresses of the server, for an outgoing call that has not rung yet.
+    fallbacks: VecDeque<Peer>,
+    /// INVITEs to addresses that were silent.
+    abandoned: Vec<Transaction>,
     unacknowledged: Option<Transaction>,
     /// The ACK has to carry the answer, because the INVITE had no offer.
     awaits_answer: bool,
@@ -130,6 +135,8 @@ impl Dialog {
             local,
             stage,
             requests: Vec::new(),
+            fallbacks: VecDeque::new(),
+            abandoned: Vec::new(),
             unacknowledged: None,
             awaits_answer: false,
             is_proceeding: false,
@@ -189,6 +196,7 @@ impl Dialog {
         self.state.from = format!("{};tag={}", invitation.from, self.state.tag);
         (self.state.to, self.state.target, self.stage) = (invitation.to.to_string(), invitation.uri, Stage::Calling);
         self.send_offer(invitation.headers, now);
+        self.limit_wait(now);
     }
 
     fn reinvite(&mut self, now: Instant) {
@@ -303,7 +311,10 @@ impl Dialog {
     pub fn handle_timeout(&mut self, now: Instant) {
         while let Some(at) = self.requests.iter().position(|request| request.has_expired(now)) {
             let request = self.requests.remove(at);
-            self.handle_failure(&request.message.method, Status::of(408));
+            self.handle_failure(&request, Status::of(408), now);
+            if matches!(self.stage, Stage::Calling) && request.message.method == "INVITE" {
+                self.abandoned.push(request);
+            }
         }
         if let Some(lost) = self.unacknowledged.take_if(|response| response.has_expired(now))
             && (matches!(self.stage, Stage::Closing(_)) || self.is_established() && lost.message.code() == 200)

@@ -4,14 +4,15 @@ use super::{Dialog, DialogEvent, DialogState, End, REPLIES_MAX, Stage, session_t
 use crate::address::{Peer, parameter};
 use crate::message::{Headers, Message, Status};
 use crate::transaction::Transaction;
+use std::net::SocketAddr;
 use std::time::{Duration, Instant};
 
 impl Dialog {
     pub(super) fn handle_response(&mut self, response: &Message, now: Instant) {
         let (is_invite, code) = (response.method == "INVITE", response.code());
         let Some(at) = self.requests.iter().position(|request| request.is_answered_by(response)) else {
-            if is_invite && code >= 200 {
-                self.handle_further_answer(response, now);
+            if !self.dismiss_late_response(response, now) && is_invite && code >= 200 {
+                self.handle_further_answer(self.state.peer.clone(), response, now);
             }
             return;
         };
@@ -48,7 +49,7 @@ impl Dialog {
             self.state.sequence += 1;
             self.requests.push(again);
         } else if let Some(status) = response.status.clone() {
-            self.handle_failure(&response.method, status);
+            self.handle_failure(&request, status, now);
         }
     }
 
@@ -57,7 +58,10 @@ impl Dialog {
         if matches!(self.stage, Stage::Calling) {
             // The call's owner limits the ringing.
             self.requests[at].deadline = None;
-            self.events.extend((response.code() > 100).then_some(DialogEvent::Ringing));
+            if response.code() > 100 {
+                self.fallbacks.clear();
+                self.events.push_back(DialogEvent::Ringing);
+            }
             if response.sdp().is_some_and(|early| self.state.negotiation.accept(early)) {
                 self.events.push_back(DialogEvent::Negotiated);
             }
@@ -88,7 +92,7 @@ impl Dialog {
     }
 
     /// A response whose ACK was lost, or the answer of a second phone to which a proxy has forked the call.
-    fn handle_further_answer(&mut self, response: &Message, now: Instant) {
+    pub(super) fn handle_further_answer(&mut self, peer: Peer, response: &Message, now: Instant) {
         let is_its_ack = |ack: &Message| {
             ack.method == "ACK" && ack.sequence == response.sequence && ack.tag("To") == response.tag("To")
         };
@@ -98,7 +102,7 @@ impl Dialog {
             && response.tag("To") != parameter(&self.state.to, "tag")
             && self.requests.len() < REPLIES_MAX
         {
-            let mut fork = self.state.clone();
+            let mut fork = DialogState { peer, ..self.state.clone() };
             fork.confirm(response);
             self.acknowledge(fork.peer.clone(), fork.request("ACK", response.sequence, self.local));
             self.requests.push(Transaction::new(
@@ -124,17 +128,22 @@ impl Dialog {
         }
     }
 
-    /// Fails the pending requests, because no connection to the next hop could be opened.
-    pub fn handle_unreachable(&mut self, reason: &str) {
-        for request in std::mem::take(&mut self.requests) {
+    /// Fails the pending requests to an address to which no connection could be opened.
+    pub fn handle_unreachable(&mut self, address: SocketAddr, reason: &str, now: Instant) {
+        let failed =
+            self.requests.extract_if(.., |request| [request.peer.address, request.peer.source].contains(&address));
+        for request in Vec::from_iter(failed) {
             let code = if self.is_established() { 408 } else { 503 };
-            self.handle_failure(&request.message.method, Status(code, reason.into()));
+            self.handle_failure(&request, Status(code, reason.into()), now);
         }
     }
 
-    pub(super) fn handle_failure(&mut self, method: &str, status: Status) {
-        match (method, &self.stage) {
-            ("INVITE", Stage::Calling) => self.end(End::Failed(status)),
+    pub(super) fn handle_failure(&mut self, request: &Transaction, status: Status, now: Instant) {
+        match (request.message.method.as_str(), &self.stage) {
+            ("INVITE", Stage::Calling) => match self.fallbacks.pop_front().filter(|_| matches!(status.0, 408 | 503)) {
+                Some(peer) => self.fall_back(peer, request, now),
+                None => self.end(End::Failed(status)),
+            },
             ("REFER", _) => self.events.push_back(DialogEvent::Transferred(status)),
             // No BYE follows: another node may have the call by now.
             ("INVITE" | "OPTIONS", Stage::Established) if matches!(status.0, 408 | 481) => {

@@ -78,6 +78,15 @@ mod tests {
     }
 
     #[test]
+    fn telephone_ports_are_open_once_configured() {
+        let mut config = Config::default();
+        let before = Firewall::Ufw.commands(&config).len();
+        (config.telephone.port, config.telephone.tls_port) = (5060, 5061);
+        let added = Vec::from_iter(Firewall::Ufw.commands(&config)[before..].iter().map(|words| words[2].clone()));
+        assert_eq!(added, ["5060/udp", "5060/tcp", "5061/tcp", "10000:11999/udp"]);
+    }
+
+    #[test]
     fn http_port_is_open_only_without_https() {
         assert!(ports(&Config::default()).iter().any(|(port, _)| port.first == 7880));
         let mut config = Config::default();

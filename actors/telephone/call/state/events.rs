@@ -46,6 +46,12 @@ impl Call {
     }
 
     pub(super) fn handle_dialog(&mut self, event: DialogEvent, now: Instant) {
+        // Without any answer, it may be this node that is cut off.
+        if matches!(self.custody, Custody::Trial { is_last: true, .. })
+            && !matches!(event, DialogEvent::Ended(End::Failed(Status(408, _))))
+        {
+            self.take_custody();
+        }
         match event {
             _ if self.has_ended() => {}
             DialogEvent::Ringing => {
@@ -72,10 +78,7 @@ impl Call {
             DialogEvent::Reinvited(status) if self.line.is_none() => {
                 self.end(format!("the phone has refused the other node: {status}"), Reason::SipTrunkFailure, 503, now);
             }
-            DialogEvent::Reinvited(_) if matches!(self.custody, Custody::Trial(_)) => {
-                self.custody = Custody::Own;
-                self.effects.push_back(Effect::Adopted(Ok(())));
-            }
+            DialogEvent::Reinvited(_) if matches!(self.custody, Custody::Trial { .. }) => self.take_custody(),
             DialogEvent::Reinvited(_) => {}
             DialogEvent::Transferred(status) => self.finish_transfer(status, now),
             DialogEvent::Ended(end) => {
@@ -99,6 +102,11 @@ impl Call {
                 self.end(reason, for_room, 503, now);
             }
         }
+    }
+
+    fn take_custody(&mut self) {
+        self.custody = Custody::Own;
+        self.effects.push_back(Effect::Adopted(Ok(())));
     }
 
     pub(super) fn finish_transfer(&mut self, status: Status, now: Instant) {

@@ -21,7 +21,7 @@ impl Call {
             && !(self.mixer.is_playing() && self.summary.was_answered)
         {
             ("", Reason::ClientInitiated, 486)
-        } else if matches!(self.custody, Custody::Trial(until) if now >= until) {
+        } else if matches!(self.custody, Custody::Trial { until, .. } if now >= until) {
             ("the phone does not answer the other node", Reason::ConnectionTimeout, 408)
         } else if !self.summary.was_answered && age >= self.options.ringing_timeout.unwrap_or(RINGING_MAX) {
             self.summary.status = Some(Status::of(408));

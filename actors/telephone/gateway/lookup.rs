@@ -1,0 +1,95 @@
+//! The addresses of a SIP server, by its SRV records (RFC 3263) or its name. The system's resolver has no interface for SRV.
+
+use super::Gateway;
+use futures_util::future::{join_all, select_ok};
+use simple_dns::rdata::{OPT, RData};
+use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE};
+use starling_sip::{Peer, Transport, Uri};
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
+use std::time::Duration;
+use tokio::net::{UdpSocket, lookup_host};
+use tokio::time::{sleep, timeout};
+
+const LOOKUP_TIMEOUT: Duration = Duration::from_secs(5);
+/// A query is sent this often, to the name servers in turn, until one answers.
+const QUERIES: u32 = 4;
+const QUERY_INTERVAL: Duration = Duration::from_millis(500);
+const ANSWER_BYTES_MAX: u16 = 4_096;
+const TARGETS_MAX: usize = 16;
+
+/// A host with its port.
+type Target = (String, u16);
+
+impl Gateway {
+    /// At least one address of a server, in the order in which to try them. Their certificates must have the server's name, not a target's.
+    pub(super) async fn resolve(&self, server: &Uri, transport: Transport) -> Result<Vec<Peer>, String> {
+        let name = server.bare_host();
+        let is_domain = server.port.is_none() && name.contains('.') && name.parse::<IpAddr>().is_err();
+        // Some routers drop queries for SRV, so a failure leads to the name's own addresses too.
+        let mut targets = if is_domain { srv_targets(name, transport).await.unwrap_or_default() } else { Vec::new() };
+        if targets.is_empty() {
+            targets.push((name.into(), server.port.unwrap_or(transport.default_port())));
+        }
+        let lookups = targets.iter().map(|target| async move { timeout(LOOKUP_TIMEOUT, lookup_host(target)).await? });
+        let mut reason = format!("{name} has no address in the IP version of telephone.bind_address");
+        let mut addresses = Vec::new();
+        for (found, (host, _)) in join_all(lookups).await.into_iter().zip(&targets) {
+            match found {
+                Ok(found) => addresses.extend(found.filter(|address| address.is_ipv4() == self.bound.is_ipv4())),
+                Err(error) => reason = format!("{host} cannot be resolved: {error}"),
+            }
+        }
+        let peer = |address| Peer { name: name.into(), ..Peer::new(transport, address) };
+        if addresses.is_empty() { Err(reason) } else { Ok(addresses.into_iter().map(peer).collect()) }
+    }
+}
+
+async fn srv_targets(domain: &str, transport: Transport) -> io::Result<Vec<Target>> {
+    let name = match transport {
+        Transport::Udp => format!("_sip._udp.{domain}"),
+        Transport::Tcp => format!("_sip._tcp.{domain}"),
+        Transport::Tls => format!("_sips._tcp.{domain}"),
+    };
+    let (config, _) = resolv_conf::Config::parse_with_errors(&tokio::fs::read("/etc/resolv.conf").await?);
+    let mut servers = config.nameservers.iter().map(IpAddr::from).cycle();
+    let queries = (0..QUERIES).map(|turn| {
+        let (server, name) = (servers.next().unwrap_or(Ipv4Addr::LOCALHOST.into()), &name);
+        Box::pin(async move {
+            sleep(turn * QUERY_INTERVAL).await;
+            query(SocketAddr::new(server, 53), name).await
+        })
+    });
+    Ok(timeout(QUERIES * QUERY_INTERVAL, select_ok(queries)).await??.0)
+}
+
+async fn query(server: SocketAddr, name: &str) -> io::Result<Vec<Target>> {
+    let mut query = Packet::new_query(rand::random());
+    let name = Name::new(name).map_err(io::Error::other)?;
+    query.questions.push(Question::new(name, TYPE::SRV.into(), CLASS::IN.into(), false));
+    query.set_flags(PacketFlag::RECURSION_DESIRED);
+    *query.opt_mut() = Some(OPT { opt_codes: Vec::new(), udp_packet_size: ANSWER_BYTES_MAX, version: 0 });
+    let socket = UdpSocket::bind(if server.is_ipv4() { "0.0.0.0:0" } else { "[::]:0" }).await?;
+    socket.connect(server).await?;
+    socket.send(&query.build_bytes_vec().map_err(io::Error::other)?).await?;
+    let mut bytes = Vec::with_capacity(ANSWER_BYTES_MAX.into());
+    socket.recv_buf(&mut bytes).await?;
+    let answer = Packet::parse(&bytes).map_err(io::Error::other)?;
+    if answer.id() != query.id() || !matches!(answer.rcode(), RCODE::NoError | RCODE::NameError) {
+        return Err(io::ErrorKind::InvalidData.into());
+    }
+    Ok(ordered_targets(&answer))
+}
+
+/// By priority, and within one at random in proportion to the weights (RFC 2782).
+fn ordered_targets(answer: &Packet<'_>) -> Vec<Target> {
+    let mut drawn = Vec::new();
+    for record in &answer.answers {
+        if let RData::SRV(srv) = &record.rdata {
+            let turn = -rand::random::<f64>().ln() / (f64::from(srv.weight) + 0.01);
+            drawn.push((srv.priority, turn, (srv.target.to_string(), srv.port)));
+        }
+    }
+    drawn.sort_by(|one, other| one.0.cmp(&other.0).then(one.1.total_cmp(&other.1)));
+    drawn.into_iter().map(|(.., target)| target).filter(|(host, _)| !host.is_empty()).take(TARGETS_MAX).collect()
+}

@@ -1,0 +1,45 @@
+//! An outgoing call tries the server's next address when one is silent, unreachable or unavailable (RFC 3263 §4.3).
+
+use super::Dialog;
+use crate::address::Peer;
+use crate::message::Message;
+use crate::transaction::Transaction;
+use std::time::{Duration, Instant};
+
+/// Wait for the first response while another address is left. The usual 32 s would take half of the time for ringing.
+const FIRST_RESPONSE_WAIT: Duration = Duration::from_secs(4);
+
+impl Dialog {
+    /// Sets the addresses that an outgoing call tries after its first.
+    #[must_use]
+    pub fn with_fallbacks(self, peers: Vec<Peer>) -> Self {
+        Self { fallbacks: peers.into(), ..self }
+    }
+
+    pub(super) fn limit_wait(&mut self, now: Instant) {
+        if let Some(at) = self.own_invite().filter(|_| !self.fallbacks.is_empty()) {
+            self.requests[at].deadline = Some(now + FIRST_RESPONSE_WAIT);
+        }
+    }
+
+    pub(super) fn fall_back(&mut self, peer: Peer, invite: &Transaction, now: Instant) {
+        (self.state.peer, self.state.sequence, self.is_proceeding) = (peer, self.state.sequence + 1, false);
+        let mut again = invite.renewed(self.local, self.state.sequence);
+        again.remove("Authorization");
+        again.remove("Proxy-Authorization");
+        self.send(again, now);
+        self.limit_wait(now);
+    }
+
+    /// Ends the call at an address that was only slow. Returns whether the response is from one.
+    pub(super) fn dismiss_late_response(&mut self, response: &Message, now: Instant) -> bool {
+        let Some(invite) = self.abandoned.iter().find(|invite| invite.is_answered_by(response)) else { return false };
+        let peer = invite.peer.clone();
+        match response.code() {
+            ..200 => self.outbox.push_back((peer, invite.companion("CANCEL", &invite.message))),
+            200..300 => self.handle_further_answer(peer, response, now),
+            _ => self.outbox.push_back((peer, invite.companion("ACK", response))),
+        }
+        true
+    }
+}
