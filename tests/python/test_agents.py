@@ -128,7 +128,6 @@ async def proxy(node):
         yield SimpleNamespace(address=f"127.0.0.1:{server.sockets[0].getsockname()[1]}", workers=workers)
 
 
-@pytest.mark.gate
 async def test_worker_for_node_keeps_its_jobs_over_a_reconnect(node, room_name):
     """This SDK neither claims its jobs after a reconnect nor reports their end."""
     async with (

@@ -103,7 +103,6 @@ def test_one_meeting_opens_and_its_tokens_end_with_it():
         assert (back["id"], json.loads(back["errors"][0])[0]["key"]) == (["1"], "mismatchCreateTimeParam")
 
 
-@pytest.mark.gate
 def test_hooks_and_callbacks_outlive_a_dead_node_and_a_power_cut():
     with cluster_of(*NAMES, args=FLAGS) as cluster, Application(cluster) as app:
         hook = app.call("hooks/create", callbackURL=f"{app.url}/hook").findtext("hookID")

@@ -16,7 +16,6 @@ from signal_client import Session
 
 from cluster import cluster_of, get, post
 
-pytestmark = pytest.mark.gate
 NAME = 'Maths <7B> & "Zoë\'s" ]]>'
 
 
@@ -65,6 +64,7 @@ async def slides(app, token, count=1):
     return {deck["name"]: deck["problem"] or get(app.node, f"/files/{deck['id']}", token)[1].encode() for deck in decks()}
 
 
+@pytest.mark.gate
 async def test_moodle(cluster):
     with Application(cluster, "moodle") as app:
         meeting = {"meetingID": "0a1b2c-2-7[0]"}
@@ -220,6 +220,7 @@ async def test_nextcloud(cluster):
         assert app.recordings(**meeting, state="published") == []
 
 
+@pytest.mark.gate
 def test_bbbctl(cluster):
     def bbbctl(node, *words):
         server = ("--server", f"http://{cluster.nodes[node].address}", "--secret", SECRETS["moodle"])

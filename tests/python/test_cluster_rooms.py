@@ -117,7 +117,6 @@ def test_the_participant_limit_holds_on_every_node(three):
             assert refused.value.response.status_code == 429
 
 
-@pytest.mark.gate
 def test_people_who_leave_together_and_hang_up_at_once_are_all_gone(three):
     def leave(session):
         with session:

@@ -90,7 +90,6 @@ async def test_calls_on_an_ingress_take_effect_or_are_refused(room_name):
                 await state(node, info, STATE.ENDPOINT_INACTIVE)
 
 
-@pytest.mark.gate
 async def test_an_rtmp_sender_resumes_without_its_connection_but_not_after_a_removal(room_name):
     with Cluster((*ROOMY, "--set", "cluster.handover=false")) as cluster:
         edge = cluster.start("edge", "--roles", "record")

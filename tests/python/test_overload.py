@@ -47,7 +47,6 @@ def test_a_rush_is_queued_or_refused_and_people_who_are_in_come_back():
         assert any(second_rush)
 
 
-@pytest.mark.gate
 async def test_a_full_node_keeps_the_seat_of_a_person_who_reloads_the_page():
     with Node(("--capacity", "20m,100Mbps")) as node, contextlib.ExitStack() as stack:
         ada = stack.enter_context(Session(node, token("full", "ada")))

@@ -124,7 +124,6 @@ def blocks(section: str) -> list[str]:
     return found
 
 
-@pytest.mark.gate
 def test_commands_of_the_page_lead_from_empty_machines_to_a_meeting(world, say):
     machines, internet, client = world
     started = time.monotonic()

@@ -57,7 +57,9 @@ def run_tools(part: Part) -> None:
     """Runs the unit tests of the test tools."""
     report = OUTPUT / "tools.xml"
     report.unlink(missing_ok=True)
-    code, _ = stream([str(VENV / "bin/python"), "-m", "pytest", "-q", "--no-header", f"--junitxml={report}", "unit"], TESTS)
+    code, _ = stream(
+        [str(VENV / "bin/python"), "-m", "pytest", "-q", "--no-header", "--disable-plugin-autoload", f"--junitxml={report}", "unit"], TESTS
+    )
     if not report.exists():
         part.results.append(Result("tests/unit", Status.FAILED, f"pytest ended with {code} before it could report"))
         return

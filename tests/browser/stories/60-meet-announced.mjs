@@ -69,6 +69,5 @@ async function tell(stage, node) {
 export default {
   name: 'a recording is announced before people enter its room, and when it starts or resumes',
   modes: [null],
-  gate: [null],
   run: stage => withMeeting(stage, ['one'], WITH_LOGIN, ([node]) => tell(stage, node)),
 };

@@ -35,7 +35,6 @@ const captions = page => page.locator('.caption').allInnerTexts();
 export default {
   name: 'captions come from the browsers of speakers and from agents',
   modes: [null],
-  gate: [null],
   run: onThreeNodes(async (stage, { nodes, join }) => {
     const isListening = page => page.evaluate(() => window.isListening());
     const ada = await join('Ada');

@@ -31,7 +31,6 @@ async function application(node, address) {
 export default {
   name: 'another site embeds a meeting and controls it',
   modes: [null],
-  gate: [null],
   run: onThreeNodes(async (stage, { nodes }) => {
     const server = await application(nodes[0], '127.0.0.1');
     const stranger = await application(nodes[0], '::1');

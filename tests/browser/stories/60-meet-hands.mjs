@@ -15,7 +15,6 @@ const hands = page =>
 export default {
   name: 'a late joiner sees raised hands in order, and a host lowers them',
   modes: ROOM_MODES,
-  gate: [null],
   run: onThreeNodes(async (stage, { join }) => {
     const ada = await join('Ada', { video: { roomAdmin: true, roomCreate: true } });
     // Bob's token does not let him change his attributes: his hand is a message.

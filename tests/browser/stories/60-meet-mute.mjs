@@ -28,7 +28,6 @@ async function unmuteInVain(page, identity) {
 export default {
   name: 'people stay muted until a host lets them unmute, also when the node of the room dies',
   modes: ROOM_MODES,
-  gate: [null],
   run: onThreeNodes(async (stage, { join, kill }) => {
     const bob = await join('Bob');
     const ada = await join('Ada', { video: { roomAdmin: true } });

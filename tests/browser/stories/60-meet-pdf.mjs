@@ -12,7 +12,6 @@ const shows = async (page, colour) => (await page.evaluate(shareOfColour, ['.whi
 export default {
   name: 'everyone sees a PDF file, on the whiteboard and presented',
   modes: [null],
-  gate: [null],
   run: onThreeNodes(async (stage, { nodes, join, kill }) => {
     const [ada, bob] = [await join('Ada', { mic: '0', colorScheme: 'dark' }), await join('Bob', { mic: '0' })];
     const foreign = [];

@@ -7,7 +7,6 @@ import { actOn, largest, onThreeNodes } from '../lib/meeting.mjs';
 export default {
   name: 'a late joiner sees the participant whom the host shows large',
   modes: [null],
-  gate: [null],
   run: onThreeNodes(async (stage, { join }) => {
     const ada = await join('Ada', { mic: '0', video: { roomAdmin: true } });
     const bob = await join('Bob', { mic: '0' });

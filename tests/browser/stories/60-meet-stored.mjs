@@ -134,7 +134,6 @@ async function attendance(ada, node) {
 export default {
   name: 'a stored meeting keeps its settings, and its link makes one person of a browser',
   modes: [null],
-  gate: [null],
   run: stage =>
     withCluster(NAMES, [...WITH_LOGIN, ...BRAND], async nodes => {
       await awaitMembers(nodes);

@@ -148,7 +148,6 @@ async function breakouts(stage, ada, bob) {
 export default {
   name: 'others disturb nothing that the user is doing, and breakout rooms keep their notes apart',
   modes: [null],
-  gate: [null],
   async run(stage) {
     const ada = await joinMeeting(stage, stage.node, 'Ada', { mic: '0', video: { roomAdmin: true } });
     const bob = await joinMeeting(stage, stage.node, 'Bob', { mic: '0' });

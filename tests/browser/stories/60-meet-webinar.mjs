@@ -152,6 +152,5 @@ async function tell(stage, node) {
 export default {
   name: 'viewers of a webinar join without devices and ask, and a host finds them in the audience',
   modes: ROOM_MODES,
-  gate: [null],
   run: stage => withMeeting(stage, stage.mode ? ['one', 'two', 'three'] : ['one'], FLAGS, nodes => tell(stage, nodes[0])),
 };

@@ -20,7 +20,6 @@ const videoStats = async () => {
 export default {
   name: 'Firefox on the meeting page of a development node keeps 720p beside audio',
   modes: [''],
-  gate: [''],
   async run(stage) {
     if (spawnSync(process.env.FIREFOX ?? 'firefox-esr', ['--version']).error) skip('needs Firefox (Debian package firefox-esr)');
     // The machine needs an address besides loopback.

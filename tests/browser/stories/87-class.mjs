@@ -118,6 +118,5 @@ async function lesson(stage, nodes, site) {
 export default {
   name: 'a class from a learning platform keeps its privacy and its slides',
   modes: ROOM_MODES,
-  gate: [null],
   run: stage => withMeeting(stage, NAMES, INTEGRATIONS, nodes => withSite(site => lesson(stage, nodes, site))),
 };

@@ -10,7 +10,6 @@ const PAGES = path.resolve(import.meta.dirname, '../../../admin-ui');
 export default {
   name: 'the states of both web pages are accessible',
   modes: [null],
-  gate: [null],
   async run() {
     execFileSync('npm', ['run', 'build:demo', '--silent'], { cwd: PAGES, stdio: ['ignore', 'ignore', 'pipe'] });
     const gallery = await Gallery.open();
