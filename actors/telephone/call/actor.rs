@@ -89,6 +89,9 @@ impl CallActor {
                 () = sleep_until(wake_at.into()) => {
                     let now = clock::now();
                     let has_key = self.move_sound(now);
+                    // The other calls encode first, so that their packets reach a host together and wake it once.
+                    tokio::task::yield_now().await;
+                    self.send_to_room();
                     if !has_key && !is_connecting && now < self.timers_at {
                         continue;
                     }
@@ -152,7 +155,6 @@ impl CallActor {
             }
             self.frame_at += FRAME_TIME;
         }
-        self.send_to_room();
         has_key
     }
 
