@@ -40,7 +40,8 @@ const FOUND: [(u64, &str); 21] = [
 /// Seeds with subrooms in `make test`. `make test-all` runs 20,000.
 const SUBROOM_SEEDS: u64 = 10;
 /// Like [`FOUND`], for plans with subrooms.
-const FOUND_WITH_SUBROOMS: [(u64, &str); 45] = [
+const FOUND_WITH_SUBROOMS: [(u64, &str); 46] = [
+    (755_954_467_851, "the invariant expected the metadata of a participant who was removed before the answer arrived"),
     (
         292_331_162_223,
         "messages that waited for their sender's listing were sent although the client had reported them",

@@ -21,11 +21,23 @@ impl World {
         self.trace(format_args!("a client receives {change:?}"));
         self.report.acknowledged += 1;
         self.report.replicated += u64::from(change.is_acknowledged);
+        // The session may have ended while the response was in transit.
+        if change.fact.sid().is_some_and(|sid| self.has_ended_in(&change.room, sid)) {
+            return;
+        }
         // A later change replaces the earlier ones that it implies.
         let implied = self.acknowledged.extract_if(.., |earlier| is_implied_by(earlier, &change));
         let lost_at = implied.filter_map(|earlier| earlier.lost_at).max();
         change.lost_at = change.lost_at.max(lost_at);
         self.acknowledged.push(change);
+    }
+
+    /// Whether the room runs without a session that has ended and was not rebuilt.
+    fn has_ended_in(&self, room: &str, sid: &str) -> bool {
+        let hosts = || self.nodes.iter().filter(|node| node.up).filter_map(|node| node.rooms.get(room));
+        self.ended.contains(sid)
+            && hosts().next().is_some()
+            && hosts().all(|actor| actor.core.document().sids().all(|other| other != sid))
     }
 
     /// A session ended normally: its changes need not survive.
