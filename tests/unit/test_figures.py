@@ -7,6 +7,7 @@ from manual import ROOT, rows
 README = (ROOT / "README.md").read_text()
 ROOMS = "docs/performance.md#rooms"
 FORWARDING = "docs/performance.md#forwarding"
+CALLS = "docs/performance.md#takeovers-of-calls"
 CRASHES = "docs/failures.md#crashes-frozen-hosts-partitions"
 MACHINES = "docs/failures.md#power-loss-and-cut-links"
 DIFFERENCES = "docs/livekit.md#differences-from-livekits-server"
@@ -45,6 +46,7 @@ def test_readme_quotes_its_sources():
         (silence("20"), MACHINES),
         (silence("1"), CRASHES),
         (f"{silence('2')}; they resume their session in {min(resumed):.1f} to {max(resumed):.1f} s", CRASHES),
+        ("{}, {} and {} s".format(*column(rows(CALLS), "sound that the caller misses, at most")), CALLS),
     ]
 
 
