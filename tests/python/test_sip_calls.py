@@ -171,3 +171,10 @@ async def test_calls_count_in_the_advice_and_a_full_node_refuses_the_next():
         assert number > 0 and "no CPU left" in str(network.status())
         await until("the calls are in the load", lambda: metric(network.node, "starling_node_telephone_calls") == number)
         await until("another node is needed", lambda: pool()["needed"] > 1)
+
+
+def test_provider_with_srv_records_may_call_from_the_address_of_its_name():
+    records = ("--host-record=carrier.test,10.68.0.3", "--host-record=up.test,10.68.0.2", "--srv-host=_sip._udp.carrier.test,up.test,5060")
+    with TelephoneNetwork(account={"server": "carrier.test"}, dns=records) as network:
+        network.phone(server=network.node.ip, extra=";regint=0").dial(f"sip:100@{network.node.ip}")
+        assert network.call()["state"] == "pin"

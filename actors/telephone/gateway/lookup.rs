@@ -5,6 +5,7 @@ use futures_util::future::{join_all, select_ok};
 use simple_dns::rdata::{OPT, RData};
 use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE};
 use starling_sip::{Peer, Transport, Uri};
+use std::collections::BTreeSet;
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::time::Duration;
@@ -26,11 +27,9 @@ impl Gateway {
     pub(super) async fn resolve(&self, server: &Uri, transport: Transport) -> Result<Vec<Peer>, String> {
         let name = server.bare_host();
         let is_domain = server.port.is_none() && name.contains('.') && name.parse::<IpAddr>().is_err();
-        // Some routers drop queries for SRV, so a failure leads to the name's own addresses too.
         let mut targets = if is_domain { srv_targets(name, transport).await.unwrap_or_default() } else { Vec::new() };
-        if targets.is_empty() {
-            targets.push((name.into(), server.port.unwrap_or(transport.default_port())));
-        }
+        // The name's own addresses come last: calls may arrive from them, and some routers drop queries for SRV.
+        targets.push((name.into(), server.port.unwrap_or(transport.default_port())));
         let lookups = targets.iter().map(|target| async move { timeout(LOOKUP_TIMEOUT, lookup_host(target)).await? });
         let mut reason = format!("{name} has no address in the IP version of telephone.bind_address");
         let mut addresses = Vec::new();
@@ -40,6 +39,8 @@ impl Gateway {
                 Err(error) => reason = format!("{host} cannot be resolved: {error}"),
             }
         }
+        let mut seen = BTreeSet::new();
+        addresses.retain(|address| seen.insert(*address));
         let peer = |address| Peer { name: name.into(), ..Peer::new(transport, address) };
         if addresses.is_empty() { Err(reason) } else { Ok(addresses.into_iter().map(peer).collect()) }
     }
