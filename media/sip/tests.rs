@@ -233,3 +233,25 @@ fn call_tries_the_next_address_until_it_has_rung() {
     let events = Vec::from_iter(std::iter::from_fn(|| call.poll_event()));
     assert_eq!(events, [DialogEvent::Ringing, DialogEvent::Ended(End::Failed(Status::of(503)))]);
 }
+
+#[test]
+fn cancel_to_a_slow_address_is_repeated_until_it_is_answered() {
+    let [slow, next] = [2, 3].map(|port| Peer::new(Transport::Udp, ([192, 0, 2, 1], port).into()));
+    let (mut call, began) = (dialog(1, 2).with_fallbacks(vec![next]), Pair::calling(&[]).now);
+    let at = |seconds| began + Duration::from_secs(seconds);
+    let sent = |call: &mut Dialog, seconds| {
+        call.handle_timeout(at(seconds));
+        let all = std::iter::from_fn(|| call.poll_transmit(at(seconds)));
+        Vec::from_iter(all.filter(|(to, _)| *to == slow).map(|(_, message)| message))
+    };
+    call.invite(Invitation::default(), began);
+    let invite = sent(&mut call, 0).remove(0);
+    assert!(sent(&mut call, 4).is_empty());
+    for code in [100, 180] {
+        call.handle(&slow, &invite.response(code, "a"), at(5));
+    }
+    let cancels = [5, 6].map(|seconds| sent(&mut call, seconds));
+    assert!(cancels.iter().all(|sent| sent.len() == 1 && sent[0].method == "CANCEL"), "{cancels:?}");
+    call.handle(&slow, &cancels[1][0].response(200, "a"), at(6));
+    assert!(sent(&mut call, 20).is_empty());
+}

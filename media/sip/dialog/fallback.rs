@@ -36,7 +36,8 @@ impl Dialog {
         let Some(invite) = self.abandoned.iter().find(|invite| invite.is_answered_by(response)) else { return false };
         let peer = invite.peer.clone();
         match response.code() {
-            ..200 => self.outbox.push_back((peer, invite.companion("CANCEL", &invite.message))),
+            ..200 if self.requests.iter().any(|cancel| cancel.message.branch() == response.branch()) => {}
+            ..200 => self.requests.push(Transaction::new(peer, invite.companion("CANCEL", &invite.message), now)),
             200..300 => self.handle_further_answer(peer, response, now),
             _ => self.outbox.push_back((peer, invite.companion("ACK", response))),
         }
