@@ -113,6 +113,7 @@ pub(crate) struct Gateway {
     calls: Arc<()>,
     /// By the provider's name.
     accounts: Mutex<BTreeMap<String, registrar::Account>>,
+    srv_answers: Mutex<lookup::SrvAnswers>,
     /// Times of recent wrong PINs, by trunk.
     wrong_pins: Mutex<BTreeMap<String, VecDeque<Instant>>>,
     last_refusal: Mutex<Option<(i64, String)>>,
@@ -146,6 +147,7 @@ impl Gateway {
             connections,
             calls,
             accounts,
+            srv_answers: Mutex::default(),
             wrong_pins,
             last_refusal,
             in_minority_since,
