@@ -42,7 +42,9 @@ def meet(node, room: str = "board") -> dict[str, bytes]:
     with Session(node, token(room, "ada-1815", name="Ada Byron")), Session(node, token(room, "bob")):
         for identity in ("ada-1815", "bob"):
             content = f"notes of {identity}".encode()
-            files[f"/files/{json.loads(ask(node, '/files?name=%C3%9Cbung.txt', token(room, identity), content)[1])['id']}"] = content
+            status, body, *_ = ask(node, "/files?name=%C3%9Cbung.txt", token(room, identity), content)
+            assert status < 300, body
+            files[f"/files/{json.loads(body)['id']}"] = content
         operate(node, f"rooms/{room}/close")
     until("the room has a report", lambda: admin(node, f"reports?room={room}")["reports"])
     return files
@@ -196,6 +198,23 @@ def test_released_and_current_nodes_keep_each_other_s_objects(release, leaving):
         assert nodes.pop(leaving).stop() == 0
         assert_served(*nodes.values(), objects)
         assert len(admin(*nodes.values(), "reports")["reports"]) == 1
+
+
+@pytest.mark.gate("0058223")
+@pytest.mark.parametrize("release", releases_with("starling.xz"))
+def test_current_node_serves_the_files_of_a_room_on_a_released_one(release):
+    with cluster_of() as cluster:
+        new = cluster.start("new", "--roles", "signal")
+        cluster.start("old", binary=release.binary())
+        cluster.await_all()
+        with Session(new, ada := token("board", "ada")):
+            assert rooms(new)["board"]["host"] == "old"
+            status, body, *_ = ask(new, "/files?name=a.txt", ada, b"notes")
+            assert status == 201, body
+            path = f"/files/{json.loads(body)['id']}"
+            assert ask(new, path, ada)[1] == b"notes"
+            assert ask(new, f"{path[:-8]}Unknown0", ada)[0] == 404
+            assert ask(new, "/files?name=a.txt", token("board", "absent"), b"notes")[0] == 403
 
 
 @pytest.mark.gate

@@ -6,12 +6,16 @@ use crate::relay::{Relay, wire};
 use starling_cluster::View;
 use starling_cluster::member::{LinkState, MemberId};
 use starling_cluster::messaging::{CallError, CastError};
-use starling_core::{Attempt, CallEvent, RoomCall};
+use starling_core::{Attempt, CallEvent, RoomAnswer, RoomCall};
+use starling_meeting::{MeetingError, Reply};
 use starling_rooms::OVERLOADED;
 use starling_runtime::calls::REQUEST_WAIT_MAX;
 use starling_runtime::encoding::{decode, encode};
 use std::sync::Arc;
 use tokio::time::timeout;
+
+/// The words with which the first release refuses all requests of meetings. Later ones answer that they have no such method.
+const WITHOUT_MEETINGS: &str = "unknown variant `Meeting`";
 
 /// Sends a call, and waits for the reply as long as the link to the host works.
 ///
@@ -41,6 +45,10 @@ pub(crate) async fn send_attempt(
             .map_err(|error| error.to_string()),
         Err(CallError::Cast(CastError::Congested(_))) => Ok(CallEvent::Congested),
         Err(CallError::Unreadable { why, .. }) if why == OVERLOADED => Ok(CallEvent::Congested),
+        Err(CallError::Unreadable { why, .. }) if why.contains(WITHOUT_MEETINGS) => {
+            let error = MeetingError::UnknownMethod("the room's node is too old for this request".into());
+            Ok(CallEvent::OlderHostAnswered(RoomAnswer::Meeting(Reply::refusal(error))))
+        }
         Err(CallError::Cast(CastError::NoLink(_))) => Ok(CallEvent::Unreachable { was_sent: false }),
         Err(CallError::Timeout { .. } | CallError::LinkLost(_)) => Ok(CallEvent::Unreachable { was_sent: true }),
         Err(error @ (CallError::Cast(CastError::TooLarge { .. }) | CallError::Unreadable { .. })) => {
