@@ -70,6 +70,10 @@ async def test_two_participants_meet_through_nodes_that_do_not_host_the_room(thr
     try:
         for participant, name, entry in ((ada, "ada", "one"), (bob, "bob", "two")):
             await participant.join(f"ws://{three.nodes[entry].address}", token(room, name), single)
+        # The holder sends no pings, so the node drops it soon.
+        listed = (await asyncio.to_thread(rooms, three.nodes["one"]))[room]
+        assert listed["host"] == "three"
+        assert {each["identity"]: each["entry"] for each in listed["participants"]} == {"ada": "one", "bob": "two", "holder": "three"}
         for participant in (ada, bob):
             await participant.publish_audio()
             await participant.publish_video()
@@ -82,9 +86,6 @@ async def test_two_participants_meet_through_nodes_that_do_not_host_the_room(thr
             await client_until(f"audio and video of {other} arrive", arrived, 20)
         await ada.send_data("over two links")
         await client_until("the data arrive", lambda: any(each["text"] == "over two links" for each in bob.data), 10)
-        listed = (await asyncio.to_thread(rooms, three.nodes["one"]))[room]
-        assert listed["host"] == "three"
-        assert {each["identity"]: each["entry"] for each in listed["participants"]} == {"ada": "one", "bob": "two", "holder": "three"}
         assert await ada.call("bob", "shout", "starling") == "STARLING"
     finally:
         for participant in (ada, bob):

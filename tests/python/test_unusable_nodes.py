@@ -89,7 +89,8 @@ def faults(node: Node) -> dict[str, tuple[str, bool]]:
 def create_rooms(node: Node, *names: str) -> set[str]:
     """Returns the hosts of the new rooms."""
     for name in names:
-        assert post(node, "/twirp/livekit.RoomService/CreateRoom", server_token(roomCreate=True), {"name": name})[0] == 200
+        status, body = post(node, "/twirp/livekit.RoomService/CreateRoom", server_token(roomCreate=True), {"name": name})
+        assert status == 200, body
     return {room["host"] for name, room in rooms(node).items() if name in names}
 
 
@@ -359,9 +360,11 @@ async def test_only_one_of_three_nodes_goes_out_of_service(site: Site) -> None:
 
 @pytest.mark.parametrize("release", releases_with("starling.xz"))
 async def test_released_node_keeps_rooms_away_from_an_unusable_one(site: Site, release: Release) -> None:
-    site.add("three", binary=release.binary())
-    _, two, old = await site.complete()
+    _, two = await site.complete(2)
     async with call_at_one(two) as people:
+        # It joins after `CreateRoom`, which the first release lacks.
+        old = await asyncio.to_thread(site.add, "three", binary=release.binary())
+        await site.complete()
         site.network.unplug(0, "public")
         await gives_up_its_room(two, "unreachable", people)
     assert members(old)["one"]["state"] == "draining"

@@ -25,6 +25,7 @@ ALONE = {
     "test_load_test.py",
     "test_streams.py",
     "test_whisper.py",
+    "test_working_day.py",
     "32-loss-sound.mjs",
     "60-meet-busy.mjs",
     "70-move.mjs",
