@@ -204,7 +204,7 @@ def test_released_and_current_nodes_keep_each_other_s_objects(release, leaving):
 @pytest.mark.parametrize("release", releases_with("starling.xz"))
 def test_current_node_serves_the_files_of_a_room_on_a_released_one(release):
     with cluster_of() as cluster:
-        new = cluster.start("new", "--roles", "signal")
+        new = cluster.start("new", "--roles=")
         cluster.start("old", binary=release.binary())
         cluster.await_all()
         with Session(new, ada := token("board", "ada")):
