@@ -13,6 +13,7 @@ import socket
 import statistics
 import struct
 import subprocess
+import tempfile
 import time
 from pathlib import Path
 
@@ -25,7 +26,7 @@ from cluster import admin, until
 FRAME_BYTES, FRAME_S = 160, 0.02
 SILENCE = b"\xd5" * FRAME_BYTES
 BEEP = (b"\xb5" * 8 + b"\x35" * 8) * 10
-ROUND_S, ROUNDS = 10, 3
+ROUND_S, SETTLING_S = 10, 12
 FLAGS = ("--set", "telephone.port=5060", "--set", "telephone.providers=[{name: sipp, addresses: [127.0.0.1]}]")
 
 
@@ -85,23 +86,37 @@ def talk(lines: list[Line], speech: bytes) -> None:
     assert min(heard) > max(heard) / 2 > 20, f"not every caller hears the other: {heard}"
 
 
-def cost(count: int, floor: str) -> None:
+def node_round(count: int, speech: Path) -> tuple[float, int]:
+    """Seconds of CPU, and the growth of the heap. A new node's heap grows by itself at first."""
     with Node(FLAGS) as node:
-        speech, idle, own, least = Path(node.directory.name) / "speech.al", heap_bytes(node.pid), [], []
-        subprocess.run(["ffmpeg", "-v", "error", "-i", ROOT / "tests/speech/sentence.opus", "-ar", "8000", "-ac", "1", speech], check=True)
+        time.sleep(SETTLING_S)
+        idle = heap_bytes(node.pid)
         with calls(node, count) as lines:
-            for _ in range(ROUNDS):
-                before = cpu_seconds(node.pid)
-                talk(lines, speech.read_bytes())
-                own.append(cpu_seconds(node.pid) - before)
-            megabytes = (heap_bytes(node.pid) - idle) / count / 1e6
-        node.stop()
-        for _ in range(ROUNDS):
-            before = sum(os.times()[2:4])
-            subprocess.run([floor, str(count), str(ROUND_S), speech], check=True)
-            least.append(sum(os.times()[2:4]) - before)
-    own, least = (1_000 * statistics.median(seconds) / ROUND_S / count for seconds in (own, least))
-    print(f"{count} calls: {own:.1f} millicores each, the loop {least:.1f}, ratio {own / least:.2f}; {megabytes:.2f} MB each", flush=True)
+            talk(lines, speech.read_bytes())
+            before = cpu_seconds(node.pid)
+            talk(lines, speech.read_bytes())
+            return cpu_seconds(node.pid) - before, heap_bytes(node.pid) - idle
+
+
+def floor_round(count: int, speech: Path, floor: str) -> float:
+    before = sum(os.times()[2:4])
+    subprocess.run([floor, str(count), str(ROUND_S), speech], check=True)
+    return sum(os.times()[2:4]) - before
+
+
+def cost(count: int, floor: str, rounds: int) -> None:
+    """Node and loop take turns, because the speed of a shared machine drifts."""
+    with tempfile.TemporaryDirectory() as folder:
+        speech = Path(folder) / "speech.al"
+        subprocess.run(["ffmpeg", "-v", "error", "-i", ROOT / "tests/speech/sentence.opus", "-ar", "8000", "-ac", "1", speech], check=True)
+        rows = [(*node_round(count, speech), floor_round(count, speech, floor)) for _ in range(rounds)]
+    ratios = sorted(own / least for own, _, least in rows)
+    own, growth, least = (statistics.median(column) / count for column in zip(*rows, strict=True))
+    print(
+        f"{count} calls: {1_000 * own / ROUND_S:.1f} millicores each, the loop {1_000 * least / ROUND_S:.1f},",
+        f"ratio {statistics.median(ratios):.2f} ({ratios[0]:.2f} to {ratios[-1]:.2f}); {growth / 1e6:.2f} MB each",
+        flush=True,
+    )
 
 
 def long_call(minutes: int) -> None:
@@ -133,10 +148,11 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--floor", default=str(ROOT / "target/release/examples/floor"))
     parser.add_argument("--calls", type=int, nargs="*", default=[10, 100])
+    parser.add_argument("--rounds", type=int, default=5)
     parser.add_argument("--minutes", type=int, default=20)
     arguments = parser.parse_args()
     subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
     for count in arguments.calls:
-        cost(count, arguments.floor)
+        cost(count, arguments.floor, arguments.rounds)
     if arguments.minutes:
         long_call(arguments.minutes)
