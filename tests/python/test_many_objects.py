@@ -21,7 +21,7 @@ LISTED = 100
 LONG_S = 240
 # The first start reads each report into the catalog. That takes a debug build 3 ms from a folder, and 10 ms from the mock of a bucket.
 IMPORT_S = 720
-# With an optimised binary, a folder can have 300,000.
+# Larger counts, such as 300,000, take a debug build too long.
 MANY = int(os.environ.get("STARLING_REPORTS", 30_000))
 QUICK_ROUNDS = ("--set", "upload.keep=2s")  # a round each second
 
