@@ -5,12 +5,12 @@ from collections.abc import Iterator
 
 from .result import Result, Status
 from .schedule import Job, Lane
-from .shell import stream
+from .shell import ROOT, stream
 from .stories import Choice, job
 
-CLUSTERS = ["--release", "-p", "starling-sim", "--", "--from", "random"]
+CLUSTERS = ["starling-sim", "--from", "random"]
 CAMPAIGNS = {
-    "20000 simulated clusters with failing disks": ["--release", "-p", "starling-disk-sim", "--", "--seeds", "20000"],
+    "20000 simulated clusters with failing disks": ["starling-disk-sim", "--seeds", "20000"],
     "10000 simulated clusters": [*CLUSTERS, "--seeds", "10000"],
     "20000 simulated clusters with subrooms": [*CLUSTERS, "--seeds", "20000", "--subrooms", "--twice-one-in", "100"],
 }
@@ -18,12 +18,15 @@ CAMPAIGNS = {
 
 def simulation_jobs(_choice: Choice) -> Iterator[Job]:
     """Each seed that violates an invariant is a failed test."""
-    return (job(f"simulation: {title}", Lane.BACKGROUND, run_campaign, title, arguments) for title, arguments in CAMPAIGNS.items())
+    return (job(f"simulation: {title}", Lane.BACKGROUND, run_campaign, title, *command) for title, command in CAMPAIGNS.items())
 
 
-def run_campaign(title: str, arguments: list[str]) -> list[Result]:
+def run_campaign(title: str, program: str, *arguments: str) -> list[Result]:
     """Runs one kind of cluster from a random first seed."""
-    code, lines = stream(["cargo", "run", *arguments])
+    # With the features of the whole workspace, the simulators share their compiled libraries.
+    code, lines = stream(["cargo", "build", "--release", "--workspace", "--bin", program])
+    if code == 0:
+        code, lines = stream([str(ROOT / "target/release" / program), *arguments])
     matches = [match for line in lines if (match := re.match(r"(seed \d+): (.*)", line))]
     failed = [Result(f"{match[1]} of {title}", Status.FAILED, match[2]) for match in matches]
     if code == 0:
