@@ -31,9 +31,14 @@ ALONE = {
     "32-loss-sound.mjs",
     "50-recording.mjs",
     "60-meet-busy.mjs",
+    "61-meet-six.mjs",
+    "63-firefox-older-clients.mjs",
     "70-move.mjs",
     "70-move-one-port.mjs",
+    "83-hls.mjs",
 }
+# The same, except for their stories in `make test`.
+ALONE_IN_FULL = {"test_many_objects.py", "test_recordings.py"}
 # Files whose failures are broken invariants.
 INVARIANTS = {"test_api_under_faults.py", "test_removed.py"}
 # Python code that changes the machine's network or cgroups, or needs them unchanged.
@@ -99,7 +104,8 @@ def python_jobs(choice: Choice) -> Iterator[Job]:
     chosen += ["-k", " or ".join(choice.names)] if choice.names else []
     for file in sorted((TESTS / "python").glob("test_*.py")):
         if not choice.gate or "pytest.mark.gate" in file.read_text():
-            lane = Lane.ALONE if file.name in ALONE else Lane.MAIN if _uses_machine(file, set()) else Lane.SIDE
+            is_alone = file.name in (ALONE if choice.gate else ALONE | ALONE_IN_FULL)
+            lane = Lane.ALONE if is_alone else Lane.MAIN if _uses_machine(file, set()) else Lane.SIDE
             yield job(f"python: {file.name}", lane, _pytest, file, file.name, chosen)
 
 
