@@ -68,6 +68,9 @@ def test_room_with_the_same_name_follows_its_predecessor(room_name, case):
 
         def create_on(host: str) -> str:
             created = call(entry, "CreateRoom", room_name)
+            # A former host keeps the room's document for 10 s, and cannot tell whether the lost host had closed the room. A call waits 9 s.
+            if case == "lost-node" and created.get("code") == "unavailable":
+                created = call(entry, "CreateRoom", room_name)
             assert "sid" in created, created
             if rooms(entry)[room_name]["host"] != host:
                 move(entry, room_name, host)
