@@ -19,6 +19,7 @@ mod routing;
 mod service;
 mod settings;
 mod shared;
+mod threads;
 
 pub use call_table::{CallStage, CallSummary};
 pub use error::TelephoneError;

@@ -8,6 +8,7 @@ use crate::node_calls::{Inboxes, Request};
 use crate::routing::Routing;
 use crate::settings::Settings;
 use crate::shared::Shared;
+use crate::threads::Runtimes;
 use parking_lot::Mutex;
 use starling_cluster::member::{Member, MemberId};
 use starling_node::{ParticipantKey, Rooms};
@@ -16,7 +17,7 @@ use starling_runtime::calls::Unavailable;
 use starling_runtime::node_calls::{Answers, call_all, ids};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::runtime::{Handle, Runtime};
+use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -24,15 +25,6 @@ use tokio::time::sleep;
 const CLOSING_TIME: Duration = Duration::from_millis(700);
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
 const ENDED_LISTED_MAX: usize = 50;
-
-/// Stops its threads without blocking when it is dropped.
-struct Threads(Option<Runtime>);
-
-impl Drop for Threads {
-    fn drop(&mut self) {
-        self.0.take().into_iter().for_each(Runtime::shutdown_background);
-    }
-}
 
 /// The telephone service of a node.
 #[derive(Debug)]
@@ -59,19 +51,15 @@ impl Telephone {
         let calls = Registry::new(Arc::clone(&context.cluster), &context.storage);
         let shared =
             Arc::new(Shared { me, rooms, routing, calls, control: Handle::current(), counting: Mutex::default() });
-        let mut threads = Threads(None);
+        let mut runtimes = Runtimes::default();
         let start = |sockets: Sockets| {
-            let runtime = tokio::runtime::Builder::new_multi_thread()
-                .worker_threads(sockets.threads)
-                .thread_name("telephone")
-                .enable_all()
-                .build()?;
-            Gateway::start(Arc::clone(&shared), meetings, sockets, threads.0.insert(runtime).handle().clone())
+            let threads = runtimes.start(sockets.threads)?;
+            Gateway::start(Arc::clone(&shared), meetings, sockets, threads)
         };
         let service = Arc::new(Self { gateway: sockets.map(start).transpose()?, shared: Arc::clone(&shared) });
         tasks.spawn(Arc::clone(&service).serve(inboxes));
         tasks.spawn(async move {
-            let _threads = threads;
+            let _runtimes = runtimes;
             tokio::join!(shared.routing.registry.run(), shared.calls.run());
         });
         Ok(service)

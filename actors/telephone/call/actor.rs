@@ -13,8 +13,9 @@ use starling_runtime::clock;
 use starling_sip::Dialog;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
+use tokio::runtime::Handle;
 use tokio::sync::oneshot;
-use tokio::task::JoinSet;
+use tokio::task::{JoinSet, yield_now};
 use tokio::time::{sleep_until, timeout};
 
 const FRAME_TIME: Duration = Duration::from_millis(20);
@@ -36,6 +37,7 @@ type AdoptionReply = oneshot::Sender<Result<(), String>>;
 
 pub(crate) struct CallActor {
     gateway: Arc<Gateway>,
+    thread: Arc<Handle>,
     call: Call,
     sockets: MediaSockets,
     link: RoomLink,
@@ -56,6 +58,7 @@ impl CallActor {
         let phase = (now - gateway.started).as_nanos() % FRAME_TIME.as_nanos();
         Self {
             gateway: Arc::clone(gateway),
+            thread: gateway.threads.assign(),
             call,
             sockets,
             link: RoomLink::default(),
@@ -76,7 +79,7 @@ impl CallActor {
         let inbox =
             self.gateway.open_inbox(&self.call.dialog.state().tag, Some((self.call.summary.id.clone(), self.epoch)));
         self.advance(clock::now());
-        self.gateway.runtime.clone().spawn(Box::pin(self.run(inbox)));
+        Arc::clone(&self.thread).spawn(Box::pin(self.run(inbox)));
     }
 
     async fn run(mut self, mut inbox: Inbox) {
@@ -88,10 +91,7 @@ impl CallActor {
             tokio::select! {
                 () = sleep_until(wake_at.into()) => {
                     let now = clock::now();
-                    let has_key = self.move_sound(now);
-                    // The other calls encode first, so that their packets reach a host together and wake it once.
-                    tokio::task::yield_now().await;
-                    self.send_to_room();
+                    let has_key = self.move_sound(now).await;
                     if !has_key && !is_connecting && now < self.timers_at {
                         continue;
                     }
@@ -128,8 +128,29 @@ impl CallActor {
         })
     }
 
-    /// Returns whether the caller has pressed a key.
-    fn move_sound(&mut self, now: Instant) -> bool {
+    /// Returns whether the caller has pressed a key. All calls of the thread finish a step before the next begins, so that its code stays
+    /// in the cache, and their packets wake a host once.
+    async fn move_sound(&mut self, now: Instant) -> bool {
+        let has_key = self.receive(now);
+        let is_fenced =
+            self.call.line.as_ref().is_some_and(|line| line.silence() >= FENCE_AFTER) && self.gateway.is_in_doubt(now);
+        while self.frame_at <= now {
+            if now - self.frame_at < CATCH_UP_FRAMES * FRAME_TIME {
+                yield_now().await;
+                let phone = self.call.play(self.frame_at, &mut self.packet);
+                yield_now().await;
+                if let Some(to) = phone.filter(|_| !is_fenced) {
+                    // A packet that cannot be sent now is of no use later.
+                    let _ = self.sockets.phone.send_to(&self.packet, to);
+                }
+            }
+            self.frame_at += FRAME_TIME;
+        }
+        self.send_to_room();
+        has_key
+    }
+
+    fn receive(&mut self, now: Instant) -> bool {
         let (mut datagram, mut has_key, call) = ([0; 1_500], false, &mut self.call);
         for _ in 0..DATAGRAMS_MAX {
             let Ok((length, from)) = self.sockets.phone.recv_from(&mut datagram) else { break };
@@ -143,17 +164,6 @@ impl CallActor {
                 break;
             };
             seat.handle_datagram(from, &mut datagram[..length], &mut call.mixer, now);
-        }
-        let is_fenced =
-            call.line.as_ref().is_some_and(|line| line.silence() >= FENCE_AFTER) && self.gateway.is_in_doubt(now);
-        while self.frame_at <= now {
-            if now - self.frame_at < CATCH_UP_FRAMES * FRAME_TIME
-                && let Some(to) = call.play(self.frame_at, &mut self.packet).filter(|_| !is_fenced)
-            {
-                // A packet that cannot be sent now is of no use later.
-                let _ = self.sockets.phone.send_to(&self.packet, to);
-            }
-            self.frame_at += FRAME_TIME;
         }
         has_key
     }

@@ -16,6 +16,7 @@ use crate::call::message::Input;
 use crate::call::state::Equipment;
 use crate::meetings::Meetings;
 use crate::shared::Shared;
+use crate::threads::Threads;
 use aws_lc_rs::hmac;
 use parking_lot::Mutex;
 use serde::{Deserialize, Serialize};
@@ -30,7 +31,6 @@ use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Instant;
-use tokio::runtime::Handle;
 use tokio::sync::mpsc;
 
 /// Messages that wait for one call. Further ones are dropped, and their sender repeats them.
@@ -96,8 +96,7 @@ impl Drop for Inbox {
 pub(crate) struct Gateway {
     pub(crate) shared: Arc<Shared>,
     pub(crate) meetings: Arc<dyn Meetings>,
-    /// The threads of calls and ports, which the control plane cannot delay.
-    pub(crate) runtime: Handle,
+    pub(crate) threads: Threads,
     pub(crate) started: Instant,
     equipment: Arc<Equipment>,
     udp: std::net::UdpSocket,
@@ -126,7 +125,7 @@ impl Gateway {
         shared: Arc<Shared>,
         meetings: Arc<dyn Meetings>,
         sockets: Sockets,
-        runtime: Handle,
+        threads: Threads,
     ) -> io::Result<Arc<Self>> {
         let Sockets { udp, tcp, tls, public_ip, rtp_ports, prompts, .. } = sockets;
         let certificate = Arc::new(Certificate::generate().map_err(io::Error::other)?);
@@ -134,7 +133,7 @@ impl Gateway {
         let gateway = Arc::new(Self {
             shared,
             meetings,
-            runtime,
+            threads,
             started: clock::now(),
             equipment: Arc::new(Equipment { prompts, certificate }),
             bound: udp.local_addr()?,
@@ -153,9 +152,9 @@ impl Gateway {
             in_minority_since,
         });
         gateway.listen(tcp, tls)?;
-        gateway.runtime.spawn(Arc::clone(&gateway).watch_cluster());
+        gateway.threads.sip.spawn(Arc::clone(&gateway).watch_cluster());
         for provider in &gateway.shared.routing.settings.providers {
-            gateway.runtime.spawn(Arc::clone(&gateway).keep_account(provider.clone()));
+            gateway.threads.sip.spawn(Arc::clone(&gateway).keep_account(provider.clone()));
         }
         Ok(gateway)
     }

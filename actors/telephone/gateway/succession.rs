@@ -141,7 +141,7 @@ impl Gateway {
             let cause = if is_gone(&entry.node) { Cause::Death } else { Cause::Suspicion };
             let trial = (entry.summary.id.clone(), entry.epoch, cause);
             if !before.contains(&trial) {
-                self.runtime.spawn(Arc::clone(self).claim(entry, cause));
+                self.threads.sip.spawn(Arc::clone(self).claim(entry, cause));
             }
             tried.insert(trial);
         }

@@ -43,7 +43,7 @@ impl Gateway {
         tcp: std::net::TcpListener,
         tls: Option<(std::net::TcpListener, Certificates)>,
     ) -> io::Result<()> {
-        let _runtime = self.runtime.enter();
+        let _runtime = self.threads.sip.enter();
         self.udp.set_nonblocking(true)?;
         tokio::spawn(Arc::clone(self).read_datagrams(UdpSocket::from_std(self.udp.try_clone()?)?));
         let tls = tls.map(|(listener, certificates)| {
@@ -83,7 +83,8 @@ impl Gateway {
             let (sender, outgoing) = mpsc::channel(WAITING_MESSAGES_MAX);
             let _ = open.entry((to.transport, to.address)).or_insert(sender).try_send(message.clone());
             let (gateway, peer) = (Arc::clone(self), Peer { source: to.address, ..to.clone() });
-            self.runtime
+            self.threads
+                .sip
                 .spawn(async move { gateway.run_connection(&peer, gateway.connect(&peer), outgoing, None).await });
         }
     }
