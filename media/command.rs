@@ -196,7 +196,7 @@ pub enum MediaCommand {
         /// The importer.
         to: RelayTarget,
     },
-    /// Sends datagrams of a peer's importer to the client, over the path that the peer had here, while the relay lasts.
+    /// Sends datagrams of a peer's importer to the client, while the relay lasts.
     SendRelayed {
         /// The exported peer.
         peer: PeerId,

@@ -41,6 +41,7 @@ pub use error::{CertificateError, ImportError, SendDataError, SrtpError};
 pub use event::TransportEvent;
 pub use srtp::{RtpEncryptor, SrtpProfile};
 pub use state::{STATE_VERSION, TransportState};
+pub(crate) use stun::{MessageType, ice_transaction};
 pub use stun_server::binding_response;
 
 use crate::codec::{Channel, Channels, IceCredentials, RemoteTransport, Setup};

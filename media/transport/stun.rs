@@ -27,7 +27,7 @@ const FINGERPRINT_XOR: u32 = 0x5354_554e;
 
 /// Classes of a Binding message, the only method that ICE uses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum MessageType {
+pub(crate) enum MessageType {
     Request,
     Indication,
     Success,
@@ -84,6 +84,11 @@ fn attributes(bytes: &[u8]) -> impl Iterator<Item = (usize, u16, &[u8])> {
 /// Whether a datagram has a STUN header.
 pub(super) fn is_stun(datagram: &[u8]) -> bool {
     datagram.len() >= HEADER && datagram[0] < 4 && datagram[4..8] == COOKIE
+}
+
+/// Returns the class and the transaction id of an ICE message. Nothing is authenticated: use it only for routing.
+pub(crate) fn ice_transaction(datagram: &[u8]) -> Option<(MessageType, [u8; 12])> {
+    Message::parse(datagram).map(|message| (message.kind, message.transaction))
 }
 
 /// Returns the part of USERNAME before the colon. Nothing is authenticated: use it only for routing.

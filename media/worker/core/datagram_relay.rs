@@ -25,9 +25,17 @@ impl WorkerCore {
     /// Sends datagrams of a migrated peer's importer to the client.
     pub(super) fn send_relayed(&mut self, now: Instant, peer: PeerId, datagrams: &[Bytes], arena: &mut SendArena) {
         self.migrated_peers.importer_sent(now, peer);
-        let Some(path) = self.migrated_peers.client_path(peer) else { return };
         for datagram in datagrams.iter().take_while(|datagram| datagram.len() <= DATAGRAM_BYTES_MAX) {
-            arena.send(path, datagram);
+            let delivery = self.migrated_peers.deliver(peer, datagram);
+            for path in delivery.to {
+                arena.send(path, datagram);
+            }
+            if let Some(path) = delivery.confirmed {
+                self.route_relayed_path(now, path, arena);
+            }
+            if let Some(path) = delivery.forgotten {
+                self.drop_path_route(path);
+            }
         }
     }
 

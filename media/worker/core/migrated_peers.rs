@@ -1,6 +1,7 @@
 //! Datagrams of peers that migrated to another worker or node. Until the client uses the new address, they are relayed
 //! unread. Nothing is encrypted or decrypted for these peers here.
 
+use super::relay_paths::{Delivery, RelayPaths};
 use crate::command::RelayTarget;
 use crate::id::{Path, PeerId};
 use bytes::BytesMut;
@@ -41,8 +42,7 @@ struct MigratedPeer {
     ends: Instant,
     /// The importer, once the control plane has named it.
     to: Option<RelayTarget>,
-    /// The path to the client.
-    selected: Option<Path>,
+    client: RelayPaths,
     /// Datagrams that wait for the importer.
     held: VecDeque<(Path, BytesMut)>,
     /// The DTLS alert that closes the connection, if the client never switches to the address of another node.
@@ -78,7 +78,7 @@ impl MigratedPeers {
                 until: now + RELAY_QUIET,
                 ends: now + RELAY_MAX,
                 to: None,
-                selected,
+                client: RelayPaths::new(selected),
                 held: VecDeque::new(),
                 close_alert: None,
             },
@@ -114,9 +114,21 @@ impl MigratedPeers {
         migrated_peer.to = Some(to);
     }
 
-    /// Returns the path to the client of a migrated peer, for datagrams from its importer.
+    /// Returns the path to the client of a migrated peer.
     pub(super) fn client_path(&self, peer: PeerId) -> Option<Path> {
-        self.peers.get(&peer)?.selected
+        self.peers.get(&peer)?.client.selected
+    }
+
+    /// Finds the paths for a datagram of the importer. The client's datagrams on a path that it confirms are relayed from now on.
+    pub(super) fn deliver(&mut self, peer: PeerId, datagram: &[u8]) -> Delivery {
+        let delivery = self.peers.get_mut(&peer).map(|it| it.client.importer_sent(datagram)).unwrap_or_default();
+        if let Some(path) = delivery.confirmed {
+            self.paths.entry(path).or_insert(peer);
+        }
+        if let Some(path) = delivery.forgotten.filter(|path| self.paths.get(path) == Some(&peer)) {
+            self.paths.remove(&path);
+        }
+        delivery
     }
 
     /// Returns the migrated peer to which a datagram belongs.
@@ -146,6 +158,7 @@ impl MigratedPeers {
         if migrated_peer.to.is_some() && migrated_peer.close_alert.is_none() {
             migrated_peer.until = migrated_peer.ends.min(now + RELAY_QUIET);
         }
+        migrated_peer.client.client_sent(path, datagram);
         match &migrated_peer.to {
             Some(to) => self.out.push_back(RelayedDatagram { peer, to: to.clone(), path, datagram: datagram.into() }),
             None if migrated_peer.held.len() < HELD_MAX => migrated_peer.held.push_back((path, datagram.into())),
@@ -163,7 +176,7 @@ impl MigratedPeers {
         let migrated_peer = self.peers.remove(&peer)?;
         self.removed.0.extend(self.ufrags.extract_if(|_, owner| *owner == peer).map(|(ufrag, _)| ufrag));
         self.removed.1.extend(self.paths.extract_if(|_, owner| *owner == peer).map(|(path, _)| path));
-        migrated_peer.selected
+        migrated_peer.client.selected
     }
 
     pub(super) fn poll_timeout(&self) -> Option<Instant> {

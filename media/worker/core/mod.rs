@@ -28,6 +28,7 @@ mod process_backlog;
 mod publications;
 mod receive_prefetch;
 mod recorder;
+mod relay_paths;
 mod reliable_queue;
 mod replay;
 mod ring;

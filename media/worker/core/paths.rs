@@ -47,6 +47,14 @@ impl WorkerCore {
         self.peers[index].paths.push(path);
     }
 
+    /// Leads a new path of a migrated peer to this worker, unless another peer uses it.
+    pub(super) fn route_relayed_path(&mut self, now: Instant, path: Path, arena: &SendArena) {
+        if let Some(Addresses { local, .. }) = udp_addresses(path, arena).filter(|_| !self.by_path.contains_key(&path))
+        {
+            self.routes.claim_path(now, (path, local), Rank::Spare, None);
+        }
+    }
+
     pub(super) fn unbind_path(&mut self, path: Path) {
         if let Some(owner) = self.by_path.remove(&path) {
             self.peers[owner].paths.retain(|bound| *bound != path);

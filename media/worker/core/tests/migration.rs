@@ -194,6 +194,26 @@ fn migrating_publisher_gets_feedback_about_every_packet() {
 }
 
 #[test]
+fn relay_follows_clients_to_new_ports() {
+    for restarts_ice in [true, false] {
+        let mut world = meeting(64);
+        for client in 0..2 {
+            if restarts_ice {
+                world.restart_ice(client, 1);
+            } else {
+                world.command(0, MediaCommand::FixAddress { peer: world.clients[client].peer });
+            }
+            world.rebind(client, 32_000 + client as u16);
+        }
+        move_abroad(&mut world);
+        run_with(&mut world, 6_000);
+        let before = world.clients[1].received.len();
+        run_with(&mut world, 1_000);
+        assert!(world.clients[1].received.len() - before > 50, "with an ICE restart: {restarts_ice}");
+    }
+}
+
+#[test]
 fn ice_tcp_client_continues_through_its_former_node() {
     let mut world = World::with(63, 2, |_| {});
     world.tcp = Some(0);
