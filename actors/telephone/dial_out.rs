@@ -55,9 +55,11 @@ impl Telephone {
         let allows = |provider: &&Provider| {
             is_number(&number) && provider.dial_prefixes.iter().any(|prefix| number.starts_with(prefix))
         };
-        let provider = self.shared.routing.settings.providers.iter().find(allows);
-        let provider = provider
-            .ok_or_else(|| invalid("the number must have only digits, and begin with one of the dial_prefixes"))?;
+        let providers = &self.shared.routing.settings.providers;
+        let provider = providers.iter().find(allows).ok_or_else(|| {
+            let prefixes = Vec::from_iter(providers.iter().flat_map(|it| it.dial_prefixes.clone())).join(", ");
+            invalid(format!("the number must be a phone number that begins with one of the dial_prefixes [{prefixes}]"))
+        })?;
         let mut plan = plan_by_provider(
             provider,
             lk::CreateSipParticipantRequest { sip_call_to: number, room_name: room.into(), ..Default::default() },

@@ -90,6 +90,7 @@ pub(crate) fn inline_trunk(it: lk::SipOutboundConfig) -> lk::SipOutboundTrunkInf
 }
 
 pub(crate) fn plan_by_provider(provider: &Provider, request: lk::CreateSipParticipantRequest) -> Result<DialPlan> {
+    require(!provider.server.is_empty(), &format!("the provider {} needs a server for outgoing calls", provider.name))?;
     let transport = match provider.transport {
         Transport::Udp => lk::SipTransport::Udp,
         Transport::Tcp => lk::SipTransport::Tcp,

@@ -1,6 +1,7 @@
 //! The task of one call. It reads its sockets once per frame, since packets wait in a jitter buffer anyway; so all calls of a thread share
 //! one wake-up.
 
+use super::key_filter::KeySource;
 use super::message::{Effect, Input};
 use super::record::Record;
 use super::room_link::RoomLink;
@@ -155,7 +156,7 @@ impl CallActor {
         for _ in 0..DATAGRAMS_MAX {
             let Ok((length, from)) = self.sockets.phone.recv_from(&mut datagram) else { break };
             if let Some(key) = call.line.as_mut().and_then(|line| line.handle(from, &mut datagram[..length])) {
-                call.handle_key(key, now);
+                call.handle_key(key, KeySource::Rtp, now);
                 has_key = true;
             }
         }

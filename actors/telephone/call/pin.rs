@@ -26,10 +26,10 @@ impl PinEntry {
         let Some(deadline) = self.deadline.as_mut().filter(|deadline| **deadline > now) else { return };
         match key {
             '*' => self.digits.clear(),
-            '#' => {}
+            _ if key == '#' || self.digits.len() > PIN_DIGITS_MAX => {}
             _ => self.digits.push(key),
         }
-        *deadline = if key == '#' || self.digits.len() > PIN_DIGITS_MAX { now } else { now + NEXT_KEY_WAIT };
+        *deadline = if key == '#' { now } else { now + NEXT_KEY_WAIT };
     }
 
     /// The PIN once it is complete; empty if the caller has pressed nothing.
@@ -45,5 +45,22 @@ impl PinEntry {
 
     pub(super) fn is_untouched(&self) -> bool {
         self.digits.is_empty() && self.deadline.is_some()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn overlong_entry_is_one_wrong_pin() {
+        let now = starling_runtime::clock::now();
+        let mut entry = PinEntry::new(now);
+        for _ in 0..3 * PIN_DIGITS_MAX {
+            entry.press('1', now);
+            assert_eq!(entry.poll(now), None);
+        }
+        entry.press('#', now);
+        assert_eq!(entry.poll(now), Some("1".repeat(PIN_DIGITS_MAX + 1)));
     }
 }

@@ -3,6 +3,7 @@
 mod events;
 mod limits;
 
+use super::key_filter::{KeyFilter, KeySource};
 use super::message::{Effect, Input, Transfer};
 use super::pin::PinEntry;
 use super::record::{Options, Record, SeatRecord};
@@ -63,6 +64,7 @@ pub(crate) struct Call {
     invitation: Option<Invitation>,
     first_keys: String,
     last_key: char,
+    key_filter: KeyFilter,
     transfer: Option<(Box<Transfer>, Instant)>,
     /// The reason for which the call ends after the prompts.
     farewell: Option<String>,
@@ -103,6 +105,7 @@ impl Call {
             invitation: None,
             first_keys: String::new(),
             last_key: ' ',
+            key_filter: KeyFilter::default(),
             transfer: None,
             farewell: None,
             received: None,
@@ -281,7 +284,10 @@ impl Call {
         }
     }
 
-    pub(super) fn handle_key(&mut self, key: char, now: Instant) {
+    pub(super) fn handle_key(&mut self, key: char, source: KeySource, now: Instant) {
+        if !self.key_filter.admit(key, source, now) {
+            return;
+        }
         if let Some(pin) = &mut self.pin {
             self.mixer.interrupt();
             return pin.press(key, now);

@@ -209,6 +209,9 @@ impl Gateway {
             return Err(format!("the trunk has had {WRONG_PINS_MAX} wrong PINs within a minute"));
         }
         wrong.extend(claims.is_none().then_some(now));
+        if wrong.len() == WRONG_PINS_MAX {
+            tracing::warn!(trunk = party.trunk_id, "{WRONG_PINS_MAX} wrong PINs: all are refused for up to a minute");
+        }
         Ok(claims.map(Box::new))
     }
 }

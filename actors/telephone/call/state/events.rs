@@ -1,6 +1,7 @@
 //! A call's reactions to its room and to its dialog.
 
 use super::{Call, Custody};
+use crate::call::key_filter::KeySource;
 use crate::call::message::Effect;
 use crate::call::seat::SeatEvent;
 use crate::call_table::CallStage;
@@ -74,7 +75,7 @@ impl Call {
                     None => self.line = Some(Line::new(agreement, peer, self.received)),
                 }
             }
-            DialogEvent::Key(key) => self.handle_key(key, now),
+            DialogEvent::Key(key) => self.handle_key(key, KeySource::Info, now),
             DialogEvent::Reinvited(status) if self.line.is_none() => {
                 self.end(format!("the phone has refused the other node: {status}"), Reason::SipTrunkFailure, 503, now);
             }
@@ -89,6 +90,9 @@ impl Call {
                     }
                     End::NoAck => {
                         ("no ACK has arrived: check telephone.address and the firewall".into(), Some(Status::of(408)))
+                    }
+                    End::Failed(status) if matches!(self.custody, Custody::Trial { .. }) => {
+                        (format!("the phone refuses to continue with another node: {status}"), Some(status))
                     }
                     End::Failed(status) => (format!("the call has failed: {status}"), Some(status)),
                 };
