@@ -3,9 +3,10 @@
 import re
 from collections.abc import Iterator
 
+from . import optimised
 from .result import Result, Status
 from .schedule import Job, Lane
-from .shell import ROOT, stream
+from .shell import stream
 from .stories import Choice, job
 
 CLUSTERS = ["starling-sim", "--from", "random"]
@@ -23,10 +24,7 @@ def simulation_jobs(_choice: Choice) -> Iterator[Job]:
 
 def run_campaign(title: str, program: str, *arguments: str) -> list[Result]:
     """Runs one kind of cluster from a random first seed."""
-    # With the features of the whole workspace, the simulators share their compiled libraries.
-    code, lines = stream(["cargo", "build", "--release", "--workspace", "--bin", program])
-    if code == 0:
-        code, lines = stream([str(ROOT / "target/release" / program), *arguments])
+    code, lines = stream([optimised.build(program), *arguments])
     matches = [match for line in lines if (match := re.match(r"(seed \d+): (.*)", line))]
     failed = [Result(f"{match[1]} of {title}", Status.FAILED, match[2]) for match in matches]
     if code == 0:

@@ -10,6 +10,7 @@ from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from pathlib import Path
 
+from . import optimised
 from .result import Result, Status
 from .schedule import Job, Lane
 from .shell import OUTPUT, ROOT, TESTS, VENV, stream
@@ -36,9 +37,12 @@ ALONE = {
     "70-move.mjs",
     "70-move-one-port.mjs",
     "83-hls.mjs",
+    "95-admin-subrooms.mjs",
 }
 # The same, except for their stories in `make test`.
 ALONE_IN_FULL = {"test_many_objects.py", "test_recordings.py"}
+# Files that get the optimised node when all their stories run.
+HEAVY = {"test_streams.py", "test_working_day.py", *ALONE_IN_FULL}
 # Files whose failures are broken invariants.
 INVARIANTS = {"test_api_under_faults.py", "test_removed.py"}
 # Python code that changes the machine's network or cgroups, or needs them unchanged.
@@ -106,7 +110,7 @@ def python_jobs(choice: Choice) -> Iterator[Job]:
         if not choice.gate or "pytest.mark.gate" in file.read_text():
             is_alone = file.name in (ALONE if choice.gate else ALONE | ALONE_IN_FULL)
             lane = Lane.ALONE if is_alone else Lane.MAIN if _uses_machine(file, set()) else Lane.SIDE
-            yield job(f"python: {file.name}", lane, _pytest, file, file.name, chosen)
+            yield job(f"python: {file.name}", lane, _pytest, file, file.name, chosen, file.name in HEAVY and not chosen)
 
 
 def _uses_machine(file: Path, seen: set[Path]) -> bool:
@@ -119,7 +123,7 @@ def _uses_machine(file: Path, seen: set[Path]) -> bool:
     return bool(USES_MACHINE.search(text)) or any(_uses_machine(file.with_stem(name), seen) for name in imported)
 
 
-def _pytest(file: Path, what: str, chosen: list[str]) -> list[Result]:
+def _pytest(file: Path, what: str, chosen: list[str], is_heavy: bool) -> list[Result]:
     """Runs a file or one test of it (`what`)."""
     report = OUTPUT / f"{file.stem}.xml"
     report.unlink(missing_ok=True)
@@ -127,16 +131,17 @@ def _pytest(file: Path, what: str, chosen: list[str]) -> list[Result]:
         [PYTHON, "-m", "pytest", "-v", "--tb=short", "--no-header", "--durations=0", "--durations-min=5", f"--junitxml={report}", *chosen, what],
         TESTS / "python",
         hide=PYTEST_SUMMARY,
+        **(optimised.node_environment() if is_heavy else {}),
     )
     if code == PYTEST_NOTHING_CHOSEN:
         return []
     if not report.exists():
-        again = alone(what, functools.partial(_pytest, file, what, chosen))
+        again = alone(what, functools.partial(_pytest, file, what, chosen, is_heavy))
         return [Result(what, Status.FAILED, f"pytest ended with {code} before it could report", again)]
     results = []
     for case in read_junit(report):
         test = f"{file.name}::{case.name}"
-        again = None if file.name in INVARIANTS else alone(test, functools.partial(_pytest, file, test, []))
+        again = None if file.name in INVARIANTS else alone(test, functools.partial(_pytest, file, test, [], is_heavy))
         results.append(Result(test, case.status, case.reason, again))
     return results
 
@@ -181,7 +186,8 @@ def _failover(chosen: list[str]) -> list[Result]:
     folder = OUTPUT / "failover"
     report = folder / "results.json"
     report.unlink(missing_ok=True)
-    code, _ = stream([PYTHON, str(TESTS / "failover/run.py"), "--smoke", "--output", str(folder), *chosen], CHROMIUM=CHROMIUM)
+    node = {} if chosen else optimised.node_environment()
+    code, _ = stream([PYTHON, str(TESTS / "failover/run.py"), "--smoke", "--output", str(folder), *chosen], ROOT, None, CHROMIUM=CHROMIUM, **node)
     if not report.exists():
         return [Result("failover scenarios", Status.FAILED, f"their runner ended with {code} before it could report")]
     results = []
