@@ -26,7 +26,7 @@ impl WorkerCore {
     pub(super) fn send_relayed(&mut self, now: Instant, peer: PeerId, datagrams: &[Bytes], arena: &mut SendArena) {
         self.migrated_peers.importer_sent(now, peer);
         for datagram in datagrams.iter().take_while(|datagram| datagram.len() <= DATAGRAM_BYTES_MAX) {
-            let delivery = self.migrated_peers.deliver(peer, datagram);
+            let delivery = self.migrated_peers.deliver(now, peer, datagram);
             for path in delivery.to {
                 arena.send(path, datagram);
             }

@@ -78,7 +78,7 @@ impl MigratedPeers {
                 until: now + RELAY_QUIET,
                 ends: now + RELAY_MAX,
                 to: None,
-                client: RelayPaths::new(selected),
+                client: RelayPaths::new(now, selected),
                 held: VecDeque::new(),
                 close_alert: None,
             },
@@ -120,8 +120,8 @@ impl MigratedPeers {
     }
 
     /// Finds the paths for a datagram of the importer. The client's datagrams on a path that it confirms are relayed from now on.
-    pub(super) fn deliver(&mut self, peer: PeerId, datagram: &[u8]) -> Delivery {
-        let delivery = self.peers.get_mut(&peer).map(|it| it.client.importer_sent(datagram)).unwrap_or_default();
+    pub(super) fn deliver(&mut self, now: Instant, peer: PeerId, datagram: &[u8]) -> Delivery {
+        let delivery = self.peers.get_mut(&peer).map(|it| it.client.importer_sent(now, datagram)).unwrap_or_default();
         if let Some(path) = delivery.confirmed {
             self.paths.entry(path).or_insert(peer);
         }
@@ -158,7 +158,7 @@ impl MigratedPeers {
         if migrated_peer.to.is_some() && migrated_peer.close_alert.is_none() {
             migrated_peer.until = migrated_peer.ends.min(now + RELAY_QUIET);
         }
-        migrated_peer.client.client_sent(path, datagram);
+        migrated_peer.client.client_sent(now, path, datagram);
         match &migrated_peer.to {
             Some(to) => self.out.push_back(RelayedDatagram { peer, to: to.clone(), path, datagram: datagram.into() }),
             None if migrated_peer.held.len() < HELD_MAX => migrated_peer.held.push_back((path, datagram.into())),

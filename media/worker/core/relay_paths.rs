@@ -4,20 +4,24 @@
 use crate::id::Path;
 use crate::transport::{MessageType, ice_transaction};
 use std::collections::VecDeque;
+use std::time::{Duration, Instant};
 
 /// Limit of unanswered checks, and of confirmed paths. The oldest entry makes room.
 const ENTRIES_MAX: usize = 16;
+/// Silence of the selected path after which an accepted check replaces it. A viewer that receives nothing may send nothing else.
+const SILENCE: Duration = Duration::from_secs(2);
 
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct RelayPaths {
     /// The path on which the client sends its media.
     pub(super) selected: Option<Path>,
+    heard_at: Instant,
     checks: VecDeque<([u8; 12], Path)>,
     confirmed: VecDeque<Path>,
 }
 
 /// What becomes of a datagram of the importer.
-#[derive(Debug, Default, PartialEq, Eq)]
+#[derive(Debug, Default)]
 pub(super) struct Delivery {
     pub(super) to: Vec<Path>,
     /// A path that it confirms for the first time, and the one that is forgotten instead.
@@ -26,11 +30,11 @@ pub(super) struct Delivery {
 }
 
 impl RelayPaths {
-    pub(super) fn new(selected: Option<Path>) -> Self {
-        Self { selected, confirmed: selected.into_iter().collect(), ..Self::default() }
+    pub(super) fn new(now: Instant, selected: Option<Path>) -> Self {
+        Self { selected, confirmed: selected.into_iter().collect(), heard_at: now, checks: VecDeque::new() }
     }
 
-    pub(super) fn client_sent(&mut self, path: Path, datagram: &[u8]) {
+    pub(super) fn client_sent(&mut self, now: Instant, path: Path, datagram: &[u8]) {
         match ice_transaction(datagram) {
             Some((MessageType::Request, transaction)) => {
                 if self.checks.len() == ENTRIES_MAX {
@@ -41,9 +45,12 @@ impl RelayPaths {
             None if self.confirmed.contains(&path) => self.selected = Some(path),
             _ => {}
         }
+        if self.selected == Some(path) {
+            self.heard_at = now;
+        }
     }
 
-    pub(super) fn importer_sent(&mut self, datagram: &[u8]) -> Delivery {
+    pub(super) fn importer_sent(&mut self, now: Instant, datagram: &[u8]) -> Delivery {
         let mut delivery = Delivery { to: Vec::from_iter(self.selected), ..Delivery::default() };
         let Some((kind, transaction)) = ice_transaction(datagram) else { return delivery };
         if kind == MessageType::Request {
@@ -56,6 +63,9 @@ impl RelayPaths {
             if kind == MessageType::Success && !self.confirmed.contains(&path) {
                 self.confirmed.push_back(path);
                 delivery.confirmed = Some(path);
+            }
+            if kind == MessageType::Success && now >= self.heard_at + SILENCE {
+                (self.selected, self.heard_at) = (Some(path), now);
             }
             if self.confirmed.len() > ENTRIES_MAX {
                 delivery.forgotten =
