@@ -121,6 +121,7 @@ impl Subscription {
         if !self.reserved.allows_rtx(self.numbering.next_rtx) {
             return None;
         }
+        self.repeat_mid();
         let header = Header {
             payload_type,
             marker: false,
@@ -128,7 +129,7 @@ impl Subscription {
             sequence: self.numbering.next_rtx as u16,
             timestamp: self.numbering.last_timestamp,
             ssrc: self.rtx_ssrc,
-            mid: &[],
+            mid: self.due_mid(),
             transport_cc: None,
             playout_delay: None,
             abs_send_time: 0,
@@ -196,6 +197,7 @@ impl Subscription {
             frame_number: origin.segment.frame_number(&packet),
             marker: self.numbering.ends_picture(&packet),
         };
+        self.repeat_mid();
         let mut header = self.header(payload_type, &packet, &numbers, false);
         header.ssrc = self.rtx_ssrc;
         let outgoing = OutgoingPacket {

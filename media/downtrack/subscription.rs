@@ -42,6 +42,8 @@ pub struct Subscription {
     pub(super) payloads: PayloadTable,
     mid: [u8; MID_BYTES],
     mid_length: u8,
+    /// The count of packets from which on they have no MID.
+    mid_until: u64,
     playout_delay: Option<[u8; 3]>,
     pub(super) paused: bool,
     pub(super) target: Option<LayerTarget>,
@@ -100,6 +102,7 @@ impl Subscription {
             payloads: PayloadTable::new(section),
             mid: [0; MID_BYTES],
             mid_length: 0,
+            mid_until: MID_PACKETS,
             playout_delay: section.playout_delay.map(PlayoutDelay::encode),
             paused: false,
             target: (section.kind == Kind::Audio).then_some(LayerTarget::WHOLE),
@@ -375,6 +378,16 @@ impl Subscription {
         }
     }
 
+    /// Once Firefox has seen a section's MID, it drops every SSRC that has never carried it. So each RTX packet has the MID, and so have
+    /// the following media packets, in case the first ones were lost.
+    pub(super) fn repeat_mid(&mut self) {
+        self.mid_until = self.counters.packets + MID_PACKETS;
+    }
+
+    pub(super) fn due_mid(&self) -> &[u8] {
+        if self.counters.packets < self.mid_until { &self.mid[..usize::from(self.mid_length)] } else { &[] }
+    }
+
     pub(super) fn header<'a>(
         &'a self,
         pt: u8,
@@ -382,7 +395,6 @@ impl Subscription {
         numbers: &Numbers,
         padding: bool,
     ) -> Header<'a> {
-        let mid = if self.counters.packets < MID_PACKETS { usize::from(self.mid_length) } else { 0 };
         Header {
             payload_type: pt,
             marker: (packet.marker || numbers.marker) && !padding,
@@ -391,7 +403,7 @@ impl Subscription {
             sequence: numbers.index as u16,
             timestamp: numbers.timestamp,
             ssrc: self.ssrc,
-            mid: &self.mid[..mid],
+            mid: self.due_mid(),
             transport_cc: None,
             playout_delay: self.playout_delay.filter(|_| !padding),
             abs_send_time: 0,

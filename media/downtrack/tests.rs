@@ -257,3 +257,25 @@ fn frame_numbers_continue_after_a_long_pause_and_keep_gaps() {
     assert_eq!(retransmission[18..20], 104_u16.to_be_bytes());
     assert_eq!(read(retransmission).payload[3..7], [0x80, 104, 0, 104]);
 }
+
+#[test]
+fn late_rtx_packets_and_the_media_after_them_have_the_mid() {
+    let now = start();
+    let (mut peer_sender, mut sink) = (peer_sender(now), RecordingSink::default());
+    let mut subscription = Subscription::new(&section(Kind::Video), now);
+    subscription.set_target(Some(LayerTarget::WHOLE));
+    let picture = |sequence| SourcePacket { codec: Codec::H264, ..audio(sequence, b"picture") };
+    let last_has_mid = |sink: &RecordingSink| {
+        let packet = sink.sent.last().unwrap();
+        crate::packet::rtp::parse(packet).unwrap().extension(packet, 4) == Some(b"3")
+    };
+    for (round, has_history) in [(1_000, true), (1_001, false), (1_002, true)] {
+        for count in 0..100 {
+            assert!(subscription.forward(now, 0, &picture(100 * round + count), &mut peer_sender, &mut sink).sent);
+            assert_eq!(last_has_mid(&sink), count < 50);
+        }
+        subscription.probe(now, |_, sequence| has_history.then(|| picture(sequence)), &mut peer_sender, &mut sink);
+        let probe = read(sink.sent.last().unwrap());
+        assert_eq!((probe.ssrc, probe.padding, last_has_mid(&sink)), (0x2222, !has_history, true));
+    }
+}
