@@ -16,7 +16,7 @@ use starling_placement::{AttachRefusal, Epoch, Input, LocateError, Located, Room
 /// Interval at which a client checks its connection, milliseconds.
 pub(crate) const CHECK_MS: u64 = 100;
 /// Silence after which a client abandons its connection, milliseconds: the timeout of signal pings.
-const SILENCE_MS: u64 = 2_000;
+pub(crate) const SILENCE_MS: u64 = 2_000;
 /// Time after which a client abandons an attempt without an answer, milliseconds.
 const TRY_MS: u64 = 2_500;
 /// Further time in a room with subrooms, where a join may wait for an attachment, milliseconds.

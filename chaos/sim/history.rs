@@ -1,6 +1,7 @@
 //! Course of a history: clients join, faults occur, the cluster heals, and the invariants are checked.
 
 use crate::client::Client;
+use crate::client_connection::SILENCE_MS;
 use crate::event::Event;
 use crate::plan::Report;
 use crate::violation::{BrokenInvariant, Violation};
@@ -98,9 +99,12 @@ impl World {
             self.run_until(self.now + self.plan.calm_ms / 10)?;
             // A directory node that has just returned learns of a room only once the link to its host is back.
             let is_early = round < 9 && self.now < healed + self.plan.converge_ms;
-            // A merge applies the removals of the other host, whose clients then join again.
-            let has_removed =
-                self.clients.iter().filter_map(|it| it.removed_by.as_ref()).any(|(_, at)| self.now < at + 1_500);
+            // A merge applies the removals of the other host, whose clients notice the silence and join again.
+            let has_removed = self
+                .clients
+                .iter()
+                .filter_map(|it| it.removed_by.as_ref())
+                .any(|(_, at)| self.now < at + SILENCE_MS + 500);
             let is_excused =
                 |why: &String| is_early && (has_removed || self.wrong_directory_entry().as_ref() == Some(why));
             if let Some(why) = self.inconsistency().filter(|why| !is_excused(why)) {
