@@ -75,7 +75,8 @@ const httpPort = node => Number(new URL(node.url).port);
 async function meet(stage, nodes, balancer, browser) {
   let [entry] = nodes;
   const node = name => nodes[NAMES.indexOf(name)];
-  const host = async () => (await getAdmin(entry, 'rooms')).rooms.find(({ name }) => name === stage.room)?.host;
+  // A host that wakes up is listed too, until it learns of its successor.
+  const host = async () => (await getAdmin(entry, 'rooms')).rooms.sort((a, b) => b.epoch - a.epoch).find(({ name }) => name === stage.room)?.host;
   const other = async () => {
     const now = await host();
     return NAMES.slice(1).find(name => name !== now && !node(name).exit);
