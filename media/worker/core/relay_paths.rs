@@ -20,11 +20,11 @@ pub(super) struct RelayPaths {
     confirmed: VecDeque<Path>,
 }
 
-/// What becomes of a datagram of the importer.
+/// The paths on which the former host sends one datagram of the importer.
 #[derive(Debug, Default)]
 pub(super) struct Delivery {
     pub(super) to: Vec<Path>,
-    /// A path that it confirms for the first time, and the one that is forgotten instead.
+    /// A path that the datagram confirms for the first time, and the one that is forgotten instead.
     pub(super) confirmed: Option<Path>,
     pub(super) forgotten: Option<Path>,
 }
