@@ -42,6 +42,8 @@ pub const TOO_LOW_MAX: usize = 5;
 pub const ENTRIES_MAX: usize = 400_000;
 /// A directory entry without a registration from its host for this long is dropped. Hosts register each second.
 pub const ENTRY_STALE: Duration = Duration::from_secs(15);
+/// An entry that has missed two registrations does not compete with another host's claim.
+pub const ENTRY_OVERDUE: Duration = Duration::from_millis(2_500);
 /// For this long a directory node repeats its decision to a host that has not followed it. Afterwards it decides again.
 pub const DECISION_REPEAT: Duration = Duration::from_secs(2);
 
@@ -158,6 +160,7 @@ pub const MESSAGE_BYTES_MAX: usize = 256 * 1_024;
 const _: () = assert!(REGISTER_BYTES_MAX + ROOM_NAME_BYTES_MAX < MESSAGE_BYTES_MAX);
 const _: () = assert!(REGISTER_FAST_INTERVAL.as_millis() < SETTLE_WINDOW.as_millis());
 const _: () = assert!(ENTRY_STALE.as_millis() > 5 * REGISTER_INTERVAL.as_millis());
+const _: () = assert!(ENTRY_OVERDUE.as_millis() > 2 * REGISTER_INTERVAL.as_millis());
 const _: () = assert!(DECISION_REPEAT.as_millis() > REGISTER_INTERVAL.as_millis());
 const _: () = assert!(FREEZE_TIMEOUT.as_millis() < COMMIT_TIMEOUT.as_millis());
 const _: () = assert!(COMMIT_TIMEOUT.as_millis() < FROZEN_MAX.as_millis());

@@ -6,7 +6,7 @@ use crate::directory::assign::next_epoch;
 use crate::directory::records::Entry;
 use crate::effect::{MessageRefusal, MoveRefusal, PlacementEvent};
 use crate::epoch::Epoch;
-use crate::limits::DECISION_REPEAT;
+use crate::limits::{DECISION_REPEAT, ENTRY_OVERDUE};
 use crate::message::{Message, Registration};
 use starling_cluster_types::member::MemberId;
 use std::cmp::Reverse;
@@ -63,6 +63,13 @@ impl Directory {
                     send_decision(context, from, &room, entry);
                     return;
                 }
+                if context.now >= entry.registered_at + ENTRY_OVERDUE {
+                    // The entry's host may have given the room away while this node was stalled or cut off. A decision for it would
+                    // leave no host. If it still has the room, its next registration starts the conflict.
+                    self.abort_contested_migration(context, &room);
+                    self.insert_entry(context, from, Registration { room, epoch, participants, standby });
+                    return;
+                }
                 self.resolve_conflict(context, from, Registration { room, epoch, participants, standby });
             }
             _ => self.insert_entry(context, from, Registration { room, epoch, participants, standby }),
@@ -105,9 +112,13 @@ impl Directory {
         send_decision(context, &loser, &room, entry);
         send_decision(context, &entry.host, &room, entry);
         let (winner, epoch) = (entry.host.clone(), entry.epoch.clone());
+        self.abort_contested_migration(context, &room);
+        context.event(PlacementEvent::Conflict { room, winner, loser, epoch });
+    }
+
+    fn abort_contested_migration(&mut self, context: &mut Context<'_>, room: &str) {
         let why = MoveRefusal::Aborted { why: "two nodes hosted the room".to_owned() };
         self.abort_migrations(context, &why, |of, _| of == room);
-        context.event(PlacementEvent::Conflict { room, winner, loser, epoch });
     }
 }
 

@@ -97,3 +97,20 @@ fn a_stalled_directory_node_waits_for_registrations() {
     directory.receive(&c, Message::Register { rooms: vec![registered(&room), registered(&new)] });
     assert_eq!(located(&directory.advance(700)), [c.clone(), c]);
 }
+
+#[test]
+fn an_entry_from_before_the_stall_wins_only_when_its_host_confirms_it() {
+    let [a, b, c] = three_nodes();
+    let room = room_of(&a, &[&a, &b, &c]);
+    let mut directory = TestNode::settled(&a, &[&b, &c]);
+    let register = |decider, participants| Message::Register {
+        rooms: vec![Registration { room: room.clone(), epoch: epoch(1, decider), participants, standby: None }],
+    };
+    directory.receive(&b, register(&a, 4));
+    directory.stall(10_000);
+    let effects = directory.receive(&c, register(&c, 3));
+    assert!(sent(&effects).is_empty(), "the only known host must not retire: {effects:?}");
+    assert_eq!(directory.entry_host(&room), Some(c.clone()));
+    directory.receive(&b, register(&a, 4));
+    assert_eq!(directory.entry_host(&room), Some(b));
+}
