@@ -2,10 +2,10 @@
 #![expect(unsafe_code, reason = "batched datagram calls have no safe wrapper")]
 
 use crate::worker::control_message::{self, ControlBuffer};
-use crate::worker::{feedback_socket, socket_buffers};
+use crate::worker::{feedback_socket, socket_buffers, source_filter};
 use std::io;
 use std::mem::MaybeUninit;
-use std::net::{IpAddr, SocketAddr};
+use std::net::{IpAddr, Ipv4Addr, SocketAddr};
 use std::os::fd::AsRawFd;
 use std::sync::{Arc, Weak};
 
@@ -191,6 +191,7 @@ pub(crate) struct BatchSocket {
     source: Option<IpAddr>,
     /// Whether the socket belongs to another worker.
     is_shared: bool,
+    has_source_filter: bool,
 }
 
 impl BatchSocket {
@@ -199,7 +200,15 @@ impl BatchSocket {
         let socket = open(address)?;
         socket.bind(&address.into())?;
         let local = socket.local_addr()?.as_socket().ok_or(io::ErrorKind::AddrNotAvailable)?;
-        Ok(Self { socket: Arc::new(socket), feedback: None, local, segmentation: true, source: None, is_shared: false })
+        Ok(Self {
+            socket: Arc::new(socket),
+            feedback: None,
+            local,
+            segmentation: true,
+            source: None,
+            is_shared: false,
+            has_source_filter: false,
+        })
     }
 
     /// Adds a socket for transport-wide feedback. If the kernel refuses it, feedback arrives with the media.
@@ -285,9 +294,17 @@ impl BatchSocket {
         }
     }
 
-    /// Number of datagrams that did not fit into the receive buffer for media.
+    /// Has the kernel drop datagrams from all other addresses, in both receive queues.
+    pub(crate) fn accept_only_from(&mut self, sources: &[Ipv4Addr]) -> io::Result<()> {
+        self.has_source_filter = true;
+        let mut sockets = std::iter::once(&*self.socket).chain(&self.feedback);
+        sockets.try_for_each(|socket| source_filter::accept_only_from(socket.as_raw_fd(), sources))
+    }
+
+    /// Number of datagrams that did not fit into the receive buffer for media. It is 0 with a source filter, because the kernel
+    /// counts refused datagrams as drops too.
     pub(crate) fn receive_drops(&self) -> u32 {
-        socket_buffers::receive_drops(&self.socket)
+        if self.has_source_filter { 0 } else { socket_buffers::receive_drops(&self.socket) }
     }
 
     pub(crate) fn warn_of_small_buffers(&self) {
@@ -415,6 +432,19 @@ mod tests {
             let address: SocketAddr = text.parse().unwrap();
             assert_eq!(RawAddress::new(address).address(), address);
         }
+    }
+
+    #[test]
+    fn datagrams_from_refused_sources_are_no_overflow() {
+        let mut receiver = BatchSocket::bind("127.0.0.1:0".parse().unwrap()).unwrap();
+        receiver.accept_only_from(&[Ipv4Addr::new(127, 0, 0, 3)]).unwrap();
+        for source in ["127.0.0.2", "127.0.0.3"] {
+            std::net::UdpSocket::bind((source, 0)).unwrap().send_to(&[0], receiver.local()).unwrap();
+        }
+        wait_readable(&mut [readable(receiver.descriptor())], std::time::Duration::from_secs(5));
+        assert_eq!(receiver.receive(Inbox::Media, &mut ReceiveBuffers::new()), 1);
+        assert_eq!(socket_buffers::receive_drops(&receiver.socket), 1);
+        assert_eq!(receiver.receive_drops(), 0);
     }
 
     #[test]

@@ -12,8 +12,7 @@ use crate::worker::handle::{
     CONTROL_TO_WORKER_CAPACITY, MediaPlane, WORKER_TO_CONTROL_CAPACITY, WakeOnDrop, WorkerHandle,
 };
 use crate::worker::route_table::RouteTable;
-use crate::worker::socket::{BatchSocket, Inbox};
-use crate::worker::source_filter::accept_only_from;
+use crate::worker::socket::BatchSocket;
 use crate::worker::steering::Steering;
 use crate::worker::tcp::{CONNECTIONS_TO_WORKER_CAPACITY, ConnectionInput, ConnectionServer, ConnectionSink, accept};
 use crate::worker::udp_ports::UdpPort;
@@ -151,9 +150,9 @@ fn distribute(
 ) -> Result<Vec<BatchSocket>, MediaStartError> {
     let address = first.local();
     let failed = |source| MediaStartError::Bind { protocol: "udp", address, source };
-    let sockets = port.distribute(first, config.worker_count(), steering).map_err(failed)?;
+    let mut sockets = port.distribute(first, config.worker_count(), steering).map_err(failed)?;
     if !config.bound_addresses().contains(&address.ip()) {
-        sockets.iter().try_for_each(|socket| accept_only_same_machine(socket, &config.same_machine)).map_err(failed)?;
+        sockets.iter_mut().try_for_each(|socket| socket.accept_only_from(&config.same_machine)).map_err(failed)?;
     }
     Ok(sockets)
 }
@@ -181,19 +180,11 @@ fn bind(config: &MediaConfig, port: u16) -> Result<Vec<BatchSocket>, MediaStartE
 /// Binds the socket for browsers on this machine that do not use loopback.
 fn bind_same_machine(sources: &[Ipv4Addr], port: u16) -> Option<BatchSocket> {
     let address = SocketAddr::from((*sources.first()?, port));
-    let bound = BatchSocket::bind(address).map(BatchSocket::with_feedback_socket).and_then(|socket| {
-        accept_only_same_machine(&socket, sources)?;
+    let bound = BatchSocket::bind(address).map(BatchSocket::with_feedback_socket).and_then(|mut socket| {
+        socket.accept_only_from(sources)?;
         Ok(socket)
     });
     bound.inspect_err(|error| tracing::warn!(%address, %error, "browsers without loopback cannot connect")).ok()
-}
-
-fn accept_only_same_machine(socket: &BatchSocket, sources: &[Ipv4Addr]) -> std::io::Result<()> {
-    let descriptors = [Inbox::Media, Inbox::Feedback].map(|inbox| socket.descriptor_of(inbox));
-    descriptors
-        .into_iter()
-        .filter(|descriptor| *descriptor >= 0)
-        .try_for_each(|descriptor| accept_only_from(descriptor, sources))
 }
 
 /// A node that only has private addresses would accept participants whose media cannot arrive.
