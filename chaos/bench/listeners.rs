@@ -149,7 +149,9 @@ fn measure(
     let server = if is_livekit {
         Server::livekit(binary)
     } else {
-        Server::starling(binary, &["--set=logging.level=warn", CAPACITY])
+        // LiveKit lists every listener to all others, so the node has to do the same work.
+        let list_all = format!("--set=room.listed_max={}", sizes.last().unwrap_or(&0));
+        Server::starling(binary, &["--set=logging.level=warn", CAPACITY, &list_all])
     }?;
     let measured = runtime.block_on(async {
         let mut listeners = Listeners::start(&server.url, server.pid(), room_size).await?;
