@@ -10,6 +10,8 @@ use rand::Rng;
 
 /// Clients that disappear during the faults and do not return.
 const VANISHING_CLIENTS: usize = 2;
+/// Time after the healing in which an earlier decision may arrive and start a second host, until that one registers, milliseconds.
+const LATE_DECISION_MS: u64 = 1_500;
 
 impl World {
     pub(crate) fn run(mut self) -> Result<Report, Violation> {
@@ -105,8 +107,10 @@ impl World {
                 .iter()
                 .filter_map(|it| it.removed_by.as_ref())
                 .any(|(_, at)| self.now < at + SILENCE_MS + 500);
-            let is_excused =
-                |why: &String| is_early && (has_removed || self.wrong_directory_entry().as_ref() == Some(why));
+            let has_late_host = self.now < healed + LATE_DECISION_MS && self.room_with_two_hosts().is_some();
+            let is_excused = |why: &String| {
+                is_early && (has_removed || has_late_host || self.wrong_directory_entry().as_ref() == Some(why))
+            };
             if let Some(why) = self.inconsistency().filter(|why| !is_excused(why)) {
                 self.report_violation(BrokenInvariant::NotConverged(format!("clients diverged again: {why}")));
             }
