@@ -1,5 +1,6 @@
 """Simulated clusters with new random seeds each time. The first seed is printed, so that a failure can be reproduced."""
 
+import os
 import re
 from collections.abc import Iterator
 
@@ -9,7 +10,7 @@ from .schedule import Job, Lane
 from .shell import stream
 from .stories import Choice, job
 
-CLUSTERS = ["starling-sim", "--from", "random"]
+CLUSTERS = ["starling-sim", "--from", os.environ.get("STARLING_FIRST_SEED", "random")]
 CAMPAIGNS = {
     "20000 simulated clusters with failing disks": ["starling-disk-sim", "--seeds", "20000"],
     "10000 simulated clusters": [*CLUSTERS, "--seeds", "10000"],
@@ -23,7 +24,7 @@ def simulation_jobs(_choice: Choice) -> Iterator[Job]:
 
 
 def run_campaign(title: str, program: str, *arguments: str) -> list[Result]:
-    """Runs one kind of cluster from a random first seed."""
+    """Runs one kind of cluster."""
     code, lines = stream([optimised.build(program), *arguments])
     matches = [match for line in lines if (match := re.match(r"(seed \d+): (.*)", line))]
     failed = [Result(f"{match[1]} of {title}", Status.FAILED, match[2]) for match in matches]
