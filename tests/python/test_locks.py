@@ -85,6 +85,8 @@ async def test_each_lock_holds_against_the_sdk(room_name):
             assert (eve.attribute("entry"), await eve.files(node, "FI_a")) == ("host", [403, 403])
             async with present(node, room_name, "teacher", HOST) as teacher, present(node, room_name, "bob") as bob:
                 await until("eve enters with the host", lambda: not eve.attribute("entry") and "eve" in bob.room.remote_participants)
+                # The SDK drops data packets from a sender that it does not list yet.
+                await until("the teacher sees eve", lambda: "eve" in teacher.room.remote_participants)
                 assert bob.room.remote_participants["teacher"].attributes["starling.host"] == "true"
                 assert await eve.reaches(bob) == await eve.reaches(teacher, ["teacher"]) == EVERYTHING
                 assert await eve.reaches(bob, ["bob"]) == ["starling.pointer"]
