@@ -10,7 +10,8 @@ const TWICE_ONE_IN: u64 = 12;
 
 /// Further seeds that once violated an invariant, with the cause. Their histories change with the simulation, so the
 /// causes have unit tests too.
-const FOUND: [(u64, &str); 22] = [
+const FOUND: [(u64, &str); 23] = [
+    (176_979_618_921, "the invariant had no room for the messages that four rebuilt sessions repeated during a move"),
     (387_629_993_862, "a directory node woke up and decided for a host that had given the room away"),
     (956, "an orphaned replica blocked new replicas of a living room"),
     (2_241, "a message to an ended process had no answer"),

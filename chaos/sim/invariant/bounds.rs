@@ -14,9 +14,14 @@ impl World {
     pub(crate) fn judge_bounds(&mut self, node: usize, room: &str, actor: &RoomActor) {
         let waiting = actor.core.waiting() + actor.core.hosted().queued_inputs();
         self.report.waiting = self.report.waiting.max(waiting as u64);
-        let clients = || self.clients.iter().filter(|client| client.room == public_name(room)).count();
-        if waiting > WAITING_MORE && waiting > clients() * WAITING_PER_CLIENT + WAITING_MORE {
-            let limit = clients() * WAITING_PER_CLIENT + WAITING_MORE;
+        if waiting <= WAITING_MORE {
+            return;
+        }
+        let clients = self.clients.iter().filter(|client| client.room == public_name(room));
+        // A rebuilt session repeats all its messages, and a room that moves just then queues them.
+        let sent: usize = clients.clone().map(|client| client.session.sent as usize).sum();
+        let limit = clients.count() * WAITING_PER_CLIENT + WAITING_MORE + sent.min(actor.core.hosted().queued_inputs());
+        if waiting > limit {
             let why =
                 format!("{waiting} responses of {room} wait at {}, the limit is {limit}", self.nodes[node].member());
             self.report_violation(BrokenInvariant::Unbounded(why));
