@@ -3,7 +3,7 @@
 
 use super::OUTPUTS_FOLDER;
 use super::ffmpeg_task::{FfmpegTask, NULL_FORMAT, version_test};
-use crate::ffmpeg::{command, last_lines};
+use crate::ffmpeg::{command_tied_to_thread, last_lines};
 use std::fs::File;
 use std::io::{self, BufRead, BufReader};
 use std::path::Path;
@@ -66,7 +66,7 @@ pub(super) fn create_part(folder: &Path, parts: &str, task: &FfmpegTask) -> Resu
 /// Runs a task with up to [`ATTEMPTS`] attempts. An incomplete output stays in the folder `parts`.
 pub(super) fn run(folder: &Path, parts: &str, task: &FfmpegTask, output: &str) -> Result<(), FfmpegError> {
     let name = output.rsplit('/').next().unwrap_or_default();
-    // ffmpeg survives when its node is killed and keeps writing. The process id in the name keeps the next node's file separate.
+    // Without `setpriv`, ffmpeg outlives a killed node. The process id in the name keeps the next node's file separate.
     let part = format!("{parts}/{name}.{}.part", std::process::id());
     let mut result = ffmpeg(folder, task, &part);
     for _ in 1..ATTEMPTS {
@@ -96,7 +96,7 @@ fn ffmpeg(folder: &Path, task: &FfmpegTask, output: &str) -> Result<(), FfmpegEr
     for (path, text) in &task.texts {
         std::fs::write(folder.join(path), text)?;
     }
-    let mut child = command()
+    let mut child = command_tied_to_thread()
         .map_err(|_| FfmpegError::Missing)?
         .args("-y -v warning -nostats -progress pipe:1 -filter_complex_threads 1".split(' '))
         .args(&task.arguments)
