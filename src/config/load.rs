@@ -112,6 +112,8 @@ impl Merge<'_> {
                 self.add_yaml(&path, text, &place);
             }
         }
+        let names = environment.iter().filter(|(_, text)| !text.is_empty()).map(|(name, _)| name);
+        self.warnings.extend(names.filter_map(|name| misspelt_variable(name, self.known)));
         for row in WITHOUT_EFFECT {
             if let Some(text) = environment.get(&livekit_variable(row.setting)) {
                 let value = Node { place: Place::Flag, value: Value::Plain(text.clone()) };
@@ -236,6 +238,20 @@ pub fn variables(path: &str) -> Vec<String> {
     let our_name = is_ours.then(|| name.replacen("LIVEKIT_", "STARLING_", 1));
     let older = older.iter().find(|(older_path, _)| *older_path == path).map(|(_, name)| (*name).to_owned());
     our_name.into_iter().chain([name]).chain(older).collect()
+}
+
+/// Warns of a variable that nearly names a setting in a section. Others are left alone, because SDKs and Kubernetes use the same
+/// prefixes.
+fn misspelt_variable(name: &str, known: &Map<String, Json>) -> Option<Warning> {
+    const TYPOS_MAX: usize = 2;
+    let given = livekit_variable(name.strip_prefix("STARLING_").or_else(|| name.strip_prefix("LIVEKIT_"))?);
+    let paths = key::leaves(known).into_iter().map(|(path, _)| path).filter(|path| path.contains('.'));
+    let (typos, path) = paths.map(|path| (strsim::osa_distance(&given, &livekit_variable(&path)), path)).min()?;
+    let names = variables(&path);
+    let is_known =
+        names.iter().any(|it| it == name) || WITHOUT_EFFECT.iter().any(|row| livekit_variable(row.setting) == name);
+    let consequence = format!("the variable {name} has no effect; did you mean {}?", names.first()?);
+    (typos <= TYPOS_MAX && !is_known).then_some(Warning { setting: path, consequence })
 }
 
 fn livekit_variable(path: &str) -> String {

@@ -44,6 +44,24 @@ fn flags_override_the_file_and_the_file_the_environment() {
 }
 
 #[test]
+fn misspelt_variables_get_a_warning() {
+    let warnings = |name: &str| {
+        let sources = Sources { environment: [(name.to_owned(), "1".to_owned())].into(), ..Sources::default() };
+        load(&sources).warnings.into_iter().map(|warning| warning.consequence).collect::<Vec<_>>()
+    };
+    for (wrong, right) in
+        [("STARLING_RTC_TCP_PORT", "LIVEKIT_RTC_TCP_PORT"), ("STARLING_CLUSTER_SEED", "STARLING_CLUSTER_SEEDS")]
+    {
+        assert_eq!(warnings(wrong), [format!("the variable {wrong} has no effect; did you mean {right}?")]);
+    }
+    let known = known_settings();
+    let of_others = ["LIVEKIT_API_KEY", "LIVEKIT_URL", "STARLING_PORT", "STARLING_SERVICE_HOST"].map(String::from);
+    for name in key::leaves(&known).iter().flat_map(|(path, _)| variables(path)).chain(of_others) {
+        assert_eq!(misspelt_variable(&name, &known), None);
+    }
+}
+
+#[test]
 fn api_keys_come_from_flag_then_file_then_environment() {
     let mut sources = yaml("keys:\n  file: f");
     sources.environment.insert("LIVEKIT_KEYS".into(), "variable: v".into());
