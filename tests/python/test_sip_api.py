@@ -68,6 +68,15 @@ def test_wrong_requests_name_their_field(node):
     assert post(node, "/twirp/livekit.SIP/ListSIPInboundTrunk", server_token(roomCreate=True, roomList=True), {})[0] == 401
 
 
+def test_a_silent_trunk_is_not_taken_for_an_unanswered_phone():
+    with Node(("--set", f"telephone.port={free_port(socket.SOCK_STREAM)}")) as node, socket.socket(type=socket.SOCK_DGRAM) as trunk:
+        trunk.bind(("127.0.0.1", 0))
+        call = {**CALL, "trunk": {"hostname": f"127.0.0.1:{trunk.getsockname()[1]}"}, "ringing_timeout": "3s"}
+        assert sip(node, "CreateSIPParticipant", **call)[0] == 200
+        until("the call ends", lambda: any("has not begun to ring" in it["reason"] for it in admin(node, "telephone")["calls"]))
+        assert trunk.recv(4_096, socket.MSG_DONTWAIT).startswith(b"INVITE ")
+
+
 def test_strangers_leave_nothing_and_wrong_pins_close_their_trunk():
     port = free_port(socket.SOCK_STREAM)
     with (
@@ -81,7 +90,7 @@ def test_strangers_leave_nothing_and_wrong_pins_close_their_trunk():
         offer = f"v=0\r\nc=IN IP4 127.0.0.1\r\nm=audio {rtp.getsockname()[1]} RTP/AVP 0\r\n"
 
         def send(call: int, sequence: int, method: str, body: str, to: str = "<sip:1@a>") -> str:
-            head = f"{method} sip:1@a SIP/2.0\r\nv: SIP/2.0/UDP a;branch=z9hG4bK{sequence}\r\nf: <sip:2@192.0.2.1>;tag=1\r\nt: {to}\r\ni: {call}"
+            head = f"{method} sip:1@a SIP/2.0\r\nv: SIP/2.0/UDP a;branch=z9hG4bK{sequence}\r\nf: <sip:{call}@192.0.2.1>;tag=1\r\nt: {to}\r\ni: {call}"
             phone.send(f"{head}\r\nCSeq: {sequence} {method}\r\n\r\n{body}".encode())
             answers = iter(lambda: phone.recv(4_096).decode(), None)
             return next(it for it in answers if re.match(rf"(?s)SIP/2.0 [2-6].*Call-ID: {call}\r.*CSeq: {sequence} ", it))

@@ -19,11 +19,7 @@ use starling_sip::digest::{Credentials, challenge};
 use starling_sip::{ALLOW, Dialog, Message, Negotiation, Peer, Uri};
 use std::net::IpAddr;
 use std::sync::Arc;
-use std::time::Duration;
 
-/// Wrong PINs that a node checks for one trunk in [`PIN_WINDOW`].
-const WRONG_PINS_MAX: usize = 30;
-const PIN_WINDOW: Duration = Duration::from_secs(60);
 /// A nonce is valid in its period and the next one.
 const NONCE_PERIOD_S: u64 = 30;
 const NUMBER_CHARS_MAX: usize = 48;
@@ -198,20 +194,7 @@ impl Gateway {
             }
             None => None,
         };
-        let (mut all, now) = (self.wrong_pins.lock(), clock::now());
-        all.retain(|_, times| {
-            times.retain(|at| now < *at + PIN_WINDOW);
-            !times.is_empty()
-        });
-        let wrong = all.entry(party.trunk_id.clone()).or_default();
-        // A right PIN is refused too, or the limit would not slow a search down.
-        if wrong.len() >= WRONG_PINS_MAX {
-            return Err(format!("the trunk has had {WRONG_PINS_MAX} wrong PINs within a minute"));
-        }
-        wrong.extend(claims.is_none().then_some(now));
-        if wrong.len() == WRONG_PINS_MAX {
-            tracing::warn!(trunk = party.trunk_id, "{WRONG_PINS_MAX} wrong PINs: all are refused for up to a minute");
-        }
+        self.wrong_pins.lock().attempt(&party.trunk_id, &party.number, claims.is_none(), clock::now())?;
         Ok(claims.map(Box::new))
     }
 }

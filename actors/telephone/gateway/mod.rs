@@ -8,6 +8,7 @@ mod reach;
 mod registrar;
 mod succession;
 mod transport;
+mod wrong_pins;
 
 pub(crate) use admission::MediaSockets;
 pub use registrar::RegistrationStatus;
@@ -25,7 +26,7 @@ use starling_client::Certificate;
 use starling_runtime::clock;
 use starling_sip::{Dialog, Local, Transport};
 use starling_voice::Prompts;
-use std::collections::{BTreeMap, VecDeque};
+use std::collections::BTreeMap;
 use std::io;
 use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
@@ -113,8 +114,7 @@ pub(crate) struct Gateway {
     /// By the provider's name.
     accounts: Mutex<BTreeMap<String, registrar::Account>>,
     srv_answers: Mutex<lookup::SrvAnswers>,
-    /// Times of recent wrong PINs, by trunk.
-    wrong_pins: Mutex<BTreeMap<String, VecDeque<Instant>>>,
+    wrong_pins: Mutex<wrong_pins::WrongPins>,
     last_refusal: Mutex<Option<(i64, String)>>,
     /// Time since which this node has not reached a majority.
     in_minority_since: Mutex<Option<Instant>>,

@@ -1,6 +1,7 @@
 //! The times after which a call ends.
 
 use super::{Call, Custody};
+use crate::call_table::CallStage;
 use starling_protocol::livekit::DisconnectReason as Reason;
 use starling_sip::Status;
 use starling_voice::Line;
@@ -25,8 +26,11 @@ impl Call {
             ("the phone does not answer the other node", Reason::ConnectionTimeout, 408)
         } else if !self.summary.was_answered && age >= self.options.ringing_timeout.unwrap_or(RINGING_MAX) {
             self.summary.status = Some(Status::of(408));
-            let reason =
-                if self.summary.is_outgoing { "nobody has answered" } else { "nobody in the room has published sound" };
+            let reason = match self.summary.stage {
+                CallStage::Dialing => "the phone has not begun to ring: check the trunk's address and the firewall",
+                _ if self.summary.is_outgoing => "nobody has answered",
+                _ => "nobody in the room has published sound",
+            };
             (reason, Reason::UserUnavailable, self.options.ringing_status.unwrap_or(480))
         } else if age >= self.options.duration_max.unwrap_or(DURATION_MAX) || self.pin.is_some() && age >= RINGING_MAX {
             ("the call has reached its time limit", Reason::ClientInitiated, 480)
