@@ -142,6 +142,16 @@ fn flags_of_livekit_server_are_accepted() {
 }
 
 #[test]
+fn ports_include_those_of_https_rtmp_and_the_telephone() {
+    let (_, closed) = starling(&["ports"], &[]);
+    let flags = ["ports", "--ingress.rtmp_port=1935", "--telephone.port=5060", "--telephone.tls_port=5061"];
+    let (_, open) = starling(&flags, &[("STARLING_TLS_DOMAIN", "meet.example.com"), ("STARLING_DATA_DIR", "data")]);
+    for port in ["UDP 443 ", "TCP 1935 ", "UDP 5060 ", "TCP 5060 ", "TCP 5061 ", "UDP 10000-11999 "] {
+        assert!(open.contains(port) && !closed.contains(port), "{port}\n{open}\n{closed}");
+    }
+}
+
+#[test]
 fn secrets_of_variables_are_not_in_the_help() {
     let (_, output) = starling(&["--help"], &[("LIVEKIT_CONFIG", "keys: {k: hush}"), ("LIVEKIT_KEYS", "k: hush")]);
     assert!(output.contains("LIVEKIT_CONFIG") && !output.contains("hush"), "{output}");

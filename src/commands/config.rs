@@ -93,10 +93,10 @@ fn report(errors: Vec<String>) -> Result<(), AnyError> {
 
 /// Prints the ports that a node with this configuration opens.
 pub(crate) fn print_ports(config: &Config) {
-    let udp = config.rtc.udp_ports();
     println!("TCP {:<12} HTTP and WebSocket", config.port);
     if config.tls.is_on() {
         println!("TCP {:<12} HTTPS, secure WebSocket, and media without UDP", config.tls.port);
+        println!("UDP {:<12} media and TURN, if other ports are blocked", config.tls.port);
         if config.tls.redirect_port != 0 {
             println!("TCP {:<12} redirect from HTTP to HTTPS", config.tls.redirect_port);
         }
@@ -104,13 +104,24 @@ pub(crate) fn print_ports(config: &Config) {
     if config.rtc.tcp_port != 0 {
         println!("TCP {:<12} media over ICE-TCP", config.rtc.tcp_port);
     }
-    let range = if udp.first == udp.last { udp.first.to_string() } else { format!("{}-{}", udp.first, udp.last) };
-    println!("UDP {range:<12} media");
+    println!("UDP {:<12} media", config.rtc.udp_ports());
     if let Some(port) = config.turn_udp_port() {
         println!("UDP {port:<12} TURN");
     }
     if let Some(port) = config.turn_tls_port() {
         println!("TCP {port:<12} TURN over TLS");
+    }
+    if config.ingress.rtmp_port != 0 {
+        println!("TCP {:<12} RTMP ingress", config.ingress.rtmp_port);
+    }
+    let telephone = &config.telephone;
+    if telephone.port != 0 {
+        println!("UDP {:<12} SIP", telephone.port);
+        println!("TCP {:<12} SIP", telephone.port);
+        if telephone.tls_port != 0 {
+            println!("TCP {:<12} SIP over TLS", telephone.tls_port);
+        }
+        println!("UDP {:<12} sound of telephone calls", telephone.rtp_ports);
     }
     if let Some(port) = config.metrics_port() {
         println!("TCP {port:<12} metrics");

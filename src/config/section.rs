@@ -33,12 +33,19 @@ impl std::str::FromStr for PortRange {
     }
 }
 
+impl std::fmt::Display for PortRange {
+    fn fmt(&self, formatter: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { first, last } = self;
+        formatter.pad(&if first == last { first.to_string() } else { format!("{first}-{last}") })
+    }
+}
+
 impl Serialize for PortRange {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         if self.first == self.last {
             serializer.serialize_u16(self.first)
         } else {
-            serializer.serialize_str(&format!("{}-{}", self.first, self.last))
+            serializer.serialize_str(&self.to_string())
         }
     }
 }
