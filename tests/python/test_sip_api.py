@@ -68,12 +68,13 @@ def test_wrong_requests_name_their_field(node):
     assert post(node, "/twirp/livekit.SIP/ListSIPInboundTrunk", server_token(roomCreate=True, roomList=True), {})[0] == 401
 
 
-def test_a_silent_trunk_is_not_taken_for_an_unanswered_phone():
+@pytest.mark.parametrize("options", [{"ringing_timeout": "3s"}, {}], ids=["ringing_timeout", "invite_timeout"])
+def test_a_silent_trunk_is_not_taken_for_an_unanswered_phone(options):
     with Node(("--set", f"telephone.port={free_port(socket.SOCK_STREAM)}")) as node, socket.socket(type=socket.SOCK_DGRAM) as trunk:
         trunk.bind(("127.0.0.1", 0))
-        call = {**CALL, "trunk": {"hostname": f"127.0.0.1:{trunk.getsockname()[1]}"}, "ringing_timeout": "3s"}
+        call = {**CALL, "trunk": {"hostname": f"127.0.0.1:{trunk.getsockname()[1]}"}, **options}
         assert sip(node, "CreateSIPParticipant", **call)[0] == 200
-        until("the call ends", lambda: any("has not begun to ring" in it["reason"] for it in admin(node, "telephone")["calls"]))
+        until("the call ends", lambda: any("has not begun to ring" in it["reason"] for it in admin(node, "telephone")["calls"]), 50)
         assert trunk.recv(4_096, socket.MSG_DONTWAIT).startswith(b"INVITE ")
 
 

@@ -1,5 +1,6 @@
 //! A call's reactions to its room and to its dialog.
 
+use super::limits::NOT_RINGING;
 use super::{Call, Custody};
 use crate::call::key_filter::KeySource;
 use crate::call::message::Effect;
@@ -93,6 +94,9 @@ impl Call {
                     }
                     End::Failed(status) if matches!(self.custody, Custody::Trial { .. }) => {
                         (format!("the phone refuses to continue with another node: {status}"), Some(status))
+                    }
+                    End::Failed(status @ Status(408, _)) if self.summary.stage == CallStage::Dialing => {
+                        (NOT_RINGING.into(), Some(status))
                     }
                     End::Failed(status) => (format!("the call has failed: {status}"), Some(status)),
                 };

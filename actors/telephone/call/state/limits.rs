@@ -12,6 +12,9 @@ const DURATION_MAX: Duration = Duration::from_secs(24 * 3_600);
 /// Time without RTP after which the phone is asked whether it still has the call. Some send nothing while they are muted.
 const PROBE_AFTER: Duration = Duration::from_secs(30);
 
+/// Why a call ends if its INVITE or `ringing_timeout` expires before any progress.
+pub(super) const NOT_RINGING: &str = "the phone has not begun to ring: check the trunk's address and the firewall";
+
 impl Call {
     pub(super) fn check_limits(&mut self, now: Instant) {
         let age =
@@ -27,7 +30,7 @@ impl Call {
         } else if !self.summary.was_answered && age >= self.options.ringing_timeout.unwrap_or(RINGING_MAX) {
             self.summary.status = Some(Status::of(408));
             let reason = match self.summary.stage {
-                CallStage::Dialing => "the phone has not begun to ring: check the trunk's address and the firewall",
+                CallStage::Dialing => NOT_RINGING,
                 _ if self.summary.is_outgoing => "nobody has answered",
                 _ => "nobody in the room has published sound",
             };
