@@ -112,8 +112,9 @@ impl Merge<'_> {
                 self.add_yaml(&path, text, &place);
             }
         }
-        let names = environment.iter().filter(|(_, text)| !text.is_empty()).map(|(name, _)| name);
-        self.warnings.extend(names.filter_map(|name| misspelt_variable(name, self.known)));
+        // Kubernetes sets STARLING_PORT=tcp://… for a service of this name.
+        let set = environment.iter().filter(|(_, text)| !text.is_empty() && !text.starts_with("tcp://"));
+        self.warnings.extend(set.filter_map(|(name, _)| misspelt_variable(name, self.known)));
         for row in WITHOUT_EFFECT {
             if let Some(text) = environment.get(&livekit_variable(row.setting)) {
                 let value = Node { place: Place::Flag, value: Value::Plain(text.clone()) };
@@ -240,18 +241,18 @@ pub fn variables(path: &str) -> Vec<String> {
     our_name.into_iter().chain([name]).chain(older).collect()
 }
 
-/// Warns of a variable that nearly names a setting in a section. Others are left alone, because SDKs and Kubernetes use the same
-/// prefixes.
+/// Warns of a variable that nearly names a setting. Others are left alone, because SDKs and Kubernetes use the same prefixes.
 fn misspelt_variable(name: &str, known: &Map<String, Json>) -> Option<Warning> {
-    const TYPOS_MAX: usize = 2;
     let given = livekit_variable(name.strip_prefix("STARLING_").or_else(|| name.strip_prefix("LIVEKIT_"))?);
-    let paths = key::leaves(known).into_iter().map(|(path, _)| path).filter(|path| path.contains('.'));
+    let paths = key::leaves(known).into_iter().map(|(path, _)| path);
     let (typos, path) = paths.map(|path| (strsim::osa_distance(&given, &livekit_variable(&path)), path)).min()?;
     let names = variables(&path);
     let is_known =
         names.iter().any(|it| it == name) || WITHOUT_EFFECT.iter().any(|row| livekit_variable(row.setting) == name);
     let consequence = format!("the variable {name} has no effect; did you mean {}?", names.first()?);
-    (typos <= TYPOS_MAX && !is_known).then_some(Warning { setting: path, consequence })
+    // Short names are close to other words: LIVEKIT_HOST is no misspelt LIVEKIT_PORT.
+    let typos_max = if path.contains(['.', '_']) { 2 } else { 1 };
+    (typos <= typos_max && !is_known).then_some(Warning { setting: path, consequence })
 }
 
 fn livekit_variable(path: &str) -> String {

@@ -45,17 +45,24 @@ fn flags_override_the_file_and_the_file_the_environment() {
 
 #[test]
 fn misspelt_variables_get_a_warning() {
-    let warnings = |name: &str| {
-        let sources = Sources { environment: [(name.to_owned(), "1".to_owned())].into(), ..Sources::default() };
+    let warnings = |name: &str, text: &str| {
+        let sources = Sources { environment: [(name.to_owned(), text.to_owned())].into(), ..Sources::default() };
         load(&sources).warnings.into_iter().map(|warning| warning.consequence).collect::<Vec<_>>()
     };
-    for (wrong, right) in
-        [("STARLING_RTC_TCP_PORT", "LIVEKIT_RTC_TCP_PORT"), ("STARLING_CLUSTER_SEED", "STARLING_CLUSTER_SEEDS")]
-    {
-        assert_eq!(warnings(wrong), [format!("the variable {wrong} has no effect; did you mean {right}?")]);
+    for (wrong, right) in [
+        ("STARLING_RTC_TCP_PORT", "LIVEKIT_RTC_TCP_PORT"),
+        ("STARLING_CLUSTER_SEED", "STARLING_CLUSTER_SEEDS"),
+        ("STARLING_DATADIR", "STARLING_DATA_DIR"),
+        ("STARLING_PORT", "LIVEKIT_PORT"),
+        ("LIVEKIT_BIND_ADDRESS", "LIVEKIT_BIND_ADDRESSES"),
+    ] {
+        assert_eq!(warnings(wrong, "1"), [format!("the variable {wrong} has no effect; did you mean {right}?")]);
     }
+    assert!(warnings("STARLING_PORT", "tcp://10.0.0.1:7880").is_empty());
     let known = known_settings();
-    let of_others = ["LIVEKIT_API_KEY", "LIVEKIT_URL", "STARLING_PORT", "STARLING_SERVICE_HOST"].map(String::from);
+    let of_others =
+        ["LIVEKIT_API_KEY", "LIVEKIT_URL", "LIVEKIT_HOST", "LIVEKIT_KEYS", "LIVEKIT_CONFIG", "STARLING_SERVICE_HOST"]
+            .map(String::from);
     for name in key::leaves(&known).iter().flat_map(|(path, _)| variables(path)).chain(of_others) {
         assert_eq!(misspelt_variable(&name, &known), None);
     }
