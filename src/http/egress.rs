@@ -203,7 +203,8 @@ async fn download(
                 Refusal::Unknown("recording")
             }
             lk::EgressStatus::EgressComplete => Refusal::from(Unavailable::new("no node with the file answers")),
-            _ => Refusal::Unknown("recording"),
+            _ if info.egress_id.is_empty() => Refusal::Unknown("recording"),
+            status => Refusal::NoFile(status),
         });
     };
     let name = info.file_results.into_iter().next().map(|file| file.filename).unwrap_or_default();

@@ -101,6 +101,9 @@ pub(crate) enum Refusal {
     /// The named thing does not exist.
     #[error("no such {0}")]
     Unknown(&'static str),
+    /// The recording exists, but is not complete.
+    #[error("the recording has no file: its status is {}", .0.as_str_name())]
+    NoFile(starling_protocol::livekit::EgressStatus),
     /// Another node sent an unexpected answer, because it runs another version.
     #[error("the node sent an unknown answer: it runs another version")]
     Unreadable,
@@ -123,7 +126,7 @@ impl Refusal {
             Self::Room(error) => StatusCode::from_u16(error.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
             Self::Grant { .. } | Self::ReadOnly => StatusCode::FORBIDDEN,
             Self::TooManyAttempts | Self::Egress(EgressError::TooMany) => StatusCode::TOO_MANY_REQUESTS,
-            Self::Unknown(_) => StatusCode::NOT_FOUND,
+            Self::Unknown(_) | Self::NoFile(_) => StatusCode::NOT_FOUND,
             Self::Unreadable => StatusCode::BAD_GATEWAY,
             Self::WebSocket => StatusCode::UPGRADE_REQUIRED,
             Self::Starting | Self::ShuttingDown | Self::Unavailable(_) | Self::Egress(EgressError::Unavailable(_)) => {

@@ -66,7 +66,9 @@ async fn recording_is_downloaded_whole_or_in_part() {
     assert_eq!((status, body.as_str()), (206, "345678"));
     assert!(head.to_ascii_lowercase().contains("content-range: bytes 3-8/10"), "{head}");
     assert_eq!(server.ask("GET", "/recordings/EG_old", &format!("{may}Range: bytes=10-\r\n"), "").await.0, 416);
-    assert_eq!(server.ask("GET", "/recordings/EG_x", &may, "").await.0, 404);
+    assert_eq!(server.get("/recordings/EG_unknown", &may).await, (404, "no such recording".into()));
+    let running = "the recording has no file: its status is EGRESS_ACTIVE";
+    assert_eq!(server.get("/recordings/EG_new", &may).await, (404, running.into()));
 }
 
 #[tokio::test]

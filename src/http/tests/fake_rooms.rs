@@ -354,7 +354,9 @@ impl RoomBackend for FakeRooms {
             status: status.into(),
             ..Default::default()
         };
-        Box::pin(async move { answers(&info.room_name).map(|()| vec![info]) })
+        Box::pin(async move {
+            answers(&info.room_name).map(|()| if filter.id == "EG_unknown" { vec![] } else { vec![info] })
+        })
     }
 
     fn hls_file<'a>(&'a self, _: &'a str, _: starling_egress::HlsRequest) -> BoxFuture<'a, starling_egress::HlsFile> {
