@@ -70,7 +70,8 @@ def cpu_s(node) -> float:
 @pytest.mark.parametrize("count", [3_000, 30_000])
 def test_reports_in_a_bucket_cost_the_same_at_any_count(store, count, say):  # noqa: F811
     expired = [report("expired", time.time() - 400 * DAY_S) for _ in range(20)]
-    for key, body, written_s in (*reports(count), *expired):
+    kept = reports(count)
+    for key, body, written_s in (*kept, *expired):
         store.put(f"live/{key}", body, written_s)
     requests = store.server.requests
     with node_with(*store.args, *QUICK_ROUNDS) as node:
@@ -83,7 +84,10 @@ def test_reports_in_a_bucket_cost_the_same_at_any_count(store, count, say):  # n
         requests.clear()
         assert reported_rooms(node) == newest("new")
         assert get(node, "/admin/api/v1/reports/RM_unknownunknown", admin_token())[0] == 404
-        assert [line for line in requests if "reports" in line] == ["GET /meetings/live/reports/RM_unknownunknown.json"]
+        # A node repeats each deletion in a later round.
+        repeated = {f"DELETE /meetings/live/{key}" for key, _, _ in expired}
+        assert [line for line in requests if "reports" in line and line not in repeated] == ["GET /meetings/live/reports/RM_unknownunknown.json"]
+    assert all(store.has(f"live/{key}") for key, _, _ in kept)
     say(f"{count} reports: {first} requests at the first start, and none for a list")
 
 
