@@ -83,7 +83,8 @@ def test_a_full_node_has_a_new_room_for_people_who_are_in_a_meeting():
 
 
 async def test_a_node_follows_a_change_of_its_cpu_limit():
-    with CpuLimit(1) as cpu, Node(prefix=cpu.prefix) as node:
+    with CpuLimit(1) as cpu, Node(("--set", "logging.level=trace"), cpu.prefix) as node:
+        await until("the node has read the first limit", lambda: "load measured" in node.tail())
         cpu.set(0.5)
         await until("the node knows the limit", lambda: "the CPU limit has changed millicores=500" in node.tail())
 
