@@ -44,7 +44,10 @@ def test_a_pool_grows_to_its_minimum_and_shrinks_after_a_reload():
             machines.configuration.write_text(machines.configuration.read_text().replace('"max": 4', '"min": 2, "max": 4'))
             first.process.send_signal(signal.SIGHUP)
             printed(autoscale, "removed main-3")
-            assert autoscale.stop() == 0 and "starling:" not in autoscale.tail(), autoscale.tail()
+            assert autoscale.stop() == 0, autoscale.tail()
+            # A new node is a member before its first report of load arrives.
+            growing, _, grown = autoscale.tail().partition("main: 3 wanted, 3 running")
+            assert "starling:" not in growing.replace("starling: no node is removed while the load of", "") + grown, autoscale.tail()
         assert machines.living("main") == ["main-1", "main-2"]
         sizes = [(change["wanted"], change["running"]) for change in machines.advice("main")["history"]]
         assert (sizes[0], sizes[-2:]) == ((3, 1), [(2, 3), (2, 2)])
