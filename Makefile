@@ -29,7 +29,7 @@ package: ui
 cluster: node
 	exec tests/cluster/three $(ARGS)
 
-## runs all deterministic tests and a short story of each feature; the last line has the totals
+## runs the short deterministic tests and a short story of each feature; the last line has the totals
 test:
 	tests/run $(ARGS)
 

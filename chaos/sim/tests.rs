@@ -2,10 +2,10 @@
 
 use crate::{Bug, Campaign, Outcome, Plan, run, shrink, summary};
 
-/// Seeds of `make test`, which is not optimised. `make chaos` runs 10,000.
+/// Seeds of `cargo test`, which is not optimised. `make chaos` runs 10,000.
 const SEEDS: u64 = 120;
 
-/// One in this many seeds of `make test` runs twice.
+/// One in this many seeds of `cargo test` runs twice.
 const TWICE_ONE_IN: u64 = 12;
 
 /// Further seeds that once violated an invariant, with the cause. Their histories change with the simulation, so the

@@ -173,7 +173,6 @@ def test_deletion_of_a_recording_is_acknowledged_only_when_it_is_gone(store):
         assert (store.objects("live/recordings/"), admin(node, "recordings")["recordings"]) == ({}, [])
 
 
-@pytest.mark.gate
 def test_recordings_in_an_unreadable_bucket_are_not_reported_as_missing(store):
     put_recording(store, "EG_aaaaaaaaaaaa")
     store.server.refuses = lambda _: True

@@ -32,7 +32,7 @@ def peak_memory_mb(node) -> list[int]:
     return [int(line.split()[1]) >> 10 for line in lines if line.startswith("VmHWM")]
 
 
-@pytest.mark.parametrize("seed", [pytest.param(0, marks=pytest.mark.gate), *range(1, 6)])
+@pytest.mark.parametrize("seed", range(6))
 async def test_output_goes_on_while_times_tracks_and_sizes_change(seed, room_name):
     draw, parts, starts = random.Random(seed), [], {AUDIO: 57_000, VIDEO: 57_000}
     for number in range(7):
@@ -57,7 +57,7 @@ async def test_output_goes_on_while_times_tracks_and_sizes_change(seed, room_nam
             assert ada.events == ["participant_connected"]
 
 
-@pytest.mark.parametrize("bitrate", [pytest.param("200k", marks=pytest.mark.gate), "6M"])
+@pytest.mark.parametrize("bitrate", ["200k", "6M"])
 async def test_early_and_late_viewers_have_a_picture_of_a_stream_with_one_key_frame(bitrate, room_name):
     tags = pictures(360, f"-tune zerolatency -vf noise=alls=30:allf=t -b:v {bitrate} -maxrate {bitrate} -bufsize {bitrate}", 20)
     with Node(ROOMY) as node:

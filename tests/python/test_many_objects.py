@@ -91,7 +91,6 @@ def test_reports_in_a_bucket_cost_the_same_at_any_count(store, count, say):  # n
     say(f"{count} reports: {first} requests at the first start, and none for a list")
 
 
-@pytest.mark.gate("3000")
 @pytest.mark.timeout(900)
 @pytest.mark.parametrize("count", [3_000, MANY])
 def test_reports_in_a_folder_are_listed_and_expire_at_any_count(tmp_path, count, say):

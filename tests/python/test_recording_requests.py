@@ -43,7 +43,6 @@ def content_type(node, info) -> str:
         return response.headers["Content-Type"]
 
 
-@pytest.mark.gate
 async def test_a_file_has_the_requested_name_and_the_ending_of_its_content(node, room_name, tmp_path):
     room_name = f"{room_name}.v"
     async with participants(node, room_name, True, "ada") as (ada,), egress_api(node) as egress:

@@ -107,7 +107,6 @@ def storage(request, monkeypatch):
         yield Bucket(store)
 
 
-@pytest.mark.gate("v1")
 async def test_a_recorded_meeting_is_composed_into_a_file(node, room_name, single, tmp_path):
     async with participants(node, room_name, single, "ada", "bob") as (ada, bob), egress_api(node) as egress:
         for participant in (ada, bob):

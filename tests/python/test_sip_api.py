@@ -68,6 +68,7 @@ def test_wrong_requests_name_their_field(node):
     assert post(node, "/twirp/livekit.SIP/ListSIPInboundTrunk", server_token(roomCreate=True, roomList=True), {})[0] == 401
 
 
+@pytest.mark.gate("ringing_timeout")
 @pytest.mark.parametrize("options", [{"ringing_timeout": "3s"}, {}], ids=["ringing_timeout", "invite_timeout"])
 def test_a_silent_trunk_is_not_taken_for_an_unanswered_phone(options):
     with Node(("--set", f"telephone.port={free_port(socket.SOCK_STREAM)}")) as node, socket.socket(type=socket.SOCK_DGRAM) as trunk:

@@ -32,7 +32,6 @@ def copies(folder) -> list[Path]:
     return list(Path(folder).glob("storage/transcripts/*"))
 
 
-@pytest.mark.gate("disks")
 async def test_a_transcript_outlives_its_node_and_a_bad_endpoint(room_name, storage, tmp_path):  # noqa: F811
     with MockEndpoint(MARKUP, HANG) as endpoint:
         args = (*endpoint.flags(requests_max=1, timeout="3s"), *storage.args, "--set", "logging.level=debug")

@@ -8,6 +8,17 @@ from .shell import OUTPUT, ROOT, TESTS, VENV, stream
 from .stories import read_junit
 
 CARGO_TEST = ["cargo", "test", "--workspace"]
+# Each takes from ten seconds to minutes of CPU without optimisation.
+LONG_TESTS = (
+    "a_room_without_a_limit_refuses_a_join_beyond_the_maximum",
+    "changed_or_truncated_corpus_files_make_no_target_panic",
+    "each_deliberate_bug_is_caught_by_the_invariant_that_is_for_it",
+    "each_deliberate_bug_repeats_an_index",
+    "no_history_of_faults_breaks_a_promise",
+    "no_index_is_sealed_twice_whatever_becomes_of_the_nodes",
+    "random_loss_leaves_the_top_layers",
+    "seeds_with_subrooms_that_once_broke_a_promise_keep_it",
+)
 
 
 def build() -> bool:
@@ -15,9 +26,14 @@ def build() -> bool:
     return stream([*CARGO_TEST, "--no-run"], hide=" Executable ")[0] == 0
 
 
-def run_cargo(part: Part) -> None:
-    """Runs all tests of the workspace."""
-    code, lines = stream([*CARGO_TEST, "--no-fail-fast"])
+def run_short_cargo(part: Part) -> None:
+    """Runs the workspace's tests for `make test`: neither the long ones nor documentation tests."""
+    run_cargo(part, "--tests", "--", *(f"--skip={name}" for name in LONG_TESTS))
+
+
+def run_cargo(part: Part, *selection: str) -> None:
+    """Runs the tests of the workspace."""
+    code, lines = stream([*CARGO_TEST, "--no-fail-fast", *selection])
     failures = 0
     for line in lines:
         if match := re.match(r"test (.+?) \.\.\. (\w+)(?:, (.*))?$", line):

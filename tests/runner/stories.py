@@ -21,9 +21,8 @@ CHAOS = {"smoke": (3, 3, 30), "returns": (2, 2, 12)}  # scenario: nodes, rooms, 
 GATE_FAILOVER = "1,5"
 # Files whose results depend on the machine's load.
 ALONE = {
-    "test_encoders.py",
+    "test_many_objects.py",
     "test_overload.py",
-    "test_load_test.py",
     "test_released_cluster.py",
     "test_segment_faults.py",
     "test_streams.py",
@@ -40,9 +39,9 @@ ALONE = {
     "95-admin-subrooms.mjs",
 }
 # The same, except for their stories in `make test`.
-ALONE_IN_FULL = {"test_many_objects.py", "test_recordings.py"}
+ALONE_IN_FULL = {"test_encoders.py", "test_load_test.py", "test_recordings.py"}
 # Files that get the optimised node when all their stories run.
-HEAVY = {"test_streams.py", "test_working_day.py", *ALONE_IN_FULL}
+HEAVY = {"test_many_objects.py", "test_recordings.py", "test_streams.py", "test_working_day.py"}
 # Files whose failures are broken invariants.
 INVARIANTS = {"test_api_under_faults.py", "test_removed.py"}
 # Python code that changes the machine's network or cgroups, or needs them unchanged.

@@ -6,7 +6,7 @@
 //   init     runs in the page before its scripts
 //   act      brings the page into the state
 //   turned   true: the phone is held sideways, and an upright tablet replaces the desktop
-//   quick    true: part of `make test`, in the dark theme on a phone
+//   quick    true: part of the story `92-gallery`, in the dark theme on a phone
 //   readme   name of a picture in docs/images, which the desktop's dark theme renews
 import { allowDevices, pluggableDevices, unplug } from '../lib/devices.mjs';
 import { BLUE, presentPdf, RED } from '../lib/pdf.mjs';

@@ -6,7 +6,6 @@ const REQUEST_LINE_BYTES = 8_000;
 
 export default {
   name: 'a client with 50 kB of metadata and attributes resumes, and keeps them over a full reconnect',
-  gate: ['v1'],
   async run(stage) {
     const proxy = await stage.tcpProxy();
     const ada = await stage.join('ada', { url: `ws://127.0.0.1:${proxy.port}`, video: { canUpdateOwnMetadata: true } });

@@ -3,7 +3,6 @@ import assert from 'node:assert/strict';
 
 export default {
   name: 'publishing again and again adds no sections',
-  gate: ['v1'],
   async run(stage) {
     const [ada, bob] = [await stage.join('ada'), await stage.join('bob')];
     const sections = [];

@@ -90,7 +90,6 @@ async function failBehindSettings(ada) {
 export default {
   name: 'a lost device is reported, and only the user turns on another one',
   modes: [''],
-  gate: [''],
   async run(stage) {
     const bob = await joinMeeting(stage, stage.node, 'Bob', { video: { roomAdmin: true } });
     await inMeeting(bob);

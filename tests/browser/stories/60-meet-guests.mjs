@@ -36,7 +36,6 @@ async function fitsPhone(page, what) {
 export default {
   name: 'guests join by link on a phone, and hosts invite them',
   modes: [null],
-  gate: [null],
   node: WITH_LOGIN,
   async run(stage) {
     const problems = [];

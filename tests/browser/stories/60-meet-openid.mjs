@@ -39,7 +39,6 @@ async function logIn(page, user) {
 export default {
   name: 'users log in at a certified OpenID Connect provider',
   modes: [null],
-  gate: [null],
   async run(stage) {
     const provider = await OpenIdProvider.listen();
     const nodes = [];

@@ -15,7 +15,6 @@ const inMeeting = page => page.locator('[data-control=leave]').waitFor();
 export default {
   name: 'a room has one name, survives a reload and says why it refuses a join',
   modes: [null],
-  gate: [null],
   async run(stage) {
     const room = `${stage.room} with a name that is longer than a phone`;
     const ada = await stage.visit('/meet?cam=0&mic=0', { viewport: PHONE });

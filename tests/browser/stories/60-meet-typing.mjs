@@ -22,7 +22,6 @@ async function typeAstray(page, where, text = TEXT) {
 export default {
   name: 'stray typing operates nothing, and the keyboard still does',
   modes: [''],
-  gate: [''],
   async run(stage) {
     const ada = await stage.visit(`/meet?cam=0&token=${stage.token('ada')}`, { init: recordEffects });
     const awaitButton = name => ada.getByRole('button', { name, exact: true }).waitFor();

@@ -60,7 +60,6 @@ async function fillScreen(page) {
 export default {
   name: 'a video file plays for everybody, with sound, zoom and full screen',
   modes: [''],
-  gate: [''],
   async run(stage) {
     const bob = await joinMeeting(stage, stage.node, 'Bob', { mic: '0', video: { roomAdmin: true } });
     const ada = await joinMeeting(stage, stage.node, 'Ada', { mic: '0' });

@@ -14,7 +14,6 @@ function swallowOnRequest() {
 export default {
   name: 'the meeting page repeats a chat message until the room has it',
   modes: [null],
-  gate: [null],
   async run(stage) {
     const pages = await Promise.all(['Ada', 'Bob'].map(name => joinMeeting(stage, stage.node, name, { mic: '0', init: swallowOnRequest })));
     for (const page of pages) await inMeeting(page).then(() => page.locator('[data-control=chat]').click());

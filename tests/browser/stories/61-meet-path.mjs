@@ -6,7 +6,6 @@ const PREFIX = '/web/video';
 export default {
   name: 'the meeting page and the admin page work below a path',
   modes: [null],
-  gate: [null],
   node: ['--set', `path_prefix=${PREFIX}`],
   async run(stage) {
     const ada = await stage.visit(`${PREFIX}/meet?cam=0&mic=0&name=Ada&autojoin=1&room=${stage.room}`);

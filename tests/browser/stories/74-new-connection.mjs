@@ -4,7 +4,6 @@ import { joinAcrossNodes, migrateRoom, withCluster } from '../lib/cluster.mjs';
 
 export default {
   name: 'simulcast video continues on a new connection',
-  gate: ['v1'],
   async run(stage) {
     await withCluster(['one', 'two'], ['--set', 'cluster.handover=false'], async nodes => {
       const [ada, bob] = await joinAcrossNodes(stage, nodes);

@@ -136,7 +136,6 @@ async function timeline(page, url) {
 export default {
   name: 'the admin page controls three nodes and survives a crash of its node',
   modes: [null],
-  gate: [null],
   async run(stage) {
     mkdirSync(SHOTS, { recursive: true });
     const holders = [];

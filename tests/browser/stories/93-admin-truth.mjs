@@ -31,6 +31,7 @@ async function counted(page, nodes, bots) {
 export default {
   name: 'page, API, metrics and bots agree on the number of 200 bots',
   modes: [null],
+  gate: [null],
   async run(stage) {
     await withCluster(['one', 'two', 'three'], [], async nodes => {
       await awaitMembers(nodes);
