@@ -21,6 +21,7 @@ CHAOS = {"smoke": (3, 3, 30), "returns": (2, 2, 12)}  # scenario: nodes, rooms, 
 GATE_FAILOVER = "1,5"
 # Files whose results depend on the machine's load.
 ALONE = {
+    "test_large_room_features.py",
     "test_many_objects.py",
     "test_overload.py",
     "test_released_cluster.py",
