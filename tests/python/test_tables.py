@@ -4,6 +4,7 @@ import contextlib
 import json
 import shutil
 import subprocess
+import time
 from pathlib import Path
 
 import pytest
@@ -59,6 +60,8 @@ def halve(path: Path) -> None:
 def await_stored(cluster, name: str, text: bytes, *more: bytes) -> None:
     file = folder_of(cluster, name) / "tables.redb"
     until(f"{name} has stored {text}", lambda: file.exists() and all(each in file.read_bytes() for each in (text, *more)))
+    # A row shows in the file before its transaction is complete.
+    until(f"{name} has finished writing", lambda: time.time() - file.stat().st_mtime > 0.2)
 
 
 def power_off(*nodes) -> None:
