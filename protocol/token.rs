@@ -33,6 +33,13 @@ pub struct Claims {
     /// Expiry of the application's original token, in a refresh token that is valid for longer.
     #[serde(skip_serializing_if = "Option::is_none", deserialize_with = "optional_numeric_date")]
     pub original_exp: Option<i64>,
+    /// Extension: Unix time in milliseconds at which a node issued the token for a meeting; 0 = unknown.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub issued_ms: i64,
+    /// Extension: the login or the application's user behind a token for a meeting, such as `password:ada`, `openid:ID`,
+    /// `bigbluebutton:USER_ID` or `jitsi:ID`. Empty for a guest.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub account: String,
     /// Display name.
     pub name: String,
     /// `standard`, `ingress`, `egress`, `sip`, `agent`, `connector`, `bridge`; empty = standard.
@@ -117,6 +124,9 @@ pub struct VideoGrants {
     /// Extension: the participant skips the waiting room.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub invited: bool,
+    /// Extension: another host has granted `room_admin` and `room_record`. They apply only while the meeting confirms that.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub cohost: bool,
 }
 
 impl VideoGrants {
@@ -209,6 +219,18 @@ impl Claims {
         [self.iat, self.nbf].into_iter().flatten().find(|at| *at > 0)
     }
 
+    /// The person who holds the token, the same for all of their devices. Each identity of an application's own tokens is a person.
+    #[must_use]
+    pub fn person(&self) -> &str {
+        if self.video.meeting_page && !self.account.is_empty() { &self.account } else { self.identity() }
+    }
+
+    /// Unix time at which the token was issued, in milliseconds; 0 = unknown.
+    #[must_use]
+    pub fn issue_time_ms(&self) -> i64 {
+        if self.issued_ms > 0 { self.issued_ms } else { self.issued_at().unwrap_or_default().saturating_mul(1_000) }
+    }
+
     /// Expiry of the application's original token, even if refresh tokens are valid for longer.
     #[must_use]
     pub fn original_exp(&self) -> i64 {
@@ -228,6 +250,7 @@ impl Claims {
         if latest.issued_at() > self.issued_at() {
             (self.iat, self.nbf) = (latest.iat, latest.nbf);
         }
+        self.issued_ms = self.issued_ms.max(latest.issued_ms);
         let original_exp = self.original_exp().max(latest.original_exp());
         self.exp = self.exp.max(latest.exp);
         self.original_exp = (original_exp < self.exp).then_some(original_exp);
@@ -306,6 +329,10 @@ pub fn sign_claims(claims: &impl Serialize, key: &str, secret: &Secret) -> Resul
     let encoding_key = EncodingKey::from_secret(secret.reveal().as_bytes());
     jsonwebtoken::encode(&Header::new(Algorithm::HS256), claims, &encoding_key)
         .map_err(|source| SignError { key: key.to_owned(), source })
+}
+
+fn is_zero(number: &i64) -> bool {
+    *number == 0
 }
 
 fn json_object(part: &str) -> Result<Value, TokenError> {

@@ -43,7 +43,7 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it. All may use the first.
-const CRATES: [(&str, &str); 39] = [
+const CRATES: [(&str, &str); 40] = [
     ("protocol/backoff", ""),
     ("protocol", ""),
     ("cluster/types", "protocol"),
@@ -59,6 +59,7 @@ const CRATES: [(&str, &str); 39] = [
     ("media/rtmp", ""),
     ("media/turn", ""),
     ("actors/types", "cluster-types media-types protocol"),
+    ("actors/access", "actor-types protocol"),
     ("actors/placement", "cluster-types protocol"),
     ("actors/scaling", "cluster-types"),
     ("actors/meeting", "actor-types protocol"),
@@ -120,13 +121,14 @@ const STATE_MACHINES: [&str; 11] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 66] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 67] = [
     ("protocol", &["starling_"]),
     ("protocol/backoff", EFFECTS),
     ("cluster/types", EFFECTS),
     ("cluster/heartbeats", EFFECTS),
     ("media/types", EFFECTS),
     ("actors/types", EFFECTS),
+    ("actors/access", EFFECTS),
     ("actors/core", EFFECTS),
     ("actors/core/subjects", &["RoomState", "crate::room", "subroom"]),
     ("actors/scaling", EFFECTS),

@@ -10,5 +10,6 @@ pub mod ids;
 pub mod live_setting;
 pub mod report;
 pub mod shared_content;
+pub mod standing;
 pub mod stream_url;
 pub mod unavailable;
