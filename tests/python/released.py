@@ -4,6 +4,7 @@ STARLING_RELEASED is a folder with one folder for each release; each has `starli
 """
 
 import io
+import json
 import lzma
 import os
 import shutil
@@ -47,6 +48,11 @@ class Release:
         with tarfile.open(self.folder / "data.tar.xz") as archive:
             archive.extractall(to, filter="data")
         return to / "data"
+
+    def links(self) -> dict:
+        """The links and ids that belong to the data folder; the first release has none."""
+        file = self.folder / "links.json"
+        return json.loads(file.read_text()) if file.exists() else {}
 
 
 def releases_with(file: str, among: tuple[str, ...] | None = None) -> list:

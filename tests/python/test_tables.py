@@ -15,7 +15,7 @@ from signal_client import Session
 from test_buckets import end_room, node_with, reported_rooms, store  # noqa: F401
 from test_cluster_join import with_clock
 from test_meetings import LINKS, join, new_link
-from test_released_data import KEEP_ALL
+from test_released_data import released_flags
 from test_storage import ask
 from test_webhooks import receiver
 
@@ -294,12 +294,10 @@ def test_operators_search_page_through_and_delete_meetings():
 
 @pytest.mark.parametrize("release", releases_with("links.json"))
 def test_the_tables_of_a_release_are_imported(release, tmp_path):
-    data, links = release.data(tmp_path), json.loads((release.folder / "links.json").read_text())
-    (tmp_path / "keys").touch(0o600)
-    (tmp_path / "keys").write_text("devkey: secret\nreleased:" + (data / "node.yaml").read_text().split("devkey:")[1].splitlines()[0])
+    data, links = release.data(tmp_path), release.links()
     files = [*data.glob("storage/meetings/*.json"), *data.glob("storage/ingress/*.json")]
     for _ in ("with the files", "without them"):
-        with Node(("--config", str(data / "node.yaml"), "--data-dir", str(data), "--key-file", str(tmp_path / "keys"), *KEEP_ALL)) as node:
+        with Node(released_flags(data, tmp_path)) as node:
             assert [join(node, links[name])[0] for name in ("guest_link", "withdrawn_guest_link")] == [200, 410]
             if "stored_meeting_link" in links:
                 assert_whole(node, (links["stored_meeting_link"], links["withdrawn_guest_link"]), "Maths 7B")
