@@ -7,6 +7,7 @@ pub mod backup;
 mod cluster;
 pub mod config;
 mod derived_keys;
+mod ended_logins;
 pub mod fd_store;
 mod health;
 pub mod http;

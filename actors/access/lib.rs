@@ -1,2 +1,6 @@
 //! The access policy: a caller, an action and its object give a permission, or a refusal with its reason. Every entrance of a node
 //! asks it. The policy reads nothing itself: `src/http/door` identifies the caller and collects the facts.
+
+mod administration;
+
+pub use administration::{AdminAction, AdminRefusal, AdminRole};

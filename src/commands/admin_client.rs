@@ -57,6 +57,8 @@ pub(crate) enum AdminError {
 pub(crate) struct AdminClient {
     url: String,
     signer: Option<RequestSigner>,
+    /// Token of a user who has no API key.
+    token: Option<Secret>,
 }
 
 /// Key and claims for the tokens that sign the requests.
@@ -69,11 +71,14 @@ struct RequestSigner {
 }
 
 impl AdminClient {
-    /// Creates a client whose requests have the given role.
+    /// Creates a client whose requests have the given role, or that of the user's token.
     pub(crate) fn new(access: &Access, role: AdminRole, now_s: fn() -> i64) -> Result<Self, AdminError> {
+        if let Some(token) = &access.admin_token {
+            return Ok(Self { url: access.url.clone(), signer: None, token: Some(Secret::new(token.as_str())) });
+        }
         // A node in development mode accepts requests from its own machine without a token.
         let signer = access.key.pair()?.map(|(key, secret)| RequestSigner { key, secret, role, now_s });
-        Ok(Self { url: access.url.clone(), signer })
+        Ok(Self { url: access.url.clone(), signer, token: None })
     }
 
     /// Sends a `GET` request.
@@ -113,6 +118,8 @@ impl AdminClient {
         };
         if let Some(signer) = &self.signer {
             request = request.bearer_auth(signer.token()?);
+        } else if let Some(token) = &self.token {
+            request = request.bearer_auth(token.reveal());
         }
         let response = Response::from(request.send().await.map_err(failed)?);
         let (status, body) = (response.status(), Body::new(response.into_body()));
@@ -169,7 +176,7 @@ mod tests {
     #[tokio::test]
     async fn invalid_url_is_named_in_the_error() {
         for url in ["ftp://x", "x", "http://"] {
-            let client = AdminClient { url: url.to_owned(), signer: None };
+            let client = AdminClient { url: url.to_owned(), signer: None, token: None };
             let error = client.get("/").await.expect_err(url).to_string();
             assert!(error.starts_with(&format!("--url {url:?} is neither")), "{error}");
         }

@@ -301,8 +301,8 @@ pub(crate) struct TokenCreate {
     /// Permission to administer the room.
     #[arg(long)]
     pub(crate) admin: bool,
-    /// Permission to use the admin page and API of the cluster: viewer or operator.
-    #[arg(long, value_name = "ROLE", value_parser = ["viewer", "operator"])]
+    /// Permission to use the admin page and API of the cluster: monitor, viewer or operator.
+    #[arg(long, value_name = "ROLE", value_parser = ["monitor", "viewer", "operator"])]
     pub(crate) admin_role: Option<String>,
     /// Permission to create rooms.
     #[arg(long)]

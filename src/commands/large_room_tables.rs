@@ -20,6 +20,15 @@ pub(crate) fn nodes_and_trunks(rooms: &Value, trunks: &Value) -> String {
     printed
 }
 
+/// The trunks between all members, for a user who may not see rooms; nothing without trunks.
+pub(crate) fn all_trunks(cluster: &Value, trunks: &Value) -> String {
+    if list(&trunks["trunks"]).is_empty() && list(&trunks["missing"]).is_empty() {
+        return String::new();
+    }
+    let nodes: Vec<&str> = list(&cluster["members"]).iter().filter_map(|member| member["node_id"].as_str()).collect();
+    trunks_table(&nodes, trunks)
+}
+
 /// Root and subrooms with the names that `starling room move` takes, followed by an empty line; nothing for a small room.
 pub(crate) fn parts_table(room: &Value) -> String {
     let cells = |part: &Value| ["name", "host", "region", "epoch", "standby", "participants"].map(|it| text(&part[it]));

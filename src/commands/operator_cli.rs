@@ -142,4 +142,7 @@ pub(crate) struct Access {
     pub(crate) url: String,
     #[command(flatten)]
     pub(crate) key: KeyFlags,
+    /// Token from `starling token create --admin-role`, in place of an API key.
+    #[arg(long, value_name = "TOKEN", env = "STARLING_ADMIN_TOKEN", hide_env_values = true)]
+    pub(crate) admin_token: Option<String>,
 }

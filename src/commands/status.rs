@@ -1,7 +1,7 @@
 //! `starling status`: prints the nodes and rooms of a cluster as tables or as JSON. Other commands use the tables too.
 
 use crate::commands::admin_client::{AdminClient, AdminError};
-use crate::commands::large_room_tables::{large_rooms, nodes_and_trunks};
+use crate::commands::large_room_tables::{all_trunks, large_rooms, nodes_and_trunks};
 use crate::commands::operator_cli::ApiFlags;
 use crate::commands::output::{print, println};
 use crate::commands::{storage_status, telephone_status};
@@ -14,14 +14,18 @@ pub(crate) fn run(arguments: &ApiFlags, now_s: fn() -> i64) -> Result<(), Box<dy
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let (cluster, rooms, scaling, trunks) = runtime.block_on(async {
         let cluster = client.get("/admin/api/v1/cluster").await?;
-        let rooms = client.get("/admin/api/v1/rooms").await?;
+        let rooms = match client.get("/admin/api/v1/rooms").await {
+            // Monitors see no rooms.
+            Err(AdminError::Status { status: 403, .. }) => Value::Null,
+            other => other?,
+        };
         let scaling = match client.get("/admin/api/v1/scaling").await {
             // Nodes of earlier versions give no advice.
             Err(AdminError::Status { status: 404, .. }) => Value::Null,
             other => other?,
         };
-        let has_large_rooms = large_rooms(&rooms).next().is_some();
-        let trunks = if has_large_rooms { client.get("/admin/api/v1/trunks").await? } else { Value::Null };
+        let may_have_trunks = rooms.is_null() || large_rooms(&rooms).next().is_some();
+        let trunks = if may_have_trunks { client.get("/admin/api/v1/trunks").await? } else { Value::Null };
         Ok::<_, AdminError>((cluster, rooms, scaling, trunks))
     })?;
     let request = |path| storage_status::request(&client, path);
@@ -42,7 +46,12 @@ pub(crate) fn run(arguments: &ApiFlags, now_s: fn() -> i64) -> Result<(), Box<dy
         }
         println!("{all}");
     } else {
-        print!("{}\n{}{}", members_table(&cluster), pools_table(&scaling), rooms_table(&rooms));
+        print!("{}\n{}", members_table(&cluster), pools_table(&scaling));
+        if rooms.is_null() {
+            print!("{}", all_trunks(&cluster, &trunks));
+        } else {
+            print!("{}", rooms_table(&rooms));
+        }
         print!("{}{}", nodes_and_trunks(&rooms, &trunks), storage_status::lines(&storage, &settings));
         print!("{}", telephone_status::lines(&telephone, now_s()));
     }

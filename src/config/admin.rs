@@ -4,45 +4,13 @@
 use super::error::ConfigError;
 use super::users::check_users;
 use serde::{Deserialize, Serialize};
+use starling_access::AdminRole;
 use starling_protocol::keys::Secret;
 
 /// Longest `admin.url`, bytes: gossip carries it to every node.
 const URL_BYTES_MAX: usize = 256;
 /// Longest validity of a login, seconds: 30 days.
 const SESSION_SECONDS_MAX: u32 = 30 * 24 * 3_600;
-
-/// Role of an administrator.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, utoipa::ToSchema)]
-#[serde(rename_all = "lowercase")]
-#[schema(as = Rank)]
-pub enum AdminRole {
-    /// May view everything.
-    #[default]
-    Viewer,
-    /// May view and change everything.
-    Operator,
-}
-
-impl AdminRole {
-    /// Parses the claim `admin` of a token.
-    #[must_use]
-    pub fn from_claim(claim: &str) -> Option<Self> {
-        match claim {
-            "viewer" => Some(Self::Viewer),
-            "operator" => Some(Self::Operator),
-            _ => None,
-        }
-    }
-
-    /// Value of the claim `admin` of a token.
-    #[must_use]
-    pub fn claim(self) -> &'static str {
-        match self {
-            Self::Viewer => "viewer",
-            Self::Operator => "operator",
-        }
-    }
-}
 
 /// A user with a password.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]

@@ -32,7 +32,7 @@ mod users;
 mod without_effect;
 mod yaml;
 
-pub use admin::{Admin, AdminRole, User};
+pub use admin::{Admin, User};
 pub(crate) use brand::Logo;
 pub use cluster::{Cluster, ConfiguredCapacity};
 pub use egress::{Egress, EgressStorage};
@@ -51,6 +51,7 @@ pub use section::{
     Rtc, Signal, TurnServer, Upload, Video,
 };
 pub use shared::shared_settings;
+pub use starling_access::AdminRole;
 pub use starling_webhooks::{Webhook, WebhookFilter};
 pub use telephone::Telephone;
 pub use text::read_file;

@@ -19,6 +19,7 @@ mod http2;
 mod ingress_state;
 pub(crate) mod listen;
 mod login_attempts;
+mod logins;
 pub(crate) mod meetings;
 mod monitoring;
 mod other_nodes;
@@ -103,6 +104,7 @@ pub fn router(state: Arc<HttpState>) -> Router {
             .route("/debug/crash", post(development::crash))
             .route("/debug/move", post(development::relocate));
     }
+    router = router.layer(map_request_with_state(Arc::clone(&state), meetings::login::await_ended_logins));
     let replace_proxy = map_request_with_state(Arc::clone(&state), client_address::replace_proxy);
     let clean_links = from_fn_with_state(Arc::clone(&state), pasted_links::redirect);
     let prefix = state.path_prefix.clone();

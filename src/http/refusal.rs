@@ -83,9 +83,9 @@ pub(crate) enum Refusal {
     /// Something has to end first.
     #[error("{0}")]
     InUse(String),
-    /// A viewer requested a change.
-    #[error("permissions denied: viewers may not change anything")]
-    ReadOnly,
+    /// The administrator's role does not allow the request.
+    #[error(transparent)]
+    AdminRole(#[from] starling_access::AdminRefusal),
     /// Wrong user or password.
     #[error("wrong user or password")]
     Login,
@@ -124,7 +124,7 @@ impl Refusal {
             }
             Self::NoRoom | Self::NoIdentity | Self::Limit(_) | Self::Parameters(_) => StatusCode::BAD_REQUEST,
             Self::Room(error) => StatusCode::from_u16(error.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
-            Self::Grant { .. } | Self::ReadOnly => StatusCode::FORBIDDEN,
+            Self::Grant { .. } | Self::AdminRole(_) => StatusCode::FORBIDDEN,
             Self::TooManyAttempts | Self::Egress(EgressError::TooMany) => StatusCode::TOO_MANY_REQUESTS,
             Self::Unknown(_) | Self::NoFile(_) => StatusCode::NOT_FOUND,
             Self::Unreadable => StatusCode::BAD_GATEWAY,

@@ -11,6 +11,7 @@ use super::rtc::websocket_handoff::HandoffQueue;
 use super::start_wait::StartWait;
 use crate::config::{Config, Integrations, Upload};
 use crate::derived_keys::derive;
+use crate::ended_logins::EndedLogins;
 use crate::room_backend::RoomBackend;
 use crate::stored_meetings::StoredMeetings;
 use metrics_exporter_prometheus::PrometheusHandle;
@@ -58,7 +59,10 @@ pub struct HttpState {
     pub(super) integrations: Integrations,
     /// Set once the node has joined its cluster.
     pub(super) bigbluebutton: OnceLock<Arc<BigBlueButton>>,
-    pub(super) passwords: Passwords,
+    pub(super) admin_passwords: Passwords,
+    pub(super) meeting_passwords: Passwords,
+    /// Set once the node has joined its cluster.
+    pub(super) ended_logins: OnceLock<Arc<EndedLogins>>,
     pub(crate) keys: LiveSetting<KeyRing>,
     pub(crate) limits: LiveSetting<Limits>,
     /// `room.enable_remote_unmute`.
@@ -111,7 +115,9 @@ impl HttpState {
             telephone: OnceLock::new(),
             integrations: config.integrations.clone(),
             bigbluebutton: OnceLock::new(),
-            passwords: Passwords::default(),
+            admin_passwords: Passwords::default(),
+            meeting_passwords: Passwords::default(),
+            ended_logins: OnceLock::new(),
             keys: LiveSetting::new(config.keys.clone()),
             limits: LiveSetting::new(config.limit.clone()),
             may_unmute: config.room.enable_remote_unmute,

@@ -78,7 +78,8 @@ async fn serve(state: Arc<HttpState>, rooms: Arc<FakeRooms>) -> Server {
     let cluster: Arc<dyn ClusterHandle> = Arc::new(alone());
     let config = StorageConfig::default();
     let storage = Arc::new(Storage::open(config).expect("storage"));
-    let meetings = state.start_meetings(&cluster, &storage, tokio::sync::mpsc::channel(1).1);
+    let mut meetings = state.start_meetings(&cluster, &storage, tokio::sync::mpsc::channel(1).1);
+    state.start_logins(&cluster, &storage, tokio::sync::mpsc::channel(1).1, &mut meetings);
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
     let address = listener.local_addr().expect("address");
     let (stop, stopped) = watch::channel(listen::ServerPhase::Open);

@@ -195,9 +195,13 @@ impl Node {
             turn.serve(&cluster, &media.plane, urls_by_name(&config, certificates, https), &mut rooms_config)
         });
         let (handle, mut meeting_tasks) = (Arc::clone(&connection.cluster), JoinSet::new());
-        let start_tables = |storage: &_| meeting_tasks = state.start_meetings(&handle, storage, calls.meetings);
+        let start_tables = |storage: &Arc<starling_storage::Storage>| {
+            meeting_tasks = state.start_meetings(&handle, storage, calls.meetings);
+            state.start_logins(&handle, storage, calls.logins, &mut meeting_tasks);
+        };
         let rooms =
             Rooms::start_with_tables(rooms_config, media.plane.clone(), media.events, connection, start_tables).await?;
+        state.read_logins().await;
         rooms.settings.send_replace(fingerprints(&config));
         let (context, webhooks) = (Arc::clone(rooms.context()), Arc::clone(&rooms.context().webhooks));
         let report = Box::new(move |room, id: &str, url: &str| context.webhook_delivered(room, id, url));
@@ -421,6 +425,7 @@ async fn start_media(config: &Config, ports: &HttpPorts) -> Result<(Media, Optio
 struct DivertedCalls {
     ingress: Calls,
     meetings: Calls,
+    logins: Calls,
     health: Calls,
     telephone: starling_telephone::Inboxes,
     bigbluebutton: bigbluebutton::Inboxes,
@@ -441,12 +446,13 @@ async fn join_cluster(
     let (deliver, inbox) = starling_node::inbox();
     let (deliver, ingress) = starling_ingress::divert_calls(deliver);
     let (deliver, meetings) = stored_meetings::divert_calls(deliver);
+    let (deliver, logins) = crate::ended_logins::divert_calls(deliver);
     let (deliver, health) = starling_registry::divert_calls(health::TOPIC, deliver);
     let (deliver, bigbluebutton) = bigbluebutton::divert_calls(deliver);
     let (deliver, telephone) = starling_telephone::divert_calls(deliver);
     let cluster = Cluster::start(cluster::cluster_config(config, keys, addresses, metadata.clone()), deliver).await?;
     let connection = ClusterConnection { cluster: Arc::new(cluster.clone()), inbox };
-    Ok((cluster, connection, DivertedCalls { ingress, meetings, health, telephone, bigbluebutton }))
+    Ok((cluster, connection, DivertedCalls { ingress, meetings, logins, health, telephone, bigbluebutton }))
 }
 
 /// Starts the tasks that watch a serving node. Returns those that have to be aborted when it stops.

@@ -33,7 +33,7 @@ impl AdminApi {
     ) -> Result<Self, AdminError> {
         let role = if is_dry_run { AdminRole::Viewer } else { AdminRole::Operator };
         let client = |url: &String| {
-            AdminClient::new(&Access { url: url.clone(), key: key.clone() }, role, now_s)
+            AdminClient::new(&Access { url: url.clone(), key: key.clone(), admin_token: None }, role, now_s)
                 .map(|client| (url.clone(), client))
         };
         Ok(Self { clients: urls.iter().map(client).collect::<Result<_, _>>()?, answering: 0, drain_timeout })

@@ -1,8 +1,10 @@
 //! Authentication for the admin API: by a token with the claim `admin`, by the cookie of a login, or, in development
 //! mode, by a connection from this machine.
 
-use crate::config::AdminRole;
+use crate::ended_logins::LoginStamp;
 use crate::http::cookies::Cookie;
+use crate::http::logins::admin_account;
+use crate::http::passwords::PasswordFingerprint;
 use crate::http::public_name::is_same_origin;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
@@ -10,7 +12,8 @@ use crate::http::{access, clock};
 use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
-use axum::response::{IntoResponse, Response};
+use axum::response::Response;
+use starling_access::{AdminAction, AdminRole};
 use starling_protocol::token::{self, Claims};
 use std::collections::BTreeMap;
 use std::net::{IpAddr, SocketAddr};
@@ -22,9 +25,9 @@ pub(super) const COOKIE: Cookie = Cookie { name: "starling_admin", path: "/admin
 const TICKET_SECONDS: i64 = 300;
 /// Prefix of the WebSocket subprotocol that has the ticket. Browsers let pages set no other header.
 const TICKET_PROTOCOL: &str = "ticket.";
-/// Token attribute with the end of the login.
+/// Token attribute with the end of the login. Cookies and tickets have it.
 const EXPIRY_ATTRIBUTE: &str = "admin_until";
-/// Token attribute that marks a login with a password. It is valid only while the user is configured.
+/// Token attribute that marks a login with a password. It is valid only while the user has that password.
 const PASSWORD_ATTRIBUTE: &str = "admin_by";
 
 /// An authenticated administrator.
@@ -36,24 +39,55 @@ pub(super) struct Administrator {
     pub(super) role: AdminRole,
     /// End of the login, seconds since the epoch.
     pub(super) until: i64,
-    /// Whether the login used a password.
-    pub(super) by_password: bool,
+    /// The password of the login, if it used one.
+    pub(super) password: Option<PasswordFingerprint>,
+    /// The login behind a cookie or ticket. A token that the holder of an API key has signed has none.
+    pub(super) stamp: Option<LoginStamp>,
 }
 
 impl Administrator {
+    /// Begins a login that can be ended, unless the administrator has one.
+    pub(super) async fn begin_login(&mut self, state: &HttpState) -> Result<(), Refusal> {
+        if self.stamp.is_none() {
+            self.stamp = Some(state.logins().await?.begin(&admin_account(&self.name)));
+        }
+        Ok(())
+    }
+
+    /// The role that the administrator has now.
+    ///
+    /// # Errors
+    /// [`Refusal`] if the login has ended, or its user was removed or has another password.
+    pub(super) fn current_role(&self, state: &HttpState) -> Result<AdminRole, Refusal> {
+        if let Some(stamp) = self.stamp
+            && state.logins_now()?.has_ended(&admin_account(&self.name), stamp)
+        {
+            return Err(Refusal::Permission);
+        }
+        let Some(password) = &self.password else { return Ok(self.role) };
+
+        let config = state.admin.config.get();
+        match config.users.iter().find(|user| user.name == self.name) {
+            Some(user) if PasswordFingerprint::of(&user.password_hash) == *password => Ok(self.role.min(user.role)),
+            _ => Err(Refusal::Permission),
+        }
+    }
+
     /// Token for a cookie or a ticket.
     pub(super) fn token(&self, state: &HttpState, expires: i64) -> Option<String> {
-        let mut attributes = BTreeMap::from([(EXPIRY_ATTRIBUTE.to_owned(), self.until.to_string())]);
-        if self.by_password {
-            attributes.insert(PASSWORD_ATTRIBUTE.to_owned(), "password".to_owned());
-        }
-        let claims = Claims {
+        let mut claims = Claims {
             sub: self.name.clone(),
             exp: expires.min(self.until),
             admin: self.role.claim().to_owned(),
-            attributes,
+            attributes: BTreeMap::from([(EXPIRY_ATTRIBUTE.to_owned(), self.until.to_string())]),
             ..Claims::default()
         };
+        self.stamp?.write(&mut claims);
+        if let Some(password) = &self.password {
+            claims.attributes.insert(PASSWORD_ATTRIBUTE.to_owned(), "password".to_owned());
+            password.write(&mut claims);
+        }
+
         let keys = state.keys.get();
         let (key, secret) = keys.first()?;
         token::sign(&claims, key, secret).ok()
@@ -65,20 +99,37 @@ impl Administrator {
     }
 }
 
-/// Extractor for requests that need the role viewer or a higher one.
+/// Extractor for requests about load and health. Their answers have content only if [`Self::sees_content`].
 #[derive(Clone, Debug)]
-pub(super) struct Viewer(pub(super) Administrator);
+pub(super) struct Monitor(pub(super) Administrator);
 
-/// Extractor for requests that need the role operator.
+impl Monitor {
+    pub(super) fn sees_content(&self) -> bool {
+        self.0.role.check(AdminAction::ViewContent).is_ok()
+    }
+}
+
+/// Extractor for requests that read content.
+#[derive(Clone, Debug)]
+pub(super) struct Viewer(#[allow(dead_code, reason = "most handlers need only the decision")] pub(super) Administrator);
+
+/// Extractor for requests that change something.
 #[derive(Clone, Debug)]
 pub(super) struct Operator(pub(super) Administrator);
+
+impl FromRequestParts<Arc<HttpState>> for Monitor {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, state: &Arc<HttpState>) -> Result<Self, Response> {
+        admit(parts, state, AdminAction::ViewHealth).await.map(Self).map_err(|refusal| refusal.response())
+    }
+}
 
 impl FromRequestParts<Arc<HttpState>> for Viewer {
     type Rejection = Response;
 
     async fn from_request_parts(parts: &mut Parts, state: &Arc<HttpState>) -> Result<Self, Response> {
-        let remote = parts.extensions.get::<ConnectInfo<SocketAddr>>().map(|remote| remote.0.ip());
-        authenticate(state, remote, &parts.headers, clock::now_s()).map(Self).map_err(|refusal| refusal.response())
+        admit(parts, state, AdminAction::ViewContent).await.map(Self).map_err(|refusal| refusal.response())
     }
 }
 
@@ -86,12 +137,21 @@ impl FromRequestParts<Arc<HttpState>> for Operator {
     type Rejection = Response;
 
     async fn from_request_parts(parts: &mut Parts, state: &Arc<HttpState>) -> Result<Self, Response> {
-        let Viewer(administrator) = Viewer::from_request_parts(parts, state).await?;
-        if administrator.role < AdminRole::Operator {
-            return Err(Refusal::ReadOnly.response().into_response());
-        }
-        Ok(Self(administrator))
+        admit(parts, state, AdminAction::Change).await.map(Self).map_err(|refusal| refusal.response())
     }
+}
+
+/// The administrator of a request, if the policy allows the action.
+async fn admit(parts: &Parts, state: &HttpState, action: AdminAction) -> Result<Administrator, Refusal> {
+    let remote = parts.extensions.get::<ConnectInfo<SocketAddr>>().map(|remote| remote.0.ip());
+    let claimed = read_request(state, remote, &parts.headers, clock::now_s())?;
+    if claimed.stamp.is_some() {
+        state.logins().await?;
+    }
+
+    let administrator = confirm(state, claimed)?;
+    administrator.role.check(action)?;
+    Ok(administrator)
 }
 
 /// Authenticates a request.
@@ -104,46 +164,65 @@ pub(super) fn authenticate(
     headers: &HeaderMap,
     now: i64,
 ) -> Result<Administrator, Refusal> {
+    confirm(state, read_request(state, remote, headers, now)?)
+}
+
+/// The administrator with the present role, unless the login has ended.
+pub(super) fn confirm(state: &HttpState, claimed: Administrator) -> Result<Administrator, Refusal> {
+    Ok(Administrator { role: claimed.current_role(state)?, ..claimed })
+}
+
+/// The administrator whom a request's token or cookie names. The login may have ended.
+pub(super) fn read_request(
+    state: &HttpState,
+    remote: Option<IpAddr>,
+    headers: &HeaderMap,
+    now: i64,
+) -> Result<Administrator, Refusal> {
     let bearer = headers.contains_key(header::AUTHORIZATION);
     if bearer {
         let claims = access::claims(headers, &BTreeMap::new(), &state.keys.get(), now)?.ok_or(Refusal::Permission)?;
-        return from_claims(state, claims);
+        return read_claims(&claims);
     }
     if let Some(ticket) = ticket(headers) {
-        return from_claims(state, token::verify(ticket, &state.keys.get(), now)?);
+        return read_claims(&token::verify(ticket, &state.keys.get(), now)?);
     }
     // Browsers also send cookies, and connect to this machine, for pages of other sites.
     if !is_same_origin(state, headers) {
         return Err(Refusal::Permission);
     }
     if let Some(cookie) = COOKIE.read(headers) {
-        return from_claims(state, token::verify(cookie, &state.keys.get(), now)?);
+        return read_claims(&token::verify(cookie, &state.keys.get(), now)?);
     }
     let at_this_machine =
         remote.is_some_and(|remote| remote.to_canonical().is_loopback()) && names_this_machine(headers);
     if state.development && at_this_machine {
         let until = now + i64::from(state.admin.config.get().session);
-        return Ok(Administrator { name: "development".into(), role: AdminRole::Operator, until, by_password: false });
+        return Ok(Administrator {
+            name: "development".into(),
+            role: AdminRole::Operator,
+            until,
+            password: None,
+            stamp: None,
+        });
     }
     Err(Refusal::Permission)
 }
 
-/// Administrator from the claims of a token.
+/// The administrator whom a token names. The login may have ended.
 ///
 /// # Errors
-/// [`Refusal`] without the claim `admin`, or if the user is no longer configured.
-pub(super) fn from_claims(state: &HttpState, claims: Claims) -> Result<Administrator, Refusal> {
+/// [`Refusal`] without the claim `admin`.
+pub(super) fn read_claims(claims: &Claims) -> Result<Administrator, Refusal> {
     let role = AdminRole::from_claim(&claims.admin).ok_or(Refusal::Grant { grant: "admin" })?;
-    let until = claims.attributes.get(EXPIRY_ATTRIBUTE).and_then(|until| until.parse().ok()).unwrap_or(claims.exp);
-    let by_password = claims.attributes.contains_key(PASSWORD_ATTRIBUTE);
-    let name = claims.identity().to_owned();
-    if !by_password {
-        let name = if name.is_empty() { format!("key {}", claims.iss) } else { name };
-        return Ok(Administrator { name, role, until, by_password });
-    }
-    let config = state.admin.config.get();
-    let user = config.users.iter().find(|user| user.name == name).ok_or(Refusal::Permission)?;
-    Ok(Administrator { role: role.min(user.role), name, until, by_password })
+    let login_until = claims.attributes.get(EXPIRY_ATTRIBUTE).and_then(|until| until.parse::<i64>().ok());
+    let stamp = login_until.map(|until| LoginStamp::of(claims, until));
+    let password = claims.attributes.contains_key(PASSWORD_ATTRIBUTE).then(|| PasswordFingerprint::read(claims));
+    let name = match claims.identity() {
+        "" => format!("key {}", claims.iss),
+        name => name.to_owned(),
+    };
+    Ok(Administrator { name, role, until: login_until.unwrap_or(claims.exp), password, stamp })
 }
 
 fn ticket(headers: &HeaderMap) -> Option<&str> {

@@ -18,7 +18,7 @@ use std::sync::Arc;
 
 const TAR: &str = "application/x-tar";
 
-/// One archive with all stored meetings, withdrawn links, ingresses, SIP trunks and rules, recordings, chat files and reports. Only for operators.
+/// One archive with all stored meetings, withdrawn links, ended logins, ingresses, SIP trunks and rules, recordings, chat files and reports. Only for operators.
 #[utoipa::path(get, path = "/backup", tag = "act",
     responses((status = 200, description = "A tar archive, whose last file names what it lacks"), (status = "default", description = COMMON)))]
 pub(super) async fn backup(Operator(who): Operator, State(state): State<Arc<HttpState>>) -> Result<Response, Refusal> {
@@ -49,12 +49,13 @@ pub(super) async fn restore(
     }
 }
 
-async fn tables(state: &HttpState) -> Result<[&dyn ExportedTable; 5], Refusal> {
+async fn tables(state: &HttpState) -> Result<[&dyn ExportedTable; 6], Refusal> {
     let ingress = state.ingress.service().map_err(|_| Refusal::Starting)?;
     let applications = state.bigbluebutton.get().ok_or(Refusal::Starting)?;
     Ok([
         state.node()?.revocations().table(),
         state.stored_meetings().await?.table(),
+        state.logins().await?.table(),
         ingress.table(),
         applications.table(),
         state.telephone()?.routing().table(),

@@ -2,7 +2,7 @@
 
 use super::all_nodes::ask_all;
 use super::answer::{Answer, COMMON, answer};
-use super::authentication::Viewer;
+use super::authentication::Monitor;
 use crate::http::state::HttpState;
 use axum::extract::State;
 use serde::Serialize;
@@ -25,7 +25,7 @@ struct StorageBody {
     no_copy: usize,
     /// Objects that are on one node only, or not in the bucket yet.
     one_copy: usize,
-    /// The first 1000 of both, the worst first.
+    /// The first 1000 of both, the worst first. Empty for monitors, because ids contain the names of files.
     at_risk: Vec<ObjectAtRisk>,
 }
 
@@ -42,13 +42,14 @@ struct ObjectAtRisk {
 
 /// The objects that have too few copies.
 #[utoipa::path(get, path = "/storage", tag = "look", responses((status = 200, body = StorageBody), (status = "default", description = COMMON)))]
-pub(super) async fn storage(_: Viewer, State(state): State<Arc<HttpState>>) -> Answer {
+pub(super) async fn storage(monitor: Monitor, State(state): State<Arc<HttpState>>) -> Answer {
     let objects = state.node()?.objects();
     objects.complete().await?;
     let view = Arc::clone(&state.services()?.view.borrow());
     let status = objects.copy_status().await;
     let [no_copy, one_copy] = [Shortage::NoCopy, Shortage::OneCopy].map(|shortage| status.count(shortage));
-    let at_risk = status.short.into_iter().take(NAMED_MAX).filter_map(|(shortage, id)| {
+    let named_max = if monitor.sees_content() { NAMED_MAX } else { 0 };
+    let at_risk = status.short.into_iter().take(named_max).filter_map(|(shortage, id)| {
         let entry = objects.entry(&id)?;
         Some(ObjectAtRisk {
             id,
@@ -75,7 +76,7 @@ struct SettingsBody {
 
 /// Compares the settings of all living members.
 #[utoipa::path(get, path = "/settings", tag = "look", responses((status = 200, body = SettingsBody), (status = "default", description = COMMON)))]
-pub(super) async fn settings(_: Viewer, State(state): State<Arc<HttpState>>) -> Answer {
+pub(super) async fn settings(_: Monitor, State(state): State<Arc<HttpState>>) -> Answer {
     let services = state.services()?;
     let view = Arc::clone(&services.view.borrow());
     let read = |answer| if let NodeAnswer::Settings(it) = answer { Some(it) } else { None };

@@ -2,9 +2,10 @@
 //! cluster.
 
 use super::answer::COMMON;
-use super::authentication::{Administrator, Viewer};
+use super::authentication::{Administrator, Monitor};
 use super::body::{EventBody, LiveRoom, MemberBody, RoomCounts};
-use super::live_feed::{ClusterState, Feed, Update};
+use super::live_feed::{Channel, ClusterState, Feed};
+use super::live_health;
 use super::queries::journal;
 use crate::http::refusal::Refusal;
 use crate::http::state::{ClusterServices, HttpState};
@@ -17,6 +18,7 @@ use serde_json::{Value, json};
 use starling_cluster::member::MemberId;
 use starling_core::RoomsSnapshot;
 use std::collections::BTreeMap;
+use std::hash::RandomState;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -62,40 +64,47 @@ impl Drop for OpenPage {
 
 /// Feed of changes, a WebSocket: a snapshot, followed by numbered changes. A page that sends the feed and the last number
 /// it received gets only the changes it missed. Pages without a cookie send a ticket as the subprotocol `ticket.…`.
+/// Monitors get pseudonyms for the rooms, and only events about nodes.
 #[utoipa::path(get, path = "/live", tag = "look",
     params(("feed" = Option<String>, Query, description = "Feed of the last snapshot"),
         ("sequence" = Option<u64>, Query, description = "Number of the last change that was received")),
     responses((status = 101, description = "A WebSocket of JSON messages"), (status = "default", description = COMMON)))]
 pub(super) async fn live(
-    Viewer(administrator): Viewer,
+    monitor: Monitor,
     State(state): State<Arc<HttpState>>,
     uri: Uri,
     upgrade: Result<WebSocketUpgrade, axum::extract::ws::rejection::WebSocketUpgradeRejection>,
 ) -> Result<Response, Refusal> {
     state.services()?;
     let Ok(upgrade) = upgrade else { return Err(Refusal::WebSocket) };
+    let sees_content = monitor.sees_content();
+    let Monitor(mut administrator) = monitor;
+    administrator.begin_login(&state).await?;
+
     let query = access::query(&uri);
     let feed = query.get("feed").cloned().unwrap_or_default();
     let sequence = query.get("sequence").and_then(|text| text.parse().ok());
     let upgrade = upgrade.protocols(["starling.admin"]).max_message_size(MESSAGE_BYTES_MAX);
     Ok(upgrade.on_upgrade(move |socket| async move {
         let Some(_page) = OpenPage::take(&state) else { return };
+        let live = &state.admin.live;
+        let channel = if sees_content { &live.with_content } else { &live.health_only };
         // An error means that the page has closed.
-        let _ = serve_page(&state, administrator, socket, &feed, sequence).await;
+        let _ = serve_page(&state, channel, administrator, socket, &feed, sequence).await;
     }))
 }
 
-/// Sends messages to one page until it closes, the node stops, or the login expires.
+/// Sends messages to one page until it closes, the node stops, or the login ends.
 async fn serve_page(
     state: &Arc<HttpState>,
+    channel: &Channel,
     administrator: Administrator,
     mut socket: WebSocket,
     feed: &str,
     sequence: Option<u64>,
 ) -> Result<(), axum::Error> {
-    let live = &state.admin.live;
-    let mut changes = live.changes.subscribe();
-    let mut received = send_missed(state, &mut socket, feed, sequence).await?;
+    let mut changes = channel.changes.subscribe();
+    let mut received = send_missed(channel, &mut socket, feed, sequence).await?;
     let mut alive = interval(ALIVE_INTERVAL);
     let mut messages = 0_u64;
     loop {
@@ -106,13 +115,13 @@ async fn serve_page(
                     send(&mut socket, &update.text).await?;
                 }
                 Ok(_) => {}
-                Err(broadcast::error::RecvError::Lagged(_)) => received = send_missed(state, &mut socket, "", None).await?,
+                Err(broadcast::error::RecvError::Lagged(_)) => received = send_missed(channel, &mut socket, "", None).await?,
                 Err(broadcast::error::RecvError::Closed) => return Ok(()),
             },
             _ = alive.tick() => {
                 let now = clock::now_s();
-                if now >= administrator.until || state.services().is_err() {
-                    let close = CloseFrame { code: 4_001, reason: if now >= administrator.until { "log in again" } else { "node is stopping" }.into() };
+                if let Some(reason) = reason_to_close(state, &administrator, now) {
+                    let close = CloseFrame { code: 4_001, reason: reason.into() };
                     return socket.send(Message::Close(Some(close))).await;
                 }
                 if messages.is_multiple_of(MESSAGES_PER_TICKET) && let Some(ticket) = administrator.ticket(state, now) {
@@ -130,16 +139,26 @@ async fn serve_page(
     }
 }
 
+fn reason_to_close(state: &HttpState, administrator: &Administrator, now: i64) -> Option<&'static str> {
+    if now >= administrator.until || administrator.current_role(state).ok() != Some(administrator.role) {
+        Some("log in again")
+    } else if state.services().is_err() {
+        Some("node is stopping")
+    } else {
+        None
+    }
+}
+
 /// Sends the changes that the page has missed, or a snapshot, and returns the number of the last change. Waits for the
 /// first snapshot of the cluster.
 async fn send_missed(
-    state: &Arc<HttpState>,
+    channel: &Channel,
     socket: &mut WebSocket,
     name: &str,
     received: Option<u64>,
 ) -> Result<u64, axum::Error> {
     loop {
-        let caught = state.admin.live.feed().as_ref().map(|feed| feed.catch_up(name, received));
+        let caught = channel.feed().as_ref().map(|feed| feed.catch_up(name, received));
         if let Some((sequence, missed)) = caught {
             for text in missed {
                 send(socket, &text).await?;
@@ -158,10 +177,12 @@ async fn send(socket: &mut WebSocket, text: &str) -> Result<(), axum::Error> {
 pub(crate) async fn poll_cluster(state: Arc<HttpState>) {
     let mut last_events: BTreeMap<MemberId, u64> = BTreeMap::new();
     let mut rooms = Vec::new();
+    let pseudonyms = RandomState::new();
     while let Ok(services) = state.services() {
         let live = &state.admin.live;
         if live.pages.load(Ordering::Acquire) == 0 {
-            *live.feed() = None;
+            *live.with_content.feed() = None;
+            *live.health_only.feed() = None;
             last_events.clear();
             // The timeout makes the loop notice that the node has stopped.
             let _ = timeout(ALIVE_INTERVAL, live.page_opened.notified()).await;
@@ -170,11 +191,7 @@ pub(crate) async fn poll_cluster(state: Arc<HttpState>) {
         let mut view = services.view.clone();
         view.mark_unchanged();
         let began = now();
-        let events = read_cluster(&state, services, &mut rooms, &mut last_events).await;
-        if let Some(update) = events {
-            // Sending fails if no page is open.
-            let _ = live.changes.send(update);
-        }
+        read_cluster(&state, services, &mut rooms, &mut last_events, &pseudonyms).await;
         let pause = POLL_INTERVAL.max(began.elapsed() * PAUSE_FACTOR);
         // A change of the members triggers the next request early, but with a short pause.
         tokio::select! {
@@ -189,13 +206,14 @@ fn now() -> std::time::Instant {
     std::time::Instant::now()
 }
 
-/// Requests rooms and events from all members and adds them to the feed. Returns the change, if there is one.
+/// Requests rooms and events from all members and adds them to the feeds.
 async fn read_cluster(
     state: &HttpState,
     services: &ClusterServices,
     rooms: &mut Vec<RoomCounts>,
     last_events: &mut BTreeMap<MemberId, u64>,
-) -> Option<Update> {
+    pseudonyms: &RandomState,
+) {
     let view = Arc::clone(&services.view.borrow());
     let (overview, (entries, _)) =
         tokio::join!(services.rooms.cluster_rooms(), journal(&*services.rooms, &view, last_events, None));
@@ -209,13 +227,21 @@ async fn read_cluster(
         missing: overview.missing.iter().map(ToString::to_string).collect(),
         audit,
     };
-    let events = entries.iter().map(|entry| json!(EventBody::of(entry))).collect();
-    let mut feed = state.admin.live.feed();
-    let feed = feed.get_or_insert_with(|| {
-        let number = state.admin.live.feeds.fetch_add(1, Ordering::Relaxed);
+    let health = ClusterState {
+        nodes: cluster.nodes.clone(),
+        rooms: by_name_and_host(&live_health::rooms(rooms, pseudonyms)),
+        missing: cluster.missing.clone(),
+        audit: live_health::audit(&cluster.audit),
+    };
+
+    let live = &state.admin.live;
+    let new_feed = || {
+        let number = live.feeds.fetch_add(1, Ordering::Relaxed);
         Feed::new(format!("{}/{number}", view.me), view.me.node_id.to_string())
-    });
-    feed.replace(cluster, events)
+    };
+    let events = entries.iter().map(|entry| json!(EventBody::of(entry))).collect();
+    live.with_content.publish(cluster, events, new_feed);
+    live.health_only.publish(health, entries.iter().filter_map(live_health::event).collect(), new_feed);
 }
 
 /// Replaces the rooms and subrooms. Those of a living node that did not answer stay unchanged.

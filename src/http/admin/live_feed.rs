@@ -18,32 +18,44 @@ const PENDING_CHANGES_MAX: usize = 64;
 const EVENTS_MAX: usize = 500;
 
 /// The live stream of this node.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Live {
     pub(super) pages: AtomicUsize,
     /// Number of feeds so far, for their names.
     pub(super) feeds: AtomicU64,
     pub(super) page_opened: Notify,
+    /// The stream for viewers and operators.
+    pub(super) with_content: Channel,
+    /// The stream for monitors.
+    pub(super) health_only: Channel,
+}
+
+/// A feed, and its changes for the open pages.
+#[derive(Debug)]
+pub(super) struct Channel {
     feed: Mutex<Option<Feed>>,
     pub(super) changes: broadcast::Sender<Update>,
 }
 
-impl Default for Live {
+impl Default for Channel {
     fn default() -> Self {
         let (changes, _) = broadcast::channel(PENDING_CHANGES_MAX);
-        Self {
-            pages: AtomicUsize::new(0),
-            feeds: AtomicU64::new(0),
-            page_opened: Notify::new(),
-            feed: Mutex::default(),
-            changes,
-        }
+        Self { feed: Mutex::default(), changes }
     }
 }
 
-impl Live {
+impl Channel {
     pub(super) fn feed(&self) -> MutexGuard<'_, Option<Feed>> {
         self.feed.lock()
+    }
+
+    /// Replaces the state, adds events, and sends the change to the pages.
+    pub(super) fn publish(&self, cluster: ClusterState, events: Vec<Value>, new_feed: impl FnOnce() -> Feed) {
+        let update = self.feed().get_or_insert_with(new_feed).replace(cluster, events);
+        if let Some(update) = update {
+            // Sending fails if no page is open.
+            let _ = self.changes.send(update);
+        }
     }
 }
 

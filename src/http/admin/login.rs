@@ -1,10 +1,12 @@
 //! Login to and logout from the admin page.
 
 use super::answer::COMMON;
-use super::authentication::{Administrator, COOKIE, Viewer, from_claims};
+use super::authentication::{Administrator, COOKIE, Monitor, confirm, read_claims, read_request};
 use super::body::{Identity, Login, read};
 use crate::http::clock;
 use crate::http::cookies::Cookie;
+use crate::http::logins::admin_account;
+use crate::http::passwords::PasswordFingerprint;
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
@@ -14,7 +16,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use starling_protocol::token;
 use starling_runtime::journal::{EventFacts, EventKind};
-use std::net::SocketAddr;
+use std::net::{IpAddr, SocketAddr};
 use std::sync::Arc;
 
 /// Logs in with a user's password, or with a token that has the claim `admin`.
@@ -26,7 +28,10 @@ pub(super) async fn log_in(
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, Refusal> {
-    let administrator = identify(&state, remote, read(&headers, &body)?).await?;
+    let login = read(&headers, &body)?;
+    state.logins().await?;
+    let mut administrator = identify(&state, remote, login).await?;
+    administrator.begin_login(&state).await?;
     tracing::info!(user = administrator.name, rank = ?administrator.role, %remote, "login to the admin page");
     note(&state, Some(&administrator.name), format!("as {}", administrator.role.claim()));
     Ok(match administrator.token(&state, administrator.until) {
@@ -40,19 +45,29 @@ pub(super) async fn log_in(
     })
 }
 
-/// Logs out: deletes the cookie of this browser.
+/// Logs out: ends the login of this cookie or ticket on all nodes, and deletes the cookie.
 #[utoipa::path(delete, path = "/session", tag = "session", security(()),
     responses((status = 204, description = "Logged out; deletes the cookie"), (status = "default", description = COMMON)))]
 pub(super) async fn log_out(State(state): State<Arc<HttpState>>, headers: HeaderMap) -> Response {
-    let mut response = StatusCode::NO_CONTENT.into_response();
+    let mut response = match end_login(&state, &headers).await {
+        Ok(()) => StatusCode::NO_CONTENT.into_response(),
+        Err(refusal) => refusal.response(),
+    };
+    // The next user of this browser must not get the login, even if copies of the cookie may stay valid.
     set_cookie(&state, &headers, "", 0, &mut response);
     response
+}
+
+async fn end_login(state: &HttpState, headers: &HeaderMap) -> Result<(), Refusal> {
+    let Ok(administrator) = read_request(state, None, headers, clock::now_s()) else { return Ok(()) };
+    let Some(stamp) = administrator.stamp else { return Ok(()) };
+    Ok(state.logins().await?.log_out(&admin_account(&administrator.name), stamp, administrator.until).await?)
 }
 
 /// Name and role of the current user.
 #[utoipa::path(get, path = "/session", tag = "session",
     responses((status = 200, body = Identity), (status = "default", description = COMMON)))]
-pub(super) async fn who_am_i(Viewer(administrator): Viewer) -> Response {
+pub(super) async fn who_am_i(Monitor(administrator): Monitor) -> Response {
     json(StatusCode::OK, &identity_body(&administrator))
 }
 
@@ -66,39 +81,41 @@ fn identity_body(administrator: &Administrator) -> serde_json::Value {
 
 async fn identify(state: &Arc<HttpState>, remote: SocketAddr, login: Login) -> Result<Administrator, Refusal> {
     let from = remote.ip().to_canonical();
-    if !state.passwords.allow(from) {
-        metrics::counter!("starling_admin_logins_total", "result" => "limited").increment(1);
-        return Err(Refusal::TooManyAttempts);
-    }
     let now = clock::now_s();
     let result = match &login.token {
-        Some(token) => token::verify(token, &state.keys.get(), now)
-            .map_err(Refusal::from)
-            .and_then(|claims| from_claims(state, claims)),
-        None => verify_password(state, &login, now).await,
-    };
-    match &result {
-        Ok(_) => {
-            metrics::counter!("starling_admin_logins_total", "result" => "ok").increment(1);
-            state.passwords.succeeded(from);
+        Some(token) => {
+            verify_token(state, token, now).map_err(|refusal| state.admin_passwords.count_invalid_token(from, refusal))
         }
+        None => verify_password(state, from, login, now).await,
+    };
+    let outcome = match &result {
+        Ok(_) => "ok",
+        Err(Refusal::TooManyAttempts | Refusal::Unavailable(_)) => "limited",
         Err(_) => {
-            metrics::counter!("starling_admin_logins_total", "result" => "refused").increment(1);
             tracing::warn!(%remote, "login to the admin page refused");
             note(state, None, format!("refused, from {from}"));
+            "refused"
         }
-    }
+    };
+    metrics::counter!("starling_admin_logins_total", "result" => outcome).increment(1);
     result
 }
 
-async fn verify_password(state: &Arc<HttpState>, login: &Login, now: i64) -> Result<Administrator, Refusal> {
-    let name = login.user.clone().unwrap_or_default();
+fn verify_token(state: &HttpState, token: &str, now: i64) -> Result<Administrator, Refusal> {
+    let claims = token::verify(token, &state.keys.get(), now)?;
+    confirm(state, read_claims(&claims)?)
+}
+
+async fn verify_password(state: &HttpState, from: IpAddr, login: Login, now: i64) -> Result<Administrator, Refusal> {
+    let name = login.user.unwrap_or_default();
     let user = state.admin.config.get().users.iter().find(|user| user.name == name).cloned();
-    let password = login.password.clone().unwrap_or_default();
-    let matches = state.passwords.matches(password, user.as_ref().map(|user| &user.password_hash)).await;
-    let user = user.filter(|_| matches).ok_or(Refusal::Login)?;
+    let hash = user.as_ref().map(|user| &user.password_hash);
+    state.admin_passwords.verify(from, &name, login.password.unwrap_or_default(), hash).await?;
+
+    let user = user.ok_or(Refusal::Login)?;
     let until = now + i64::from(state.admin.config.get().session);
-    Ok(Administrator { name, role: user.role, until, by_password: true })
+    let password = Some(PasswordFingerprint::of(&user.password_hash));
+    Ok(Administrator { name, role: user.role, until, password, stamp: None })
 }
 
 fn note(state: &HttpState, user: Option<&str>, why: String) {

@@ -12,6 +12,7 @@ mod consistency;
 mod erasure;
 pub(crate) mod live;
 mod live_feed;
+mod live_health;
 mod login;
 mod meetings;
 mod object_search;
@@ -22,13 +23,12 @@ mod stream;
 mod telephone;
 mod whole_room;
 
-use crate::config::AdminRole;
 use crate::http::clock;
 use crate::http::refusal::Refusal;
 use crate::http::response::{json, text};
 use crate::http::state::HttpState;
 use answer::COMMON;
-use authentication::Viewer;
+use authentication::Monitor;
 use axum::Router;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, StatusCode, header};
 use axum::middleware::{from_fn, map_response};
@@ -36,6 +36,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 pub(super) use body::read as read_json;
 use serde_json::Value;
+use starling_access::AdminAction;
 use std::net::SocketAddr;
 use std::sync::{Arc, LazyLock};
 use utoipa::OpenApi;
@@ -48,7 +49,7 @@ use utoipa_axum::routes;
 #[derive(OpenApi)]
 #[openapi(info(
     title = "Starling administration",
-    description = "API for the cluster and its rooms; every node gives the same answers. Bearer tokens are signed with an API key and have the claim `admin`: `viewer` or `operator`."
+    description = "API for the cluster and its rooms; every node gives the same answers. Bearer tokens are signed with an API key and have the claim `admin`: `monitor`, `viewer` or `operator`."
 ))]
 struct Document;
 
@@ -125,7 +126,7 @@ fn api() -> OpenApiRouter<Arc<HttpState>> {
 /// This OpenAPI document.
 #[utoipa::path(get, path = "/openapi.json", tag = "look",
     responses((status = 200, description = "An OpenAPI 3.1 document"), (status = "default", description = COMMON)))]
-async fn document(_: Viewer) -> Response {
+async fn document(_: Monitor) -> Response {
     static DOCUMENT: LazyLock<Value> = LazyLock::new(openapi);
     json(StatusCode::OK, &DOCUMENT)
 }
@@ -146,7 +147,7 @@ async fn unknown() -> Response {
 async fn preflight(request: axum::extract::Request, next: axum::middleware::Next) -> Response {
     if request.method() == Method::OPTIONS {
         let allowed = [
-            (header::ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static("GET, POST")),
+            (header::ACCESS_CONTROL_ALLOW_METHODS, HeaderValue::from_static("GET, POST, DELETE")),
             (header::ACCESS_CONTROL_ALLOW_HEADERS, HeaderValue::from_static("authorization, content-type")),
             (header::ACCESS_CONTROL_MAX_AGE, HeaderValue::from_static("600")),
         ];
@@ -163,12 +164,13 @@ async fn open_to_other_nodes(mut response: Response) -> Response {
     response
 }
 
-/// Checks that a request has a valid login to the admin page, with any role.
+/// Checks that a request comes from an administrator who may see content.
 ///
 /// # Errors
 /// [`Refusal`], as the admin API returns it.
 pub(super) fn may_look(state: &HttpState, remote: SocketAddr, headers: &HeaderMap) -> Result<(), Refusal> {
-    authentication::authenticate(state, Some(remote.ip()), headers, clock::now_s()).map(drop)
+    let administrator = authentication::authenticate(state, Some(remote.ip()), headers, clock::now_s())?;
+    Ok(administrator.role.check(AdminAction::ViewContent)?)
 }
 
 /// Checks that a request comes from an operator, as for the admin API; returns the user's name.
@@ -177,7 +179,8 @@ pub(super) fn may_look(state: &HttpState, remote: SocketAddr, headers: &HeaderMa
 /// [`Refusal`], as the admin API returns it.
 pub(super) fn may_operate(state: &HttpState, remote: SocketAddr, headers: &HeaderMap) -> Result<String, Refusal> {
     let administrator = authentication::authenticate(state, Some(remote.ip()), headers, clock::now_s())?;
-    if administrator.role < AdminRole::Operator { Err(Refusal::ReadOnly) } else { Ok(administrator.name) }
+    administrator.role.check(AdminAction::Change)?;
+    Ok(administrator.name)
 }
 
 /// Security headers of the admin page: only its own scripts, and no frames. It may connect to other nodes.

@@ -2,7 +2,7 @@
 
 use super::all_nodes::ask_all;
 use super::answer::{Answer, COMMON, answer};
-use super::authentication::Viewer;
+use super::authentication::{Monitor, Viewer};
 use super::body::{
     ActorsBody, ClusterBody, DrainBody, EventBody, EventsBody, LoadHistoryBody, PersonQuality, PreviewBody,
     QualityBody, RoomBody, RoomsBody, StateBody, TrunksBody,
@@ -31,14 +31,14 @@ const ROOM_LOOKUPS_MAX: usize = 3;
 /// All members of the cluster, as this node sees them.
 #[utoipa::path(get, path = "/cluster", tag = "look",
     responses((status = 200, body = ClusterBody), (status = "default", description = COMMON)))]
-pub(super) async fn cluster(_: Viewer, State(state): State<Arc<HttpState>>) -> Answer {
+pub(super) async fn cluster(_: Monitor, State(state): State<Arc<HttpState>>) -> Answer {
     answer(ClusterBody::of(&state.services()?.view.borrow()))
 }
 
 /// How many nodes each pool wants, why, and which node can go next.
 #[utoipa::path(get, path = "/scaling", tag = "look",
     responses((status = 200, body = Advice), (status = "default", description = COMMON)))]
-pub(super) async fn scaling(_: Viewer, State(state): State<Arc<HttpState>>) -> Answer {
+pub(super) async fn scaling(_: Monitor, State(state): State<Arc<HttpState>>) -> Answer {
     let view = Arc::clone(&state.services()?.view.borrow());
     answer(state.admin.scaling.advice(view).ok_or_else(|| Unavailable::new("the node has no advice yet"))?)
 }
@@ -111,7 +111,7 @@ pub(super) async fn quality(
 /// Trunks between all living members, with their traffic and loss. All rooms of two nodes share their trunks.
 #[utoipa::path(get, path = "/trunks", tag = "look",
     responses((status = 200, body = TrunksBody), (status = "default", description = COMMON)))]
-pub(super) async fn trunks(_: Viewer, State(state): State<Arc<HttpState>>) -> Answer {
+pub(super) async fn trunks(_: Monitor, State(state): State<Arc<HttpState>>) -> Answer {
     let services = state.services()?;
     let view = Arc::clone(&services.view.borrow());
     // Nodes of earlier versions have no trunks, and cannot read the request.
@@ -216,27 +216,35 @@ pub(super) async fn actor(
 /// Load of a node over the last day.
 #[utoipa::path(get, path = "/nodes/{node}/load", tag = "look", params(("node" = String, Path, description = "Node id")),
     responses((status = 200, body = LoadHistoryBody), (status = "default", description = COMMON)))]
-pub(super) async fn load(_: Viewer, State(state): State<Arc<HttpState>>, Path(node): Path<String>) -> Answer {
+pub(super) async fn load(_: Monitor, State(state): State<Arc<HttpState>>, Path(node): Path<String>) -> Answer {
     match state.services()?.rooms.call_node(&node, NodeCall::LoadHistory).await? {
         NodeAnswer::LoadHistory(minutes) => answer(LoadHistoryBody::of(node, minutes)),
         _ => Err(Refusal::Unreadable),
     }
 }
 
-/// Progress of a node's drain.
+/// Progress of a node's drain. For monitors, the names of the rooms are empty.
 #[utoipa::path(get, path = "/nodes/{node}/drain", tag = "look", params(("node" = String, Path, description = "Node id")),
     responses((status = 200, body = DrainBody), (status = "default", description = COMMON)))]
-pub(super) async fn progress(_: Viewer, State(state): State<Arc<HttpState>>, Path(node): Path<String>) -> Answer {
-    answer(drain_of(&state, &node, NodeCall::Progress).await?)
+pub(super) async fn progress(
+    monitor: Monitor,
+    State(state): State<Arc<HttpState>>,
+    Path(node): Path<String>,
+) -> Answer {
+    let drain = drain_of(&state, &node, NodeCall::Progress).await?;
+    answer(if monitor.sees_content() { drain } else { drain.without_names() })
 }
 
-/// Target of every room if the node were drained now.
+/// Target of every room if the node were drained now. For monitors, the names of the rooms are empty.
 #[utoipa::path(get, path = "/nodes/{node}/drain/preview", tag = "look",
     params(("node" = String, Path, description = "Node id")),
     responses((status = 200, body = PreviewBody), (status = "default", description = COMMON)))]
-pub(super) async fn preview(_: Viewer, State(state): State<Arc<HttpState>>, Path(node): Path<String>) -> Answer {
+pub(super) async fn preview(monitor: Monitor, State(state): State<Arc<HttpState>>, Path(node): Path<String>) -> Answer {
     match state.services()?.rooms.call_node(&node, NodeCall::Preview).await? {
-        NodeAnswer::Preview(planned) => answer(PreviewBody::of(&node, &planned)),
+        NodeAnswer::Preview(planned) => {
+            let preview = PreviewBody::of(&node, &planned);
+            answer(if monitor.sees_content() { preview } else { preview.without_names() })
+        }
         _ => Err(Refusal::Unreadable),
     }
 }

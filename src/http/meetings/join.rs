@@ -91,8 +91,8 @@ pub(super) async fn join(
     }
     let identity = browser.map_or_else(|| random_identity(name), |browser| browser.identity(role, secret));
     let mut claims = role.claims(&request.room, identity, name.to_owned(), now);
-    claims.issued_ms = starling_runtime::clock::calendar().unix_ms;
     claims.account = entitlement.user.clone().unwrap_or_default();
+    claims.issued_ms = state.date_meeting_token(&claims.account).await;
     claims.room_config = room_config(&settings);
     if let Some(visitor) = entitlement.visitor {
         visitor.complete(&mut claims);

@@ -1,27 +1,30 @@
-//! Logins to the meeting page. The cookie is a signed token, which every node accepts.
+//! Logins to the meeting page. The cookie is a signed token, which every node accepts until the login ends.
 
 use super::refusal::MeetingRefusal;
 use super::state::LOGINS;
 use crate::config::MeetingAccess;
 use crate::derived_keys::derive_all;
+use crate::ended_logins::LoginStamp;
 use crate::http::admin::read_json;
 use crate::http::clock;
 use crate::http::cookies::Cookie;
+use crate::http::passwords::PasswordFingerprint;
 use crate::http::public_name::is_same_origin;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use axum::body::Bytes;
-use axum::extract::{ConnectInfo, State};
+use axum::extract::{ConnectInfo, Request, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
+use starling_protocol::keys::Secret;
 use starling_protocol::token::{self, Claims};
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// `Lax`: the user is logged in after following a link to a meeting.
 const COOKIE: Cookie = Cookie { name: "starling_meetings", path: "/meet", same_site: "Lax" };
-/// Value of the token's `metadata` after a login with a password. It is valid only while the user is configured.
+/// Value of the token's `metadata` after a login with a password. It is valid only while the user has that password.
 const PASSWORD: &str = "password";
 /// Value of the token's `metadata` after a login at the provider. Versions that leave it empty admit personal Google accounts.
 const OPENID: &str = "openid";
@@ -54,20 +57,61 @@ pub(super) struct Login {
     password: String,
 }
 
-/// The user who has logged in, if the cookie is valid.
+/// The login in a valid cookie.
+struct CookieLogin {
+    user: MeetingUser,
+    stamp: LoginStamp,
+    until_s: i64,
+}
+
+/// Middleware that holds back requests with a cookie until this node has all ended logins. [`user`] cannot wait, and would report
+/// that nobody has logged in.
+pub(in crate::http) async fn await_ended_logins(
+    State(state): State<Arc<HttpState>>,
+    request: Request,
+) -> Result<Request, Refusal> {
+    // The page itself retries its requests, so it has to load.
+    let is_api = request.uri().path().strip_prefix("/meet/").is_some_and(|rest| !rest.is_empty());
+    if is_api && COOKIE.read(request.headers()).is_some() {
+        state.logins().await?;
+    }
+    Ok(request)
+}
+
+/// The user who has logged in, if the cookie is valid and its login has not ended.
 pub(super) fn user(state: &HttpState, headers: &HeaderMap, now: i64) -> Option<MeetingUser> {
     if state.meetings.config.has_demo_user() && headers.contains_key(DEMO_HEADER) {
         return Some(MeetingUser { id: "demo".into(), name: "demo".into(), by_password: true });
     }
+    let login = read_cookie(state, headers, now)?;
+    let has_ended = state.logins_now().ok()?.has_ended(&login.user.as_owner(), login.stamp);
+    (!has_ended).then_some(login.user)
+}
+
+fn read_cookie(state: &HttpState, headers: &HeaderMap, now: i64) -> Option<CookieLogin> {
     let claims = token::verify(COOKIE.read(headers)?, &derive_all(&state.keys.get(), LOGINS), now).ok()?;
     let by_password = claims.metadata == PASSWORD;
     let config = &state.meetings.config;
     let is_valid = match claims.metadata.as_str() {
-        PASSWORD => config.users.iter().any(|user| user.name == claims.sub),
+        PASSWORD => {
+            password_hash(state, &claims.sub).map(PasswordFingerprint::of) == Some(PasswordFingerprint::read(&claims))
+        }
         OPENID => true,
         _ => !config.openid.is_google() || config.openid.domains.is_empty(),
     };
-    is_valid.then_some(MeetingUser { id: claims.sub, name: claims.name, by_password })
+    if !is_valid {
+        return None;
+    }
+
+    let until_s = claims.exp;
+    let stamp = LoginStamp::of(&claims, until_s);
+    let user = MeetingUser { id: claims.sub, name: claims.name, by_password };
+    Some(CookieLogin { user, stamp, until_s })
+}
+
+fn password_hash<'a>(state: &'a HttpState, name: &str) -> Option<&'a Secret> {
+    let user = state.meetings.config.users.iter().find(|user| user.name == name)?;
+    Some(&user.password_hash)
 }
 
 /// The user who has logged in, as the owner of meetings.
@@ -91,50 +135,71 @@ pub(super) async fn log_in(
 ) -> Result<Response, Refusal> {
     let user = verify(&state, remote, read_json(&headers, &body)?).await?;
     let mut response = StatusCode::NO_CONTENT.into_response();
-    set_cookie(&state, &headers, &user, &mut response);
+    set_cookie(&state, &headers, &user, &mut response).await?;
     Ok(response)
 }
 
-/// Clears the login cookie.
+/// Ends the login on all nodes, and clears its cookie.
 /// `DELETE /meet/session`.
 pub(super) async fn log_out(State(state): State<Arc<HttpState>>, headers: HeaderMap) -> Response {
-    let mut response = StatusCode::NO_CONTENT.into_response();
+    let mut response = match end_login(&state, &headers).await {
+        Ok(()) => StatusCode::NO_CONTENT.into_response(),
+        Err(refusal) => refusal.response(),
+    };
+    // The next user of this browser must not get the login, even if copies of the cookie may stay valid.
     COOKIE.set(&state.path_prefix, &headers, "", 0, &mut response);
     response
 }
 
+async fn end_login(state: &HttpState, headers: &HeaderMap) -> Result<(), Refusal> {
+    let Some(login) = read_cookie(state, headers, clock::now_s()) else { return Ok(()) };
+    Ok(state.logins().await?.log_out(&login.user.as_owner(), login.stamp, login.until_s).await?)
+}
+
 async fn verify(state: &HttpState, remote: SocketAddr, login: Login) -> Result<MeetingUser, Refusal> {
-    let from = remote.ip().to_canonical();
-    if !state.passwords.allow(from) {
-        count_login("limited");
-        return Err(Refusal::TooManyAttempts);
+    let hash = password_hash(state, &login.user);
+    if let Err(refusal) = state.meeting_passwords.verify(remote.ip(), &login.user, login.password, hash).await {
+        if matches!(refusal, Refusal::Login) {
+            count_login("refused");
+            tracing::warn!(%remote, "login to the meeting page refused");
+        } else {
+            count_login("limited");
+        }
+        return Err(refusal);
     }
-    let user = state.meetings.config.users.iter().find(|user| user.name == login.user);
-    if !state.passwords.matches(login.password, user.map(|user| &user.password_hash)).await {
-        count_login("refused");
-        tracing::warn!(%remote, "login to the meeting page refused");
-        return Err(Refusal::Login);
-    }
-    state.passwords.succeeded(from);
     Ok(MeetingUser { id: login.user.clone(), name: login.user, by_password: true })
 }
 
 /// Logs the user in at all nodes for `meetings.session` seconds.
-pub(super) fn set_cookie(state: &HttpState, headers: &HeaderMap, user: &MeetingUser, response: &mut Response) {
-    count_login("ok");
-    tracing::info!(user = user.id, "login to the meeting page");
+pub(super) async fn set_cookie(
+    state: &HttpState,
+    headers: &HeaderMap,
+    user: &MeetingUser,
+    response: &mut Response,
+) -> Result<(), Refusal> {
+    let stamp = state.logins().await?.begin(&user.as_owner());
     let age = i64::from(state.meetings.config.session);
-    let claims = Claims {
+    let mut claims = Claims {
         sub: user.id.clone(),
         name: user.name.clone(),
         exp: clock::now_s() + age,
         metadata: if user.by_password { PASSWORD } else { OPENID }.to_owned(),
         ..Claims::default()
     };
-    let keys = derive_all(&state.keys.get(), LOGINS);
-    if let Some(Ok(token)) = keys.first().map(|(key, secret)| token::sign(&claims, key, secret)) {
-        COOKIE.set(&state.path_prefix, headers, &token, age, response);
+    stamp.write(&mut claims);
+    if user.by_password
+        && let Some(hash) = password_hash(state, &user.id)
+    {
+        PasswordFingerprint::of(hash).write(&mut claims);
     }
+
+    let keys = derive_all(&state.keys.get(), LOGINS);
+    let (key, secret) = keys.first().ok_or(Refusal::Starting)?;
+    let token = token::sign(&claims, key, secret).map_err(|_| Refusal::Starting)?;
+    COOKIE.set(&state.path_prefix, headers, &token, age, response);
+    count_login("ok");
+    tracing::info!(user = user.id, "login to the meeting page");
+    Ok(())
 }
 
 pub(super) fn count_login(result: &'static str) {

@@ -13,7 +13,7 @@ mod join;
 mod link;
 mod links;
 mod live_preview;
-mod login;
+pub(super) mod login;
 mod logo;
 mod openid;
 mod own_meetings;

@@ -131,6 +131,13 @@ impl DrainBody {
             scale_in: progress.is_scale_in,
         }
     }
+
+    pub(super) fn without_names(mut self) -> Self {
+        for room in &mut self.rooms {
+            room.room.clear();
+        }
+        self
+    }
 }
 
 /// Expected result of a drain.
@@ -161,6 +168,13 @@ impl PreviewBody {
         });
         let fits = planned.iter().all(|planned| planned.to.is_ok());
         Self { node_id: node.to_owned(), fits, rooms: rooms.collect() }
+    }
+
+    pub(super) fn without_names(mut self) -> Self {
+        for room in &mut self.rooms {
+            room.room.clear();
+        }
+        self
     }
 }
 

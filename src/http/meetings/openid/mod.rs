@@ -145,7 +145,7 @@ pub(super) async fn complete(
     let mut response = match &result {
         Ok(user) => {
             let mut response = Redirect::to(&login.to).into_response();
-            set_cookie(&state, &headers, user, &mut response);
+            set_cookie(&state, &headers, user, &mut response).await?;
             response
         }
         Err(error) => failed(&login.to, error),

@@ -1,0 +1,121 @@
+//! Logins that have ended before their cookies expire: by a logout, or because an operator has ended all logins of an account.
+//! Cookies are signed tokens that every node accepts, so every node has the whole table.
+
+mod stamp;
+mod table;
+
+pub(crate) use stamp::LoginStamp;
+
+use starling_cluster::messaging::{ClusterHandle, MessageHandler};
+use starling_registry::{Calls, ExportedTable, Registry, Table};
+use starling_runtime::calls::Unavailable;
+use starling_runtime::clock;
+use starling_storage::Storage;
+use std::sync::Arc;
+use std::time::Duration;
+use table::{AccountRow, LoginTable};
+use tokio::time::{Instant, timeout, timeout_at};
+
+/// Longest wait of a join for the other nodes to receive the date of its token. Slower ones get it with the next sync.
+const TOKEN_DATE_WAIT: Duration = Duration::from_millis(250);
+/// Longest wait of a starting node for the storage.
+const START_WAIT: Duration = Duration::from_secs(3);
+
+/// Takes the calls about ended logins out of the messages of other nodes.
+pub(crate) fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, Calls) {
+    starling_registry::divert_calls(LoginTable::TOPIC, rest)
+}
+
+/// This node's copy of the ended logins.
+#[derive(Debug)]
+pub(crate) struct EndedLogins {
+    registry: Registry<LoginTable>,
+    start_deadline: Instant,
+}
+
+impl EndedLogins {
+    pub(crate) fn new(cluster: Arc<dyn ClusterHandle>, storage: &Storage) -> Arc<Self> {
+        let start_deadline = Instant::from_std(clock::now() + START_WAIT);
+        Arc::new(Self { registry: Registry::new(cluster, storage), start_deadline })
+    }
+
+    /// Exchanges the table with the other nodes and the storage, and never returns.
+    pub(crate) async fn run(self: Arc<Self>, mut calls: Calls) {
+        let serve = async {
+            while let Some(call) = calls.recv().await {
+                self.registry.serve(call);
+            }
+        };
+        tokio::join!(serve, self.registry.run());
+    }
+
+    /// Waits until the storage has been read, so that the node's first joins meet the table.
+    pub(crate) async fn read(&self) {
+        // A node whose storage fails starts anyway, and gets the table from the others.
+        let _ = timeout_at(self.start_deadline, self.registry.read()).await;
+    }
+
+    /// Waits until this node has the whole table.
+    pub(crate) async fn complete(&self) -> Result<(), Unavailable> {
+        self.registry.complete().await
+    }
+
+    pub(crate) fn is_complete(&self) -> bool {
+        self.registry.is_complete()
+    }
+
+    /// The table, for backups.
+    pub(crate) fn table(&self) -> &dyn ExportedTable {
+        &self.registry
+    }
+
+    /// The stamp for a new login.
+    pub(crate) fn begin(&self, account: &str) -> LoginStamp {
+        self.registry.table().begin(account, rand::random(), now_ms())
+    }
+
+    pub(crate) fn has_ended(&self, account: &str, stamp: LoginStamp) -> bool {
+        self.registry.table().has_ended(account, stamp)
+    }
+
+    /// Whether a meeting token with this date is older than the last end of all the account's logins.
+    pub(crate) fn ends_token(&self, account: &str, issued_ms: i64) -> bool {
+        self.registry.table().ends_token(account, issued_ms)
+    }
+
+    /// The date for a new meeting token. Other nodes receive it, so that they can end the token whatever their clocks show.
+    pub(crate) async fn date_token(&self, account: &str) -> i64 {
+        let date = self.registry.table().date_token(account, now_ms());
+        if let Some(change) = date.change {
+            let _ = timeout(TOKEN_DATE_WAIT, self.registry.publish(change)).await;
+        }
+        date.issued_ms
+    }
+
+    /// Ends one login, which would last until `until_s`, on all nodes.
+    pub(crate) async fn log_out(&self, account: &str, stamp: LoginStamp, until_s: i64) -> Result<(), Unavailable> {
+        let change = self.registry.table().log_out(account, stamp, until_s);
+        let change = change.map_err(|error| Unavailable::new(error.to_string()))?;
+        self.store(&[change]).await
+    }
+
+    /// Ends all logins and meeting tokens of these accounts on all nodes.
+    pub(crate) async fn end_all(&self, accounts: &[String]) -> Result<(), Unavailable> {
+        let end = |account: &String| self.registry.table().end_all(account, now_ms());
+        let changes: Vec<AccountRow> = accounts.iter().map(end).collect();
+        self.store(&changes).await
+    }
+
+    async fn store(&self, changes: &[AccountRow]) -> Result<(), Unavailable> {
+        self.registry.publish_all(changes).await;
+        if self.registry.store().await {
+            Ok(())
+        } else {
+            Err(Unavailable::new("the storage has not accepted the end of the login, so a restart may undo it"))
+        }
+    }
+}
+
+fn now_ms() -> i64 {
+    clock::calendar().unix_ms
+}
