@@ -1,6 +1,7 @@
 //! The refusal of a join.
 
 use serde::{Deserialize, Serialize};
+use starling_meeting::Exclusion;
 use std::borrow::Cow;
 
 /// A join was refused before a session existed.
@@ -15,6 +16,10 @@ pub enum JoinError {
     #[error("token is revoked: its participant was removed or the room closed; join with a newly issued one")]
     #[serde(rename = "PermissionDenied")]
     TokenRevoked,
+    /// A host has removed the person for the rest of the meeting. The meeting page looks for this text. A released signal node
+    /// cannot read the variant, and reports the room as unavailable.
+    #[error("a host has removed you for the rest of this meeting")]
+    Banned,
     /// The token names no identity.
     #[error("identity cannot be empty")]
     IdentityEmpty,
@@ -85,6 +90,15 @@ impl From<starling_meeting::MeetingError> for JoinError {
     }
 }
 
+impl From<Exclusion> for JoinError {
+    fn from(exclusion: Exclusion) -> Self {
+        match exclusion {
+            Exclusion::Removed => Self::TokenRevoked,
+            Exclusion::Banned => Self::Banned,
+        }
+    }
+}
+
 impl JoinError {
     /// The HTTP status of the refusal.
     #[must_use]
@@ -97,6 +111,7 @@ impl JoinError {
             | Self::RoomNameTooLong { .. }
             | Self::UnknownPreset { .. }
             | Self::ParticipantFieldTooLong { .. } => 400,
+            Self::Banned => 403,
             Self::RoomNotFound => 404,
             Self::RoomFull { .. } => 429,
             Self::NodeFull { .. } | Self::NoCapacity { .. } | Self::Unavailable { .. } => 503,

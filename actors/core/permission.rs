@@ -14,6 +14,26 @@ pub(crate) const LOCKS_ATTRIBUTE: &str = "starling.locks";
 pub(crate) const VIEWER_ATTRIBUTE: &str = "starling.viewer";
 /// Attribute of the hosts in a room that a meeting page uses.
 pub(crate) const HOST_ATTRIBUTE: &str = "starling.host";
+/// Attribute of the hosts whose role another host has given, and can take back.
+pub(crate) const COHOST_ATTRIBUTE: &str = "starling.cohost";
+
+/// Gives a token the grants of a co-host, unless it is a host's own.
+pub fn grant_cohost(grants: &mut VideoGrants, may_record: bool) {
+    if grants.cohost || !grants.room_admin {
+        grants.cohost = true;
+        grants.room_admin = true;
+        grants.room_record |= may_record;
+    }
+}
+
+/// Takes the grants of a co-host from a token.
+pub fn revoke_cohost(grants: &mut VideoGrants) {
+    if grants.cohost {
+        grants.cohost = false;
+        grants.room_admin = false;
+        grants.room_record = false;
+    }
+}
 
 /// The permission for a token's grants.
 pub fn from_grants(grants: &VideoGrants) -> lk::ParticipantPermission {

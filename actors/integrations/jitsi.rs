@@ -5,11 +5,16 @@ use percent_encoding::percent_decode_str;
 use serde_json::Value;
 use starling_protocol::token::{Claims, KeyRing, TokenError, check_dates, verify_signature};
 
+/// Longest id of a user. It becomes part of the keys of a meeting's records.
+const ID_BYTES_MAX: usize = 256;
+
 /// The person that an application sends into a room.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Visitor {
     /// Application, id and name. People who share a browser differ in it.
     pub user: String,
+    /// `jitsi:APPLICATION:ID`; `None` if the token has no id.
+    pub account: Option<String>,
     /// Display name, unless the person chooses one.
     pub name: Option<String>,
     /// Address of a picture.
@@ -28,6 +33,7 @@ impl Visitor {
     /// Adds the application's choices to the person's access token.
     pub fn complete(self, claims: &mut Claims) {
         claims.name = self.name.unwrap_or_else(|| claims.name.clone());
+        claims.account = self.account.unwrap_or_default();
         claims.attributes.extend(self.avatar.map(|url| (AVATAR_ATTRIBUTE.into(), url)));
         claims.video.invited = self.is_invited;
         claims.video.room_record &= self.may_record;
@@ -57,6 +63,7 @@ pub fn verify(token: &str, room: &str, applications: &KeyRing, now_s: i64) -> Re
     let is_owner = text("affiliation").map(|role| ["owner", "moderator", "teacher"].contains(&role));
     Ok(Visitor {
         user: format!("jitsi:{}{}{}", claims["iss"], user["id"], user["name"]),
+        account: account(&claims["iss"], &user["id"])?,
         name: text("name").map(str::to_owned),
         avatar: text("avatar").and_then(web_address).map(String::from),
         is_host: flag(&claims["moderator"]).or(flag(&user["moderator"])).or(is_owner),
@@ -64,6 +71,24 @@ pub fn verify(token: &str, room: &str, applications: &KeyRing, now_s: i64) -> Re
         may_record: allows("recording") && allows("livestreaming"),
         may_share: allows("screen-sharing"),
     })
+}
+
+/// Each application has its own ids, as texts or numbers, and one token can be valid for all rooms.
+fn account(application: &Value, id: &Value) -> Result<Option<String>, TokenError> {
+    let id = match id {
+        Value::String(text) if !text.trim().is_empty() => text.trim().to_owned(),
+        Value::Number(number) => number.to_string(),
+        _ => return Ok(None),
+    };
+    if id.len() > ID_BYTES_MAX {
+        return Err(TokenError::Claims(format!(
+            "context.user.id has {} bytes, at most {ID_BYTES_MAX} are allowed",
+            id.len()
+        )));
+    }
+
+    let application = application.as_str().unwrap_or_default().replace('%', "%25").replace(':', "%3A");
+    Ok(Some(format!("jitsi:{application}:{id}")))
 }
 
 /// Applications write flags as booleans, texts or numbers.
@@ -97,6 +122,15 @@ mod tests {
         ] {
             assert_eq!(visit(&claims).unwrap().is_host, is_host, "{claims}");
         }
+    }
+
+    #[test]
+    fn account_has_the_application_and_the_id() {
+        let account = |id: Value| visit(&json!({ "context": { "user": { "id": id } } })).map(|it| it.account);
+        assert_eq!(account(json!("ada")), Ok(Some("jitsi:app:ada".into())));
+        assert_eq!(account(json!(7)), Ok(Some("jitsi:app:7".into())));
+        assert_eq!(account(json!(" ")), Ok(None));
+        assert!(account(json!("x".repeat(ID_BYTES_MAX + 1))).is_err());
     }
 
     #[test]

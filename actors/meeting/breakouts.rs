@@ -2,10 +2,11 @@
 //! everybody is away.
 
 mod closing;
+mod groups;
 mod help;
 
 use crate::request::{Caller, MeetingError, read};
-use crate::{Meeting, MeetingEffect};
+use crate::{Meeting, MeetingEffect, TokenFacts};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use starling_actor_types::blob::Blob;
@@ -54,6 +55,8 @@ pub enum BreakoutEffect {
     Removed {
         /// Identity of the participant.
         identity: String,
+        /// Body of [`crate::internal::REMOVED`].
+        token: TokenFacts,
     },
     /// Send the work of this breakout room to the main room.
     HandOver {
@@ -122,7 +125,7 @@ pub(crate) struct Round {
     pub rooms: Vec<String>,
 }
 
-/// Room of a participant who has been in a breakout room.
+/// Room of a device that has been in a breakout room.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 struct Place {
@@ -131,6 +134,15 @@ struct Place {
     room: usize,
     /// The next room of a participant who is still on the way back from the previous breakout rooms, and moves on after arriving.
     next: Option<usize>,
+    #[serde(skip_serializing_if = "TokenFacts::is_empty")]
+    token: TokenFacts,
+}
+
+impl Place {
+    /// The place of a device in the main room.
+    fn of(who: &Caller) -> Self {
+        Self { name: who.name.clone(), is_host: who.is_host, token: who.token.clone(), ..Self::default() }
+    }
 }
 
 #[derive(Deserialize)]
@@ -194,15 +206,32 @@ impl Meeting {
 
     /// A participant who is in a breakout room.
     pub fn away(&self, identity: &str) -> Option<Caller> {
-        let Place { name, is_host, room, .. } = self.records.get(&place_key(identity))?;
-        let is_host = is_host || self.is_cohost(identity);
-        (room > 0).then(|| Caller { identity: identity.into(), name, is_host, may_write: true, is_service: false })
+        let place: Place = self.records.get(&place_key(identity))?;
+        (place.room > 0).then(|| self.caller_at(identity, place))
     }
 
-    /// Identities of the participants who are in breakout rooms.
-    pub(crate) fn all_away(&self) -> Vec<String> {
+    /// A device with the role that it has now.
+    fn caller_at(&self, identity: &str, place: Place) -> Caller {
+        let Place { name, is_host, token, .. } = place;
+        let mut who = Caller { identity: identity.into(), name, is_host, may_write: true, is_service: false, token };
+        if !who.is_host_by_token() {
+            let role = self.cohost(&who);
+            who.is_host = role.is_some();
+            who.token.is_cohost = role.is_some();
+            who.token.may_record = role.is_some_and(|role| role.may_record);
+        }
+        who
+    }
+
+    /// The devices in breakout rooms.
+    pub(crate) fn all_away(&self) -> Vec<Caller> {
         let places = self.records.with_prefix::<Place>(PLACES).filter(|(_, place)| place.room > 0);
-        places.map(|(identity, _)| identity.to_owned()).collect()
+        places.map(|(identity, place)| self.caller_at(identity, place)).collect()
+    }
+
+    /// Whether a device is or was in one of the current breakout rooms.
+    pub fn has_place(&self, identity: &str) -> bool {
+        self.records.contains(&place_key(identity))
     }
 
     /// A participant has entered the main room.
@@ -212,17 +241,22 @@ impl Meeting {
         }
     }
 
-    /// A participant's connection to the main room is established, so that it can move on.
-    pub fn connected(&mut self, identity: &str, now_ms: i64) {
-        let Some(place) = self.records.get::<Place>(&place_key(identity)) else { return };
-        let Some(to) = place.next.filter(|to| *to > 0 && self.open_plan().is_ok()) else { return };
-        self.records.change(&place_key(identity), &Place { room: to, next: None, ..place }, now_ms);
-        let identities = vec![identity.into()];
-        self.effects.push_back(MeetingEffect::Breakout(BreakoutEffect::Move { identities, from: 0, to }));
-    }
+    /// A device's connection to the main room is established, so that it can move on to the group of its person.
+    pub fn connected(&mut self, who: &Caller, now_ms: i64) {
+        let Ok(plan) = self.open_plan() else { return };
+        let key = place_key(&who.identity);
+        let next = self.records.get::<Place>(&key).and_then(|place| place.next);
+        let Some(to) = self.group_of(&plan, who).or(next).filter(|to| *to > 0) else { return };
 
-    pub(crate) fn forget_place(&mut self, identity: &str) {
-        self.records.remove(&place_key(identity));
+        let place = Place { room: to, ..Place::of(who) };
+        if self.records.contains(&key) {
+            self.records.change(&key, &place, now_ms);
+        } else if self.add_device(who, &place, now_ms).is_err() {
+            // The device stays in the main room, where hosts see it.
+            return;
+        }
+        let identities = vec![who.identity.clone()];
+        self.effects.push_back(MeetingEffect::Breakout(BreakoutEffect::Move { identities, from: 0, to }));
     }
 
     pub(crate) fn breakouts_opened_at_ms(&self) -> i64 {
@@ -301,6 +335,7 @@ impl Meeting {
             ..Plan::default()
         };
         self.remove_places(|place| former_rooms == 0 || place.room == 0);
+        self.end_groups();
         self.check_places(&plan, &places)?;
         self.records.put(PLAN, &plan, now_ms)?;
         for (key, place) in self.places() {
@@ -330,17 +365,16 @@ impl Meeting {
         if places.keys().all(is_known) { Ok(()) } else { Err(MeetingError::NoSuch("participant in the meeting")) }
     }
 
-    /// Moves participants to their rooms.
+    /// Moves participants to their rooms, with all their devices.
     fn assign_breakouts(&mut self, places: &BTreeMap<String, usize>, now_ms: i64) -> Result<(), MeetingError> {
         let plan = self.open_plan()?;
         self.check_places(&plan, places)?;
         let mut moves: BTreeMap<(usize, usize), Vec<String>> = BTreeMap::new();
+        let places = &self.assign_groups(&plan, places, now_ms)?;
         for (identity, room) in places {
-            let here = self.people.present.get(identity).map(|person| Place {
-                name: person.name.clone(),
-                is_host: person.is_host,
-                room: 0,
+            let here = self.people.present.get(identity).map(|who| Place {
                 next: (plan.former_rooms > 0 && self.people.connecting.contains(identity)).then_some(0),
+                ..Place::of(who)
             });
             let before = here.or_else(|| self.records.get(&place_key(identity))).unwrap_or_default();
             if before.next.is_some() {

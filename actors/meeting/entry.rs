@@ -1,7 +1,8 @@
-//! Waiting room, lock, waiting for the host, and co-hosts. Participants who wait are connected, but see and send nothing.
+//! Waiting room, lock, and waiting for the host. Participants who wait are connected, but see and send nothing. Each device waits by
+//! itself, and an admission is for all devices of its person.
 
 use crate::request::{Caller, MeetingError, read};
-use crate::{BreakoutEffect, Meeting, MeetingEffect};
+use crate::{Meeting, MeetingEffect, TokenFacts};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::{BTreeMap, BTreeSet};
@@ -10,18 +11,14 @@ use std::collections::{BTreeMap, BTreeSet};
 pub const WAITING_MAX: usize = 200;
 /// Participants who are not asked again when they return. With more, the others wait again.
 const ADMITTED_MAX: usize = 2_000;
-/// Removed participants that are remembered. The oldest are dropped first.
-const REMOVED_MAX: usize = 1_000;
-/// Co-hosts of one meeting.
-const COHOSTS_MAX: usize = 100;
 
 const MODE: &str = "entry/mode";
 const WAIT_FOR_HOST: &str = "entry/wait_for_host";
 const HOST_ENTERED: &str = "entry/host_entered";
-const REMOVED: &str = "entry/removed/";
+/// Prefix of the devices that wait, by identity.
 const WAITING: &str = "entry/waiting/";
+/// Prefix of the admitted persons.
 const ADMITTED: &str = "entry/admitted/";
-const COHOSTS: &str = "entry/cohosts/";
 
 /// Rule for participants without the host's grant who join.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -64,6 +61,14 @@ pub struct People {
 struct Waiting {
     name: String,
     since_ms: i64,
+    #[serde(skip_serializing_if = "TokenFacts::is_empty")]
+    token: TokenFacts,
+}
+
+impl Waiting {
+    fn caller(self, identity: &str) -> Caller {
+        Caller { identity: identity.into(), name: self.name, token: self.token, ..Caller::default() }
+    }
 }
 
 #[derive(Deserialize)]
@@ -79,7 +84,7 @@ struct GuestsBody {
 }
 
 #[derive(Deserialize)]
-struct CohostBody {
+struct PersonBody {
     identity: String,
 }
 
@@ -126,40 +131,33 @@ impl Meeting {
     }
 
     /// Whether everybody enters at once.
-    fn is_open(&self) -> bool {
+    pub(crate) fn is_open(&self) -> bool {
         self.entry_mode() == EntryMode::Open && !self.awaits_host()
     }
 
     /// Whether a participant would enter without waiting.
     pub(crate) fn may_enter(&self, who: &Caller) -> bool {
-        let identity = &who.identity;
-        self.is_open() || who.is_host || self.is_cohost(identity) || self.records.contains(&key(ADMITTED, identity))
+        self.is_open() || who.is_host || self.is_cohost(who) || self.is_admitted(who)
     }
 
-    /// Whether a host has removed or denied a participant, who has not entered since.
-    pub(crate) fn was_removed(&self, identity: &str) -> bool {
-        self.records.contains(&key(REMOVED, identity)) || self.is_barred(identity)
+    fn is_admitted(&self, who: &Caller) -> bool {
+        // An admission that a released host has stored for one device ends with the removal of another one.
+        self.records.contains(&key(ADMITTED, who.person()))
+            || (self.records.contains_for(ADMITTED, who) && !self.was_ever_removed(who))
     }
 
-    pub(crate) fn all_removed(&self) -> Vec<String> {
-        self.records.with_prefix::<()>(REMOVED).map(|(identity, ())| identity.to_owned()).collect()
-    }
-
-    fn forget_removal(&mut self, identity: &str, now_ms: i64) {
-        if self.records.contains(&key(REMOVED, identity)) {
-            self.records.remove(&key(REMOVED, identity));
-            self.revise_rules(now_ms);
-        }
+    pub(crate) fn forget_admission(&mut self, who: &Caller) {
+        self.records.remove_for(ADMITTED, who);
     }
 
     /// Whether a participant waits. After a network partition, the host that has admitted the participant is right.
     pub fn is_waiting(&self, identity: &str) -> bool {
-        self.records.contains(&key(WAITING, identity)) && !self.records.contains(&key(ADMITTED, identity))
+        self.waiting_device(identity).is_some()
     }
 
-    /// Whether a host has made this participant a co-host.
-    pub fn is_cohost(&self, identity: &str) -> bool {
-        self.records.contains(&key(COHOSTS, identity))
+    pub(crate) fn waiting_device(&self, identity: &str) -> Option<Caller> {
+        let who = self.records.get::<Waiting>(&key(WAITING, identity))?.caller(identity);
+        (!self.records.contains_for(ADMITTED, &who)).then_some(who)
     }
 
     /// Whether a participant who joins has to wait.
@@ -187,16 +185,21 @@ impl Meeting {
         let key = key(WAITING, &who.identity);
         if waits {
             let since_ms = self.records.get::<Waiting>(&key).map_or(now_ms, |earlier| earlier.since_ms);
-            self.records.put(&key, &Waiting { name: who.name.clone(), since_ms }, now_ms)?;
+            self.records.put(&key, &Waiting { name: who.name.clone(), since_ms, token: who.token.clone() }, now_ms)?;
+            self.forget_admission(who);
             self.inform_hosts();
         } else if self.records.contains(&key) {
             self.records.remove(&key);
             self.inform_hosts();
         }
         if !waits {
-            self.forget_removal(&who.identity, now_ms);
+            self.forget_removal(who, now_ms);
             self.returned(&who.identity, now_ms);
-            self.join_group(&who.identity, now_ms);
+            self.join_group(who, now_ms);
+        }
+        if who.is_host && !who.token.account.is_empty() && self.entry_mode() != EntryMode::Open {
+            // Denying entry to another device of the person would remove the host.
+            self.note_admission(who, now_ms);
         }
         if who.is_host && !self.records.contains(HOST_ENTERED) {
             self.records.put_apart(HOST_ENTERED, &(), now_ms);
@@ -213,59 +216,53 @@ impl Meeting {
             return;
         }
         if self.is_open() {
-            let free = self.people.free_places.map_or(usize::MAX, |(free, _)| free);
-            for (identity, _) in self.waiting().into_iter().take(free) {
-                self.note_admission(&identity, now_ms);
-                self.effects.push_back(MeetingEffect::Admit { identity });
+            let mut free = self.people.free_places.map_or(usize::MAX, |(free, _)| free);
+            for who in self.waiting_devices() {
+                if !self.is_waiting(&who.identity) {
+                    continue;
+                }
+                let Some(rest) = free.checked_sub(1 + self.other_waiting_devices(&who).len()) else { break };
+                free = rest;
+                self.note_admission(&who, now_ms);
+                self.effects.push_back(MeetingEffect::Admit { identity: who.identity });
             }
         }
         self.effects.push_back(MeetingEffect::EntryModeChanged);
         self.inform_hosts();
     }
 
-    /// A participant has left. One that was removed is asked again when it returns, and is no longer a co-host.
-    pub fn leave(&mut self, identity: &str, is_removed: bool, now_ms: i64) {
+    /// A device has left. [`Meeting::remove`] comes first if it was removed.
+    pub fn leave(&mut self, identity: &str, now_ms: i64) {
         self.leave_group(now_ms);
-        let waited = self.records.contains(&key(WAITING, identity));
-        self.records.remove(&key(WAITING, identity));
-        if is_removed {
-            self.records.remove(&key(ADMITTED, identity));
-            self.records.remove(&key(COHOSTS, identity));
-            self.forget_place(identity);
-            self.leave_stage(identity);
-            if self.has_page() || !self.is_open() {
-                self.records.mark(REMOVED, identity, REMOVED_MAX, now_ms);
-                self.revise_rules(now_ms);
-            }
-            if self.has_main_room() {
-                self.effects.push_back(MeetingEffect::Breakout(BreakoutEffect::Removed { identity: identity.into() }));
-            }
-        }
-        if waited {
+        if self.records.contains(&key(WAITING, identity)) {
+            self.records.remove(&key(WAITING, identity));
             self.inform_hosts();
         }
     }
 
     /// Admits a participant whose permissions were changed by LiveKit's `UpdateParticipant`.
     pub fn admit_by_api(&mut self, identity: &str, now_ms: i64) {
-        self.note_admission(identity, now_ms);
-        self.inform_hosts();
+        if let Some(who) = self.waiting_device(identity) {
+            self.note_admission(&who, now_ms);
+            self.inform_hosts();
+        }
     }
 
-    /// Admits an invited participant before its join. It passes the waiting room, but neither a lock nor the wait for a host.
-    pub fn admit_invited(&mut self, identity: &str, now_ms: i64) {
-        if self.entry_mode() == EntryMode::Waiting && !self.awaits_host() && !self.was_removed(identity) {
+    /// Admits an invited participant before its join. It passes the waiting room unless a host has removed the person, but neither a
+    /// lock nor the wait for a host.
+    pub fn admit_invited(&mut self, who: &Caller, now_ms: i64) {
+        if self.entry_mode() == EntryMode::Waiting && !self.awaits_host() && !self.was_ever_removed(who) {
             // With too many records, the participant waits.
-            let _ = self.remember_admission(identity, now_ms);
+            let _ = self.remember_admission(who, now_ms);
         }
     }
 
     /// Lets a participant enter without waiting, now and when it returns.
-    pub fn note_admission(&mut self, identity: &str, now_ms: i64) {
+    pub fn note_admission(&mut self, who: &Caller, now_ms: i64) {
         // The participant has its permissions, also if it is asked again after a reload because the meeting has too many records.
-        let _ = self.remember_admission(identity, now_ms);
-        self.records.remove(&key(WAITING, identity));
-        self.forget_removal(identity, now_ms);
+        let _ = self.remember_admission(who, now_ms);
+        self.records.remove(&key(WAITING, &who.identity));
+        self.forget_removal(who, now_ms);
     }
 
     pub(crate) fn perform_entry(
@@ -280,8 +277,10 @@ impl Meeting {
             "state" => {}
             "mode" => self.set_mode(&read(body)?, now_ms)?,
             "admit" => self.admit(read::<GuestsBody>(body)?.identities, now_ms)?,
-            "refuse" => self.refuse(read::<GuestsBody>(body)?.identities),
-            "cohost" => self.make_cohost(caller, read::<CohostBody>(body)?.identity, now_ms)?,
+            "refuse" => self.refuse(caller, read::<GuestsBody>(body)?.identities)?,
+            "cohost" => self.make_cohost(caller, &read::<PersonBody>(body)?.identity, now_ms)?,
+            "demote" => self.demote(&read::<PersonBody>(body)?.identity, now_ms)?,
+            "ban" => self.ban(caller, &read::<PersonBody>(body)?.identity, now_ms)?,
             _ => return Err(MeetingError::UnknownMethod(format!("entry/{method}"))),
         }
         Ok(self.entry_state())
@@ -304,9 +303,8 @@ impl Meeting {
             self.admit(None, now_ms)?;
             self.records.remove_prefix(ADMITTED);
         } else if self.is_open() {
-            let away = self.all_away();
-            for identity in self.people.present.keys().chain(&away).take(ADMITTED_MAX) {
-                self.records.put(&key(ADMITTED, identity), &(), now_ms)?;
+            for who in self.all_devices().iter().take(ADMITTED_MAX) {
+                self.records.put(&key(ADMITTED, who.person()), &(), now_ms)?;
             }
         }
         if mode != before.0 {
@@ -340,55 +338,87 @@ impl Meeting {
         if !identities.iter().all(is_known) {
             return Err(MeetingError::NoSuch("participant in the waiting room"));
         }
-        let admitted: Vec<String> = identities.into_iter().filter(|identity| self.is_waiting(identity)).collect();
+
+        let persons = self.persons_who_wait(&identities);
+        let mut admitted = self.waiting_devices();
+        admitted.retain(|who| persons.contains(who.person()));
         if let Some((_, max)) = self.people.free_places.filter(|(free, _)| admitted.len() > *free) {
             return Err(MeetingError::TooLarge { what: "number of participants of the room", max });
         }
-        for identity in admitted {
-            self.remember_admission(&identity, now_ms)?;
-            self.records.remove(&key(WAITING, &identity));
-            self.forget_removal(&identity, now_ms);
-            self.effects.push_back(MeetingEffect::Admit { identity });
+
+        for who in admitted {
+            // The device may have entered with an earlier one of its person.
+            if self.is_waiting(&who.identity) {
+                self.remember_admission(&who, now_ms)?;
+                self.records.remove(&key(WAITING, &who.identity));
+                self.forget_removal(&who, now_ms);
+                self.effects.push_back(MeetingEffect::Admit { identity: who.identity });
+            }
         }
         self.inform_hosts();
         Ok(())
     }
 
-    fn remember_admission(&mut self, identity: &str, now_ms: i64) -> Result<(), MeetingError> {
-        let is_full = self.records.with_prefix::<()>(ADMITTED).take(ADMITTED_MAX).count() >= ADMITTED_MAX;
-        if is_full { Ok(()) } else { self.records.put(&key(ADMITTED, identity), &(), now_ms) }
+    /// The devices that wait, the first one first.
+    fn waiting_devices(&self) -> Vec<Caller> {
+        self.waiting().into_iter().map(|(identity, waiting)| waiting.caller(&identity)).collect()
+    }
+
+    fn other_waiting_devices(&self, who: &Caller) -> Vec<Caller> {
+        if who.token.account.is_empty() {
+            return Vec::new();
+        }
+        let mut devices = self.waiting_devices();
+        devices.retain(|other| other.person() == who.person() && other.identity != who.identity);
+        devices
+    }
+
+    fn persons_who_wait(&self, identities: &[String]) -> BTreeSet<String> {
+        let devices = identities.iter().filter_map(|identity| self.waiting_device(identity));
+        devices.map(|who| who.person().to_owned()).collect()
+    }
+
+    /// Stores the admission of a person, and admits the person's other devices that wait.
+    fn remember_admission(&mut self, who: &Caller, now_ms: i64) -> Result<(), MeetingError> {
+        let others = self.other_waiting_devices(who);
+        if self.records.sizes(ADMITTED).take(ADMITTED_MAX).count() < ADMITTED_MAX {
+            self.records.put(&key(ADMITTED, who.person()), &(), now_ms)?;
+        }
+
+        for Caller { identity, .. } in &others {
+            self.records.remove(&key(WAITING, identity));
+            self.effects.push_back(MeetingEffect::Admit { identity: identity.clone() });
+        }
+        if !others.is_empty() {
+            self.inform_hosts();
+        }
+        Ok(())
     }
 
     /// Removes participants who wait. Those who have left or entered meanwhile are skipped.
-    fn refuse(&mut self, identities: Option<Vec<String>>) {
-        let identities =
-            identities.unwrap_or_else(|| self.waiting().into_iter().map(|(identity, _)| identity).collect());
-        for identity in identities.into_iter().filter(|identity| self.is_waiting(identity)).collect::<Vec<_>>() {
+    fn refuse(&mut self, caller: &Caller, identities: Option<Vec<String>>) -> Result<(), MeetingError> {
+        let mut refused = self.waiting_devices();
+        if let Some(identities) = identities {
+            let persons = self.persons_who_wait(&identities);
+            refused.retain(|who| persons.contains(who.person()));
+        }
+        let is_host = |who: &Caller| !who.token.account.is_empty() && self.is_host_by_token(who.person());
+        if caller.token.is_cohost && refused.iter().any(is_host) {
+            return Err(MeetingError::Outranked);
+        }
+
+        for Caller { identity, .. } in refused {
             self.records.remove(&key(WAITING, &identity));
             self.effects.push_back(MeetingEffect::Remove { identity });
         }
         self.inform_hosts();
-    }
-
-    fn make_cohost(&mut self, caller: &Caller, identity: String, now_ms: i64) -> Result<(), MeetingError> {
-        if !self.people.present.contains_key(&identity) {
-            return Err(MeetingError::NoSuch("participant in the room"));
-        }
-        let key = key(COHOSTS, &identity);
-        if !self.records.contains(&key)
-            && self.records.with_prefix::<()>(COHOSTS).take(COHOSTS_MAX).count() >= COHOSTS_MAX
-        {
-            return Err(MeetingError::TooLarge { what: "number of co-hosts", max: COHOSTS_MAX });
-        }
-        self.records.put(&key, &(), now_ms)?;
-        self.effects.push_back(MeetingEffect::MakeHost { identity, by: caller.identity.clone() });
         Ok(())
     }
 
     fn entry_state(&self) -> Value {
         let waiting = self.waiting().into_iter();
         let waiting: Vec<Value> = waiting
-            .map(|(identity, Waiting { name, since_ms })| json!({ "identity": identity, "name": name, "since": since_ms }))
+            .map(|(identity, Waiting { name, since_ms, .. })| json!({ "identity": identity, "name": name, "since": since_ms }))
             .collect();
         json!({ "mode": self.entry_mode(), "wait_for_host": self.waits_for_host(), "waiting": waiting })
     }

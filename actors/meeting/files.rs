@@ -41,7 +41,7 @@ impl Meeting {
             return Err(MeetingError::Waits);
         }
         if presence != Presence::Connected {
-            if self.was_removed(&who.identity) {
+            if self.is_removed(who) {
                 return Err(MeetingError::Removed);
             }
             let is_stranger = presence == Presence::Never && request.is_page_token && !who.is_host;

@@ -41,6 +41,8 @@ struct Work {
     /// Rises with each departure, so that a delayed copy does not replace a later one.
     version: i64,
     members: BTreeSet<String>,
+    /// Accounts of the members that have one.
+    accounts: BTreeSet<String>,
     /// Ids of the chat files on the whiteboard.
     pictures: BTreeSet<String>,
     /// Compressed content of the parts that are not empty.
@@ -55,6 +57,7 @@ struct Group {
     opened_at_ms: i64,
     version: i64,
     members: BTreeSet<String>,
+    accounts: BTreeSet<String>,
     pictures: BTreeSet<String>,
     /// Includes the parts that were dropped for lack of space.
     parts: Vec<String>,
@@ -68,7 +71,7 @@ struct PartBody {
 
 impl Group {
     fn is_for(&self, caller: &Caller) -> bool {
-        caller.is_host || self.members.contains(&caller.identity)
+        caller.is_host || self.members.contains(&caller.identity) || self.accounts.contains(&caller.token.account)
     }
 }
 
@@ -76,7 +79,7 @@ impl Meeting {
     /// Performs [`crate::internal::KEEP_WORK`] in a main room.
     pub(crate) fn keep_work(&mut self, sender: &str, body: &[u8], now_ms: i64) -> Result<Value, MeetingError> {
         let (_, room) = main_room(sender).ok_or(MeetingError::NoSuch("breakout room"))?;
-        let Work { round: Round { opened_at_ms, rooms }, began_at_ms, version, members, pictures, parts } =
+        let Work { round: Round { opened_at_ms, rooms }, began_at_ms, version, members, accounts, pictures, parts } =
             decode(body).map_err(|error| MeetingError::Body(error.to_string()))?;
         let name = rooms.into_iter().nth(room - 1).ok_or(MeetingError::NoSuch("breakout room"))?;
         let id = format!("{opened_at_ms:014}-{room:02}-{began_at_ms:014}");
@@ -85,8 +88,16 @@ impl Meeting {
             return Ok(json!(version));
         }
         self.drop_group(&id);
-        let group =
-            Group { name, room, opened_at_ms, version, members, pictures, parts: parts.keys().cloned().collect() };
+        let group = Group {
+            name,
+            room,
+            opened_at_ms,
+            version,
+            members,
+            accounts,
+            pictures,
+            parts: parts.keys().cloned().collect(),
+        };
         self.records.put_apart(&index_key(&id), &group, now_ms);
         parts.iter().for_each(|(part, content)| self.records.put_apart(&content_key(&id, part), content, now_ms));
         self.limit_groups();

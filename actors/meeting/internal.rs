@@ -1,14 +1,15 @@
 //! Requests that nodes send to a meeting. Their paths have no slash, so that no request of a page has one of them.
 
-use crate::Meeting;
-use crate::request::{Caller, MeetingError};
+use crate::request::{Caller, MeetingError, read};
+use crate::{Meeting, TokenFacts};
 use serde_json::{Value, json};
 
 /// Reads the rules of a main room. The reply is the body of [`INHERIT_RULES`].
 pub const READ_RULES: &str = "read-rules";
 /// Gives a breakout room the rules of its main room.
 pub const INHERIT_RULES: &str = "inherit-rules";
-/// Reports to a main room that the caller was removed from one of its breakout rooms.
+/// Reports to a main room that the caller was removed from one of its breakout rooms. The body is its [`TokenFacts`], and empty
+/// from released nodes.
 pub const REMOVED: &str = "removed";
 /// Gives a main room the work of the breakout room whose name is the caller's identity. The reply is the body of [`WORK_KEPT`].
 pub const KEEP_WORK: &str = "keep-work";
@@ -35,7 +36,9 @@ impl Meeting {
             WORK_KEPT => self.end_handover(body, now_ms),
             FIND_PICTURE => self.find_picture(caller, body),
             REMOVED => {
-                self.leave(&caller.identity, true, now_ms);
+                let token =
+                    read(body).unwrap_or_else(|_| TokenFacts { issued_ms: Some(now_ms), ..caller.token.clone() });
+                self.expel(&Caller { token, ..caller.clone() }, now_ms);
                 Ok(json!({}))
             }
             _ => return None,

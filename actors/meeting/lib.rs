@@ -7,6 +7,7 @@
 pub mod breakouts;
 mod captions;
 mod chat;
+mod cohosts;
 mod documents;
 mod entry;
 mod files;
@@ -17,9 +18,11 @@ mod lock_set;
 mod locks;
 mod messages;
 mod microphones;
+mod person;
 mod polls;
 mod questions;
 mod records;
+mod removals;
 mod request;
 mod restrictions;
 mod rules;
@@ -31,11 +34,14 @@ mod webinar;
 
 pub use breakouts::BreakoutEffect;
 pub use captions::is_language;
+pub use cohosts::Cohost;
 pub use entry::{EntryMode, People, WAITING_MAX};
 pub use files::{FileRequest, Presence};
 pub use lock_set::{Lock, Locks};
 pub use messages::{MessageKind, OtherStreams};
+pub use person::TokenFacts;
 pub use records::{RECORDS_BYTES_MAX, Record, Records};
+pub use removals::{BANS_MAX, Exclusion, REVOKED_MAX};
 pub use request::{Caller, MeetingError, Reply};
 pub use tags::TagSource;
 pub use webinar::WEBINAR_PREVIEW;
@@ -80,13 +86,13 @@ pub enum MeetingEffect {
         /// Identity of the participant.
         identity: String,
     },
-    /// Give a participant the host's grants that `by` has.
-    MakeHost {
-        /// Identity of the participant.
-        identity: String,
-        /// Identity of the host.
-        by: String,
+    /// Disconnect all devices of a removed person.
+    Expel {
+        /// See [`Caller::person`].
+        person: String,
     },
+    /// Disconnect the participants that have an [`Exclusion`] now.
+    RemovalsChanged,
     /// Count something that a participant has done, for the report.
     Count {
         /// Identity of the participant.
@@ -98,7 +104,8 @@ pub enum MeetingEffect {
     Breakout(BreakoutEffect),
     /// Show those who wait the new [`Meeting::waiting_reason`].
     EntryModeChanged,
-    /// Apply [`Meeting::may_unmute`], [`Meeting::locks_of`], [`Meeting::is_viewer`] and [`Meeting::has_page`] to all participants.
+    /// Apply [`Meeting::cohost`], [`Meeting::may_unmute`], [`Meeting::locks_of`], [`Meeting::is_viewer`] and [`Meeting::has_page`] to all
+    /// participants.
     RulesChanged,
 }
 
@@ -129,6 +136,7 @@ impl Meeting {
     /// Adds the records of another host of this room. Of two records with the same key, the later one counts.
     pub fn merge(&mut self, records: BTreeMap<String, Record>) {
         self.records.merge(records);
+        self.settle_cohosts();
         self.polls.tallies.clear();
         self.questions.tallies = None;
         self.documents.restored(&self.records);
@@ -136,14 +144,19 @@ impl Meeting {
 
     /// Whether requests of this path need [`Meeting::set_people`] before.
     pub fn needs_people(path: &str) -> bool {
-        ["entry/", "breakouts/", "microphones/", "locks/set", "webinar/stage"]
+        ["entry/", "breakouts/", "microphones/", "locks/set", "webinar/stage", "webinar/state"]
             .iter()
             .any(|feature| path.starts_with(feature))
     }
 
     /// Whether [`Meeting::set_people`] needs nobody but the caller for this request, which each page sends when it connects.
     pub fn needs_only_caller(caller: &Caller, path: &str) -> bool {
-        path == "breakouts/state" && !caller.is_host
+        ["breakouts/state", "webinar/state"].contains(&path) && !caller.is_host
+    }
+
+    /// Whether the main room performs this request also for the participants of its breakout rooms.
+    pub fn is_for_main_room(path: &str) -> bool {
+        path.starts_with("locks/") || ["entry/cohost", "entry/demote", "entry/ban"].contains(&path)
     }
 
     /// Whether a meeting page has used the room. Other LiveKit applications receive no attributes or events that they did not ask for.

@@ -1,27 +1,26 @@
-//! Locks: features that hosts withhold from everybody, with exceptions for single participants. The main room of a meeting has the
+//! Locks: features that hosts withhold from everybody, with exceptions for single persons. The main room of a meeting has the
 //! rules, and its breakout rooms have copies of them.
 
 use crate::breakouts::Round;
 use crate::lock_set::{Lock, Locks};
+use crate::removals::RemovalsCopy;
 use crate::request::{Caller, MeetingError, read};
-use crate::{Meeting, MeetingEffect};
+use crate::{Cohost, Meeting, MeetingEffect};
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
-/// Exceptions of one meeting, each for one lock and one participant.
+/// Exceptions of one meeting, each for one lock and one person.
 const EXCEPTIONS_MAX: usize = 2_000;
 /// The locks of a webinar's viewers, whatever exceptions they have.
 const VIEWER_LOCKS: [Lock; 4] = [Lock::Camera, Lock::Screen, Lock::Notes, Lock::Whiteboard];
 
-/// Prefix of the rules: `LOCK` for everybody, and `LOCK/IDENTITY` for one participant.
+/// Prefix of the rules: `LOCK` for everybody, and `LOCK/PERSON` for one person.
 const RULES: &str = "locks/rules/";
 /// Unix time of the latest change of the rules, milliseconds. It orders the copies that reach a breakout room.
 const REVISION: &str = "locks/revision";
 /// Exists in rooms with a copy of their main room's rules.
 const INHERITED: &str = "locks/inherited";
-/// Prefix of the identities that the main room of this breakout room has removed.
-const BARRED: &str = "locks/barred/";
 
 #[derive(Deserialize)]
 struct SetBody {
@@ -35,8 +34,11 @@ struct SetBody {
 struct RulesCopy {
     revision: i64,
     rules: BTreeMap<String, bool>,
-    /// Identities of removed participants, whose tokens for breakout rooms are still valid.
-    removed: Vec<String>,
+    #[serde(flatten)]
+    removals: RemovalsCopy,
+    /// `None` from released nodes.
+    #[serde(default)]
+    cohosts: Option<BTreeMap<String, Cohost>>,
     has_page: bool,
     #[serde(default)]
     language: String,
@@ -60,7 +62,7 @@ impl Meeting {
             if is_viewer && VIEWER_LOCKS.contains(lock) || has_forced && self.is_lock_forced(*lock) {
                 return true;
             }
-            let exception = self.records.get(&exception_key(*lock, &who.identity));
+            let exception = self.records.get_for(&exception_key(*lock, ""), who);
             can_be_locked && exception.unwrap_or_else(|| self.is_locked_for_everybody(*lock))
         };
         Lock::ALL.into_iter().filter(is_locked).collect()
@@ -108,12 +110,14 @@ impl Meeting {
         if let Some((lock, _)) = locks.iter().find(|(lock, is_locked)| !**is_locked && self.is_lock_forced(**lock)) {
             return Err(MeetingError::Disabled(lock.name()));
         }
-        if let Some(identity) = &identity {
-            self.check_exceptions(identity, &locks)?;
+        let target = identity.map(|identity| self.device(&identity).ok_or(MeetingError::NoSuch("participant")));
+        let target = target.transpose()?;
+        if let Some(target) = &target {
+            self.check_exceptions(target, &locks)?;
         }
         for (lock, is_locked) in locks {
-            if let Some(identity) = &identity {
-                self.records.put_apart(&exception_key(lock, identity), &is_locked, now_ms);
+            if let Some(target) = &target {
+                self.records.put_apart(&exception_key(lock, target.person()), &is_locked, now_ms);
             } else {
                 self.records.put_apart(&rule_key(lock), &is_locked, now_ms);
                 self.records.remove_prefix(&exception_key(lock, ""));
@@ -123,13 +127,11 @@ impl Meeting {
         Ok(())
     }
 
-    fn check_exceptions(&self, identity: &str, locks: &BTreeMap<Lock, bool>) -> Result<(), MeetingError> {
-        let person = self.people.present.get(identity).cloned().or_else(|| self.away(identity));
-        let person = person.ok_or(MeetingError::NoSuch("participant"))?;
-        if !self.can_be_locked(&person) && locks.values().any(|is_locked| *is_locked) {
+    fn check_exceptions(&self, who: &Caller, locks: &BTreeMap<Lock, bool>) -> Result<(), MeetingError> {
+        if !self.can_be_locked(who) && locks.values().any(|is_locked| *is_locked) {
             return Err(MeetingError::Conflict("locks do not apply to hosts, agents and ingresses"));
         }
-        let added = locks.keys().filter(|lock| !self.records.contains(&exception_key(**lock, identity))).count();
+        let added = locks.keys().filter(|lock| !self.records.contains(&exception_key(**lock, who.person()))).count();
         let exceptions = self.records.with_prefix::<bool>(RULES).filter(|(key, _)| key.contains('/')).count();
         if added > 0 && exceptions + added > EXCEPTIONS_MAX {
             return Err(MeetingError::TooLarge { what: "number of exceptions to locks", max: EXCEPTIONS_MAX });
@@ -137,7 +139,7 @@ impl Meeting {
         Ok(())
     }
 
-    /// Applies changed locks or microphone rules in all rooms of the meeting, and informs the hosts.
+    /// Applies changed locks, roles or microphone rules in all rooms of the meeting, and informs the hosts.
     pub(crate) fn rules_changed(&mut self, now_ms: i64) {
         self.effects.push_back(MeetingEffect::RulesChanged);
         if self.has_page() {
@@ -152,9 +154,9 @@ impl Meeting {
         self.share_rules(now_ms);
     }
 
-    /// Whether this is a breakout room of a meeting from which the participant was removed.
-    pub fn is_barred(&self, identity: &str) -> bool {
-        self.records.contains(&format!("{BARRED}{identity}"))
+    /// Whether a breakout room that has missed a copy of the rules would treat somebody wrongly.
+    pub(crate) fn has_shared_rules(&self) -> bool {
+        self.has_lock_rules() || self.has_cohosts() || self.has_removals()
     }
 
     /// Answers [`crate::internal::READ_RULES`] in a main room.
@@ -163,7 +165,8 @@ impl Meeting {
         json!(RulesCopy {
             revision: self.rules_revision(),
             rules,
-            removed: self.all_removed(),
+            removals: self.copy_removals(),
+            cohosts: Some(self.copy_cohosts()),
             has_page: self.has_page(),
             language: self.spoken_language(),
             state: self.lock_state(),
@@ -173,13 +176,15 @@ impl Meeting {
 
     /// Performs [`crate::internal::INHERIT_RULES`] in a breakout room.
     pub(crate) fn inherit_rules(&mut self, body: &[u8], now_ms: i64) -> Result<Value, MeetingError> {
-        let RulesCopy { revision, rules, removed, has_page, language, state, round } = read(body)?;
+        let RulesCopy { revision, rules, removals, cohosts, has_page, language, state, round } = read(body)?;
         if self.records.get::<i64>(INHERITED).is_none_or(|known| known < revision) {
             self.records.put_apart(INHERITED, &revision, now_ms);
             round.inspect(|round| self.begin_round(round, now_ms));
             self.inherit_language(&language, now_ms);
-            self.records.remove_prefix(BARRED);
-            removed.iter().for_each(|identity| self.records.put_apart(&format!("{BARRED}{identity}"), &(), now_ms));
+            self.inherit_removals(removals, now_ms);
+            if let Some(cohosts) = &cohosts {
+                self.inherit_cohosts(cohosts, now_ms);
+            }
             self.records.remove_prefix(RULES);
             for (key, is_locked) in rules {
                 self.records.put_apart(&format!("{RULES}{key}"), &is_locked, now_ms);
@@ -204,7 +209,7 @@ impl Meeting {
     }
 
     pub(crate) fn can_be_locked(&self, who: &Caller) -> bool {
-        !who.is_host && !who.is_service && !self.is_cohost(&who.identity)
+        !who.is_host && !who.is_service && !self.is_cohost(who)
     }
 
     fn is_locked_for_everybody(&self, lock: Lock) -> bool {
@@ -226,6 +231,6 @@ fn rule_key(lock: Lock) -> String {
     format!("{RULES}{}", lock.name())
 }
 
-fn exception_key(lock: Lock, identity: &str) -> String {
-    format!("{RULES}{}/{identity}", lock.name())
+fn exception_key(lock: Lock, person: &str) -> String {
+    format!("{RULES}{}/{person}", lock.name())
 }

@@ -1,4 +1,4 @@
-//! Rules of hosts about unmuting: one for everybody, and exceptions for single participants. Hosts may always unmute.
+//! Rules of hosts about unmuting: one for everybody, and exceptions for single persons. Hosts may always unmute.
 
 use crate::Meeting;
 use crate::request::{Caller, MeetingError, read};
@@ -18,9 +18,8 @@ struct RuleBody {
 impl Meeting {
     /// Whether a participant may send audio, unless its token has the host's grant.
     pub fn may_unmute(&self, who: &Caller) -> bool {
-        let identity = &who.identity;
-        let rule = self.records.get(&format!("{EXCEPTIONS}{identity}")).or_else(|| self.records.get(EVERYBODY));
-        (rule.unwrap_or(true) && !self.is_viewer(who)) || self.is_cohost(identity)
+        let rule = self.records.get_for(EXCEPTIONS, who).or_else(|| self.records.get(EVERYBODY));
+        (rule.unwrap_or(true) && !self.is_viewer(who)) || self.is_cohost(who)
     }
 
     pub(crate) fn may_everybody_unmute(&self) -> bool {
@@ -47,11 +46,11 @@ impl Meeting {
         caller.require_host()?;
         let RuleBody { may_unmute, identity } = read(body)?;
         if let Some(identity) = identity {
-            let person = self.people.present.get(&identity).ok_or(MeetingError::NoSuch("participant"))?;
-            if person.is_host && !may_unmute {
+            let who = self.people.present.get(&identity).ok_or(MeetingError::NoSuch("participant"))?;
+            if who.is_host && !may_unmute {
                 return Err(MeetingError::Conflict("hosts may always unmute"));
             }
-            self.records.put(&format!("{EXCEPTIONS}{identity}"), &may_unmute, now_ms)?;
+            self.records.put(&format!("{EXCEPTIONS}{}", who.person()), &may_unmute, now_ms)?;
         } else {
             self.records.put(EVERYBODY, &may_unmute, now_ms)?;
             self.records.remove_prefix(EXCEPTIONS);

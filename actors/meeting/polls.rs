@@ -23,6 +23,8 @@ const OPTION_MAX: usize = 200;
 struct Poll {
     created_at_ms: i64,
     author: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    author_account: String,
     author_name: String,
     question: String,
     options: Vec<String>,
@@ -34,7 +36,7 @@ struct Poll {
     is_closed: bool,
 }
 
-/// Vote of one participant.
+/// Vote of one person.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
 struct Vote {
@@ -171,7 +173,7 @@ fn poll_key(id: &str) -> String {
     format!("polls/{id}")
 }
 
-/// Prefix of the votes of a poll, by identity.
+/// Prefix of the votes of a poll, by person.
 fn votes_key(id: &str) -> String {
     format!("votes/{id}/")
 }
@@ -183,7 +185,7 @@ fn find(records: &Records, id: &str) -> Result<Poll, MeetingError> {
 /// A poll that the caller may close and delete.
 fn managed(records: &Records, caller: &Caller, id: &str) -> Result<Poll, MeetingError> {
     let poll = find(records, id)?;
-    if poll.author != caller.identity {
+    if !caller.is_author(&poll.author, &poll.author_account) {
         caller.require_host()?;
     }
     Ok(poll)
@@ -208,6 +210,7 @@ fn create(records: &mut Records, caller: &Caller, request: CreateRequest, now_ms
     let poll = Poll {
         created_at_ms: now_ms,
         author: caller.identity.clone(),
+        author_account: caller.token.account.clone(),
         author_name: caller.name.clone(),
         question,
         options,
@@ -245,9 +248,14 @@ fn vote(
     if choices.iter().any(|choice| *choice >= poll.options.len()) || (choices.len() > 1 && !poll.is_multiple) {
         return Err(MeetingError::Body("choices do not match the options of the poll".into()));
     }
-    let key = votes_key(&id) + &caller.identity;
+    let prefix = votes_key(&id);
+    // A vote that a released host has stored under the identity stays there.
+    let stored = caller.keys(&prefix).find(|key| records.contains(key));
+    let key = stored.unwrap_or_else(|| format!("{prefix}{}", caller.person()));
     let before = records.get::<Vote>(&key);
-    let after = (!choices.is_empty()).then(|| Vote { name: caller.name.clone(), choices });
+    // Without a name the results would show the key, which can be an account.
+    let name = if caller.name.is_empty() { &caller.identity } else { &caller.name };
+    let after = (!choices.is_empty()).then(|| Vote { name: name.clone(), choices });
     match &after {
         Some(vote) => records.put(&key, vote, now_ms)?,
         None => records.remove(&key),
@@ -296,8 +304,8 @@ fn view(records: &Records, tallies: &mut Tallies, caller: &Caller, id: &str, pol
         records.with_prefix::<Vote>(&prefix).for_each(|(_, vote)| tally.count(&vote, 1));
         tally
     });
-    let own = records.get::<Vote>(&format!("{prefix}{}", caller.identity)).map(|vote| vote.choices);
-    let manages = caller.is_host || poll.author == caller.identity;
+    let own = records.get_for::<Vote>(&prefix, caller).map(|vote| vote.choices);
+    let manages = caller.is_host || caller.is_author(&poll.author, &poll.author_account);
     // People who have not voted yet should not follow the others.
     let sees_results = poll.is_closed || manages || (own.is_some() && !poll.is_secret);
     PollView {
@@ -323,7 +331,13 @@ mod tests {
     use serde_json::{Value, json};
 
     fn caller(identity: &str, is_host: bool) -> Caller {
-        Caller { identity: identity.into(), name: identity.to_uppercase(), is_host, may_write: true, is_service: false }
+        Caller {
+            identity: identity.into(),
+            name: identity.to_uppercase(),
+            is_host,
+            may_write: true,
+            ..Caller::default()
+        }
     }
 
     fn request(meeting: &mut Meeting, from: &Caller, method: &str, body: &Value) -> Reply {

@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 /// Questions of one meeting.
 const QUESTIONS_MAX: usize = 200;
-/// Unanswered questions of one participant, who could otherwise take all places.
+/// Unanswered questions of one person, who could otherwise take all places.
 const OPEN_PER_AUTHOR_MAX: usize = 5;
 /// Length of a question, characters.
 const TEXT_MAX: usize = 500;
@@ -23,7 +23,7 @@ const DELETED_MAX: usize = 1_000;
 
 /// Prefix of the questions, by id.
 const ASKED: &str = "questions/asked/";
-/// Prefix of the votes: `ID/IDENTITY`.
+/// Prefix of the votes: `ID/PERSON`.
 const VOTES: &str = "questions/votes/";
 const DELETED: &str = "questions/deleted/";
 
@@ -32,6 +32,8 @@ const DELETED: &str = "questions/deleted/";
 struct Question {
     created_at_ms: i64,
     author: String,
+    #[serde(skip_serializing_if = "String::is_empty")]
+    author_account: String,
     author_name: String,
     text: String,
     is_answered: bool,
@@ -119,7 +121,7 @@ impl Questions {
                 "identity": caller.is_host.then_some(&question.author),
                 "answered": question.is_answered,
                 "votes": votes(id),
-                "voted": records.contains(&vote_key(id, &caller.identity)),
+                "voted": records.contains_for(&vote_key(id, ""), caller),
             })
         };
         questions.into_iter().map(view).collect()
@@ -132,7 +134,9 @@ impl Questions {
         VoteBody { id, voted }: &VoteBody,
         now_ms: i64,
     ) -> Result<bool, MeetingError> {
-        let (question, key) = (find(records, id)?, vote_key(id, &caller.identity));
+        let question = find(records, id)?;
+        let stored = caller.keys(&vote_key(id, "")).find(|key| records.contains(key));
+        let key = stored.unwrap_or_else(|| vote_key(id, caller.person()));
         if records.contains(&key) == *voted {
             return Ok(false);
         }
@@ -175,8 +179,8 @@ fn question_key(id: &str) -> String {
     format!("{ASKED}{id}")
 }
 
-fn vote_key(id: &str, identity: &str) -> String {
-    format!("{VOTES}{id}/{identity}")
+fn vote_key(id: &str, person: &str) -> String {
+    format!("{VOTES}{id}/{person}")
 }
 
 /// All questions, oldest first.
@@ -201,7 +205,7 @@ fn ask(records: &mut Records, caller: &Caller, body: AskBody, now_ms: i64) -> Re
     let AskBody { id, text } = body;
     check_id(&id)?;
     match find(records, &id) {
-        Ok(known) if known.author == caller.identity => return Ok(false),
+        Ok(known) if caller.is_author(&known.author, &known.author_account) => return Ok(false),
         Ok(_) => return Err(MeetingError::Conflict("the question of another participant has this id")),
         Err(_) if records.contains(&format!("{DELETED}{id}")) => return Err(MeetingError::Deleted("question")),
         Err(_) => {}
@@ -216,12 +220,15 @@ fn ask(records: &mut Records, caller: &Caller, body: AskBody, now_ms: i64) -> Re
     if records.sizes(ASKED).count() >= QUESTIONS_MAX {
         return Err(MeetingError::TooLarge { what: "number of questions", max: QUESTIONS_MAX });
     }
-    let is_own_open = |(_, question): &(&str, Question)| question.author == caller.identity && !question.is_answered;
+    let is_own_open = |(_, question): &(&str, Question)| {
+        caller.is_author(&question.author, &question.author_account) && !question.is_answered
+    };
     if records.with_prefix(ASKED).filter(is_own_open).count() >= OPEN_PER_AUTHOR_MAX {
         return Err(MeetingError::TooLarge { what: "number of your unanswered questions", max: OPEN_PER_AUTHOR_MAX });
     }
     let (author, author_name) = (caller.identity.clone(), caller.name.clone());
-    let question = Question { created_at_ms: now_ms, author, author_name, text, is_answered: false };
+    let author_account = caller.token.account.clone();
+    let question = Question { created_at_ms: now_ms, author, author_account, author_name, text, is_answered: false };
     records.put(&question_key(&id), &question, now_ms)?;
     Ok(true)
 }

@@ -1,4 +1,4 @@
-//! Replicated records of a meeting: values by key, as `polls/ID` or `polls/ID/votes/IDENTITY`. Things that people change at the same
+//! Replicated records of a meeting: values by key, as `polls/ID` or `votes/ID/PERSON`. Things that people change at the same
 //! time on both sides of a network partition need records of their own, because of two hosts' records the later one counts.
 
 use crate::request::MeetingError;
@@ -17,7 +17,7 @@ const RECORDS_MAX: usize = 20_000;
 const RECORD_BYTES: usize = 32;
 /// Prefixes of the records with limits of their own. They take no space from what participants write, and participants cannot use up
 /// their space.
-const APART: [&str; 10] = [
+const APART: [&str; 11] = [
     "captions/",
     "deleted/",
     "entry/host_entered",
@@ -26,6 +26,7 @@ const APART: [&str; 10] = [
     "locks/",
     "page",
     "questions/deleted/",
+    "removals/",
     "versions/",
     "webinar/",
 ];

@@ -1,5 +1,6 @@
 //! Requests of meeting pages, and their replies.
 
+use crate::TokenFacts;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use starling_actor_types::blob::Blob;
@@ -22,6 +23,9 @@ pub struct Caller {
     /// Whether the participant is an agent, a recorder or an ingress. Only its room determines that.
     #[serde(skip)]
     pub is_service: bool,
+    /// Further claims of the participant's token. Only its room determines them.
+    #[serde(skip)]
+    pub token: TokenFacts,
 }
 
 impl Caller {
@@ -54,6 +58,9 @@ pub enum MeetingError {
     /// The request needs the grant of a host.
     #[error("permissions denied: only hosts may do this (grant roomAdmin)")]
     NotHost,
+    /// A co-host has asked to remove a host by link, login or role.
+    #[error("permissions denied: a co-host cannot remove a host by link, login or role")]
+    Outranked,
     /// The participant has not been admitted yet.
     #[error("permissions denied: the participant waits until a host admits it")]
     Waits,
@@ -100,6 +107,7 @@ impl MeetingError {
             Self::UnknownMethod(_) | Self::NoSuch(_) => 404,
             Self::Body(_) => 400,
             Self::NotHost
+            | Self::Outranked
             | Self::Waits
             | Self::ReadOnly
             | Self::Locked(_)

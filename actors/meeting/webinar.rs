@@ -3,9 +3,10 @@
 //! [`Meeting::allows_message`] apply the rule too.
 
 use crate::request::{Caller, MeetingError, read};
-use crate::{Meeting, MeetingEffect};
+use crate::{Meeting, MeetingEffect, TokenFacts};
 use serde::Deserialize;
 use serde_json::{Value, json};
+use std::collections::BTreeSet;
 
 /// Path of the request with which a page finds out, before it joins, whether its user will be a viewer.
 pub const WEBINAR_PREVIEW: &str = "webinar/preview";
@@ -16,7 +17,7 @@ const STAGE_FEATURES: [&str; 2] = ["polls/", "slides/"];
 const VIEWER_REQUESTS: [&str; 4] = ["polls/list", "polls/vote", "slides/list", "slides/stop"];
 
 const IS_ON: &str = "webinar/on";
-/// Prefix of the identities on stage.
+/// Prefix of the persons on stage. The record of an account has the identity that the host has invited.
 const STAGE: &str = "webinar/stage/";
 
 #[derive(Deserialize)]
@@ -35,7 +36,7 @@ struct StageBody {
 impl Meeting {
     /// Whether the meeting is a webinar in which the participant only watches.
     pub fn is_viewer(&self, who: &Caller) -> bool {
-        self.is_webinar() && self.can_be_locked(who) && !self.records.contains(&stage_key(&who.identity))
+        self.is_webinar() && self.can_be_locked(who) && !self.records.contains_for(STAGE, who)
     }
 
     /// Refuses a viewer's request that needs a place on stage.
@@ -78,29 +79,57 @@ impl Meeting {
                 }
                 match request {
                     StageBody { identity, on_stage: true } => self.invite_on_stage(&identity, now_ms)?,
-                    StageBody { identity, on_stage: false } => self.leave_stage(&identity),
+                    StageBody { identity, on_stage: false } => self.leave_stage(&self.speaker(identity)),
                 }
             }
             _ => return Err(MeetingError::UnknownMethod(format!("webinar/{method}"))),
         }
         let mut state = self.webinar_state();
-        let stage = self.records.with_prefix::<()>(STAGE).map(|(identity, ())| identity);
-        state["stage"] = stage.filter(|identity| caller.is_host || *identity == caller.identity).collect();
+        state["stage"] = self.stage_for(caller).into_iter().collect();
         Ok(state)
     }
 
+    /// The persons on stage, each with the identity that the host has invited.
+    fn stage(&self) -> Vec<(String, String)> {
+        let stage = self.records.with_prefix::<Option<String>>(STAGE);
+        stage.map(|(person, identity)| (person.into(), identity.unwrap_or_else(|| person.into()))).collect()
+    }
+
+    /// The identities on stage that the caller sees: hosts all of them, others their own.
+    fn stage_for(&self, caller: &Caller) -> BTreeSet<String> {
+        let is_on_stage = |who: &&Caller| self.records.contains_for(STAGE, who);
+        if !caller.is_host {
+            return [caller].into_iter().filter(is_on_stage).map(|who| who.identity.clone()).collect();
+        }
+
+        let present: Vec<&Caller> = self.people.present.values().filter(is_on_stage).collect();
+        let absent = self.stage().into_iter().filter(|(person, _)| present.iter().all(|who| who.person() != person));
+        absent.map(|(_, identity)| identity).chain(present.iter().map(|who| who.identity.clone())).collect()
+    }
+
+    /// The participant with this identity, who may have left.
+    fn speaker(&self, identity: String) -> Caller {
+        self.device(&identity).unwrap_or_else(|| {
+            let invited = self.stage().into_iter().find(|(_, invited)| *invited == identity);
+            let account = invited.map(|(person, _)| person).unwrap_or_default();
+            Caller { identity, token: TokenFacts { account, ..TokenFacts::default() }, ..Caller::default() }
+        })
+    }
+
     /// Makes a participant on stage a viewer again.
-    pub(crate) fn leave_stage(&mut self, identity: &str) {
-        if self.records.contains(&stage_key(identity)) {
-            self.records.remove(&stage_key(identity));
-            self.stage_changed(identity);
+    pub(crate) fn leave_stage(&mut self, who: &Caller) {
+        if self.records.contains_for(STAGE, who) {
+            self.records.remove_for(STAGE, who);
+            self.stage_changed(who);
         }
     }
 
-    fn stage_changed(&mut self, identity: &str) {
+    fn stage_changed(&mut self, who: &Caller) {
         self.effects.push_back(MeetingEffect::RulesChanged);
         if self.has_page() {
-            self.send(vec![identity.into()], "stage", &());
+            let others = self.people.present.values().filter(|other| other.person() == who.person());
+            let devices: BTreeSet<String> = others.chain([who]).map(|device| device.identity.clone()).collect();
+            self.send(devices.into_iter().collect(), "stage", &());
             self.send_to_hosts("stage", &());
         }
     }
@@ -122,18 +151,24 @@ impl Meeting {
         if !self.is_webinar() {
             return Err(MeetingError::Conflict("the meeting is not a webinar"));
         }
-        if !self.is_viewer(self.people.present.get(identity).ok_or(MeetingError::NoSuch("participant"))?) {
+        let who = self.people.present.get(identity).cloned().ok_or(MeetingError::NoSuch("participant"))?;
+        if !self.is_viewer(&who) {
             return Ok(());
         }
-        let stage: Vec<String> = self.records.with_prefix::<()>(STAGE).map(|(identity, ())| identity.into()).collect();
+
+        let stage = self.stage();
         if stage.len() >= STAGE_MAX {
             // A speaker who has left keeps the place for a rejoin, until another one needs it.
-            let absent = stage.iter().find(|identity| !self.people.present.contains_key(*identity));
+            let present: BTreeSet<&str> =
+                self.people.present.values().flat_map(|it| [it.person(), &it.identity]).collect();
+            let absent = stage.iter().map(|(person, _)| person).find(|person| !present.contains(person.as_str()));
             let absent = absent.ok_or(MeetingError::TooLarge { what: "number of people on stage", max: STAGE_MAX })?;
             self.records.remove(&stage_key(absent));
         }
-        self.records.put_apart(&stage_key(identity), &(), now_ms);
-        self.stage_changed(identity);
+
+        let invited = (!who.token.account.is_empty()).then_some(identity);
+        self.records.put_apart(&stage_key(who.person()), &invited, now_ms);
+        self.stage_changed(&who);
         Ok(())
     }
 
@@ -142,6 +177,6 @@ impl Meeting {
     }
 }
 
-fn stage_key(identity: &str) -> String {
-    format!("{STAGE}{identity}")
+fn stage_key(person: &str) -> String {
+    format!("{STAGE}{person}")
 }

@@ -58,10 +58,11 @@ async fn perform(rooms: Rooms, BreakoutCommand { main, effect }: BreakoutCommand
         }
         BreakoutEffect::ShareRules { rooms: count } => rooms.share_rules(&main, 1..=count).await,
         // The sender of this effect is a breakout room.
-        BreakoutEffect::Removed { identity } => {
+        BreakoutEffect::Removed { identity, token } => {
             if let Some((main, _)) = main_room(&main) {
                 let from = Caller { identity, is_host: true, ..Caller::default() };
-                rooms.ask_meeting(main, from, internal::REMOVED, Blob::default()).await;
+                let body = serde_json::json!(token).to_string().into_bytes().into();
+                rooms.ask_meeting(main, from, internal::REMOVED, body).await;
             }
         }
         BreakoutEffect::HandOver { work } => rooms.hand_over(&main, work).await,

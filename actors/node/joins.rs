@@ -170,7 +170,7 @@ impl Rooms {
         self.check_revocations(join)?;
         // A resume is answered over its WebSocket, also in a full room.
         if join.parameters.reconnect {
-            return Ok(());
+            return self.exclusion_here(join).await.map_or(Ok(()), Err);
         }
         let full = self.surroundings(join, &self.me(), self.admission_refusal(join))?.full;
         if let Some(full) = full.clone().filter(|_| self.new_room_refusal().is_some()) {
@@ -181,6 +181,18 @@ impl Rooms {
         let room = self.hosted_room(&join.claims.video.room, None).await.map_err(|_| not_here())?;
         let join = Box::new(join.clone());
         ask(&room, |reply| RoomMessage::Validate { join, reply }).await.unwrap_or_else(|| Err(not_here()))
+    }
+
+    /// The refusal of a meeting's token whose person was removed from a room of this node.
+    async fn exclusion_here(&self, join: &Join) -> Option<JoinError> {
+        if !join.claims.video.meeting_page {
+            return None;
+        }
+
+        let room = self.hosted_room(&join.claims.video.room, None).await.ok()?;
+        let join = Box::new(join.clone());
+        let refusal = ask(&room, |reply| RoomMessage::Validate { join, reply }).await?.err()?;
+        matches!(refusal, JoinError::TokenRevoked | JoinError::Banned).then_some(refusal)
     }
 
     fn may_create(&self, join: &Join) -> bool {

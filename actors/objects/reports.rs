@@ -284,7 +284,7 @@ pub(crate) fn described(mut entry: Entry, report: &Report, bytes: &[u8], version
         time_ms: report.ended_ms,
         room: report.room.clone(),
         started_ms: report.started_ms,
-        participants: report.participants.len(),
+        participants: report.count_persons(),
         ..entry.about
     };
     entry

@@ -3,7 +3,7 @@
 use crate::connection_log::ConnectionLog;
 use crate::shared_content::SharedContent;
 use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Report of an ended room. Times are Unix milliseconds, durations are milliseconds.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
@@ -33,6 +33,10 @@ pub struct Report {
 pub struct Attendance {
     /// Identity.
     pub identity: String,
+    /// The login or the application's user that this device belongs to, such as `password:ada`. Empty for guests, and for tokens that
+    /// applications sign.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub account: String,
     /// Display name.
     pub name: String,
     /// The first few names that the participant had before, in their order.
@@ -102,6 +106,13 @@ pub struct TrackUse {
 }
 
 impl Report {
+    /// Number of the persons who took part, on any number of devices.
+    #[must_use]
+    pub fn count_persons(&self) -> usize {
+        let persons: BTreeSet<&str> = self.participants.iter().map(Attendance::person).collect();
+        persons.len()
+    }
+
     /// Merges two reports of one room that a network partition had split. Durations are the longer of the two, so that
     /// order and repetition of merges do not matter.
     #[must_use]
@@ -141,6 +152,12 @@ pub fn merge_attendances(attendances: &mut BTreeMap<String, Attendance>, others:
 const EARLIER_NAMES_MAX: usize = 3;
 
 impl Attendance {
+    /// The person, who has one attendance for each device.
+    #[must_use]
+    pub fn person(&self) -> &str {
+        if self.account.is_empty() { &self.identity } else { &self.account }
+    }
+
     /// Sets the name, and keeps the previous one: otherwise a pupil could disappear from the attendance by taking another name.
     pub fn rename(&mut self, name: &str) {
         if self.name == name {
@@ -159,6 +176,7 @@ impl Attendance {
         // Name and sid are those of the session that was seen last.
         let (mut last, other) =
             if (self.left_ms, &self.sid) >= (other.left_ms, &other.sid) { (self, other) } else { (other, self) };
+        last.account = last.account.max(other.account);
         last.earlier_names = last.earlier_names.max(other.earlier_names);
         last.sessions = last.sessions.max(other.sessions);
         last.joined_ms = last.joined_ms.min(other.joined_ms);

@@ -12,7 +12,7 @@ pub const STANDING_PATH: &str = "standing";
 pub struct TokenHolder {
     /// Identity of the device.
     pub identity: String,
-    /// See [`Claims::person`].
+    /// See [`Claims::person`]. If it is empty, the room uses the person that it has for the identity.
     pub person: String,
     /// See [`Claims::issue_time_ms`].
     pub issued_ms: i64,
@@ -54,6 +54,8 @@ pub struct Standing {
     pub participation: Participation,
     /// Whether a host has made the person a host, and has not taken that back.
     pub is_cohost: bool,
+    /// Whether a device of the person is in the meeting as a host by link, login or role. Co-hosts cannot remove such a person.
+    pub is_host_by_token: bool,
     /// Number of the breakout room to which the person belongs; 0 = the main room.
     pub breakout_room: usize,
     /// Id of the main room, which differs for each meeting of the same name.

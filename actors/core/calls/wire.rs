@@ -6,6 +6,7 @@ use crate::snapshot::ParticipantQuality;
 use prost::Message;
 use serde::{Deserialize, Serialize};
 use starling_actor_types::blob::Blob;
+use starling_actor_types::standing::STANDING_PATH;
 use starling_cluster_types::member::MemberId;
 use starling_meeting::{Caller, Reply};
 use starling_placement::Epoch;
@@ -147,6 +148,14 @@ pub enum CallRefusal {
         "a WHIP, WHEP or RTMP participant cannot move, change subscriptions or answer RPCs; to move an ingress, use UpdateIngress"
     )]
     NoSdk,
+    /// The participant's attributes would exceed their limit together with the new ones.
+    #[error("attributes of {bytes} bytes, with those that the participant has, exceed the limit of {limit}")]
+    AttributesTooLarge {
+        /// Size of all keys and values after the change.
+        bytes: usize,
+        /// The limit.
+        limit: usize,
+    },
 }
 
 /// One of the attempts to deliver a call to the room's host.
@@ -207,6 +216,9 @@ impl RoomCall {
 
     /// Whether the call changes nothing.
     pub(crate) fn only_reads(&self) -> bool {
+        if let Self::Meeting { path, .. } = self {
+            return path == STANDING_PATH;
+        }
         matches!(
             self,
             Self::Room

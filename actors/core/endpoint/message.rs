@@ -30,8 +30,10 @@ pub enum ToEndpoint {
     TrackChanged(Box<TrackFacts>),
     /// Stop sending this track.
     Unsubscribe { track_sid: String },
-    /// The participant has the host's grants from now on, and may record if the one who gave them may.
+    /// The participant is a co-host from now on, and may record if the host who gave the role may.
     HostGranted { may_record: bool },
+    /// The participant is no longer a co-host.
+    HostRevoked,
     /// The participant's permissions have changed.
     PermissionChanged(Box<lk::ParticipantPermission>),
     /// Name, metadata or attributes have changed. They go into refresh tokens.

@@ -10,11 +10,13 @@ use crate::client::WebSocket;
 use crate::continuity::document::ParticipantRecord;
 use crate::effect::RoomEffect;
 use crate::endpoint::message::{ForwardMessage, FromEndpoint, ToEndpoint};
+use crate::permission;
 use crate::signal::Message;
 use crate::state::inbox::Inbox;
 use starling_cluster_types::member::MemberId;
 use starling_media_types::codec::{Channel, Kind};
 use starling_media_types::id::{PeerId, RoomKey};
+use starling_meeting::TokenFacts;
 use starling_protocol::id::NodeId;
 use std::collections::BTreeMap;
 
@@ -39,7 +41,7 @@ pub(crate) struct Remote {
     /// The node that receives its tracks, if it has any.
     pub node: Option<MemberId>,
     pub is_host: bool,
-    pub may_record: bool,
+    pub token: TokenFacts,
 }
 
 /// The connection of a client, as far as the room has to know it.
@@ -111,6 +113,15 @@ impl Endpoint {
         }
     }
 
+    /// The facts of the member's token.
+    pub(crate) fn token(&self) -> TokenFacts {
+        match self {
+            Self::Session(session) => TokenFacts::of(&session.record.claims),
+            Self::Remote(remote) => remote.token.clone(),
+            Self::Forwarded { .. } | Self::Recorder(_) => TokenFacts::default(),
+        }
+    }
+
     /// Whether the member is a participant in LiveKit's sense: the server API lists it, webhooks report it, and limits apply to it.
     pub(crate) fn is_participant(&self) -> bool {
         !matches!(self, Self::Recorder(_))
@@ -121,6 +132,17 @@ impl Session {
     /// Whether the client has no WebSocket here.
     pub(crate) fn is_disconnected(&self) -> bool {
         self.awaits_resume || self.is_websocket_closed
+    }
+
+    /// Stores the record of the session's actor, which may have sent it before it received a change of the role.
+    pub(crate) fn update_record(&mut self, mut record: ParticipantRecord) {
+        let own = &self.record.claims.video;
+        if own.cohost {
+            permission::grant_cohost(&mut record.claims.video, own.room_record);
+        } else {
+            permission::revoke_cohost(&mut record.claims.video);
+        }
+        self.record = record;
     }
 
     /// The client is connected by this WebSocket.

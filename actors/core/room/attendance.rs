@@ -4,7 +4,7 @@
 use crate::room::RoomState;
 use serde_json::json;
 use starling_actor_types::report::Report;
-use starling_meeting::Reply;
+use starling_meeting::{Caller, Reply};
 use starling_protocol::livekit as lk;
 use std::time::Instant;
 
@@ -15,8 +15,14 @@ pub(super) const ATTENDANCE_RECORDED_PATH: &str = "attendance/recorded";
 
 impl RoomState {
     /// The report up to now, and the identities of the participants who are in the room.
-    pub(super) fn attendance_state(&mut self, path: &str, now: Instant) -> Reply {
-        let report = if path == ATTENDANCE_STATE_PATH { self.report(now) } else { Some(self.recorded_report()) };
+    pub(super) fn attendance_state(&mut self, caller: &Caller, path: &str, now: Instant) -> Reply {
+        let mut report = if path == ATTENDANCE_STATE_PATH { self.report(now) } else { Some(self.recorded_report()) };
+        // Only nodes, which have no identity, receive the accounts.
+        if let Some(report) = &mut report
+            && !caller.identity.is_empty()
+        {
+            report.participants.iter_mut().for_each(|attendance| attendance.account.clear());
+        }
         let present = self.members.everybody().filter(|member| !member.waits).map(|member| &member.info.identity);
         Reply::json(&json!({ "report": report, "present": present.collect::<Vec<_>>() }))
     }

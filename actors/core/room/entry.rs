@@ -2,13 +2,11 @@
 //! `starling_meeting` decides who waits.
 
 use crate::client::Join;
-use crate::continuity::document::Listing;
-use crate::endpoint::message::ToEndpoint;
 use crate::error::JoinError;
 use crate::permission;
 use crate::room::RoomState;
 use crate::state::member::Member;
-use starling_meeting::{Caller, People, TagSource};
+use starling_meeting::{Caller, People, TagSource, TokenFacts};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::State;
 use starling_protocol::token::Claims;
@@ -33,9 +31,10 @@ fn may_wait(claims: &Claims) -> bool {
     !permission::is_dependent(claims) && claims.kind != "ingress"
 }
 
-fn caller(claims: &Claims) -> Caller {
+/// The holder of a token as the meeting sees it.
+pub(super) fn caller(claims: &Claims) -> Caller {
     let (identity, name) = (claims.sub.clone(), claims.name.clone());
-    Caller { identity, name, is_host: claims.video.room_admin, ..Caller::default() }
+    Caller { identity, name, is_host: claims.video.room_admin, token: TokenFacts::of(claims), ..Caller::default() }
 }
 
 impl RoomState {
@@ -82,12 +81,12 @@ impl RoomState {
         }
     }
 
-    /// Grants the host's rights to a co-host who joins with its first token again, and admits an invited guest.
+    /// Gives a token the role that its person has in the meeting, and admits an invited guest.
     pub(crate) fn restore_role(&mut self, claims: &mut Claims, now: Instant) {
         if claims.video.invited && self.part.decides() {
-            self.meeting.admit_invited(&claims.sub, self.calendar.unix_ms(now));
+            self.meeting.admit_invited(&caller(claims), self.calendar.unix_ms(now));
         }
-        claims.video.room_admin |= self.meeting.is_cohost(&claims.sub);
+        self.settle_grants(claims);
     }
 
     /// The participants as the meeting needs them.
@@ -149,31 +148,12 @@ impl RoomState {
         }
     }
 
-    /// Gives a participant the host's grants of another one.
-    pub(crate) fn make_host(&mut self, identity: &str, by: &str, now: Instant) {
-        let may_record = self.members.by_identity(by).is_some_and(Member::may_record);
-        if let Some(sid) = self.members.sid_of(identity).cloned() {
-            self.grant_host(&sid, may_record, now);
-        }
-    }
-
-    pub(super) fn grant_host(&mut self, sid: &str, may_record: bool, now: Instant) {
-        if let Some(session) = self.members.session_mut(sid) {
-            session.record.claims.video.room_admin = true;
-        }
-        self.to(sid, ToEndpoint::HostGranted { may_record });
-        if self.members.get(sid).is_some_and(|member| member.listing == Listing::Unlisted) {
-            self.announce(sid, false, now);
-        }
-        self.update_private_lists(sid);
-        self.reconcile_publisher(sid);
-    }
-
     /// Makes participants and records agree after the records of another host were added.
     pub(crate) fn settle_entries(&mut self, now: Instant) {
         if !self.part.decides() {
             return;
         }
+        self.evict_excluded(now);
         for sid in self.members.sids() {
             let Some(member) = self.members.get(&sid) else { continue };
             let identity = member.info.identity.clone();

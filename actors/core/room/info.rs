@@ -6,6 +6,7 @@ use crate::client_codecs::DisabledCodecs;
 use crate::config::{Limits, RoomsConfig, enabled_codecs};
 use crate::continuity::document::Listing;
 use crate::endpoint::message::ToEndpoint;
+use crate::error::JoinError;
 use crate::room::RoomState;
 use crate::room::entry::ENTRY_ATTRIBUTE;
 use crate::subjects::rules;
@@ -147,6 +148,7 @@ fn is_for_hosts(attribute: &str) -> bool {
         permission::MUTED_ATTRIBUTE,
         permission::LOCKS_ATTRIBUTE,
         permission::HOST_ATTRIBUTE,
+        permission::COHOST_ATTRIBUTE,
         permission::VIEWER_ATTRIBUTE,
     ]
     .contains(&attribute)
@@ -155,6 +157,19 @@ fn is_for_hosts(attribute: &str) -> bool {
 /// Total size of attributes in bytes.
 pub fn attributes_bytes<'a>(attributes: impl IntoIterator<Item = (&'a String, &'a String)>) -> usize {
     attributes.into_iter().map(|(key, value)| key.len() + value.len()).sum()
+}
+
+/// The size of the attributes after an update, if that makes them grow beyond the limit. The room's own attributes, or a lowered
+/// limit, can have put them beyond it before.
+fn excess<'a>(
+    current: impl IntoIterator<Item = (&'a String, &'a String)> + Copy,
+    update: &'a HashMap<String, String>,
+    limit: usize,
+) -> Option<usize> {
+    let kept = current.into_iter().filter(|(key, _)| !update.contains_key(*key));
+    let added = update.iter().filter(|(_, value)| !value.is_empty());
+    let bytes = attributes_bytes(kept.chain(added));
+    (over(bytes, limit) && bytes > attributes_bytes(current)).then_some(bytes)
 }
 
 pub(super) fn over(bytes: usize, limit: usize) -> bool {
@@ -250,6 +265,7 @@ impl RoomState {
     ) -> Result<lk::ParticipantInfo, CallRefusal> {
         let lk::UpdateParticipantRequest { identity, metadata, permission, name, attributes, room: _ } = request;
         let sid = self.sid(&identity)?;
+        self.check_attribute_update(&sid, &attributes)?;
         let enters = permission.is_some() && self.end_waiting(&sid, now);
         let member = self.members.get_mut(&sid).ok_or(CallRefusal::NoParticipant)?;
         if !name.is_empty() {
@@ -285,6 +301,32 @@ impl RoomState {
             self.reconcile_publisher(&sid);
         }
         Ok(info)
+    }
+
+    /// Refuses new attributes with which those of a participant would grow beyond their limit.
+    fn check_attribute_update(&self, sid: &str, update: &HashMap<String, String>) -> Result<(), CallRefusal> {
+        let current = &self.members.get(sid).ok_or(CallRefusal::NoParticipant)?.info.attributes;
+        let limit = self.config.limits.get().attributes_bytes;
+        match excess(current, update, limit) {
+            Some(bytes) => Err(CallRefusal::AttributesTooLarge { bytes, limit }),
+            None => Ok(()),
+        }
+    }
+
+    /// Refuses a join whose attributes exceed their limit together with those that the room gives back from the previous session.
+    pub(super) fn check_returned_attributes(&self, join: &Join) -> Result<(), JoinError> {
+        if !join.claims.omits_values {
+            return Ok(());
+        }
+
+        let identity = &join.claims.sub;
+        let limit = self.config.limits.get().attributes_bytes;
+        let (_, brought) = initial_metadata(join);
+        let of_session = self.members.by_identity(identity).and_then(|it| excess(&it.info.attributes, &brought, limit));
+        match of_session.or_else(|| excess(self.room.omitted_values.attributes_of(identity)?, &brought, limit)) {
+            Some(bytes) => Err(JoinError::ParticipantFieldTooLong { what: "attributes".into(), bytes, limit }),
+            None => Ok(()),
+        }
     }
 
     /// Gives a participant another permission, if it is in the room.

@@ -12,6 +12,7 @@ use crate::effect::RoomEffect;
 use crate::endpoint::message::{Resume, SessionOrigin, SessionStart, ToEndpoint};
 use crate::endpoint::{Endpoint, Session};
 use crate::error::JoinError;
+use crate::room::entry::caller;
 use crate::room::{RoomState, info};
 use crate::settings::{MediaSettings, RoomSettings};
 use crate::signal::Message;
@@ -46,9 +47,7 @@ impl RoomState {
         if !self.part.decides() {
             return Ok(());
         }
-        if self.meeting.is_barred(&join.claims.sub) {
-            return Err(JoinError::TokenRevoked);
-        }
+        self.check_exclusion(&join.claims)?;
         if self.is_at_maximum_for(&join.claims.sub) {
             return Err(JoinError::RoomFull { limit: u32::try_from(DOCUMENT_SESSIONS_MAX).unwrap_or(u32::MAX) });
         }
@@ -70,6 +69,7 @@ impl RoomState {
         now: Instant,
     ) -> Result<EncodedResponse, JoinError> {
         if join.parameters.reconnect {
+            self.settle_grants(&mut join.claims);
             self.rebuild(&join, now);
             return Ok(self.resume(&join, websocket, now).unwrap_or_else(refused_resume));
         }
@@ -89,6 +89,7 @@ impl RoomState {
         now: Instant,
     ) -> Result<EncodedResponse, JoinError> {
         self.validate(join)?;
+        self.check_returned_attributes(join)?;
         self.end_reservation(&join.claims.sub);
         if let Some(old) = self.members.sid_of(&join.claims.sub).cloned() {
             self.disconnect(&old, DisconnectReason::DuplicateIdentity, Action::Disconnect, now);
@@ -206,7 +207,7 @@ impl RoomState {
         self.configure_meeting(&tags, TagSource::Token);
         if self.must_wait(join).ok()? {
             permission::is_refreshed(&join.claims.video).then_some(())?;
-            self.meeting.note_admission(&join.claims.sub, self.calendar.unix_ms(now));
+            self.meeting.note_admission(&caller(&join.claims), self.calendar.unix_ms(now));
         }
         Some(())
     }
@@ -273,7 +274,7 @@ impl RoomState {
         }
         member.info.state = State::Active as i32;
         if !member.waits {
-            self.meeting.connected(&member.info.identity, self.calendar.unix_ms(now));
+            self.meeting.connected(&member.caller(), self.calendar.unix_ms(now));
         }
         self.announce(sid, false, now);
         self.apply_meeting_effects(now);

@@ -61,7 +61,15 @@ impl RoomState {
         self.effects.push_back(RoomEffect::Closed { is_elsewhere: self.retired, report });
     }
 
+    /// Takes a member out of the room. A removal by a host or the server API applies to its whole person.
     pub(crate) fn remove(&mut self, sid: &str, reason: DisconnectReason, now: Instant) {
+        if reason == DisconnectReason::ParticipantRemoved && self.part.decides() {
+            self.remove_person(sid, now);
+        }
+        self.remove_member(sid, reason, now);
+    }
+
+    pub(super) fn remove_member(&mut self, sid: &str, reason: DisconnectReason, now: Instant) {
         self.flush_reorder_buffer(sid, now);
         let Some(member) = self.members.remove(sid) else { return };
         let info = member.info.clone();
@@ -78,7 +86,7 @@ impl RoomState {
         }
         // The same participant has joined again.
         if reason != DisconnectReason::DuplicateIdentity && self.part.decides() {
-            self.meeting.leave(&info.identity, is_removed, self.calendar.unix_ms(now));
+            self.meeting.leave(&info.identity, self.calendar.unix_ms(now));
             self.apply_meeting_effects(now);
         }
         self.auto_egress.member_left(sid);

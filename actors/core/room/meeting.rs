@@ -31,11 +31,11 @@ impl RoomState {
         }
         let member = self.members.by_identity(&from.identity);
         // People in breakout rooms, and applications with a host's token, are not in this room.
-        let absent = || self.meeting.away(&from.identity).or_else(|| from.is_host.then(|| from.clone()));
+        let absent = || self.meeting.away(&from.identity).or_else(|| from.is_host.then(|| self.absent_host(from)));
         let mut caller = member.map(Member::caller).or_else(absent)?;
         caller.is_host |= from.is_host;
         if [ATTENDANCE_STATE_PATH, ATTENDANCE_RECORDED_PATH].contains(&path) && caller.is_host {
-            return Some(self.attendance_state(path, now));
+            return Some(self.attendance_state(&caller, path, now));
         }
         if path == LIVE_STATE_PATH {
             return Some(Reply::json(&LiveState::of(&self.room.recordings, &self.members)));
@@ -54,6 +54,14 @@ impl RoomState {
         let reply = self.meeting.handle_request(&caller, path, body, self.calendar.unix_ms(now));
         self.apply_meeting_effects(now);
         Some(reply)
+    }
+
+    /// A host without a session. A co-host who has left is still only a co-host.
+    fn absent_host(&self, from: &Caller) -> Caller {
+        let mut who = from.clone();
+        who.token.account = self.account_of(&from.identity);
+        who.token.is_cohost = self.meeting.is_cohost(&who);
+        who
     }
 
     /// Shows the meeting a reliable message that other participants receive.
@@ -115,10 +123,8 @@ impl RoomState {
                         self.disconnect(&sid, DisconnectReason::ParticipantRemoved, Action::Disconnect, now);
                     }
                 }
-                MeetingEffect::MakeHost { identity, by } => {
-                    self.make_host(&identity, &by, now);
-                    self.apply_rules(now);
-                }
+                MeetingEffect::Expel { person } => self.expel(&person, None, now),
+                MeetingEffect::RemovalsChanged => self.evict_excluded(now),
                 MeetingEffect::Count { identity, act } => self.attendances.count(identity, act),
                 MeetingEffect::RulesChanged => self.apply_rules(now),
                 MeetingEffect::Breakout(effect) => self.effects.push_back(RoomEffect::Breakout(effect)),
@@ -134,8 +140,10 @@ impl RoomState {
         self.send_data(&packet, Channel::Reliable, now);
     }
 
-    /// Updates the attributes of all participants after a change of rules or roles.
+    /// Updates the grants and attributes of all participants after a change of rules or roles.
     pub(crate) fn apply_rules(&mut self, now: Instant) {
+        self.settle_roles(now);
+
         let hiding = |member: &Member| (has_private_list(member), locks(&member.info).has(Lock::OtherCameras));
         for sid in self.members.select(|member| member.session().is_some()) {
             let Some(member) = self.members.get_mut(&sid) else { continue };

@@ -5,6 +5,7 @@ mod attendance;
 mod audience;
 mod captions;
 mod changes;
+mod cohosts;
 mod configure;
 pub(crate) mod data;
 mod data_tracks;
@@ -18,12 +19,14 @@ mod leave;
 mod meeting;
 mod merge;
 mod private_lists;
+mod removals;
 mod reorder_buffer;
 mod replay;
 mod reservations;
 mod restore;
 pub(crate) mod server_api;
 mod services;
+mod standing;
 mod subrooms;
 mod subscription;
 #[cfg(test)]
@@ -285,7 +288,7 @@ impl RoomState {
             }
             FromEndpoint::Record { record, .. } => {
                 if let Some(session) = self.members.session_mut(sid) {
-                    session.record = *record;
+                    session.update_record(*record);
                 }
             }
             FromEndpoint::Rebuilt { tracks } => self.publish_rebuilt(sid, tracks, now),

@@ -11,6 +11,7 @@ use crate::state::member::Member;
 use prost::Message;
 use starling_actor_types::blob::Blob;
 use starling_actor_types::encoding::decode;
+use starling_actor_types::standing::STANDING_PATH;
 use starling_media_types::codec::Channel;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
@@ -48,6 +49,13 @@ impl RoomState {
         match delegation {
             // A repetition has to reach the same subroom, although the participant may have left by then.
             Some(answer @ RoomAnswer::Delegated(_)) if !call.is_idempotent() => {
+                // The subroom's report of the removal would come after the answer, and can be lost.
+                if let RoomCall::RemoveParticipant { identity } | RoomCall::Disconnect { identity } = &call
+                    && let Some(sid) = self.members.sid_of(identity).cloned()
+                {
+                    self.remove_person(&sid, now);
+                    self.apply_meeting_effects(now);
+                }
                 self.log_call(attempt.id.clone(), &answer, now);
                 return CallProgress::Changed(answer);
             }
@@ -138,6 +146,9 @@ impl RoomState {
                 RoomAnswer::of(&lk::ListAgentDispatchResponse { agent_dispatches })
             }
             RoomCall::MayWrite { identity } => RoomAnswer::done(self.files().may_upload(identity)?),
+            RoomCall::Meeting { path, body, .. } if path == STANDING_PATH => {
+                RoomAnswer::Meeting(self.standing(&body.bytes()))
+            }
             // The media workers answer `Quality`.
             _ => return Err(CallRefusal::Unreadable),
         })

@@ -67,6 +67,11 @@ impl Attendances {
         &self.participants
     }
 
+    /// The account of a device that has entered; empty without one.
+    pub(crate) fn account_of(&self, identity: &str) -> &str {
+        self.participants.get(identity).map_or("", |attendance| &attendance.account)
+    }
+
     /// Sids of the sessions whose durations have to be recorded now.
     fn take_due(&mut self, now: Instant, all: bool) -> BTreeSet<String> {
         if !all && self.due.is_some_and(|due| now < due) {
@@ -150,6 +155,9 @@ impl Attendances {
             attendance.sid = sid.into();
             attendance.sessions += 1;
             attendance.identity.clone_from(identity);
+        }
+        if attendance.account.is_empty() {
+            attendance.account.clone_from(&member.account);
         }
         if attendance.joined_ms == 0 {
             attendance.joined_ms = now_ms;

@@ -14,8 +14,7 @@ use starling_cluster_types::member::MemberId;
 use starling_media_types::codec::{Channel, Kind};
 use starling_media_types::id::PeerId;
 use starling_media_types::measurement::Quality;
-use starling_meeting::Caller;
-use starling_meeting::OtherStreams;
+use starling_meeting::{Caller, OtherStreams};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::participant_info::Kind as ParticipantKind;
 use starling_protocol::token::Claims;
@@ -28,6 +27,8 @@ use std::time::{Duration, Instant};
 pub(crate) struct Member {
     pub endpoint: Endpoint,
     pub info: lk::ParticipantInfo,
+    /// The account of the member's token, if it has one. It never changes, because `Members` has an index of accounts.
+    pub(super) account: String,
     /// `info` as clients receive it, encoded when it is first needed after a change.
     pub(super) encoded_info: OnceLock<Blob>,
     pub permission: lk::ParticipantPermission,
@@ -109,6 +110,7 @@ impl Member {
     /// A member without tracks or subscriptions.
     pub(crate) fn new(info: lk::ParticipantInfo, endpoint: Endpoint) -> Self {
         Self {
+            account: endpoint.token().account,
             endpoint,
             encoded_info: OnceLock::new(),
             permission: info.permission.clone().unwrap_or_default(),
@@ -223,6 +225,7 @@ impl Member {
             codecs: facts.codecs.clone(),
             is_idle: false,
         });
+        let token = self.endpoint.token();
         RemoteRecord {
             home: self.remote().map(|remote| remote.home.clone()).unwrap_or_default(),
             node: self.remote().and_then(|remote| remote.node.clone()),
@@ -233,7 +236,8 @@ impl Member {
             is_concealed: self.concealed,
             waits: self.waits,
             is_host: self.is_host(),
-            may_record: self.may_record(),
+            may_record: token.may_record,
+            token,
             audience: Blob::of(&self.audience),
             quality: Some(self.quality),
             tracks: tracks.collect(),
@@ -267,6 +271,7 @@ impl Member {
             is_host: self.is_host(),
             may_write: self.permission.can_publish_data,
             is_service: self.is_service(),
+            token: self.endpoint.token(),
         }
     }
 
@@ -277,10 +282,6 @@ impl Member {
 
     pub(crate) fn is_host(&self) -> bool {
         self.remote().map_or(self.claims().video.room_admin, |remote| remote.is_host)
-    }
-
-    pub(crate) fn may_record(&self) -> bool {
-        self.remote().map_or(self.claims().video.room_record, |remote| remote.may_record)
     }
 
     pub(crate) fn encoded_info(&self) -> &Blob {

@@ -138,6 +138,8 @@ pub(crate) struct Members {
     keeps_track_keys: bool,
     /// Sids of the participants by identity.
     identities: BTreeMap<String, String>,
+    /// Sids of the participants with an account, by account.
+    accounts: BTreeMap<String, BTreeSet<String>>,
     /// Sid of the publisher by that of the track.
     track_publishers: BTreeMap<String, String>,
     /// Sid of a track by its key in the media plane.
@@ -191,6 +193,12 @@ impl Members {
         self.get(self.identities.get(identity)?)
     }
 
+    /// The devices of a person, in all parts of the room.
+    pub(crate) fn devices(&self, person: &str) -> impl Iterator<Item = &Member> {
+        let sids = self.accounts.get(person).into_iter().flatten().chain(self.identities.get(person));
+        sids.filter_map(|sid| self.get(sid))
+    }
+
     /// The participants of all parts of the room.
     pub(crate) fn everybody(&self) -> impl Iterator<Item = &Member> {
         self.participants().chain(self.remote.values().map(|member| &**member))
@@ -239,6 +247,9 @@ impl Members {
         if member.endpoint.is_participant() {
             self.identities.insert(member.info.identity.clone(), sid.clone());
         }
+        if !member.account.is_empty() {
+            self.accounts.entry(member.account.clone()).or_default().insert(sid.clone());
+        }
         for (track_sid, track) in &member.tracks {
             self.track_publishers.insert(track_sid.clone(), sid.clone());
             self.track_sids.insert(track.facts.key, track_sid.clone());
@@ -257,6 +268,12 @@ impl Members {
         self.track_changes += member.tracks.len() as u64;
         self.index.remove(&member);
         self.identities.remove(&member.info.identity);
+        if let Some(sids) = self.accounts.get_mut(&member.account) {
+            sids.remove(sid);
+            if sids.is_empty() {
+                self.accounts.remove(&member.account);
+            }
+        }
         for (track_sid, track) in &member.tracks {
             self.track_publishers.remove(track_sid);
             self.track_sids.remove(&track.facts.key);

@@ -40,6 +40,8 @@ impl Files<'_> {
             return (Caller { may_write: from.may_write, ..away }, Presence::Connected);
         }
         let has_entered = self.attendances.participants().contains_key(&from.identity);
-        (from.clone(), if has_entered { Presence::Left } else { Presence::Never })
+        let mut who = from.clone();
+        who.token.account = self.attendances.account_of(&from.identity).into();
+        (who, if has_entered { Presence::Left } else { Presence::Never })
     }
 }

@@ -6,6 +6,7 @@ use crate::token_values::TokenValues;
 use starling_actor_types::calendar::Calendar;
 use starling_protocol::livekit as lk;
 use starling_protocol::token::Claims;
+use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 /// Time for which the values are kept, milliseconds. livekit-client stops reconnecting after less than a minute.
@@ -46,6 +47,11 @@ impl KeptValues {
         while kept.len() > 1 && kept.iter().map(OmittedValues::bytes).sum::<usize>() > KEPT_BYTES_MAX {
             kept.remove(0);
         }
+    }
+
+    /// The attributes that are kept for a participant.
+    pub(crate) fn attributes_of(&self, identity: &str) -> Option<&BTreeMap<String, String>> {
+        self.0.iter().find(|values| values.identity == identity).map(|values| &values.attributes)
     }
 
     /// Adds the values that the token of a joining participant lacks. A token of the application starts afresh.

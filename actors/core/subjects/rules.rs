@@ -2,7 +2,7 @@
 //! checks data messages. The actors of participants enforce the marks on tracks.
 
 use crate::permission;
-use crate::permission::{HOST_ATTRIBUTE, LOCKS_ATTRIBUTE, MUTED_ATTRIBUTE, VIEWER_ATTRIBUTE};
+use crate::permission::{COHOST_ATTRIBUTE, HOST_ATTRIBUTE, LOCKS_ATTRIBUTE, MUTED_ATTRIBUTE, VIEWER_ATTRIBUTE};
 use crate::state::member::Member;
 use crate::state::members::Members;
 use starling_meeting::{Meeting, MessageKind};
@@ -22,6 +22,9 @@ pub(crate) fn mark_role(meeting: &Meeting, member: &mut Member) -> bool {
     let who = member.caller();
     let is_host = who.is_host && meeting.has_page();
     let is_changed = set_attribute(&mut member.info, HOST_ATTRIBUTE, if is_host { "true" } else { "" });
+    let is_cohost = is_host && who.token.is_cohost;
+    let is_changed =
+        set_attribute(&mut member.info, COHOST_ATTRIBUTE, if is_cohost { "true" } else { "" }) || is_changed;
     let is_viewer = meeting.is_viewer(&who);
     let is_changed =
         set_attribute(&mut member.info, VIEWER_ATTRIBUTE, if is_viewer { "true" } else { "" }) || is_changed;

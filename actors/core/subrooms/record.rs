@@ -7,6 +7,7 @@ use starling_cluster_types::member::MemberId;
 use starling_media_types::codec::{Codec, Kind};
 use starling_media_types::id::TrackKey;
 use starling_media_types::measurement::Quality;
+use starling_meeting::TokenFacts;
 use std::collections::BTreeMap;
 
 /// A participant as the other parts of its room know it.
@@ -26,7 +27,10 @@ pub struct RemoteRecord {
     pub is_concealed: bool,
     pub waits: bool,
     pub is_host: bool,
+    /// Also in `token`, which released nodes lack.
     pub may_record: bool,
+    #[serde(skip_serializing_if = "TokenFacts::is_empty")]
+    pub token: TokenFacts,
     /// `lk::SubscriptionPermission`.
     pub audience: Blob,
     /// Quality and score of its connection.

@@ -55,7 +55,7 @@ impl Meeting {
             return Some(self.next_recall_ms);
         }
         let recall = (plan.former_rooms > 0).then_some(self.next_recall_ms);
-        let sharing = self.has_lock_rules().then_some(self.next_sharing_ms);
+        let sharing = self.has_shared_rules().then_some(self.next_sharing_ms);
         [Some(plan.ends_at_ms), recall, sharing].into_iter().flatten().min()
     }
 
@@ -67,10 +67,11 @@ impl Meeting {
             Some(until_ms) if until_ms <= now_ms => {
                 self.records.remove(PLAN);
                 self.records.remove_prefix(PLACES);
+                self.end_groups();
             }
             Some(_) => self.recall(plan.all_rooms(), now_ms),
             None => {
-                if self.has_lock_rules() && self.next_sharing_ms <= now_ms {
+                if self.has_shared_rules() && self.next_sharing_ms <= now_ms {
                     self.share_rules(now_ms);
                 }
                 if plan.former_rooms > 0 && plan.opened_at_ms + RECALL_MS <= now_ms {

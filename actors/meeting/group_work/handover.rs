@@ -2,7 +2,7 @@
 
 use super::{CHAT, Work};
 use crate::breakouts::Round;
-use crate::request::{MeetingError, read};
+use crate::request::{Caller, MeetingError, read};
 use crate::{BreakoutEffect, Meeting, MeetingEffect, chat};
 use flate2::Compression;
 use flate2::read::DeflateEncoder;
@@ -28,6 +28,7 @@ const FILE_ID_BYTES_MAX: usize = 64;
 const OWN: &str = "groups/own/";
 const ROUND: &str = "groups/own/round";
 const MEMBERS: &str = "groups/own/members/";
+const ACCOUNTS: &str = "groups/own/accounts/";
 const HANDOVER: &str = "groups/own/handover";
 
 #[derive(Debug, Default, Serialize, Deserialize)]
@@ -53,11 +54,14 @@ impl Meeting {
         self.records.put_apart(ROUND, round, now_ms);
     }
 
-    pub(crate) fn join_group(&mut self, identity: &str, now_ms: i64) {
+    pub(crate) fn join_group(&mut self, who: &Caller, now_ms: i64) {
         if !self.records.contains(ROUND) {
             return;
         }
-        self.records.mark(MEMBERS, identity, MEMBERS_MAX, now_ms);
+        self.records.mark(MEMBERS, &who.identity, MEMBERS_MAX, now_ms);
+        if !who.token.account.is_empty() {
+            self.records.mark(ACCOUNTS, &who.token.account, MEMBERS_MAX, now_ms);
+        }
         if !self.records.contains(HANDOVER) {
             self.records.put_apart(HANDOVER, &Handover { began_at_ms: now_ms, ..Handover::default() }, now_ms);
         }
@@ -102,6 +106,7 @@ impl Meeting {
             began_at_ms,
             version,
             members: self.records.with_prefix::<()>(MEMBERS).map(|(identity, ())| identity.into()).collect(),
+            accounts: self.records.with_prefix::<()>(ACCOUNTS).map(|(account, ())| account.into()).collect(),
             pictures,
             parts: parts.filter_map(|(part, content)| Some((part.into(), compress(&content)?))).collect(),
         };

@@ -46,7 +46,7 @@ fn closed() -> (Meeting, Meeting) {
     say(&mut room, "public", &[]);
     say(&mut room, "private", &["ben"]);
     ask(&mut main, "host", "breakouts/close", &json!({}));
-    room.leave("ana", false, 1_000);
+    room.leave("ana", 1_000);
     (main, room)
 }
 

@@ -23,7 +23,7 @@ fn person(identity: &str) -> Caller {
         name: identity.to_uppercase(),
         is_host: identity == "host",
         may_write: true,
-        is_service: false,
+        ..Caller::default()
     }
 }
 
@@ -75,7 +75,7 @@ impl Rooms {
             self.places.insert(identity.into(), to);
             if to == 0 {
                 self.meeting.enter(&person(identity), self.now_ms).expect("few people");
-                self.meeting.connected(identity, self.now_ms);
+                self.meeting.connected(&person(identity), self.now_ms);
             }
         }
     }
@@ -228,7 +228,7 @@ fn nobody_stays_behind_whatever_happens() {
                 _ => {
                     rooms.places.insert(who.into(), 0);
                     rooms.meeting.enter(&person(who), rooms.now_ms).unwrap();
-                    rooms.meeting.connected(who, rooms.now_ms);
+                    rooms.meeting.connected(&person(who), rooms.now_ms);
                 }
             }
             let is_away = rooms.places.values().any(|room| *room > 0);

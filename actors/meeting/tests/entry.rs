@@ -15,7 +15,7 @@ struct Room {
 }
 
 fn person(identity: &str, is_host: bool) -> Caller {
-    Caller { identity: identity.into(), name: identity.to_uppercase(), is_host, may_write: true, is_service: false }
+    Caller { identity: identity.into(), name: identity.to_uppercase(), is_host, may_write: true, ..Caller::default() }
 }
 
 impl Room {
@@ -31,7 +31,10 @@ impl Room {
     fn leave(&mut self, identity: &str, is_removed: bool) {
         self.present.remove(identity);
         self.waiting.remove(identity);
-        self.meeting.leave(identity, is_removed, self.now_ms);
+        if is_removed {
+            self.meeting.remove(&person(identity, false), self.now_ms);
+        }
+        self.meeting.leave(identity, self.now_ms);
         self.apply();
     }
 

@@ -14,7 +14,7 @@ use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use starling_meeting::breakouts::{main_room, room_name};
-use starling_objects::Report;
+use starling_objects::{Attendance, Report};
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -94,19 +94,20 @@ fn sessions(rooms: Vec<RoomAttendance>) -> Vec<Session> {
 pub(super) fn session(rooms: &[(Report, BTreeSet<String>)]) -> Session {
     let mut stays: BTreeMap<&str, Vec<_>> = BTreeMap::new();
     for stay in rooms.iter().flat_map(|(report, _)| &report.participants) {
-        stays.entry(&stay.identity).or_default().push(stay);
+        stays.entry(stay.person()).or_default().push(stay);
     }
-    let people = stays.into_iter().filter_map(|(identity, stays)| {
+    let people = stays.into_values().filter_map(|mut stays| {
+        stays.sort_by_key(|stay| stay.joined_ms);
         let last = stays.iter().max_by_key(|stay| stay.left_ms)?;
-        let is_present = rooms.iter().any(|(_, present)| present.contains(identity));
+        let is_present = rooms.iter().any(|(_, present)| stays.iter().any(|stay| present.contains(&stay.identity)));
         let names = stays.iter().flat_map(|stay| stay.earlier_names.iter().chain([&stay.name]));
         Some(Person {
-            identity: identity.to_owned(),
+            identity: stays.first()?.identity.clone(),
             name: last.name.clone(),
             earlier_names: names.filter(|name| **name != last.name).cloned().collect(),
             joined_at: stays.iter().map(|stay| stay.joined_ms).min()? / 1_000,
             left_at: (!is_present).then_some(last.left_ms / 1_000),
-            seconds: (stays.iter().map(|stay| stay.present_ms).sum::<i64>() + 500) / 1_000,
+            seconds: (present_ms(&stays) + 500) / 1_000,
         })
     });
     let mut people: Vec<Person> = people.collect();
@@ -119,10 +120,21 @@ pub(super) fn session(rooms: &[(Report, BTreeSet<String>)]) -> Session {
     }
 }
 
+/// The time of a person's stays, which are ordered by their joins. Time on two devices counts once.
+fn present_ms(stays: &[&Attendance]) -> i64 {
+    let mut covered_ms = 0;
+    let mut end_ms = 0;
+    for stay in stays {
+        covered_ms += (stay.left_ms - stay.joined_ms.max(end_ms)).max(0);
+        end_ms = end_ms.max(stay.left_ms);
+    }
+
+    covered_ms.min(stays.iter().map(|stay| stay.present_ms).sum())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use starling_objects::Attendance;
 
     /// A room with stays of identity, join, leave and seconds.
     fn room(name: &str, started_s: i64, stays: &[(&str, i64, i64, i64)], present: &[&str]) -> RoomAttendance {
@@ -137,6 +149,16 @@ mod tests {
         let participants = stays.iter().map(stay).collect();
         let report = Report { room: name.into(), started_ms: started_s * 1_000, participants, ..Report::default() };
         RoomAttendance { report: Some(report), present: present.iter().map(|&it| it.to_owned()).collect() }
+    }
+
+    #[test]
+    fn devices_of_one_account_share_a_row_and_their_time() {
+        let mut both = room("a", 100, &[("laptop", 100, 160, 60), ("phone", 130, 200, 70)], &[]);
+        for stay in &mut both.report.as_mut().unwrap().participants {
+            stay.account = "password:ada".into();
+        }
+        let seconds: Vec<i64> = sessions(vec![both])[0].people.iter().map(|person| person.seconds).collect();
+        assert_eq!(seconds, [100]);
     }
 
     #[test]

@@ -16,7 +16,7 @@ use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use starling_meeting::breakouts::main_room;
-use starling_meeting::{Caller, Reply, WEBINAR_PREVIEW};
+use starling_meeting::{Caller, Meeting, Reply, WEBINAR_PREVIEW};
 use starling_node::{RoomAnswer, RoomCall};
 use starling_protocol::token::Claims;
 use std::collections::BTreeMap;
@@ -78,8 +78,8 @@ async fn forward(state: &HttpState, path: &str, claims: &Claims, body: Bytes) ->
     {
         return breakouts::forward(state, (main, room), identity, path.to_owned(), body.into()).await;
     }
-    // The main room has the locks of all rooms of its meeting.
-    if path.starts_with("locks/")
+    // The main room has the locks, roles and bans of all rooms of its meeting.
+    if Meeting::is_for_main_room(path)
         && let Some((main, _)) = main_room(room)
     {
         let from = Caller { identity: identity.to_owned(), ..Caller::default() };

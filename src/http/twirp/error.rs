@@ -120,6 +120,7 @@ impl From<CallRefusal> for TwirpError {
             CallRefusal::NoRoom | CallRefusal::NoParticipant | CallRefusal::NoTrack | CallRefusal::NoDispatch => {
                 Code::NotFound
             }
+            CallRefusal::AttributesTooLarge { .. } => Code::InvalidArgument,
             CallRefusal::Unreadable => Code::Internal,
         };
         Self::new(code, refusal.to_string())

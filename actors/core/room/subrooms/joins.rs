@@ -46,6 +46,7 @@ impl RoomState {
         if !self.part.decides() {
             return self.check_ticket(join, now).map(|()| None);
         }
+        self.check_exclusion(&join.claims)?;
         if join.parameters.reconnect {
             return Ok(self.route_resume(join));
         }

@@ -13,6 +13,7 @@ use crate::subrooms::wire::{Command, Item};
 use crate::track::TrackFacts;
 use starling_actor_types::blob::Blob;
 use starling_media_types::measurement::Quality;
+use starling_meeting::TokenFacts;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::DisconnectReason;
 use starling_protocol::livekit::participant_info::State;
@@ -117,7 +118,7 @@ impl RoomState {
                 continue;
             };
             if self.is_large() && info.sid == sid && !self.members.has_identity(&info.identity) {
-                self.insert_remote(&info, session.data.handles);
+                self.insert_remote(&info, &record.token, session.data.handles);
                 if let Some(member) = self.members.get_mut(&sid) {
                     member.reliable_sequence = session.reliable_sequence;
                 }
@@ -128,9 +129,14 @@ impl RoomState {
     }
 
     /// Adds a member that [`RoomState::update_remote`] then completes. `handles` are those of its data tracks in this part.
-    pub(super) fn insert_remote(&mut self, info: &lk::ParticipantInfo, handles: BTreeMap<u16, u16>) {
+    pub(super) fn insert_remote(
+        &mut self,
+        info: &lk::ParticipantInfo,
+        token: &TokenFacts,
+        handles: BTreeMap<u16, u16>,
+    ) {
         let bare = lk::ParticipantInfo { sid: info.sid.clone(), identity: info.identity.clone(), ..Default::default() };
-        let mut member = Member::new(bare, Endpoint::Remote(Remote::default()));
+        let mut member = Member::new(bare, Endpoint::Remote(Remote { token: token.clone(), ..Remote::default() }));
         (member.auto_subscribe, member.listing, member.data.handles) = (false, Listing::Unlisted, handles);
         self.members.insert(member);
     }
@@ -145,13 +151,14 @@ impl RoomState {
         let (sid, tracks) = (info.sid.clone(), track_facts(record.tracks, &info));
         let Some(member) = self.members.get_mut(&sid) else { return Vec::new() };
         let (was_visible, was_listed, had_tracks) = (member.visible(), member.is_listed(), !member.tracks().is_empty());
-        let RemoteRecord { home, node, is_host, may_record, .. } = record;
+        let RemoteRecord { home, node, is_host, may_record, token, .. } = record;
+        let token = TokenFacts { may_record, ..token };
         let node = member.remote().filter(|_| record.is_arriving).and_then(|remote| remote.node.clone()).or(node);
         if member.remote().is_some_and(|remote| remote.node != node) {
             self.part.sharing.sources_of = None;
         }
         let has_new_role = member.is_host() != is_host;
-        member.endpoint = Endpoint::Remote(Remote { home, node, is_host, may_record });
+        member.endpoint = Endpoint::Remote(Remote { home, node, is_host, token });
         (member.dependent, member.concealed, member.waits) = (record.is_dependent, record.is_concealed, record.waits);
         (member.listing, member.data.blobs) = (record.listing, record.blobs);
         member.quality = record.quality.unwrap_or((Quality::Excellent, 5.0));

@@ -26,7 +26,7 @@ impl RoomState {
             if !self.yields_to_report(id, &info, has_joined && !is_attaching, now) {
                 return;
             }
-            self.insert_remote(&info, BTreeMap::new());
+            self.insert_remote(&info, &record.token, BTreeMap::new());
         }
         let Some(before) = self.members.get(&sid) else { return };
         let (had_entered, was_active) = (!is_new && !before.waits, before.info.state() == State::Active);
@@ -51,12 +51,20 @@ impl RoomState {
         if is_attaching {
             self.repeat_quality_requests(&sid);
         }
+        // The removal may have crossed the participant's ticket, or its command was lost.
+        if (is_new || is_attaching) && self.evict_if_excluded(&sid, now) {
+            return;
+        }
         self.settle_entry(&sid, is_new || is_attaching, has_joined, now);
         if !waits && !had_entered {
             self.entered(&sid, now);
         }
-        if !waits && is_active && !was_active {
-            self.meeting.connected(&identity, self.calendar.unix_ms(now));
+        if !waits
+            && is_active
+            && !was_active
+            && let Some(member) = self.members.get(&sid)
+        {
+            self.meeting.connected(&member.caller(), self.calendar.unix_ms(now));
         }
         self.apply_meeting_effects(now);
         self.count_participants(now);
@@ -111,8 +119,11 @@ impl RoomState {
         if !waits && self.meeting.is_waiting(&who.identity) {
             self.meeting.admit_by_api(&who.identity, now_ms);
         }
-        if is_first_report && !who.is_host && self.meeting.is_cohost(&who.identity) {
-            self.command(sid, Command::MakeHost { may_record: false });
+        if is_first_report
+            && !who.is_host
+            && let Some(role) = self.meeting.cohost(&who)
+        {
+            self.command(sid, Command::MakeHost { may_record: role.may_record });
         }
     }
 

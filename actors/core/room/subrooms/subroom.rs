@@ -168,7 +168,7 @@ impl RoomState {
                     if let Some(other) = other.map(|other| other.info.sid.clone()) {
                         self.remove(&other, DisconnectReason::DuplicateIdentity, now);
                     }
-                    self.insert_remote(&info, BTreeMap::new());
+                    self.insert_remote(&info, &record.token, BTreeMap::new());
                 }
             }
             opened = self.update_remote(record, info, now);
@@ -191,10 +191,8 @@ impl RoomState {
                 self.set_listing(sid, Listing::Viewer, None);
                 self.introduce(sid, now);
             }
-            Command::MakeHost { may_record } => {
-                self.grant_host(sid, may_record, now);
-                self.apply_rules(now);
-            }
+            // The rules with the role follow, and set the attributes.
+            Command::MakeHost { may_record } => self.grant_host(sid, may_record, now),
             Command::Disconnect { reason, action } => {
                 let (reason, action) = leave_request(reason, action);
                 self.disconnect(sid, reason, action, now);

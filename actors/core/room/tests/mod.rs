@@ -19,6 +19,7 @@ mod merge;
 mod microphones;
 mod omitted_values;
 mod people;
+mod persons;
 mod privacy;
 mod quality;
 mod recording;
@@ -281,6 +282,7 @@ fn message_names(messages: &[(String, ToEndpoint)], sid: &str) -> Vec<&'static s
             ToEndpoint::TrackChanged(_) => "changed",
             ToEndpoint::PermissionChanged(_) => "own permission",
             ToEndpoint::HostGranted { .. } => "host",
+            ToEndpoint::HostRevoked => "guest",
             ToEndpoint::InfoChanged(_) => "own info",
             ToEndpoint::MuteTrack { .. } => "mute",
             ToEndpoint::Recorded { .. } => "recorded",

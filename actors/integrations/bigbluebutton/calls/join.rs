@@ -39,7 +39,7 @@ impl BigBlueButton {
         if request.get("createTime").is_some_and(|time| time != meeting.origin.created_ms.to_string()) {
             return Err(Failure::new("mismatchCreateTimeParam", "this link belongs to an earlier meeting"));
         }
-        let (mut claims, waits) = claims(&meeting, request, now_ms() / 1_000)?;
+        let (mut claims, waits) = claims(&meeting, request, now_ms())?;
         let (limits, keys) = (self.options.limits.get(), self.options.keys.get());
         limits.check_name(&claims.name).map_err(|error| Failure::invalid(format!("fullName: {error}")))?;
         limits.check_identity(&claims.sub).map_err(|error| Failure::invalid(format!("userID: {error}")))?;
@@ -75,7 +75,7 @@ fn is_moderator(meeting: &Meeting, request: &Request) -> Result<bool, Failure> {
 }
 
 /// The claims of a participant, and whether the participant will wait.
-fn claims(meeting: &Meeting, request: &Request, now_s: i64) -> Result<(Claims, bool), Failure> {
+fn claims(meeting: &Meeting, request: &Request, now_ms: i64) -> Result<(Claims, bool), Failure> {
     let (settings, is_moderator) = (meeting.settings(), is_moderator(meeting, request)?);
     let (waits, invited) = match (settings.restrictions.guests, request.flag("guest")?) {
         _ if is_moderator => (false, false),
@@ -91,10 +91,13 @@ fn claims(meeting: &Meeting, request: &Request, now_s: i64) -> Result<(Claims, b
     };
     let device = &random_key()[..12];
     let avatar = request.get("avatarURL").and_then(web_address).map(|url| (AVATAR_ATTRIBUTE.to_owned(), url.into()));
+    let now_s = now_ms / 1_000;
     let claims = Claims {
         sub: request
             .get("userID")
             .map_or_else(|| format!("w_{device}"), |id| format!("{id}{DEVICE_SEPARATOR}{device}")),
+        account: request.get("userID").map(|id| format!("bigbluebutton:{id}")).unwrap_or_default(),
+        issued_ms: now_ms,
         name: request.required("fullName")?.into(),
         attributes: avatar.into_iter().collect(),
         nbf: Some(now_s),

@@ -367,8 +367,11 @@ impl ParticipantState {
             ToEndpoint::Unsubscribe { track_sid } => self.unsubscribe(&track_sid, now),
             ToEndpoint::PermissionChanged(permission) => self.set_permission(*permission, now),
             ToEndpoint::HostGranted { may_record } => {
-                self.claims.video.room_admin = true;
-                self.claims.video.room_record |= may_record;
+                permission::grant_cohost(&mut self.claims.video, may_record);
+                self.send_token(now);
+            }
+            ToEndpoint::HostRevoked => {
+                permission::revoke_cohost(&mut self.claims.video);
                 self.send_token(now);
             }
             ToEndpoint::InfoChanged(info) => self.set_info(*info, now),

@@ -100,3 +100,21 @@ fn ticket_says_whether_the_identity_has_been_in_the_room() {
     let mut parts = Parts::new();
     assert_eq!(["bob", "eve"].map(|identity| parts.root.ticket(overflowing(identity)).returns), [true, false]);
 }
+
+#[test]
+fn subroom_follows_the_roles_and_bans_of_its_root() {
+    let mut parts = Parts::new();
+    parts.ask_meeting("entry/cohost", r#"{"identity":"bob"}"#);
+    assert!(parts.subroom.sent_to(&parts.bob).contains(&ToEndpoint::HostGranted { may_record: false }));
+    parts.ask_meeting("entry/demote", r#"{"identity":"bob"}"#);
+    assert!(parts.subroom.sent_to(&parts.bob).contains(&ToEndpoint::HostRevoked));
+
+    let from = Caller { identity: "ada".into(), ..Caller::default() };
+    let body = br#"{"identity":"bob"}"#.to_vec().into();
+    parts.root.answer(RoomCall::Meeting { from, path: "entry/ban".into(), body });
+    parts.break_link();
+    parts.settle();
+    let is_removal =
+        |it: &ToEndpoint| matches!(it, ToEndpoint::Leave { reason: lk::DisconnectReason::ParticipantRemoved, .. });
+    assert!(parts.subroom.sent_to(&parts.bob).iter().any(is_removal), "the root repeats the lost command");
+}

@@ -1,0 +1,100 @@
+//! Persons and their devices. Each device has an identity of its own. Records about a person are stored under the person's account, or
+//! under the identity of a device without one. Accounts stay on the server.
+
+use crate::Meeting;
+use crate::records::Records;
+use crate::request::Caller;
+use serde::de::DeserializeOwned;
+use serde::{Deserialize, Serialize};
+use starling_protocol::token::Claims;
+
+/// The claims of a device's token that the meeting needs beside its [`Caller`].
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TokenFacts {
+    /// The login or the application's user; empty if the device is a person of its own.
+    pub account: String,
+    /// Unix time in milliseconds at which Starling issued the token; `None` for a token that an application has signed.
+    pub issued_ms: Option<i64>,
+    /// Whether the host's grants come from another host.
+    pub is_cohost: bool,
+    /// Whether the token allows recording.
+    pub may_record: bool,
+}
+
+impl TokenFacts {
+    /// The facts of a token.
+    pub fn of(claims: &Claims) -> Self {
+        let is_page_token = claims.video.meeting_page;
+        Self {
+            account: if is_page_token { claims.account.clone() } else { String::new() },
+            issued_ms: is_page_token.then(|| claims.issue_time_ms()),
+            is_cohost: claims.video.cohost,
+            may_record: claims.video.room_record,
+        }
+    }
+
+    /// Whether all facts have their defaults.
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// The person of the device with this identity.
+    pub(crate) fn person<'a>(&'a self, identity: &'a str) -> &'a str {
+        if self.account.is_empty() { identity } else { &self.account }
+    }
+}
+
+impl Caller {
+    /// The key of the records about this participant's person.
+    pub fn person(&self) -> &str {
+        self.token.person(&self.identity)
+    }
+
+    /// Whether the participant is a host by link, login or role, which no other host can take back.
+    pub fn is_host_by_token(&self) -> bool {
+        self.is_host && !self.token.is_cohost
+    }
+
+    /// The possible keys of a record about this person. Released hosts have stored it under the identity.
+    pub(crate) fn keys<'a>(&'a self, prefix: &'a str) -> impl Iterator<Item = String> + 'a {
+        let names = [&self.token.account, &self.identity];
+        names.into_iter().filter(|name| !name.is_empty()).map(move |name| format!("{prefix}{name}"))
+    }
+
+    /// Whether a thing with this author belongs to the participant's person.
+    pub(crate) fn is_author(&self, identity: &str, account: &str) -> bool {
+        self.identity == identity || (!account.is_empty() && self.token.account == account)
+    }
+}
+
+impl Records {
+    /// Reads the record about a person.
+    pub(crate) fn get_for<T: DeserializeOwned>(&self, prefix: &str, who: &Caller) -> Option<T> {
+        who.keys(prefix).find_map(|key| self.get(&key))
+    }
+
+    /// Whether there is a record about a person.
+    pub(crate) fn contains_for(&self, prefix: &str, who: &Caller) -> bool {
+        who.keys(prefix).any(|key| self.contains(&key))
+    }
+
+    /// Removes the record about a person.
+    pub(crate) fn remove_for(&mut self, prefix: &str, who: &Caller) {
+        who.keys(prefix).for_each(|key| self.remove(&key));
+    }
+}
+
+impl Meeting {
+    /// A device in the main room or a breakout room. It needs [`Meeting::set_people`] before.
+    pub(crate) fn device(&self, identity: &str) -> Option<Caller> {
+        self.people.present.get(identity).cloned().or_else(|| self.away(identity))
+    }
+
+    /// The devices in the main room and the breakout rooms. It needs [`Meeting::set_people`] before.
+    pub(crate) fn all_devices(&self) -> Vec<Caller> {
+        let mut away = self.all_away();
+        away.retain(|device| !self.people.present.contains_key(&device.identity));
+        self.people.present.values().cloned().chain(away).collect()
+    }
+}
