@@ -223,7 +223,7 @@ function demoSession(search: string): Session {
 }
 
 const done = async (): Promise<void> => undefined;
-const demoHost: Host = { mayEnd: true, spotlight: done, mute: done, muteEveryone: done, allowUnmute: done, lowerHand: done, makeHost: done, remove: done, endForAll: done };
+const demoHost: Host = { mayEnd: true, spotlight: done, mute: done, muteEveryone: done, allowUnmute: done, lowerHand: done, makeHost: done, demote: done, remove: done, ban: done, endForAll: done };
 const demoInvitations: Invitations = {
   create: async (role) => `https://meet.example.org/m/weekly-sync/${role}-aMo5MAJOoCJRk1c8h2vXbA`,
   withdraw: done,

@@ -25,7 +25,11 @@ export interface Host {
   spotlight(identity: string | undefined): Promise<void>;
   /** Gives a participant the controls of a host. */
   makeHost(identity: string): Promise<void>;
+  /** Takes these controls back. */
+  demote(identity: string): Promise<void>;
   remove(identity: string): Promise<void>;
+  /** Removes a person for the rest of the meeting. */
+  ban(identity: string): Promise<void>;
   endForAll(): Promise<void>;
 }
 
@@ -55,7 +59,9 @@ export function hostOf(room: Room, shared: SharedState, access: () => { url: str
       await Promise.all(former.map((p) => choose(p.identity, '')));
     },
     makeHost: async (identity) => void (await shared.request('entry/cohost', { identity })),
+    demote: async (identity) => void (await shared.request('entry/demote', { identity })),
     remove: (identity) => call('RemoveParticipant', { identity }),
+    ban: async (identity) => void (await shared.request('entry/ban', { identity })),
     endForAll: () => call('DeleteRoom', {}),
   };
 }

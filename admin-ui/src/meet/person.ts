@@ -11,6 +11,7 @@ const KEPT_MUTED = 'starling.muted';
 
 /** Attributes that only the server sets. */
 const HOST = 'starling.host';
+const COHOST = 'starling.cohost';
 const LOCKS = 'starling.locks';
 const VIEWER = 'starling.viewer';
 const AVATAR = 'starling.avatar';
@@ -41,6 +42,7 @@ export function personOf(p: Participant, handAt: number, showsOwnAvatar = false)
     avatar: webAddress((showsOwnAvatar && p.attributes[OWN_AVATAR]) || p.attributes[AVATAR]),
     isLocal: p.isLocal,
     isHost: isHost(p),
+    isCohost: p.attributes[COHOST] === 'true',
     isEncoder: p.kind === ParticipantKind.INGRESS,
     isPhone: p.kind === ParticipantKind.SIP,
     isViewer: isViewer(p),

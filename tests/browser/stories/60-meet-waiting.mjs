@@ -76,6 +76,18 @@ export default {
       await cem.keyboard.press('Control+Alt+h');
       await bob.getByRole('button', { name: 'Lower all hands' }).click();
       await cem.getByRole('button', { name: 'Raise hand' }).waitFor();
+
+      // The host takes the role back, and removes a guest for good.
+      await openActivity(bob, 'entry');
+      await actOn(ada, 'Bob', 'Take back host from Bob');
+      await bob.getByText("You're no longer a host.").waitFor();
+      await bob.locator('[data-control=entry-mode]').waitFor({ state: 'detached' });
+      await actOn(ada, 'Cem', 'Remove for the rest of the meeting');
+      problems.push(...(await lookAt(stage, ada, 'ban-question')));
+      await ada.getByRole('button', { name: 'Remove', exact: true }).click();
+      await cem.getByRole('button', { name: 'Return to home screen' }).click();
+      await cem.click('[data-control=join]');
+      await cem.getByText('A host removed you for the rest of this meeting.').waitFor();
     });
     assert.deepEqual(problems, []);
   },

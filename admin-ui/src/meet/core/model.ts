@@ -21,6 +21,8 @@ export interface Person {
   readonly avatar?: string | undefined;
   readonly isLocal: boolean;
   readonly isHost: boolean;
+  /** A host whose role another host has given, and can take back. */
+  readonly isCohost?: boolean;
   /** An encoder such as OBS, whose picture may have text at its edges. */
   readonly isEncoder?: boolean;
   readonly isPhone?: boolean;

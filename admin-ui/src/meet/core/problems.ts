@@ -50,6 +50,7 @@ export function joinProblem(failure: JoinFailure): string {
   const message = failure.message.toLowerCase();
   const says = (...parts: string[]): boolean => parts.some((part) => message.includes(part));
   if (says('requested room does not exist')) return t('noSuchRoom');
+  if (says('for the rest of this meeting')) return t('banned');
   if (says('expired')) return t('tokenExpired');
   if (failure.status === 429 || says('max participants', 'room is full', 'participants exceeded')) return t('roomFull');
   if (failure.status === 401) return t('tokenRefused');

@@ -187,7 +187,17 @@ export class Meeting {
       this.breakouts.refresh();
       this.room.presentation.refresh();
     }
+    if (!host) this.closeHostControls();
     this.host = host;
+  }
+
+  private closeHostControls(): void {
+    this.notices.inform(t('noLongerHost'));
+    this.notices.question = undefined;
+    if (this.panel && ['entry', 'locks', 'breakouts'].includes(this.panel)) this.panel = undefined;
+    if (this.dialog && ['invite', 'record', 'live', 'obs', 'leave', 'end'].includes(this.dialog)) this.dialog = undefined;
+    this.breakouts.refresh();
+    this.room.presentation.refresh();
   }
 
   private tick(): void {

@@ -11,6 +11,9 @@ import { t } from '../../text';
 
 type Entry = MenuItem | false | undefined;
 
+/** The part of the page with which an application hides each of these entries. */
+const PARTS: Record<string, string> = { mute: 'mute', remove: 'remove', ban: 'remove', cohost: 'cohost', demote: 'cohost' };
+
 export function personActions(meeting: Meeting, person: Person, showPermissions: () => void): MenuItem[] {
   const { identity, name, isLocal } = person;
   const { host, notices } = meeting;
@@ -22,15 +25,20 @@ export function personActions(meeting: Meeting, person: Person, showPermissions:
     host && stageAction(meeting, person),
     ...(host ? mediaActions(host, person, notices) : []),
     !isLocal && { name: 'write', icon: 'chat', label: t('sendPrivateMessage'), act: write },
-    ...(host && !isLocal ? roleActions(host, person, notices, showPermissions) : []),
+    ...(host && !isLocal ? roleActions(meeting, host, person, showPermissions) : []),
   ];
-  return entries.filter(entry => typeof entry === 'object').filter(({ name }) => !['mute', 'remove', 'cohost'].includes(name) || !isHidden(name));
+  return entries.filter(entry => typeof entry === 'object').filter(({ name }) => !isEntryHidden(name));
+}
+
+function isEntryHidden(name: string): boolean {
+  const part = PARTS[name];
+  return part !== undefined && isHidden(part);
 }
 
 /** The entries for a member of the audience, whose tracks and attributes the page does not have. */
 export function audienceActions(meeting: Meeting, person: FoundPerson): MenuItem[] {
   const { host, notices } = meeting;
-  const entries: Entry[] = host ? [stageAction(meeting, { ...person, isViewer: person.viewer ?? false }), removal(host, person, notices)] : [];
+  const entries: Entry[] = host ? [stageAction(meeting, { ...person, isViewer: person.viewer ?? false }), ...removals(host, person, notices)] : [];
   return entries.filter(entry => typeof entry === 'object');
 }
 
@@ -47,11 +55,17 @@ function stageAction(meeting: Meeting, person: FoundPerson & Partial<Person>): E
     : { name: 'stage', icon: 'micOff', label: t('moveToAudience'), act: () => void webinar.setOnStage(person.identity, false) };
 }
 
-function removal(host: Host, { identity, name }: FoundPerson, notices: Notices): MenuItem {
-  const act = (): void => {
+function removals(host: Host, { identity, name }: FoundPerson, notices: Notices): MenuItem[] {
+  const remove = (): void => {
     notices.question = { title: t('removeQuestion', { name }), verb: t('remove'), act: () => host.remove(identity) };
   };
-  return { name: 'remove', icon: 'remove', label: t('removeName', { name }), isDangerous: true, act };
+  const ban = (): void => {
+    notices.question = { title: t('banQuestion', { name }), verb: t('remove'), act: () => host.ban(identity) };
+  };
+  return [
+    { name: 'remove', icon: 'remove', label: t('removeName', { name }), isDangerous: true, act: remove },
+    { name: 'ban', icon: 'lock', label: t('ban'), isDangerous: true, act: ban },
+  ];
 }
 
 function mediaActions(host: Host, person: Person, notices: Notices): Entry[] {
@@ -74,13 +88,16 @@ function mediaActions(host: Host, person: Person, notices: Notices): Entry[] {
   ];
 }
 
-function roleActions(host: Host, { identity, name, isHost, isPhone }: Person, notices: Notices, showPermissions: () => void): Entry[] {
+function roleActions({ me, notices }: Meeting, host: Host, person: Person, showPermissions: () => void): Entry[] {
+  const { identity, name, isHost, isCohost, isPhone } = person;
+  const mayRemove = !me?.isCohost || !isHost || isCohost;
   const makeHost = (): void => {
     notices.question = { title: t('makeHostQuestion', { name }), verb: t('makeHostVerb'), act: () => host.makeHost(identity) };
   };
   return [
     !isHost && { name: 'permissions', icon: 'shield', label: t('changePermissions'), act: showPermissions },
     !isHost && !isPhone && { name: 'cohost', icon: 'crown', label: t('makeHost', { name }), act: makeHost },
-    removal(host, { identity, name }, notices),
+    isCohost && { name: 'demote', icon: 'crown', label: t('takeBackHost', { name }), act: () => void notices.run(host.demote(identity)) },
+    ...(mayRemove ? removals(host, { identity, name }, notices) : []),
   ];
 }
