@@ -178,7 +178,11 @@ async def test_new_device_follows_its_group_and_leaves_with_its_person():
 
 
 def test_person_is_removed_from_all_parts_of_a_large_room():
-    with cluster_of("one", "two", "three", args=(*FLAGS, "--set", "room.subroom_size=1")) as cluster, Application(cluster) as app, ExitStack() as stack:
+    with (
+        cluster_of("one", "two", "three", args=(*FLAGS, "--set", "room.subroom_size=1")) as cluster,
+        Application(cluster) as app,
+        ExitStack() as stack,
+    ):
         app.call("create", meetingID="maths", name="Maths")
         teacher = link(app, "ada", "MODERATOR")
         devices = [link(app, "bob"), link(app, "bob")]

@@ -3,10 +3,10 @@
 use crate::room::tests::*;
 
 impl Room {
-    /// Joins and gets metadata and an attribute of this size.
+    /// Joins and gets metadata of this size, and an attribute of 50,000 bytes.
     fn join_with_values(&mut self, identity: &str, bytes: usize) -> String {
         let (sid, large) = (self.join(identity), "x".repeat(bytes));
-        let attributes = vec![("notes".to_owned(), large.clone())];
+        let attributes = vec![("notes".to_owned(), "x".repeat(50_000))];
         self.state
             .update_participant(
                 lk::UpdateParticipantRequest {
@@ -45,7 +45,7 @@ fn kept_values_are_replicated_limited_and_expire() {
     let mut room = Room::new();
     room.join("stays");
     for identity in ["ada", "bob", "cy"] {
-        let sid = room.join_with_values(identity, 200_000);
+        let sid = room.join_with_values(identity, 400_000);
         room.state.remove(&sid, DisconnectReason::ClientInitiated, room.now);
     }
     let kept: Vec<String> = room.state.document().room.omitted_values.into_iter().map(|it| it.identity).collect();
