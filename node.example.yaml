@@ -428,8 +428,8 @@ logging:
 log_level: ""
 
 admin:
-  # Users who may log in at /admin with a password. Tokens of an API key with the claim admin (viewer or operator)
-  # need no user. `starling password-hash` prints the hash; the role is viewer or operator.
+  # Users who may log in at /admin with a password. Tokens of an API key with the claim admin need no user.
+  # `starling password-hash` prints the hash; the role is monitor, viewer (the default) or operator.
   users: []
     # - name: ada
     #   password_hash: $argon2id$v=19$...

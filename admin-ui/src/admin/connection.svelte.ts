@@ -17,7 +17,7 @@ const PAUSE_MS = 500;
 
 export interface Identity {
   name: string;
-  role: 'viewer' | 'operator';
+  role: 'monitor' | 'viewer' | 'operator';
   until_s: number;
 }
 
@@ -36,6 +36,8 @@ export class Connection {
   phase = $state<'starting' | 'login' | 'connecting' | 'live' | 'reconnecting'>('starting');
   /** URL of the node that is used. */
   origin = $state(OWN);
+  /** Reason why the last logout failed. */
+  logoutProblem = $state('');
   history: History = new Map();
   /** Times from a message to the rendered page, milliseconds; a browser story measures them. */
   updates: number[] = [];
@@ -47,6 +49,11 @@ export class Connection {
 
   constructor() {
     setInterval(() => this.phase === 'live' && recordLoad(this.history, this.cluster, Math.floor(Date.now() / 1000)), 1000);
+  }
+
+  /** False for monitors, who get only load and health. */
+  get seesContent(): boolean {
+    return this.identity?.role !== 'monitor';
   }
 
   /** Requests the user's identity, and opens the stream. */
@@ -62,14 +69,28 @@ export class Connection {
 
   async logIn(login: { user?: string; password?: string; token?: string }): Promise<void> {
     this.identity = (await this.post('/session', login)) as Identity;
+    this.logoutProblem = '';
     this.open();
   }
 
   async logOut(): Promise<void> {
-    await this.request('DELETE', '/session');
+    try {
+      await this.request('DELETE', '/session');
+      this.showLogin();
+    } catch (error) {
+      this.showLogin(`The logout may be incomplete: ${error instanceof Error ? error.message : String(error)}`);
+    }
+  }
+
+  /** Forgets the last user's data, because the next one may have a lower role. */
+  private showLogin(problem = ''): void {
     this.identity = undefined;
     this.ticket = '';
+    this.origin = OWN;
+    this.cluster = EMPTY_CLUSTER;
+    this.logoutProblem = problem;
     this.phase = 'login';
+    if (this.socket) this.socket.onmessage = null;
     this.socket?.close();
   }
 
@@ -146,16 +167,22 @@ export class Connection {
     this.attempts += 1;
     const open = async (): Promise<void> => {
       // The browser reports a refused handshake like a dead node.
-      if (this.origin === OWN && (await this.isLoggedOut())) this.phase = 'login';
-      else this.open();
+      if (this.origin === OWN && (await this.isLoggedOut())) this.showLogin(this.logoutProblem);
+      else if (this.phase !== 'login') this.open();
     };
     if (isNewRound) setTimeout(() => void open(), PAUSE_MS);
     else void open();
   }
 
+  /** Also adopts a changed role, because of which nodes close the stream. */
   private async isLoggedOut(): Promise<boolean> {
     try {
       const response = await fetch(`${OWN}/admin/api/v1/session`, { signal: AbortSignal.timeout(OPEN_MS) });
+      const identity = response.ok ? ((await response.json()) as Identity) : undefined;
+      if (identity && this.identity && identity.role !== this.identity.role) {
+        this.identity = identity;
+        this.cluster = EMPTY_CLUSTER;
+      }
       return response.status === 401;
     } catch {
       return false;

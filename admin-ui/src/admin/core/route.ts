@@ -23,6 +23,11 @@ export function routeOf(path: string): Route {
   return view === 'timeline' || view === 'recordings' || view === 'reports' || view === 'meetings' || view === 'files' || view === 'telephone' || view === 'scaling' ? { view } : { view: 'topology' };
 }
 
+/** Whether a view has only load and health, so that monitors can use it. */
+export function showsOnlyHealth({ view }: Route): boolean {
+  return view === 'topology' || view === 'node' || view === 'scaling' || view === 'timeline';
+}
+
 export function pathOf(route: Route): string {
   switch (route.view) {
     case 'topology':

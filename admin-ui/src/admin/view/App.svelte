@@ -2,7 +2,7 @@
 <script lang="ts">
   import { basePath } from '../../shared/base-path';
   import { applyTheme, isDark } from '../../shared/theme.svelte';
-  import { routeOf, pathOf, type Route } from '../core/route';
+  import { routeOf, pathOf, showsOnlyHealth, type Route } from '../core/route';
   import { connection } from '../connection.svelte';
   import Login from './Login.svelte';
   import NodePage from './NodePage.svelte';
@@ -37,6 +37,9 @@
     ['Timeline', { view: 'timeline' }, 'l'],
   ];
 
+  const isAllowed = (wanted: Route): boolean => connection.seesContent || showsOnlyHealth(wanted);
+  const views = $derived(VIEWS.filter(([, view]) => isAllowed(view)));
+
   function go(next: Route): void {
     if (pathOf(next) !== location.pathname) history.pushState(null, '', pathOf(next));
     route = next;
@@ -64,7 +67,7 @@
     else if (event.key === 'd') toggleTheme();
     else if (event.key === 'Escape' && (route.view === 'room' || route.view === 'node')) go({ view: 'topology' });
     else {
-      const view = VIEWS.find(([, , key]) => key === event.key);
+      const view = views.find(([, , key]) => key === event.key);
       if (view) go(view[1]);
     }
   }
@@ -92,7 +95,7 @@
     <header class="bar">
       <a class="brand" href={pathOf({ view: 'topology' })}><span class="mark" aria-hidden="true"></span>Starling</a>
       <nav aria-label="Views">
-        {#each VIEWS as [name, view] (name)}
+        {#each views as [name, view] (name)}
           <a href={pathOf(view)} aria-current={route.view === view.view ? 'page' : undefined}>{name}</a>
         {/each}
       </nav>
@@ -101,7 +104,7 @@
       <button class="round" onclick={toggleTheme} aria-label={darkTheme ? 'Light theme' : 'Dark theme'}>{darkTheme ? '☀' : '☾'}</button>
       <button class="round" onclick={() => (showsShortcuts = true)} aria-label="Keyboard shortcuts">?</button>
       <span class="who" title={connection.identity?.role}>
-        {connection.identity?.name}{#if connection.identity?.role === 'viewer'}<small> read-only</small>{/if}
+        {connection.identity?.name}{#if connection.identity?.role === 'viewer'}<small> read-only</small>{:else if !connection.seesContent}<small> monitor</small>{/if}
       </span>
       {#if connection.identity && connection.identity.name !== 'development'}
         <button class="plain" onclick={() => void connection.logOut()}>Log out</button>
@@ -109,7 +112,9 @@
     </header>
     <StatusBar />
     <main tabindex="-1">
-      {#if route.view === 'topology'}
+      {#if !isAllowed(route)}
+        <p class="middle" role="status">Monitors see only load and health. This view needs the role viewer.</p>
+      {:else if route.view === 'topology'}
         <Topology />
       {:else if route.view === 'rooms'}
         <RoomList />
@@ -135,5 +140,5 @@
     </main>
   </div>
   {#if showsSearch}<Search close={() => (showsSearch = false)} {go} />{/if}
-  {#if showsShortcuts}<Shortcuts close={() => (showsShortcuts = false)} />{/if}
+  {#if showsShortcuts}<Shortcuts views={views.map(([name, , key]) => [key, name])} close={() => (showsShortcuts = false)} />{/if}
 {/if}

@@ -32,7 +32,7 @@
       <label class="field"><span>User</span><input bind:value={user} autocomplete="username" required autofocus /></label>
       <label class="field"><span>Password</span><input type="password" bind:value={password} autocomplete="current-password" required /></label>
     {/if}
-    <p class="error" role="alert">{problem}</p>
+    <p class="error" role="alert">{problem || connection.logoutProblem}</p>
     <button class="primary big" disabled={busy}>Log in</button>
     <button class="plain" type="button" onclick={() => (byToken = !byToken)}>{byToken ? 'Use a password' : 'Use a token'}</button>
   </form>

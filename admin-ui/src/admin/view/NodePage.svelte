@@ -109,7 +109,7 @@
   </PageHeader>
   {#if stuck.length}
     <ul class="left" aria-label="Rooms that cannot move">
-      {#each stuck.slice(0, 10) as room (room.room)}<li><a href={pathOf({ view: 'room', name: room.room })}>{partLabel(room.room)}</a> cannot move: {room.why}</li>{/each}
+      {#each stuck.slice(0, 10) as room, index (room.room || index)}<li>{#if connection.seesContent}<a href={pathOf({ view: 'room', name: room.room })}>{partLabel(room.room)}</a>{:else}A room{/if} cannot move: {room.why}</li>{/each}
     </ul>
   {/if}
   {#if member}
@@ -142,8 +142,8 @@
           <table>
             <thead><tr><th>Room</th><th class="number">Participants</th><th>Standby</th></tr></thead>
             <tbody>
-              {#each rooms.slice(0, 100) as room (room.name)}
-                <tr><td><a href={pathOf({ view: 'room', name: room.name })}>{partLabel(room.name)}</a></td><td class="number">{room.participants}</td><td>{room.standby ?? '–'}</td></tr>
+              {#each rooms.slice(0, 100) as room, index (room.name)}
+                <tr><td>{#if connection.seesContent}<a href={pathOf({ view: 'room', name: room.name })}>{partLabel(room.name)}</a>{:else}Room {index + 1}{/if}</td><td class="number">{room.participants}</td><td>{room.standby ?? '–'}</td></tr>
               {/each}
             </tbody>
           </table>
@@ -155,7 +155,7 @@
         <Events events={events.slice(-12)} />
       </div>
     </div>
-    {#if alive}
+    {#if alive && connection.seesContent}
       <h2>Actors</h2>
       <Actors node={name} />
     {/if}

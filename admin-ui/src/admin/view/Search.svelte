@@ -14,7 +14,10 @@
   let selected = $state(0);
   let participants = $state.raw<Result[]>([]);
 
+  const label = $derived(connection.seesContent ? 'Room, node or participant' : 'Node');
+
   $effect(() => {
+    if (!connection.seesContent) return;
     connection.get('/rooms').then((response) => {
       participants = (response as RoomsResponse).rooms.flatMap((room) =>
         room.participants.map((participant) => ({
@@ -32,7 +35,8 @@
     const rooms: Result[] = Object.values(connection.cluster.rooms).map((room) => ({
       key: `r ${room.name} ${room.host}`, kind: 'room', name: room.name, more: `on ${room.host}, ${participantCount(room.participants)}`, route: { view: 'room', name: room.name },
     }));
-    return [...nodes, ...rooms, ...participants].filter((result) => `${result.name} ${result.more}`.toLowerCase().includes(query)).slice(0, RESULTS_MAX);
+    const all = connection.seesContent ? [...nodes, ...rooms, ...participants] : nodes;
+    return all.filter((result) => `${result.name} ${result.more}`.toLowerCase().includes(query)).slice(0, RESULTS_MAX);
   });
 
   function onKeydown(event: KeyboardEvent): void {
@@ -52,8 +56,8 @@
 
 <Dialog wide title="Search" {close}>
   <!-- svelte-ignore a11y_autofocus -->
-  <input class="search" type="search" bind:value={text} onkeydown={onKeydown} oninput={() => (selected = 0)} placeholder="Room, node or participant" autofocus
-    role="combobox" aria-expanded="true" aria-controls="found" aria-label="Room, node or participant" aria-activedescendant={results[selected] ? `found-${selected}` : undefined} />
+  <input class="search" type="search" bind:value={text} onkeydown={onKeydown} oninput={() => (selected = 0)} placeholder={label} autofocus
+    role="combobox" aria-expanded="true" aria-controls="found" aria-label={label} aria-activedescendant={results[selected] ? `found-${selected}` : undefined} />
   <ul id="found" class="found" role="listbox" aria-label="Results">
     {#each results as result, index (result.key)}
       <!-- svelte-ignore a11y_click_events_have_key_events -->

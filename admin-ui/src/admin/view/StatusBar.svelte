@@ -41,7 +41,7 @@
   {#if problems.length}
     <ul class="alarms" aria-label="Alarms">
       {#each problems.slice(0, 4) as { text, tone, node, room } (text)}
-        <li><a data-tone={tone} href={pathOf(room ? { view: 'room', name: room } : { view: 'node', name: node ?? '' })}>{text}</a></li>
+        <li><a data-tone={tone} href={pathOf(room && connection.seesContent ? { view: 'room', name: room } : { view: 'node', name: node ?? '' })}>{text}</a></li>
       {/each}
       {#if problems.length > 4}<li class="soft">and {problems.length - 4} more</li>{/if}
     </ul>

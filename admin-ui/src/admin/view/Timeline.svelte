@@ -10,6 +10,8 @@
   /** End of the shown time span, thousandths of it; 1000 = now. */
   let slider = $state(1000);
 
+  const filters = $derived(connection.seesContent ? Object.keys(KINDS) : ['All', 'Nodes', 'Problems']);
+  const label = $derived(connection.seesContent ? 'Room, node or user' : 'Node');
   const span = $derived([connection.cluster.events[0]?.at_ms ?? 0, connection.cluster.events.at(-1)?.at_ms ?? 0] as const);
   const end = $derived(slider >= 1000 ? Infinity : span[0] + ((span[1] - span[0]) * slider) / 1000);
   const shown = $derived(
@@ -35,11 +37,11 @@
   <header class="head">
     <h1>Timeline</h1>
     <div class="chips" role="group" aria-label="Types of events">
-      {#each Object.keys(KINDS) as name (name)}
+      {#each filters as name (name)}
         <button aria-pressed={kinds === name} onclick={() => (kinds = name)}>{name}</button>
       {/each}
     </div>
-    <input type="search" aria-label="Room, node or user" placeholder="Room, node or user" bind:value={search} />
+    <input type="search" aria-label={label} placeholder={label} bind:value={search} />
   </header>
   <div class="scrubber">
     <svg viewBox="0 0 600 40" preserveAspectRatio="none" aria-hidden="true">

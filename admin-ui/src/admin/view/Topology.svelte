@@ -54,7 +54,11 @@
           {/if}
           <p class="count">{roomCount(rooms.length)} · {participantCount(rooms.reduce((sum, room) => sum + room.participants, 0))}</p>
           <div class="cells" data-dense={rooms.length > 40}>
-            {#if isStatic}
+            {#if !connection.seesContent}
+              {#each rooms.slice(0, CELLS_MAX) as room (room.name)}
+                <span class="cell" data-health={room.health} data-weight={room.weight} title="{participantCount(room.participants)}{HEALTH_TEXT[room.health]}">{room.participants}</span>
+              {/each}
+            {:else if isStatic}
               {#each rooms.slice(0, CELLS_MAX) as room (room.name)}
                 <a class="cell" href={pathOf({ view: 'room', name: room.name })} data-health={room.health} data-weight={room.weight} data-room={room.name}
                   title="{room.label}: {participantCount(room.participants)}{HEALTH_TEXT[room.health]}">{room.label}</a>
