@@ -399,6 +399,10 @@ report:
   # Time for which the public chat, notes and polls of meetings that keep them are stored, at most report.keep; 0s = as long as the report.
   keep_content: 0s
 
+audit:
+  # Time for which an entry of the audit trail is stored, with its names and address; 0s = until the trail is full.
+  keep: 2160h
+
 signal:
   # Seconds between a client's pings (at least 1), and seconds without an answer after which the client resumes (more
   # than ping_interval). Clients on phones and tablets use at least 5 and 15, as with LiveKit; otherwise they would resume after

@@ -3,6 +3,7 @@
 //!
 //! Start at [`Node`], which the binary and the tests run.
 
+pub mod audit;
 pub mod backup;
 mod cluster;
 pub mod config;

@@ -180,7 +180,7 @@ impl<T: Table> Registry<T> {
     async fn repair(&self, compacts: bool) -> Option<bool> {
         let Persistence { database, shared, is_loaded, .. } = &self.persistence;
         self.loaded().await;
-        self.table().prune(now_ms());
+        self.table().prune(self.expiry_time_ms());
         let lost = match database {
             Some(database) if database.has_lost(T::KEY).await.unwrap_or(true) => Some(database),
             _ => None,
@@ -240,7 +240,7 @@ impl<T: Table> Registry<T> {
         self.record_read(is_whole && are_files_whole);
         if log.objects.len() >= if compacts { 2 } else { self.objects_max() } {
             // The failure is logged, and the next round tries again.
-            let _ = log.compact(store, now_ms()).await;
+            let _ = log.compact(store, self.expiry_time_ms()).await;
         }
         Ok(is_whole)
     }

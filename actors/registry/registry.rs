@@ -61,6 +61,8 @@ pub struct Registry<T> {
     cluster: Arc<dyn ClusterHandle>,
     pub(crate) persistence: Persistence,
     started: Instant,
+    /// Time for which entries are kept after they have expired.
+    retention: Duration,
     table: Mutex<Replica<T>>,
     exchange: Mutex<Exchange>,
     changes: watch::Sender<()>,
@@ -74,7 +76,18 @@ impl<T: Table> Registry<T> {
 
     pub(crate) fn with(cluster: Arc<dyn ClusterHandle>, persistence: Persistence) -> Self {
         let (table, exchange, changes) = Default::default();
-        Self { cluster, persistence, started: clock::now(), table, exchange, changes }
+        Self { cluster, persistence, started: clock::now(), retention: Duration::ZERO, table, exchange, changes }
+    }
+
+    /// Keeps each entry for this much longer than [`Table::has_expired`] does, for tables whose retention is a setting.
+    #[must_use]
+    pub fn with_retention(self, retention: Duration) -> Self {
+        Self { retention, ..self }
+    }
+
+    /// The time for [`Table::has_expired`].
+    pub fn expiry_time_ms(&self) -> i64 {
+        now_ms().saturating_sub(i64::try_from(self.retention.as_millis()).unwrap_or(i64::MAX))
     }
 
     /// Keeps the other nodes and the storage up to date, and never returns.
@@ -150,7 +163,7 @@ impl<T: Table> Registry<T> {
 
     /// Applies changes to this node's copy. Returns whether they are new.
     pub fn merge(&self, entries: Vec<T::Entry>) -> bool {
-        let is_changed = self.table().merge(entries, now_ms());
+        let is_changed = self.table().merge(entries, self.expiry_time_ms());
         self.persistence.has_work.notify_one();
         self.changes.send_replace(());
         is_changed
@@ -272,6 +285,7 @@ impl<T: Table> Registry<T> {
                 let parts = encoding::decode::<Option<Vec<u8>>>(&answer).ok()??;
                 Some(entries_of(&**self.table(), &parts))
             }
+            Err(CallError::Unreadable { .. }) if !T::PREDATES_DIGESTS => Some(Vec::new()),
             // Older versions cannot compare.
             Err(CallError::Unreadable { .. }) => Some(self.table().entries().cloned().collect()),
             Err(_) => None,

@@ -26,6 +26,8 @@ pub trait Table: Default + Send + 'static {
     const LEGACY_FILE: &str = "";
     /// Entries in one message, unless they are large.
     const BATCH_MAX: usize = 50;
+    /// Whether a node that cannot compare digests may have this table. Otherwise such a node is not sent all entries.
+    const PREDATES_DIGESTS: bool = true;
 
     /// The key of an entry.
     fn id(entry: &Self::Entry) -> Cow<'_, str>;

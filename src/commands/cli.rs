@@ -1,6 +1,7 @@
 //! The command line. Flags have LiveKit's names; [`Serve::settings`] converts them to settings. The types have no `Debug`,
 //! because flags may contain secrets.
 
+use crate::commands::audit::AuditFlags;
 use crate::commands::autoscale::Autoscale;
 use crate::commands::backup::BackupFile;
 use crate::commands::integrations::IntegrationFlags;
@@ -71,6 +72,8 @@ pub(crate) enum Command {
     Integrations(IntegrationFlags),
     /// Print the events of a running cluster.
     Events(Events),
+    /// Search and export the audit trail: logins, roles, removals, links, operators' changes and the use of recordings.
+    Audit(AuditFlags),
     /// Start, stop and manage recordings.
     Recording {
         #[command(subcommand)]

@@ -6,8 +6,8 @@ use crate::commands::key_flags::new_api_key;
 use crate::commands::livekit_flags::with_settings;
 use crate::commands::output::println;
 use crate::commands::{
-    autoscale, backup, config, integrations, load_test, meeting, objects, operate, query, recording, secrets, serve,
-    setup, status, stream, token,
+    audit, autoscale, backup, config, integrations, load_test, meeting, objects, operate, query, recording, secrets,
+    serve, setup, status, stream, token,
 };
 use clap::Parser;
 use starling::http::clock::now_s;
@@ -36,6 +36,7 @@ pub(crate) fn run() -> Result<(), AnyError> {
         Command::Meeting { command } => meeting::run(&command, now_s),
         Command::Integrations(flags) => integrations::print(flags),
         Command::Events(arguments) => query::events(&arguments, now_s),
+        Command::Audit(arguments) => audit::run(&arguments, now_s),
         Command::Recording { command } => recording::run(&command, now_s),
         Command::Report { command } => objects::report(&command, now_s),
         Command::File { command } => objects::file(&command, now_s),

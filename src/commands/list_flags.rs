@@ -87,7 +87,7 @@ pub(crate) fn all_pages(
 }
 
 /// Milliseconds since the epoch.
-fn parse_time(text: &str) -> Result<i64, String> {
+pub(crate) fn parse_time(text: &str) -> Result<i64, String> {
     let time = OffsetDateTime::parse(text, &Rfc3339)
         .or_else(|_| OffsetDateTime::parse(&format!("{text}T00:00:00Z"), &Rfc3339));
     // A number alone could be meant as a year or as a Unix time.

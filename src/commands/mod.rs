@@ -1,6 +1,7 @@
 //! The commands of the binary, with their flags and their client of the admin API.
 
 mod admin_client;
+mod audit;
 mod autoscale;
 mod backup;
 mod cli;
@@ -27,6 +28,7 @@ mod reload;
 mod secrets;
 mod serve;
 mod setup;
+mod spreadsheet;
 mod status;
 mod storage_status;
 mod stream;

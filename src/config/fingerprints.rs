@@ -6,8 +6,9 @@ use serde_json::{Value, json};
 use std::collections::BTreeMap;
 
 /// Settings, and sections whose settings are compared one by one.
-const COMPARED: [&str; 15] = [
+const COMPARED: [&str; 16] = [
     "admin.users",
+    "audit",
     "egress.public_hls",
     "egress.storage",
     "link_key",

@@ -3,6 +3,7 @@
 
 mod admin;
 mod api_keys;
+mod audit;
 mod brand;
 pub mod cluster;
 pub mod duration;
@@ -33,6 +34,7 @@ mod without_effect;
 mod yaml;
 
 pub use admin::{Admin, User};
+pub use audit::Audit;
 pub(crate) use brand::Logo;
 pub use cluster::{Cluster, ConfiguredCapacity};
 pub use egress::{Egress, EgressStorage};
@@ -150,6 +152,8 @@ pub struct Config {
     pub upload: Upload,
     /// Reports of ended rooms.
     pub report: Report,
+    /// The audit trail.
+    pub audit: Audit,
     /// Webhooks.
     pub webhook: Webhook,
     /// Development mode: HTTP and media listen on loopback unless `bind_addresses` is set, the key `devkey` with the
@@ -205,6 +209,7 @@ impl Default for Config {
             telephone: Telephone::default(),
             upload: Upload::default(),
             report: Report::default(),
+            audit: Audit::default(),
             webhook: Webhook::default(),
             development: false,
             test_switches: false,

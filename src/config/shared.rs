@@ -2,9 +2,10 @@
 
 use super::yaml::{self, Node, Value};
 
-const SHARED: [&str; 22] = [
+const SHARED: [&str; 23] = [
     "admin",
     "audio",
+    "audit",
     "egress",
     "enable_data_tracks",
     "enable_participant_data_blob",

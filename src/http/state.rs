@@ -9,6 +9,7 @@ use super::refusal::Refusal;
 use super::rtc::connected_participants::{ConnectedParticipants, Registration};
 use super::rtc::websocket_handoff::HandoffQueue;
 use super::start_wait::StartWait;
+use crate::audit::{AuditEvent, AuditTrail};
 use crate::config::{Config, Integrations, Upload};
 use crate::derived_keys::derive;
 use crate::ended_logins::EndedLogins;
@@ -51,6 +52,7 @@ pub struct HttpState {
     stopped: AtomicBool,
     pub(crate) media: MediaPlane,
     pub(crate) admin: AdminState,
+    pub(crate) audit_trail: Arc<AuditTrail>,
     pub(super) meetings: MeetingState,
     pub(crate) ingress: IngressState,
     pub(crate) telephone_settings: crate::config::Telephone,
@@ -109,6 +111,7 @@ impl HttpState {
             stopped: AtomicBool::new(false),
             media,
             admin: AdminState::new(config.admin.clone(), config.scaling.policy()),
+            audit_trail: AuditTrail::new(config.audit.keep),
             meetings: MeetingState::new(config),
             ingress: IngressState::new(config.ingress.clone()),
             telephone_settings: config.telephone.clone(),
@@ -157,6 +160,11 @@ impl HttpState {
     ) -> JoinSet<()> {
         let stored = self.meetings.stored.get_or_init(|| StoredMeetings::new(Arc::clone(cluster), storage));
         JoinSet::from_iter([Arc::clone(stored).run(calls)])
+    }
+
+    /// Adds an event to the audit trail, without waiting for the storage or for other nodes.
+    pub(crate) fn audit(&self, event: AuditEvent) {
+        self.audit_trail.record(&event);
     }
 
     /// Starts the service behind BigBlueButton's API.

@@ -80,6 +80,7 @@ async fn serve(state: Arc<HttpState>, rooms: Arc<FakeRooms>) -> Server {
     let storage = Arc::new(Storage::open(config).expect("storage"));
     let mut meetings = state.start_meetings(&cluster, &storage, tokio::sync::mpsc::channel(1).1);
     state.start_logins(&cluster, &storage, tokio::sync::mpsc::channel(1).1, &mut meetings);
+    meetings.spawn(Arc::clone(&state.audit_trail).start(cluster, &storage, tokio::sync::mpsc::channel(1).1));
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("loopback");
     let address = listener.local_addr().expect("address");
     let (stop, stopped) = watch::channel(listen::ServerPhase::Open);

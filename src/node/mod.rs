@@ -198,6 +198,7 @@ impl Node {
         let start_tables = |storage: &Arc<starling_storage::Storage>| {
             meeting_tasks = state.start_meetings(&handle, storage, calls.meetings);
             state.start_logins(&handle, storage, calls.logins, &mut meeting_tasks);
+            meeting_tasks.spawn(Arc::clone(&state.audit_trail).start(Arc::clone(&handle), storage, calls.audit));
         };
         let rooms =
             Rooms::start_with_tables(rooms_config, media.plane.clone(), media.events, connection, start_tables).await?;
@@ -352,6 +353,7 @@ impl Node {
         }
         self.state.stop();
         self.ingress.tasks.shutdown().await;
+        self.state.audit_trail.stop().await;
         self.meeting_tasks.shutdown().await;
         self.cluster.set_draining(true);
         // Otherwise, other nodes send the remaining events.
@@ -426,6 +428,7 @@ struct DivertedCalls {
     ingress: Calls,
     meetings: Calls,
     logins: Calls,
+    audit: Calls,
     health: Calls,
     telephone: starling_telephone::Inboxes,
     bigbluebutton: bigbluebutton::Inboxes,
@@ -447,12 +450,13 @@ async fn join_cluster(
     let (deliver, ingress) = starling_ingress::divert_calls(deliver);
     let (deliver, meetings) = stored_meetings::divert_calls(deliver);
     let (deliver, logins) = crate::ended_logins::divert_calls(deliver);
+    let (deliver, audit) = crate::audit::divert_calls(deliver);
     let (deliver, health) = starling_registry::divert_calls(health::TOPIC, deliver);
     let (deliver, bigbluebutton) = bigbluebutton::divert_calls(deliver);
     let (deliver, telephone) = starling_telephone::divert_calls(deliver);
     let cluster = Cluster::start(cluster::cluster_config(config, keys, addresses, metadata.clone()), deliver).await?;
     let connection = ClusterConnection { cluster: Arc::new(cluster.clone()), inbox };
-    Ok((cluster, connection, DivertedCalls { ingress, meetings, logins, health, telephone, bigbluebutton }))
+    Ok((cluster, connection, DivertedCalls { ingress, meetings, logins, audit, health, telephone, bigbluebutton }))
 }
 
 /// Starts the tasks that watch a serving node. Returns those that have to be aborted when it stops.

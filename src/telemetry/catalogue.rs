@@ -128,6 +128,13 @@ pub const METRICS: &[Metric] = &[
         &["of"],
         "1 while the self-audit finds a difference: in participants, sessions, rooms (one on two nodes), metrics",
     ),
+    (
+        "starling_audit_trail_dropped_total",
+        Counter,
+        &["reason"],
+        "Events that the audit trail only counts in a summary (rate), and entries that it dropped before their time (full)",
+    ),
+    ("starling_audit_trail_entries", Gauge, &[], "Entries in this node's copy of the audit trail"),
     ("starling_audit_mismatches_total", Counter, &["of"], "Differences that the self-audit found"),
     ("starling_cluster_call_duration_seconds", Histogram, &[], "Duration of calls to other nodes, in buckets"),
     ("starling_cluster_call_seconds", Histogram, &[], "Duration of calls to other nodes"),

@@ -17,6 +17,7 @@ const LABELLED: &[(&str, Labels)] = &[
     ("livekit_pli_total", &[("direction", &["incoming", "outgoing"])]),
     ("starling_actors_failures_total", &[("kind", &["room", "participant", "recorder"])]),
     ("starling_admin_logins_total", &[("result", &["ok", "refused", "limited"])]),
+    ("starling_audit_trail_dropped_total", &[("reason", &["rate", "full"])]),
     ("starling_cluster_calls_total", &[("outcome", CALL_OUTCOMES)]),
     ("starling_cluster_gossip_bytes_total", &[("direction", &["in", "out"]), ("kind", &["foca", "chitchat"])]),
     ("starling_drain_ended_total", &[("result", &["empty", "late", "cancelled"])]),

@@ -2,29 +2,35 @@
 
 use super::answer::{Answer, COMMON, answer};
 use super::authentication::{Administrator, Operator};
+use crate::audit::{AuditAction, AuditEvent, admin_actor};
 use crate::backup::export::export;
 use crate::backup::import::{Restored, import};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use axum::body::Body;
-use axum::extract::State;
+use axum::extract::{ConnectInfo, State};
 use axum::http::{HeaderMap, header};
 use axum::response::{IntoResponse, Response};
 use futures_util::{StreamExt, TryStreamExt};
 use starling_objects::PutError;
 use starling_registry::ExportedTable;
 use starling_runtime::journal::{EventFacts, EventKind};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 const TAR: &str = "application/x-tar";
 
-/// One archive with all stored meetings, withdrawn links, ended logins, ingresses, SIP trunks and rules, recordings, chat files and reports. Only for operators.
+/// One archive with all stored meetings, withdrawn links, ended logins, ingresses, SIP trunks and rules, recordings, chat files, reports and the audit trail. Only for operators.
 #[utoipa::path(get, path = "/backup", tag = "act",
     responses((status = 200, description = "A tar archive, whose last file names what it lacks"), (status = "default", description = COMMON)))]
-pub(super) async fn backup(Operator(who): Operator, State(state): State<Arc<HttpState>>) -> Result<Response, Refusal> {
+pub(super) async fn backup(
+    Operator(who): Operator,
+    State(state): State<Arc<HttpState>>,
+    ConnectInfo(remote): ConnectInfo<SocketAddr>,
+) -> Result<Response, Refusal> {
     let keys = state.keys.get().iter().map(|(key, _)| key.to_owned()).collect();
     let archive = export(state.node()?.clone(), &tables(&state).await?, keys).await?;
-    record(&state, who, "backup")?;
+    record(&state, who, remote, "backup")?;
     Ok(([(header::CONTENT_TYPE, TAR)], Body::from_stream(archive)).into_response())
 }
 
@@ -34,6 +40,7 @@ pub(super) async fn backup(Operator(who): Operator, State(state): State<Arc<Http
 pub(super) async fn restore(
     Operator(who): Operator,
     State(state): State<Arc<HttpState>>,
+    ConnectInfo(remote): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
     body: Body,
 ) -> Answer {
@@ -43,13 +50,13 @@ pub(super) async fn restore(
     }
     let input = body.into_data_stream().map_err(std::io::Error::other).boxed();
     match import(state.node()?.objects(), &tables(&state).await?, &state.keys.get(), input).await {
-        Ok(restored) => record(&state, who, "restore").and_then(|()| answer(restored)),
+        Ok(restored) => record(&state, who, remote, "restore").and_then(|()| answer(restored)),
         Err(PutError::Body(error)) => Err(Refusal::Body(error.to_string())),
         Err(PutError::Storage(error)) => Err(error.into()),
     }
 }
 
-async fn tables(state: &HttpState) -> Result<[&dyn ExportedTable; 6], Refusal> {
+async fn tables(state: &HttpState) -> Result<[&dyn ExportedTable; 7], Refusal> {
     let ingress = state.ingress.service().map_err(|_| Refusal::Starting)?;
     let applications = state.bigbluebutton.get().ok_or(Refusal::Starting)?;
     Ok([
@@ -59,11 +66,15 @@ async fn tables(state: &HttpState) -> Result<[&dyn ExportedTable; 6], Refusal> {
         ingress.table(),
         applications.table(),
         state.telephone()?.routing().table(),
+        state.audit_trail.table().await?,
     ])
 }
 
-fn record(state: &HttpState, who: Administrator, action: &str) -> Result<(), Refusal> {
+fn record(state: &HttpState, who: Administrator, remote: SocketAddr, action: &str) -> Result<(), Refusal> {
     tracing::info!(who = who.name, action, "operator action accepted");
+    state.audit(
+        AuditEvent::new(admin_actor(&who.name), AuditAction::OperatorChange).detail(action).address(remote.ip()),
+    );
     let facts = EventFacts { who: Some(who.name), action: Some(action.into()), ..EventFacts::default() };
     state.services().map(|services| services.rooms.record_event(EventKind::Ordered, facts))
 }

@@ -3,6 +3,7 @@
 
 mod all_nodes;
 mod answer;
+mod audit;
 mod authentication;
 mod backup;
 mod body;
@@ -81,6 +82,7 @@ fn api() -> OpenApiRouter<Arc<HttpState>> {
         .routes(routes!(queries::trunks))
         .routes(routes!(telephone::telephone))
         .routes(routes!(queries::events))
+        .routes(routes!(audit::audit))
         .routes(routes!(objects::recordings))
         .routes(routes!(objects::reports))
         .routes(routes!(objects::report))

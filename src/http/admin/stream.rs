@@ -3,6 +3,7 @@
 use super::answer::{Answer, COMMON, answer};
 use super::body::{Empty, RecordingBody};
 use super::change_request::ChangeRequest;
+use crate::audit::AuditAction;
 use crate::http::clock;
 use crate::http::recording_link::{self, RECORDING_LINKS};
 use crate::http::refusal::Refusal;
@@ -68,7 +69,7 @@ pub(super) async fn stream(change: ChangeRequest<StreamRequest>) -> Answer {
     let request = change.body.egress_request(&change.target)?;
     let info = change.state.services()?.rooms.record_once(request).await?;
     change.record("stream", EventFacts { room: Some(change.target.clone()), ..EventFacts::default() });
-    let watch_path = change.body.hls.then(|| watch_path(&change, &info.egress_id)).flatten();
+    let watch_path = change.body.hls.then(|| watch_path(&change, &info)).flatten();
     answer(StreamBody { stream: RecordingBody::of(info), watch_path })
 }
 
@@ -78,12 +79,14 @@ pub(super) async fn stream(change: ChangeRequest<StreamRequest>) -> Answer {
     responses((status = 200, body = LinkBody), (status = "default", description = COMMON)))]
 pub(super) async fn link(change: ChangeRequest<Empty>) -> Answer {
     let info = find(&*change.state.services()?.rooms, &change.target).await?;
-    info.filter(is_served).ok_or(Refusal::Unknown("stream"))?;
-    answer(LinkBody { watch_path: watch_path(&change, &change.target).ok_or(Refusal::Starting)? })
+    let info = info.filter(is_served).ok_or(Refusal::Unknown("stream"))?;
+    answer(LinkBody { watch_path: watch_path(&change, &info).ok_or(Refusal::Starting)? })
 }
 
-fn watch_path<Body>(change: &ChangeRequest<Body>, id: &str) -> Option<String> {
+fn watch_path<Body>(change: &ChangeRequest<Body>, info: &lk::EgressInfo) -> Option<String> {
+    let id = &info.egress_id;
     let expires_at = u32::try_from(clock::now_s() + LINK_VALIDITY_S).unwrap_or(u32::MAX);
     let secret = &change.state.link_secret(change.key.as_deref(), RECORDING_LINKS).ok()?;
+    change.state.audit(change.event(AuditAction::RecordingLinkCreated).room(&info.room_name).object(id));
     Some(format!("/w/{id}/{}", recording_link::encode(id, expires_at, secret)))
 }
