@@ -1,6 +1,6 @@
 //! An entry of the audit trail, as nodes exchange and store it.
 
-use super::event::{ADMIN, AuditEvent, IDENTITY, KEY};
+use super::event::{ADMIN, APPLICATION, AuditEvent, IDENTITY, KEY};
 use serde::{Deserialize, Serialize};
 use starling_meeting::breakouts::main_room;
 use starling_protocol::subroom::public_name;
@@ -93,7 +93,7 @@ impl AuditEntry {
         Some(entry)
     }
 
-    /// The entry without the room and its people; `None` if it is about another room. Operators and API keys stay accountable.
+    /// The entry without the room and its people; `None` if it is about another room. Operators and applications stay accountable.
     pub(super) fn without_room(&self, room: &str) -> Option<Self> {
         if self.room.is_empty() || !self.is_of_room(room) {
             return None;
@@ -102,7 +102,7 @@ impl AuditEntry {
         let mut entry = self.clone();
         erase(&mut entry.room);
         erase(&mut entry.object);
-        if !entry.actor.starts_with(ADMIN) && !entry.actor.starts_with(KEY) {
+        if ![ADMIN, KEY, APPLICATION].iter().any(|prefix| entry.actor.starts_with(prefix)) {
             erase(&mut entry.actor);
             erase(&mut entry.address);
         }

@@ -9,10 +9,12 @@ use utoipa::ToSchema;
 pub(super) const ADMIN: &str = "admin:";
 /// Prefix of an API key's name.
 pub(super) const KEY: &str = "key:";
+/// Prefix of the name of an application that uses BigBlueButton's API.
+pub(super) const APPLICATION: &str = "application:";
 /// Prefix of an identity that would otherwise pass for an account.
 pub(super) const IDENTITY: &str = "identity:";
 /// Prefixes of the actors whose names a stranger cannot choose.
-const ACCOUNTS: [&str; 6] = [ADMIN, KEY, "password:", "openid:", "bigbluebutton:", "jitsi:"];
+const ACCOUNTS: [&str; 7] = [ADMIN, KEY, APPLICATION, "password:", "openid:", "bigbluebutton:", "jitsi:"];
 
 /// The kind of an entry in the audit trail.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, ToSchema)]

@@ -2,6 +2,7 @@
 //! Every node has all of it.
 //!
 //! - `event`: the facts that a handler reports
+//! - `applications`: those of BigBlueButton's API
 //! - `entry`: their stored form, and the erasure of its names
 //! - `pool`: the limits that keep one source's flood from displacing other entries
 //! - `intake`: counts repeats and applies the limits on new entries; without I/O
@@ -9,6 +10,7 @@
 //! - `filter`: the conditions of a search
 //! - `trail`: the service, which exchanges and stores the table
 
+mod applications;
 mod entry;
 mod event;
 mod filter;

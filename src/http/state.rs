@@ -185,6 +185,7 @@ impl HttpState {
             dial_number: self.telephone_settings.numbers().into_iter().next(),
             client,
             isolation,
+            auditor: self.audit_trail.clone(),
         };
         self.bigbluebutton.get_or_init(|| BigBlueButton::start(rooms, options, inboxes, tasks));
     }

@@ -3,9 +3,10 @@
 //! - `request`, `xml`, `failure`: checksums, parameters and answers
 //! - `settings`, `restrictions`, `documents`: the contents of `create`
 //! - `meeting`, `table`: the rows that every node has; `service` shares them, and chooses each meeting's supervisor
-//! - `calls`: the API; `room`: the room of a meeting
+//! - `calls`: the API; `auditor`: the calls that the audit trail records; `room`: the room of a meeting
 //! - `lifetime`, `callbacks`, `events`: when a meeting ends and what the application receives; `supervisor` carries that out
 
+mod auditor;
 mod callbacks;
 mod calls;
 mod dial_in;
@@ -25,6 +26,7 @@ mod table;
 mod tests;
 mod xml;
 
+pub use auditor::{Auditor, Change};
 pub use calls::{Answer, Playback, version};
 pub use failure::Failure;
 pub use meeting::is_meeting_room;

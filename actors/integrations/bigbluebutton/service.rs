@@ -1,5 +1,6 @@
 //! This node's copy of the table, and the agreement on the open meeting of a `meetingID`.
 
+use super::auditor::Auditor;
 use super::failure::Failure;
 use super::meeting::{Meeting, Stage, key};
 use super::request::Request;
@@ -64,6 +65,8 @@ pub struct Options {
     pub client: GuardedClient,
     /// Whether the node has started without the others.
     pub isolation: Option<Isolation>,
+    /// The audit trail.
+    pub auditor: Arc<dyn Auditor>,
 }
 
 /// A request to another node.

@@ -3,6 +3,9 @@ import { untrack } from 'svelte';
 import { connection } from './connection.svelte';
 import { queryOf, type ListFilter } from './core/list-filter';
 
+/** Largest page of the admin API. */
+const PAGE_MAX = 1000;
+
 export class PagedList<Item> {
   items = $state<Item[] | undefined>();
   error = $state('');
@@ -15,8 +18,9 @@ export class PagedList<Item> {
   private readonly name: string;
 
   /** Keeps the page up to date for as long as the calling component exists. */
-  constructor(name: string, refresh_ms: number) {
+  constructor(name: string, refresh_ms: number, fields: Partial<ListFilter> = {}) {
     this.name = name;
+    Object.assign(this.filter, fields);
     $effect(() => {
       const query = this.query;
       untrack(() => void this.load(query));
@@ -26,6 +30,19 @@ export class PagedList<Item> {
   }
 
   readonly refresh = (): Promise<void> => this.load(this.query);
+
+  /** The matching items of all pages. */
+  async all(): Promise<Item[]> {
+    const filter = { ...this.filter };
+    const items: Item[] = [];
+    let after: string | null = '';
+    while (after !== null) {
+      const page = (await connection.get(`/${this.name}?${queryOf(filter, after, PAGE_MAX)}`)) as Record<string, unknown>;
+      items.push(...(page[this.name] as Item[]));
+      after = (page['next'] as string | null) ?? null;
+    }
+    return items;
+  }
 
   private async load(query: string): Promise<void> {
     try {

@@ -1,6 +1,7 @@
 //! The call `join`: a token for the meeting page. It stores nothing, and asks no room.
 
 use super::Answer;
+use crate::bigbluebutton::auditor::Change;
 use crate::bigbluebutton::failure::Failure;
 use crate::bigbluebutton::meeting::Meeting;
 use crate::bigbluebutton::request::{Request, is_same};
@@ -48,6 +49,9 @@ impl BigBlueButton {
         let mut with_page = json!(claims);
         with_page["page"] = page(&meeting, request, claims.video.room_admin)?;
         let token = sign_claims(&with_page, key, secret).map_err(Failure::unavailable)?;
+        if claims.video.room_admin {
+            self.audit(request, &meeting, Change::ModeratorJoined(request.get("userID").unwrap_or(&claims.sub)));
+        }
         let xml = Xml::default()
             .message("successfullyJoined", "open url to join")
             .text("meeting_id", &meeting.id)

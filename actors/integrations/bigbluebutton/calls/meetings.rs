@@ -1,5 +1,6 @@
 //! The calls that create, describe and end meetings.
 
+use crate::bigbluebutton::auditor::Change;
 use crate::bigbluebutton::failure::Failure;
 use crate::bigbluebutton::meeting::{Meeting, Stage};
 use crate::bigbluebutton::request::{Request, is_same};
@@ -154,6 +155,7 @@ impl BigBlueButton {
             self.registry.table().of_key(named.key()).filter(|it| it.stage == Stage::Open).cloned().collect();
         for meeting in open {
             let room = meeting.started_ms.map(|_| meeting.room());
+            self.audit(request, &meeting, Change::Ended);
             self.mark_ended(meeting, "the application has ended it").await;
             if let Some(room) = room {
                 // If this fails, the supervisor closes the room.

@@ -1,5 +1,6 @@
 //! The calls about recordings, and the links with which they play.
 
+use crate::bigbluebutton::auditor::Change;
 use crate::bigbluebutton::failure::Failure;
 use crate::bigbluebutton::meeting::{Meeting, Stage, id_of_room, key};
 use crate::bigbluebutton::request::{PARAMETERS_BYTES_MAX, Request, is_same};
@@ -141,7 +142,15 @@ impl BigBlueButton {
         let change = |it: Meeting| {
             Row::Meeting(Meeting { is_unpublished: (next_version(it.is_unpublished.0), !publishes), ..it }.into())
         };
-        self.store(&Vec::from_iter(self.named(request)?.into_iter().map(change))).await?;
+        let meetings = self.named(request)?;
+        self.store(&Vec::from_iter(meetings.iter().cloned().map(change))).await?;
+
+        for meeting in &meetings {
+            for part in &meeting.parts {
+                let id = &part.egress_id;
+                self.audit(request, meeting, if publishes { Change::Published(id) } else { Change::Unpublished(id) });
+            }
+        }
         Ok(Xml::default().text("published", publishes))
     }
 
@@ -179,7 +188,8 @@ impl BigBlueButton {
         for meeting in &meetings {
             for part in &meeting.parts {
                 match self.rooms.egress().delete_recording(&part.egress_id).await {
-                    Ok(()) | Err(EgressError::Unknown) => {}
+                    Ok(()) => self.audit(request, meeting, Change::Deleted(&part.egress_id)),
+                    Err(EgressError::Unknown) => {}
                     Err(error) => return Err(Failure::unavailable(error)),
                 }
             }

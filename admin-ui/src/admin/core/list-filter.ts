@@ -3,6 +3,10 @@
 export interface ListFilter {
   search: string;
   identity: string;
+  /** Only in the audit trail. */
+  actor?: string;
+  action?: string;
+  room?: string;
   /** First and last day as YYYY-MM-DD, in the browser's time zone; empty = any. */
   from: string;
   until: string;
@@ -10,11 +14,14 @@ export interface ListFilter {
 
 const PAGE = 50;
 
-export function queryOf({ search, identity, from, until }: ListFilter, after: string): string {
+export function queryOf({ search, identity, actor = '', action = '', room = '', from, until }: ListFilter, after: string, limit: number = PAGE): string {
   const fields = {
-    limit: String(PAGE),
+    limit: String(limit),
     search: search.trim(),
     identity: identity.trim(),
+    actor: actor.trim(),
+    action,
+    room: room.trim(),
     since_ms: midnight(from, 0),
     before_ms: midnight(until, 1),
     after,

@@ -12,6 +12,7 @@ export type Route =
   | { view: 'recordings' }
   | { view: 'meetings' }
   | { view: 'files' }
+  | { view: 'audit' }
   | { view: 'telephone' }
   | { view: 'reports' };
 
@@ -20,7 +21,7 @@ export function routeOf(path: string): Route {
   const decoded = decode(name);
   if (view === 'rooms') return decoded ? { view: 'room', name: decoded } : { view: 'rooms' };
   if (view === 'nodes' && decoded) return { view: 'node', name: decoded };
-  return view === 'timeline' || view === 'recordings' || view === 'reports' || view === 'meetings' || view === 'files' || view === 'telephone' || view === 'scaling' ? { view } : { view: 'topology' };
+  return view === 'timeline' || view === 'recordings' || view === 'reports' || view === 'meetings' || view === 'files' || view === 'audit' || view === 'telephone' || view === 'scaling' ? { view } : { view: 'topology' };
 }
 
 /** Whether a view has only load and health, so that monitors can use it. */
@@ -44,6 +45,7 @@ export function pathOf(route: Route): string {
       return `${basePath}/admin/reports`;
     case 'meetings':
     case 'files':
+    case 'audit':
     case 'telephone':
       return `${basePath}/admin/${route.view}`;
     case 'room':

@@ -4,6 +4,7 @@
   import { applyTheme, isDark } from '../../shared/theme.svelte';
   import { routeOf, pathOf, showsOnlyHealth, type Route } from '../core/route';
   import { connection } from '../connection.svelte';
+  import AuditTrail from './AuditTrail.svelte';
   import Login from './Login.svelte';
   import NodePage from './NodePage.svelte';
   import Files from './Files.svelte';
@@ -35,6 +36,7 @@
     ['Calls', { view: 'telephone' }, 'c'],
     ['Scaling', { view: 'scaling' }, 's'],
     ['Timeline', { view: 'timeline' }, 'l'],
+    ['Audit', { view: 'audit' }, 'a'],
   ];
 
   const isAllowed = (wanted: Route): boolean => connection.seesContent || showsOnlyHealth(wanted);
@@ -130,6 +132,8 @@
         <StoredMeetings />
       {:else if route.view === 'files'}
         <Files />
+      {:else if route.view === 'audit'}
+        <AuditTrail />
       {:else if route.view === 'telephone'}
         <Telephone />
       {:else if route.view === 'scaling'}

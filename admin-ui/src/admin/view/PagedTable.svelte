@@ -10,11 +10,13 @@
     /** Labels of the text fields; without `person` there is only one. */
     search: string;
     person?: string;
+    /** Further fields of the filter. */
+    fields?: Snippet;
     empty: string;
     short?: boolean;
     children: Snippet;
   }
-  let { list, name, search, person, empty, short = false, children }: Props = $props();
+  let { list, name, search, person, fields, empty, short = false, children }: Props = $props();
 
   function turn(pages: string[]): void {
     [list.pages, list.next] = [pages, undefined];
@@ -26,6 +28,7 @@
   {#if person}
     <label>{person} <input type="search" bind:value={list.filter.identity}></label>
   {/if}
+  {@render fields?.()}
   <label>From <input type="date" max="9999-12-31" bind:value={list.filter.from}></label>
   <label>Until <input type="date" max="9999-12-31" bind:value={list.filter.until}></label>
 </search>
