@@ -3,6 +3,7 @@
 use super::answer::COMMON;
 use super::authentication::{Administrator, COOKIE, Monitor, confirm, read_claims, read_request};
 use super::body::{Identity, Login, read};
+use crate::audit::{AuditAction, AuditEvent, admin_actor};
 use crate::http::clock;
 use crate::http::cookies::Cookie;
 use crate::http::logins::admin_account;
@@ -33,6 +34,7 @@ pub(super) async fn log_in(
     let mut administrator = identify(&state, remote, login).await?;
     administrator.begin_login(&state).await?;
     tracing::info!(user = administrator.name, rank = ?administrator.role, %remote, "login to the admin page");
+    audit(&state, admin_actor(&administrator.name), AuditAction::Login, remote);
     note(&state, Some(&administrator.name), format!("as {}", administrator.role.claim()));
     Ok(match administrator.token(&state, administrator.until) {
         Some(token) => {
@@ -48,8 +50,12 @@ pub(super) async fn log_in(
 /// Logs out: ends the login of this cookie or ticket on all nodes, and deletes the cookie.
 #[utoipa::path(delete, path = "/session", tag = "session", security(()),
     responses((status = 204, description = "Logged out; deletes the cookie"), (status = "default", description = COMMON)))]
-pub(super) async fn log_out(State(state): State<Arc<HttpState>>, headers: HeaderMap) -> Response {
-    let mut response = match end_login(&state, &headers).await {
+pub(super) async fn log_out(
+    State(state): State<Arc<HttpState>>,
+    ConnectInfo(remote): ConnectInfo<SocketAddr>,
+    headers: HeaderMap,
+) -> Response {
+    let mut response = match end_login(&state, remote, &headers).await {
         Ok(()) => StatusCode::NO_CONTENT.into_response(),
         Err(refusal) => refusal.response(),
     };
@@ -58,10 +64,15 @@ pub(super) async fn log_out(State(state): State<Arc<HttpState>>, headers: Header
     response
 }
 
-async fn end_login(state: &HttpState, headers: &HeaderMap) -> Result<(), Refusal> {
+async fn end_login(state: &HttpState, remote: SocketAddr, headers: &HeaderMap) -> Result<(), Refusal> {
     let Ok(administrator) = read_request(state, None, headers, clock::now_s()) else { return Ok(()) };
     let Some(stamp) = administrator.stamp else { return Ok(()) };
-    Ok(state.logins().await?.log_out(&admin_account(&administrator.name), stamp, administrator.until).await?)
+    let logins = state.logins().await?;
+    let account = admin_account(&administrator.name);
+    if !logins.has_ended(&account, stamp) {
+        audit(state, admin_actor(&administrator.name), AuditAction::Logout, remote);
+    }
+    Ok(logins.log_out(&account, stamp, administrator.until).await?)
 }
 
 /// Name and role of the current user.
@@ -82,12 +93,16 @@ fn identity_body(administrator: &Administrator) -> serde_json::Value {
 async fn identify(state: &Arc<HttpState>, remote: SocketAddr, login: Login) -> Result<Administrator, Refusal> {
     let from = remote.ip().to_canonical();
     let now = clock::now_s();
+    let actor = configured_user(state, &login).unwrap_or_default();
     let result = match &login.token {
         Some(token) => {
             verify_token(state, token, now).map_err(|refusal| state.admin_passwords.count_invalid_token(from, refusal))
         }
         None => verify_password(state, from, login, now).await,
     };
+    if result.is_err() {
+        audit(state, actor, AuditAction::LoginRefused, remote);
+    }
     let outcome = match &result {
         Ok(_) => "ok",
         Err(Refusal::TooManyAttempts | Refusal::Unavailable(_)) => "limited",
@@ -99,6 +114,12 @@ async fn identify(state: &Arc<HttpState>, remote: SocketAddr, login: Login) -> R
     };
     metrics::counter!("starling_admin_logins_total", "result" => outcome).increment(1);
     result
+}
+
+/// The user of a login as an actor of the audit trail. An unknown name may be a password in the wrong field.
+fn configured_user(state: &HttpState, login: &Login) -> Option<String> {
+    let name = login.user.as_ref()?;
+    state.admin.config.get().users.iter().find(|user| user.name == *name).map(|user| admin_actor(&user.name))
 }
 
 fn verify_token(state: &HttpState, token: &str, now: i64) -> Result<Administrator, Refusal> {
@@ -116,6 +137,10 @@ async fn verify_password(state: &HttpState, from: IpAddr, login: Login, now: i64
     let until = now + i64::from(state.admin.config.get().session);
     let password = Some(PasswordFingerprint::of(&user.password_hash));
     Ok(Administrator { name, role: user.role, until, password, stamp: None })
+}
+
+fn audit(state: &HttpState, actor: String, action: AuditAction, remote: SocketAddr) {
+    state.audit(AuditEvent::new(actor, action).detail("admin page").address(remote.ip()));
 }
 
 fn note(state: &HttpState, user: Option<&str>, why: String) {

@@ -2,6 +2,7 @@
 
 use super::refusal::MeetingRefusal;
 use super::state::LOGINS;
+use crate::audit::{AuditAction, AuditEvent};
 use crate::config::MeetingAccess;
 use crate::derived_keys::derive_all;
 use crate::ended_logins::LoginStamp;
@@ -136,13 +137,18 @@ pub(super) async fn log_in(
     let user = verify(&state, remote, read_json(&headers, &body)?).await?;
     let mut response = StatusCode::NO_CONTENT.into_response();
     set_cookie(&state, &headers, &user, &mut response).await?;
+    audit(&state, user.as_owner(), AuditAction::Login, remote);
     Ok(response)
 }
 
 /// Ends the login on all nodes, and clears its cookie.
 /// `DELETE /meet/session`.
-pub(super) async fn log_out(State(state): State<Arc<HttpState>>, headers: HeaderMap) -> Response {
-    let mut response = match end_login(&state, &headers).await {
+pub(super) async fn log_out(
+    State(state): State<Arc<HttpState>>,
+    ConnectInfo(remote): ConnectInfo<SocketAddr>,
+    headers: HeaderMap,
+) -> Response {
+    let mut response = match end_login(&state, remote, &headers).await {
         Ok(()) => StatusCode::NO_CONTENT.into_response(),
         Err(refusal) => refusal.response(),
     };
@@ -151,9 +157,14 @@ pub(super) async fn log_out(State(state): State<Arc<HttpState>>, headers: Header
     response
 }
 
-async fn end_login(state: &HttpState, headers: &HeaderMap) -> Result<(), Refusal> {
+async fn end_login(state: &HttpState, remote: SocketAddr, headers: &HeaderMap) -> Result<(), Refusal> {
     let Some(login) = read_cookie(state, headers, clock::now_s()) else { return Ok(()) };
-    Ok(state.logins().await?.log_out(&login.user.as_owner(), login.stamp, login.until_s).await?)
+    let logins = state.logins().await?;
+    let account = login.user.as_owner();
+    if !logins.has_ended(&account, login.stamp) {
+        audit(state, account.clone(), AuditAction::Logout, remote);
+    }
+    Ok(logins.log_out(&account, login.stamp, login.until_s).await?)
 }
 
 async fn verify(state: &HttpState, remote: SocketAddr, login: Login) -> Result<MeetingUser, Refusal> {
@@ -165,6 +176,9 @@ async fn verify(state: &HttpState, remote: SocketAddr, login: Login) -> Result<M
         } else {
             count_login("limited");
         }
+        // An unknown name may be a password in the wrong field.
+        let account = if hash.is_some() { format!("{PASSWORD}:{}", login.user) } else { String::new() };
+        audit(state, account, AuditAction::LoginRefused, remote);
         return Err(refusal);
     }
     Ok(MeetingUser { id: login.user.clone(), name: login.user, by_password: true })
@@ -200,6 +214,10 @@ pub(super) async fn set_cookie(
     count_login("ok");
     tracing::info!(user = user.id, "login to the meeting page");
     Ok(())
+}
+
+pub(super) fn audit(state: &HttpState, account: String, action: AuditAction, remote: SocketAddr) {
+    state.audit(AuditEvent::new(account, action).detail("meeting page").address(remote.ip()));
 }
 
 pub(super) fn count_login(result: &'static str) {

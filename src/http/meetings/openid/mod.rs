@@ -12,9 +12,10 @@ mod id_token;
 pub(super) mod provider;
 mod token_request;
 
-use super::login::{MeetingUser, count_login, set_cookie};
+use super::login::{MeetingUser, audit, count_login, set_cookie};
 use super::refusal::MeetingRefusal;
 use super::state::OPENID_LOGINS;
+use crate::audit::AuditAction;
 use crate::config::OpenId;
 use crate::derived_keys::derive_all;
 use crate::http::access::{self, page_url};
@@ -23,7 +24,7 @@ use crate::http::cookies::Cookie;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use admission::Denial;
-use axum::extract::State;
+use axum::extract::{ConnectInfo, State};
 use axum::http::{HeaderMap, Uri};
 use axum::response::{IntoResponse, Redirect, Response};
 use base64::Engine;
@@ -36,6 +37,7 @@ use sha2::{Digest, Sha256};
 use starling_protocol::token::{self, Claims};
 use std::collections::BTreeMap;
 use std::error::Error;
+use std::net::SocketAddr;
 use std::sync::Arc;
 use token_request::TokenRequest;
 
@@ -128,6 +130,7 @@ pub(super) async fn begin(
 /// `GET /meet/login/callback`: the provider leads the browser here.
 pub(super) async fn complete(
     State(state): State<Arc<HttpState>>,
+    ConnectInfo(remote): ConnectInfo<SocketAddr>,
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, MeetingRefusal> {
@@ -150,6 +153,13 @@ pub(super) async fn complete(
         }
         Err(error) => failed(&login.to, error),
     };
+    match &result {
+        Ok(user) => audit(&state, user.as_owner(), AuditAction::Login, remote),
+        Err(LoginError::Denied { user, .. }) => {
+            audit(&state, format!("openid:{user}"), AuditAction::LoginRefused, remote)
+        }
+        Err(_) => audit(&state, String::new(), AuditAction::LoginRefused, remote),
+    }
     let (value, age) =
         if matches!(result, Err(LoginError::Denied { .. })) { (REFUSED, LOGIN_SECONDS) } else { ("", 0) };
     COOKIE.set(&state.path_prefix, &headers, value, age, &mut response);
