@@ -67,7 +67,7 @@ struct CookieLogin {
 
 /// Middleware that holds back requests with a cookie until this node has all ended logins. [`user`] cannot wait, and would report
 /// that nobody has logged in.
-pub(in crate::http) async fn await_ended_logins(
+pub(crate) async fn await_ended_logins(
     State(state): State<Arc<HttpState>>,
     request: Request,
 ) -> Result<Request, Refusal> {
