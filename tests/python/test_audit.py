@@ -5,6 +5,7 @@ import csv
 import io
 import json
 import subprocess
+import time
 from functools import cache
 from urllib.parse import quote, urlencode
 
@@ -94,6 +95,7 @@ def test_search_pages_and_exports(tmp_path):
         assert trail(node, actor="tes") == []
         for query in ("action=nothing", "limit=0", "limit=1001", "after=x", "identity=eve", "since_ms=today"):
             assert get(node, f"/admin/api/v1/audit?{query}", admin_token())[0] == 400, query
+        assert get(node, "/admin/api/v1/audit", admin_token("monitor"))[0] == 403
         assert get(node, "/admin/api/v1/audit", token("art", "ada", {"roomAdmin": True}))[0] in (401, 403)
 
         printed = [command(node, "audit", "--action", "removed", "--since", "1h", *form).stdout for form in ((), ("--csv",), ("--json",))]
@@ -125,9 +127,10 @@ def test_the_retention_applies_to_entries_that_exist(tmp_path):
     with node_with("1s") as node:
         assert trail(node) == []
         operate(node, "nodes/one/cordon")
-    for keep, days_later, expected in (("", 89, [CORDON]), ("0s", 900, [CORDON]), ("", 91, []), ("0s", 0, [])):
+    for keep, days_later, expected in (("", 89, 1), ("0s", 900, 1), ("", 91, 0), ("0s", 0, 0)):
         with node_with(keep, days_later) as node:
-            assert trail(node) == expected, (keep, days_later)
+            # Without a token, which the node's clock would find expired.
+            assert len(json.loads(get(node, "/admin/api/v1/audit")[1])["audit"]) == expected, (keep, days_later)
 
 
 def test_a_backup_and_a_bucket_have_the_trail(store, tmp_path):  # noqa: F811
@@ -148,10 +151,11 @@ def test_released_nodes_are_not_disturbed(release):
         old = cluster.start("old", binary=release.binary())
         one = cluster.start("one")
         cluster.await_all()
+        logged = len(old.log.read_text())
         operate(one, "nodes/one/cordon")
         assert trail(one) == [CORDON]
         assert trail(cluster.start("two")) == [CORDON]
-        assert not [line for line in old.log.read_text().splitlines() if "WARN" in line and "topic" in line]
+        assert "WARN" not in old.log.read_text()[logged:]
 
 
 def test_calls_of_applications_are_recorded():
@@ -244,6 +248,23 @@ def test_a_flood_of_strangers_is_counted_and_displaces_nothing():
         assert (len(refused), sum(it["count"] for it in refused)) == (501, 700)
         assert metric(node, "starling_audit_trail_dropped_total", reason="rate") == 300
         assert [entry for entry in trail(node) if entry[0].startswith("admin:")] == [CORDON]
+
+
+def test_a_full_pool_drops_only_entries_of_its_largest_source(store):  # noqa: F811
+    def stored(number: int, action: str, address: str) -> dict:
+        time_ms = start_ms + number
+        return {"id": f"{time_ms:012x}{0:016x}", "time_ms": time_ms, "last_ms": time_ms, "count": 1, "action": action, "address": address}
+
+    start_ms = int(time.time() - 3_600) * 1_000
+    oldest = [stored(0, "recording_watched", "192.0.2.1"), stored(1, "login_refused", "192.0.2.2")]
+    flood = [stored(number, "login_refused", "192.0.2.1") for number in range(2, 8_000)]
+    store.client.put_object(Bucket=store.bucket, Key="live/tables/audit/change-1.json", Body=json.dumps(oldest + flood).encode())
+    with Node(store.args) as node:
+        kept = [entry["id"] for entry in entries(node)]
+        assert kept[:2] + kept[-4_000:] == [entry["id"] for entry in oldest + flood[-4_000:]]
+        # A pool exceeds its limit by up to a tenth of the trail before it is cut back.
+        assert 5_001 <= len(kept) <= 5_601
+        until("the metric counts them", lambda: metric(node, "starling_audit_trail_dropped_total", reason="full") >= 8_000 - len(kept))
 
 
 def test_erasures_reach_a_node_that_was_down_and_outlast_a_restore(tmp_path):

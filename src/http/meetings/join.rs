@@ -9,6 +9,7 @@ use super::role::Role;
 use super::settings::{ask_room, checked_title, is_success, origin, room_config};
 use super::state::LINKS;
 use super::webinar;
+use crate::audit::{AuditAction, AuditEvent, actor_of};
 use crate::config::MeetingAccess;
 use crate::derived_keys::derive_all;
 use crate::http::admin::read_json;
@@ -18,7 +19,7 @@ use crate::http::state::HttpState;
 use crate::http::{access, clock};
 use crate::stored_meetings::{Change, StoredMeeting, StoredMeetings};
 use axum::body::Bytes;
-use axum::extract::State;
+use axum::extract::{ConnectInfo, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::Deserialize;
@@ -29,6 +30,7 @@ use starling_meeting::Caller;
 use starling_meeting::breakouts::main_room;
 use starling_node::RoomCall;
 use starling_protocol::{livekit as lk, token};
+use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// Request for a token.
@@ -52,6 +54,7 @@ pub(super) struct JoinRequest {
 /// `{"token": "…", "url": "wss://…", "role": "guest", "title": "Maths 7B"}`.
 pub(super) async fn join(
     State(state): State<Arc<HttpState>>,
+    ConnectInfo(remote): ConnectInfo<SocketAddr>,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, MeetingRefusal> {
@@ -98,6 +101,11 @@ pub(super) async fn join(
         visitor.complete(&mut claims);
     }
     let token = token::sign(&claims, key, secret).map_err(|_| Refusal::Starting)?;
+    if role == Role::Host {
+        state.audit(
+            AuditEvent::new(actor_of(&claims), AuditAction::HostJoined).room(&request.room).address(remote.ip()),
+        );
+    }
     metrics::counter!("starling_meetings_tokens_total", "role" => role.name()).increment(1);
     let url = access::websocket_url(&state, &headers);
     let kept = state.meetings.retention.body(&settings);

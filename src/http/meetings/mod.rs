@@ -31,6 +31,7 @@ mod session;
 mod settings;
 pub(super) mod state;
 mod telephone;
+mod user_audit;
 pub(super) mod watch_link;
 mod webinar;
 

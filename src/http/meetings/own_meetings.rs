@@ -9,7 +9,9 @@ use super::past::sessions::Archive;
 use super::refusal::MeetingRefusal;
 use super::removal::delete_stored;
 use super::settings::{self, Entry, SettingsRequest, check_nodes, origin};
+use super::user_audit::UserAudit;
 use super::watch_link::watch_path;
+use crate::audit::AuditAction;
 use crate::http::access::{public_url, query};
 use crate::http::admin::read_json;
 use crate::http::clock;
@@ -45,6 +47,7 @@ pub(super) async fn list(State(state): State<Arc<HttpState>>, headers: HeaderMap
 /// `POST /meet/meetings`: a meeting in a room with a random name.
 pub(super) async fn create(
     State(state): State<Arc<HttpState>>,
+    audit: UserAudit,
     headers: HeaderMap,
     request: Bytes,
 ) -> Result<Response, MeetingRefusal> {
@@ -63,6 +66,7 @@ pub(super) async fn create(
         return Err(Refusal::from(error).into());
     }
     tracing::info!(owner, room, "meeting created");
+    audit.record(AuditAction::LinkCreated, &room, "");
     Ok(json(StatusCode::OK, &body(&state, &headers, &meeting)?))
 }
 
@@ -84,6 +88,7 @@ pub(super) async fn change(
 pub(super) async fn delete(
     State(state): State<Arc<HttpState>>,
     Path(room): Path<String>,
+    audit: UserAudit,
     uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, MeetingRefusal> {
@@ -92,10 +97,11 @@ pub(super) async fn delete(
     if query.erase
         && let Some(meeting) = state.stored_meetings().await?.get(&room).filter(|it| it.owner() == Some(&owner))
     {
-        erase(&state, &meeting, Archive::open(&state).await?.sessions(&meeting)).await?;
+        erase(&state, &meeting, Archive::open(&state).await?.sessions(&meeting), &audit).await?;
     }
     delete_stored(&state, &room, |meeting| meeting.owner() == Some(&owner)).await?;
     tracing::info!(owner, room, "meeting deleted");
+    audit.record(AuditAction::MeetingDeleted, &room, "");
     Ok(json(StatusCode::OK, &json!({ "done": "deleted" })))
 }
 

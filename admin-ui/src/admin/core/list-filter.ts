@@ -14,7 +14,11 @@ export interface ListFilter {
 
 const PAGE = 50;
 
-export function queryOf({ search, identity, actor = '', action = '', room = '', from, until }: ListFilter, after: string, limit: number = PAGE): string {
+export function queryOf(
+  { search, identity, actor = '', action = '', room = '', from, until }: ListFilter,
+  after: string,
+  limit: number = PAGE,
+): string {
   const fields = {
     limit: String(limit),
     search: search.trim(),

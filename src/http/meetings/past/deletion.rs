@@ -1,10 +1,12 @@
 //! Deletion of past meetings and recordings by their owner.
 
 use super::sessions::{Archive, Session};
+use crate::audit::AuditAction;
 use crate::http::egress_facts::has_file;
 use crate::http::meetings::own_recordings::own_recording;
 use crate::http::meetings::ownership::own_meeting;
 use crate::http::meetings::refusal::MeetingRefusal;
+use crate::http::meetings::user_audit::UserAudit;
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
@@ -24,10 +26,11 @@ use std::sync::Arc;
 pub(super) async fn delete_session(
     State(state): State<Arc<HttpState>>,
     Path((room, id)): Path<(String, String)>,
+    audit: UserAudit,
     headers: HeaderMap,
 ) -> Result<Response, MeetingRefusal> {
     let meeting = own_meeting(&state, &headers, &room).await?;
-    erase(&state, &meeting, vec![Archive::open(&state).await?.session(&meeting, &id)?]).await?;
+    erase(&state, &meeting, vec![Archive::open(&state).await?.session(&meeting, &id)?], &audit).await?;
     let stored = state.stored_meetings().await?;
     if meeting.share(&id).is_some() {
         stored.set_share(&room, &id, None).await?;
@@ -40,12 +43,14 @@ pub(super) async fn delete_session(
 pub(super) async fn delete_recording(
     State(state): State<Arc<HttpState>>,
     Path(id): Path<String>,
+    audit: UserAudit,
     headers: HeaderMap,
 ) -> Result<Response, MeetingRefusal> {
     let info = own_recording(&state, &headers, &id).await?;
     require_finished(&info)?;
     state.services()?.rooms.delete_recording(&id).await.map_err(Refusal::from)?;
     tracing::info!(recording = id, room = info.room_name, "recording deleted by its owner");
+    audit.record(AuditAction::RecordingDeleted, &info.room_name, &id);
     Ok(json(StatusCode::OK, &json!({ "done": "deleted" })))
 }
 
@@ -54,6 +59,7 @@ pub(crate) async fn erase(
     state: &HttpState,
     meeting: &StoredMeeting,
     sessions: Vec<Session>,
+    audit: &UserAudit,
 ) -> Result<(), MeetingRefusal> {
     let empty_rooms = empty_rooms(state, meeting, &sessions).await?;
     sessions.iter().flat_map(|session| &session.egresses).try_for_each(require_finished)?;
@@ -61,7 +67,8 @@ pub(crate) async fn erase(
     for session in sessions {
         for info in &session.egresses {
             match rooms.delete_recording(&info.egress_id).await {
-                Ok(()) | Err(EgressError::Unknown) => {}
+                Ok(()) => audit.record(AuditAction::RecordingDeleted, &info.room_name, &info.egress_id),
+                Err(EgressError::Unknown) => {}
                 Err(error) => return Err(Refusal::from(error).into()),
             }
         }
@@ -71,6 +78,7 @@ pub(crate) async fn erase(
         node.objects().delete(files.chain(breakouts).collect()).await.map_err(Refusal::from)?;
         // The main report goes last: as long as it exists, the owner can repeat the request.
         node.objects().delete(vec![Entry::of_report(&session.id)]).await.map_err(Refusal::from)?;
+        audit.record(AuditAction::MeetingDeleted, &meeting.room, &session.id);
     }
     // Otherwise the next participant would find the chat.
     for room in empty_rooms {

@@ -1,10 +1,12 @@
 //! The link to the page of a past meeting.
 
 use super::sessions::Archive;
+use crate::audit::AuditAction;
 use crate::http::admin::read_json;
 use crate::http::meetings::ownership::own_meeting;
 use crate::http::meetings::refusal::MeetingRefusal;
 use crate::http::meetings::settings::require_upgraded;
+use crate::http::meetings::user_audit::UserAudit;
 use crate::http::pasted_links::encode;
 use crate::http::recording_access::{self, is_link, lasting_link};
 use crate::http::refusal::Refusal;
@@ -30,6 +32,7 @@ struct ShareRequest {
 pub(super) async fn share(
     State(state): State<Arc<HttpState>>,
     Path((room, id)): Path<(String, String)>,
+    audit: UserAudit,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, MeetingRefusal> {
@@ -41,6 +44,7 @@ pub(super) async fn share(
     stored.set_share(&room, &id, Some(share)).await?;
     stored.store().await.map_err(Refusal::from)?;
     tracing::info!(room, sid = id, "past meeting shared");
+    audit.record(AuditAction::LinkCreated, &room, &id);
     Ok(json(StatusCode::OK, &shared_path(&state, &meeting, &id, share)?))
 }
 
@@ -48,6 +52,7 @@ pub(super) async fn share(
 pub(super) async fn unshare(
     State(state): State<Arc<HttpState>>,
     Path((room, id)): Path<(String, String)>,
+    audit: UserAudit,
     headers: HeaderMap,
 ) -> Result<Response, MeetingRefusal> {
     let meeting = own_meeting(&state, &headers, &room).await?;
@@ -56,6 +61,7 @@ pub(super) async fn unshare(
     stored.set_share(&room, &id, None).await?;
     recording_access::unshare(&state, session.recording_ids()).await?;
     stored.store().await.map_err(Refusal::from)?;
+    audit.record(AuditAction::LinkWithdrawn, &room, &id);
     if session.recordings().next().is_some() {
         require_upgraded(&state, "refusing the links to this recording")?;
     }
