@@ -8,6 +8,8 @@ use crate::room::RoomState;
 use crate::signal::Message;
 use crate::state::member::{Member, Subscribed};
 use crate::subjects::privacy::shows_track;
+use prost::Message as _;
+use starling_actor_types::ids::SID_BYTES_MAX;
 use starling_media_types::codec::Kind;
 use starling_protocol::livekit as lk;
 use std::collections::BTreeMap;
@@ -15,6 +17,8 @@ use std::time::{Duration, Instant};
 
 /// Time to wait for a requested track that does not exist. After it, the client receives SE_TRACK_NOTFOUND.
 pub(crate) const SUBSCRIPTION_WAIT: Duration = Duration::from_secs(10);
+/// Size of a publisher's list of permitted subscribers, which is part of the room's document. A larger one is refused.
+const AUDIENCE_BYTES_MAX: usize = 512 * 1024;
 
 impl RoomState {
     /// Handles a client's request to subscribe or unsubscribe, by track or by participant.
@@ -23,6 +27,11 @@ impl RoomState {
         let wanted: Vec<String> =
             request.track_sids.iter().chain(by_participant).take(TRACK_CHOICES_MAX).cloned().collect();
         for track_sid in wanted {
+            // No track has such a sid, and the choice would stay in the room's document.
+            if track_sid.len() > SID_BYTES_MAX {
+                self.report_missing_track(sid, track_sid);
+                continue;
+            }
             let owner = self.members.publisher_of(&track_sid).cloned();
             let Some(member) = self.members.get_mut(sid) else { return };
             if member.choices.len() >= TRACK_CHOICES_MAX && !member.choices.contains_key(&track_sid) {
@@ -46,7 +55,7 @@ impl RoomState {
     /// Restricts the subscribers of a publisher's tracks.
     pub(crate) fn set_audience(&mut self, sid: &str, audience: lk::SubscriptionPermission) {
         let Some(member) = self.members.get_mut(sid) else { return };
-        if audience.track_permissions.len() > TRACK_CHOICES_MAX {
+        if audience.track_permissions.len() > TRACK_CHOICES_MAX || audience.encoded_len() > AUDIENCE_BYTES_MAX {
             metrics::counter!("starling_actors_subscriptions_refused_total").increment(1);
             return;
         }
@@ -175,9 +184,13 @@ impl RoomState {
         let missing: BTreeMap<String, Instant> = member.awaited.extract_if(.., |_, at| *at <= now).collect();
         member.choices.retain(|track_sid, _| !missing.contains_key(track_sid));
         for track_sid in missing.into_keys() {
-            let response = lk::SubscriptionResponse { track_sid, err: lk::SubscriptionError::SeTrackNotfound as i32 };
-            self.to(sid, ToEndpoint::Signal(Message::SubscriptionResponse(response)));
+            self.report_missing_track(sid, track_sid);
         }
+    }
+
+    fn report_missing_track(&mut self, sid: &str, track_sid: String) {
+        let response = lk::SubscriptionResponse { track_sid, err: lk::SubscriptionError::SeTrackNotfound as i32 };
+        self.to(sid, ToEndpoint::Signal(Message::SubscriptionResponse(response)));
     }
 
     /// Informs the publisher when the first subscription to its track is negotiated.

@@ -9,6 +9,7 @@ use starling_protocol::livekit::leave_request::Action;
 use starling_protocol::livekit::request_response::{Reason, Request as Asked};
 use starling_protocol::livekit::signal_request::Message as Request;
 use starling_protocol::livekit::simulate_scenario::Scenario;
+use starling_runtime::ids::SID_BYTES_MAX;
 use std::borrow::Cow;
 use std::time::Instant;
 
@@ -114,11 +115,12 @@ impl ParticipantState {
     /// Applies the client's settings for received tracks.
     pub(crate) fn apply_track_settings(&mut self, request: &lk::UpdateTrackSettings) {
         for track_sid in &request.track_sids {
-            if self.settings.len() >= TRACK_CHOICES_MAX && !self.settings.contains_key(track_sid) {
+            let is_full = self.settings.len() >= TRACK_CHOICES_MAX && !self.settings.contains_key(track_sid);
+            if is_full || track_sid.len() > SID_BYTES_MAX {
                 metrics::counter!("starling_actors_settings_refused_total").increment(1);
                 continue;
             }
-            let settings = lk::UpdateTrackSettings { track_sids: Vec::new(), ..request.clone() };
+            let settings = lk::UpdateTrackSettings { track_sids: Vec::new(), ..*request };
             self.settings.insert(track_sid.clone(), settings);
             self.update_preference(track_sid);
         }

@@ -31,6 +31,16 @@ fn client_without_auto_subscribe_gets_only_requested_tracks() {
 }
 
 #[test]
+fn overlong_track_sid_fails_at_once_and_is_not_stored() {
+    let mut room = Room::new();
+    let bob = room.join("bob");
+    let request = lk::UpdateSubscription { track_sids: vec!["x".repeat(1_000)], subscribe: true, ..Default::default() };
+    let messages = room.handle(&bob, FromEndpoint::UpdateSubscription(request));
+    assert_eq!(message_names(&messages, &bob), ["refused"]);
+    assert!(room.state.members[&bob].choices.is_empty());
+}
+
+#[test]
 fn request_for_missing_track_fails_after_ten_seconds() {
     let mut room = Room::new();
     let (alice, bob) = (room.join("alice"), room.join("bob"));
