@@ -634,7 +634,7 @@ export const ar: Texts = {
   noLongerHost: 'لم تعد مضيفًا.',
   takeBackHost: 'سحب دور المضيف من {name}',
   ban: 'إزالة حتى نهاية الاجتماع',
-  banQuestion: 'هل تريد إزالة {name} حتى نهاية الاجتماع؟ لن تكون العودة ممكنة حتى برابط جديد.',
+  banQuestion: 'هل تريد إزالة {name} حتى نهاية الاجتماع؟',
   banned: 'أزالك المضيف حتى نهاية هذا الاجتماع.',
   breakoutRooms: 'الغرف الجانبية',
   numberOfRooms: 'عدد الغرف',

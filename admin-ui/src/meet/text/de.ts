@@ -599,7 +599,7 @@ export const de: Texts = {
   noLongerHost: 'Du bist nicht mehr Host.',
   takeBackHost: '{name} die Host-Rolle entziehen',
   ban: 'Für den Rest des Meetings entfernen',
-  banQuestion: '{name} für den Rest des Meetings entfernen? Eine Rückkehr ist auch mit einem neuen Link nicht möglich.',
+  banQuestion: '{name} für den Rest des Meetings entfernen?',
   banned: 'Ein Host hat dich für den Rest dieses Meetings entfernt.',
   breakoutRooms: 'Breakout-Räume',
   numberOfRooms: 'Anzahl der Räume',

@@ -599,7 +599,7 @@ export const en = {
   noLongerHost: "You're no longer a host.",
   takeBackHost: 'Take back host from {name}',
   ban: 'Remove for the rest of the meeting',
-  banQuestion: "Remove {name} for the rest of the meeting? They can't return, even with a new link.",
+  banQuestion: 'Remove {name} for the rest of the meeting?',
   banned: 'A host removed you for the rest of this meeting.',
   breakoutRooms: 'Breakout rooms',
   numberOfRooms: 'Number of rooms',

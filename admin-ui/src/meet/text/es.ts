@@ -599,7 +599,7 @@ export const es: Texts = {
   noLongerHost: 'Ya no eres anfitrión.',
   takeBackHost: 'Quitar el rol de anfitrión a {name}',
   ban: 'Expulsar durante el resto de la reunión',
-  banQuestion: '¿Expulsar a {name} durante el resto de la reunión? No podrá volver, ni siquiera con un enlace nuevo.',
+  banQuestion: '¿Expulsar a {name} durante el resto de la reunión?',
   banned: 'Un anfitrión te ha expulsado durante el resto de esta reunión.',
   breakoutRooms: 'Salas para grupos',
   numberOfRooms: 'Número de salas',

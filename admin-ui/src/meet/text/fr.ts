@@ -599,7 +599,7 @@ export const fr: Texts = {
   noLongerHost: 'Vous n’êtes plus hôte.',
   takeBackHost: 'Retirer le rôle d’hôte à {name}',
   ban: 'Exclure jusqu’à la fin de la réunion',
-  banQuestion: 'Exclure {name} jusqu’à la fin de la réunion ? Aucun retour ne sera possible, même avec un nouveau lien.',
+  banQuestion: 'Exclure {name} jusqu’à la fin de la réunion ?',
   banned: 'Un hôte a mis fin à votre participation jusqu’à la fin de cette réunion.',
   breakoutRooms: 'Salles de petits groupes',
   numberOfRooms: 'Nombre de salles',

@@ -599,7 +599,7 @@ export const ja: Texts = {
   noLongerHost: 'あなたはホストではなくなりました。',
   takeBackHost: '{name} さんのホスト権限を取り消す',
   ban: '会議の終了まで退出させる',
-  banQuestion: '{name} さんを会議の終了まで退出させますか？新しいリンクでも再参加できません。',
+  banQuestion: '{name} さんを会議の終了まで退出させますか？',
   banned: 'ホストがあなたを退出させました。この会議には再参加できません。',
   breakoutRooms: 'ブレイクアウトルーム',
   numberOfRooms: 'ルームの数',

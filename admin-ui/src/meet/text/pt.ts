@@ -599,7 +599,7 @@ export const pt: Texts = {
   noLongerHost: 'Você não é mais anfitrião.',
   takeBackHost: 'Retirar a função de anfitrião de {name}',
   ban: 'Remover até o fim da reunião',
-  banQuestion: 'Remover {name} até o fim da reunião? Não será possível voltar, nem com um novo link.',
+  banQuestion: 'Remover {name} até o fim da reunião?',
   banned: 'Um anfitrião removeu você até o fim desta reunião.',
   breakoutRooms: 'Salas simultâneas',
   numberOfRooms: 'Número de salas',

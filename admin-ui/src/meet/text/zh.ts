@@ -599,7 +599,7 @@ export const zh: Texts = {
   noLongerHost: '你已不再是主持人。',
   takeBackHost: '收回 {name} 的主持人权限',
   ban: '移出并禁止再次加入本次会议',
-  banQuestion: '要将 {name} 移出并禁止其再次加入本次会议吗？即使使用新链接也无法加入。',
+  banQuestion: '要将 {name} 移出并禁止其再次加入本次会议吗？',
   banned: '主持人已将你移出，你无法再次加入本次会议。',
   breakoutRooms: '分组讨论室',
   numberOfRooms: '讨论室数量',
