@@ -1,6 +1,7 @@
 //! Tables of any kind as JSON, for backups.
 
 use crate::persistence::{blocking, parse, to_json};
+use crate::purge::PurgedTable;
 use crate::registry::Registry;
 use crate::table::Table;
 use futures_util::future::BoxFuture;
@@ -10,7 +11,7 @@ use starling_runtime::calls::Unavailable;
 const PAGE_ENTRIES: usize = 1_000;
 
 /// A table that a backup includes. Both operations fail while the storage does.
-pub trait ExportedTable: Send + Sync {
+pub trait ExportedTable: PurgedTable {
     /// The table's name.
     fn name(&self) -> &'static str;
     /// All entries, deletions too, as JSON lists.

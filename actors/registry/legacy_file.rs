@@ -21,26 +21,42 @@ impl<'a> LegacyFile<'a> {
     pub(crate) async fn find(store: &'a Store, key: &'static str, now_ms: i64) -> Result<Option<Self>, ObjectError> {
         let Some((bytes, _)) = store.read_all(key).await? else { return Ok(None) };
         let file = Self { store, key, bytes };
-        let receipt = store.read_all(&file.receipt_key()).await?;
+        let receipt = store.read_all(&receipt_key(key)).await?;
         let receipt = receipt.and_then(|(bytes, _)| serde_json::from_slice::<(String, i64)>(&bytes).ok());
         let Some((_, imported_ms)) = receipt.filter(|(hash, _)| *hash == file.hash()) else { return Ok(Some(file)) };
         if imported_ms < now_ms - KEPT_MS {
-            store.delete(key).await?;
-            store.delete(&file.receipt_key()).await?;
+            Self::delete(store, key).await?;
         }
         Ok(None)
     }
 
-    /// Records that the file's entries are stored in today's form.
-    pub(crate) async fn set_imported(&self, now_ms: i64) -> Result<(), ObjectError> {
-        self.store.replace(&self.receipt_key(), serde_json::json!([self.hash(), now_ms]).to_string().into()).await
+    /// Deletes a file with its receipt.
+    pub(crate) async fn delete(store: &Store, key: &str) -> Result<(), ObjectError> {
+        store.delete(key).await?;
+        store.delete(&receipt_key(key)).await
     }
 
-    fn receipt_key(&self) -> String {
-        format!("{}.imported", self.key)
+    /// Gives a file other entries, which are stored in today's form too.
+    pub(crate) async fn replace(
+        store: &'a Store,
+        key: &'static str,
+        bytes: Bytes,
+        now_ms: i64,
+    ) -> Result<(), ObjectError> {
+        store.replace_private(key, bytes.clone()).await?;
+        Self { store, key, bytes }.set_imported(now_ms).await
+    }
+
+    /// Records that the file's entries are stored in today's form.
+    pub(crate) async fn set_imported(&self, now_ms: i64) -> Result<(), ObjectError> {
+        self.store.replace(&receipt_key(self.key), serde_json::json!([self.hash(), now_ms]).to_string().into()).await
     }
 
     fn hash(&self) -> String {
         Sha256::digest(&self.bytes).iter().map(|byte| format!("{byte:02x}")).collect()
     }
+}
+
+fn receipt_key(key: &str) -> String {
+    format!("{key}.imported")
 }

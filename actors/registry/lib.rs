@@ -6,6 +6,7 @@
 //! - `persistence`: keeps that copy in the node's database and in the bucket
 //! - `object_log`: the form of a table in a bucket
 //! - `legacy_file`: the form in which older versions store a table
+//! - `purge`: removes the earlier values of entries from all of these
 //! - `export`: a table as JSON, for backups
 //! - `digest`: finds the parts in which two copies differ
 //! - `calls`: takes the calls about a table out of the messages of other nodes
@@ -16,6 +17,7 @@ mod export;
 mod legacy_file;
 mod object_log;
 mod persistence;
+mod purge;
 mod registry;
 mod replica;
 mod table;
@@ -24,6 +26,7 @@ mod tests;
 
 pub use calls::{Calls, divert_calls};
 pub use export::ExportedTable;
+pub use purge::PurgedTable;
 pub use registry::Registry;
 pub use replica::Replica;
 pub use table::{Table, Version, all_but_latest, next_version, version_after};

@@ -3,6 +3,7 @@
 //! A change adds an object. A compaction adds one with all that it has read, and then deletes what it has read. So any number of
 //! nodes can write and compact at once, also in a bucket without conditional puts.
 
+use crate::digest::fingerprint;
 use crate::persistence::{blocking, parse, to_json};
 use crate::table::Table;
 use futures_util::{StreamExt, stream};
@@ -25,6 +26,8 @@ pub(crate) struct ObjectLog<T> {
     pub(crate) objects: Vec<ObjectInfo>,
     /// A further object cannot be read. It is left for the operator.
     pub(crate) is_damaged: bool,
+    /// The fingerprints of all values in the objects.
+    values: BTreeSet<u64>,
 }
 
 impl<T: Table> ObjectLog<T> {
@@ -61,6 +64,11 @@ impl<T: Table> ObjectLog<T> {
         Err(Unavailable::new(format!("the {} in the bucket keep changing", T::NAME)))
     }
 
+    /// Whether the objects have several values for one entry.
+    pub(crate) fn has_earlier_values(&self) -> bool {
+        self.values.len() > self.table.entries().count()
+    }
+
     /// Replaces the objects that were read by one.
     pub(crate) async fn compact(self, store: &Store, now_ms: i64) -> Result<(), Unavailable> {
         let Self { mut table, objects, .. } = self;
@@ -75,6 +83,7 @@ impl<T: Table> ObjectLog<T> {
     fn with(mut self, object: ObjectInfo, bytes: &[u8]) -> Self {
         match parse::<Vec<T::Entry>>(&object.key, bytes) {
             Ok(entries) => {
+                self.values.extend(entries.iter().map(fingerprint::<T>));
                 entries.into_iter().for_each(|entry| self.table.merge(entry));
                 self.objects.push(object);
             }

@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use std::mem::take;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-use tokio::sync::{Notify, watch};
+use tokio::sync::{Mutex, Notify, watch};
 use tokio::time::timeout;
 
 /// Time for which a request waits for its write.
@@ -45,6 +45,10 @@ pub(crate) struct Persistence {
     is_loaded: watch::Sender<Option<bool>>,
     /// Whether the database is known not to have lost this table.
     is_intact: AtomicBool,
+    /// Whether the last write to the database has succeeded.
+    pub(crate) is_saved: AtomicBool,
+    /// Held during a repair or a purge.
+    pub(crate) repairing: Mutex<()>,
     pub(crate) has_work: Notify,
     may_need_compaction: Notify,
 }
@@ -83,7 +87,7 @@ impl<T: Table> Registry<T> {
         let _ = self.persistence.is_loaded.subscribe().wait_for(Option::is_some).await;
     }
 
-    async fn flush(&self) -> bool {
+    pub(crate) async fn flush(&self) -> bool {
         let (request, mut attempted) = (self.persistence.request(), self.persistence.attempted.subscribe());
         attempted.wait_for(|(number, _)| *number >= request).await.is_ok_and(|attempt| attempt.1)
     }
@@ -94,6 +98,7 @@ impl<T: Table> Registry<T> {
         loop {
             let request = *persistence.requested.borrow();
             let is_saved = self.save().await.is_ok();
+            persistence.is_saved.store(is_saved, Ordering::Relaxed);
             persistence.is_loaded.send_modify(|is_loaded| *is_loaded = is_loaded.or(Some(false)));
             if request > shared_request && self.share().await.is_ok() {
                 (shared_request, writes) = (request, writes + 1);
@@ -178,6 +183,7 @@ impl<T: Table> Registry<T> {
 
     /// Reads all places, and gives each what it lacks. Returns whether this node has the whole table; `None` after a failure.
     async fn repair(&self, compacts: bool) -> Option<bool> {
+        let _repairing = self.persistence.repairing.lock().await;
         let Persistence { database, shared, is_loaded, .. } = &self.persistence;
         self.loaded().await;
         self.table().prune(self.expiry_time_ms());
@@ -246,7 +252,7 @@ impl<T: Table> Registry<T> {
     }
 
     /// Returns the fingerprints of the entries.
-    async fn merge_stored(&self, mut entries: Vec<T::Entry>) -> BTreeSet<u64> {
+    pub(crate) async fn merge_stored(&self, mut entries: Vec<T::Entry>) -> BTreeSet<u64> {
         let (mut fingerprints, mut is_changed) = (BTreeSet::new(), false);
         while !entries.is_empty() {
             let chunk = entries.split_off(entries.len().saturating_sub(CHUNK));

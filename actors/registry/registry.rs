@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{CallError, ClusterHandle, IncomingMessage, Unreadable};
 use starling_runtime::calls::Unavailable;
-use starling_runtime::node_calls::{answer, other_nodes};
+use starling_runtime::node_calls::{answer, other_nodes, silent};
 use starling_runtime::{clock, encoding};
 use starling_storage::Storage;
 use std::collections::BTreeSet;
@@ -28,6 +28,8 @@ const SYNC_INTERVAL: Duration = Duration::from_secs(1);
 const ALL_TABLES_WAIT: Duration = Duration::from_secs(2);
 /// Time for which a request waits until a node that has just started has the table.
 const START_WAIT: Duration = Duration::from_secs(5);
+/// Time in which another node has to send the entries that this one lacks.
+const CATCH_UP_WAIT: Duration = Duration::from_secs(10);
 
 /// A request to another node.
 #[derive(Debug, Serialize, Deserialize)]
@@ -36,6 +38,8 @@ enum Call {
     Merge { entries: String, is_last: bool },
     /// Compare the tables. The answer is that of [`Transfer::request`].
     Compare { digest: Digest },
+    /// Compare the table with the caller's again, and send what differs. The answer is `true`.
+    SyncAgain,
 }
 
 /// Progress of the exchange with the other nodes and the storage.
@@ -161,6 +165,24 @@ impl<T: Table> Registry<T> {
         timeout(START_WAIT, waiting).await.map_err(error)
     }
 
+    /// Waits until this node has all changes that another one has now. Older versions cannot be asked, and count as done.
+    pub(crate) async fn catch_up(&self, source: &MemberId) -> Result<(), Unavailable> {
+        let call = encoding::encode(&Call::SyncAgain).map_err(|error| Unavailable::new(error.to_string()))?;
+        self.exchange.lock().received.remove(source);
+        match self.cluster.call(source, T::TOPIC, call, CALL_TIMEOUT).await {
+            Ok(_) => {}
+            Err(CallError::Unreadable { .. }) => return Ok(()),
+            Err(_) => return Err(silent(source)),
+        }
+
+        let waiting = async {
+            while !self.exchange.lock().received.contains(source) {
+                sleep(Duration::from_millis(20)).await;
+            }
+        };
+        timeout(CATCH_UP_WAIT, waiting).await.map_err(|_| silent(source))
+    }
+
     /// Applies changes to this node's copy. Returns whether they are new.
     pub fn merge(&self, entries: Vec<T::Entry>) -> bool {
         let is_changed = self.table().merge(entries, self.expiry_time_ms());
@@ -215,6 +237,10 @@ impl<T: Table> Registry<T> {
             Call::Compare { digest } => {
                 let own = self.digest();
                 encoding::encode(&self.exchange.lock().transfer.request(&from, &digest, &own, clock::now())).ok()
+            }
+            Call::SyncAgain => {
+                self.exchange.lock().synced.remove(&from);
+                encoding::encode(&true).ok()
             }
         });
         answer(reply, body.ok_or_else(|| Unreadable { why: format!("unknown call about {}", T::NAME) }));

@@ -4,7 +4,7 @@ use crate::legacy_file::{KEPT_MS, LegacyFile};
 use crate::object_log::ObjectLog;
 use crate::persistence::Persistence;
 use crate::registry::now_ms;
-use crate::{Registry, Replica, Table};
+use crate::{PurgedTable, Registry, Replica, Table};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng};
 use starling_cluster::SingleNode;
@@ -168,6 +168,23 @@ async fn an_import_can_be_interrupted_at_any_point_and_its_file_goes_after_a_mon
         assert_eq!(bucket.list("old").await.unwrap(), []);
         assert_eq!(Node::start(None, Some(&bucket)).version("a").await, Some(1));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_purge_leaves_no_earlier_value_in_the_bucket_or_an_imported_file() {
+    let bucket = Store::in_memory();
+    bucket.replace(Versions::LEGACY_FILE, r#"[["a",1815],["b",1]]"#.into()).await.unwrap();
+    let node = Node::start(None, Some(&bucket));
+    assert_eq!(node.version("a").await, Some(1815));
+    node.write("a", 1852).await;
+    node.write("a", 2000).await;
+    node.registry.purge(&[]).await.unwrap();
+
+    let objects = ObjectLog::<Versions>::list(&bucket).await.unwrap();
+    for key in objects.iter().map(|object| object.key.as_str()).chain([Versions::LEGACY_FILE]) {
+        assert_eq!(bucket.read_all(key).await.unwrap().unwrap().0, r#"[["a",2000],["b",1]]"#, "{key}");
+    }
+    assert!(LegacyFile::find(&bucket, Versions::LEGACY_FILE, now_ms()).await.unwrap().is_none());
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,7 +4,7 @@ use crate::directory::Directory;
 use crate::failures::failure;
 use parking_lot::Mutex;
 use redb::backends::InMemoryBackend;
-use redb::{Builder, Error, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition, TableError};
+use redb::{Builder, Error, ReadableDatabase, ReadableTable, StorageBackend, TableDefinition, TableError, TableHandle};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::simulation::blocking;
 use std::io::{self, ErrorKind};
@@ -15,6 +15,8 @@ use std::sync::atomic::AtomicBool;
 const FILE: &str = "tables.redb";
 /// The file until it is a valid database.
 const NEW_FILE: &str = "tables.redb.new";
+/// The copy of the rows during a rewrite.
+const REWRITTEN_FILE: &str = "tables.redb.rewritten";
 /// An empty file by which a missing database differs from one that was never written.
 const MARKER_FILE: &str = "tables.created";
 /// A file that has failed its check. While it exists, tables are incomplete until they are restored.
@@ -23,6 +25,8 @@ const DAMAGED_FILE: &str = "tables.redb.damaged";
 const RESTORED: &str = "restored";
 /// The owners of the tables keep them in memory, so the cache serves only writes.
 const CACHE_BYTES: usize = 4 << 20;
+/// Size of the rows that a rewrite copies at a time. Writes wait only for one such step.
+const COPIED_BYTES_MAX: usize = 1 << 20;
 
 /// A key, and its new value or `None` to delete it.
 pub type RowChange = (String, Option<Vec<u8>>);
@@ -40,6 +44,8 @@ struct DatabaseFile {
     folder: Box<dyn Directory>,
     /// Closed after each failure, because redb then refuses all further use.
     open: Option<redb::Database>,
+    /// The file of a running rewrite, which gets every write too. Dropped when it may have missed one.
+    rewritten: Option<redb::Database>,
 }
 
 impl Database {
@@ -51,7 +57,7 @@ impl Database {
 
     /// The same on any disk.
     pub fn in_directory(folder: impl Directory + 'static) -> Self {
-        let file = Arc::new(Mutex::new(DatabaseFile { folder: Box::new(folder), open: None }));
+        let file = Arc::new(Mutex::new(DatabaseFile { folder: Box::new(folder), open: None, rewritten: None }));
         Self { file, has_entries: Arc::default() }
     }
 
@@ -91,6 +97,34 @@ impl Database {
         self.write(RESTORED, vec![(table.into(), Some(table.into()))]).await
     }
 
+    /// Replaces the file by one that has only the present rows, because redb leaves earlier values in its free pages. A crash
+    /// leaves either file whole. Only one rewrite may run at a time.
+    ///
+    /// # Errors
+    /// When the disk fails, or has no space for the copy.
+    pub async fn rewrite(&self) -> Result<(), Unavailable> {
+        let result = self.copy_and_replace().await;
+        if result.is_err() {
+            // A further failure is logged, and the next rewrite replaces the copy.
+            let _ = self.run("write", DatabaseFile::abandon_rewrite).await;
+        }
+        result
+    }
+
+    async fn copy_and_replace(&self) -> Result<(), Unavailable> {
+        let Some(tables) = self.run("write", DatabaseFile::begin_rewrite).await? else { return Ok(()) };
+
+        for table in tables {
+            let mut next = Some(String::new());
+            while let Some(from) = next {
+                let table = table.clone();
+                next = self.run("write", move |file| file.copy_rows(&table, &from)).await?;
+            }
+        }
+
+        self.run("write", DatabaseFile::finish_rewrite).await
+    }
+
     async fn run<T: Send + 'static>(
         &self,
         operation: &'static str,
@@ -116,7 +150,64 @@ impl DatabaseFile {
 
     fn write(&mut self, table: &str, rows: &[RowChange]) -> Result<(), Error> {
         let database = self.take()?.map_or_else(|| self.create(), Ok)?;
-        commit(&database, table, rows).map(|()| self.open = Some(database))
+        let rewritten = self.rewritten.take();
+        commit(&database, table, rows)?;
+        self.open = Some(database);
+        self.rewritten = rewritten.filter(|rewritten| commit(rewritten, table, rows).is_ok());
+        Ok(())
+    }
+
+    /// Returns the names of the tables; `None` without a file.
+    fn begin_rewrite(&mut self) -> Result<Option<Vec<String>>, Error> {
+        self.abandon_rewrite()?;
+        let Some(database) = self.take()? else { return Ok(None) };
+        let tables = database.begin_read()?.list_tables()?.map(|table| table.name().to_owned()).collect();
+        self.open = Some(database);
+        self.rewritten = Some(self.folder.create(REWRITTEN_FILE, &builder())?);
+        Ok(Some(tables))
+    }
+
+    /// Copies some rows from a key on. Returns the key of the next row, if there is one.
+    fn copy_rows(&self, table: &str, from: &str) -> Result<Option<String>, Error> {
+        let (database, rewritten) = self.open.as_ref().zip(self.rewritten.as_ref()).ok_or_else(interrupted)?;
+        let source = database.begin_read()?.open_table(definition(table))?;
+        let mut rows = Vec::new();
+        let mut bytes = 0;
+        let mut next = None;
+        for row in source.range(from..)? {
+            let (key, value) = row?;
+            if bytes >= COPIED_BYTES_MAX {
+                next = Some(key.value().to_owned());
+                break;
+            }
+            bytes += key.value().len() + value.value().len();
+            rows.push((key.value().to_owned(), Some(value.value().to_vec())));
+        }
+
+        commit(rewritten, table, &rows)?;
+        Ok(next)
+    }
+
+    fn finish_rewrite(&mut self) -> Result<(), Error> {
+        let rewritten = self.rewritten.take().ok_or_else(interrupted)?;
+        // After a failure, the name may belong to either file.
+        self.open.take().ok_or_else(interrupted)?;
+        self.folder.rename(REWRITTEN_FILE, FILE)?;
+        self.open = Some(rewritten);
+
+        // Only the existence of this file matters to the node.
+        if self.folder.has(DAMAGED_FILE)? {
+            self.folder.touch(DAMAGED_FILE)?;
+        }
+        Ok(())
+    }
+
+    fn abandon_rewrite(&mut self) -> Result<(), Error> {
+        self.rewritten = None;
+        if self.folder.has(REWRITTEN_FILE)? {
+            self.folder.remove(REWRITTEN_FILE)?;
+        }
+        Ok(())
     }
 
     /// The open database; `None` without a file. A damaged file is set aside.
@@ -124,6 +215,7 @@ impl DatabaseFile {
         if self.open.is_some() {
             return Ok(self.open.take());
         }
+        self.rewritten = None;
         let folder = &*self.folder;
         if folder.has(FILE)? {
             match folder.open(FILE, &builder()) {
@@ -151,6 +243,10 @@ impl DatabaseFile {
         self.folder.touch(MARKER_FILE)?;
         Ok(database)
     }
+}
+
+fn interrupted() -> Error {
+    io::Error::other("a failure of the disk has interrupted the rewrite").into()
 }
 
 fn report_loss(folder: &dyn Directory, error: &str) {
@@ -216,6 +312,34 @@ fn commit(database: &redb::Database, table: &str, rows: &[RowChange]) -> Result<
 mod tests {
     use super::*;
     use std::fs;
+
+    #[tokio::test]
+    async fn a_rewrite_drops_deleted_bytes_and_keeps_writes_made_meanwhile() {
+        let folder = std::env::temp_dir().join(format!("starling-rewrite-{}", std::process::id()));
+        fs::create_dir_all(&folder).unwrap();
+        let has_secret = || fs::read(folder.join(FILE)).unwrap().windows(6).any(|bytes| bytes == b"secret");
+        let row = |key: u8, byte: u8| (key.to_string(), Some(vec![byte; COPIED_BYTES_MAX / 2]));
+        let database = Database::new(&folder);
+        database.write("rows", (0..5).map(|key| row(key, 1)).collect()).await.unwrap();
+        database.write("names", vec![("a".into(), Some(b"secret".repeat(9_000)))]).await.unwrap();
+        database.write("names", vec![("a".into(), None)]).await.unwrap();
+        assert!(has_secret());
+        // The copy that a crash has left.
+        fs::write(folder.join(REWRITTEN_FILE), "secret").unwrap();
+
+        let writes = async {
+            for key in 0..5 {
+                database.write("rows", vec![row(key, 2)]).await.unwrap();
+            }
+        };
+        tokio::join!(database.rewrite(), writes).0.unwrap();
+        database.write("rows", vec![row(5, 2)]).await.unwrap();
+        drop(database);
+
+        assert!(!has_secret() && !folder.join(REWRITTEN_FILE).exists());
+        assert!(Database::new(&folder).read("rows").await.unwrap() == vec![vec![2; COPIED_BYTES_MAX / 2]; 6]);
+        fs::remove_dir_all(folder).unwrap();
+    }
 
     #[tokio::test]
     async fn a_damaged_file_gives_all_rows_or_reports_their_loss() {

@@ -13,7 +13,7 @@ pub trait Directory: std::fmt::Debug + Send {
     fn has(&self, name: &str) -> io::Result<bool>;
     /// The content of a file.
     fn read(&self, name: &str) -> io::Result<Vec<u8>>;
-    /// Creates an empty file.
+    /// Creates an empty file, in place of any file with this name.
     fn touch(&self, name: &str) -> io::Result<()>;
     /// Renames a file, and syncs the directory.
     fn rename(&self, from: &str, to: &str) -> io::Result<()>;
