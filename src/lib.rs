@@ -9,6 +9,7 @@ mod cluster;
 pub mod config;
 mod derived_keys;
 mod ended_logins;
+mod erasure;
 pub mod fd_store;
 mod health;
 pub mod http;

@@ -27,7 +27,7 @@ use starling_rooms::{
     NodeContext, PLACEMENT_TIMEOUT, PlacementMessage, RelocateError, RoomActors, RoomMessage, StartError,
     SupervisorMessage,
 };
-use starling_runtime::calls::{ask, ask_within};
+use starling_runtime::calls::{Unavailable, ask, ask_within};
 use starling_runtime::journal::Journal;
 use starling_storage::Storage;
 use std::collections::BTreeMap;
@@ -336,6 +336,14 @@ impl Rooms {
         &self.revocations
     }
 
+    /// Removes the attendance and content of the rooms that have ended from this node's database.
+    ///
+    /// # Errors
+    /// [`Unavailable`] if the storage fails, and while the node looks for the rooms of its previous process.
+    pub async fn close_room_logs(&self) -> Result<(), Unavailable> {
+        self.logs.close_ended(self.context()).await
+    }
+
     /// The room settings with this name; without a name, none.
     pub(crate) fn preset(&self, name: &str) -> Result<Option<&RoomSettings>, JoinError> {
         let settings = self.actors.context.config.room.presets.get(name).filter(|_| !name.is_empty());
@@ -352,6 +360,11 @@ async fn maintain_storage(objects: Arc<Objects>, node: NodeId, rooms: Arc<SetOnc
     let logs = async {
         let rooms = started.wait().await;
         let recovery = room_logs::recover(rooms.context(), |name| rooms.list_rooms(vec![name])).await;
+        let recovery = async {
+            recovery.await;
+            // The cell is empty: it is set only here.
+            let _ = rooms.logs.recovered.set(());
+        };
         tokio::join!(recovery, rooms.logs.run(rooms.context()));
     };
     let running_rooms: RunningRooms = Box::new(move || {

@@ -48,16 +48,18 @@ impl Objects {
         Ok(())
     }
 
-    /// Removes a participant from all copies of a report.
+    /// Removes participants from all copies of a report.
     ///
     /// # Errors
     /// If the report cannot be read, or the bucket or a living node cannot write it.
-    pub async fn erase_from(&self, mut entry: Entry, identity: &str) -> Result<(), Unavailable> {
+    pub async fn erase_from(&self, mut entry: Entry, identities: &[&str]) -> Result<(), Unavailable> {
         let report = self.read_report(&entry).await?.0;
-        let (own, others): (Vec<_>, Vec<_>) = report.participants.iter().partition(|it| it.identity == identity);
-        let names = own.iter().map(|it| Person::named(&it.name));
-        entry.erased.extend(names.filter(|name| others.iter().all(|other| Person::named(&other.name) != *name)));
-        entry.erased.push(Person::with_identity(identity));
+        let (own, others): (Vec<_>, Vec<_>) =
+            report.participants.iter().partition(|it| identities.contains(&it.identity.as_str()));
+        // Another participant may have the same name.
+        let kept: BTreeSet<Person> = others.into_iter().flat_map(Person::all_of).collect();
+        entry.erased.extend(own.into_iter().flat_map(Person::all_of).filter(|person| !kept.contains(person)));
+        entry.erased.extend(identities.iter().copied().map(Person::with_identity));
         self.apply_erasures(entry).await
     }
 

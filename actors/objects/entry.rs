@@ -3,6 +3,7 @@
 use crate::keys::{Kind, id_of, parent, room_tag};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
+use starling_actor_types::report::Attendance;
 
 /// The bucket's name among the holders of an object. No node has an empty id.
 pub(crate) const BUCKET: &str = "";
@@ -110,7 +111,7 @@ pub enum TranscriptState {
     Complete,
 }
 
-/// A hash of an identity or a name, so that the catalog can be searched but lists nobody.
+/// A hash of an identity, an account or a name, so that the catalog can be searched but lists nobody.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 pub struct Person(u64);
 
@@ -127,6 +128,21 @@ impl Person {
         Self::of("name ", &name.trim().to_lowercase())
     }
 
+    /// The person with this account, such as `password:ada`, or with this user id in any account.
+    #[must_use]
+    pub fn with_account(account: &str) -> Self {
+        Self::of("account ", account)
+    }
+
+    /// All hashes by which a participant is found.
+    pub(crate) fn all_of(participant: &Attendance) -> Vec<Self> {
+        let mut all = vec![Self::with_identity(&participant.identity), Self::named(&participant.name)];
+        if let Some(user) = user_of(&participant.account) {
+            all.extend([participant.account.as_str(), user].map(Self::with_account));
+        }
+        all
+    }
+
     fn of(prefix: &str, text: &str) -> Self {
         Self(
             Sha256::new_with_prefix(prefix)
@@ -136,6 +152,16 @@ impl Person {
                 .copied()
                 .map_or(0, u64::from_be_bytes),
         )
+    }
+}
+
+/// The user id in an account: `ada` in `password:ada`, and in `jitsi:APPLICATION:ada`.
+#[must_use]
+pub fn user_of(account: &str) -> Option<&str> {
+    match account.split_once(':')? {
+        ("jitsi", rest) => rest.split_once(':').map(|(_, user)| user),
+        ("password" | "openid" | "bigbluebutton", user) => Some(user),
+        _ => None,
     }
 }
 

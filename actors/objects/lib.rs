@@ -35,7 +35,7 @@ mod wire;
 mod writes;
 
 pub use catalog::{CATALOG, Catalog, Position};
-pub use entry::{Content, Description, Entry, Person, TranscriptJob, TranscriptState};
+pub use entry::{Content, Description, Entry, Person, TranscriptJob, TranscriptState, user_of};
 pub use evacuation::{Evacuation, Unsecured};
 pub use files::{ChatFile, FileBody, FileError, NewFile, UploadLimits};
 pub use keys::{Kind, room_tag, status_key};

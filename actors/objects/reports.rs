@@ -274,9 +274,7 @@ fn updated(entry: Entry, report: &Report, bytes: &[u8]) -> Entry {
 pub(crate) fn described(mut entry: Entry, report: &Report, bytes: &[u8], version: i64) -> Entry {
     let checksum = Some(crc32fast::hash(bytes));
     entry.content = Some(Content { version, bytes: bytes.len() as u64, checksum, erasures: entry.erased.len() });
-    entry.people.extend(
-        report.participants.iter().flat_map(|it| [Person::with_identity(&it.identity), Person::named(&it.name)]),
-    );
+    entry.people.extend(report.participants.iter().flat_map(Person::all_of));
     entry.people.extend(report.connections.iter().map(|it| Person::with_identity(&it.identity)));
     entry.people.extend(report.content.iter().flat_map(|it| it.authors()).map(Person::with_identity));
     entry.about = Description {

@@ -11,7 +11,7 @@ use parking_lot::{Mutex, MutexGuard};
 use starling_cluster::member::MemberId;
 use starling_cluster::messaging::{ClusterHandle, IncomingMessage};
 use starling_protocol::livekit::EgressInfo;
-use starling_registry::{Registry, Replica, Table};
+use starling_registry::{PurgedTable, Registry, Replica, Table};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_runtime::node_calls::call_node;
@@ -115,6 +115,11 @@ impl Objects {
     /// This node's copy of the catalog. It may lack objects before [`Self::complete`].
     pub fn catalog(&self) -> MutexGuard<'_, Replica<Catalog>> {
         self.registry.table()
+    }
+
+    /// The catalog, for erasures.
+    pub fn table(&self) -> &dyn PurgedTable {
+        &self.registry
     }
 
     /// Waits until the catalog has the rows of this node's database.

@@ -11,7 +11,7 @@ pub use state::{Revocation, TooManyLinks};
 use crate::state::RevocationState;
 use starling_cluster::messaging::{ClusterHandle, IncomingMessage, Topic};
 use starling_protocol::token::Claims;
-use starling_registry::{ExportedTable, Registry};
+use starling_registry::{ExportedTable, Registry, Table};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_storage::Storage;
@@ -71,6 +71,11 @@ impl Revocations {
     /// Whether rooms refuse this token.
     pub fn refuses(&self, claims: &Claims) -> bool {
         self.registry.table().refuses(claims)
+    }
+
+    /// The wanted revocations among those that name an identity.
+    pub fn of_identities(&self, is_wanted: impl Fn(&Revocation) -> bool) -> Vec<Revocation> {
+        self.registry.table().entries().filter(|it| !it.identity.is_empty() && is_wanted(it)).cloned().collect()
     }
 
     /// Whether this meeting link was withdrawn.

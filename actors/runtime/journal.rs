@@ -155,6 +155,11 @@ impl Journal {
         found.skip(skip).take(JOURNAL_PAGE_ENTRIES).cloned().collect()
     }
 
+    /// Drops the entries that an erasure covers.
+    pub fn erase(&self, is_erased: impl Fn(&EventFacts) -> bool) {
+        self.kept.lock().entries.retain(|entry| !is_erased(&entry.facts));
+    }
+
     /// Number of entries of the kind [`EventKind::Refused`], including dropped ones.
     #[must_use]
     pub fn refused_rooms(&self) -> u32 {

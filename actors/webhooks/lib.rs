@@ -5,10 +5,12 @@
 //! - `state`, `table`: which node sends an event; `service` carries that out
 //! - `order`: order of events between nodes
 //! - `callback`: requests of integrations
+//! - `erasure`: drops the events about an erased meeting or person
 //! - `legacy`: copies for released nodes
 
 mod callback;
 mod config;
+mod erasure;
 mod legacy;
 mod order;
 mod queue;
@@ -21,6 +23,7 @@ mod tests;
 
 pub use callback::Callback;
 pub use config::{Webhook, WebhookFilter};
+pub use erasure::QueuedEvent;
 pub use queue::{EarlierEvents, OrderQuery, RoomStage, WebhookMessage, WebhookQueue};
 pub use sender::{WebhookError, WebhookSender, check_webhooks, is_https, requested_webhooks, url_problem};
 pub use service::{WEBHOOK, Webhooks};

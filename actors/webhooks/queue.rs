@@ -80,6 +80,8 @@ pub enum WebhookMessage {
         /// Ids of the events that the room has kept.
         ids: BTreeSet<String>,
     },
+    /// Drop the events with these ids, and report them to their rooms as done.
+    Discard(BTreeSet<String>),
     /// Look for events of earlier rooms with a name.
     Query {
         /// The room and the receiver.

@@ -116,7 +116,7 @@ impl Webhooks {
     }
 
     /// Returns the entries to publish.
-    fn reconcile(&self) -> Vec<Entry> {
+    pub(crate) fn reconcile(&self) -> Vec<Entry> {
         let view = Arc::clone(&self.cluster.view().borrow());
         let others = || view.living().filter(|it| it.id != self.me);
         let members = Members {

@@ -147,6 +147,11 @@ impl Outbox {
         self.ended.insert(id.to_owned(), state);
     }
 
+    /// The events that this node sends.
+    pub(crate) fn events(&self) -> impl Iterator<Item = &PendingWebhook> {
+        self.own.values().map(|own| &own.waiting.event)
+    }
+
     pub(crate) fn room_closed(&mut self, room: RoomKey) {
         self.own.values_mut().filter(|own| own.room == room).for_each(|own| own.waiting.is_in_room = false);
     }

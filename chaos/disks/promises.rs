@@ -63,7 +63,7 @@ impl Promise {
                 let participants = vec![Attendance { identity: identity.clone(), ..Attendance::default() }];
                 objects.add_report(&id, Report { sid: id.clone(), participants, ..Report::default() }).await.ok()
             }
-            Self::Erased(_, identity) => objects.erase_from(objects.entry(&id)?, identity).await.ok(),
+            Self::Erased(_, identity) => objects.erase_from(objects.entry(&id)?, &[identity.as_str()]).await.ok(),
             Self::Deleted(_) => objects.delete(vec![objects.entry(&id)?]).await.ok(),
         }
     }

@@ -44,16 +44,16 @@ pub(crate) struct OneObject {
 
 #[derive(Subcommand)]
 pub(crate) enum EraseCommand {
-    /// Delete the stored meeting, links, reports, recordings and chat files of a room and its breakout rooms.
+    /// Delete the stored meeting, links, reports, recordings, chat files, ingresses and dial-in rules of a room and its breakout rooms.
     Meeting {
         /// Exact name of the room.
         room: String,
         #[command(flatten)]
         options: EraseFlags,
     },
-    /// Remove a participant from all reports, and delete the chat files that they sent.
+    /// Remove a person with all their devices from reports, kept chats and undelivered webhooks, and delete the chat files that they sent.
     Person {
-        /// Exact identity, as `starling report show` prints it.
+        /// An identity, a login's name or an application's user id; or one account, such as `password:ada`.
         identity: String,
         #[command(flatten)]
         options: EraseFlags,
@@ -123,19 +123,52 @@ pub(crate) fn erase(command: &EraseCommand, now_s: fn() -> i64) -> Result<(), An
     };
     let path = format!("/admin/api/v1/{kind}/{}/erase", encode_segment(name));
     let done = run(flags, now_s, async |client| client.post_patiently(&path, &json!({ "dry_run": dry_run })).await)?;
-    let lines = |items: &Value| list(items).iter().map(|item| format!("\n  {}", text(item))).collect::<String>();
-    let erased = lines(&done["erased"])
-        + if done["stored_meeting"] == true { "\n  the stored meeting and its links" } else { "" };
-    let head = match (erased.is_empty(), dry_run) {
-        (true, _) if kind == "people" => {
-            format!("Nothing has exactly the identity {name:?}. `report show` prints identities.")
+    let remaining = format!("Not erased:{}", indented(list(&done["remaining"]).iter().map(text)));
+    let erased = erased_items(&done);
+    // Older nodes do not send `found`.
+    if done["found"] == true || !erased.is_empty() {
+        let head = if *dry_run { "Would erase" } else { "Erased" };
+        print_answer(flags, &done, &format!("{head} {name} from:{}\n{remaining}", indented(erased)));
+        return Ok(());
+    }
+
+    print_answer(flags, &done, &remaining);
+    let reason = match command {
+        EraseCommand::Meeting { .. } => {
+            format!("no stored data have the room {name:?}. The lists print rooms in their exact case")
         }
-        (true, _) => format!("Nothing has exactly the room {name:?}. The lists print rooms in their exact case."),
-        (false, true) => format!("Would erase {name} from:"),
-        (false, false) => format!("Erased {name} from:"),
+        EraseCommand::Person { .. } => format!(
+            "no stored data have the identity, login or user id {name:?}. \
+             `report list --identity` also finds display names"
+        ),
     };
-    print_answer(flags, &done, &format!("{head}{erased}\nNot erased:{}", lines(&done["remaining"])));
-    Ok(())
+    Err(format!("nothing was erased: {reason}").into())
+}
+
+fn erased_items(done: &Value) -> Vec<String> {
+    let mut items: Vec<String> = list(&done["erased"]).iter().map(text).collect();
+    if done["stored_meeting"] == true {
+        items.push("the stored meeting, its links and its PIN".into());
+    }
+    if done["application_meeting"] == true {
+        items.push("the meetings of BigBlueButton's API".into());
+    }
+    if let Some(count @ 1..) = done["webhooks"].as_u64() {
+        items.push(format!("undelivered webhooks and callbacks: {count}"));
+    }
+    if let Some(count @ 1..) = done["audit_entries"].as_u64() {
+        items.push(format!("entries of the audit trail: {count}"));
+    }
+
+    let identities: Vec<String> = list(&done["identities"]).iter().map(text).collect();
+    if !items.is_empty() && !identities.is_empty() {
+        items.push(format!("with the identities {}", identities.join(", ")));
+    }
+    items
+}
+
+fn indented(lines: impl IntoIterator<Item = String>) -> String {
+    lines.into_iter().flat_map(|line| ["\n  ".to_owned(), line]).collect()
 }
 
 fn delete(kind: &str, OneObject { id, flags }: &OneObject, now_s: fn() -> i64) -> Result<(), AnyError> {

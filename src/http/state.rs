@@ -13,6 +13,7 @@ use crate::audit::{AuditEvent, AuditTrail};
 use crate::config::{Config, Integrations, Upload};
 use crate::derived_keys::derive;
 use crate::ended_logins::EndedLogins;
+use crate::erasure::{self, Eraser, Stores};
 use crate::room_backend::RoomBackend;
 use crate::stored_meetings::StoredMeetings;
 use metrics_exporter_prometheus::PrometheusHandle;
@@ -65,6 +66,8 @@ pub struct HttpState {
     pub(super) meeting_passwords: Passwords,
     /// Set once the node has joined its cluster.
     pub(super) ended_logins: OnceLock<Arc<EndedLogins>>,
+    /// Set once the node has joined its cluster.
+    eraser: OnceLock<Arc<Eraser>>,
     pub(crate) keys: LiveSetting<KeyRing>,
     pub(crate) limits: LiveSetting<Limits>,
     /// `room.enable_remote_unmute`.
@@ -121,6 +124,7 @@ impl HttpState {
             admin_passwords: Passwords::default(),
             meeting_passwords: Passwords::default(),
             ended_logins: OnceLock::new(),
+            eraser: OnceLock::new(),
             keys: LiveSetting::new(config.keys.clone()),
             limits: LiveSetting::new(config.limit.clone()),
             may_unmute: config.room.enable_remote_unmute,
@@ -198,6 +202,28 @@ impl HttpState {
 
     pub(super) fn telephone(&self) -> Result<&Telephone, Unavailable> {
         self.telephone.get().map(Arc::as_ref).ok_or_else(|| Unavailable::new("node is starting"))
+    }
+
+    /// Starts the service that completes erasures. The services whose data it purges must have started.
+    pub(crate) fn start_eraser(&self, rooms: Rooms, inboxes: erasure::Inboxes, tasks: &mut JoinSet<()>) {
+        if let Some(stores) = self.stores(rooms) {
+            self.eraser.get_or_init(|| Eraser::start(stores, inboxes, tasks));
+        }
+    }
+
+    fn stores(&self, rooms: Rooms) -> Option<Stores> {
+        Some(Stores {
+            rooms,
+            audit_trail: Arc::clone(&self.audit_trail),
+            meetings: Arc::clone(self.meetings.stored.get()?),
+            ingress: Arc::clone(self.ingress.service().ok()?),
+            telephone: Arc::clone(self.telephone.get()?),
+            bigbluebutton: Arc::clone(self.bigbluebutton.get()?),
+        })
+    }
+
+    pub(super) fn eraser(&self) -> Result<&Eraser, Unavailable> {
+        self.eraser.get().map(Arc::as_ref).ok_or_else(|| Unavailable::new("node is starting"))
     }
 
     /// Ends the application's meeting in a room that is about to be closed, so that no token opens the room again.

@@ -218,6 +218,7 @@ impl Node {
         );
         let ingress = RunningIngress::start(&state, rooms.clone(), calls.ingress, rtmp);
         let telephone = telephone::start(&state, &rooms, sip_ports, calls.telephone, &mut meeting_tasks)?;
+        state.start_eraser(rooms.clone(), calls.erasure, &mut meeting_tasks);
         state.start_serving(Arc::new(rooms.clone()), cluster.view());
         inherited_websockets.continue_all(&state);
         state.has_handoff.store(false, Ordering::Release);
@@ -432,6 +433,7 @@ struct DivertedCalls {
     health: Calls,
     telephone: starling_telephone::Inboxes,
     bigbluebutton: bigbluebutton::Inboxes,
+    erasure: crate::erasure::Inboxes,
 }
 
 /// Completes the metadata with the URL for browsers, and joins the cluster. Also returns the inboxes for other nodes' messages.
@@ -454,9 +456,14 @@ async fn join_cluster(
     let (deliver, health) = starling_registry::divert_calls(health::TOPIC, deliver);
     let (deliver, bigbluebutton) = bigbluebutton::divert_calls(deliver);
     let (deliver, telephone) = starling_telephone::divert_calls(deliver);
+    let (deliver, erasure) = crate::erasure::divert_calls(deliver);
     let cluster = Cluster::start(cluster::cluster_config(config, keys, addresses, metadata.clone()), deliver).await?;
     let connection = ClusterConnection { cluster: Arc::new(cluster.clone()), inbox };
-    Ok((cluster, connection, DivertedCalls { ingress, meetings, logins, audit, health, telephone, bigbluebutton }))
+    Ok((
+        cluster,
+        connection,
+        DivertedCalls { ingress, meetings, logins, audit, health, telephone, bigbluebutton, erasure },
+    ))
 }
 
 /// Starts the tasks that watch a serving node. Returns those that have to be aborted when it stops.

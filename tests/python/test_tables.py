@@ -192,7 +192,7 @@ def test_other_nodes_restore_a_bad_disk(fault, tmp_path):
             lambda: (
                 fault != "cut"
                 or two.log.read_text().count("are restored")
-                == len([*TABLES, "objects", "webhook_events", "sip-routing", "sip-calls", "bigbluebutton", "logins"])
+                == len([*TABLES, "objects", "webhook_events", "sip-routing", "sip-calls", "bigbluebutton", "logins", "audit", "erasures"])
             ),
         )
         until("the file is given up", lambda: fault != "cut-json" or any(file.parent.glob("storage/meetings/*.imported")))

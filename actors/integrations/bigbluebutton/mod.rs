@@ -5,12 +5,14 @@
 //! - `meeting`, `table`: the rows that every node has; `service` shares them, and chooses each meeting's supervisor
 //! - `calls`: the API; `auditor`: the calls that the audit trail records; `room`: the room of a meeting
 //! - `lifetime`, `callbacks`, `events`: when a meeting ends and what the application receives; `supervisor` carries that out
+//! - `erasure`: removes a meeting from the table, and a person from callbacks
 
 mod auditor;
 mod callbacks;
 mod calls;
 mod dial_in;
 mod documents;
+mod erasure;
 mod events;
 mod failure;
 mod lifetime;
@@ -28,6 +30,7 @@ mod xml;
 
 pub use auditor::{Auditor, Change};
 pub use calls::{Answer, Playback, version};
+pub use erasure::{attendees_in, user_in, without_attendees};
 pub use failure::Failure;
 pub use meeting::is_meeting_room;
 pub use request::{PARAMETERS_BYTES_MAX, Request};

@@ -13,22 +13,28 @@ use starling_media::command::LinkSample;
 use starling_media::id::RoomKey;
 use starling_rooms::{NodeContext, RoomMessage};
 use starling_runtime::blob::Blob;
-use starling_runtime::calls::ask;
+use starling_runtime::calls::{Unavailable, ask};
 use starling_runtime::clock;
 use starling_runtime::ids::Ids;
 use starling_runtime::node_calls::other_nodes;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
-use tokio::sync::Mutex;
-use tokio::time::{MissedTickBehavior, interval};
+use tokio::sync::{Mutex, SetOnce};
+use tokio::time::{MissedTickBehavior, interval, timeout};
 
 const TABLE: &str = "rooms";
 /// Attempts to store the connections of a room that has left.
 const ATTEMPTS_MAX: u32 = 120;
+/// Time in which a node that has rejoined its cluster closes the logs of its previous process.
+const RECOVERY_WAIT: Duration = Duration::from_secs(10);
 
 /// The logs of this node's rooms.
 #[derive(Debug, Default)]
-pub(crate) struct RoomLogs(Mutex<BTreeMap<RoomKey, RoomLog>>);
+pub(crate) struct RoomLogs {
+    logs: Mutex<BTreeMap<RoomKey, RoomLog>>,
+    /// Set once the rows of the previous process are gone.
+    pub(crate) recovered: SetOnce<()>,
+}
 
 impl RoomLogs {
     /// Returns only on a node that stores nothing.
@@ -44,7 +50,7 @@ impl RoomLogs {
     }
 
     async fn sample(&self, context: &NodeContext) {
-        let (mut logs, mut notes) = (self.0.lock().await, BTreeMap::<_, Vec<_>>::new());
+        let (mut logs, mut notes) = (self.logs.lock().await, BTreeMap::<_, Vec<_>>::new());
         for note in context.join_notes.take() {
             notes.entry((note.room, note.identity.clone())).or_default().push(note);
         }
@@ -73,7 +79,7 @@ impl RoomLogs {
     }
 
     async fn store(&self, context: &NodeContext) {
-        let (mut logs, now_ms) = (self.0.lock().await, clock::calendar().unix_ms);
+        let (mut logs, now_ms) = (self.logs.lock().await, clock::calendar().unix_ms);
         let mut rows = Vec::new();
         for (key, log) in logs.iter_mut() {
             let Some(actor) = context.rooms.get(key).filter(|_| log.is_due(now_ms)).map(|room| room.actor.clone())
@@ -92,9 +98,21 @@ impl RoomLogs {
         }
     }
 
+    /// Leaves only the rows of running rooms in the database.
+    pub(crate) async fn close_ended(&self, context: &NodeContext) -> Result<(), Unavailable> {
+        let is_recovering = |_| Unavailable::new("the meetings that its last crash has interrupted are not closed yet");
+        timeout(RECOVERY_WAIT, self.recovered.wait()).await.map_err(is_recovering)?;
+
+        self.finish(context).await;
+        if self.logs.lock().await.values().any(|log| log.failures > 0) {
+            return Err(Unavailable::new("the storage has not accepted the log of a room"));
+        }
+        Ok(())
+    }
+
     /// Stores the connections of the rooms that have ended or moved away.
     pub(crate) async fn finish(&self, context: &NodeContext) {
-        let (mut logs, served) = (self.0.lock().await, served(context));
+        let (mut logs, served) = (self.logs.lock().await, served(context));
         let ended: Vec<_> = logs.iter().filter(|(key, _)| !served.contains(key)).collect();
         let attempts: Vec<_> =
             ended.into_iter().map(|(key, log)| async { (*key, close(context, log).await) }).collect();

@@ -124,11 +124,22 @@ impl WebhookSender {
                 let of_room = queues.iter_mut().filter(|(key, _)| key.room_name == room_name);
                 of_room.for_each(|(_, queue)| queue.remove(&ids));
             }
+            WebhookMessage::Discard(ids) => self.discard(&ids),
             WebhookMessage::RoomClosed(room) => {
                 self.webhooks.outbox().room_closed(room);
                 self.webhooks.has_changed.notify_one();
             }
             WebhookMessage::Query { query, reply } => drop(reply.send(self.earlier_events(&query))),
+        }
+    }
+
+    fn discard(&self, ids: &BTreeSet<String>) {
+        let mut discarded = Vec::new();
+        for (key, queue) in self.queues.lock().iter_mut() {
+            discarded.extend(queue.discard_all(ids).into_iter().map(|entry| (entry, key.receiver.url.clone())));
+        }
+        for (entry, url) in discarded {
+            self.report_done(&entry, &url);
         }
     }
 

@@ -185,6 +185,13 @@ impl Queue {
         self.remove_at(self.position(id)?)
     }
 
+    /// The same for those of these events that the queue has.
+    pub(super) fn discard_all(&mut self, ids: &BTreeSet<String>) -> Vec<Entry> {
+        let places: Vec<usize> =
+            (0..self.entries.len()).filter(|at| ids.contains(&self.entries[*at].event.id)).collect();
+        places.into_iter().rev().filter_map(|at| self.remove_at(at)).collect()
+    }
+
     /// An attempt has failed. Returns the event if it is set aside.
     pub(super) fn failed(&mut self, id: &str, failure: Failure, now: Instant) -> Option<Entry> {
         let at = self.position(id)?;

@@ -2,19 +2,17 @@
 
 use super::answer::{Answer, COMMON, answer};
 use super::change_request::ChangeRequest;
-use super::object_search::involves;
-use crate::http::meetings::removal::delete_stored;
+use super::person_search::PersonData;
+use super::room_search::RoomData;
+use crate::erasure::{Eraser, Subject};
 use crate::http::refusal::Refusal;
 use serde::{Deserialize, Serialize};
 use starling_cluster::member::{Member, MemberState};
-use starling_meeting::breakouts::{ROOMS_MAX, room_name};
 use starling_node::Rooms;
-use starling_objects::{Entry, Kind, Person};
-use starling_protocol::livekit::EgressInfo;
-use starling_protocol::subroom::public_name;
+use starling_objects::Entry;
 use starling_runtime::clock;
 use starling_runtime::journal::EventFacts;
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use utoipa::ToSchema;
 
 /// Time after its start in which a node may still write the reports of rooms that ended with its crash.
@@ -31,156 +29,134 @@ pub(super) struct ErasureRequest {
 /// The result of an erasure.
 #[derive(Debug, Default, Serialize, ToSchema)]
 struct Erasure {
-    /// Whether the room had a stored meeting, which went with its links.
+    /// Whether there was anything to erase.
+    found: bool,
+    /// Whether the room had a stored meeting, which went with its links and its PIN.
     stored_meeting: bool,
-    /// Ids of the recordings, chat files and reports that were deleted, or from which the person was removed.
+    /// Whether the room was a meeting of BigBlueButton's API.
+    application_meeting: bool,
+    /// Ids of the recordings, chat files, reports, ingresses and SIP dispatch rules that were deleted, or from which the person was removed.
     erased: Vec<String>,
+    /// The identities of the person's devices.
+    identities: Vec<String>,
+    /// Number of the undelivered webhooks and callbacks that were dropped, or from which the person was removed.
+    webhooks: usize,
+    /// Number of the entries of the audit trail in which names were replaced.
+    audit_entries: usize,
     /// The data that still exist or may exist, each with the reason.
     remaining: Vec<String>,
 }
 
-impl Erasure {
-    fn new(rooms: &Rooms, entries: &[Entry], mut remaining: Vec<String>) -> Self {
-        let since_ms = clock::calendar().unix_ms.unsigned_abs().saturating_sub(RECOVERY_MS);
-        let may_recover =
-            |it: &Member| it.state == MemberState::Dead || it.is_alive() && it.id.boot_id.number() > since_ms;
-        if rooms.view().borrow().members.values().any(may_recover) {
-            remaining.push(
-                "any meeting that a crash has interrupted: erase again once all nodes have run for six minutes".into(),
-            );
-        }
-        let away = rooms.objects().unreachable_holders(entries).into_iter();
-        remaining.extend(away.map(|node| format!("copies on node {node}, until it runs this version in the cluster")));
-        remaining.push(
-            "backups, logs and events of the nodes, withdrawn links and tokens, and what webhooks have delivered"
-                .into(),
-        );
-        let erased = entries.iter().filter(|it| !it.kind().is_part()).map(|it| it.id.clone()).collect();
-        Self { stored_meeting: false, erased, remaining }
-    }
-}
-
-/// Deletes the stored meeting, links, reports, recordings and chat files of a room and its breakout rooms. None of them may be running.
+/// Deletes the stored meeting, links, reports, recordings, chat files, ingresses, SIP dispatch rules and undelivered webhooks of a room
+/// and its breakout rooms. None of them may be running.
 #[utoipa::path(post, path = "/meetings/{room}/erase", tag = "act", request_body = ErasureRequest,
     params(("room" = String, Path, description = "Room name")),
     responses((status = 200, body = Erasure), (status = "default", description = COMMON)))]
 pub(super) async fn erase_meeting(change: ChangeRequest<ErasureRequest>) -> Answer {
-    let (rooms, room) = (change.state.node()?, &change.target);
-    let names: Vec<String> = (1..=ROOMS_MAX).map(|number| room_name(room, number)).chain([room.clone()]).collect();
-    if let Some(running) = rooms.complete_rooms().await?.rooms.iter().find(|it| names.contains(&it.name))
-        && !change.body.dry_run
-    {
-        return Err(Refusal::InUse(format!("room {} is running: close it first", running.name)));
+    let state = &change.state;
+    let eraser = state.eraser()?;
+    let data = RoomData::find(state, &change.target).await?;
+    let erasure = Erasure {
+        stored_meeting: data.has_stored_meeting,
+        application_meeting: data.has_application_meeting,
+        erased: [ids(&data.objects), data.ingresses.clone(), data.dispatch_rules.clone()].concat(),
+        webhooks: eraser.stores.events(&data.subject, i64::MAX).await?.len(),
+        audit_entries: state.audit_trail.erase_room(&change.target, true).await?,
+        remaining: data.remaining.clone(),
+        ..Erasure::default()
+    };
+    if change.body.dry_run {
+        return answer(erasure.completed(&eraser.stores.rooms, &data.objects, BTreeMap::new()));
     }
-    if let Some(running) = unfinished(rooms).await?.iter().find(|it| names.contains(&it.room_name))
-        && !change.body.dry_run
-    {
-        return Err(Refusal::InUse(format!("recording {} has not finished yet", running.egress_id)));
+    if let Some(reason) = &data.obstacle {
+        return Err(Refusal::InUse(reason.clone()));
     }
-    let entries: Vec<Entry> =
-        names.iter().flat_map(|name| Vec::from_iter(rooms.objects().catalog().of_room(name).cloned())).collect();
-    let stored_meeting = change.state.stored_meetings().await?.get(room).is_some();
-    let sent = entries.iter().filter_map(Entry::egress).flat_map(|info| sent_away(&info)).collect();
-    let erasure = Erasure { stored_meeting, ..Erasure::new(rooms, &entries, sent) };
-    if !change.body.dry_run {
-        if stored_meeting {
-            delete_stored(&change.state, room, |_| true).await?;
-        }
-        rooms.objects().delete(entries).await?;
+
+    let unfinished = erase(eraser, &data.subject, data.erase(state)).await?;
+    let erasure = erasure.completed(&eraser.stores.rooms, &data.objects, unfinished);
+    if erasure.found {
         change.record("erase meeting", EventFacts::default());
     }
     answer(erasure)
 }
 
-/// Removes a participant from all reports, and deletes the chat files that they sent. Recordings stay, and are named.
+/// Removes a person with all their devices from reports, kept chats and undelivered webhooks, and deletes the chat files that they
+/// sent. Recordings stay, and are named.
 #[utoipa::path(post, path = "/people/{identity}/erase", tag = "act", request_body = ErasureRequest,
-    params(("identity" = String, Path, description = "Identity")),
+    params(("identity" = String, Path, description = "An identity, a login's name or an application's user id; or one account, such as `password:ada`")),
     responses((status = 200, body = Erasure), (status = "default", description = COMMON)))]
 pub(super) async fn erase_person(change: ChangeRequest<ErasureRequest>) -> Answer {
-    let (rooms, identity) = (change.state.node()?, &change.target);
-    let (objects, person) = (rooms.objects(), Person::with_identity(identity));
-    let running = rooms.complete_rooms().await?.rooms;
-    if let Some(room) = running.iter().find(|room| room.participants.iter().any(|it| it.identity == *identity))
-        && !change.body.dry_run
-    {
-        return Err(Refusal::InUse(format!(
-            "{identity} is in room {}, whose report is written when it ends",
-            public_name(&room.name)
-        )));
-    }
-    let unfinished = unfinished(rooms).await?;
-    // An earlier erasure may have failed before it had changed the content.
-    let is_pending = |it: &Entry| {
-        it.erased.contains(&person) && it.content.is_some_and(|content| content.erasures < it.erased.len())
+    let state = &change.state;
+    let eraser = state.eraser()?;
+    let data = PersonData::find(state, &change.target).await?;
+    let subject = data.subject();
+    let erasure = Erasure {
+        erased: ids(&data.objects),
+        identities: data.identities().into_iter().map(str::to_owned).collect(),
+        webhooks: eraser.stores.events(&subject, i64::MAX).await?.len(),
+        audit_entries: data.erase_from_audit_trail(state, true).await?,
+        remaining: data.remaining.clone(),
+        ..Erasure::default()
     };
-    let entries = objects
-        .select(|it| (it.kind() != Kind::Recording && (it.has(person) || is_pending(it))).then(|| it.clone()))
-        .await;
-    let mut remaining = kept_objects(rooms, person, &entries.iter().map(Entry::room_tag).collect()).await;
-    for entry in &entries {
-        if objects.catalog().parts_of(&entry.id).any(Entry::is_shared_content) {
-            remaining.push(format!("notes and polls of {}: they name no authors", entry.id));
-        }
+    if change.body.dry_run {
+        return answer(erasure.completed(&eraser.stores.rooms, &data.objects, BTreeMap::new()));
     }
-    let owned = change
-        .state
-        .stored_meetings()
-        .await?
-        .page("", usize::MAX, |it| it.owner().and_then(|it| it.split_once(':')).is_some_and(|it| it.1 == identity));
-    remaining.extend(owned.iter().map(|it| format!("stored meeting {}: this person owns it", it.room)));
-    if !running.is_empty() || !unfinished.is_empty() {
-        remaining
-            .push("rooms and recordings that have not ended, if this person was in one: erase again afterwards".into());
+    if let Some(reason) = &data.obstacle {
+        return Err(Refusal::InUse(reason.clone()));
     }
-    let erasure = Erasure::new(rooms, &entries, remaining);
-    if !change.body.dry_run {
-        let (files, reports): (Vec<_>, Vec<_>) = entries.into_iter().partition(|entry| entry.kind() == Kind::File);
-        let mut result = objects.delete(files).await;
-        for report in reports {
-            result = result.and(objects.erase_from(report, identity).await);
-        }
-        result?;
+
+    let unfinished = erase(eraser, &subject, data.erase(state)).await?;
+    let erasure = erasure.completed(&eraser.stores.rooms, &data.objects, unfinished);
+    if erasure.found {
         change.record("erase person", EventFacts::default());
     }
     answer(erasure)
 }
 
-/// Completes the catalog, and returns the recordings that it cannot have yet.
-async fn unfinished(rooms: &Rooms) -> Result<Vec<EgressInfo>, Refusal> {
-    rooms.objects().imported().await?;
-    Ok(rooms.egress().archive_all().await?)
+/// Makes the deletions, and has all nodes purge their storage. Returns the nodes that have not finished, each with the reason.
+async fn erase(
+    eraser: &Eraser,
+    subject: &Subject,
+    deletions: impl Future<Output = Result<(), Refusal>>,
+) -> Result<BTreeMap<String, String>, Refusal> {
+    eraser.stores.discard_events(subject, i64::MAX).await?;
+    let deleted = deletions.await;
+    // Also after a failure, and if nothing was found: the bytes of entries that are already deleted go too.
+    let erasures = eraser.announce(subject).await?;
+    deleted?;
+
+    let unfinished = eraser.unfinished(&erasures).await;
+    Ok(unfinished.into_iter().map(|(node, reason)| (node.node_id.to_string(), reason)).collect())
 }
 
-/// The recordings with a person, and the objects of the rooms that they attended whose people are unknown.
-async fn kept_objects(rooms: &Rooms, person: Person, attended: &BTreeSet<u128>) -> Vec<String> {
-    let may_have = |it: &Entry| {
-        it.kind() == Kind::Recording && it.has(person)
-            || !it.is_deleted() && it.people.is_empty() && it.kind() != Kind::Transcript
-    };
-    let candidates = rooms.objects().select(|it| may_have(it).then(|| it.clone())).await;
-    let describe = |entry: &Entry| match involves(&rooms.objects().catalog(), entry, person) {
-        Some(true) => {
-            Some(format!("recording {} of {}: it has this person's name, voice or picture", entry.id, entry.about.room))
-        }
-        None if attended.contains(&entry.room_tag()) => {
-            Some(format!("{}: it is of a room that this person attended, and names nobody", entry.id))
-        }
-        _ => None,
-    };
-    candidates.iter().filter_map(describe).collect()
+fn ids(objects: &[Entry]) -> Vec<String> {
+    objects.iter().filter(|entry| !entry.kind().is_part()).map(|entry| entry.id.clone()).collect()
 }
 
-/// The places outside the cluster that have received a recording.
-fn sent_away(info: &EgressInfo) -> Vec<String> {
-    let files = info
-        .file_results
-        .iter()
-        .map(|it| &it.location)
-        .chain(info.segment_results.iter().map(|it| &it.playlist_location));
-    let places = files
-        .chain(info.stream_results.iter().map(|it| &it.url))
-        .chain(info.image_results.iter().map(|it| &it.filename_prefix));
-    // A presigned address is a permission to download.
-    let places = places.filter(|it| !it.is_empty() && !it.starts_with('/')).filter_map(|it| it.split('?').next());
-    places.map(|place| format!("{place}: {} was sent there", info.egress_id)).collect()
+impl Erasure {
+    /// Adds the nodes that may still have copies, and what no erasure reaches.
+    fn completed(mut self, rooms: &Rooms, objects: &[Entry], mut nodes: BTreeMap<String, String>) -> Self {
+        let has_meeting = self.stored_meeting || self.application_meeting;
+        let has_events = self.webhooks > 0 || self.audit_entries > 0;
+        self.found = has_meeting || has_events || !objects.is_empty() || !self.erased.is_empty();
+
+        let view = rooms.view().borrow().clone();
+        let absent = view.members.values().filter(|member| member.is_listed() && !member.is_alive());
+        let absent = absent.map(|member| member.id.node_id.to_string());
+        for node in absent.chain(rooms.objects().unreachable_holders(objects)) {
+            nodes.entry(node).or_insert_with(|| "it removes them once it runs this version in the cluster".into());
+        }
+        self.remaining.extend(nodes.iter().map(|(node, reason)| format!("copies on node {node}: {reason}")));
+
+        let since_ms = clock::calendar().unix_ms.unsigned_abs().saturating_sub(RECOVERY_MS);
+        let may_recover =
+            |it: &Member| it.state == MemberState::Dead || it.is_alive() && it.id.boot_id.number() > since_ms;
+        if view.members.values().any(may_recover) {
+            self.remaining.push(
+                "any meeting that a crash has interrupted: erase again once all nodes have run for six minutes".into(),
+            );
+        }
+        self.remaining.push("earlier backups, the logs of the nodes, and what webhooks have delivered".into());
+        self
+    }
 }

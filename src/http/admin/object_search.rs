@@ -22,7 +22,7 @@ pub(super) struct ObjectQuery {
     search: Option<String>,
     /// Only of exactly this room
     room: Option<String>,
-    /// Only with a participant or sender who has exactly this identity, or this whole name in any case
+    /// Only with a participant or sender who has exactly this identity, login or user id, or this whole name in any case
     identity: Option<String>,
     /// Only from this time on, milliseconds since the epoch: a meeting's end, a recording's start, a file's upload
     since_ms: Option<i64>,
@@ -79,7 +79,8 @@ impl<'a> Search<'a> {
         let ObjectQuery { search, room, identity, since_ms, limit, .. } = &self.query;
         let (limit, since_ms) = (limit.unwrap_or(default_limit), since_ms.unwrap_or(i64::MIN));
         let text = search.as_deref().unwrap_or_default().trim().to_lowercase();
-        let people = identity.as_deref().map(|it| [Person::with_identity(it), Person::named(it)]);
+        let people =
+            identity.as_deref().map(|it| [Person::with_identity(it), Person::with_account(it), Person::named(it)]);
         let catalog = self.objects.catalog();
         let is_wanted = |entry: &Entry| {
             let has_text = |it: &str| text.is_empty() || it.to_lowercase().contains(&text);

@@ -4,7 +4,7 @@ use super::dial_in::DialInBody;
 use super::invitation::guest_path;
 use super::login::owner;
 use super::ownership::own_meeting;
-use super::past::deletion::erase;
+use super::past::deletion::{erase, purge};
 use super::past::sessions::Archive;
 use super::refusal::MeetingRefusal;
 use super::removal::delete_stored;
@@ -94,12 +94,16 @@ pub(super) async fn delete(
 ) -> Result<Response, MeetingRefusal> {
     let owner = owner(&state, &headers)?;
     let Query(query) = Query::<DeleteQuery>::try_from_uri(&uri).map_err(|error| Refusal::Query(error.body_text()))?;
+    let mut erased = None;
     if query.erase
         && let Some(meeting) = state.stored_meetings().await?.get(&room).filter(|it| it.owner() == Some(&owner))
     {
-        erase(&state, &meeting, Archive::open(&state).await?.sessions(&meeting), &audit).await?;
+        erased = Some(erase(&state, &meeting, Archive::open(&state).await?.sessions(&meeting), &audit).await?);
     }
     delete_stored(&state, &room, |meeting| meeting.owner() == Some(&owner)).await?;
+    if let Some(subject) = erased {
+        purge(&state, &subject).await?;
+    }
     tracing::info!(owner, room, "meeting deleted");
     audit.record(AuditAction::MeetingDeleted, &room, "");
     Ok(json(StatusCode::OK, &json!({ "done": "deleted" })))

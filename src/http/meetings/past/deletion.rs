@@ -2,6 +2,7 @@
 
 use super::sessions::{Archive, Session};
 use crate::audit::AuditAction;
+use crate::erasure::{Name, Subject};
 use crate::http::egress_facts::has_file;
 use crate::http::meetings::own_recordings::own_recording;
 use crate::http::meetings::ownership::own_meeting;
@@ -30,7 +31,8 @@ pub(super) async fn delete_session(
     headers: HeaderMap,
 ) -> Result<Response, MeetingRefusal> {
     let meeting = own_meeting(&state, &headers, &room).await?;
-    erase(&state, &meeting, vec![Archive::open(&state).await?.session(&meeting, &id)?], &audit).await?;
+    let subject = erase(&state, &meeting, vec![Archive::open(&state).await?.session(&meeting, &id)?], &audit).await?;
+    purge(&state, &subject).await?;
     let stored = state.stored_meetings().await?;
     if meeting.share(&id).is_some() {
         stored.set_share(&room, &id, None).await?;
@@ -54,13 +56,14 @@ pub(super) async fn delete_recording(
     Ok(json(StatusCode::OK, &json!({ "done": "deleted" })))
 }
 
-/// Deletes everything of these sessions. If one of them has not finished, it deletes nothing.
+/// Deletes everything of these sessions. If one of them has not finished, it deletes nothing. Returns the subject for [`purge`].
 pub(crate) async fn erase(
     state: &HttpState,
     meeting: &StoredMeeting,
     sessions: Vec<Session>,
     audit: &UserAudit,
-) -> Result<(), MeetingRefusal> {
+) -> Result<Subject, MeetingRefusal> {
+    let subject = sessions.iter().flat_map(|session| &session.rooms).map(|(sid, _)| Name::Sid(sid)).collect();
     let empty_rooms = empty_rooms(state, meeting, &sessions).await?;
     sessions.iter().flat_map(|session| &session.egresses).try_for_each(require_finished)?;
     let (node, rooms) = (state.node()?, &state.services()?.rooms);
@@ -84,6 +87,12 @@ pub(crate) async fn erase(
     for room in empty_rooms {
         rooms.close_room(&room).await.map_err(Refusal::from)?;
     }
+    Ok(subject)
+}
+
+/// Has the nodes drop the undelivered webhooks of deleted sessions, and remove the bytes of all deleted entries, in the background.
+pub(crate) async fn purge(state: &HttpState, subject: &Subject) -> Result<(), Refusal> {
+    state.eraser()?.announce(subject).await?;
     Ok(())
 }
 

@@ -1,0 +1,223 @@
+//! Purges this node for each erasure that is new to it, and asks the other nodes for their progress.
+
+use super::purge::Stores;
+use super::subject::Subject;
+use super::table::{Erasure, ErasureTable};
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use serde::{Deserialize, Serialize};
+use starling_backoff::Backoff;
+use starling_cluster::member::MemberId;
+use starling_cluster::messaging::{CallError, IncomingMessage, MessageHandler, Topic, Unreadable};
+use starling_node::Unavailable;
+use starling_registry::{Calls, Registry, Table};
+use starling_runtime::ids::Ids;
+use starling_runtime::node_calls::{answer, ids};
+use starling_runtime::{clock, encoding};
+use starling_storage::RowChange;
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::Duration;
+use tokio::sync::Notify;
+use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
+
+/// Topic of the question for a node's [`Progress`]. Its body is a list of ids.
+const PROGRESS: Topic = Topic(0x1501);
+/// The table of the database with the ids of the erasures for which this file was rewritten. An old disk thus lacks them.
+const PURGED: &str = "purged";
+const CALL_TIMEOUT: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// Time for which an operator's request waits for the nodes.
+const PURGE_WAIT: Duration = Duration::from_secs(30);
+/// The pause after a purge is this many times as long as the purge, so that users who keep deleting cannot keep the disks busy.
+const PAUSE_FACTOR: u32 = 10;
+const BACKOFF: Backoff = Backoff::from_secs(2, 600);
+
+/// Calls of other nodes.
+#[derive(Debug)]
+pub(crate) struct Inboxes {
+    table: Calls,
+    progress: Calls,
+}
+
+/// Takes the calls for this service out of the messages of other nodes.
+pub(crate) fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, Inboxes) {
+    let (rest, table) = starling_registry::divert_calls(ErasureTable::TOPIC, rest);
+    let (rest, progress) = starling_registry::divert_calls(PROGRESS, rest);
+    (rest, Inboxes { table, progress })
+}
+
+/// The state of an erasure at one node.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+enum Progress {
+    Waiting,
+    Purged,
+    /// The last attempt has failed for this reason.
+    Failed(String),
+}
+
+/// The erasures of the cluster, and this node's work on them.
+#[derive(Debug)]
+pub(crate) struct Eraser {
+    pub(crate) stores: Stores,
+    registry: Registry<ErasureTable>,
+    /// By the id of the erasure.
+    attempts: Mutex<BTreeMap<String, Progress>>,
+    /// An operator's request ends the pause between two purges.
+    is_awaited: Notify,
+}
+
+impl Eraser {
+    /// Starts the service, which runs for as long as its task.
+    pub(crate) fn start(stores: Stores, inboxes: Inboxes, tasks: &mut JoinSet<()>) -> Arc<Self> {
+        let context = stores.rooms.context();
+        let registry = Registry::new(Arc::clone(&context.cluster), &context.storage);
+        let eraser = Arc::new(Self { stores, registry, attempts: Mutex::default(), is_awaited: Notify::new() });
+        let this = Arc::clone(&eraser);
+        tasks.spawn(async move {
+            tokio::join!(this.serve(inboxes), this.registry.run(), this.keep_purged());
+        });
+        eraser
+    }
+
+    /// Has every node purge its storage, after the subject's entries were deleted. Returns the ids for [`Self::unfinished`].
+    pub(crate) async fn announce(&self, subject: &Subject) -> Result<Vec<String>, Unavailable> {
+        let at_ms = clock::calendar().unix_ms;
+        let erasure = |subject| Erasure { id: Ids::random().sid("ER_"), at_ms, node: self.stores.rooms.me(), subject };
+        let erasures: Vec<Erasure> = subject.parts().into_iter().map(erasure).collect();
+
+        self.registry.publish_all(&erasures).await;
+        if !self.registry.store().await {
+            return Err(Unavailable::new("the storage has not accepted the erasure"));
+        }
+        Ok(erasures.into_iter().map(|erasure| erasure.id).collect())
+    }
+
+    /// Waits for all living nodes. Returns those that have not finished, each with the reason.
+    pub(crate) async fn unfinished(&self, erasures: &[String]) -> Vec<(MemberId, String)> {
+        let nodes = ids(self.stores.rooms.view().borrow().living());
+        let reasons = join_all(nodes.iter().map(|node| timeout(PURGE_WAIT, self.await_node(node, erasures)))).await;
+
+        let is_late = |_| Some(format!("it has not finished within {} seconds, and continues", PURGE_WAIT.as_secs()));
+        let reasons = reasons.into_iter().map(|reason| reason.unwrap_or_else(is_late));
+        nodes.into_iter().zip(reasons).filter_map(|(node, reason)| Some((node, reason?))).collect()
+    }
+
+    /// Returns the reason if the node will not finish soon.
+    async fn await_node(&self, node: &MemberId, erasures: &[String]) -> Option<String> {
+        while self.stores.rooms.view().borrow().alive(node).is_some() {
+            match self.ask(node, erasures).await {
+                Ok(Progress::Purged) => return None,
+                Ok(Progress::Failed(reason)) => return Some(format!("{reason}; it keeps trying")),
+                Err(CallError::Unreadable { .. }) => return Some("it removes them after its upgrade".into()),
+                Ok(Progress::Waiting) | Err(_) => sleep(POLL_INTERVAL).await,
+            }
+        }
+        Some("it has stopped, and removes them when it returns".into())
+    }
+
+    async fn ask(&self, node: &MemberId, erasures: &[String]) -> Result<Progress, CallError> {
+        let context = self.stores.rooms.context();
+        if *node == context.me {
+            return Ok(self.progress(erasures));
+        }
+
+        let body = encoding::encode(&erasures).unwrap_or_default();
+        let reply = context.cluster.call(node, PROGRESS, body, CALL_TIMEOUT).await?;
+        Ok(encoding::decode(&reply).unwrap_or(Progress::Waiting))
+    }
+
+    fn progress(&self, erasures: &[String]) -> Progress {
+        let attempts = self.attempts.lock();
+        let mut all = erasures.iter().map(|id| attempts.get(id).cloned().unwrap_or(Progress::Waiting));
+        let progress = all.find(|progress| *progress != Progress::Purged).unwrap_or(Progress::Purged);
+        if progress == Progress::Waiting {
+            self.is_awaited.notify_waiters();
+        }
+        progress
+    }
+
+    async fn serve(&self, mut inboxes: Inboxes) {
+        loop {
+            tokio::select! {
+                Some(call) = inboxes.table.recv() => self.registry.serve(call),
+                Some(call) = inboxes.progress.recv() => self.answer_progress(call),
+                else => break,
+            }
+        }
+    }
+
+    fn answer_progress(&self, call: IncomingMessage) {
+        let erasures = encoding::decode::<Vec<String>>(&call.body).ok();
+        let body = erasures.and_then(|erasures| encoding::encode(&self.progress(&erasures)).ok());
+        answer(call.reply, body.ok_or_else(|| Unreadable { why: "unknown call about erasures".into() }));
+    }
+
+    /// Erasures that arrive during a purge or its pause share the next one.
+    async fn keep_purged(&self) {
+        self.read_purged().await;
+        let mut changes = self.registry.changes();
+        let mut failures = 0;
+        loop {
+            let pending = self.pending();
+            if pending.is_empty() {
+                // The sender lives as long as `self`.
+                let _ = changes.changed().await;
+                continue;
+            }
+
+            let started = clock::now();
+            let progress = match self.purge(&pending).await {
+                Ok(()) => {
+                    tracing::info!(erasures = pending.len(), "the bytes of erased data are removed from this node");
+                    failures = 0;
+                    Progress::Purged
+                }
+                Err(error) => {
+                    tracing::warn!(reason = error.reason, "the bytes of erased data are not all removed yet");
+                    failures += 1;
+                    Progress::Failed(error.reason)
+                }
+            };
+            self.attempts.lock().extend(pending.into_iter().map(|erasure| (erasure.id, progress.clone())));
+
+            let rest = ((clock::now() - started) * PAUSE_FACTOR).min(BACKOFF.max);
+            // The pause ends this wait too.
+            let _ = timeout(rest.max(BACKOFF.pause(failures)), self.is_awaited.notified()).await;
+        }
+    }
+
+    fn pending(&self) -> Vec<Erasure> {
+        let attempts = self.attempts.lock();
+        let is_pending = |erasure: &&Erasure| attempts.get(&erasure.id) != Some(&Progress::Purged);
+        self.registry.table().entries().filter(is_pending).cloned().collect()
+    }
+
+    async fn read_purged(&self) {
+        let Some(database) = self.stores.rooms.context().storage.database() else { return };
+        // After a failure, which is logged, the node purges once more.
+        let rows = database.read(PURGED).await.unwrap_or_default();
+        let purged = rows.into_iter().filter_map(|id| String::from_utf8(id).ok());
+        self.attempts.lock().extend(purged.map(|id| (id, Progress::Purged)));
+    }
+
+    async fn purge(&self, erasures: &[Erasure]) -> Result<(), Unavailable> {
+        self.registry.complete().await?;
+        self.stores.purge(erasures).await?;
+
+        let mut rows: Vec<RowChange> = erasures.iter().map(|it| (it.id.clone(), Some(it.id.clone().into()))).collect();
+        rows.extend(self.take_expired().into_iter().map(|id| (id, None)));
+        match self.stores.rooms.context().storage.database() {
+            Some(database) => database.write(PURGED, rows).await,
+            None => Ok(()),
+        }
+    }
+
+    /// Forgets the erasures that have left the table, and returns their ids.
+    fn take_expired(&self) -> Vec<String> {
+        let mut attempts = self.attempts.lock();
+        let table = self.registry.table();
+        attempts.extract_if(.., |id, _| table.entry(id).is_none()).map(|(id, _)| id).collect()
+    }
+}

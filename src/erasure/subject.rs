@@ -1,0 +1,135 @@
+//! The hashes of an erased meeting or person, and the events that they cover. Nodes store them, so they contain no name.
+
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+use starling_core::webhook_room_name;
+use starling_integrations::bigbluebutton::{attendees_in, user_in};
+use starling_meeting::breakouts::main_room;
+use starling_protocol::subroom::public_name;
+use starling_runtime::journal::EventFacts;
+use starling_webhooks::QueuedEvent;
+use std::collections::BTreeSet;
+
+/// Hashes in one entry of the table, about 21 bytes each.
+const PART_HASHES_MAX: usize = 10_000;
+
+/// One way in which events refer to a meeting or a person.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Name<'a> {
+    /// A room with its breakout rooms and subrooms.
+    Room(&'a str),
+    /// One past room.
+    Sid(&'a str),
+    Identity(&'a str),
+    /// A `userID` of BigBlueButton's API, on any device.
+    User(&'a str),
+}
+
+impl Name<'_> {
+    fn digest(self) -> u64 {
+        let (kind, text) = match self {
+            Self::Room(room) => ("room ", room),
+            Self::Sid(sid) => ("sid ", sid),
+            Self::Identity(identity) => ("identity ", identity),
+            Self::User(user) => ("user ", user),
+        };
+        Sha256::new_with_prefix(kind).chain_update(text).finalize().first_chunk().copied().map_or(0, u64::from_be_bytes)
+    }
+}
+
+/// The main room of a breakout room or a subroom; any other room itself.
+pub(crate) fn meeting_of(room: &str) -> &str {
+    let room = public_name(room);
+    main_room(room).map_or(room, |(main, _)| main)
+}
+
+/// The meeting or person of an erasure.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) struct Subject(BTreeSet<u64>);
+
+impl<'a> FromIterator<Name<'a>> for Subject {
+    fn from_iter<I: IntoIterator<Item = Name<'a>>>(names: I) -> Self {
+        Self(names.into_iter().map(Name::digest).collect())
+    }
+}
+
+impl Subject {
+    /// Parts that each fit into an entry; at least one.
+    pub(super) fn parts(&self) -> Vec<Self> {
+        let hashes = Vec::from_iter(self.0.iter().copied());
+        if hashes.is_empty() {
+            return vec![Self::default()];
+        }
+        hashes.chunks(PART_HASHES_MAX).map(|part| Self(part.iter().copied().collect())).collect()
+    }
+
+    fn has(&self, name: Name<'_>) -> bool {
+        self.0.contains(&name.digest())
+    }
+
+    pub(crate) fn has_room(&self, room: &str) -> bool {
+        self.has(Name::Room(public_name(room))) || self.has(Name::Room(meeting_of(room)))
+    }
+
+    /// Whether a participant of this room is the person. Callbacks have a `userID` in place of the identity.
+    pub(crate) fn has_participant(&self, room: &str, identity: &str) -> bool {
+        self.has(Name::Identity(identity))
+            || user_in(room, identity).is_some_and(|user| self.has(Name::User(user)) || self.has(Name::User(identity)))
+    }
+
+    pub(super) fn covers_journal_entry(&self, facts: &EventFacts) -> bool {
+        let Some(room) = &facts.room else { return false };
+        // The removal of a participant has the identity as its reason.
+        self.has_room(room) || facts.why.as_ref().is_some_and(|identity| self.has_participant(room, identity))
+    }
+
+    pub(super) fn covers_event(&self, QueuedEvent { event, callback }: &QueuedEvent) -> bool {
+        let ingress = event.ingress_info.as_ref();
+        let room = ingress.map_or_else(|| webhook_room_name(event), |ingress| ingress.room_name.as_str());
+        let sids = [event.room.as_ref().map(|it| &it.sid), event.egress_info.as_ref().map(|it| &it.room_id)];
+
+        let mut identities: Vec<String> = callback.iter().flat_map(attendees_in).collect();
+        identities.extend(event.participant.as_ref().map(|participant| participant.identity.clone()));
+        identities.extend(ingress.map(|ingress| ingress.participant_identity.clone()));
+
+        self.has_room(room)
+            || sids.into_iter().flatten().any(|sid| self.has(Name::Sid(sid)))
+            || identities.iter().any(|identity| self.has_participant(room, identity))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use starling_protocol::livekit as lk;
+
+    const LESSON: &str = "bbb-2f6a648294ddca030d181a3894e11774decaa45a-1";
+
+    fn joined(room: &str, identity: &str) -> QueuedEvent {
+        let event = lk::WebhookEvent {
+            room: Some(lk::Room { sid: format!("RM_{room}"), name: room.into(), ..Default::default() }),
+            participant: Some(lk::ParticipantInfo { identity: identity.into(), ..Default::default() }),
+            ..Default::default()
+        };
+        QueuedEvent { event, callback: None }
+    }
+
+    #[test]
+    fn a_subject_covers_only_its_own_events() {
+        for (name, room, identity, is_covered) in [
+            (Name::Room("board"), "board", "bob", true),
+            (Name::Room("board"), "board/breakout-2", "bob", true),
+            (Name::Room("board/breakout-2"), "board", "bob", false),
+            (Name::Room("board"), "boardroom", "board", false),
+            (Name::Sid("RM_board"), "board", "bob", true),
+            (Name::Identity("ada"), "board", "ada", true),
+            (Name::Identity("ada"), "ada", "adam", false),
+            (Name::User("ada"), LESSON, "ada~phone", true),
+            (Name::User("ada"), LESSON, "adam~phone", false),
+            (Name::User("ada"), "board", "ada~phone", false),
+        ] {
+            let subject = Subject::from_iter([name]);
+            assert_eq!(subject.covers_event(&joined(room, identity)), is_covered, "{name:?} {room} {identity}");
+        }
+    }
+}
