@@ -227,7 +227,7 @@ def test_deletion_of_a_recording_is_recorded(tmp_path):
     with Node(("--data-dir", str(tmp_path))) as node:
         until("the recording is listed", lambda: admin(node, "recordings")["recordings"])
         operate(node, "recordings/EG_000000000001/delete")
-        assert [(entry[1], entry[3]) for entry in trail(node)] == [("recording_deleted", "EG_000000000001")]
+        assert trail(node) == [("admin:test", "recording_deleted", "board", "EG_000000000001", "")]
 
 
 def test_a_flood_of_strangers_is_counted_and_displaces_nothing():

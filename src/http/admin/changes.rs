@@ -10,6 +10,7 @@ use super::change_request::{ChangeRequest, node_facts};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use crate::http::transcripts::repeat_transcript;
+use crate::http::watch::find;
 use starling_cluster::member::Member;
 use starling_core::RecordingControl;
 use starling_egress::EgressFilter;
@@ -217,7 +218,9 @@ pub(super) async fn transcribe_recording(change: ChangeRequest<Empty>) -> Answer
     params(("id" = String, Path, description = "Id of the recording")),
     responses((status = 200, body = Done), (status = "default", description = COMMON)))]
 pub(super) async fn delete_recording(change: ChangeRequest<Empty>) -> Answer {
-    change.state.services()?.rooms.delete_recording(&change.target).await?;
-    change.record("delete recording", EventFacts { why: Some(change.target.clone()), ..EventFacts::default() });
+    let rooms = &change.state.services()?.rooms;
+    let room = find(&**rooms, &change.target).await?.map(|info| info.room_name);
+    rooms.delete_recording(&change.target).await?;
+    change.record("delete recording", EventFacts { room, why: Some(change.target.clone()), ..EventFacts::default() });
     answer(Done { done: "deleted".into() })
 }
