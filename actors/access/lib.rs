@@ -1,6 +1,13 @@
 //! The access policy: a caller, an action and its object give a permission, or a refusal with its reason. Every entrance of a node
 //! asks it. The policy reads nothing itself: `src/http/door` identifies the caller and collects the facts.
 
+mod action;
 mod administration;
+mod caller;
+mod denial;
+mod policy;
 
+pub use action::{Action, Object, Recording};
 pub use administration::{AdminAction, AdminRefusal, AdminRole};
+pub use caller::Caller;
+pub use denial::Denial;

@@ -6,9 +6,11 @@ use crate::rooms::Rooms;
 use ractor::ActorRef;
 use starling_cluster::member::MemberId;
 use starling_core::{Attempt, CallEvent, CallRefusal, CallRoute, CallStep, HostReply, JoinError, RoomAnswer, RoomCall};
+use starling_meeting::breakouts::main_room;
 use starling_placement::{Located, RoomHints};
 use starling_protocol::livekit as lk;
 use starling_protocol::subroom::{public_name, root_of};
+use starling_protocol::token::Claims;
 use starling_revocation::Revocation;
 use starling_rooms::RoomMessage;
 use starling_runtime::calls::{REQUEST_WAIT_MAX, Unavailable, ask, ask_within};
@@ -175,7 +177,10 @@ impl Rooms {
                 }
                 return HostReply::Answered(RoomAnswer::Quality(quality));
             }
-            RoomCall::RemoveParticipant { .. } | RoomCall::Delete | RoomCall::MoveParticipant { .. } => {
+            RoomCall::RemoveParticipant { .. }
+            | RoomCall::Delete
+            | RoomCall::Close
+            | RoomCall::MoveParticipant { .. } => {
                 if let Some(reply) = self.apply_revocations(&actor, public_name(room), &call).await {
                     return reply;
                 }
@@ -224,11 +229,19 @@ impl Rooms {
             let refusal = RoomAnswer::Refused(CallRefusal::TokenRevoked);
             return self.revocations().refuses(&claims).then_some(HostReply::Answered(refusal));
         }
-        let now_s = clock::calendar().unix_ms / 1_000;
-        let of_all = matches!(call, RoomCall::Delete).then(|| Revocation::of_all(room, now_s));
-        tokens.retain(|(_, claims)| of_all.as_ref().is_none_or(|all| !all.refuses(claims)));
-        let of_sessions = tokens.iter().map(|(identity, claims)| Revocation::of_session(room, identity, claims, now_s));
-        let revocations: Vec<Revocation> = of_sessions.chain(of_all).collect();
+        let now_ms = clock::calendar().unix_ms;
+        let now_s = now_ms / 1_000;
+        let mut revocations = Vec::new();
+        if matches!(call, RoomCall::Delete | RoomCall::Close) {
+            revocations.extend(end_of_meeting(room, tokens.iter().map(|(_, claims)| claims), now_ms));
+        }
+        if !matches!(call, RoomCall::Close) {
+            let of_all = matches!(call, RoomCall::Delete).then(|| Revocation::of_all(room, now_s));
+            tokens.retain(|(_, claims)| of_all.as_ref().is_none_or(|all| !all.refuses(claims)));
+            let of_sessions =
+                tokens.iter().map(|(identity, claims)| Revocation::of_session(room, identity, claims, now_s));
+            revocations.extend(of_sessions.chain(of_all));
+        }
         if !revocations.is_empty() {
             self.revocations().revoke(revocations).await;
         }
@@ -242,4 +255,15 @@ impl Rooms {
             Ok(answer) => answer,
         }
     }
+}
+
+/// The revocation that ends the roles in a closing room, if people have joined it from the meeting page. A breakout room closes while
+/// its meeting goes on.
+fn end_of_meeting<'a>(room: &str, tokens: impl Iterator<Item = &'a Claims>, now_ms: i64) -> Option<Revocation> {
+    if main_room(room).is_some() {
+        return None;
+    }
+    // The node that issued a token may have a fast clock.
+    let newest_ms = tokens.filter(|claims| claims.video.meeting_page).map(Claims::issue_time_ms).max()?;
+    Some(Revocation::of_meeting(room, now_ms.max(newest_ms)))
 }

@@ -4,6 +4,7 @@
 //! stores all revocations and refuses such a client before it looks for the room; otherwise the join would create the
 //! room again. Revocations are not part of the room document because they have to outlive the room.
 
+mod excess;
 mod state;
 
 pub use state::{Revocation, TooManyLinks};
@@ -76,6 +77,16 @@ impl Revocations {
     /// The wanted revocations among those that name an identity.
     pub fn of_identities(&self, is_wanted: impl Fn(&Revocation) -> bool) -> Vec<Revocation> {
         self.registry.table().entries().filter(|it| !it.identity.is_empty() && is_wanted(it)).cloned().collect()
+    }
+
+    /// Whether the revocations of this room refuse the token, which may be for one of its breakout rooms.
+    pub fn refuses_in(&self, room: &str, claims: &Claims) -> bool {
+        self.registry.table().refuses_in(room, claims)
+    }
+
+    /// Unix time in milliseconds up to which the meeting page's tokens for a room belong to a meeting that has ended; 0 = none.
+    pub fn meeting_ended_ms(&self, room: &str) -> i64 {
+        self.registry.table().meeting_ended_ms(room)
     }
 
     /// Whether this meeting link was withdrawn.

@@ -1,17 +1,18 @@
 //! Revocations of tokens and of meeting links, as a table.
 
+use crate::excess::excess;
 use bytes::Bytes;
 use serde::{Deserialize, Serialize};
 use starling_cluster::messaging::Topic;
 use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
 use starling_protocol::token::Claims;
-use starling_registry::{Table, all_but_latest};
+use starling_registry::Table;
 use starling_runtime::encoding::{decode, encode};
 use std::borrow::Cow;
 use std::collections::BTreeMap;
-use std::hash::Hash;
+use std::hash::{Hash, Hasher};
 
-/// Revocations of tokens that a node stores, about 500 bytes each. Beyond the limit, the oldest are dropped and counted.
+/// Revocations of tokens that a node stores for each kind of sender, about 500 bytes each. Those beyond the limit are dropped and counted.
 pub(crate) const REVOCATIONS_MAX: usize = 10_000;
 /// Withdrawals of links: enough to delete every stored meeting. Further ones are refused, and none is ever dropped.
 const WITHDRAWALS_MAX: usize = 250_000;
@@ -20,9 +21,11 @@ const WITHDRAWALS_MAX: usize = 250_000;
 pub(crate) const WITHDRAWN_LINKS_MAX: usize = 50;
 /// Minimum lifetime of a revocation in seconds. LiveKit's SDKs issue tokens for six hours.
 pub(crate) const REVOCATION_KEPT_MIN_S: i64 = 24 * 3_600;
+/// Lifetime of a revocation that a participant has requested, seconds: 366 days.
+const PARTICIPANT_REVOCATION_KEPT_S: i64 = 366 * 24 * 3_600;
 
 /// A set of refused tokens, selected by their dates because LiveKit's tokens have no id; or withdrawn meeting links.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Hash, Serialize, Deserialize)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct Revocation {
     /// Name of the room.
@@ -45,6 +48,36 @@ pub struct Revocation {
     pub valid_from: i64,
     /// Date of the room's newest meeting link, by the clock of the node that made it. It refuses nothing.
     pub newest_link: i64,
+    /// Refuses the meeting page's tokens that were issued up to this Unix time in milliseconds, because their meeting has ended.
+    /// Released nodes skip this field.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub meeting_ended_ms: i64,
+}
+
+/// Nodes compare their tables by hashes, so a row that a released node stores whole has the hash that it has there.
+impl Hash for Revocation {
+    fn hash<H: Hasher>(&self, hasher: &mut H) {
+        let Self {
+            room,
+            identity,
+            issued_until,
+            expires_until,
+            ends_at,
+            link,
+            links_until,
+            valid_from,
+            newest_link,
+            meeting_ended_ms,
+        } = self;
+        (room, identity, issued_until, expires_until, ends_at, link, links_until, valid_from, newest_link).hash(hasher);
+        if *meeting_ended_ms != 0 {
+            meeting_ended_ms.hash(hasher);
+        }
+    }
+}
+
+fn is_zero(number: &i64) -> bool {
+    *number == 0
 }
 
 impl Revocation {
@@ -78,6 +111,18 @@ impl Revocation {
         Self { room, identity, issued_until, valid_from, ends_at: i64::MAX, ..Self::default() }
     }
 
+    /// Like [`Self::of_tokens_before`], at the request of another participant. It expires, and never displaces the revocations of
+    /// operators and applications.
+    pub fn by_participant(room: &str, identity: &str, valid_from: i64, now_s: i64) -> Self {
+        Self { ends_at: now_s + PARTICIPANT_REVOCATION_KEPT_S, ..Self::of_tokens_before(room, identity, valid_from) }
+    }
+
+    /// Ends the roles of a meeting: refuses the meeting page's tokens that were issued up to `ended_ms`.
+    pub fn of_meeting(room: &str, ended_ms: i64) -> Self {
+        let ends_at = ended_ms / 1_000 + REVOCATION_KEPT_MIN_S;
+        Self { room: room.into(), meeting_ended_ms: ended_ms, ends_at, ..Self::default() }
+    }
+
     /// Withdraws one meeting link, which expires at `ends_at`.
     pub fn of_link(room: &str, link: &str, ends_at: i64) -> Self {
         Self { room: room.into(), link: link.into(), ends_at, ..Self::default() }
@@ -105,6 +150,9 @@ impl Revocation {
 
     /// Whether the revocation applies to this token, which has the same room and identity.
     pub fn refuses(&self, claims: &Claims) -> bool {
+        if claims.video.meeting_page && self.meeting_ended_ms > 0 && claims.issue_time_ms() <= self.meeting_ended_ms {
+            return true;
+        }
         if self.valid_from > 0 && claims.nbf.or(claims.iat).unwrap_or_default() < self.valid_from {
             return true;
         }
@@ -126,6 +174,7 @@ impl Revocation {
         self.links_until = self.links_until.max(other.links_until);
         self.valid_from = self.valid_from.max(other.valid_from);
         self.newest_link = self.newest_link.max(other.newest_link);
+        self.meeting_ended_ms = self.meeting_ended_ms.max(other.meeting_ended_ms);
     }
 }
 
@@ -166,9 +215,13 @@ pub(crate) struct RevocationState {
 impl RevocationState {
     /// Whether rooms refuse this token.
     pub(crate) fn refuses(&self, claims: &Claims) -> bool {
+        self.refuses_in(&claims.video.room, claims)
+    }
+
+    /// Whether the revocations of this room refuse the token.
+    pub(crate) fn refuses_in(&self, room: &str, claims: &Claims) -> bool {
         // The token of a publish-only session contains the identity of its participant in `jti`.
         let identities = ["", &claims.sub, claims.jti.as_deref().unwrap_or_default()];
-        let room = &claims.video.room;
         let refuses = |identity: &str| {
             let found = self.revocations.get(&key(room, identity, ""));
             found.is_some_and(|revocation| revocation.refuses(claims))
@@ -184,6 +237,10 @@ impl RevocationState {
     /// Unix time up to which the links of a room are withdrawn; 0 = none.
     pub(crate) fn links_until(&self, room: &str) -> i64 {
         self.revocations.get(&key(room, "", "")).map_or(0, |it| it.links_until)
+    }
+
+    pub(crate) fn meeting_ended_ms(&self, room: &str) -> i64 {
+        self.revocations.get(&key(room, "", "")).map_or(0, |it| it.meeting_ended_ms)
     }
 
     /// Checks whether further links can be withdrawn without displacing others.
@@ -249,18 +306,8 @@ impl Table for RevocationState {
         self.withdrawals -= usize::from(self.revocations.remove(id).is_some_and(|it| it.withdraws_links()));
     }
 
-    /// The revocations of the oldest tokens, and the notes of the oldest links.
     fn excess(&self) -> Vec<String> {
-        let of_kind = |is_note: bool| {
-            let all = self.revocations.iter().filter(|(_, it)| !it.withdraws_links());
-            let of_kind = all.filter(|(_, it)| (it.issued_until == 0 && it.newest_link > 0) == is_note);
-            all_but_latest(of_kind.map(|(id, it)| (it.issued_until.max(it.newest_link), id)), REVOCATIONS_MAX)
-        };
-        let tokens = of_kind(false);
-        if !tokens.is_empty() {
-            metrics::counter!("starling_rooms_revocations_dropped_total").increment(tokens.len() as u64);
-        }
-        [tokens, of_kind(true)].concat()
+        excess(&self.revocations)
     }
 
     fn legacy_call(revocations: &[Revocation]) -> Option<Bytes> {
@@ -422,5 +469,38 @@ mod tests {
         let mut state = RevocationState::default();
         (0..=REVOCATIONS_MAX).map(of).chain([Revocation::noting_link("new", 2 * NOW)]).for_each(|it| state.merge(it));
         assert_eq!(state.excess(), [of(0).key()]);
+    }
+
+    #[test]
+    fn flood_of_revocations_displaces_only_those_of_its_own_room() {
+        let by_operator = Revocation::of_session("board", "eve", &dated(600), NOW);
+        let by_application = Revocation::of_tokens_before("board", "cem", NOW);
+        let by_host = Revocation::by_participant("board", "bob", NOW, NOW);
+        let mut state = RevocationState::default();
+        [by_operator, by_application, by_host].into_iter().for_each(|it| state.merge(it));
+        for number in 0..REVOCATIONS_MAX + 1_600 {
+            state.merge(Revocation::of_tokens_before("busy", &format!("a{number}"), NOW + 9));
+            state.merge(Revocation::by_participant("busy", &format!("b{number}"), NOW + 9, NOW));
+            state.merge(Revocation::of_meeting(&format!("busy {number}"), (NOW + 9) * 1_000));
+        }
+
+        let excess = state.excess();
+        assert_eq!(excess.len(), 2 * 1_601 + 1_600);
+        assert!(excess.iter().all(|id| id.contains("busy")));
+    }
+
+    #[test]
+    fn end_of_a_meeting_refuses_only_older_tokens_of_the_meeting_page() {
+        let mut state = RevocationState::default();
+        state.merge(Revocation::of_meeting("room", NOW * 1_000));
+        let of_page = |issued_ms: i64| {
+            let mut claims = Claims { issued_ms, ..dated(600) };
+            claims.video.meeting_page = true;
+            claims
+        };
+
+        assert!(state.refuses(&of_page(NOW * 1_000)));
+        assert!(!state.refuses(&of_page(NOW * 1_000 + 1)));
+        assert!(!state.refuses(&dated(600)));
     }
 }

@@ -1,17 +1,9 @@
-//! Token and query of a request.
+//! Query and URLs of a request.
 
 use super::public_name::requested_host;
-use super::refusal::Refusal;
 use super::state::HttpState;
-use axum::http::{HeaderMap, Uri, header};
-use starling_protocol::keys::KeyRing;
-use starling_protocol::token::{self, Claims};
+use axum::http::{HeaderMap, Uri};
 use std::collections::BTreeMap;
-
-/// The API key of a request's valid bearer token.
-pub(super) fn request_key(state: &HttpState, headers: &HeaderMap) -> Option<String> {
-    Some(claims(headers, &BTreeMap::new(), &state.keys.get(), super::clock::now_s()).ok()??.iss)
-}
 
 /// Parses the query of a URL; of several equal names the first one counts.
 pub(crate) fn query(uri: &Uri) -> BTreeMap<String, String> {
@@ -47,25 +39,4 @@ pub(crate) fn public_url(state: &HttpState, headers: &HeaderMap) -> String {
         return state.meetings.public_url.clone();
     }
     page_url(state, headers)
-}
-
-/// Verified claims of the token in the header or query; `None` without a token.
-pub(crate) fn claims(
-    headers: &HeaderMap,
-    query: &BTreeMap<String, String>,
-    keys: &KeyRing,
-    now_s: i64,
-) -> Result<Option<Claims>, Refusal> {
-    let from_header = match headers.get(header::AUTHORIZATION) {
-        Some(value) => {
-            let text = value.to_str().map_err(|_| Refusal::Header)?;
-            Some(text.strip_prefix("Bearer ").ok_or(Refusal::Header)?)
-        }
-        None => None,
-    };
-    let token = from_header.or_else(|| query.get("access_token").map(String::as_str)).unwrap_or_default();
-    if token.is_empty() {
-        return Ok(None);
-    }
-    Ok(Some(token::verify(token, keys, now_s)?))
 }

@@ -1,11 +1,10 @@
 //! `/agent`: WebSockets of LiveKit Agents' workers.
 
+use super::door::{Permitted, RegisterAgent};
 use super::refusal::Refusal;
 use super::state::HttpState;
-use super::{access, clock};
 use axum::extract::State;
 use axum::extract::ws::{Message, WebSocket, WebSocketUpgrade};
-use axum::http::{HeaderMap, Uri};
 use axum::response::Response;
 use prost::Message as _;
 use starling_agents::{Agents, Registration};
@@ -31,11 +30,11 @@ const SILENCE_MAX: Duration = Duration::from_secs(15);
 /// `/agent`.
 pub(super) async fn connect(
     State(state): State<Arc<HttpState>>,
-    uri: Uri,
-    headers: HeaderMap,
+    Permitted { caller, .. }: Permitted<RegisterAgent>,
     upgrade: WebSocketUpgrade,
 ) -> Result<Response, Refusal> {
-    let (agents, api_key) = admit(&state, &uri, &headers).await?;
+    let api_key = caller.claims.iss;
+    let agents = state.services_after_start().await?.rooms.agents().ok_or(Refusal::ShuttingDown)?;
     let server_info = lk::ServerInfo { agent_protocol: AGENT_PROTOCOL, ..agents.server_info() };
     let message_bytes = state.limits.get().agent_message_bytes();
     let upgrade = upgrade.max_message_size(message_bytes).max_frame_size(message_bytes);
@@ -43,14 +42,6 @@ pub(super) async fn connect(
         let socket = WorkerSocket { socket, encoding: Encoding::default() };
         socket.serve(&agents, api_key, server_info).await;
     }))
-}
-
-/// Checks the worker's token. Returns its API key.
-async fn admit(state: &HttpState, uri: &Uri, headers: &HeaderMap) -> Result<(Agents, String), Refusal> {
-    let claims = access::claims(headers, &access::query(uri), &state.keys.get(), clock::now_s())?;
-    let claims = claims.filter(|claims| claims.video.agent).ok_or(Refusal::Grant { grant: "agent" })?;
-    let agents = state.services_after_start().await?.rooms.agents().ok_or(Refusal::ShuttingDown)?;
-    Ok((agents, claims.iss))
 }
 
 /// Connection to a worker.

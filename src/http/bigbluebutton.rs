@@ -1,9 +1,10 @@
 //! Routes of BigBlueButton's API. `actors/integrations` performs the calls.
 
+use super::access;
+use super::door::{Permitted, ReadLobby};
 use super::refusal::Refusal;
 use super::response::{json, text};
 use super::state::HttpState;
-use super::{access, clock};
 use axum::Router;
 use axum::body::{Body, Bytes, to_bytes};
 use axum::extract::{Path, State};
@@ -11,7 +12,6 @@ use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use starling_integrations::bigbluebutton::{self, Answer, Failure, PARAMETERS_BYTES_MAX, Request};
-use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 use tokio::sync::Semaphore;
@@ -111,9 +111,11 @@ fn response(result: Result<Answer, Failure>) -> Response {
 }
 
 /// Welcome messages of an application's meeting, for the holder of a token.
-async fn welcome(State(state): State<Arc<HttpState>>, headers: HeaderMap) -> Result<Response, Refusal> {
-    let claims = access::claims(&headers, &BTreeMap::new(), &state.keys.get(), clock::now_s())?;
-    let grants = claims.map(|claims| claims.video).filter(|grants| grants.room_join).ok_or(Refusal::Permission)?;
+async fn welcome(
+    State(state): State<Arc<HttpState>>,
+    Permitted { caller, .. }: Permitted<ReadLobby>,
+) -> Result<Response, Refusal> {
+    let grants = caller.grants();
     let service = state.application_of(&grants.room)?.ok_or(Refusal::Unknown("meeting"))?;
     let messages = service.welcome(&grants).await?;
     Ok(json(

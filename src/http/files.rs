@@ -1,10 +1,11 @@
 //! Chat files: participants upload them, and download them from any node. The room decides who may.
 
+use super::access;
+use super::door::{Permitted, UseFiles};
 use super::download::Download;
 use super::refusal::Refusal;
 use super::response::{json, open_to_pages, preflight};
 use super::state::HttpState;
-use super::{access, clock};
 use axum::Router;
 use axum::body::Body;
 use axum::extract::{Path, State};
@@ -14,10 +15,11 @@ use axum::response::Response;
 use axum::routing::get;
 use futures_util::{StreamExt, TryStreamExt};
 use serde_json::json;
+use starling_access::Caller;
 use starling_core::permission;
 use starling_meeting::breakouts::{main_room, room_name};
 use starling_meeting::internal::{FILE_ACCESS, FIND_PICTURE};
-use starling_meeting::{Caller, FileRequest, MeetingError, Reply};
+use starling_meeting::{FileRequest, MeetingError, Reply};
 use starling_node::{RoomAnswer, RoomCall};
 use starling_objects::{ChatFile, FileBody, NewFile};
 use starling_protocol::token::{Claims, VideoGrants};
@@ -45,9 +47,16 @@ async fn limits(State(state): State<Arc<HttpState>>) -> Response {
 }
 
 /// `POST /files?name=…`: stores the body as a file and returns its id.
-async fn upload(State(state): State<Arc<HttpState>>, uri: Uri, headers: HeaderMap, body: Body) -> Response {
+async fn upload(
+    State(state): State<Arc<HttpState>>,
+    permitted: Result<Permitted<UseFiles>, Refusal>,
+    uri: Uri,
+    headers: HeaderMap,
+    body: Body,
+) -> Response {
     let mut body: FileBody = body.into_data_stream().map_err(io::Error::other).boxed();
-    match take(&state, &uri, &headers, &mut body).await {
+    let taken = async { take(&state, &permitted?.caller, &uri, &headers, &mut body).await };
+    match taken.await {
         Ok(response) => response,
         Err(refusal) => {
             let rest = async { while let Some(Ok(_)) = body.next().await {} };
@@ -58,9 +67,15 @@ async fn upload(State(state): State<Arc<HttpState>>, uri: Uri, headers: HeaderMa
     }
 }
 
-async fn take(state: &HttpState, uri: &Uri, headers: &HeaderMap, body: &mut FileBody) -> Result<Response, Refusal> {
-    let claims = participant(state, uri, headers)?;
-    check_access(state, &claims, &claims.video.room, None).await?;
+async fn take(
+    state: &HttpState,
+    caller: &Caller,
+    uri: &Uri,
+    headers: &HeaderMap,
+    body: &mut FileBody,
+) -> Result<Response, Refusal> {
+    let claims = &caller.claims;
+    check_access(state, caller, &claims.video.room, None).await?;
     let (room, identity) = (claims.video.room.clone(), claims.identity().to_owned());
     let name = access::query(uri).remove("name").unwrap_or_default();
     let length = headers.get(header::CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
@@ -72,11 +87,11 @@ async fn take(state: &HttpState, uri: &Uri, headers: &HeaderMap, body: &mut File
 async fn download(
     State(state): State<Arc<HttpState>>,
     Path(id): Path<String>,
+    Permitted { caller, .. }: Permitted<UseFiles>,
     method: Method,
-    uri: Uri,
     headers: HeaderMap,
 ) -> Result<Response, Refusal> {
-    let file = Arc::new(find(&state, &participant(&state, &uri, &headers)?, &id).await?);
+    let file = Arc::new(find(&state, &caller, &id).await?);
     let rooms = Arc::clone(&state.services()?.rooms);
     // Once the response has begun, a failure can only break it off.
     let first = rooms.read_file(&file, 0).await.ok_or_else(|| Unavailable::new("the file cannot be read"))?;
@@ -93,29 +108,32 @@ async fn download(
 }
 
 /// A file of the token's room that its holder may download. Participants of a meeting's breakout room also have those of the main room.
-async fn find(state: &HttpState, claims: &Claims, id: &str) -> Result<ChatFile, Refusal> {
-    let (rooms, room) = (&state.services()?.rooms, &claims.video.room);
-    check_access(state, claims, room, Some(id)).await?;
+async fn find(state: &HttpState, caller: &Caller, id: &str) -> Result<ChatFile, Refusal> {
+    let rooms = &state.services()?.rooms;
+    let room = &caller.claims.video.room;
+    check_access(state, caller, room, Some(id)).await?;
     if let Some(file) = rooms.find_file(room, id).await? {
         return Ok(file);
     }
-    if let Some(file) = find_picture(state, claims, id).await? {
+    if let Some(file) = find_picture(state, caller, id).await? {
         return Ok(file);
     }
     let (main, _) = main_room(room).ok_or(Refusal::Unknown("file"))?;
     // The token's grants are not for the main room, which has to know the participant.
     let guest = VideoGrants { only_room: true, ..VideoGrants::default() };
     let file = rooms.find_file(main, id).await?.ok_or(Refusal::Unknown("file"))?;
-    check_access(state, &Claims { video: guest, ..claims.clone() }, main, Some(id)).await?;
+    let claims = Claims { video: guest, ..caller.claims.clone() };
+    check_access(state, &Caller { claims, ..caller.clone() }, main, Some(id)).await?;
     Ok(file)
 }
 
 /// A picture on the whiteboard of a former breakout room, whose work the token's holder may save.
-async fn find_picture(state: &HttpState, claims: &Claims, id: &str) -> Result<Option<ChatFile>, Refusal> {
+async fn find_picture(state: &HttpState, caller: &Caller, id: &str) -> Result<Option<ChatFile>, Refusal> {
+    let claims = &caller.claims;
     let (rooms, room) = (&state.services()?.rooms, claims.video.room.as_str());
     let main = main_room(room).map_or(room, |(main, _)| main);
-    let is_host = claims.video.room_admin && room == main;
-    let from = Caller { identity: claims.identity().to_owned(), is_host, ..Caller::default() };
+    let is_host = caller.is_host() && room == main;
+    let from = starling_meeting::Caller { identity: claims.identity().to_owned(), is_host, ..Default::default() };
     let call = RoomCall::Meeting { from, path: FIND_PICTURE.into(), body: json!(id).to_string().into_bytes().into() };
     let RoomAnswer::Meeting(Reply { status: 200, body }) = rooms.call_room(main, call).await? else { return Ok(None) };
     let Ok(number) = serde_json::from_slice(body.as_ref()) else { return Ok(None) };
@@ -123,13 +141,14 @@ async fn find_picture(state: &HttpState, claims: &Claims, id: &str) -> Result<Op
 }
 
 /// Asks the room whether the token's holder may download the file with this id or, without one, upload a file.
-async fn check_access(state: &HttpState, claims: &Claims, room: &str, id: Option<&str>) -> Result<(), Refusal> {
+async fn check_access(state: &HttpState, caller: &Caller, room: &str, id: Option<&str>) -> Result<(), Refusal> {
+    let claims = &caller.claims;
     let is_page_token = claims.video.only_room;
-    let from = Caller {
+    let from = starling_meeting::Caller {
         identity: claims.identity().to_owned(),
-        is_host: claims.video.room_admin,
+        is_host: caller.is_host(),
         may_write: permission::from_grants(&claims.video).can_publish_data,
-        ..Caller::default()
+        ..Default::default()
     };
     let body = json!(FileRequest { id: id.map(String::from), is_page_token }).to_string().into_bytes().into();
     match state.services()?.rooms.call_room(room, RoomCall::Meeting { from, path: FILE_ACCESS.into(), body }).await? {
@@ -139,16 +158,5 @@ async fn check_access(state: &HttpState, claims: &Claims, room: &str, id: Option
         // The room has ended. Applications can still fetch its files.
         _ if is_page_token => Err(Refusal::Meeting(Reply::refusal(MeetingError::NotInMeeting))),
         _ => Ok(()),
-    }
-}
-
-/// The claims of a token with an identity that may join a room.
-fn participant(state: &HttpState, uri: &Uri, headers: &HeaderMap) -> Result<Claims, Refusal> {
-    let claims = access::claims(headers, &access::query(uri), &state.keys.get(), clock::now_s())?;
-    let claims = claims.filter(|claims| claims.video.room_join).ok_or(Refusal::Permission)?;
-    match (claims.video.room.is_empty(), claims.identity().is_empty()) {
-        (true, _) => Err(Refusal::NoRoom),
-        (_, true) => Err(Refusal::NoIdentity),
-        _ => Ok(claims),
     }
 }

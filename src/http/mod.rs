@@ -9,6 +9,7 @@ mod client_address;
 pub mod clock;
 mod cookies;
 mod development;
+mod door;
 mod dot_names;
 mod download;
 mod egress;

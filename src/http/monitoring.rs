@@ -1,12 +1,12 @@
 //! Routes for monitoring and load balancers: health, readiness, metrics, and a snapshot of the rooms.
 
-use super::access;
+use super::assets;
+use super::door::{ListRooms, Permitted};
 use super::refusal::Refusal;
 use super::response::{json, text};
 use super::state::HttpState;
-use super::{assets, clock};
 use axum::extract::State;
-use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
@@ -76,12 +76,12 @@ pub(super) async fn metrics(State(state): State<Arc<HttpState>>, headers: Header
 /// `/debug/rooms`: rooms, participants and media workers. Needs the grant roomList, except in development mode.
 pub(super) async fn rooms(
     State(state): State<Arc<HttpState>>,
-    uri: Uri,
-    headers: HeaderMap,
+    permitted: Result<Permitted<ListRooms>, Refusal>,
 ) -> Result<Response, Refusal> {
     if !state.development {
-        let claims = access::claims(&headers, &access::query(&uri), &state.keys.get(), clock::now_s())?;
-        claims.filter(|claims| claims.video.room_list).ok_or(Refusal::Permission)?;
+        // This route answers 401 for a missing grant, as the server API does.
+        permitted
+            .map_err(|refusal| if matches!(refusal, Refusal::Denied(_)) { Refusal::Permission } else { refusal })?;
     }
     let mut answer = state.services()?.rooms.node_snapshot().await;
     let mut workers = Vec::new();

@@ -1,12 +1,12 @@
 //! `GET /meet/nodes`: the other nodes, at which the meeting page continues when its own node dies.
 
+use super::door::{Permitted, ReadLobby};
 use super::refusal::Refusal;
 use super::response::{json, open_to_pages, preflight};
 use super::state::HttpState;
-use super::{access, clock};
 use axum::Router;
 use axum::extract::State;
-use axum::http::{HeaderMap, StatusCode, Uri};
+use axum::http::StatusCode;
 use axum::middleware::from_fn;
 use axum::response::Response;
 use axum::routing::get;
@@ -21,11 +21,7 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
 
 /// URLs of the other nodes.
 /// `{"nodes": ["https://n2.example.org"]}`, for a token that may join a room.
-async fn list(State(state): State<Arc<HttpState>>, uri: Uri, headers: HeaderMap) -> Result<Response, Refusal> {
-    let claims = access::claims(&headers, &access::query(&uri), &state.keys.get(), clock::now_s())?;
-    if !claims.is_some_and(|claims| claims.video.room_join) {
-        return Err(Refusal::Permission);
-    }
+async fn list(State(state): State<Arc<HttpState>>, _: Permitted<ReadLobby>) -> Result<Response, Refusal> {
     other_nodes(&state)
 }
 

@@ -14,9 +14,6 @@ use super::state::HttpState;
 use crate::derived_keys::derive_all;
 use crate::stored_meetings::{Share, StoredMeeting};
 use starling_meeting::breakouts::main_room;
-use starling_node::RoomCall;
-use starling_protocol::livekit::{EgressInfo, Room};
-use starling_protocol::token::Claims;
 use starling_revocation::Revocation;
 
 /// Longest validity of a plain link, seconds: 366 days.
@@ -66,21 +63,6 @@ pub(super) async fn opens(state: &HttpState, link: &str, id: &str) -> Result<boo
     let Some(meeting) = state.stored_meetings().await?.get(room) else { return Ok(false) };
     let mut subjects = meeting.shares().map(|share| for_page(id, share)).chain([for_owner(id, &meeting)]);
     Ok(subjects.any(|subject| is_link(state, link, &subject)))
-}
-
-/// Refuses a host's token for the recording of a meeting with an owner, unless its holder is in the room that was recorded. Every user can
-/// get such a token, and so can next week's co-host.
-pub(super) async fn check_host(state: &HttpState, claims: &Claims, recording: &EgressInfo) -> Result<(), Refusal> {
-    let name = &recording.room_name;
-    let main = main_room(name).map_or(name.as_str(), |(main, _)| main);
-    if !claims.video.only_room || state.stored_meetings().await?.get(main).is_none_or(|it| it.owner().is_none()) {
-        return Ok(());
-    }
-    let rooms = &state.services()?.rooms;
-    let room: Option<Room> = rooms.call_room(name, RoomCall::Room).await?.message();
-    let is_present = room.is_some_and(|room| room.sid == recording.room_id)
-        && rooms.call_room(name, RoomCall::Participant { identity: claims.identity().into() }).await?.is_done();
-    is_present.then_some(()).ok_or(Refusal::Permission)
 }
 
 /// Whether the owner has withdrawn the plain links of a recording.

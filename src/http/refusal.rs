@@ -3,6 +3,7 @@
 use super::response::text;
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
+use starling_access::Denial;
 use starling_core::JoinError;
 use starling_egress::EgressError;
 use starling_meeting::Reply;
@@ -29,15 +30,15 @@ pub(crate) enum Refusal {
     /// The request has no token, or the token lacks the grant.
     #[error("permissions denied")]
     Permission,
+    /// The access policy has refused the request.
+    #[error(transparent)]
+    Denied(#[from] Denial),
     /// The join has metadata or attributes, which its token does not permit.
     #[error("permissions denied: metadata and attributes of a join need the grant canUpdateOwnMetadata")]
     OwnMetadata,
     /// The token names no room.
     #[error("no room name")]
     NoRoom,
-    /// The token names no identity.
-    #[error("identity cannot be empty")]
-    NoIdentity,
     /// A name or another text is too long.
     #[error(transparent)]
     Limit(#[from] LimitError),
@@ -122,7 +123,8 @@ impl Refusal {
             Self::Header | Self::Token(_) | Self::Permission | Self::OwnMetadata | Self::Login => {
                 StatusCode::UNAUTHORIZED
             }
-            Self::NoRoom | Self::NoIdentity | Self::Limit(_) | Self::Parameters(_) => StatusCode::BAD_REQUEST,
+            Self::Denied(denial) => denial_status(denial),
+            Self::NoRoom | Self::Limit(_) | Self::Parameters(_) => StatusCode::BAD_REQUEST,
             Self::Room(error) => StatusCode::from_u16(error.status()).unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
             Self::Grant { .. } | Self::AdminRole(_) => StatusCode::FORBIDDEN,
             Self::TooManyAttempts | Self::Egress(EgressError::TooMany) => StatusCode::TOO_MANY_REQUESTS,
@@ -165,6 +167,20 @@ impl Refusal {
 impl IntoResponse for Refusal {
     fn into_response(self) -> Response {
         self.response()
+    }
+}
+
+fn denial_status(denial: &Denial) -> StatusCode {
+    match denial {
+        Denial::Unauthorized => StatusCode::UNAUTHORIZED,
+        Denial::NoRoom | Denial::NoIdentity => StatusCode::BAD_REQUEST,
+        Denial::OtherRecording => StatusCode::NOT_FOUND,
+        Denial::Grant(_)
+        | Denial::Revoked
+        | Denial::Removed
+        | Denial::NotInMeeting
+        | Denial::OtherBreakoutRoom
+        | Denial::Role(_) => StatusCode::FORBIDDEN,
     }
 }
 

@@ -1,17 +1,16 @@
 //! The files of a recording's transcript.
 
-use super::egress::permitted_recording;
+use super::door::Watcher;
 use super::refusal::Refusal;
 use super::response::{open_to_pages, preflight};
 use super::state::HttpState;
 use axum::Router;
-use axum::extract::{ConnectInfo, Path, State};
-use axum::http::{HeaderMap, Uri, header};
+use axum::extract::State;
+use axum::http::{Uri, header};
 use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
 use starling_egress::TranscriptFormat;
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// Routes, also for pages of other origins.
@@ -24,15 +23,8 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
 }
 
 /// The transcript of a recording, as far as it has come. Needs the same permission as the recording.
-async fn file(
-    State(state): State<Arc<HttpState>>,
-    ConnectInfo(remote): ConnectInfo<SocketAddr>,
-    Path(id): Path<String>,
-    uri: Uri,
-    headers: HeaderMap,
-) -> Result<Response, Refusal> {
-    let info = permitted_recording(&state, remote, &id, &uri, &headers).await?;
-    if info.file_results.is_empty() {
+async fn file(State(state): State<Arc<HttpState>>, watcher: Watcher, uri: Uri) -> Result<Response, Refusal> {
+    if watcher.recording.file_results.is_empty() {
         return Err(Refusal::Unknown("recording"));
     }
     let (format, content_type) = match uri.path().rsplit('.').next() {
@@ -40,7 +32,8 @@ async fn file(
         Some("vtt") => (TranscriptFormat::Vtt, "text/vtt; charset=utf-8"),
         _ => (TranscriptFormat::Text, "text/plain; charset=utf-8"),
     };
-    let text = state.node()?.egress().transcript_file(&id, format).await?.ok_or(Refusal::Unknown("transcript"))?;
+    let text =
+        state.node()?.egress().transcript_file(&watcher.id, format).await?.ok_or(Refusal::Unknown("transcript"))?;
     let headers = [
         (header::CONTENT_TYPE, content_type),
         (header::CACHE_CONTROL, "no-store"),

@@ -1,6 +1,6 @@
 //! WHIP and WHEP: an offer comes in a POST, and the answer names the session's resource, which a DELETE at any node ends.
 
-use super::clock;
+use super::door::{self, Permitted, PublishByWhip, WatchByWhep};
 use super::refusal::Refusal;
 use super::response::{open_to_pages, text};
 use super::rtc::{PeerMode, checked_join};
@@ -64,14 +64,12 @@ async fn with_key(
 async fn with_token(
     State(state): State<Arc<HttpState>>,
     ConnectInfo(remote): ConnectInfo<SocketAddr>,
+    Permitted { caller, .. }: Permitted<PublishByWhip>,
     uri: Uri,
     headers: HeaderMap,
     offer: String,
 ) -> Result<Response, Response> {
-    let claims = claims(&state, remote, &uri, &headers).map_err(|refusal| refusal.response())?;
-    if claims.video.can_publish == Some(false) {
-        return Err(Refusal::Grant { grant: "canPublish" }.response());
-    }
+    let claims = admitted(&state, caller.claims, remote, &uri, &headers).await.map_err(|refusal| refusal.response())?;
     Ok(created(&state, &headers, service(&state, &headers).await?.whip(claims, &offer, remote).await))
 }
 
@@ -80,14 +78,12 @@ async fn watch(
     State(state): State<Arc<HttpState>>,
     ConnectInfo(remote): ConnectInfo<SocketAddr>,
     participant: Option<Path<String>>,
+    Permitted { caller, .. }: Permitted<WatchByWhep>,
     uri: Uri,
     headers: HeaderMap,
     offer: String,
 ) -> Result<Response, Response> {
-    let claims = claims(&state, remote, &uri, &headers).map_err(|refusal| refusal.response())?;
-    if claims.video.can_subscribe == Some(false) {
-        return Err(Refusal::Grant { grant: "canSubscribe" }.response());
-    }
+    let claims = admitted(&state, caller.claims, remote, &uri, &headers).await.map_err(|refusal| refusal.response())?;
     let identity = participant.map(|path| path.0).unwrap_or_default();
     Ok(created(&state, &headers, service(&state, &headers).await?.whep(claims, &identity, &offer, remote).await))
 }
@@ -122,9 +118,19 @@ async fn trickle(
     Ok(found)
 }
 
-fn claims(state: &HttpState, remote: SocketAddr, uri: &Uri, headers: &HeaderMap) -> Result<Claims, Refusal> {
-    Ok(checked_join(PeerMode::DualPeer, uri, headers, remote, &state.keys.get(), &state.limits.get(), clock::now_s())?
-        .claims)
+/// The claims with the settings of their meeting, as for a join over a WebSocket.
+async fn admitted(
+    state: &HttpState,
+    claims: Claims,
+    remote: SocketAddr,
+    uri: &Uri,
+    headers: &HeaderMap,
+) -> Result<Claims, Refusal> {
+    let mut join = checked_join(PeerMode::DualPeer, claims, uri, headers, remote, &state.limits.get())?;
+    // These protocols have no resumes, which would skip some of the meeting's rules.
+    join.parameters.reconnect = false;
+    door::admit(state, &mut join).await?;
+    Ok(join.claims)
 }
 
 async fn service(state: &HttpState, headers: &HeaderMap) -> Result<Arc<Ingress>, Response> {

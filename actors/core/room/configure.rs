@@ -9,15 +9,10 @@ use std::time::{Duration, Instant};
 
 impl RoomState {
     /// Applies the room settings of the first token. Later tokens change nothing, except that the first one of the meeting page
-    /// brings the stored settings of the meeting: an encoder or an application may have opened the room without them.
+    /// brings the settings of its meeting: an encoder, a telephone or an application may have opened the room without them.
     pub(super) fn configure(&mut self, claims: &Claims, now: Instant) {
-        if self.room.is_configured {
-            if claims.video.meeting_page && !self.meeting.has_page() {
-                self.configure_meeting(
-                    &RoomSettings::of_token(claims, &self.config.room.presets).tags,
-                    TagSource::Token,
-                );
-            }
+        let opens_meeting = claims.video.meeting_page && !self.meeting.has_page();
+        if self.room.is_configured && !opens_meeting {
             return;
         }
         self.room.is_configured = true;

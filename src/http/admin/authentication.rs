@@ -8,7 +8,7 @@ use crate::http::passwords::PasswordFingerprint;
 use crate::http::public_name::is_same_origin;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::http::{access, clock};
+use crate::http::{clock, door};
 use axum::extract::{ConnectInfo, FromRequestParts};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
@@ -181,7 +181,7 @@ pub(super) fn read_request(
 ) -> Result<Administrator, Refusal> {
     let bearer = headers.contains_key(header::AUTHORIZATION);
     if bearer {
-        let claims = access::claims(headers, &BTreeMap::new(), &state.keys.get(), now)?.ok_or(Refusal::Permission)?;
+        let claims = door::verified_claims(state, headers, None)?.ok_or(Refusal::Permission)?;
         return read_claims(&claims);
     }
     if let Some(ticket) = ticket(headers) {

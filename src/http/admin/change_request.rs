@@ -5,7 +5,7 @@ use super::authentication::{Administrator, Operator};
 use super::body::{DrainBody, read};
 use super::queries::drain_of;
 use crate::audit::{AuditAction, AuditEvent, admin_actor};
-use crate::http::access::request_key;
+use crate::http::door::request_key;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use axum::body::Bytes;

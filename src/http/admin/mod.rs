@@ -168,13 +168,14 @@ async fn open_to_other_nodes(mut response: Response) -> Response {
     response
 }
 
-/// Checks that a request comes from an administrator who may see content.
+/// Checks that a request comes from an administrator who may see content; returns the user's name.
 ///
 /// # Errors
 /// [`Refusal`], as the admin API returns it.
-pub(super) fn may_look(state: &HttpState, remote: SocketAddr, headers: &HeaderMap) -> Result<(), Refusal> {
+pub(super) fn may_look(state: &HttpState, remote: SocketAddr, headers: &HeaderMap) -> Result<String, Refusal> {
     let administrator = authentication::authenticate(state, Some(remote.ip()), headers, clock::now_s())?;
-    Ok(administrator.role.check(AdminAction::ViewContent)?)
+    administrator.role.check(AdminAction::ViewContent)?;
+    Ok(administrator.name)
 }
 
 /// Checks that a request comes from an operator, as for the admin API; returns the user's name.

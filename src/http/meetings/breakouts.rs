@@ -9,7 +9,7 @@ use starling_node::{RoomAnswer, RoomCall, Transfer, TransferError};
 use starling_runtime::blob::Blob;
 
 /// Whether participants of a main room may be in breakout rooms.
-pub(super) async fn are_open(state: &HttpState, main: &str) -> Result<bool, Refusal> {
+pub(crate) async fn are_open(state: &HttpState, main: &str) -> Result<bool, Refusal> {
     let Some(reply) = ask_room(state, main, "breakouts/state", &json!({})).await? else { return Ok(false) };
     let plan: serde_json::Value = serde_json::from_slice(&reply.body.bytes()).unwrap_or_default();
     Ok(plan["open"] == true)

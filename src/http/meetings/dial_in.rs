@@ -1,8 +1,9 @@
 //! The PINs of meetings. Every node derives them like links, so that none is stored, and withdrawing all links changes the PIN.
 
-use super::running::{record_join, update_token};
+use super::running::record_join;
 use crate::config::MeetingAccess;
 use crate::derived_keys::derive_all;
+use crate::http::door;
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use crate::room_backend::BoxFuture;
@@ -99,11 +100,12 @@ impl Meetings for DialIn {
     fn join(&self, mut join: Join) -> BoxFuture<'_, Result<LocalSession, JoinError>> {
         let refused = |refusal| match refusal {
             Refusal::Room(error) => error,
+            Refusal::Denied(_) => JoinError::TokenRevoked,
             other => JoinError::Unavailable { reason: other.to_string().into() },
         };
         Box::pin(async move {
             let state = self.state.upgrade().ok_or(Refusal::Draining).map_err(refused)?;
-            update_token(&state, &mut join).await.map_err(refused)?;
+            door::admit_claims(&state, &mut join).await.map_err(refused)?;
             let grants = join.claims.video.clone();
             LocalSession::open(&self.rooms, join).await.inspect(|_| record_join(&state, &grants))
         })

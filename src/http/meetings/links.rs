@@ -7,25 +7,23 @@ use super::removal::withdraw_all;
 use super::role::Role;
 use super::settings::{self, Entry, SettingsRequest};
 use super::state::LINKS;
-use crate::config::MeetingAccess;
 use crate::http::access::public_url;
-use crate::http::admin::{may_operate, read_json};
+use crate::http::admin::read_json;
+use crate::http::door::{Inviter, request_key};
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
-use crate::http::{access, clock, pasted_links};
+use crate::http::{clock, pasted_links};
 use crate::stored_meetings::Change;
 use axum::body::Bytes;
-use axum::extract::{ConnectInfo, State};
+use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::Deserialize;
 use serde_json::json;
+use starling_access::Action;
 use starling_meeting::Lock;
-use starling_protocol::token::VideoGrants;
 use starling_revocation::Revocation;
-use std::collections::BTreeMap;
-use std::net::SocketAddr;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, LazyLock};
 
@@ -63,12 +61,13 @@ pub(super) struct WithdrawRequest {
 /// `POST /meet/links`: `{"url": "https://…/m/ROOM/LINK", "path": "/m/ROOM/LINK", "role": "guest", "expires_at": 1800000000}`.
 pub(super) async fn create(
     State(state): State<Arc<HttpState>>,
-    ConnectInfo(remote): ConnectInfo<SocketAddr>,
+    inviter: Inviter,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, MeetingRefusal> {
     let LinkRequest { room, role, expires_s, title, entry, wait_for_host, locks } = read_json(&headers, &body)?;
-    let who = authorize(&state, remote, &headers, &room)?;
+    inviter.may(if role == Role::Host { Action::InviteHost } else { Action::Invite }, &room)?;
+    let who = inviter.name();
     state.limits.get().check_room_name(&room).map_err(Refusal::from)?;
     let validity_s = expires_s.unwrap_or(VALIDITY_S);
     if !(1..=VALIDITY_MAX_S).contains(&validity_s) {
@@ -84,7 +83,7 @@ pub(super) async fn create(
     // A link that is created right after all links of the room were withdrawn is valid.
     let created_at = clock::now_s().max(state.services()?.rooms.links_withdrawn_until(&room) + 1);
     let link = MeetingLink { created_at, validity_s, role, number: NEXT_NUMBER.fetch_add(1, Ordering::Relaxed) % 32 };
-    let path = link_path(&state, &room, &link, access::request_key(&state, &headers).as_deref())?;
+    let path = link_path(&state, &room, &link, request_key(&state, &headers).as_deref())?;
     state.services()?.rooms.note_link(&room, created_at).await;
     tracing::info!(who, room, ?role, validity_s, "meeting link created");
     let url = format!("{}{path}", public_url(&state, &headers));
@@ -110,12 +109,13 @@ pub(super) fn link_path(
 /// `POST /meet/links/withdraw`: every node refuses the links from now on. Participants who are in the meeting stay.
 pub(super) async fn withdraw(
     State(state): State<Arc<HttpState>>,
-    ConnectInfo(remote): ConnectInfo<SocketAddr>,
+    inviter: Inviter,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, MeetingRefusal> {
     let WithdrawRequest { room, link } = read_json(&headers, &body)?;
-    let who = authorize(&state, remote, &headers, &room)?;
+    inviter.may(Action::Invite, &room)?;
+    let who = inviter.name();
     match &link {
         Some(link) => withdraw_one(&state, &room, &pasted_links::link_in(link)).await?,
         None => withdraw_all(&state, &room).await?,
@@ -138,32 +138,4 @@ async fn withdraw_one(state: &HttpState, room: &str, link: &str) -> Result<(), M
         Err(refusal) => return Err(refusal),
     }
     Ok(rooms.store_withdrawn_links().await.map_err(Refusal::from)?)
-}
-
-/// Checks that a request may manage the links of a room; returns the name of its sender. Hosts and applications send an
-/// access token, operators the token or login of the admin API.
-pub(super) fn authorize(
-    state: &HttpState,
-    remote: SocketAddr,
-    headers: &HeaderMap,
-    room: &str,
-) -> Result<String, MeetingRefusal> {
-    if state.meetings.config.access == MeetingAccess::Off {
-        return Err(MeetingRefusal::Off);
-    }
-    if room.is_empty() {
-        return Err(Refusal::NoRoom.into());
-    }
-    let claims = access::claims(headers, &BTreeMap::new(), &state.keys.get(), clock::now_s())?;
-    match claims.filter(|claims| claims.admin.is_empty()) {
-        Some(claims) if may_invite(&claims.video, room) => Ok(format!("{} of key {}", claims.identity(), claims.iss)),
-        Some(_) => Err(Refusal::Grant { grant: "roomAdmin or roomCreate for this room" }.into()),
-        None => Ok(may_operate(state, remote, headers)?),
-    }
-}
-
-/// With LiveKit, roomCreate applies to all rooms. A participant's token must not open other meetings, though.
-fn may_invite(grants: &VideoGrants, room: &str) -> bool {
-    let is_of_room = grants.room == room;
-    (grants.room_admin && is_of_room) || (grants.room_create && (is_of_room || grants.room.is_empty()))
 }

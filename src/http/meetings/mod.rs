@@ -2,7 +2,7 @@
 //! both for a token, and the meetings that users own.
 
 mod attendance;
-mod breakouts;
+pub(super) mod breakouts;
 pub(crate) mod dial_in;
 mod embed;
 mod embed_origins;
@@ -20,7 +20,7 @@ mod own_meetings;
 mod own_recordings;
 mod ownership;
 mod past;
-mod refusal;
+pub(super) mod refusal;
 pub(super) mod removal;
 mod retention;
 mod role;

@@ -4,10 +4,10 @@
 use super::refusal::MeetingRefusal;
 use super::settings::is_success;
 use super::{breakouts, live_preview, running, webinar};
+use crate::http::door::{Permitted, UseRoom};
 use crate::http::refusal::Refusal;
 use crate::http::response::{open_to_pages, preflight, text};
 use crate::http::state::HttpState;
-use crate::http::{access, clock};
 use axum::Router;
 use axum::body::{Body, Bytes};
 use axum::extract::{DefaultBodyLimit, Path, State};
@@ -18,8 +18,6 @@ use axum::routing::post;
 use starling_meeting::breakouts::main_room;
 use starling_meeting::{Caller, Meeting, Reply, WEBINAR_PREVIEW};
 use starling_node::{RoomAnswer, RoomCall};
-use starling_protocol::token::Claims;
-use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// Largest body of a request, bytes: a long whiteboard drawing.
@@ -37,16 +35,17 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
 async fn perform(
     State(state): State<Arc<HttpState>>,
     Path((feature, method)): Path<(String, String)>,
+    Permitted { caller, .. }: Permitted<UseRoom>,
     headers: HeaderMap,
     body: Bytes,
 ) -> Response {
     let performed = async {
-        let (path, claims) = (format!("{feature}/{method}"), participant(&state, &headers)?);
+        let path = format!("{feature}/{method}");
         running::check_request(&state, &path, &body)?;
-        let reply = forward(&state, &path, &claims, body.clone()).await?;
+        let reply = forward(&state, &path, &caller, body.clone()).await?;
         // The room decides who is a host, so it comes first.
         if is_success(&reply) {
-            running::store_change(&state, &headers, &claims.video, &path, &body).await?;
+            running::store_change(&state, &headers, &caller.claims.video, &path, &body).await?;
         }
         Ok::<_, MeetingRefusal>(response(reply))
     };
@@ -57,18 +56,14 @@ async fn perform(
     })
 }
 
-fn participant(state: &HttpState, headers: &HeaderMap) -> Result<Claims, Refusal> {
-    let claims = access::claims(headers, &BTreeMap::new(), &state.keys.get(), clock::now_s())?;
-    let claims =
-        claims.filter(|claims| claims.video.room_join || claims.video.room_admin).ok_or(Refusal::Permission)?;
-    if claims.video.room.is_empty() {
-        return Err(Refusal::NoRoom);
-    }
-    Ok(claims)
-}
-
-async fn forward(state: &HttpState, path: &str, claims: &Claims, body: Bytes) -> Result<Reply, Refusal> {
-    let (room, identity) = (&claims.video.room, claims.identity());
+async fn forward(
+    state: &HttpState,
+    path: &str,
+    caller: &starling_access::Caller,
+    body: Bytes,
+) -> Result<Reply, Refusal> {
+    let room = &caller.claims.video.room;
+    let identity = caller.claims.identity();
     // People in a breakout room are about to return to the main room.
     if path == live_preview::PATH {
         return Ok(Reply::json(&live_preview::of_room(state, main_room(room).map_or(room, |(main, _)| main)).await?));
@@ -88,14 +83,16 @@ async fn forward(state: &HttpState, path: &str, claims: &Claims, body: Bytes) ->
             return Ok(reply);
         }
     }
-    let from = Caller { identity: identity.to_owned(), is_host: claims.video.room_admin, ..Caller::default() };
+    let from = Caller { identity: identity.to_owned(), is_host: caller.is_host(), ..Caller::default() };
     if path == WEBINAR_PREVIEW {
+        // The answer is about the role after the join.
+        let from = Caller { is_host: caller.grants().room_admin, ..from };
         return Ok(Reply::json(
             &serde_json::json!({ "viewer": webinar::will_be_viewer(state, room, from).await.unwrap_or(false) }),
         ));
     }
     let call = RoomCall::Meeting { from, path: path.to_owned(), body: body.into() };
-    match state.services()?.rooms.call_room(&claims.video.room, call).await? {
+    match state.services()?.rooms.call_room(room, call).await? {
         RoomAnswer::Meeting(reply) => Ok(reply),
         _ => Err(Refusal::Unknown("participant in the room")),
     }

@@ -1,27 +1,26 @@
 //! The telephone in a host's invitation dialog: the meeting's PIN, and calls to guests.
 
 use super::dial_in::{DialInBody, is_offered};
-use super::links::authorize;
 use super::login::owner;
 use super::refusal::MeetingRefusal;
 use super::settings::origin;
 use crate::config::MeetingAccess;
 use crate::http::admin::read_json;
+use crate::http::door::Inviter;
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
 use crate::http::twirp::error::TwirpError;
-use crate::http::{access, clock};
 use crate::stored_meetings::Change;
 use axum::body::Bytes;
-use axum::extract::{ConnectInfo, State};
+use axum::extract::State;
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
 use serde_json::json;
+use starling_access::Action;
 use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_meeting::breakouts::main_room;
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 /// Request for the PIN of a meeting.
@@ -41,22 +40,20 @@ pub(super) struct CallRequest {
 }
 
 /// Where every visitor can become a host, calls at the operator's expense need a login.
-fn may_call(state: &HttpState, headers: &HeaderMap) -> bool {
-    let claims = access::claims(headers, &Default::default(), &state.keys.get(), clock::now_s());
-    let is_of_page = claims.is_ok_and(|claims| claims.is_some_and(|claims| claims.video.only_room));
-    !is_of_page || state.meetings.config.access != MeetingAccess::Open || owner(state, headers).is_ok()
+fn may_call(state: &HttpState, inviter: &Inviter, headers: &HeaderMap) -> bool {
+    !inviter.is_host() || state.meetings.config.access != MeetingAccess::Open || owner(state, headers).is_ok()
 }
 
 /// The numbers and the PIN of a meeting, which is stored if it is new, and the prefixes that its host may call.
 /// `{"dial_in": {"numbers": ["+49 30 1234567"], "pin": "12345678901"}, "dial_prefixes": ["+49"]}`.
 pub(super) async fn describe(
     State(state): State<Arc<HttpState>>,
-    ConnectInfo(remote): ConnectInfo<SocketAddr>,
+    inviter: Inviter,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, MeetingRefusal> {
     let TelephoneRequest { room } = read_json(&headers, &body)?;
-    authorize(&state, remote, &headers, &room)?;
+    inviter.may(Action::Invite, &room)?;
     state.limits.get().check_room_name(&room).map_err(Refusal::from)?;
     let mut dial_in = None;
     if is_offered(&state) && !is_meeting_room(&room) && main_room(&room).is_none() {
@@ -65,7 +62,7 @@ pub(super) async fn describe(
         stored.store().await.map_err(Refusal::from)?;
         dial_in = DialInBody::of(&state, &meeting)?;
     }
-    let providers = state.telephone_settings.providers.iter().filter(|_| may_call(&state, &headers));
+    let providers = state.telephone_settings.providers.iter().filter(|_| may_call(&state, &inviter, &headers));
     let prefixes: Vec<_> = providers.flat_map(|provider| &provider.dial_prefixes).collect();
     Ok(json(StatusCode::OK, &json!({ "dial_in": dial_in, "dial_prefixes": prefixes })))
 }
@@ -74,13 +71,14 @@ pub(super) async fn describe(
 /// `{"identity": "sip_SCL_…"}`.
 pub(super) async fn call(
     State(state): State<Arc<HttpState>>,
-    ConnectInfo(remote): ConnectInfo<SocketAddr>,
+    inviter: Inviter,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, MeetingRefusal> {
     let CallRequest { room, number } = read_json(&headers, &body)?;
-    let who = authorize(&state, remote, &headers, &room)?;
-    if !may_call(&state, &headers) {
+    inviter.may(Action::Invite, &room)?;
+    let who = inviter.name();
+    if !may_call(&state, &inviter, &headers) {
         return Err(Refusal::Permission.into());
     }
     tracing::info!(who, room, "call to a guest requested");

@@ -1,12 +1,11 @@
 //! Checks and parameters of a join that need no room.
 
-use crate::http::access::{claims, query};
+use crate::http::access::query;
 use crate::http::refusal::Refusal;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::Response;
 use starling_core::Join;
 use starling_protocol::join::JoinParameters;
-use starling_protocol::keys::KeyRing;
 use starling_protocol::limits::Limits;
 use starling_protocol::livekit::client_info::Sdk;
 use starling_protocol::token::Claims;
@@ -21,27 +20,16 @@ pub(crate) enum PeerMode {
     SinglePeer,
 }
 
-/// Checks everything about a join that needs no room: token, grants, limits and parameters.
+/// Checks the limits and the parameters of a permitted caller's join.
 pub(crate) fn join(
     mode: PeerMode,
+    mut claims: Claims,
     uri: &Uri,
     headers: &HeaderMap,
     remote: SocketAddr,
-    keys: &KeyRing,
     limits: &Limits,
-    now_s: i64,
 ) -> Result<Join, Refusal> {
     let query = query(uri);
-    let mut claims = claims(headers, &query, keys, now_s)?.ok_or(Refusal::Permission)?;
-    if !claims.video.room_join {
-        return Err(Refusal::Permission);
-    }
-    if claims.identity().is_empty() {
-        return Err(Refusal::NoIdentity);
-    }
-    if claims.video.room.is_empty() {
-        return Err(Refusal::NoRoom);
-    }
     claims.sub = claims.identity().to_owned();
     publish_only(&mut claims, query.get("publish").map_or("", String::as_str))?;
     limits.check_room_name(&claims.video.room)?;

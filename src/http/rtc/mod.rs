@@ -12,7 +12,7 @@ mod socket;
 mod unacked_requests;
 pub(crate) mod websocket_handoff;
 
-use super::clock;
+use super::door::{self, Permitted};
 use super::meetings::running;
 use super::refusal::Refusal;
 use super::response::text;
@@ -40,13 +40,14 @@ pub(super) async fn open(
     Extension(mode): Extension<PeerMode>,
     State(state): State<Arc<HttpState>>,
     ConnectInfo(remote): ConnectInfo<SocketAddr>,
+    permitted: Result<Permitted<door::Join>, Refusal>,
     mut parts: Request,
 ) -> Response {
     let Some(upgrade) = Upgrade::of(&mut parts) else { return StatusCode::NOT_FOUND.into_response() };
     let (parts, _) = parts.into_parts();
     let mut participant = ParticipantKey::default();
     let mut resume_by = ResumeBy::Leave;
-    let admitted = match request(mode, &state, remote, &parts.uri, &parts.headers) {
+    let admitted = match request(mode, &state, permitted, remote, &parts.uri, &parts.headers) {
         Ok(mut join) => {
             participant = (join.claims.video.room.clone(), join.claims.sub.clone());
             resume_by = ResumeBy::of(&join.parameters.client);
@@ -85,7 +86,7 @@ pub(super) async fn open(
 
 async fn start_session(state: &Arc<HttpState>, mut join: Join) -> Result<AcceptedSession, Refusal> {
     let rooms = &state.services_after_start().await?.rooms;
-    running::update_token(state, &mut join).await?;
+    door::admit(state, &mut join).await?;
     let (grants, is_resume) = (join.claims.video.clone(), join.parameters.reconnect);
     let session = rooms.join(join).await?;
     if !is_resume {
@@ -100,6 +101,7 @@ pub(super) async fn validate(
     Extension(mode): Extension<PeerMode>,
     State(state): State<Arc<HttpState>>,
     ConnectInfo(remote): ConnectInfo<SocketAddr>,
+    permitted: Result<Permitted<door::Join>, Refusal>,
     method: Method,
     uri: Uri,
     headers: HeaderMap,
@@ -108,8 +110,9 @@ pub(super) async fn validate(
         StatusCode::NO_CONTENT.into_response()
     } else {
         let checked = async {
-            let join = request(mode, &state, remote, &uri, &headers)?;
+            let mut join = request(mode, &state, permitted, remote, &uri, &headers)?;
             let rooms = &state.services_after_start().await?.rooms;
+            door::check_breakout_room(&state, &mut join).await?;
             if let Some(application) = state.application_of(&join.claims.video.room)? {
                 application.welcome(&join.claims.video).await?.ok_or(starling_core::JoinError::RoomNotFound)?;
             }
@@ -132,9 +135,10 @@ pub(super) async fn validate(
 fn request(
     mode: PeerMode,
     state: &HttpState,
+    permitted: Result<Permitted<door::Join>, Refusal>,
     remote: SocketAddr,
     uri: &Uri,
     headers: &HeaderMap,
 ) -> Result<Join, Refusal> {
-    join::join(mode, uri, headers, remote, &state.keys.get(), &state.limits.get(), clock::now_s())
+    join::join(mode, permitted?.caller.claims, uri, headers, remote, &state.limits.get())
 }

@@ -4,6 +4,7 @@ use super::pong;
 use crate::room_backend::{AcceptedSession, BoxFuture, RequestSink, RoomBackend};
 use futures_util::StreamExt;
 use serde_json::json;
+use starling_actor_types::standing::{Participation, STANDING_PATH, Standing};
 use starling_cluster::messaging::ClusterHandle;
 use starling_core::{Join, JoinError, ParticipantSnapshot, Plan, RecordingControl, RoomSnapshot, RoomsSnapshot};
 use starling_egress::{EgressError, EgressFilter, PAUSED, RecordingWork};
@@ -17,6 +18,7 @@ use starling_objects::{ChatFile, FileBody, FileError, NewFile, Report};
 use starling_placement::MoveRefusal;
 use starling_protocol::id::NodeId;
 use starling_protocol::livekit as lk;
+use starling_protocol::token::Claims;
 use starling_revocation::{Revocation, TooManyLinks};
 use starling_rooms::{RelocateError, SessionError, SessionOutput, Successor};
 use starling_runtime::blob::Blob;
@@ -273,6 +275,10 @@ impl RoomBackend for FakeRooms {
             Ok(match (room, call) {
                 ("r", RoomCall::MuteTrack(request)) if request.track_sid == "TR_x" => RoomAnswer::Nothing,
                 ("r", RoomCall::Participant { identity }) if identity != "ada" => RoomAnswer::Nothing,
+                ("class", RoomCall::Meeting { path, .. }) if path == STANDING_PATH => {
+                    let standing = Standing { participation: Participation::Present, ..Standing::default() };
+                    RoomAnswer::Meeting(starling_meeting::Reply::json(&standing))
+                }
                 ("class", RoomCall::Meeting { from, .. }) => RoomAnswer::Meeting(starling_meeting::Reply {
                     status: if from.is_host { 200 } else { 403 },
                     body: b"{}".to_vec().into(),
@@ -405,6 +411,15 @@ impl RoomBackend for FakeRooms {
         let matches =
             |it: &Revocation| it.room == room && (it.link == link && !link.is_empty() || created_at <= it.links_until);
         withdrawn.iter().any(matches)
+    }
+
+    fn is_token_revoked(&self, room: &str, claims: &Claims) -> bool {
+        let withdrawn = self.withdrawn.lock().expect("revocations");
+        withdrawn.iter().any(|it| it.room == room && it.identity == claims.sub && it.refuses(claims))
+    }
+
+    fn meeting_ended_ms(&self, _: &str) -> i64 {
+        0
     }
 
     fn links_withdrawn_until(&self, room: &str) -> i64 {

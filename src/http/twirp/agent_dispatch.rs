@@ -2,42 +2,41 @@
 
 use super::call::Call;
 use super::error::{Code, TwirpError};
-use super::grants::may_administer;
 use super::room_service::{ask_room, check_length, list};
 use crate::http::state::HttpState;
 use crate::room_backend::RoomBackend;
 use axum::response::Response;
+use starling_access::{Action, Caller, Object};
 use starling_core::{CallRefusal, check_deployment};
 use starling_node::RoomCall;
 use starling_protocol::limits::Limits;
 use starling_protocol::livekit as lk;
-use starling_protocol::token::Claims;
 use starling_runtime::blob::Blob;
 use std::collections::HashMap;
 
-/// Carries out a call. The token's grants are checked first.
+/// Carries out a call.
 pub(super) async fn serve(
     state: &HttpState,
     rooms: &dyn RoomBackend,
-    claims: &Claims,
+    caller: &Caller,
     method: &str,
     call: &Call,
 ) -> Result<Response, TwirpError> {
     match method {
         "CreateDispatch" => {
             let request: lk::CreateAgentDispatchRequest = call.read()?;
-            may_administer(&claims.video, &request.room)?;
+            caller.may(Action::Administer, Object::Room(&request.room))?;
             check_agent(&request.metadata, &request.attributes, &request.deployment, &state.limits.get())?;
             Ok(call.answer(&create(rooms, request, state.auto_create).await?))
         }
         "DeleteDispatch" => {
             let lk::DeleteAgentDispatchRequest { dispatch_id: id, room } = call.read()?;
-            may_administer(&claims.video, &room)?;
+            caller.may(Action::Administer, Object::Room(&room))?;
             Ok(call.answer(&ask_room::<lk::AgentDispatch>(rooms, &room, RoomCall::DeleteDispatch { id }).await?))
         }
         "ListDispatch" => {
             let lk::ListAgentDispatchRequest { dispatch_id: id, room } = call.read()?;
-            may_administer(&claims.video, &room)?;
+            caller.may(Action::Administer, Object::Room(&room))?;
             Ok(call.answer(&list::<lk::ListAgentDispatchResponse>(rooms, &room, RoomCall::Dispatches { id }).await?))
         }
         _ => Err(TwirpError::new(Code::Unimplemented, format!("{method} is not supported"))),

@@ -4,6 +4,7 @@ use crate::http::response::json;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
+use starling_access::Denial;
 use starling_core::JoinError;
 use starling_egress::EgressError;
 use starling_node::{CallRefusal, TransferError, Unavailable};
@@ -84,6 +85,17 @@ impl IntoResponse for TwirpError {
             body["meta"][name] = value.into();
         }
         json(status, &body)
+    }
+}
+
+impl From<Denial> for TwirpError {
+    fn from(denial: Denial) -> Self {
+        let text = match denial {
+            Denial::Grant(grant) => format!("permissions denied: the token needs the grant {grant}"),
+            Denial::OtherRecording => "permissions denied: the recording is not of the token's meeting".into(),
+            denial => denial.to_string(),
+        };
+        Self::new(Code::Unauthenticated, text)
     }
 }
 

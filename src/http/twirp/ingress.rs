@@ -2,25 +2,28 @@
 
 use super::call::Call;
 use super::error::{Code, TwirpError};
-use super::grants::may_manage_ingress;
 use crate::http::access::public_url;
 use crate::http::state::HttpState;
 use axum::http::{HeaderMap, Uri};
 use axum::response::Response;
+use starling_access::{Action, Caller, Denial, Object};
 use starling_ingress::IngressError;
 use starling_protocol::livekit as lk;
-use starling_protocol::token::Claims;
 
-/// Carries out a call. The token's grants are checked first.
+/// Name of the ingress that *Stream from OBS* creates.
+const PAGE_INGRESS_NAME: &str = "OBS";
+/// Identity of that ingress's participant.
+const PAGE_INGRESS_IDENTITY: &str = "obs";
+
+/// Carries out a call.
 pub(super) async fn serve(
     state: &HttpState,
-    claims: &Claims,
+    caller: &Caller,
     method: &str,
     headers: &HeaderMap,
     call: &Call,
 ) -> Result<Response, TwirpError> {
-    let (grants, limits) = (&claims.video, state.limits.get());
-    may_manage_ingress(grants, &grants.room)?;
+    let limits = state.limits.get();
     let ingress = state.ingress.service()?;
     let with_url = |info: lk::IngressInfo| lk::IngressInfo {
         url: url(state, headers, info.input_type()).unwrap_or_default(),
@@ -29,7 +32,8 @@ pub(super) async fn serve(
     let info = match method {
         "CreateIngress" => {
             let request: lk::CreateIngressRequest = call.read()?;
-            may_manage_ingress(grants, &request.room_name)?;
+            let action = action_for(&request.name, &request.participant_identity, &request.url);
+            caller.may(action, Object::Room(&request.room_name))?;
             if request.url.is_empty() && url(state, headers, request.input_type()).is_none() {
                 return Err(TwirpError::new(
                     Code::FailedPrecondition,
@@ -40,24 +44,26 @@ pub(super) async fn serve(
         }
         "UpdateIngress" => {
             let request: lk::UpdateIngressRequest = call.read()?;
-            may_manage_ingress(grants, &ingress.find(&request.ingress_id).await?.room_name)?;
+            may_manage(caller, &ingress.find(&request.ingress_id).await?)?;
             if !request.room_name.is_empty() {
-                may_manage_ingress(grants, &request.room_name)?;
+                caller.may(Action::ManageIngress, Object::Room(&request.room_name))?;
             }
             ingress.update(request, &limits).await?
         }
         "DeleteIngress" => {
             let lk::DeleteIngressRequest { ingress_id } = call.read()?;
-            may_manage_ingress(grants, &ingress.find(&ingress_id).await?.room_name)?;
+            may_manage(caller, &ingress.find(&ingress_id).await?)?;
             ingress.delete(&ingress_id).await?
         }
         "ListIngress" => {
             let lk::ListIngressRequest { room_name, ingress_id, .. } = call.read()?;
-            let items = ingress.list(&room_name, &ingress_id).await?;
-            may_manage_ingress(
-                grants,
-                items.first().filter(|_| !ingress_id.is_empty()).map_or(&room_name, |it| &it.room_name),
-            )?;
+            let mut items = ingress.list(&room_name, &ingress_id).await?;
+            let room = match items.first() {
+                Some(found) if !ingress_id.is_empty() => &found.room_name,
+                _ => &room_name,
+            };
+            caller.may(Action::ManageStreamKey, Object::Room(room))?;
+            items.retain(|info| may_manage(caller, info).is_ok());
             return Ok(call.answer(&lk::ListIngressResponse {
                 items: items.into_iter().map(with_url).collect(),
                 next_page_token: None,
@@ -66,6 +72,16 @@ pub(super) async fn serve(
         _ => return Err(TwirpError::new(Code::Unimplemented, format!("{method} is not supported"))),
     };
     Ok(call.answer(&with_url(info)))
+}
+
+fn may_manage(caller: &Caller, info: &lk::IngressInfo) -> Result<(), Denial> {
+    caller.may(action_for(&info.name, &info.participant_identity, ""), Object::Room(&info.room_name))
+}
+
+/// With another identity, a stream key could replace a participant.
+fn action_for(name: &str, identity: &str, source_url: &str) -> Action {
+    let is_of_page = name == PAGE_INGRESS_NAME && identity == PAGE_INGRESS_IDENTITY && source_url.is_empty();
+    if is_of_page { Action::ManageStreamKey } else { Action::ManageIngress }
 }
 
 /// The address for a sender; `None` if this node knows of no RTMP port.

@@ -1,18 +1,19 @@
 //! LiveKit's server API (`/twirp/<service>/<method>`): Twirp calls with protobuf or JSON bodies, on any node.
 
+mod actions;
 mod agent_dispatch;
 pub(super) mod call;
+mod egress;
 pub(super) mod error;
-pub(super) mod grants;
 mod ingress;
 mod newer_requests;
 mod room_service;
 mod sip;
 
+use super::door;
 use super::refusal::Refusal;
 use super::response::{open_to_pages, preflight};
 use super::state::HttpState;
-use super::{access, clock, egress};
 use crate::room_backend::RoomBackend;
 use axum::Router;
 use axum::body::Bytes;
@@ -23,7 +24,7 @@ use axum::response::{IntoResponse, Response};
 use axum::routing::any;
 use call::Call;
 use error::{Code, TwirpError};
-use starling_protocol::token::Claims;
+use starling_access::Caller;
 use std::sync::Arc;
 
 /// Routes of the server API, with `start` before each path.
@@ -40,7 +41,7 @@ async fn call(State(state): State<Arc<HttpState>>, Path(call): Path<String>, req
     }
 }
 
-/// Answers a call. Reads the body only if the token is valid.
+/// Answers a call. Reads the body only if the caller may use the method.
 async fn answer(
     state: &Arc<HttpState>,
     service: &str,
@@ -48,41 +49,47 @@ async fn answer(
     mut request: Request,
 ) -> Result<Response, Response> {
     let refuse = |refusal: Refusal| refusal.response();
-    let query = access::query(request.uri());
-    let claims = access::claims(request.headers(), &query, &state.keys.get(), clock::now_s()).map_err(refuse)?;
+    let action = actions::of_method(service, method).map_err(IntoResponse::into_response)?;
+    let uri = request.uri().clone();
     let headers = request.headers().clone();
+    let caller = match door::permit(state, &uri, &headers, action).await {
+        Ok(caller) => caller,
+        Err(Refusal::Denied(denial)) => return Err(TwirpError::from(denial).into_response()),
+        Err(Refusal::Unavailable(error)) => return Err(TwirpError::from(error).into_response()),
+        Err(refusal) => return Err(refuse(refusal)),
+    };
+
     DefaultBodyLimit::max(state.limits.get().api_body_bytes()).apply(&mut request);
     let body = Bytes::from_request(request, state).await.map_err(IntoResponse::into_response)?;
     let rooms = &*state.services_after_start().await.map_err(refuse)?.rooms;
-    // Without a token, the methods refuse for want of a grant.
-    let result = dispatch(state, rooms, &claims.unwrap_or_default(), (service, method), (&headers, body)).await;
+    let result = dispatch(state, rooms, &caller, (service, method), (&headers, body)).await;
     result.map_err(IntoResponse::into_response)
 }
 
 async fn dispatch(
     state: &HttpState,
     rooms: &dyn RoomBackend,
-    claims: &Claims,
+    caller: &Caller,
     (service, method): (&str, &str),
     (headers, body): (&HeaderMap, Bytes),
 ) -> Result<Response, TwirpError> {
     match service {
         "livekit.RoomService" => {
-            room_service::serve(state, rooms, claims, method, &Call::new(service, method, headers, body)?).await
+            room_service::serve(state, rooms, caller, method, &Call::new(service, method, headers, body)?).await
         }
         "livekit.AgentDispatchService" => {
-            agent_dispatch::serve(state, rooms, claims, method, &Call::new(service, method, headers, body)?).await
+            agent_dispatch::serve(state, rooms, caller, method, &Call::new(service, method, headers, body)?).await
         }
         "livekit.Egress" => {
-            egress::serve(state, rooms, claims, method, &Call::new(service, method, headers, body)?).await
+            egress::serve(state, rooms, caller, method, &Call::new(service, method, headers, body)?).await
         }
         "livekit.Ingress" => {
-            ingress::serve(state, claims, method, headers, &Call::new(service, method, headers, body)?).await
+            ingress::serve(state, caller, method, headers, &Call::new(service, method, headers, body)?).await
         }
-        "livekit.SIP" => sip::serve(state, claims, method, &Call::new(service, method, headers, body)?).await,
+        "livekit.SIP" => sip::serve(state, caller, method, &Call::new(service, method, headers, body)?).await,
         // The extension has the messages of `StopEgress`.
         "starling.Egress" => {
-            egress::pause(rooms, claims, method, &Call::new("livekit.Egress", "StopEgress", headers, body)?).await
+            egress::pause(rooms, caller, method, &Call::new("livekit.Egress", "StopEgress", headers, body)?).await
         }
         _ => Err(TwirpError::no_handler(&format!("/twirp/{service}/{method}"))),
     }

@@ -3,17 +3,16 @@
 use super::agent_dispatch::check_agent;
 use super::call::Call;
 use super::error::{Code, TwirpError};
-use super::grants::{may_administer, may_close, may_create, may_list, may_move};
 use crate::http::state::HttpState;
 use crate::room_backend::RoomBackend;
 use axum::response::Response;
 use prost::Message;
+use starling_access::{Action, Caller, Object};
 use starling_core::{CallRefusal, attributes_bytes};
 use starling_node::{RoomAnswer, RoomCall, Transfer};
-use starling_protocol::limits::Limits;
+use starling_protocol::limits::{Limits, TOKEN_LEEWAY_SECONDS};
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::rpc_response;
-use starling_protocol::token::Claims;
 use starling_revocation::Revocation;
 use starling_runtime::blob::Blob;
 
@@ -26,16 +25,18 @@ const RPC_TIMEOUT_MS: u32 = 10_000;
 const RPC_TIMEOUT_MAX_MS: u32 = 600_000;
 /// Larger values of `revoke_token_ts` are milliseconds, and would revoke all future tokens as well.
 const REVOKE_TOKEN_TS_MAX: i64 = 100_000_000_000;
+/// The attributes of others that the controls of a host change.
+const HOST_ATTRIBUTES: [&str; 2] = ["starling.hand", "starling.spotlight"];
 
-/// Carries out a call. The token's grants are checked first.
+/// Carries out a call.
 pub(super) async fn serve(
     state: &HttpState,
     rooms: &dyn RoomBackend,
-    claims: &Claims,
+    caller: &Caller,
     method: &str,
     call: &Call,
 ) -> Result<Response, TwirpError> {
-    let service = RoomService { rooms, limits: &state.limits.get(), claims, may_unmute: state.may_unmute };
+    let service = RoomService { rooms, limits: &state.limits.get(), caller, may_unmute: state.may_unmute };
     match method {
         "CreateRoom" => Ok(call.answer(&service.create_room(call.read()?).await?)),
         "ListRooms" => Ok(call.answer(&service.list_rooms(call.read()?).await?)),
@@ -58,7 +59,7 @@ pub(super) async fn serve(
 struct RoomService<'a> {
     rooms: &'a dyn RoomBackend,
     limits: &'a Limits,
-    claims: &'a Claims,
+    caller: &'a Caller,
     /// `room.enable_remote_unmute`.
     may_unmute: bool,
 }
@@ -108,7 +109,6 @@ pub(super) async fn list<M: Message + Default>(
 
 impl RoomService<'_> {
     async fn create_room(&self, request: lk::CreateRoomRequest) -> Result<lk::Room, TwirpError> {
-        may_create(&self.claims.video)?;
         if request.name.is_empty() {
             return Err(TwirpError::new(Code::InvalidArgument, "no room name"));
         }
@@ -125,7 +125,6 @@ impl RoomService<'_> {
     }
 
     async fn list_rooms(&self, request: lk::ListRoomsRequest) -> Result<lk::ListRoomsResponse, TwirpError> {
-        may_list(&self.claims.video)?;
         Ok(lk::ListRoomsResponse { rooms: self.rooms.list_rooms(request.names).await? })
     }
 
@@ -134,7 +133,7 @@ impl RoomService<'_> {
         state: &HttpState,
         request: &lk::DeleteRoomRequest,
     ) -> Result<lk::DeleteRoomResponse, TwirpError> {
-        may_close(&self.claims.video, &request.room)?;
+        self.caller.may(Action::EndMeeting, Object::Room(&request.room))?;
         state.end_meeting_in(&request.room).await?;
         let closed = call_room(self.rooms, &request.room, RoomCall::Close).await;
         // The supervisor of an application's meeting may have been quicker.
@@ -148,12 +147,12 @@ impl RoomService<'_> {
         &self,
         request: &lk::ListParticipantsRequest,
     ) -> Result<lk::ListParticipantsResponse, TwirpError> {
-        may_administer(&self.claims.video, &request.room)?;
+        self.caller.may(Action::Moderate, Object::Room(&request.room))?;
         list(self.rooms, &request.room, RoomCall::Participants).await
     }
 
     async fn get_participant(&self, request: lk::RoomParticipantIdentity) -> Result<lk::ParticipantInfo, TwirpError> {
-        may_administer(&self.claims.video, &request.room)?;
+        self.caller.may(Action::Moderate, Object::Room(&request.room))?;
         ask_room(self.rooms, &request.room, RoomCall::Participant { identity: request.identity }).await
     }
 
@@ -161,19 +160,39 @@ impl RoomService<'_> {
         &self,
         request: lk::RoomParticipantIdentity,
     ) -> Result<lk::RemoveParticipantResponse, TwirpError> {
-        may_administer(&self.claims.video, &request.room)?;
+        self.caller.may(Action::Moderate, Object::Room(&request.room))?;
         let lk::RoomParticipantIdentity { room, identity, revoke_token_ts } = request;
-        if !(0..REVOKE_TOKEN_TS_MAX).contains(&revoke_token_ts) {
-            let text = format!("revoke_token_ts is {revoke_token_ts}, but must be a Unix time in seconds");
-            return Err(TwirpError::new(Code::InvalidArgument, text));
-        }
-        // Without a time the participant may join again with the same token, as with LiveKit's server. A revocation without an
-        // identity would be for everybody.
-        if revoke_token_ts > 0 && !identity.is_empty() {
-            self.rooms.revoke_tokens(Revocation::of_tokens_before(&room, &identity, revoke_token_ts)).await;
+        // Without a time, an application's participant may join again with the same token, as with LiveKit's server.
+        if revoke_token_ts != 0 {
+            self.revoke_tokens(&room, &identity, revoke_token_ts).await?;
         }
         call_room(self.rooms, &room, RoomCall::Disconnect { identity }).await?;
         Ok(lk::RemoveParticipantResponse {})
+    }
+
+    async fn revoke_tokens(&self, room: &str, identity: &str, valid_from: i64) -> Result<(), TwirpError> {
+        if !(0..REVOKE_TOKEN_TS_MAX).contains(&valid_from) {
+            let text = format!("revoke_token_ts is {valid_from}, but must be a Unix time in seconds");
+            return Err(TwirpError::new(Code::InvalidArgument, text));
+        }
+        check_length("room name length", room.len(), self.limits.max_room_name_length)?;
+        check_length("participant identity length", identity.len(), self.limits.max_participant_identity_length)?;
+        // A revocation without an identity would be for everybody. The room answers that it has no such participant.
+        if identity.is_empty() {
+            return Ok(());
+        }
+
+        let next_second = self.caller.now_ms / 1_000 + 1;
+        let revocation = match self.caller.may(Action::RevokeFutureTokens, Object::Room(room)) {
+            Ok(()) => Revocation::of_tokens_before(room, identity, valid_from),
+            // The caller means the present, and its clock may be fast.
+            Err(_) if valid_from <= next_second + TOKEN_LEEWAY_SECONDS => {
+                Revocation::by_participant(room, identity, valid_from.min(next_second), next_second)
+            }
+            Err(denial) => return Err(denial.into()),
+        };
+        self.rooms.revoke_tokens(revocation).await;
+        Ok(())
     }
 
     async fn forward_participant(
@@ -195,7 +214,8 @@ impl RoomService<'_> {
     }
 
     async fn transfer(&self, room: &str, identity: &str, destination: &str, how: Transfer) -> Result<(), TwirpError> {
-        may_move(&self.claims.video, room, destination)?;
+        self.caller.may(Action::Administer, Object::Room(room))?;
+        self.caller.may(Action::TransferInto, Object::Room(destination))?;
         if room == destination {
             return Err(TwirpError::new(Code::InvalidArgument, "the destination room is the participant's room"));
         }
@@ -207,7 +227,7 @@ impl RoomService<'_> {
         &self,
         request: lk::MuteRoomTrackRequest,
     ) -> Result<lk::MuteRoomTrackResponse, TwirpError> {
-        may_administer(&self.claims.video, &request.room)?;
+        self.caller.may(Action::Moderate, Object::Room(&request.room))?;
         if !request.muted && !self.may_unmute {
             return Err(CallRefusal::UnmuteDisabled.into());
         }
@@ -219,7 +239,7 @@ impl RoomService<'_> {
         &self,
         request: lk::UpdateParticipantRequest,
     ) -> Result<lk::ParticipantInfo, TwirpError> {
-        may_administer(&self.claims.video, &request.room)?;
+        self.caller.may(update_action(&request), Object::Room(&request.room))?;
         check_length("name length", request.name.len(), self.limits.max_participant_name_length)?;
         check_length("metadata size", request.metadata.len(), self.limits.max_metadata_size)?;
         check_length("attribute size", attributes_bytes(&request.attributes), self.limits.max_attributes_size)?;
@@ -230,13 +250,13 @@ impl RoomService<'_> {
         &self,
         request: lk::UpdateSubscriptionsRequest,
     ) -> Result<lk::UpdateSubscriptionsResponse, TwirpError> {
-        may_administer(&self.claims.video, &request.room)?;
+        self.caller.may(Action::Administer, Object::Room(&request.room))?;
         call_room(self.rooms, &request.room.clone(), RoomCall::UpdateSubscriptions(request)).await?;
         Ok(lk::UpdateSubscriptionsResponse {})
     }
 
     async fn send_data(&self, request: lk::SendDataRequest) -> Result<lk::SendDataResponse, TwirpError> {
-        may_administer(&self.claims.video, &request.room)?;
+        self.caller.may(Action::Administer, Object::Room(&request.room))?;
         if ![0, NONCE_BYTES].contains(&request.nonce.len()) {
             let text = format!("nonce should be 16-bytes or not present, got: {} bytes", request.nonce.len());
             return Err(TwirpError::new(Code::InvalidArgument, text));
@@ -250,7 +270,7 @@ impl RoomService<'_> {
     }
 
     async fn perform_rpc(&self, mut request: lk::PerformRpcRequest) -> Result<lk::PerformRpcResponse, TwirpError> {
-        may_administer(&self.claims.video, &request.room)?;
+        self.caller.may(Action::Administer, Object::Room(&request.room))?;
         if request.destination_identity.is_empty() {
             return Err(TwirpError::new(Code::InvalidArgument, "destination identity is required"));
         }
@@ -277,10 +297,21 @@ impl RoomService<'_> {
     }
 
     async fn update_room_metadata(&self, request: lk::UpdateRoomMetadataRequest) -> Result<lk::Room, TwirpError> {
-        may_administer(&self.claims.video, &request.room)?;
+        self.caller.may(Action::Administer, Object::Room(&request.room))?;
         check_length("metadata size", request.metadata.len(), self.limits.max_metadata_size)?;
         ask_room(self.rooms, &request.room.clone(), RoomCall::UpdateMetadata(request)).await
     }
+}
+
+/// Hosts lower hands, spotlight, and admit by permissions. They neither rename nor hide anybody.
+fn update_action(request: &lk::UpdateParticipantRequest) -> Action {
+    #[expect(deprecated, reason = "older applications still set these")]
+    let hides = request.permission.as_ref().is_some_and(|it| it.hidden || it.recorder || it.agent);
+    let is_of_page = request.name.is_empty()
+        && request.metadata.is_empty()
+        && !hides
+        && request.attributes.keys().all(|name| HOST_ATTRIBUTES.contains(&name.as_str()));
+    if is_of_page { Action::Moderate } else { Action::Administer }
 }
 
 /// Error of a participant's client, or of the room if the client does not answer.

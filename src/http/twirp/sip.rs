@@ -2,21 +2,19 @@
 
 use super::call::Call;
 use super::error::{Code, TwirpError};
-use super::grants::{may_administer, may_use_sip};
 use crate::http::state::HttpState;
 use axum::response::Response;
+use starling_access::{Action, Caller, Object};
 use starling_protocol::livekit as lk;
-use starling_protocol::token::Claims;
 use starling_telephone::TelephoneError;
 
-/// Carries out a call. The token's grants are checked first.
+/// Carries out a call.
 pub(super) async fn serve(
     state: &HttpState,
-    claims: &Claims,
+    caller: &Caller,
     method: &str,
     call: &Call,
 ) -> Result<Response, TwirpError> {
-    may_use_sip(claims, if method.ends_with("Participant") { "call" } else { "admin" })?;
     let (telephone, routing) = state.telephone().map(|telephone| (telephone, telephone.routing()))?;
     Ok(match method {
         "CreateSIPInboundTrunk" => call.answer(&routing.create_inbound(call.read()?).await?),
@@ -48,7 +46,7 @@ pub(super) async fn serve(
         "CreateSIPParticipant" => call.answer(&telephone.dial(call.read()?).await?),
         "TransferSIPParticipant" => {
             let request: lk::TransferSipParticipantRequest = call.read()?;
-            may_administer(&claims.video, &request.room_name)?;
+            caller.may(Action::Administer, Object::Room(&request.room_name))?;
             call.answer(&telephone.transfer(request).await?)
         }
         _ => return Err(TwirpError::new(Code::Unimplemented, format!("{method} is not supported"))),

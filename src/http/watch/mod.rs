@@ -4,18 +4,18 @@ mod hls;
 
 pub(super) use super::egress_facts::is_served;
 
-use super::access::{self, public_url, query};
+use super::access::{public_url, query};
 use super::admin::read_json;
 use super::assets;
 use super::clock;
+use super::door::{Permitted, ReadRecording, check_recording};
 use super::meetings::watch_link::watch_path;
-use super::recording_access::{VALIDITY_MAX_S, check_host, is_link, is_unshared, opens};
+use super::recording_access::{VALIDITY_MAX_S, is_link, is_unshared, opens};
 use super::recording_link::{self, RECORDING_LINKS};
 use super::refusal::Refusal;
 use super::response::{json, open_to_pages, preflight};
 use super::state::HttpState;
 use super::transcripts::transcript_state;
-use super::twirp::grants::may_record_room;
 use crate::room_backend::RoomBackend;
 use axum::Router;
 use axum::body::Bytes;
@@ -27,10 +27,9 @@ use axum::routing::{get, post};
 use serde::Deserialize;
 use serde_json::json;
 use starling_egress::{EgressFilter, RecordingWork};
-use starling_integrations::bigbluebutton::{Playback, is_meeting_room};
+use starling_integrations::bigbluebutton::Playback;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::EgressStatus;
-use starling_protocol::token::VideoGrants;
 use std::sync::Arc;
 
 /// Validity of a link whose request has none, seconds: 30 days.
@@ -71,11 +70,6 @@ pub(super) async fn playback(state: &HttpState, uri: &Uri, id: &str) -> Result<O
     Ok(service.playback(id, &link).await?)
 }
 
-/// Whether a token is that of a host in an application's meeting. The application decides who watches its recording.
-pub(super) fn is_application_host(grants: &VideoGrants) -> bool {
-    grants.only_room && is_meeting_room(&grants.room)
-}
-
 /// The last part of a new link, and its expiry.
 fn new_link(state: &HttpState, id: &str, validity_s: i64, request_key: Option<&str>) -> Result<(String, u32), Refusal> {
     let expires_at = u32::try_from(clock::now_s() + validity_s).unwrap_or(u32::MAX);
@@ -95,24 +89,15 @@ pub(super) fn recording_path(state: &HttpState, id: &str) -> Result<String, Refu
 async fn create(
     State(state): State<Arc<HttpState>>,
     Path(id): Path<String>,
-    uri: Uri,
+    Permitted { caller, .. }: Permitted<ReadRecording>,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, Refusal> {
     let LinkRequest { expires_s } = read_json(&headers, &body)?;
-    let claims = access::claims(&headers, &query(&uri), &state.keys.get(), clock::now_s())?;
-    let claims = claims.ok_or(Refusal::Permission)?;
-    let (grants, key) = (&claims.video, &claims.iss);
-    if is_application_host(grants) {
-        return Err(Refusal::Permission);
-    }
-    if !grants.room_record {
-        return Err(Refusal::Grant { grant: "roomRecord" });
-    }
     let rooms = Arc::clone(&state.services()?.rooms);
-    let recording = find(&*rooms, &id).await?.filter(|info| may_record_room(grants, &info.room_name).is_ok());
-    let recording = recording.ok_or(Refusal::Unknown("recording"))?;
-    check_host(&state, &claims, &recording).await?;
+    let recording = find(&*rooms, &id).await?.ok_or(Refusal::Unknown("recording"))?;
+    // Nobody creates a link to a recording that is no longer shared, so the refusal below applies to all callers.
+    check_recording(&state, &caller, &recording, false).await?;
     if is_unshared(&state, &id).await? {
         return Err(Refusal::InUse("the owner of the meeting has stopped sharing this recording".into()));
     }
@@ -121,11 +106,11 @@ async fn create(
         let error = format!("expires_s is {validity_s}, but must be from 1 to {VALIDITY_MAX_S} (366 days)");
         return Err(Refusal::Body(error));
     }
-    let (link, expires_at) = new_link(&state, &id, validity_s, Some(key))?;
+    let (link, expires_at) = new_link(&state, &id, validity_s, Some(&caller.claims.iss))?;
     let is_live = is_served(&recording);
     let path = format!("/{}/{id}/{link}", if is_live { "w" } else { "r" });
     tracing::info!(
-        who = claims.identity(),
+        who = caller.name(),
         recording = id,
         room = recording.room_name,
         validity_s,

@@ -1,0 +1,78 @@
+//! The holder of an access token, with the facts that the cluster has about that token.
+
+use starling_actor_types::standing::{Participation, Standing};
+use starling_protocol::token::{Claims, VideoGrants};
+
+/// Time for which a host's token may invite people before its holder has entered, milliseconds: the validity of a new token.
+const PREPARATION_MS: i64 = 600_000;
+
+/// The sender of a request.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct Caller {
+    /// The verified claims; empty without a token.
+    pub claims: Claims,
+    /// Whether the token is revoked, or its meeting or its login has ended.
+    pub is_revoked: bool,
+    /// The meeting's facts about the holder; `None` if the meeting is not running, or was not asked.
+    pub standing: Option<Standing>,
+    /// Unix time of the request, milliseconds.
+    pub now_ms: i64,
+}
+
+impl Caller {
+    /// Whether the request has a valid token.
+    #[must_use]
+    pub fn has_token(&self) -> bool {
+        !self.claims.iss.is_empty()
+    }
+
+    /// Whether the token's host grants are a role in one meeting. Otherwise an application has granted them, with LiveKit's meaning.
+    #[must_use]
+    pub fn has_meeting_role(&self) -> bool {
+        self.claims.video.meeting_page || self.claims.video.cohost
+    }
+
+    /// Whether the holder controls the token's room now.
+    #[must_use]
+    pub fn is_host(&self) -> bool {
+        self.grants().room_admin && (!self.has_meeting_role() || self.has_entered())
+    }
+
+    /// The token's grants, without those of *Make host* once the meeting no longer confirms them.
+    #[must_use]
+    pub fn grants(&self) -> VideoGrants {
+        let mut grants = self.claims.video.clone();
+        let is_confirmed = self.standing.as_ref().is_some_and(|standing| standing.is_cohost);
+        if grants.cohost && !is_confirmed {
+            grants.room_admin = false;
+            grants.room_record = false;
+        }
+        grants
+    }
+
+    /// The caller's name in logs and in the audit trail.
+    #[must_use]
+    pub fn name(&self) -> String {
+        match self.claims.person() {
+            "" => format!("key:{}", self.claims.iss),
+            person => person.to_owned(),
+        }
+    }
+
+    pub(crate) fn participation(&self) -> Participation {
+        self.standing.as_ref().map_or(Participation::Absent, |standing| standing.participation)
+    }
+
+    /// A device that has left counts too, because it may be reconnecting.
+    pub(crate) fn has_entered(&self) -> bool {
+        matches!(self.participation(), Participation::Present | Participation::Left)
+    }
+
+    /// Whether the token is new, and does not come from a room. Its holder could get it again.
+    pub(crate) fn is_preparing(&self) -> bool {
+        let grants = &self.claims.video;
+        // A room writes both grants into the tokens that it refreshes.
+        let is_refreshed = grants.can_subscribe_metrics.is_some() && grants.can_manage_agent_session.is_some();
+        !is_refreshed && self.now_ms.saturating_sub(self.claims.issue_time_ms()) <= PREPARATION_MS
+    }
+}

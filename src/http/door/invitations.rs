@@ -1,0 +1,68 @@
+//! The callers who manage the links and the telephone of a meeting: hosts, applications and operators.
+
+use super::{identify, verified_claims};
+use crate::config::MeetingAccess;
+use crate::http::admin::may_operate;
+use crate::http::meetings::refusal::MeetingRefusal;
+use crate::http::refusal::Refusal;
+use crate::http::state::HttpState;
+use axum::extract::{ConnectInfo, FromRequestParts};
+use axum::http::request::Parts;
+use starling_access::{Action, Caller, Object};
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+/// Extractor for a caller who may invite people to some meeting.
+#[derive(Debug)]
+pub(crate) enum Inviter {
+    /// The holder of an access token.
+    Token(Box<Caller>),
+    /// The operator with this name, by the token or login of the admin API.
+    Operator(String),
+}
+
+impl FromRequestParts<Arc<HttpState>> for Inviter {
+    type Rejection = MeetingRefusal;
+
+    async fn from_request_parts(parts: &mut Parts, state: &Arc<HttpState>) -> Result<Self, MeetingRefusal> {
+        if state.meetings.config.access == MeetingAccess::Off {
+            return Err(MeetingRefusal::Off);
+        }
+        let claims = verified_claims(state, &parts.headers, None)?;
+        let Some(claims) = claims.filter(|claims| claims.admin.is_empty()) else {
+            let ConnectInfo(remote) = parts.extensions.get::<ConnectInfo<SocketAddr>>().ok_or(Refusal::Permission)?;
+            return Ok(Self::Operator(may_operate(state, *remote, &parts.headers)?));
+        };
+
+        let caller = identify(state, claims, Action::Invite).await?;
+        caller.may(Action::Invite, Object::Any).map_err(Refusal::from)?;
+        Ok(Self::Token(Box::new(caller)))
+    }
+}
+
+impl Inviter {
+    /// Asks the policy for the room that the body names.
+    ///
+    /// # Errors
+    /// [`Refusal`] with the policy's reason.
+    pub(crate) fn may(&self, action: Action, room: &str) -> Result<(), Refusal> {
+        match self {
+            _ if room.is_empty() => Err(Refusal::NoRoom),
+            Self::Token(caller) => Ok(caller.may(action, Object::Room(room))?),
+            Self::Operator(_) => Ok(()),
+        }
+    }
+
+    /// The caller's name in logs and in the audit trail.
+    pub(crate) fn name(&self) -> String {
+        match self {
+            Self::Token(caller) => caller.name(),
+            Self::Operator(name) => format!("admin:{name}"),
+        }
+    }
+
+    /// Whether the caller is the host of one meeting.
+    pub(crate) fn is_host(&self) -> bool {
+        matches!(self, Self::Token(caller) if caller.claims.video.only_room)
+    }
+}

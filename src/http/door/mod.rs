@@ -1,0 +1,145 @@
+//! The shell of the access policy. It identifies the sender of a request, collects the facts about the token, and asks
+//! [`Caller::may`]. No other part of the node reads an access token.
+//!
+//! A handler takes [`Permitted`] before its body. If the body names the object, the handler asks the caller again for that object.
+
+mod invitations;
+mod joins;
+mod recordings;
+mod standing;
+
+pub(super) use invitations::Inviter;
+pub(super) use joins::{admit, admit_claims, check_breakout_room};
+pub(super) use recordings::{Watcher, check_recording, recording_facts};
+pub(super) use standing::standing_of;
+
+use super::access::query;
+use super::refusal::Refusal;
+use super::state::HttpState;
+use axum::extract::FromRequestParts;
+use axum::http::request::Parts;
+use axum::http::{HeaderMap, Uri, header};
+use starling_access::{Action, Caller, Denial, Object};
+use starling_core::JoinError;
+use starling_meeting::breakouts::main_room;
+use starling_protocol::token::{self, Claims};
+use starling_runtime::clock;
+use std::marker::PhantomData;
+use std::sync::Arc;
+
+/// The action of a route, as a type.
+pub(super) trait Entrance {
+    const ACTION: Action;
+}
+
+macro_rules! entrances {
+    ($($action:ident),*) => {$(
+        #[doc = concat!("The entrance of [`Action::", stringify!($action), "`].")]
+        #[derive(Debug)]
+        pub(super) struct $action;
+
+        impl Entrance for $action {
+            const ACTION: Action = Action::$action;
+        }
+    )*};
+}
+
+entrances!(Join, PublishByWhip, WatchByWhep, ReadLobby, UseRoom, UseFiles, RegisterAgent, ListRooms, ReadRecording);
+
+/// Extractor for a caller whom the policy allows the entrance's action.
+#[derive(Debug)]
+pub(super) struct Permitted<E> {
+    pub(super) caller: Caller,
+    entrance: PhantomData<E>,
+}
+
+impl<E: Entrance> FromRequestParts<Arc<HttpState>> for Permitted<E> {
+    type Rejection = Refusal;
+
+    async fn from_request_parts(parts: &mut Parts, state: &Arc<HttpState>) -> Result<Self, Refusal> {
+        let caller = permit(state, &parts.uri, &parts.headers, E::ACTION).await?;
+        Ok(Self { caller, entrance: PhantomData })
+    }
+}
+
+/// The sender of a request, if the policy allows this action on any object.
+///
+/// # Errors
+/// [`Refusal`] for an invalid token, with the policy's reason, or if the facts are not available.
+pub(super) async fn permit(
+    state: &HttpState,
+    uri: &Uri,
+    headers: &HeaderMap,
+    action: Action,
+) -> Result<Caller, Refusal> {
+    let claims = verified_claims(state, headers, Some(uri))?.unwrap_or_default();
+    let caller = identify(state, claims, action).await?;
+    caller.may(action, Object::Any).map_err(|denial| refusal(&caller, action, denial))?;
+    Ok(caller)
+}
+
+/// Clients rely on the statuses of LiveKit's entrances.
+fn refusal(caller: &Caller, action: Action, denial: Denial) -> Refusal {
+    match (action, denial) {
+        // Only 401 stops the retries of the SDKs.
+        (Action::Join | Action::PublishByWhip | Action::WatchByWhep, Denial::Revoked | Denial::Removed) => {
+            JoinError::TokenRevoked.into()
+        }
+        (Action::ReadRecording, Denial::Grant(_)) if !caller.has_token() => Denial::Unauthorized.into(),
+        (_, denial) => denial.into(),
+    }
+}
+
+/// Collects the facts that the decision about this action needs.
+async fn identify(state: &HttpState, claims: Claims, action: Action) -> Result<Caller, Refusal> {
+    let mut caller = Caller { claims, now_ms: clock::calendar().unix_ms, ..Caller::default() };
+    // Revocations name participants. An application's tokens for the server API outlast the rooms that an operator closes.
+    if !caller.claims.video.room_join {
+        return Ok(caller);
+    }
+
+    let rooms = &state.services_after_start().await?.rooms;
+    // People in a meeting do not wait until a node that has just started has read its tables.
+    if action.needs_standing() && action != Action::UseRoom && action != Action::UseFiles {
+        rooms.complete_revocations().await?;
+    }
+    caller.is_revoked = is_revoked(state, &caller.claims)?;
+    if caller.has_meeting_role() && action.needs_standing() && !caller.is_revoked {
+        caller.standing = standing_of(state, &caller.claims).await?;
+    }
+    Ok(caller)
+}
+
+fn is_revoked(state: &HttpState, claims: &Claims) -> Result<bool, Refusal> {
+    let rooms = &state.services()?.rooms;
+    let room = &claims.video.room;
+    let in_main_room = main_room(room).is_some_and(|(main, _)| rooms.is_token_revoked(main, claims));
+    Ok(in_main_room || rooms.is_token_revoked(room, claims))
+}
+
+/// The claims of the token in the header or, with `uri`, in the query; `None` without a token.
+///
+/// # Errors
+/// [`Refusal`] for an invalid token.
+pub(super) fn verified_claims(
+    state: &HttpState,
+    headers: &HeaderMap,
+    uri: Option<&Uri>,
+) -> Result<Option<Claims>, Refusal> {
+    let token = match headers.get(header::AUTHORIZATION) {
+        Some(value) => {
+            let text = value.to_str().map_err(|_| Refusal::Header)?;
+            text.strip_prefix("Bearer ").ok_or(Refusal::Header)?.to_owned()
+        }
+        None => uri.and_then(|uri| query(uri).remove("access_token")).unwrap_or_default(),
+    };
+    if token.is_empty() {
+        return Ok(None);
+    }
+    Ok(Some(token::verify(&token, &state.keys.get(), super::clock::now_s())?))
+}
+
+/// The API key of a request's valid bearer token.
+pub(super) fn request_key(state: &HttpState, headers: &HeaderMap) -> Option<String> {
+    Some(verified_claims(state, headers, None).ok()??.iss)
+}

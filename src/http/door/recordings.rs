@@ -1,0 +1,105 @@
+//! The callers who read a recording: holders of its link, holders of a token, and administrators.
+
+use super::{identify, standing_of, verified_claims};
+use crate::http::access::query;
+use crate::http::admin::may_look;
+use crate::http::recording_access::is_unshared;
+use crate::http::refusal::Refusal;
+use crate::http::state::HttpState;
+use crate::http::watch::{find, has_link, playback};
+use axum::extract::{ConnectInfo, FromRequestParts, Path};
+use axum::http::request::Parts;
+use axum::response::{IntoResponse, Response};
+use starling_access::{Action, Caller, Object, Recording};
+use starling_integrations::bigbluebutton::is_meeting_room;
+use starling_meeting::breakouts::main_room;
+use starling_protocol::livekit::EgressInfo;
+use std::net::SocketAddr;
+use std::sync::Arc;
+
+/// Extractor for a caller who may read the recording in the path.
+#[derive(Debug)]
+pub(crate) struct Watcher {
+    /// Id of the recording.
+    pub(crate) id: String,
+    /// The recording. An unknown one is empty.
+    pub(crate) recording: EgressInfo,
+    /// The caller's name in the audit trail.
+    pub(crate) name: String,
+    pub(crate) remote: SocketAddr,
+}
+
+impl FromRequestParts<Arc<HttpState>> for Watcher {
+    type Rejection = Response;
+
+    async fn from_request_parts(parts: &mut Parts, state: &Arc<HttpState>) -> Result<Self, Response> {
+        let Path(id) = Path::from_request_parts(parts, state).await.map_err(IntoResponse::into_response)?;
+        let connection = ConnectInfo::from_request_parts(parts, state).await;
+        let ConnectInfo(remote) = connection.map_err(IntoResponse::into_response)?;
+        Self::judge(state, parts, id, remote).await.map_err(IntoResponse::into_response)
+    }
+}
+
+impl Watcher {
+    async fn judge(state: &HttpState, parts: &Parts, id: String, remote: SocketAddr) -> Result<Self, Refusal> {
+        let uri = &parts.uri;
+        let recording = async || Ok::<_, Refusal>(find(&*state.services()?.rooms, &id).await?.unwrap_or_default());
+        if has_link(state, uri, &id).await? || playback(state, uri, &id).await?.is_some() {
+            let recording = recording().await?;
+            return Ok(Self { id, recording, name: "link".into(), remote });
+        }
+
+        let claims = verified_claims(state, &parts.headers, Some(uri)).ok().flatten();
+        if let Some(claims) = claims.filter(|claims| claims.video.room_record) {
+            let caller = identify(state, claims, Action::ReadRecording).await?;
+            caller.may(Action::ReadRecording, Object::Any)?;
+            let recording = recording().await?;
+            check_recording(state, &caller, &recording, is_unshared(state, &id).await?).await?;
+            return Ok(Self { id, recording, name: caller.name(), remote });
+        }
+
+        // Otherwise an operator who tries a withdrawn link would find it working.
+        if query(uri).contains_key("link") {
+            return Err(Refusal::Permission);
+        }
+        let name = format!("admin:{}", may_look(state, remote, &parts.headers)?);
+        let recording = recording().await?;
+        Ok(Self { id, recording, name, remote })
+    }
+}
+
+/// The facts that the recording itself has.
+pub(crate) fn recording_facts(recording: &EgressInfo) -> Recording<'_> {
+    // A recording has no start until its first packet.
+    let started_ns = if recording.started_at > 0 { recording.started_at } else { recording.updated_at };
+    Recording {
+        room: &recording.room_name,
+        room_sid: &recording.room_id,
+        started_ms: started_ns / 1_000_000,
+        is_of_breakout_room: main_room(&recording.room_name).is_some(),
+        is_of_integration: is_meeting_room(&recording.room_name),
+        ..Recording::default()
+    }
+}
+
+/// Asks the policy whether the holder of a token may read a recording.
+///
+/// # Errors
+/// [`Refusal`] with the policy's reason, or if the facts are not available.
+pub(crate) async fn check_recording(
+    state: &HttpState,
+    caller: &Caller,
+    recording: &EgressInfo,
+    is_unshared: bool,
+) -> Result<(), Refusal> {
+    let mut caller = caller.clone();
+    let mut facts = Recording { is_unshared, ..recording_facts(recording) };
+    if caller.claims.video.only_room {
+        let main = main_room(facts.room).map_or(facts.room, |(main, _)| main);
+        facts.has_owner = state.stored_meetings().await?.get(main).is_some_and(|meeting| meeting.owner().is_some());
+    }
+    if facts.has_owner && !caller.has_meeting_role() {
+        caller.standing = standing_of(state, &caller.claims).await?;
+    }
+    Ok(caller.may(Action::ReadRecording, Object::Recording(facts))?)
+}

@@ -1,0 +1,56 @@
+//! The request to a meeting for its facts about the holder of a token.
+
+use crate::http::refusal::Refusal;
+use crate::http::state::HttpState;
+use crate::room_backend::RoomBackend;
+use starling_actor_types::standing::{Participation, STANDING_PATH, Standing, TokenHolder};
+use starling_meeting::breakouts::main_room;
+use starling_node::{RoomAnswer, RoomCall, Unavailable};
+use starling_protocol::livekit as lk;
+use starling_protocol::token::Claims;
+
+/// The holder's place in the token's meeting; `None` if that is not running.
+///
+/// # Errors
+/// [`Refusal`] if the room does not answer.
+pub(crate) async fn standing_of(state: &HttpState, claims: &Claims) -> Result<Option<Standing>, Refusal> {
+    let rooms = &*state.services()?.rooms;
+    let room = &claims.video.room;
+    let Some((main, _)) = main_room(room) else { return ask(rooms, room, claims).await };
+
+    match ask(rooms, main, claims).await? {
+        Some(standing) => Ok(Some(standing)),
+        // A breakout room can outlive a main room that was lost with its node.
+        None => ask(rooms, room, claims).await,
+    }
+}
+
+async fn ask(rooms: &dyn RoomBackend, room: &str, claims: &Claims) -> Result<Option<Standing>, Refusal> {
+    let from = starling_meeting::Caller { is_host: true, ..Default::default() };
+    let body = serde_json::json!(TokenHolder::of(claims)).to_string().into_bytes().into();
+    let call = RoomCall::Meeting { from, path: STANDING_PATH.into(), body };
+    let RoomAnswer::Meeting(reply) = rooms.call_room(room, call).await? else { return Ok(None) };
+
+    if reply.status == 404 {
+        return ask_released_host(rooms, room, claims).await;
+    }
+    let unreadable = |_| Unavailable::new("the room does not report on the participant");
+    Ok(Some(serde_json::from_slice(reply.body.as_ref()).map_err(unreadable)?))
+}
+
+/// A host of a released version knows only who is connected.
+async fn ask_released_host(rooms: &dyn RoomBackend, room: &str, claims: &Claims) -> Result<Option<Standing>, Refusal> {
+    let Some(info) = rooms.call_room(room, RoomCall::Room).await?.message::<lk::Room>() else { return Ok(None) };
+    let own_room = &claims.video.room;
+    let find = RoomCall::Participant { identity: claims.identity().into() };
+    let is_present = rooms.call_room(own_room, find).await?.is_done();
+
+    Ok(Some(Standing {
+        participation: if is_present { Participation::Present } else { Participation::Absent },
+        is_cohost: is_present && claims.video.cohost,
+        breakout_room: main_room(own_room).map_or(0, |(_, number)| number),
+        room_sid: info.sid,
+        started_ms: info.creation_time_ms,
+        ..Standing::default()
+    }))
+}
