@@ -25,6 +25,8 @@ pub enum Action {
     EndMeeting,
     /// List, mute, spotlight, admit and remove participants.
     Moderate,
+    /// Remove a host by link, login or role, or change that host's permissions.
+    ModerateHost,
     /// Use the calls for a room that the meeting page lacks, such as `SendData`, `PerformRpc` and dispatches.
     Administer,
     /// Move or forward participants into a room.

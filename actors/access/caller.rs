@@ -50,15 +50,6 @@ impl Caller {
         grants
     }
 
-    /// The caller's name in logs and in the audit trail.
-    #[must_use]
-    pub fn name(&self) -> String {
-        match self.claims.person() {
-            "" => format!("key:{}", self.claims.iss),
-            person => person.to_owned(),
-        }
-    }
-
     pub(crate) fn participation(&self) -> Participation {
         self.standing.as_ref().map_or(Participation::Absent, |standing| standing.participation)
     }

@@ -66,7 +66,9 @@ fn check_grants(caller: &Caller, grants: &VideoGrants, action: Action, object: O
         Action::CreateRoom => require(grants.room_create && !grants.only_room, || "roomCreate for all rooms".into()),
         Action::ListRooms => require(grants.room_list, || "roomList".into()),
         Action::EndMeeting => require(grants.room_create && grants.applies_to(room), || "roomCreate".into()),
-        Action::Moderate | Action::Administer => require(grants.room_admin && is_own_room, || for_room("roomAdmin")),
+        Action::Moderate | Action::ModerateHost | Action::Administer => {
+            require(grants.room_admin && is_own_room, || for_room("roomAdmin"))
+        }
         Action::TransferInto => {
             require(!room.is_empty() && grants.destination_room == room, || for_room("destinationRoom"))
         }
@@ -125,13 +127,15 @@ fn check_role(caller: &Caller, grants: &VideoGrants, action: Action, object: Obj
         Action::PublishByWhip | Action::WatchByWhep if grants.meeting_page => Err(ONLY_APPLICATIONS),
         Action::Administer | Action::RecordWithOptions | Action::RecordAsApplication => Err(ONLY_APPLICATIONS),
         Action::ManageIngress if !grants.ingress_admin => Err(ONLY_APPLICATIONS),
+        Action::ModerateHost if grants.cohost => Err(Denial::Role("a co-host cannot remove or restrict a host")),
         // A host link would outlast the role.
-        Action::InviteHost if grants.cohost => Err(Denial::Role("a host by Make host cannot create host links")),
+        Action::InviteHost if grants.cohost => Err(Denial::Role("a co-host cannot create host links")),
         Action::Invite | Action::InviteHost if caller.is_preparing() => Ok(()),
         Action::Invite
         | Action::InviteHost
         | Action::EndMeeting
         | Action::Moderate
+        | Action::ModerateHost
         | Action::Record
         | Action::ReadRecording
         | Action::ManageStreamKey => in_meeting(),

@@ -127,6 +127,7 @@ describe('tokens', () => {
       mayRecord: false,
       mayHost: false,
       mayEnd: false,
+      isCohost: false,
       mayStreamIn: false,
     });
     expect(readToken(token({ video: { room: 'r', roomRecord: true } }))?.mayRecord).toBe(true);

@@ -1,6 +1,6 @@
 //! Downloads of recordings.
 
-use super::door::Watcher;
+use super::door::recordings::Watcher;
 use super::download::Download;
 use super::refusal::Refusal;
 use super::response::{open_to_pages, preflight};
@@ -30,12 +30,13 @@ async fn download(
     method: Method,
     headers: HeaderMap,
 ) -> Result<Response, Refusal> {
-    let Watcher { id, recording: info, .. } = watcher;
+    let id = watcher.id.clone();
+    let info = &watcher.recording;
     let rooms = Arc::clone(&state.services()?.rooms);
     let size = info.file_results.first().map_or(0, |file| file.size.unsigned_abs());
     let Some(ObjectPart { length, bytes }) = rooms.read_recording(&id, size, 0).await else {
         return Err(match info.status() {
-            _ if info.file_results.is_empty() && (!info.stream_results.is_empty() || has_cuts(&info)) => {
+            _ if info.file_results.is_empty() && (!info.stream_results.is_empty() || has_cuts(info)) => {
                 Refusal::Unknown("recording")
             }
             lk::EgressStatus::EgressComplete => Refusal::from(Unavailable::new("no node with the file answers")),
@@ -43,7 +44,9 @@ async fn download(
             status => Refusal::NoFile(status),
         });
     };
-    let name = info.file_results.into_iter().next().map(|file| file.filename).unwrap_or_default();
+    watcher.audit(&state, &headers, "file");
+
+    let name = info.file_results.first().map(|file| file.filename.clone()).unwrap_or_default();
     let file = Download { name: &name, length, content_type: content_type(&bytes), is_shown: true };
     Ok(file.answer(&method, &headers, move |at| {
         let (rooms, id) = (Arc::clone(&rooms), id.clone());

@@ -71,7 +71,6 @@ impl HttpState {
     }
 
     /// Whether [`Self::end_logins`] has ended the account's meeting token with this date.
-    #[allow(dead_code, reason = "the check of meeting tokens is its caller")]
     pub(crate) fn is_login_ended(&self, account: &str, issued_ms: i64) -> bool {
         !account.is_empty() && self.ended_logins.get().is_some_and(|logins| logins.ends_token(account, issued_ms))
     }

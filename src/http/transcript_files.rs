@@ -1,12 +1,12 @@
 //! The files of a recording's transcript.
 
-use super::door::Watcher;
+use super::door::recordings::Watcher;
 use super::refusal::Refusal;
 use super::response::{open_to_pages, preflight};
 use super::state::HttpState;
 use axum::Router;
 use axum::extract::State;
-use axum::http::{Uri, header};
+use axum::http::{HeaderMap, Uri, header};
 use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
@@ -23,7 +23,12 @@ pub(super) fn router() -> Router<Arc<HttpState>> {
 }
 
 /// The transcript of a recording, as far as it has come. Needs the same permission as the recording.
-async fn file(State(state): State<Arc<HttpState>>, watcher: Watcher, uri: Uri) -> Result<Response, Refusal> {
+async fn file(
+    State(state): State<Arc<HttpState>>,
+    watcher: Watcher,
+    uri: Uri,
+    request_headers: HeaderMap,
+) -> Result<Response, Refusal> {
     if watcher.recording.file_results.is_empty() {
         return Err(Refusal::Unknown("recording"));
     }
@@ -34,6 +39,8 @@ async fn file(State(state): State<Arc<HttpState>>, watcher: Watcher, uri: Uri) -
     };
     let text =
         state.node()?.egress().transcript_file(&watcher.id, format).await?.ok_or(Refusal::Unknown("transcript"))?;
+    watcher.audit(&state, &request_headers, "transcript");
+
     let headers = [
         (header::CONTENT_TYPE, content_type),
         (header::CACHE_CONTROL, "no-store"),

@@ -129,7 +129,7 @@ async fn admitted(
     let mut join = checked_join(PeerMode::DualPeer, claims, uri, headers, remote, &state.limits.get())?;
     // These protocols have no resumes, which would skip some of the meeting's rules.
     join.parameters.reconnect = false;
-    door::admit(state, &mut join).await?;
+    door::joins::admit(state, &mut join).await?;
     Ok(join.claims)
 }
 

@@ -226,6 +226,7 @@ const done = async (): Promise<void> => undefined;
 const demoHost: Host = { mayEnd: true, spotlight: done, mute: done, muteEveryone: done, allowUnmute: done, lowerHand: done, makeHost: done, demote: done, remove: done, ban: done, endForAll: done };
 const demoInvitations: Invitations = {
   create: async (role) => `https://meet.example.org/m/weekly-sync/${role}-aMo5MAJOoCJRk1c8h2vXbA`,
+  mayInviteHosts: () => true,
   withdraw: done,
   telephone: async () => ({ dial_in: { numbers: ['+1 202 555 0100'], pin: '48210937561' }, dial_prefixes: ['+1'] }),
   callGuest: done,

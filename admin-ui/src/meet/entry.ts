@@ -5,6 +5,7 @@ import { recall, remember } from '../shared/store';
 import type { Access } from './access';
 import { applyBrand, type Brand } from './brand.svelte';
 import { joinProblem } from './core/problems';
+import { readToken } from './core/token';
 import { isDemoHost, setDemoHost } from './demo-login';
 import type { DialIn } from './core/dial-in';
 import { apiBase } from './recording';
@@ -148,6 +149,8 @@ export async function logOut(): Promise<void> {
 export interface Invitations {
   /** Creates a link that is valid for some seconds. */
   create(role: Role, seconds: number): Promise<string>;
+  /** A co-host creates no host links, which would outlast the role. */
+  mayInviteHosts(): boolean;
   /** Withdraws all links of the meeting. */
   withdraw(): Promise<void>;
   telephone(): Promise<{ dial_in: DialIn | null; dial_prefixes: string[] }>;
@@ -167,6 +170,7 @@ export function invitations(room: string, access: () => { url: string; token: st
   return {
     // Others reach the cluster by the name that this browser uses, unless that node has died.
     create: async (role, seconds) => `${access().url === firstUrl ? location.origin + basePath : apiBase(access().url)}${((await call('/meet/links', { role, expires_s: seconds })) as { path: string }).path}`,
+    mayInviteHosts: () => !readToken(access().token)?.isCohost,
     withdraw: async () => void (await call('/meet/links/withdraw', {})),
     telephone: () => call('/meet/telephone', {}),
     callGuest: (number) => call('/meet/telephone/call', { number }, CALL_TIMEOUT),

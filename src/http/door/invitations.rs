@@ -1,6 +1,7 @@
 //! The callers who manage the links and the telephone of a meeting: hosts, applications and operators.
 
 use super::{identify, verified_claims};
+use crate::audit::{actor_of, admin_actor};
 use crate::config::MeetingAccess;
 use crate::http::admin::may_operate;
 use crate::http::meetings::refusal::MeetingRefusal;
@@ -56,8 +57,8 @@ impl Inviter {
     /// The caller's name in logs and in the audit trail.
     pub(crate) fn name(&self) -> String {
         match self {
-            Self::Token(caller) => caller.name(),
-            Self::Operator(name) => format!("admin:{name}"),
+            Self::Token(caller) => actor_of(&caller.claims),
+            Self::Operator(name) => admin_actor(name),
         }
     }
 

@@ -1,6 +1,7 @@
 //! The way into a room, for WebSockets, WHIP, WHEP and the telephone.
 
-use super::{identify, refusal, standing_of};
+use super::standing::standing_of;
+use super::{identify, refusal};
 use crate::http::meetings::{breakouts, running};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;

@@ -3,15 +3,10 @@
 //!
 //! A handler takes [`Permitted`] before its body. If the body names the object, the handler asks the caller again for that object.
 
-mod invitations;
-mod joins;
-mod recordings;
-mod standing;
-
-pub(super) use invitations::Inviter;
-pub(super) use joins::{admit, admit_claims, check_breakout_room};
-pub(super) use recordings::{Watcher, check_recording, recording_facts};
-pub(super) use standing::standing_of;
+pub(super) mod invitations;
+pub(super) mod joins;
+pub(super) mod recordings;
+pub(super) mod standing;
 
 use super::access::query;
 use super::refusal::Refusal;
@@ -19,6 +14,7 @@ use super::state::HttpState;
 use axum::extract::FromRequestParts;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, Uri, header};
+use standing::standing_of;
 use starling_access::{Action, Caller, Denial, Object};
 use starling_core::JoinError;
 use starling_meeting::breakouts::main_room;
@@ -114,7 +110,8 @@ fn is_revoked(state: &HttpState, claims: &Claims) -> Result<bool, Refusal> {
     let rooms = &state.services()?.rooms;
     let room = &claims.video.room;
     let in_main_room = main_room(room).is_some_and(|(main, _)| rooms.is_token_revoked(main, claims));
-    Ok(in_main_room || rooms.is_token_revoked(room, claims))
+    let is_offboarded = claims.video.meeting_page && state.is_login_ended(&claims.account, claims.issue_time_ms());
+    Ok(is_offboarded || in_main_room || rooms.is_token_revoked(room, claims))
 }
 
 /// The claims of the token in the header or, with `uri`, in the query; `None` without a token.

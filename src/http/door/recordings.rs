@@ -1,6 +1,8 @@
 //! The callers who read a recording: holders of its link, holders of a token, and administrators.
 
-use super::{identify, standing_of, verified_claims};
+use super::standing::standing_of;
+use super::{identify, verified_claims};
+use crate::audit::{AuditAction, AuditEvent, actor_of, admin_actor};
 use crate::http::access::query;
 use crate::http::admin::may_look;
 use crate::http::recording_access::is_unshared;
@@ -8,6 +10,7 @@ use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
 use crate::http::watch::{find, has_link, playback};
 use axum::extract::{ConnectInfo, FromRequestParts, Path};
+use axum::http::HeaderMap;
 use axum::http::request::Parts;
 use axum::response::{IntoResponse, Response};
 use starling_access::{Action, Caller, Object, Recording};
@@ -25,8 +28,8 @@ pub(crate) struct Watcher {
     /// The recording. An unknown one is empty.
     pub(crate) recording: EgressInfo,
     /// The caller's name in the audit trail.
-    pub(crate) name: String,
-    pub(crate) remote: SocketAddr,
+    name: String,
+    remote: SocketAddr,
 }
 
 impl FromRequestParts<Arc<HttpState>> for Watcher {
@@ -41,6 +44,15 @@ impl FromRequestParts<Arc<HttpState>> for Watcher {
 }
 
 impl Watcher {
+    /// Records in the audit trail that the caller gets the file or the transcript. Browsers name the element that loads it.
+    pub(crate) fn audit(&self, state: &HttpState, headers: &HeaderMap, part: &str) {
+        let element = headers.get("sec-fetch-dest").and_then(|value| value.to_str().ok());
+        let is_player = matches!(element, Some("video" | "audio" | "track"));
+        let action = if is_player { AuditAction::RecordingWatched } else { AuditAction::RecordingDownloaded };
+        let event = AuditEvent::new(&self.name, action).room(&self.recording.room_name).object(&self.id);
+        state.audit(event.detail(part).address(self.remote.ip()));
+    }
+
     async fn judge(state: &HttpState, parts: &Parts, id: String, remote: SocketAddr) -> Result<Self, Refusal> {
         let uri = &parts.uri;
         let recording = async || Ok::<_, Refusal>(find(&*state.services()?.rooms, &id).await?.unwrap_or_default());
@@ -55,14 +67,14 @@ impl Watcher {
             caller.may(Action::ReadRecording, Object::Any)?;
             let recording = recording().await?;
             check_recording(state, &caller, &recording, is_unshared(state, &id).await?).await?;
-            return Ok(Self { id, recording, name: caller.name(), remote });
+            return Ok(Self { id, recording, name: actor_of(&caller.claims), remote });
         }
 
         // Otherwise an operator who tries a withdrawn link would find it working.
         if query(uri).contains_key("link") {
             return Err(Refusal::Permission);
         }
-        let name = format!("admin:{}", may_look(state, remote, &parts.headers)?);
+        let name = admin_actor(&may_look(state, remote, &parts.headers)?);
         let recording = recording().await?;
         Ok(Self { id, recording, name, remote })
     }

@@ -7,7 +7,7 @@ use starling_actor_types::standing::{Participation, STANDING_PATH, Standing, Tok
 use starling_meeting::breakouts::main_room;
 use starling_node::{RoomAnswer, RoomCall, Unavailable};
 use starling_protocol::livekit as lk;
-use starling_protocol::token::Claims;
+use starling_protocol::token::{Claims, VideoGrants};
 
 /// The holder's place in the token's meeting; `None` if that is not running.
 ///
@@ -23,6 +23,16 @@ pub(crate) async fn standing_of(state: &HttpState, claims: &Claims) -> Result<Op
         // A breakout room can outlive a main room that was lost with its node.
         None => ask(rooms, room, claims).await,
     }
+}
+
+/// Whether a participant in this room is a host by link, login or role.
+///
+/// # Errors
+/// [`Refusal`] if the room does not answer.
+pub(crate) async fn is_host_by_token(state: &HttpState, room: &str, identity: &str) -> Result<bool, Refusal> {
+    let video = VideoGrants { room: room.into(), ..VideoGrants::default() };
+    let claims = Claims { sub: identity.into(), video, ..Claims::default() };
+    Ok(standing_of(state, &claims).await?.is_some_and(|standing| standing.is_host_by_token))
 }
 
 async fn ask(rooms: &dyn RoomBackend, room: &str, claims: &Claims) -> Result<Option<Standing>, Refusal> {
@@ -51,6 +61,6 @@ async fn ask_released_host(rooms: &dyn RoomBackend, room: &str, claims: &Claims)
         breakout_room: main_room(own_room).map_or(0, |(_, number)| number),
         room_sid: info.sid,
         started_ms: info.creation_time_ms,
-        ..Standing::default()
+        is_host_by_token: false,
     }))
 }

@@ -4,6 +4,7 @@
 use super::refusal::MeetingRefusal;
 use super::settings::is_success;
 use super::{breakouts, live_preview, running, webinar};
+use crate::audit::{AuditAction, AuditEvent, actor_of};
 use crate::http::door::{Permitted, UseRoom};
 use crate::http::refusal::Refusal;
 use crate::http::response::{open_to_pages, preflight, text};
@@ -15,13 +16,21 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
+use serde::Deserialize;
 use starling_meeting::breakouts::main_room;
 use starling_meeting::{Caller, Meeting, Reply, WEBINAR_PREVIEW};
 use starling_node::{RoomAnswer, RoomCall};
+use starling_protocol::token::Claims;
 use std::sync::Arc;
 
 /// Largest body of a request, bytes: a long whiteboard drawing.
 const BODY_BYTES_MAX: usize = 1024 * 1024;
+
+/// The participant whom a request concerns.
+#[derive(Debug, Deserialize)]
+struct Target {
+    identity: String,
+}
 
 /// The route, also for pages that continue here and have another origin.
 pub(super) fn router() -> Router<Arc<HttpState>> {
@@ -45,6 +54,7 @@ async fn perform(
         let reply = forward(&state, &path, &caller, body.clone()).await?;
         // The room decides who is a host, so it comes first.
         if is_success(&reply) {
+            audit(&state, &caller.claims, &path, &body);
             running::store_change(&state, &headers, &caller.claims.video, &path, &body).await?;
         }
         Ok::<_, MeetingRefusal>(response(reply))
@@ -96,6 +106,18 @@ async fn forward(
         RoomAnswer::Meeting(reply) => Ok(reply),
         _ => Err(Refusal::Unknown("participant in the room")),
     }
+}
+
+/// Records a change of roles, or a ban, that the room has performed.
+fn audit(state: &HttpState, claims: &Claims, path: &str, body: &[u8]) {
+    let action = match path {
+        "entry/cohost" => AuditAction::HostMade,
+        "entry/demote" => AuditAction::HostTakenBack,
+        "entry/ban" => AuditAction::Banned,
+        _ => return,
+    };
+    let Ok(Target { identity }) = serde_json::from_slice(body) else { return };
+    state.audit(AuditEvent::new(actor_of(claims), action).room(&claims.video.room).object(identity));
 }
 
 fn response(reply: Reply) -> Response {

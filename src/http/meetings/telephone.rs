@@ -6,7 +6,7 @@ use super::refusal::MeetingRefusal;
 use super::settings::origin;
 use crate::config::MeetingAccess;
 use crate::http::admin::read_json;
-use crate::http::door::Inviter;
+use crate::http::door::invitations::Inviter;
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;

@@ -86,7 +86,7 @@ pub(super) async fn open(
 
 async fn start_session(state: &Arc<HttpState>, mut join: Join) -> Result<AcceptedSession, Refusal> {
     let rooms = &state.services_after_start().await?.rooms;
-    door::admit(state, &mut join).await?;
+    door::joins::admit(state, &mut join).await?;
     let (grants, is_resume) = (join.claims.video.clone(), join.parameters.reconnect);
     let session = rooms.join(join).await?;
     if !is_resume {
@@ -112,7 +112,7 @@ pub(super) async fn validate(
         let checked = async {
             let mut join = request(mode, &state, permitted, remote, &uri, &headers)?;
             let rooms = &state.services_after_start().await?.rooms;
-            door::check_breakout_room(&state, &mut join).await?;
+            door::joins::check_breakout_room(&state, &mut join).await?;
             if let Some(application) = state.application_of(&join.claims.video.room)? {
                 application.welcome(&join.claims.video).await?.ok_or(starling_core::JoinError::RoomNotFound)?;
             }

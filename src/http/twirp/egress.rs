@@ -2,7 +2,8 @@
 
 use super::call::Call;
 use super::error::{Code, TwirpError};
-use crate::http::door::recording_facts;
+use crate::audit::{AuditAction, AuditEvent, actor_of};
+use crate::http::door::recordings::recording_facts;
 use crate::http::state::HttpState;
 use crate::room_backend::RoomBackend;
 use axum::response::Response;
@@ -82,7 +83,7 @@ async fn start(
             let text = "this meeting allows only StartRoomCompositeEgress without options";
             return Err(TwirpError::new(Code::InvalidArgument, text));
         }
-        return Ok(reported(application.record(room).await?));
+        return Ok(started(state, caller, application.record(room).await?));
     }
 
     let plan = Plan::of_request(Some(&request));
@@ -102,7 +103,13 @@ async fn start(
     }
 
     check_webhooks(&request, &state.keys.get())?;
-    Ok(reported(rooms.record(request).await?))
+    Ok(started(state, caller, rooms.record(request).await?))
+}
+
+fn started(state: &HttpState, caller: &Caller, info: lk::EgressInfo) -> lk::EgressInfo {
+    let event = AuditEvent::new(actor_of(&caller.claims), AuditAction::RecordingStarted);
+    state.audit(event.room(&info.room_name).object(&info.egress_id));
+    reported(info)
 }
 
 /// The meeting page records or streams the whole room, and names no files.

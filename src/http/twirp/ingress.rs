@@ -2,6 +2,7 @@
 
 use super::call::Call;
 use super::error::{Code, TwirpError};
+use crate::audit::{AuditAction, AuditEvent, actor_of};
 use crate::http::access::public_url;
 use crate::http::state::HttpState;
 use axum::http::{HeaderMap, Uri};
@@ -40,7 +41,9 @@ pub(super) async fn serve(
                     "RTMP is off: set ingress.rtmp_port, or use WHIP",
                 ));
             }
-            ingress.create(request, &limits).await?
+            let info = ingress.create(request, &limits).await?;
+            audit(state, caller, AuditAction::LinkCreated, &info);
+            info
         }
         "UpdateIngress" => {
             let request: lk::UpdateIngressRequest = call.read()?;
@@ -53,7 +56,9 @@ pub(super) async fn serve(
         "DeleteIngress" => {
             let lk::DeleteIngressRequest { ingress_id } = call.read()?;
             may_manage(caller, &ingress.find(&ingress_id).await?)?;
-            ingress.delete(&ingress_id).await?
+            let info = ingress.delete(&ingress_id).await?;
+            audit(state, caller, AuditAction::LinkWithdrawn, &info);
+            info
         }
         "ListIngress" => {
             let lk::ListIngressRequest { room_name, ingress_id, .. } = call.read()?;
@@ -72,6 +77,11 @@ pub(super) async fn serve(
         _ => return Err(TwirpError::new(Code::Unimplemented, format!("{method} is not supported"))),
     };
     Ok(call.answer(&with_url(info)))
+}
+
+fn audit(state: &HttpState, caller: &Caller, action: AuditAction, info: &lk::IngressInfo) {
+    let event = AuditEvent::new(actor_of(&caller.claims), action).room(&info.room_name);
+    state.audit(event.object(&info.ingress_id).detail("stream key"));
 }
 
 fn may_manage(caller: &Caller, info: &lk::IngressInfo) -> Result<(), Denial> {

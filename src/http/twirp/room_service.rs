@@ -3,6 +3,8 @@
 use super::agent_dispatch::check_agent;
 use super::call::Call;
 use super::error::{Code, TwirpError};
+use crate::audit::{AuditAction, AuditEvent, actor_of};
+use crate::http::door::standing::is_host_by_token;
 use crate::http::state::HttpState;
 use crate::room_backend::RoomBackend;
 use axum::response::Response;
@@ -36,11 +38,11 @@ pub(super) async fn serve(
     method: &str,
     call: &Call,
 ) -> Result<Response, TwirpError> {
-    let service = RoomService { rooms, limits: &state.limits.get(), caller, may_unmute: state.may_unmute };
+    let service = RoomService { state, rooms, limits: &state.limits.get(), caller, may_unmute: state.may_unmute };
     match method {
         "CreateRoom" => Ok(call.answer(&service.create_room(call.read()?).await?)),
         "ListRooms" => Ok(call.answer(&service.list_rooms(call.read()?).await?)),
-        "DeleteRoom" => Ok(call.answer(&service.delete_room(state, &call.read()?).await?)),
+        "DeleteRoom" => Ok(call.answer(&service.delete_room(&call.read()?).await?)),
         "ListParticipants" => Ok(call.answer(&service.list_participants(&call.read()?).await?)),
         "GetParticipant" => Ok(call.answer(&service.get_participant(call.read()?).await?)),
         "RemoveParticipant" => Ok(call.answer(&service.remove_participant(call.read()?).await?)),
@@ -57,6 +59,7 @@ pub(super) async fn serve(
 }
 
 struct RoomService<'a> {
+    state: &'a HttpState,
     rooms: &'a dyn RoomBackend,
     limits: &'a Limits,
     caller: &'a Caller,
@@ -128,18 +131,15 @@ impl RoomService<'_> {
         Ok(lk::ListRoomsResponse { rooms: self.rooms.list_rooms(request.names).await? })
     }
 
-    async fn delete_room(
-        &self,
-        state: &HttpState,
-        request: &lk::DeleteRoomRequest,
-    ) -> Result<lk::DeleteRoomResponse, TwirpError> {
+    async fn delete_room(&self, request: &lk::DeleteRoomRequest) -> Result<lk::DeleteRoomResponse, TwirpError> {
         self.caller.may(Action::EndMeeting, Object::Room(&request.room))?;
-        state.end_meeting_in(&request.room).await?;
+        self.state.end_meeting_in(&request.room).await?;
         let closed = call_room(self.rooms, &request.room, RoomCall::Close).await;
         // The supervisor of an application's meeting may have been quicker.
-        if state.application_of(&request.room)?.is_none() {
+        if self.state.application_of(&request.room)?.is_none() {
             closed?;
         }
+        self.audit(AuditAction::MeetingEnded, &request.room, "");
         Ok(lk::DeleteRoomResponse {})
     }
 
@@ -162,12 +162,26 @@ impl RoomService<'_> {
     ) -> Result<lk::RemoveParticipantResponse, TwirpError> {
         self.caller.may(Action::Moderate, Object::Room(&request.room))?;
         let lk::RoomParticipantIdentity { room, identity, revoke_token_ts } = request;
+        self.check_target(&room, &identity).await?;
         // Without a time, an application's participant may join again with the same token, as with LiveKit's server.
         if revoke_token_ts != 0 {
             self.revoke_tokens(&room, &identity, revoke_token_ts).await?;
         }
-        call_room(self.rooms, &room, RoomCall::Disconnect { identity }).await?;
+        call_room(self.rooms, &room, RoomCall::Disconnect { identity: identity.clone() }).await?;
+        self.audit(AuditAction::Removed, &room, &identity);
         Ok(lk::RemoveParticipantResponse {})
+    }
+
+    /// Asks the policy again if the participant is a host. Only co-hosts cost a call to the room.
+    async fn check_target(&self, room: &str, identity: &str) -> Result<(), TwirpError> {
+        let Err(denial) = self.caller.may(Action::ModerateHost, Object::Room(room)) else { return Ok(()) };
+        let is_host = is_host_by_token(self.state, room, identity).await;
+        let is_host = is_host.map_err(|refusal| TwirpError::new(Code::Unavailable, refusal.to_string()))?;
+        if is_host { Err(denial.into()) } else { Ok(()) }
+    }
+
+    fn audit(&self, action: AuditAction, room: &str, object: &str) {
+        self.state.audit(AuditEvent::new(actor_of(&self.caller.claims), action).room(room).object(object));
     }
 
     async fn revoke_tokens(&self, room: &str, identity: &str, valid_from: i64) -> Result<(), TwirpError> {
@@ -240,6 +254,9 @@ impl RoomService<'_> {
         request: lk::UpdateParticipantRequest,
     ) -> Result<lk::ParticipantInfo, TwirpError> {
         self.caller.may(update_action(&request), Object::Room(&request.room))?;
+        if request.permission.is_some() {
+            self.check_target(&request.room, &request.identity).await?;
+        }
         check_length("name length", request.name.len(), self.limits.max_participant_name_length)?;
         check_length("metadata size", request.metadata.len(), self.limits.max_metadata_size)?;
         check_length("attribute size", attributes_bytes(&request.attributes), self.limits.max_attributes_size)?;

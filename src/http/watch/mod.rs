@@ -8,7 +8,8 @@ use super::access::{public_url, query};
 use super::admin::read_json;
 use super::assets;
 use super::clock;
-use super::door::{Permitted, ReadRecording, check_recording};
+use super::door::recordings::check_recording;
+use super::door::{Permitted, ReadRecording};
 use super::meetings::watch_link::watch_path;
 use super::recording_access::{VALIDITY_MAX_S, is_link, is_unshared, opens};
 use super::recording_link::{self, RECORDING_LINKS};
@@ -16,6 +17,7 @@ use super::refusal::Refusal;
 use super::response::{json, open_to_pages, preflight};
 use super::state::HttpState;
 use super::transcripts::transcript_state;
+use crate::audit::{AuditAction, AuditEvent, actor_of};
 use crate::room_backend::RoomBackend;
 use axum::Router;
 use axum::body::Bytes;
@@ -109,13 +111,9 @@ async fn create(
     let (link, expires_at) = new_link(&state, &id, validity_s, Some(&caller.claims.iss))?;
     let is_live = is_served(&recording);
     let path = format!("/{}/{id}/{link}", if is_live { "w" } else { "r" });
-    tracing::info!(
-        who = caller.name(),
-        recording = id,
-        room = recording.room_name,
-        validity_s,
-        "link to a recording created"
-    );
+    let who = actor_of(&caller.claims);
+    state.audit(AuditEvent::new(&who, AuditAction::RecordingLinkCreated).room(&recording.room_name).object(&id));
+    tracing::info!(who, recording = id, room = recording.room_name, validity_s, "link to a recording created");
     let base = public_url(&state, &headers);
     let mut answer = json!({ "url": format!("{base}{path}"), "path": path, "expires_at": expires_at });
     if is_live {

@@ -12,6 +12,8 @@ export interface TokenClaims {
   /** Whether the token allows controlling the other participants, and ending the meeting. */
   readonly mayHost: boolean;
   readonly mayEnd: boolean;
+  /** Whether another host has granted the role. */
+  readonly isCohost: boolean;
   /** Whether the token allows creating stream keys for its room. */
   readonly mayStreamIn: boolean;
 }
@@ -42,6 +44,7 @@ export function readToken(token: string): TokenClaims | undefined {
     mayRecord: video['roomRecord'] === true,
     mayHost: video['roomAdmin'] === true,
     mayEnd: video['roomCreate'] === true,
+    isCohost: video['cohost'] === true,
     mayStreamIn: video['ingressAdmin'] === true || (video['roomAdmin'] === true && video['onlyRoom'] === true),
   };
 }

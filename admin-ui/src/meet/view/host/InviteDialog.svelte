@@ -35,7 +35,7 @@
   <Field label={t('role')}>
     <select name="role" bind:value={role}>
       <option value="guest">{t('guest')}</option>
-      <option value="host">{t('host')}</option>
+      {#if links.mayInviteHosts()}<option value="host">{t('host')}</option>{/if}
     </select>
   </Field>
   <Field label={t('validFor')}>
