@@ -241,6 +241,15 @@ fn crates_depend_only_on_lower_crates() {
 }
 
 #[test]
+fn only_the_door_and_the_logins_verify_tokens() {
+    let allowed = ["door/mod.rs", "admin/authentication.rs", "admin/login.rs", "meetings/login.rs", "openid/mod.rs"];
+    for (file, code) in sources("src/http") {
+        let verifies = code.contains("token::verify") || code.contains("verify_signature(");
+        assert!(!verifies || allowed.iter().any(|name| file.ends_with(name)), "{} verifies a token", file.display());
+    }
+}
+
+#[test]
 fn the_room_core_cannot_reach_a_runtime() {
     let (mut seen, mut open) = (BTreeSet::new(), vec!["starling-core".to_owned()]);
     while let Some(name) = open.pop() {

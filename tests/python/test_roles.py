@@ -1,0 +1,268 @@
+"""Every role against every route of three nodes outside development mode: in a meeting, after a dead host, a removal and the end."""
+
+import itertools
+import json
+import re
+import time
+from contextlib import ExitStack
+
+import pytest
+from bigbluebutton import FLAGS, Application, ask_room
+from node import KEY, ROOT, SECRET, Node, admin_token, claims, sign, token
+from role_table import TABLE, Row
+from signal_client import Session, join_path
+from test_ingress import OFFER
+from test_passwords import hash_of
+from test_persons import claims_of, identity_of, next_token, refusal, room_service
+from websockets.exceptions import InvalidStatus
+
+from cluster import cluster_of, get, operate, post, request, rooms, until
+
+JSON = {"Content-Type": "application/json"}
+SCHEDULE = {"start": "2099-03-01T10:00", "time_zone": "Europe/Berlin", "minutes": 45}
+HIDDEN = ("no such recording", "checksumError")
+
+
+@pytest.fixture
+def production(monkeypatch):
+    monkeypatch.setattr(Node, "MODE", ("--keys", f"{KEY}: {SECRET}", "--bind", "127.0.0.1", "--set", "rtc.node_ip=127.0.0.1"))
+    monkeypatch.setattr(Node, "SWITCHES", ())
+
+
+def documented_routes() -> set[str]:
+    """The routes of the HTTP port in the reference, which `test_reference.py` compares with the code."""
+    sections = dict(re.findall(r"^## (.*)\n((?:(?!## ).*\n)*)", (ROOT / "docs/reference/routes.md").read_text(), re.MULTILINE))
+    found = set()
+    for method, paths in re.findall(r"^\| ([A-Z]+) \| (.*?) \|", sections["HTTP and HTTPS ports"], re.MULTILINE):
+        found |= {f"{method} {path}" for path in re.findall(r"`(.*?)`", paths)}
+    for service, methods in re.findall(r"^\| `(.*?)` \| (.*) \|", sections["Server API"], re.MULTILINE):
+        found |= {f"POST /twirp/{service}/{method}" for method in re.findall(r"`(.*?)`", methods)}
+    return found | {f"{method} /admin/api/v1/{path}" for method, path in re.findall(r"^\| `([A-Z]+) (.*?)`", sections["Admin API"], re.MULTILINE)}
+
+
+@pytest.mark.gate
+def test_every_route_has_a_row_in_the_table():
+    assert {row.route for row in TABLE} == documented_routes()
+
+
+def bearer(access: str) -> dict:
+    return {"Authorization": f"Bearer {access}"}
+
+
+class School:
+    """A private meeting of the user ada, with a recording of its earlier session and one of the running one."""
+
+    def __init__(self, cluster, stack: ExitStack) -> None:
+        self.cluster = cluster
+        self.stack = stack
+        self.turn = itertools.count()
+        self.owner = self.log_in("ada")
+        self.room = self.ask(self.owner, "/meet/meetings", title="Maths", entry="open", schedule=SCHEDULE)["room"]
+        grants = dict.fromkeys(("roomCreate", "roomList", "roomRecord", "roomAdmin", "ingressAdmin", "agent"), True)
+        self.server = sign(claims(sub=None, video={**grants, "room": self.room, "destinationRoom": "another"}, sip={"admin": True, "call": True}))
+        self.links = {role: self.ask(bearer(self.server), "/meet/links", room=self.room, role=role)["path"].split("/")[-1] for role in ("guest", "host")}
+        self.names = {"meeting": self.room}
+
+        earlier = self.ask(self.owner, "/meet/join", room=self.room, name="Ada")["token"]
+        self.enter(earlier)
+        self.names["earlier_recording"] = self.record(earlier)
+        assert room_service(self.node, "DeleteRoom", earlier)[0] == 200
+        past = until("the past meeting is listed", lambda: json.loads(request(self.node, "GET", "/meet/past", self.owner)[1]).get("past"))
+        self.names["past_meeting"] = f"{self.room}/{past[0]['id']}"
+
+    @property
+    def node(self):
+        living = [node for node in self.cluster.nodes.values() if node.alive]
+        return living[next(self.turn) % len(living)]
+
+    def ask(self, headers: dict, path: str, **body) -> dict:
+        status, text, _ = request(self.node, "POST", path, {**headers, **JSON}, json.dumps(body), 30)
+        assert status in (200, 201), f"{path}: {status} {text}"
+        return json.loads(text)
+
+    def log_in(self, user: str) -> dict:
+        headers = request(self.node, "POST", "/meet/session", JSON, json.dumps({"user": user, "password": "correct horse"}), 30)[2]
+        return {"Cookie": headers["set-cookie"].split(";")[0]}
+
+    def by_link(self, role: str) -> str:
+        return self.ask({}, "/meet/join", room=self.room, name=role, link=self.links[role])["token"]
+
+    def enter(self, access: str, path: str | None = None) -> Session:
+        return self.stack.enter_context(Session(self.node, access, path))
+
+    def record(self, host: str) -> str:
+        return self.ask(bearer(host), "/twirp/livekit.Egress/StartRoomCompositeEgress", room_name=self.room)["egress_id"]
+
+    def new_cohost(self, host: str) -> str:
+        guest = self.by_link("guest")
+        session = self.enter(guest)
+        ask_room(self.node, host, "entry/cohost", identity=identity_of(guest))
+        return next_token(session, is_host=True)
+
+    def send(self, row: Row, headers: dict) -> tuple[int, str]:
+        method, route = row.route.split()
+        if route.startswith("/rtc"):
+            return self.send_join(route, headers)
+
+        def fill(text: str) -> str:
+            return re.sub(r"\{\*?(\w+)\}", lambda name: self.names.get(name[1], "none"), text)
+
+        body = row.body if isinstance(row.body, str) else fill(json.dumps(row.body))
+        content_type = {"Content-Type": "application/sdp"} if route.startswith(("/whip", "/whep")) else JSON
+        if route in ("/whip", "/whip/{key}"):
+            body = OFFER
+        method = method.replace("ANY", "GET")
+        return request(self.node, method, fill(row.path or route), {**headers, **content_type}, None if method == "GET" else body, 30)[:2]
+
+    def send_join(self, route: str, headers: dict) -> tuple[int, str]:
+        path = join_path(single="/v1" in route)
+        if route.endswith("validate"):
+            return request(self.node, "GET", path.replace("?", "/validate?"), headers)[:2]
+        try:
+            self.enter(headers.get("Authorization", "").removeprefix("Bearer ") or "none", path)
+        except InvalidStatus as refused:
+            return refused.response.status_code, ""
+        return 200, ""
+
+    def differences(self, role: str, headers: dict, holder: str | None = None) -> list[str]:
+        """The rows whose outcome for these credentials is not that of the role in the table."""
+        if role in ("owner", "colleague"):
+            self.names["spare_meeting"] = self.ask(self.owner, "/meet/meetings", title="Spare")["room"]
+        found = []
+        for row in TABLE:
+            status, text = self.send(row, headers)
+            is_refused = status in (401, 403, 429) or (status == 404 and row.succeeds) or any(words in text for words in HIDDEN)
+            is_allowed = not is_refused and status < (300 if row.succeeds else 500)
+            if row.route.startswith(("GET /recordings/{id}/transcript", "POST /admin", "GET /admin/api")) or "{id}" in (row.path or row.route):
+                # These answer 404 for a missing thing, after the decision.
+                is_allowed = is_allowed or (status == 404 and role in row.allowed)
+            if not (is_allowed if role in row.allowed else is_refused):
+                found.append(f"{holder or role}: {row.route} {row.path or ''} {row.body or ''} -> {status} {text[:100]}")
+        return found
+
+    def differences_of_all(self, present: dict[str, str]) -> list[str]:
+        found = []
+        for role, access in present.items():
+            # A session without media does not last for the whole story.
+            self.enter(access)
+            found += self.differences(role, bearer(access))
+        others = {role: bearer(admin_token(role)) for role in ("monitor", "viewer", "operator")}
+        others |= {"stranger": {}, "server": bearer(self.server), "invitee": bearer(self.by_link("host"))}
+        others |= {"owner": self.log_in("ada"), "colleague": self.log_in("bob")}
+        for role, headers in others.items():
+            self.enter(present["host"])
+            found += self.differences(role, headers)
+        return found
+
+
+@pytest.mark.gate
+def test_roles_have_their_rights_until_a_removal_or_the_end_also_after_a_dead_host(production):
+    users = json.dumps([{"name": name, "password_hash": hash_of("correct horse")} for name in ("ada", "bob")])
+    flags = (*FLAGS, "--set", "meetings.access=link", "--set", "meetings.private=true", "--set", f"meetings.users={users}")
+    with cluster_of("one", "two", "three", args=flags) as cluster, ExitStack() as stack:
+        school = School(cluster, stack)
+        host = school.by_link("host")
+        school.enter(host)
+        school.names["recording"] = school.record(host)
+        school.names["file"] = school.ask(bearer(host), "/files?name=plan.txt")["id"]
+        present = {"host": host, "cohost": school.new_cohost(host), "guest": school.by_link("guest"), "member": token(school.room, "member")}
+        assert school.differences_of_all(present) == []
+
+        listed = school.ask(bearer(host), "/twirp/livekit.Egress/ListEgress", room_name=school.room)["items"]
+        assert [each["egress_id"] for each in listed] == [school.names["recording"]]
+        keys = school.ask(bearer(host), "/twirp/livekit.Ingress/ListIngress", room_name=school.room)["items"]
+        assert {each["participant_identity"] for each in keys} == {"obs"}
+        assert room_service(school.node, "RemoveParticipant", present["cohost"], identity=identity_of(host))[0] == 401
+
+        # The tokens that the holders keep, with the column that applies to them from now on.
+        former = {"demoted co-host": ("guest", school.new_cohost(host))}
+        ask_room(school.node, host, "entry/demote", identity=identity_of(former["demoted co-host"][1]))
+        for holder, access in {"guest": school.by_link("guest"), "co-host": school.new_cohost(host), "host": school.by_link("host")}.items():
+            school.enter(access)
+            assert room_service(school.node, "RemoveParticipant", host, identity=identity_of(access))[0] == 200
+            former[f"removed {holder}"] = ("removed", access)
+        former["removed member"] = ("stranger", token(school.room, "eve", {"roomAdmin": True, "roomRecord": True}))
+        school.enter(former["removed member"][1])
+        operate(school.node, f"rooms/{school.room}/participants/eve/remove")
+
+        def differences_of_former() -> list[str]:
+            school.enter(host)
+            school.enter(former["demoted co-host"][1])
+            return [line for holder, (role, access) in former.items() for line in school.differences(role, bearer(access), holder)]
+
+        assert differences_of_former() == []
+
+        placed = until("the room has a standby", lambda: (room := rooms(school.node)[school.room])["standby"] and room)
+        cluster.nodes[placed["host"]].kill()
+        cluster.await_all()
+        assert differences_of_former() + school.differences_of_all(present) == []
+
+        assert room_service(school.node, "DeleteRoom", host)[0] == 200
+        school.enter(school.by_link("host"))
+        ended = {role: present[role] for role in ("host", "cohost", "guest")}
+        assert [line for role, access in ended.items() for line in school.differences("stranger", bearer(access), f"last meeting's {role}")] == []
+
+
+@pytest.mark.gate
+def test_lesson_has_its_rules_whoever_arrives_first(production):
+    with cluster_of("one", args=FLAGS) as cluster, Application(cluster) as app:
+        node = app.node
+        for first in ("pupil", "application", "encoder"):
+            app.call("create", meetingID=first, name="Maths", guestPolicy="ASK_MODERATOR", maxParticipants="7", lockSettingsDisableCam="true")
+            pupil = app.join(meetingID=first, userID="bob", fullName="Bob", role="VIEWER")
+            room = claims_of(pupil)["video"]["room"]
+            sdp = {"Content-Type": "application/sdp"}
+            if first == "encoder":
+                ingress = {"input_type": "WHIP_INPUT", "room_name": room, "participant_identity": "obs"}
+                key = json.loads(post(node, "/twirp/livekit.Ingress/CreateIngress", token(room, "app", {"ingressAdmin": True}), ingress)[1])["stream_key"]
+                assert request(node, "POST", "/whip", {**bearer(key), **sdp}, OFFER)[0] == 201
+            else:
+                access = pupil if first == "pupil" else token(room, "viewer")
+                status = request(node, "POST", "/whep", {**bearer(access), **sdp}, OFFER.replace("sendonly", "recvonly"))[0]
+                assert status == (403 if first == "pupil" else 409)
+
+            with Session(node, pupil) as session:
+                attributes = session.join.participant.attributes
+                assert (attributes["starling.entry"], session.join.room.max_participants) == ("waiting", 7), first
+                assert "camera" in attributes["starling.locks"], first
+
+
+@pytest.mark.gate
+def test_pupil_cannot_return_to_a_former_breakout_room(production):
+    with cluster_of("one", args=FLAGS) as cluster, Application(cluster) as app, ExitStack() as stack:
+        node = app.node
+        app.call("create", meetingID="maths", name="Maths")
+        teacher = app.join(meetingID="maths", userID="ada", fullName="Ada", role="MODERATOR")
+        pupil = app.join(meetingID="maths", userID="bob", fullName="Bob", role="VIEWER")
+        stack.enter_context(Session(node, teacher))
+        session = stack.enter_context(Session(node, pupil))
+        ask_room(node, teacher, "breakouts/open", id="a", rooms=["Red", "Blue"], places={identity_of(pupil): 1})
+        for_first = session.receive("room_moved").room_moved.token
+        session = stack.enter_context(Session(node, for_first))
+
+        ask_room(node, teacher, "breakouts/assign", places={identity_of(pupil): 2})
+        for_second = session.receive("room_moved").room_moved.token
+        stack.enter_context(Session(node, for_second))
+        expected = (403, "permissions denied: the participant does not belong to this breakout room")
+        assert refusal(node, for_first) == expected
+        assert refusal(node, for_first, sid="PA_aaaaaaaaaaaa") == expected
+
+
+@pytest.mark.gate
+def test_host_revokes_only_the_tokens_that_exist(production):
+    with Node() as node:
+        host = token("maths", "ada", {"roomAdmin": True})
+        old = token("maths", "bob")
+        now = int(time.time())
+
+        def revoke(identity: str, until: int) -> tuple[int, str]:
+            return room_service(node, "RemoveParticipant", host, identity=identity, revoke_token_ts=until)
+
+        assert revoke("bob", now + 3600)[0] == 401
+        assert get(node, "/rtc/validate", old)[0] == 200
+        status, text = revoke("b" * 100_000, now)
+        assert status == 400 and "participant identity length" in text
+
+        assert revoke("bob", now + 50)[0] == 404
+        assert get(node, "/rtc/validate", old)[0] == 401
+        assert get(node, "/rtc/validate", token("maths", "bob", nbf=int(time.time()) + 2))[0] == 200
