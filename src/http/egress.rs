@@ -1,6 +1,6 @@
 //! Downloads of recordings.
 
-use super::door::recordings::Watcher;
+use super::door::watcher::Watcher;
 use super::download::Download;
 use super::refusal::Refusal;
 use super::response::{open_to_pages, preflight};

@@ -1,6 +1,6 @@
 //! The files of a recording's transcript.
 
-use super::door::recordings::Watcher;
+use super::door::watcher::Watcher;
 use super::refusal::Refusal;
 use super::response::{open_to_pages, preflight};
 use super::state::HttpState;

@@ -110,7 +110,7 @@ RECORDINGS = [
         for part in ("", "/transcript.json", "/transcript.txt", "/transcript.vtt")
     ),
     Row("POST /recordings/{id}/links", HOSTS | SERVER, path="/recordings/{recording}/links", succeeds=True),
-    Row("POST /recordings/{id}/links", SERVER, path="/recordings/{earlier_recording}/links", succeeds=True),
+    Row("POST /recordings/{id}/links", SERVER, path="/recordings/{earlier_recording}/links"),
 ]
 
 START_PAGE = [

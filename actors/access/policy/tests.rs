@@ -1,3 +1,5 @@
+//! Roles in a meeting, beside the tokens of applications.
+
 use super::*;
 use starling_actor_types::standing::Standing;
 use starling_protocol::token::Claims;

@@ -7,6 +7,7 @@ pub(super) mod invitations;
 pub(super) mod joins;
 pub(super) mod recordings;
 pub(super) mod standing;
+pub(super) mod watcher;
 
 use super::access::query;
 use super::refusal::Refusal;
