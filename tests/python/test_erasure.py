@@ -190,7 +190,7 @@ async def test_no_planted_word_survives_its_erasure(place, tmp_path, request):
         webhooks.is_down = app.is_down = True
         series = await hold_series(one, two)
         hold_others(three)
-        lesson = hold_lesson(two, app, may_record=True)
+        lesson = hold_lesson(two, app, may_record=bucket is None)
         sender = ingress(one, "CreateIngress", input_type="WHIP_INPUT", room_name=series.room, participant_identity="capybara")
         rule = sip(one, "CreateSIPDispatchRule", rule={"dispatch_rule_direct": {"room_name": series.room, "pin": "8642097531"}})
         of_meetings = {*OF_MEETINGS, sender["stream_key"]}

@@ -5,7 +5,7 @@ use super::meeting::{Meeting, Stage, id_of_room, is_meeting_room};
 use super::request::hash;
 use super::room::user_id;
 use super::service::{BigBlueButton, now_ms};
-use super::table::{Hook, Row, hook_prefix};
+use super::table::{HOOKS, Hook, Row};
 use aws_lc_rs::digest::SHA256;
 use serde_json::Value;
 use starling_registry::next_version;
@@ -48,13 +48,12 @@ pub fn without_attendees(callback: &Callback, is_erased: impl Fn(&str) -> bool) 
 }
 
 impl BigBlueButton {
-    /// Whether the table has the meeting of a main room.
+    /// Whether the table has the meeting of a main room, or hooks that only this meeting has used.
     ///
     /// # Errors
     /// [`Unavailable`] until this node has read the meetings.
     pub async fn has_meeting(&self, room: &str) -> Result<bool, Unavailable> {
-        self.registry.complete().await?;
-        Ok(self.meeting_in(room).is_some())
+        Ok(!self.tombstones(room).await?.is_empty())
     }
 
     /// Deletes the meeting of a main room, and its hooks unless another meeting has the same `meetingID`.
@@ -62,28 +61,33 @@ impl BigBlueButton {
     /// # Errors
     /// [`Unavailable`] until this node has read the meetings, and if the storage fails.
     pub async fn erase_meeting(&self, room: &str) -> Result<(), Unavailable> {
+        let rows = self.tombstones(room).await?;
+        if rows.is_empty() { Ok(()) } else { self.store(&rows).await }
+    }
+
+    /// A meeting without a recording is deleted after its end, but its hooks stay.
+    async fn tombstones(&self, room: &str) -> Result<Vec<Row>, Unavailable> {
         self.registry.complete().await?;
-        let Some(meeting) = self.meeting_in(room) else { return Ok(()) };
-
-        let mut rows = self.destroyed_hooks(&meeting);
-        let tombstone = Meeting { id: meeting.id, stage: Stage::Deleted, used_ms: now_ms(), ..Meeting::default() };
-        rows.push(Row::Meeting(tombstone.into()));
-        self.store(&rows).await
-    }
-
-    fn meeting_in(&self, room: &str) -> Option<Meeting> {
-        self.get(id_of_room(room)?).filter(|meeting| meeting.stage != Stage::Deleted && meeting.room() == room)
-    }
-
-    fn destroyed_hooks(&self, meeting: &Meeting) -> Vec<Row> {
         let table = self.registry.table();
-        if table.of_key(meeting.key()).any(|other| other.id != meeting.id && other.stage != Stage::Deleted) {
-            return Vec::new();
+        let Some(meeting) = id_of_room(room).and_then(|id| table.get(id)).filter(|it| it.room() == room) else {
+            return Ok(Vec::new());
+        };
+
+        let mut rows = Vec::new();
+        if meeting.stage != Stage::Deleted {
+            let id = meeting.id.clone();
+            rows.push(Row::Meeting(
+                Meeting { id, stage: Stage::Deleted, used_ms: now_ms(), ..Meeting::default() }.into(),
+            ));
         }
 
-        let prefix = hook_prefix(&meeting.origin.application, &meeting.origin.external_id);
-        let destroyed =
-            |hook: &Hook| Hook { version: next_version(hook.version), id: hook.id.clone(), ..Hook::default() };
-        table.hooks(&prefix).map(|hook| Row::Hook(destroyed(hook).into())).collect()
+        if table.of_key(meeting.key()).all(|other| other.id == meeting.id || other.stage == Stage::Deleted) {
+            let prefix = format!("{HOOKS}{}/", meeting.key());
+            for hook in table.hooks(&prefix).filter(|hook| !hook.url.is_empty()) {
+                let version = next_version(hook.version);
+                rows.push(Row::Hook(Hook { version, id: hook.id.clone(), ..Hook::default() }.into()));
+            }
+        }
+        Ok(rows)
     }
 }
