@@ -450,6 +450,9 @@ meetings:
   # off: everybody needs a token. open: everybody joins any meeting, and the first participant of a meeting is its host.
   # link: guests need a link, and users log in. login: everybody logs in.
   access: off
+  # Whether a meeting with an owner belongs to the owner and the co-owners, so that other users are guests there.
+  # `starling setup` writes true for a new cluster.
+  private: false
   # Users who may log in with a password. `starling password-hash` prints the hash.
   users: []
     # - name: ada

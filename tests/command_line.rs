@@ -221,6 +221,7 @@ fn setup_gives_all_machines_the_same_keys() {
     assert_eq!(fs::metadata(&two).expect("a file").permissions().mode() & 0o777, 0o600);
     let [one, two] = [one, two].map(|file| fs::read_to_string(file).expect("a configuration"));
     assert!(keys(&one).len() == 2 && keys(&one) == keys(&two), "{one}\n{two}");
+    assert!([&one, &two].iter().all(|text| text.ends_with("meetings:\n  private: true\n")), "{one}\n{two}");
     assert!(two.contains("domain: [\"meet.example.org\"]") && two.contains(":7946\"]"), "{two}");
 }
 

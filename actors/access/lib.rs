@@ -5,9 +5,16 @@ mod action;
 mod administration;
 mod caller;
 mod denial;
+mod meeting_role;
+mod ownership;
 mod policy;
 
 pub use action::{Action, Object, Recording};
 pub use administration::{AdminAction, AdminRefusal, AdminRole};
 pub use caller::Caller;
 pub use denial::Denial;
+pub use meeting_role::{AccessMode, Applicant, EntryRefusal, RoleDecision, ShownLink, Venue};
+pub use ownership::{
+    Alias, CO_OWNERS_MAX, CoOwnerError, Directory, OwnerAction, OwnerRefusal, Relation, User, co_owner_names,
+    email_name,
+};

@@ -13,6 +13,7 @@ use crate::commands::operator_cli::{ApiFlags, Events, NodeCommand, ParticipantCo
 use crate::commands::recording::RecordingCommand;
 use crate::commands::setup::Setup;
 use crate::commands::stream::StreamCommand;
+use crate::commands::user::UserCommand;
 use clap::{Args, Parser, Subcommand};
 use starling::config::duration::from_flag;
 use std::path::PathBuf;
@@ -88,6 +89,11 @@ pub(crate) enum Command {
     File {
         #[command(subcommand)]
         command: FileCommand,
+    },
+    /// Offboard a user.
+    User {
+        #[command(subcommand)]
+        command: UserCommand,
     },
     /// Erase a meeting or a person from every copy, and name what remains.
     Erase {

@@ -5,6 +5,7 @@ use crate::commands::error::AnyError;
 use crate::commands::key_flags::new_api_key;
 use crate::commands::livekit_flags::with_settings;
 use crate::commands::output::println;
+use crate::commands::user::{self, UserCommand};
 use crate::commands::{
     audit, autoscale, backup, config, integrations, load_test, meeting, objects, operate, query, recording, secrets,
     serve, setup, status, stream, token,
@@ -40,6 +41,7 @@ pub(crate) fn run() -> Result<(), AnyError> {
         Command::Recording { command } => recording::run(&command, now_s),
         Command::Report { command } => objects::report(&command, now_s),
         Command::File { command } => objects::file(&command, now_s),
+        Command::User { command: UserCommand::Offboard(arguments) } => user::offboard(&arguments, now_s),
         Command::Erase { command } => objects::erase(&command, now_s),
         Command::Backup(arguments) => backup::backup(&arguments, now_s),
         Command::Restore(arguments) => backup::restore(&arguments, now_s),

@@ -34,3 +34,4 @@ mod storage_status;
 mod stream;
 mod telephone_status;
 mod token;
+mod user;

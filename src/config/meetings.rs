@@ -89,6 +89,8 @@ impl OpenId {
 pub struct Meetings {
     /// Access without a token from an application.
     pub access: MeetingAccess,
+    /// Whether a meeting with an owner belongs to the owner and the co-owners, so that other users are guests there.
+    pub private: bool,
     /// Users who may log in with a password.
     pub users: Vec<MeetingUser>,
     /// Validity of a login, seconds.
@@ -115,6 +117,7 @@ impl Default for Meetings {
         let (access, users, openid, embed_origins, logo, color, demo) = Default::default();
         Self {
             access,
+            private: false,
             users,
             session: 7 * 24 * 3_600,
             openid,

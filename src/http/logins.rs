@@ -60,7 +60,6 @@ impl HttpState {
     ///
     /// # Errors
     /// [`Refusal`] for another form of account, and if the change cannot be stored.
-    #[allow(dead_code, reason = "the offboarding command is its caller")]
     pub(crate) async fn end_logins(&self, account: &str) -> Result<(), Refusal> {
         let accounts = match account.split_once(':') {
             Some(("password", name)) if !name.is_empty() => vec![account.to_owned(), admin_account(name)],

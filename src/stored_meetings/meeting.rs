@@ -1,17 +1,21 @@
 //! One stored meeting. Each setting has a version of its own, so that changes of different settings at different nodes all last.
 
+use super::room_use::{OtherRoom, RoomUse, SeenRoom};
 use super::schedule::{Schedule, ScheduleFields};
 use super::settings::{Change, Settings};
 use serde::{Deserialize, Serialize};
+use starling_access::{Alias, Relation, User};
 use starling_meeting::Lock;
 use starling_protocol::limits::TOKEN_LEEWAY_SECONDS;
 use starling_registry::{Version, all_but_latest, version_after};
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 /// Rooms whose reports a meeting remembers, breakout rooms included; beyond them the oldest goes.
 pub(crate) const ROOMS_MAX: usize = 200;
 /// Past meetings that are shared at a time. As many withdrawn shares are remembered.
 pub(super) const SHARES_MAX: usize = 1_000;
+/// Accounts of co-owners that a meeting remembers; beyond them the oldest goes.
+const CO_OWNER_ACCOUNTS_MAX: usize = 200;
 /// Time for which the link of a series outlasts it, seconds, for a meeting that runs late or is postponed.
 const SERIES_GRACE_S: i64 = 30 * 24 * 3_600;
 
@@ -77,10 +81,26 @@ pub(crate) struct StoredMeeting {
     /// The titles of past meetings, by the time at which each was replaced.
     #[serde(skip_serializing_if = "is_default")]
     earlier_titles: BTreeMap<i64, String>,
+    /// Names as [`starling_access::co_owner_names`] returns them.
+    #[serde(skip_serializing_if = "is_default")]
+    co_owners: Versioned<BTreeSet<String>>,
+    /// Hashes of the accounts that have got a token as co-owners, each with the time. Tokens have neither address nor groups.
+    #[serde(skip_serializing_if = "is_default")]
+    co_owner_accounts: BTreeMap<String, i64>,
+    /// The owner after an offboarding. It replaces the one in `origin`, which an older copy would otherwise bring back.
+    #[serde(skip_serializing_if = "is_default")]
+    successor: Versioned<Option<String>>,
+    /// Rooms of this name that are not the owner's, by sid.
+    #[serde(skip_serializing_if = "is_default")]
+    pub(crate) other_rooms: BTreeMap<String, OtherRoom>,
 }
 
 fn is_default<T: Default + PartialEq>(value: &T) -> bool {
     *value == T::default()
+}
+
+fn account_key(account: &str) -> String {
+    format!("{:016x}", u64::from_be_bytes(Alias::of(account).0))
 }
 
 impl StoredMeeting {
@@ -91,6 +111,37 @@ impl StoredMeeting {
 
     pub(crate) fn owner(&self) -> Option<&str> {
         self.origin.as_ref()?.owner.as_deref()
+    }
+
+    pub(crate) fn co_owners(&self) -> &BTreeSet<String> {
+        &self.co_owners.1
+    }
+
+    pub(crate) fn relation(&self, user: &User) -> Relation {
+        user.relation(self.owner(), self.co_owners())
+    }
+
+    /// Whether this account is the owner, or has joined as one of the present co-owners.
+    pub(crate) fn is_held_by(&self, account: &str) -> bool {
+        let is_co_owner = |at_ms: &i64| *at_ms >= self.co_owners.0.0;
+        self.owner() == Some(account)
+            || self.co_owners().contains(account)
+            || self.co_owner_accounts.get(&account_key(account)).is_some_and(is_co_owner)
+    }
+
+    pub(super) fn add_co_owner_account(&mut self, account: &str, now_ms: i64) {
+        self.co_owner_accounts.insert(account_key(account), now_ms.max(self.co_owners.0.0));
+    }
+
+    /// Gives the meeting to another owner.
+    pub(super) fn transfer(&mut self, to: &str, now: Version) {
+        self.successor = (version_after(self.successor.0, now), Some(to.to_owned()));
+        self.end_owner_links(now);
+    }
+
+    /// Ends the links to recordings that the start page has given to the owners so far.
+    fn end_owner_links(&mut self, now: Version) {
+        self.unshared_ms = now.0.max(self.unshared_ms + 1);
     }
 
     pub(crate) fn title(&self) -> Option<&str> {
@@ -144,12 +195,56 @@ impl StoredMeeting {
         self.schedule().map_or(self.schedule.0.0 / 1_000 < since_s, |schedule| schedule.next_start(since_s).is_none())
     }
 
-    /// Whether a room of this name belongs to the owner. An application may use a name that a user has typed too.
+    /// Whether a room of this name belongs to the owner. A name from the start page is random, so only this meeting uses it.
     pub(crate) fn took_place_in(&self, sid: &str, started_ms: i64) -> bool {
-        let is_forgotten = || {
-            self.rooms.len() >= ROOMS_MAX && self.rooms.values().all(|(created_s, _)| started_ms / 1_000 <= *created_s)
+        if self.is_reserved() {
+            return self.rooms.contains_key(sid) || started_ms >= self.created_ms();
+        }
+
+        match self.rooms.get(sid) {
+            Some((_, 0)) => true,
+            Some((created_s, _)) => !self.follows_other_room(*created_s),
+            None => !self.other_rooms.contains_key(sid) && self.has_forgotten(started_ms),
+        }
+    }
+
+    /// Whether the latest main room up to this time is not the owner's.
+    fn follows_other_room(&self, time_s: i64) -> bool {
+        let own = self.rooms.values().filter(|(_, breakout)| *breakout == 0).map(|(created_s, _)| *created_s);
+        let other = self.other_rooms.values().filter(|room| room.breakout == 0).map(|room| room.created_s);
+        let is_earlier = |created_s: &i64| *created_s <= time_s;
+        other.filter(is_earlier).max() > own.filter(is_earlier).max()
+    }
+
+    /// Whether the meeting has dropped its own rooms of this time, but would still have those of others.
+    fn has_forgotten(&self, time_ms: i64) -> bool {
+        let time_s = time_ms / 1_000;
+        let lacks_own = self.rooms.len() >= ROOMS_MAX && self.rooms.values().all(|(created_s, _)| time_s <= *created_s);
+        let has_others =
+            self.other_rooms.len() < ROOMS_MAX || self.other_rooms.values().any(|room| room.created_s < time_s);
+        time_ms >= self.created_ms() && lacks_own && has_others && !self.follows_other_room(time_s)
+    }
+
+    /// Records the use of a room. Returns whether that is new.
+    pub(super) fn record_room(&mut self, room: &SeenRoom, usage: RoomUse) -> bool {
+        let SeenRoom { sid, created_s, breakout } = room.clone();
+        let known = self.other_rooms.get(&sid);
+        let is_new = match usage {
+            _ if known.is_some_and(|room| room.is_foreign) => false,
+            RoomUse::Own => !self.rooms.contains_key(&sid),
+            RoomUse::Undecided => !self.rooms.contains_key(&sid) && known.is_none(),
+            RoomUse::Foreign => true,
         };
-        self.rooms.contains_key(sid) || started_ms >= self.created_ms() && (self.is_reserved() || is_forgotten())
+        if !is_new {
+            return false;
+        }
+
+        if usage == RoomUse::Own {
+            self.rooms.insert(sid, (created_s, breakout));
+        } else {
+            self.other_rooms.insert(sid, OtherRoom { is_foreign: usage == RoomUse::Foreign, created_s, breakout });
+        }
+        true
     }
 
     pub(crate) fn share(&self, sid: &str) -> Option<Share> {
@@ -167,7 +262,7 @@ impl StoredMeeting {
     /// Returns `false` if too many are shared.
     pub(super) fn set_share(&mut self, sid: &str, share: Option<Share>, now: Version) -> bool {
         if share.is_none() {
-            self.unshared_ms = now.0.max(self.unshared_ms + 1);
+            self.end_owner_links(now);
         } else if self.share(sid).is_none() && self.shares().count() >= SHARES_MAX {
             return false;
         }
@@ -201,6 +296,13 @@ impl StoredMeeting {
         for (lock, is_locked) in &change.locks {
             set(self.locks.entry(lock.name().to_owned()).or_default(), Some(*is_locked), now);
         }
+        if change.co_owners.as_ref().is_some_and(|new| !new.is_superset(self.co_owners())) {
+            self.end_owner_links(now);
+        }
+        set(&mut self.co_owners, change.co_owners.clone(), now);
+        if let Some(room) = &change.foreign_room {
+            self.record_room(room, RoomUse::Foreign);
+        }
         self.used_ms = self.used_ms.max(now.0);
     }
 
@@ -218,6 +320,18 @@ impl StoredMeeting {
             return;
         }
         self.origin = self.origin.take().into_iter().chain(other.origin).min();
+        later(&mut self.successor, other.successor);
+        if let (Some(origin), Some(successor)) = (&mut self.origin, &self.successor.1) {
+            origin.owner = Some(successor.clone());
+        }
+        later(&mut self.co_owners, other.co_owners);
+        for (account, at_ms) in other.co_owner_accounts {
+            later(self.co_owner_accounts.entry(account).or_default(), at_ms);
+        }
+        let accounts = self.co_owner_accounts.iter().map(|(account, at_ms)| (*at_ms, account));
+        for account in all_but_latest(accounts, CO_OWNER_ACCOUNTS_MAX) {
+            self.co_owner_accounts.remove(&account);
+        }
         later(&mut self.used_ms, other.used_ms);
         later(&mut self.title, other.title);
         later(&mut self.has_waiting_room, other.has_waiting_room);
@@ -245,6 +359,14 @@ impl StoredMeeting {
         }
         for (sid, room) in other.rooms {
             later(self.rooms.entry(sid).or_default(), room);
+        }
+        for (sid, room) in other.other_rooms {
+            later(self.other_rooms.entry(sid).or_default(), room);
+        }
+        self.rooms.retain(|sid, _| !self.other_rooms.get(sid).is_some_and(|room| room.is_foreign));
+        self.other_rooms.retain(|sid, _| !self.rooms.contains_key(sid));
+        for sid in all_but_latest(self.other_rooms.iter().map(|(sid, room)| (room.created_s, sid)), ROOMS_MAX) {
+            self.other_rooms.remove(&sid);
         }
         while self.rooms.len() > ROOMS_MAX {
             let oldest = self.rooms.iter().min_by_key(|(_, room)| **room).map(|(sid, _)| sid.clone());

@@ -2,23 +2,31 @@
 
 mod calendar_file;
 mod meeting;
+mod room_use;
 mod schedule;
 mod settings;
 mod table;
 
 pub(crate) use calendar_file::calendar_file;
 pub(crate) use meeting::{Origin, Share, StoredMeeting};
+pub(crate) use room_use::{RoomUse, SeenRoom};
 pub(crate) use schedule::{Schedule, ScheduleFields};
 pub(crate) use settings::{Change, Settings, TITLE_CHARS_MAX};
 pub(crate) use table::TooManyMeetings;
 
+use starling_access::{Alias, User};
 use starling_cluster::messaging::{ClusterHandle, MessageHandler};
 use starling_registry::{Calls, ExportedTable, Registry, Table, next_version};
 use starling_runtime::calls::Unavailable;
 use starling_runtime::clock;
 use starling_storage::Storage;
+use std::cmp::Reverse;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use table::{MeetingTable, USE_INTERVAL_MS};
+
+/// Meetings of other owners in the lists of a co-owner; beyond them the oldest are left out.
+const CO_OWNED_MAX: usize = 1_000;
 
 /// Takes the calls about stored meetings out of the messages of other nodes.
 pub(crate) fn divert_calls(rest: Arc<dyn MessageHandler>) -> (Arc<dyn MessageHandler>, Calls) {
@@ -67,11 +75,58 @@ impl StoredMeetings {
         self.0.table().get(room).filter(|meeting| meeting.created_ms() <= time_ms)?.title().map(str::to_owned)
     }
 
-    /// The meetings of a user, the newest first.
-    pub(crate) fn of_owner(&self, owner: &str) -> Vec<StoredMeeting> {
-        let mut own: Vec<_> = self.0.table().of_owner(owner).cloned().collect();
-        own.sort_by_key(|meeting| std::cmp::Reverse(meeting.created_ms()));
-        own
+    /// The meetings of which a user is the owner or a co-owner, the newest first.
+    pub(crate) fn of_user(&self, user: &User) -> Vec<StoredMeeting> {
+        let table = self.0.table();
+        let named = user.all_aliases().flat_map(|alias| table.of_co_owner(alias));
+        let shared = named.filter(|meeting| meeting.owner() != Some(&user.account));
+        let shared: BTreeMap<_, _> =
+            shared.map(|meeting| ((Reverse(meeting.created_ms()), &meeting.room), meeting)).collect();
+
+        let own = table.of_owner(&user.account);
+        let mut meetings: Vec<_> = own.chain(shared.into_values().take(CO_OWNED_MAX)).cloned().collect();
+        meetings.sort_by_key(|meeting| Reverse(meeting.created_ms()));
+        meetings
+    }
+
+    /// Whether a meeting has this co-owner.
+    pub(crate) fn has_co_owner(&self, alias: Alias) -> bool {
+        self.0.table().of_co_owner(alias).next().is_some()
+    }
+
+    /// Whether a meeting has this account as its owner or as a co-owner.
+    pub(crate) fn names(&self, account: &str) -> bool {
+        let is_owner = self.0.table().of_owner(account).next().is_some();
+        is_owner || self.has_co_owner(Alias::of(account))
+    }
+
+    /// Gives the meetings of an account to its successor, and removes the co-owners with these names, on every node.
+    pub(crate) async fn offboard(&self, account: &str, names: &BTreeSet<String>, successor: Option<&str>) {
+        let is_affected = |it: &StoredMeeting| it.owner() == Some(account) || !it.co_owners().is_disjoint(names);
+        let mut meetings = self.page("", usize::MAX, is_affected);
+        for meeting in &mut meetings {
+            let now = next_version((0, 0));
+            if !meeting.co_owners().is_disjoint(names) {
+                let co_owners = Some(meeting.co_owners() - names);
+                meeting.apply(&Change { co_owners, ..Change::default() }, now);
+            }
+            if let Some(successor) = successor
+                && meeting.owner() == Some(account)
+            {
+                meeting.transfer(successor, now);
+            }
+        }
+        self.0.publish_all(&meetings).await;
+    }
+
+    /// Records that a co-owner gets a token, so that the rooms which this account joins belong to the meeting.
+    pub(crate) async fn record_co_owner(&self, room: &str, account: &str) {
+        if let Some(mut meeting) =
+            self.get(room).filter(|meeting| !meeting.is_reserved() && !meeting.is_held_by(account))
+        {
+            meeting.add_co_owner_account(account, clock::calendar().unix_ms);
+            self.0.publish(meeting).await;
+        }
     }
 
     /// Up to `limit` wanted meetings whose rooms come after this name, in the order of the names.
@@ -111,10 +166,11 @@ impl StoredMeetings {
         }
     }
 
-    /// Records that a meeting takes place in the room with this sid, so that the room's report can be found later.
-    pub(crate) async fn record_room(&self, room: &str, sid: String, created_s: i64, breakout: usize) {
-        if let Some(mut meeting) = self.get(room).filter(|meeting| !meeting.rooms.contains_key(&sid)) {
-            meeting.rooms.insert(sid, (created_s, breakout));
+    /// Records whose a running room is, so that only the meeting's own reports and recordings are found later.
+    pub(crate) async fn record_room(&self, name: &str, room: &SeenRoom, usage: RoomUse) {
+        if let Some(mut meeting) = self.get(name)
+            && meeting.record_room(room, usage)
+        {
             self.0.publish(meeting).await;
         }
     }

@@ -1,5 +1,6 @@
 //! The settings of a meeting, changes to them, and the tags with which a room begins.
 
+use super::room_use::SeenRoom;
 use super::schedule::Schedule;
 use starling_meeting::Lock;
 use std::collections::{BTreeMap, BTreeSet};
@@ -51,4 +52,7 @@ pub(crate) struct Change {
     pub(crate) keeps_content: Option<bool>,
     /// `Some(None)` removes the date.
     pub(crate) schedule: Option<Option<Schedule>>,
+    pub(crate) co_owners: Option<BTreeSet<String>>,
+    /// A room of other people that is running when the meeting is first stored.
+    pub(crate) foreign_room: Option<SeenRoom>,
 }

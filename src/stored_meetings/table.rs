@@ -2,6 +2,7 @@
 
 use super::meeting::{Origin, SHARES_MAX, StoredMeeting};
 use super::settings::Change;
+use starling_access::Alias;
 use starling_cluster::messaging::Topic;
 use starling_registry::{Table, Version, all_but_latest};
 use std::borrow::Cow;
@@ -42,6 +43,8 @@ pub(crate) struct MeetingTable {
     entries: BTreeMap<String, Box<StoredMeeting>>,
     /// The rooms of each owner's meetings.
     by_owner: BTreeMap<Option<String>, BTreeSet<String>>,
+    /// The rooms of the meetings that name a co-owner.
+    by_co_owner: BTreeMap<Alias, BTreeSet<String>>,
     /// Meetings, without the deletions.
     count: usize,
 }
@@ -61,8 +64,17 @@ impl MeetingTable {
         self.by_owner.get(&Some(owner.to_owned())).into_iter().flatten().filter_map(|room| self.get(room))
     }
 
+    pub(super) fn of_co_owner(&self, alias: Alias) -> impl Iterator<Item = &StoredMeeting> {
+        self.by_co_owner.get(&alias).into_iter().flatten().filter_map(|room| self.get(room))
+    }
+
     fn take(&mut self, room: &str) -> Option<Box<StoredMeeting>> {
         let meeting = self.entries.remove(room)?;
+        for alias in meeting.co_owners().iter().map(|name| Alias::of(name)) {
+            if self.by_co_owner.get_mut(&alias).is_some_and(|rooms| rooms.remove(room) && rooms.is_empty()) {
+                self.by_co_owner.remove(&alias);
+            }
+        }
         if let Some(Origin { owner, .. }) = &meeting.origin {
             self.count -= 1;
             if self.by_owner.get_mut(owner).is_some_and(|rooms| rooms.remove(room) && rooms.is_empty()) {
@@ -141,6 +153,9 @@ impl Table for MeetingTable {
     fn merge(&mut self, entry: StoredMeeting) {
         let mut meeting = self.take(&entry.room).unwrap_or_else(|| Box::new(entry.clone()));
         meeting.merge(entry);
+        for name in meeting.co_owners() {
+            self.by_co_owner.entry(Alias::of(name)).or_default().insert(meeting.room.clone());
+        }
         if let Some(Origin { owner, .. }) = &meeting.origin {
             self.count += 1;
             self.by_owner.entry(owner.clone()).or_default().insert(meeting.room.clone());
@@ -164,7 +179,7 @@ impl Table for MeetingTable {
 mod tests {
     use super::*;
     use crate::stored_meetings::meeting::ROOMS_MAX;
-    use crate::stored_meetings::{ScheduleFields, Settings, Share};
+    use crate::stored_meetings::{RoomUse, ScheduleFields, SeenRoom, Settings, Share};
     use starling_meeting::Lock;
 
     fn origin(owner: Option<&str>, created_ms: i64) -> Origin {
@@ -262,6 +277,48 @@ mod tests {
         withdrawn.set_share("RM_a", None, (2, 0));
         withdrawn.links_withdrawn_s = 5;
         assert_eq!(table([withdrawn.clone(), shared, released]).get("a"), Some(&withdrawn));
+    }
+
+    #[test]
+    fn older_copies_undo_no_transfer_and_no_removal_of_a_co_owner() {
+        let named = |names: &[&str]| Change {
+            co_owners: Some(names.iter().map(|&it| it.to_owned()).collect()),
+            ..Change::default()
+        };
+        let old = created("a", Some("ada"), 9, &named(&["group:staff"]));
+        let mut new = old.clone();
+        new.transfer("zoe", (2, 0));
+        new.apply(&named(&[]), (2, 0));
+
+        assert_eq!(table([old.clone()]).of_co_owner(Alias::of_group("staff")).count(), 1);
+        let merged = table([old.clone(), new.clone()]);
+        assert_eq!(merged, table([new, old]));
+        assert_eq!(["ada", "zoe"].map(|owner| merged.of_owner(owner).count()), [0, 1]);
+        assert!(merged.by_co_owner.is_empty());
+    }
+
+    #[test]
+    fn typed_name_has_only_the_rooms_of_its_owner() {
+        let empty = created("a", Some("ada"), 1, &Change::default());
+        let uses = [
+            ("RM_own", 10, 0, RoomUse::Undecided),
+            ("RM_own", 10, 0, RoomUse::Own),
+            ("RM_own_group", 11, 1, RoomUse::Own),
+            ("RM_application", 20, 0, RoomUse::Own),
+            ("RM_application", 20, 0, RoomUse::Foreign),
+            ("RM_colleague", 30, 0, RoomUse::Undecided),
+            ("RM_colleague_group", 31, 1, RoomUse::Own),
+        ];
+        let copies = uses.map(|(sid, created_s, breakout, usage)| {
+            let mut copy = empty.clone();
+            copy.record_room(&SeenRoom { sid: sid.into(), created_s, breakout }, usage);
+            copy
+        });
+
+        let merged = table(copies.clone());
+        assert_eq!(merged, table(copies.into_iter().rev()));
+        let is_own = uses.map(|(sid, created_s, ..)| merged.get("a").unwrap().took_place_in(sid, created_s * 1_000));
+        assert_eq!(is_own, [true, true, true, false, false, false, false]);
     }
 
     #[test]

@@ -184,6 +184,7 @@ ADMIN_API = [
     *admin(READERS, "GET", "nodes/{node}/actors nodes/{node}/actors/{actor}"),
     *admin(OPERATOR, "GET", "backup"),
     *admin(OPERATOR, "POST", "restore files/{id}/delete reports/{sid}/delete meetings/{room}/delete meetings/{room}/erase people/{identity}/erase"),
+    *admin(OPERATOR, "POST", "users/{user}/offboard"),
     *admin(OPERATOR, "POST", " ".join(f"nodes/{{node}}/{verb}" for verb in ("cordon", "uncordon", "drain", "undrain", "forget", "roles"))),
     *admin(OPERATOR, "POST", " ".join(f"recordings/{{id}}/{verb}" for verb in ("delete", "link", "pause", "resume", "retry", "stop", "transcribe"))),
     *admin(OPERATOR, "POST", " ".join(f"rooms/{{room}}/{verb}" for verb in ("close", "move", "record", "stream", "participants/{identity}/remove"))),

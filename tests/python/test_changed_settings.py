@@ -31,9 +31,9 @@ def test_the_join_token_brings_the_settings_of_the_cluster(tmp_path):
         return re.search(r"join1-\S+", done.stdout)[0]
 
     token_of(setup("one", "--domain", ""))
-    shared = f"meetings:\n  access: link\n  logo: {tmp_path}/logo.svg\nreport:\n  keep: 7d\n"
-    with (tmp_path / "one/node.yaml").open("a") as file:
-        file.write(f"node_id: one\n{shared}")
+    shared = f"meetings:\n  access: link\n  logo: {tmp_path}/logo.svg\n  private: true\nreport:\n  keep: 7d\n"
+    file = tmp_path / "one/node.yaml"
+    file.write_text(file.read_text().replace("meetings:\n  private: true\n", f"node_id: one\n{shared}"))
     token = token_of(setup("one"))
     assert "logo.svg (meetings.logo) to this machine first" in setup("two", "--join", token).stderr
     (tmp_path / "logo.svg").write_text("<svg/>")

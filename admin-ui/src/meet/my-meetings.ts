@@ -14,10 +14,14 @@ export interface MeetingSettings {
   readonly webinar: boolean;
   readonly keep_content: boolean;
   readonly schedule: Schedule | null;
+  /** Such as `password:bob`, `email:cem@example.org` or `group:staff`. Only the owner changes them. */
+  readonly co_owners?: readonly string[];
 }
 
 export interface StoredMeeting extends MeetingSettings {
   readonly room: string;
+  /** `false` for a co-owner. */
+  readonly is_owner?: boolean;
   /** The guest link, below the node's prefix. */
   readonly path: string;
   readonly watch_path: string | null;

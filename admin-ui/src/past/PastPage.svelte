@@ -30,6 +30,7 @@
   let problem = $state('');
   let isSharing = $state(false);
   const title = $derived(refusal ? t(refusal) : meeting?.title);
+  const isOwner = $derived(isOwnersPage && meeting?.is_owner !== false);
   const rooms = $derived(
     meeting?.rooms.filter(({ chat, notes, polls, questions }) => [chat, notes, polls, questions].some(it => it.length > 0)) ?? [],
   );
@@ -86,7 +87,9 @@
         <button type="button" class="primary" data-control="share-past" onclick={() => (isSharing = true)}>
           <Icon name="link" />{t(meeting.link ? 'isShared' : 'sharePast')}
         </button>
-        <button type="button" class="secondary danger" data-control="delete-past" onclick={askToDelete}><Icon name="trash" />{t('delete')}</button>
+        {#if isOwner}
+          <button type="button" class="secondary danger" data-control="delete-past" onclick={askToDelete}><Icon name="trash" />{t('delete')}</button>
+        {/if}
       </div>
     {/if}
   </div>
@@ -100,7 +103,7 @@
       <p>{t('pastEmpty')}</p>
     {/if}
     {#each meeting.recordings as recording (recording.id)}
-      <Recording {recording} title={meeting.title} {notices} deleted={load} />
+      <Recording {recording} title={meeting.title} {isOwner} {notices} deleted={load} />
     {/each}
     <div class="past-cards">
       {#each rooms as content}

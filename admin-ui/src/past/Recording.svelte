@@ -11,9 +11,15 @@
   import Card from './Card.svelte';
   import { deleteRecording, isOwnersPage, type PastRecording, repeatTranscript } from './past-meeting';
 
-  let { recording, title, notices, deleted }: { recording: PastRecording; title: string; notices: Notices; deleted: () => Promise<void> } = $props();
+  let {
+    recording,
+    title,
+    isOwner,
+    notices,
+    deleted,
+  }: { recording: PastRecording; title: string; isOwner: boolean; notices: Notices; deleted: () => Promise<void> } = $props();
   const path = $derived(recording.path);
-  const mayDelete = $derived(isOwnersPage && (recording.status === 'ready' || recording.status === 'failed'));
+  const mayDelete = $derived(isOwner && (recording.status === 'ready' || recording.status === 'failed'));
 
   function askToDelete(): void {
     const act = (): Promise<void> => deleteRecording(recording.id).then(deleted);

@@ -41,6 +41,8 @@ export interface PastMeeting {
   readonly started_at: number;
   readonly ended_at: number | null;
   readonly running: boolean;
+  /** `false` for a co-owner, who deletes nothing. */
+  readonly is_owner?: boolean;
   readonly recordings: readonly PastRecording[];
   readonly rooms: readonly RoomContent[];
   readonly people: AttendedSession['people'] | null;

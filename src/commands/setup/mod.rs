@@ -126,6 +126,8 @@ fn complete(config: &mut Config, flags: &SetupFlags, token: Option<JoinToken>) -
         (_, token) => token,
     };
     settings::apply(config, token.as_ref(), flags);
+    // A further machine gets the setting of its cluster from the token.
+    config.meetings.private = token.is_none();
     settings::complete(config, new_api_key(), ClusterKey::generate()?.to_base64());
     match &mut terminal {
         Some(terminal) => terminal.ask_settings(config, flags, token.is_some(), machine::is_private())?,
@@ -137,7 +139,10 @@ fn complete(config: &mut Config, flags: &SetupFlags, token: Option<JoinToken>) -
 
 /// Writes the configuration file with the `shared` settings of a join token, which `config` gets too.
 fn write(config: &mut Config, shared: &str, file: &Path) -> Result<(), AnyError> {
-    let (mut text, previous) = (settings::file_text(config, &file.display().to_string()), config.clone());
+    let previous = config.clone();
+    // The file must not have the section twice.
+    config.meetings.private &= shared.is_empty();
+    let mut text = settings::file_text(config, &file.display().to_string());
     if !shared.is_empty() {
         text += &format!("\n# Settings from the join token, which are the same on all nodes.\n{shared}");
         *config = check(&text).map_err(|error| format!("the settings of the join token do not work here: {error}"))?;

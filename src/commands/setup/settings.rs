@@ -143,6 +143,10 @@ pub(crate) fn file_text(config: &Config, path: &str) -> String {
         text += &format!("  name: {}\n", quoted(&cluster.name));
     }
     text += &format!("  key: {}\n  seeds: {}\n", quoted(cluster.key.reveal()), list(&cluster.seeds));
+    if config.meetings.private {
+        text += "\n# Only its owner and co-owners are hosts of a meeting by their login. Add access and users here.\n";
+        text += "meetings:\n  private: true\n";
+    }
     text
 }
 

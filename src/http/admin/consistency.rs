@@ -3,6 +3,7 @@
 use super::all_nodes::ask_all;
 use super::answer::{Answer, COMMON, answer};
 use super::authentication::Monitor;
+use crate::http::meetings::co_owners::PRIVATE_SETTING;
 use crate::http::state::HttpState;
 use axum::extract::State;
 use serde::Serialize;
@@ -83,7 +84,11 @@ pub(super) async fn settings(_: Monitor, State(state): State<Arc<HttpState>>) ->
     let call = |node: &_| (!view.alive(node)?.predates_catalog()).then_some(NodeCall::Settings);
     let answers = ask_all(&*services.rooms, ids(view.living()), call, read).await;
     let (mut values, missing) = (BTreeMap::<String, BTreeMap<String, Vec<String>>>::new(), answers.missing());
-    for (node, hashes) in answers.answered {
+    for (node, mut hashes) in answers.answered {
+        // A released node lacks the setting, and makes every user a host.
+        if state.meetings.config.private {
+            hashes.entry(PRIVATE_SETTING.into()).or_default();
+        }
         for (setting, hash) in hashes {
             values.entry(setting).or_default().entry(hash).or_default().push(node.node_id.to_string());
         }

@@ -47,6 +47,8 @@ struct MeetingBody {
     title: Option<String>,
     /// The kind of login and the user, such as `password:ada`.
     owner: Option<String>,
+    /// Such as `password:bob`, `openid:ID`, `email:cem@example.org` or `group:staff`.
+    co_owners: Vec<String>,
     /// Milliseconds since the epoch.
     created_ms: i64,
     /// Sids of the rooms in which it took place, for `/reports/{sid}`.
@@ -57,7 +59,8 @@ impl MeetingBody {
     fn of(meeting: StoredMeeting) -> Self {
         let [title, owner] = [meeting.title(), meeting.owner()].map(|text| text.map(str::to_owned));
         let created_ms = meeting.created_ms();
-        Self { room: meeting.room, title, owner, created_ms, room_sids: meeting.rooms.into_keys().collect() }
+        let co_owners = meeting.co_owners().iter().cloned().collect();
+        Self { room: meeting.room, title, owner, co_owners, created_ms, room_sids: meeting.rooms.into_keys().collect() }
     }
 }
 

@@ -18,6 +18,7 @@ mod login;
 mod meetings;
 mod object_search;
 mod objects;
+mod offboarding;
 mod person_search;
 mod queries;
 mod room_search;
@@ -100,6 +101,7 @@ fn api() -> OpenApiRouter<Arc<HttpState>> {
         .routes(routes!(consistency::settings))
         .routes(routes!(meetings::meetings))
         .routes(routes!(meetings::delete_meeting))
+        .routes(routes!(offboarding::offboard))
         .routes(routes!(changes::record))
         .routes(routes!(stream::stream))
         .routes(routes!(stream::link))

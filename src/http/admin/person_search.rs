@@ -255,6 +255,10 @@ impl<'a> PersonData<'a> {
         let owned = state.stored_meetings().await?.page("", usize::MAX, is_owned);
         self.remaining.extend(owned.iter().map(|it| format!("stored meeting {}: this person owns it", it.room)));
 
+        let is_shared = |meeting: &StoredMeeting| meeting.co_owners().iter().any(|it| self.is_named(it));
+        let shared = state.stored_meetings().await?.page("", usize::MAX, is_shared);
+        self.remaining.extend(shared.iter().map(|it| format!("stored meeting {}: this person is a co-owner", it.room)));
+
         for ingress in stores.ingress.list("", "").await.map_err(of_ingress)? {
             if ingress.participant_identity == self.name {
                 self.remaining.push(format!("ingress {}: its sender has this identity", ingress.ingress_id));

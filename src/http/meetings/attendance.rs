@@ -1,6 +1,6 @@
 //! `GET /meet/meetings/{room}/attendance`: the participants of each session of a meeting, from the reports of its rooms.
 
-use super::ownership::own_meeting;
+use super::ownership::{LoggedIn, own_meeting};
 use super::refusal::MeetingRefusal;
 use super::settings::ask_room;
 use crate::http::refusal::Refusal;
@@ -8,11 +8,12 @@ use crate::http::response::json;
 use crate::http::state::HttpState;
 use crate::stored_meetings::StoredMeeting;
 use axum::extract::{Path, State};
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::StatusCode;
 use axum::response::Response;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
+use starling_access::OwnerAction;
 use starling_meeting::breakouts::{main_room, room_name};
 use starling_objects::{Attendance, Report};
 use std::collections::{BTreeMap, BTreeSet};
@@ -53,9 +54,9 @@ pub(super) struct Person {
 pub(super) async fn list(
     State(state): State<Arc<HttpState>>,
     Path(room): Path<String>,
-    headers: HeaderMap,
+    LoggedIn(user): LoggedIn,
 ) -> Result<Response, MeetingRefusal> {
-    let meeting = own_meeting(&state, &headers, &room).await?;
+    let meeting = own_meeting(&state, &user, &room, OwnerAction::Read).await?;
     Ok(json(StatusCode::OK, &json!({ "sessions": sessions(read_rooms(&state, &meeting).await?) })))
 }
 
@@ -72,6 +73,7 @@ async fn read_rooms(state: &HttpState, meeting: &StoredMeeting) -> Result<Vec<Ro
     let reports = stream::iter(ended).map(|sid| async move { rooms.report(&sid).await });
     let reports: Vec<Option<Report>> = reports.buffered(PARALLEL_READS).try_collect().await?;
     found.extend(reports.into_iter().map(|report| RoomAttendance { report, present: BTreeSet::new() }));
+    found.retain(|room| room.report.as_ref().is_some_and(|it| meeting.took_place_in(&it.sid, it.started_ms)));
     Ok(found)
 }
 

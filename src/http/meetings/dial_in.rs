@@ -106,8 +106,8 @@ impl Meetings for DialIn {
         Box::pin(async move {
             let state = self.state.upgrade().ok_or(Refusal::Draining).map_err(refused)?;
             door::joins::admit_claims(&state, &mut join).await.map_err(refused)?;
-            let grants = join.claims.video.clone();
-            LocalSession::open(&self.rooms, join).await.inspect(|_| record_join(&state, &grants))
+            let claims = join.claims.clone();
+            LocalSession::open(&self.rooms, join).await.inspect(|_| record_join(&state, &claims))
         })
     }
 }

@@ -53,8 +53,8 @@ pub(super) async fn calendar(
     headers: HeaderMap,
 ) -> Result<Response, MeetingRefusal> {
     let meeting = state.stored_meetings().await?.get(&room);
-    let entitlement =
-        entitlement(&state, &headers, &room, query(&uri).get("link").map(String::as_str), clock::now_s())?;
+    let link = query(&uri).remove("link");
+    let entitlement = entitlement(&state, &headers, &room, link.as_deref(), clock::now_s()).await?;
     if !entitlement.covers_series {
         return Err(Refusal::Permission.into());
     }

@@ -1,12 +1,13 @@
 //! `POST /meet/join`: a token for a link, for a login, or for everybody, as `meetings.access` says.
 
 use super::breakouts;
+use super::claim::change_or_claim;
 use super::identity::{Browser, random_identity};
 use super::link::{LinkError, MeetingLink};
-use super::login::user;
+use super::login::{MeetingUser, user};
 use super::refusal::MeetingRefusal;
 use super::role::Role;
-use super::settings::{ask_room, checked_title, is_success, origin, room_config};
+use super::settings::{ask_room, checked_title, is_success, room_config};
 use super::state::LINKS;
 use super::webinar;
 use crate::audit::{AuditAction, AuditEvent, actor_of};
@@ -17,13 +18,14 @@ use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
 use crate::http::{access, clock};
-use crate::stored_meetings::{Change, StoredMeeting, StoredMeetings};
+use crate::stored_meetings::{Change, StoredMeeting};
 use axum::body::Bytes;
 use axum::extract::{ConnectInfo, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::Deserialize;
 use serde_json::json;
+use starling_access::{AccessMode, Applicant, EntryRefusal, Relation, RoleDecision, ShownLink, Venue};
 use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_integrations::jitsi::{self, Visitor};
 use starling_meeting::Caller;
@@ -67,30 +69,32 @@ pub(super) async fn join(
     limits.check_room_name(&request.room).map_err(Refusal::from)?;
     limits.check_name(name).map_err(Refusal::from)?;
     let now = clock::now_s();
-    let entitle = || match &request.jwt {
-        Some(jwt) => entitlement_by_jwt(&state, &request.room, jwt, now),
-        None => entitlement(&state, &headers, &request.room, request.link.as_deref(), now),
+    let entitlement = match &request.jwt {
+        Some(jwt) => entitlement_by_jwt(&state, &request.room, jwt, now).await?,
+        None => entitlement(&state, &headers, &request.room, request.link.as_deref(), now).await?,
     };
-    let entitlement = entitle()?;
     let title = request.title.as_deref().map(checked_title).transpose()?;
     let browser = request.browser.as_deref().map(|secret| Browser {
         secret,
         room: &request.room,
         user: entitlement.user.as_deref().or(entitlement.visitor.as_ref().map(|visitor| &*visitor.user)),
-        has_host_link: entitlement.by_link == Some(Role::Host),
+        has_host_link: matches!(entitlement.applicant, Applicant::Browser { link: ShownLink::Host, .. }),
     });
     browser.as_ref().map(Browser::check).transpose()?;
     let keys = state.keys.get();
     let (key, secret) = keys.first().ok_or(Refusal::Starting)?;
     let stored = state.stored_meetings().await?;
-    // A node that has just started may have learnt of a withdrawal only now.
-    let entitlement = entitle()?;
     let meeting = stored.get(&request.room);
     let as_host = browser.map(|browser| browser.identity(Role::Host, secret));
-    let role = role(&state, &request.room, &entitlement, meeting.as_ref(), as_host).await?;
+    let role = role(&state, &request.room, &entitlement, as_host).await?;
+    if let Some(account) = &entitlement.user
+        && matches!(entitlement.applicant, Applicant::Browser { login: Some(Relation::CoOwner), .. })
+    {
+        stored.record_co_owner(&request.room, account).await;
+    }
     let mut settings = meeting.map(|meeting| meeting.settings()).unwrap_or_default();
     if let Some(title) = title.filter(|_| role == Role::Host && settings.title.is_none()) {
-        settings.title = store_title(stored, &request.room, entitlement.user.clone(), title).await;
+        settings.title = store_title(&state, &request.room, entitlement.user.clone(), title).await;
     }
     let identity = browser.map_or_else(|| random_identity(name), |browser| browser.identity(role, secret));
     let mut claims = role.claims(&request.room, identity, name.to_owned(), now);
@@ -118,20 +122,20 @@ pub(super) async fn join(
 }
 
 /// Gives a meeting its title, and returns it if the meeting keeps it. Neither a limit nor a slow storage keeps the host out.
-async fn store_title(stored: &StoredMeetings, room: &str, owner: Option<String>, title: String) -> Option<String> {
-    if owner.is_none() && title == room {
+async fn store_title(state: &HttpState, room: &str, owner: Option<String>, title: String) -> Option<String> {
+    // A breakout room belongs to the meeting of its main room.
+    if owner.is_none() && title == room || main_room(room).is_some() {
         return Some(title);
     }
-    let change = Change { title: Some(title), ..Change::default() };
-    let changed = stored.change(room, origin(owner), &change).await;
+    let changed = change_or_claim(state, room, owner, Change { title: Some(title), ..Change::default() }).await;
     changed.inspect_err(|error| tracing::warn!(room, %error, "title of a meeting not stored")).ok()?.settings().title
 }
 
-/// Valid link and login of a request.
+/// The credentials of a request that the policy has admitted.
 #[derive(Clone, Debug)]
 pub(super) struct Entitlement {
-    /// Role of a valid link.
-    by_link: Option<Role>,
+    applicant: Applicant,
+    venue: Venue,
     /// The user who has logged in, as the owner of meetings.
     user: Option<String>,
     /// The holder of a valid token of Jitsi.
@@ -140,86 +144,100 @@ pub(super) struct Entitlement {
     pub(super) covers_series: bool,
 }
 
+/// The stored meeting that decides about a room, and the facts of both for the policy.
+async fn venue(state: &HttpState, room: &str) -> Result<(Venue, Option<StoredMeeting>), Refusal> {
+    let config = &state.meetings.config;
+    let main = main_room(room).map(|(main, _)| main);
+    let meeting = if room.is_empty() {
+        None
+    } else {
+        let stored = state.stored_meetings().await?;
+        let of_main_room = main.and_then(|main| stored.get(main));
+        of_main_room.filter(|meeting| config.private && meeting.owner().is_some()).or_else(|| stored.get(room))
+    };
+
+    let has_owner = meeting.as_ref().is_some_and(|meeting| meeting.owner().is_some());
+    let venue = Venue {
+        access: match config.access {
+            MeetingAccess::Off => AccessMode::Off,
+            MeetingAccess::Open => AccessMode::Open,
+            MeetingAccess::Link => AccessMode::Link,
+            MeetingAccess::Login => AccessMode::Login,
+        },
+        is_of_application: is_meeting_room(room),
+        is_breakout_room: main.is_some(),
+        is_private: config.private && has_owner,
+        has_owner,
+        is_reserved: meeting.as_ref().is_some_and(StoredMeeting::is_reserved),
+        restricts_guests: meeting.as_ref().is_some_and(|meeting| meeting.settings().restrict_guests()),
+    };
+    Ok((venue, meeting))
+}
+
 /// Checks a token of Jitsi. A login counts for nothing then, because any site may control the page.
-fn entitlement_by_jwt(state: &HttpState, room: &str, jwt: &str, now: i64) -> Result<Entitlement, MeetingRefusal> {
+async fn entitlement_by_jwt(state: &HttpState, room: &str, jwt: &str, now: i64) -> Result<Entitlement, MeetingRefusal> {
     let visitor = jitsi::verify(jwt, room, &state.integrations.jitsi, now).map_err(MeetingRefusal::Jwt)?;
-    if is_meeting_room(room) {
-        return Err(MeetingRefusal::ApplicationRoom);
-    }
-    if main_room(room).is_some() {
-        return Err(MeetingRefusal::BreakoutRoom);
-    }
-    Ok(Entitlement { by_link: None, user: None, visitor: Some(visitor), covers_series: false })
+    let (venue, _) = venue(state, room).await?;
+    let applicant = Applicant::Visitor { is_host: visitor.is_host };
+    applicant.admit(&venue)?;
+    Ok(Entitlement { applicant, venue, user: None, visitor: Some(visitor), covers_series: false })
 }
 
 /// Checks link and login.
 ///
 /// # Errors
-/// [`MeetingRefusal`] if they do not suffice for `meetings.access`.
-pub(super) fn entitlement(
+/// [`MeetingRefusal`] if they do not suffice for the meeting.
+pub(super) async fn entitlement(
     state: &HttpState,
     headers: &HeaderMap,
     room: &str,
     link: Option<&str>,
     now: i64,
 ) -> Result<Entitlement, MeetingRefusal> {
-    let user = user(state, headers, now).map(|user| user.as_owner());
-    let is_user = user.is_some();
-    match state.meetings.config.access {
-        MeetingAccess::Off => return Err(MeetingRefusal::Off),
-        _ if is_meeting_room(room) => return Err(MeetingRefusal::ApplicationRoom),
-        MeetingAccess::Login if !is_user => return Err(MeetingRefusal::LoginRequired),
-        MeetingAccess::Link if !is_user && link.is_none() => return Err(MeetingRefusal::LinkRequired),
-        _ => {}
+    if state.meetings.config.access == MeetingAccess::Off {
+        return Err(MeetingRefusal::Off);
     }
-    let link = match link.map(|link| check_series(state, room, check_link(state, room, link, now)?, now)) {
-        // Users need no link, so that an old one does not keep them out.
-        Some(Err(refusal)) if !is_user => return Err(refusal),
-        checked => checked.and_then(Result::ok),
+
+    // The wait for the stored meetings comes first: a node that has just started learns of withdrawals meanwhile.
+    let (venue, meeting) = venue(state, room).await?;
+    let user = user(state, headers, now).map(MeetingUser::into_user);
+    let login = user.as_ref().map(|user| meeting.map_or(Relation::Colleague, |meeting| meeting.relation(user)));
+    let checked = link.map(|link| check_series(state, room, check_link(state, room, link, now)?, now)).transpose();
+    let link = match &checked {
+        Ok(None) => ShownLink::Missing,
+        Ok(Some(link)) if link.role == Role::Host => ShownLink::Host,
+        Ok(Some(_)) => ShownLink::Guest,
+        Err(_) => ShownLink::Refused,
     };
-    let covers_series =
-        is_user || state.meetings.config.access == MeetingAccess::Open || link.is_some_and(|link| link.is_of_series());
-    Ok(Entitlement { by_link: link.map(|link| link.role), user, visitor: None, covers_series })
+
+    let applicant = Applicant::Browser { login, link };
+    let valid_link = match (applicant.admit(&venue), checked) {
+        (Err(EntryRefusal::LinkRefused), Err(reason)) => return Err(reason),
+        (Err(refusal), _) => return Err(refusal.into()),
+        (Ok(()), checked) => checked.ok().flatten(),
+    };
+    let covers_series = applicant.enters_by_login(&venue)
+        || venue.access == AccessMode::Open
+        || valid_link.is_some_and(|link| link.is_of_series());
+    Ok(Entitlement { applicant, venue, user: user.map(|user| user.account), visitor: None, covers_series })
 }
 
-/// The highest one of the roles that the link, the ownership and `meetings.access` give. `as_host` is the identity that the browser
-/// has as a host.
+/// The role that the policy gives. `as_host` is the identity that the browser has as a host.
 async fn role(
     state: &HttpState,
     room: &str,
-    Entitlement { by_link, user, visitor, .. }: &Entitlement,
-    meeting: Option<&StoredMeeting>,
+    entitlement: &Entitlement,
     as_host: Option<String>,
 ) -> Result<Role, MeetingRefusal> {
-    let is_owner = user.is_some() && meeting.and_then(StoredMeeting::owner) == user.as_deref();
-    // Otherwise a guest who comes early would be the host, and pass the waiting room.
-    let has_own_host = meeting.is_some_and(|meeting| {
-        meeting.is_reserved()
-            || meeting.settings().restrict_guests() && (meeting.owner().is_some() || by_link.is_some())
-    });
-    let access = match visitor.as_ref().map(|visitor| visitor.is_host) {
-        Some(Some(is_host)) => return Ok(if is_host { Role::Host } else { Role::Guest }),
-        Some(None) => MeetingAccess::Open,
-        None => state.meetings.config.access,
+    let decision = entitlement.applicant.role(&entitlement.venue)?;
+    let is_host = match decision {
+        RoleDecision::Host => true,
+        RoleDecision::Guest => false,
+        RoleDecision::HostIfFirstOrReturning if !has_begun(state, room).await? => true,
+        _ if entitlement.visitor.is_some() => has_attended(state, room, as_host).await?,
+        _ => is_present(state, room, as_host).await?,
     };
-    Ok(match access {
-        _ if is_owner || *by_link == Some(Role::Host) => Role::Host,
-        MeetingAccess::Open | MeetingAccess::Link if user.is_some() => Role::Host,
-        // The main room has the waiting room, and its hosts decide who goes where.
-        MeetingAccess::Open | MeetingAccess::Login if by_link.is_none() && main_room(room).is_some() => {
-            return Err(MeetingRefusal::BreakoutRoom);
-        }
-        MeetingAccess::Open | MeetingAccess::Login => {
-            let is_host = !has_own_host && !has_begun(state, room).await?
-                || if visitor.is_some() {
-                    has_attended(state, room, as_host).await?
-                } else {
-                    is_present(state, room, as_host).await?
-                };
-            if is_host { Role::Host } else { Role::Guest }
-        }
-        MeetingAccess::Link | MeetingAccess::Off => Role::Guest,
-    })
+    Ok(if is_host { Role::Host } else { Role::Guest })
 }
 
 /// Whether a join would make the user a viewer of a webinar.
@@ -231,7 +249,7 @@ pub(super) async fn joins_as_viewer(
 ) -> bool {
     let is_prepared = meeting.is_some_and(|meeting| meeting.settings().is_webinar);
     webinar::will_be_viewer(state, room, Caller::default()).await.unwrap_or(is_prepared)
-        && matches!(role(state, room, entitlement, meeting, None).await, Ok(Role::Guest))
+        && matches!(role(state, room, entitlement, None).await, Ok(Role::Guest))
 }
 
 /// The first participant of a meeting is its host. A meeting whose participants are in breakout rooms has begun before.

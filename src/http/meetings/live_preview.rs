@@ -47,7 +47,7 @@ pub(super) async fn before_join(
     if let Some(jwt) = jwt {
         jitsi::verify(&jwt, &room, &state.integrations.jitsi, clock::now_s()).map_err(MeetingRefusal::Jwt)?;
     } else if !state.development {
-        entitlement(&state, &headers, &room, link.as_deref(), clock::now_s())?;
+        entitlement(&state, &headers, &room, link.as_deref(), clock::now_s()).await?;
     }
     Ok(json(StatusCode::OK, &serde_json::json!(of_room(&state, &room).await?)))
 }

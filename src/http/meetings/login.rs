@@ -1,5 +1,6 @@
 //! Logins to the meeting page. The cookie is a signed token, which every node accepts until the login ends.
 
+use super::aliases;
 use super::refusal::MeetingRefusal;
 use super::state::LOGINS;
 use crate::audit::{AuditAction, AuditEvent};
@@ -18,6 +19,7 @@ use axum::extract::{ConnectInfo, Request, State};
 use axum::http::{HeaderMap, StatusCode};
 use axum::response::{IntoResponse, Response};
 use serde::Deserialize;
+use starling_access::{Alias, User};
 use starling_protocol::keys::Secret;
 use starling_protocol::token::{self, Claims};
 use std::net::SocketAddr;
@@ -41,12 +43,19 @@ pub(super) struct MeetingUser {
     /// Display name.
     pub(super) name: String,
     pub(super) by_password: bool,
+    /// The address and the groups by which the user can be a co-owner.
+    pub(super) aliases: Vec<Alias>,
 }
 
 impl MeetingUser {
     /// The user as the owner of meetings. A name in the configuration may equal an id at the provider.
     pub(super) fn as_owner(&self) -> String {
         format!("{}:{}", if self.by_password { PASSWORD } else { OPENID }, self.id)
+    }
+
+    /// The user as the policy sees it.
+    pub(super) fn into_user(self) -> User {
+        User { account: self.as_owner(), aliases: self.aliases }
     }
 }
 
@@ -82,7 +91,7 @@ pub(crate) async fn await_ended_logins(
 /// The user who has logged in, if the cookie is valid and its login has not ended.
 pub(super) fn user(state: &HttpState, headers: &HeaderMap, now: i64) -> Option<MeetingUser> {
     if state.meetings.config.has_demo_user() && headers.contains_key(DEMO_HEADER) {
-        return Some(MeetingUser { id: "demo".into(), name: "demo".into(), by_password: true });
+        return Some(MeetingUser { id: "demo".into(), name: "demo".into(), by_password: true, aliases: Vec::new() });
     }
     let login = read_cookie(state, headers, now)?;
     let has_ended = state.logins_now().ok()?.has_ended(&login.user.as_owner(), login.stamp);
@@ -106,7 +115,8 @@ fn read_cookie(state: &HttpState, headers: &HeaderMap, now: i64) -> Option<Cooki
 
     let until_s = claims.exp;
     let stamp = LoginStamp::of(&claims, until_s);
-    let user = MeetingUser { id: claims.sub, name: claims.name, by_password };
+    let aliases = aliases::read(&claims);
+    let user = MeetingUser { id: claims.sub, name: claims.name, by_password, aliases };
     Some(CookieLogin { user, stamp, until_s })
 }
 
@@ -115,16 +125,21 @@ fn password_hash<'a>(state: &'a HttpState, name: &str) -> Option<&'a Secret> {
     Some(&user.password_hash)
 }
 
-/// The user who has logged in, as the owner of meetings.
+/// The account of [`logged_in`].
+pub(super) fn owner(state: &HttpState, headers: &HeaderMap) -> Result<String, MeetingRefusal> {
+    logged_in(state, headers).map(|user| user.account)
+}
+
+/// The user who has logged in, as the owner or co-owner of meetings.
 ///
 /// # Errors
 /// [`MeetingRefusal`] without a login, and for pages of other sites, to whose requests browsers may add the cookie.
-pub(super) fn owner(state: &HttpState, headers: &HeaderMap) -> Result<String, MeetingRefusal> {
+pub(super) fn logged_in(state: &HttpState, headers: &HeaderMap) -> Result<User, MeetingRefusal> {
     if state.meetings.config.access == MeetingAccess::Off {
         return Err(MeetingRefusal::Off);
     }
     let user = user(state, headers, clock::now_s()).ok_or(MeetingRefusal::LoginRequired)?;
-    if is_same_origin(state, headers) { Ok(user.as_owner()) } else { Err(Refusal::Permission.into()) }
+    if is_same_origin(state, headers) { Ok(user.into_user()) } else { Err(Refusal::Permission.into()) }
 }
 
 /// `POST /meet/session` with user and password.
@@ -181,7 +196,7 @@ async fn verify(state: &HttpState, remote: SocketAddr, login: Login) -> Result<M
         audit(state, account, AuditAction::LoginRefused, remote);
         return Err(refusal);
     }
-    Ok(MeetingUser { id: login.user.clone(), name: login.user, by_password: true })
+    Ok(MeetingUser { id: login.user.clone(), name: login.user, by_password: true, aliases: Vec::new() })
 }
 
 /// Logs the user in at all nodes for `meetings.session` seconds.
@@ -201,6 +216,7 @@ pub(super) async fn set_cookie(
         ..Claims::default()
     };
     stamp.write(&mut claims);
+    aliases::write(state, &user.aliases, &mut claims).await?;
     if user.by_password
         && let Some(hash) = password_hash(state, &user.id)
     {

@@ -1,8 +1,11 @@
 //! The meeting page for people without a token from an application: their logins, links to meetings, the exchange of
 //! both for a token, and the meetings that users own.
 
+mod aliases;
 mod attendance;
 pub(super) mod breakouts;
+mod claim;
+pub(super) mod co_owners;
 pub(crate) mod dial_in;
 mod embed;
 mod embed_origins;
@@ -20,6 +23,7 @@ mod own_meetings;
 mod own_recordings;
 mod ownership;
 mod past;
+pub(super) mod presence;
 pub(super) mod refusal;
 pub(super) mod removal;
 mod retention;

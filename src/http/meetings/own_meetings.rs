@@ -1,9 +1,9 @@
 //! `/meet/meetings`: the meetings of the user who has logged in.
 
+use super::co_owners::changed_co_owners;
 use super::dial_in::DialInBody;
 use super::invitation::guest_path;
-use super::login::owner;
-use super::ownership::own_meeting;
+use super::ownership::{LoggedIn, own_meeting, permit};
 use super::past::deletion::{erase, purge};
 use super::past::sessions::Archive;
 use super::refusal::MeetingRefusal;
@@ -18,7 +18,7 @@ use crate::http::clock;
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
-use crate::stored_meetings::{Origin, StoredMeeting};
+use crate::stored_meetings::{Change, Origin, StoredMeeting};
 use axum::body::Bytes;
 use axum::extract::{Path, Query, State};
 use axum::http::{HeaderMap, StatusCode, Uri};
@@ -26,6 +26,8 @@ use axum::response::Response;
 use rand::Rng;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use starling_access::{OwnerAction, Relation, User};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 #[derive(Debug, Default, Deserialize)]
@@ -37,10 +39,13 @@ struct DeleteQuery {
 
 /// Lists the meetings of the logged-in user.
 /// `GET /meet/meetings`.
-pub(super) async fn list(State(state): State<Arc<HttpState>>, headers: HeaderMap) -> Result<Response, MeetingRefusal> {
-    let owner = owner(&state, &headers)?;
-    let meetings = state.stored_meetings().await?.of_owner(&owner);
-    let meetings: Result<Vec<Value>, _> = meetings.iter().map(|meeting| body(&state, &headers, meeting)).collect();
+pub(super) async fn list(
+    State(state): State<Arc<HttpState>>,
+    LoggedIn(user): LoggedIn,
+    headers: HeaderMap,
+) -> Result<Response, MeetingRefusal> {
+    let meetings = state.stored_meetings().await?.of_user(&user);
+    let meetings: Result<Vec<Value>, _> = meetings.iter().map(|it| body(&state, &headers, &user, it)).collect();
     Ok(json(StatusCode::OK, &json!({ "meetings": meetings? })))
 }
 
@@ -48,11 +53,14 @@ pub(super) async fn list(State(state): State<Arc<HttpState>>, headers: HeaderMap
 pub(super) async fn create(
     State(state): State<Arc<HttpState>>,
     audit: UserAudit,
+    LoggedIn(user): LoggedIn,
     headers: HeaderMap,
     request: Bytes,
 ) -> Result<Response, MeetingRefusal> {
-    let owner = owner(&state, &headers)?;
-    let change = read_json::<SettingsRequest>(&headers, &request)?.change()?;
+    let owner = &user.account;
+    let mut request: SettingsRequest = read_json(&headers, &request)?;
+    let co_owners = changed_co_owners(&state, request.co_owners.take(), &BTreeSet::new()).await?;
+    let change = Change { co_owners, ..request.change()? };
     check_nodes(&state, &change)?;
     if change.title.is_none() {
         return Err(Refusal::Body("title is missing".into()).into());
@@ -67,21 +75,31 @@ pub(super) async fn create(
     }
     tracing::info!(owner, room, "meeting created");
     audit.record(AuditAction::LinkCreated, &room, "");
-    Ok(json(StatusCode::OK, &body(&state, &headers, &meeting)?))
+    record_co_owners(&audit, &room, &BTreeSet::new(), meeting.co_owners());
+    Ok(json(StatusCode::OK, &body(&state, &headers, &user, &meeting)?))
 }
 
-/// Changes a meeting's title, schedule or rules.
+/// Changes a meeting's title, schedule, rules or co-owners.
 /// `PATCH /meet/meetings/{room}`.
 pub(super) async fn change(
     State(state): State<Arc<HttpState>>,
     Path(room): Path<String>,
+    audit: UserAudit,
+    LoggedIn(user): LoggedIn,
     headers: HeaderMap,
     request: Bytes,
 ) -> Result<Response, MeetingRefusal> {
-    own_meeting(&state, &headers, &room).await?;
-    let change = read_json::<SettingsRequest>(&headers, &request)?.change()?;
+    let before = own_meeting(&state, &user, &room, OwnerAction::Manage).await?;
+    let mut request: SettingsRequest = read_json(&headers, &request)?;
+    let co_owners = changed_co_owners(&state, request.co_owners.take(), before.co_owners()).await?;
+    if co_owners.is_some() {
+        permit(&user, &before, OwnerAction::NameCoOwners)?;
+    }
+
+    let change = Change { co_owners, ..request.change()? };
     let meeting = settings::change(&state, &room, &change).await?;
-    Ok(json(StatusCode::OK, &body(&state, &headers, &meeting)?))
+    record_co_owners(&audit, &room, before.co_owners(), meeting.co_owners());
+    Ok(json(StatusCode::OK, &body(&state, &headers, &user, &meeting)?))
 }
 
 /// `DELETE /meet/meetings/{room}`: withdraws all links of a meeting and deletes it; with `?erase=true`, also its past meetings.
@@ -90,17 +108,21 @@ pub(super) async fn delete(
     Path(room): Path<String>,
     audit: UserAudit,
     uri: Uri,
-    headers: HeaderMap,
+    LoggedIn(user): LoggedIn,
 ) -> Result<Response, MeetingRefusal> {
-    let owner = owner(&state, &headers)?;
+    let owner = &user.account;
     let Query(query) = Query::<DeleteQuery>::try_from_uri(&uri).map_err(|error| Refusal::Query(error.body_text()))?;
+    let meeting = state.stored_meetings().await?.get(&room);
+    if let Some(meeting) = &meeting {
+        permit(&user, meeting, OwnerAction::Delete)?;
+    }
     let mut erased = None;
     if query.erase
-        && let Some(meeting) = state.stored_meetings().await?.get(&room).filter(|it| it.owner() == Some(&owner))
+        && let Some(meeting) = meeting
     {
         erased = Some(erase(&state, &meeting, Archive::open(&state).await?.sessions(&meeting), &audit).await?);
     }
-    delete_stored(&state, &room, |meeting| meeting.owner() == Some(&owner)).await?;
+    delete_stored(&state, &room, |meeting| permit(&user, meeting, OwnerAction::Delete).is_ok()).await?;
     if let Some(subject) = erased {
         purge(&state, &subject).await?;
     }
@@ -113,13 +135,18 @@ pub(super) async fn delete(
 pub(super) async fn exists(
     State(state): State<Arc<HttpState>>,
     uri: Uri,
-    headers: HeaderMap,
+    _: LoggedIn,
 ) -> Result<Response, MeetingRefusal> {
-    owner(&state, &headers)?;
     let room = query(&uri).remove("room").ok_or(Refusal::NoRoom)?;
     let exists = state.stored_meetings().await?.get(&room).is_some()
         || !state.services()?.rooms.list_rooms(vec![room]).await.map_err(Refusal::from)?.is_empty();
     Ok(json(StatusCode::OK, &json!({ "exists": exists })))
+}
+
+fn record_co_owners(audit: &UserAudit, room: &str, before: &BTreeSet<String>, after: &BTreeSet<String>) {
+    for name in after.symmetric_difference(before) {
+        audit.record(AuditAction::OwnersChanged, room, name);
+    }
 }
 
 /// A name such as `kqzt-mwpa-xrbd`. Its 52 random bits make it unique, and hard to guess where guests need no link.
@@ -130,7 +157,7 @@ fn random_room() -> String {
     [(); 3].map(|()| (0..4).map(letter).collect::<String>()).join("-")
 }
 
-fn body(state: &HttpState, headers: &HeaderMap, meeting: &StoredMeeting) -> Result<Value, Refusal> {
+fn body(state: &HttpState, headers: &HeaderMap, user: &User, meeting: &StoredMeeting) -> Result<Value, Refusal> {
     let (settings, path) = (meeting.settings(), guest_path(state, meeting)?);
     let schedule = meeting.schedule();
     Ok(json!({
@@ -147,6 +174,9 @@ fn body(state: &HttpState, headers: &HeaderMap, meeting: &StoredMeeting) -> Resu
         "keep_content": settings.keeps_content,
         "next_start": schedule.as_ref().and_then(|schedule| schedule.next_start(clock::now_s())),
         "schedule": schedule.map(|schedule| schedule.fields),
+        "owner": meeting.owner(),
+        "is_owner": meeting.relation(user) == Relation::Owner,
+        "co_owners": meeting.co_owners(),
         "created_at": meeting.created_ms() / 1_000,
     }))
 }

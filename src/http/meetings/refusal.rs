@@ -6,6 +6,7 @@ use crate::stored_meetings::TooManyMeetings;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
 use serde_json::json;
+use starling_access::EntryRefusal;
 use starling_protocol::token::TokenError;
 
 /// Reason why a request of the meeting page is refused.
@@ -27,6 +28,8 @@ pub(crate) enum MeetingRefusal {
     BreakoutRoom,
     #[error("this meeting belongs to an application: join it from there")]
     ApplicationRoom,
+    #[error("only the owner of this meeting may delete it or change its co-owners")]
+    OwnerOnly,
     #[error("this meeting is still running: end it first")]
     Running,
     #[error("a recording is still running or being processed: try again when it is ready")]
@@ -53,7 +56,20 @@ impl MeetingRefusal {
             Self::TooMany(_) => Some("too_many_meetings"),
             Self::Running => Some("meeting_running"),
             Self::RecordingUnfinished => Some("recording_unfinished"),
-            Self::BreakoutRoom | Self::Other(_) => None,
+            Self::BreakoutRoom | Self::OwnerOnly | Self::Other(_) => None,
+        }
+    }
+}
+
+impl From<EntryRefusal> for MeetingRefusal {
+    fn from(refusal: EntryRefusal) -> Self {
+        match refusal {
+            EntryRefusal::Off => Self::Off,
+            EntryRefusal::ApplicationRoom => Self::ApplicationRoom,
+            EntryRefusal::BreakoutRoom => Self::BreakoutRoom,
+            EntryRefusal::LoginRequired => Self::LoginRequired,
+            EntryRefusal::LinkRequired => Self::LinkRequired,
+            EntryRefusal::LinkRefused => Self::LinkInvalid,
         }
     }
 }
@@ -63,6 +79,7 @@ impl IntoResponse for MeetingRefusal {
         let status = match &self {
             Self::Off => StatusCode::NOT_FOUND,
             Self::LinkInvalid | Self::BreakoutRoom | Self::ApplicationRoom | Self::Jwt(_) => StatusCode::FORBIDDEN,
+            Self::OwnerOnly => StatusCode::FORBIDDEN,
             Self::LinkExpired | Self::LinkWithdrawn => StatusCode::GONE,
             Self::LinkRequired | Self::LoginRequired => StatusCode::UNAUTHORIZED,
             Self::TooMany(_) | Self::Running | Self::RecordingUnfinished => StatusCode::CONFLICT,

@@ -55,7 +55,7 @@ async fn perform(
         // The room decides who is a host, so it comes first.
         if is_success(&reply) {
             audit(&state, &caller.claims, &path, &body);
-            running::store_change(&state, &headers, &caller.claims.video, &path, &body).await?;
+            running::store_change(&state, &headers, &caller.claims, &path, &body).await?;
         }
         Ok::<_, MeetingRefusal>(response(reply))
     };

@@ -1,11 +1,12 @@
 //! Running rooms of stored meetings: a room begins with the stored settings, and its hosts change them.
 
+use super::claim::change_or_claim;
 use super::login::owner;
 use super::refusal::MeetingRefusal;
-use super::settings::{enforceable, origin, room_config};
+use super::settings::{enforceable, room_config};
 use crate::http::refusal::Refusal;
 use crate::http::state::HttpState;
-use crate::stored_meetings::{Change, StoredMeeting};
+use crate::stored_meetings::{Change, RoomUse, SeenRoom, StoredMeeting};
 use axum::http::HeaderMap;
 use serde::Deserialize;
 use starling_core::Join;
@@ -14,7 +15,7 @@ use starling_meeting::breakouts::main_room;
 use starling_meeting::{EntryMode, Lock};
 use starling_node::RoomCall;
 use starling_protocol::livekit as lk;
-use starling_protocol::token::VideoGrants;
+use starling_protocol::token::{Claims, VideoGrants};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
@@ -54,20 +55,31 @@ pub(crate) async fn update_token(state: &HttpState, join: &mut Join) -> Result<(
     Ok(())
 }
 
-/// Records in the background that a participant has joined a room of a stored meeting.
-pub(crate) fn record_join(state: &Arc<HttpState>, grants: &VideoGrants) {
-    let Some(meeting) = meeting_of(state, grants) else { return };
-    let (state, name) = (Arc::clone(state), grants.room.clone());
+/// Records in the background that a participant has joined a room with the name of a stored meeting.
+pub(crate) fn record_join(state: &Arc<HttpState>, claims: &Claims) {
+    let Some(stored) = state.meetings.stored.get() else { return };
+    let name = claims.video.room.clone();
+    let (main, breakout) = main_room(&name).unwrap_or((name.as_str(), 0));
+    let main = main.to_owned();
+    // A node that has just started may get the meeting in a moment.
+    if stored.is_complete() && stored.get(&main).is_none() {
+        return;
+    }
+
+    let state = Arc::clone(state);
+    let claims = claims.clone();
     tokio::spawn(async move {
         let recorded = async {
             let stored = state.stored_meetings().await?;
-            stored.record_use(&meeting.room).await;
-            // Only owners read the attendance.
-            if meeting.owner().is_some()
-                && let Some(room) = state.services()?.rooms.call_room(&name, RoomCall::Room).await?.message()
+            if claims.video.only_room {
+                stored.record_use(&main).await;
+            }
+            if let Some(usage) = stored.get(&main).and_then(|meeting| room_use(&meeting, &claims, breakout))
+                && let Some(room) =
+                    state.services()?.rooms.call_room(&name, RoomCall::Room).await?.message::<lk::Room>()
             {
-                let (lk::Room { sid, creation_time, .. }, breakout) = (room, main_room(&name));
-                stored.record_room(&meeting.room, sid, creation_time, breakout.map_or(0, |(_, number)| number)).await;
+                let room = SeenRoom { sid: room.sid, created_s: room.creation_time, breakout };
+                stored.record_room(&main, &room, usage).await;
             }
             Ok::<_, Refusal>(())
         };
@@ -75,6 +87,30 @@ pub(crate) fn record_join(state: &Arc<HttpState>, grants: &VideoGrants) {
             tracing::warn!(room = name, %error, "a room may be missing from the attendance of its meeting");
         }
     });
+}
+
+/// The consequence of a join for its room; `None` if it has none.
+fn room_use(meeting: &StoredMeeting, claims: &Claims, breakout: usize) -> Option<RoomUse> {
+    // Only owners read the attendance.
+    meeting.owner()?;
+    let grants = &claims.video;
+    if meeting.is_reserved() {
+        return grants.only_room.then_some(RoomUse::Own);
+    }
+
+    let is_person = matches!(claims.kind.as_str(), "" | "standard") && !grants.agent && !grants.recorder;
+    let is_of_application = !grants.only_room || claims.account.starts_with("jitsi:");
+    // The tokens of released nodes name no account.
+    let is_owner = claims.issued_ms == 0 && grants.room_admin || meeting.is_held_by(&claims.account);
+    Some(if !is_person {
+        RoomUse::Undecided
+    } else if is_of_application {
+        RoomUse::Foreign
+    } else if is_owner || breakout > 0 {
+        RoomUse::Own
+    } else {
+        RoomUse::Undecided
+    })
 }
 
 /// Refuses a host's request for a lock that would end if the room moved to an older node.
@@ -88,10 +124,11 @@ pub(super) fn check_request(state: &HttpState, path: &str, body: &[u8]) -> Resul
 pub(super) async fn store_change(
     state: &Arc<HttpState>,
     headers: &HeaderMap,
-    grants: &VideoGrants,
+    claims: &Claims,
     path: &str,
     body: &[u8],
 ) -> Result<(), MeetingRefusal> {
+    let grants = &claims.video;
     if !matches!(path, "entry/mode" | "locks/set")
         || main_room(&grants.room).is_some()
         || is_meeting_room(&grants.room)
@@ -111,7 +148,7 @@ pub(super) async fn store_change(
         _ => Change { locks: request.locks, ..Change::default() },
     };
     let stored = state.stored_meetings().await?;
-    stored.change(&grants.room, origin(owner(state, headers).ok()), &change).await?;
-    record_join(state, grants);
+    change_or_claim(state, &grants.room, owner(state, headers).ok(), change).await?;
+    record_join(state, claims);
     Ok(stored.store().await.map_err(Refusal::from)?)
 }

@@ -19,7 +19,7 @@ pub(super) async fn session(State(state): State<Arc<HttpState>>, uri: Uri, heade
     let query = access::query(&uri);
     let (room, link) = (query.get("room").map_or("", String::as_str), query.get("link").map(String::as_str));
     let is_on = config.access != MeetingAccess::Off;
-    let entitlement = entitlement(&state, &headers, room, link, now);
+    let entitlement = entitlement(&state, &headers, room, link, now).await;
     let problem = entitlement.as_ref().err().and_then(|refusal| refusal.code());
     // The page shows the room's name while the title is unknown, and the join reports why.
     let stored = if entitlement.is_ok() && !room.is_empty() { state.stored_meetings().await.ok() } else { None };

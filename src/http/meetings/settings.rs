@@ -40,6 +40,8 @@ pub(super) struct SettingsRequest {
     /// `null` removes the date.
     #[serde(deserialize_with = "present")]
     pub(super) schedule: Option<Option<ScheduleFields>>,
+    /// All co-owners; the others are removed. [`Self::change`] leaves them to the caller, who knows the present ones.
+    pub(super) co_owners: Option<Vec<String>>,
 }
 
 fn present<'de, D: Deserializer<'de>, T: Deserialize<'de>>(field: D) -> Result<Option<T>, D::Error> {
@@ -58,6 +60,7 @@ impl SettingsRequest {
             has_waiting_room: self.entry.map(|entry| entry == Entry::Waiting),
             waits_for_host: self.wait_for_host,
             locks: locks.into_iter().flatten().collect(),
+            ..Change::default()
         })
     }
 }

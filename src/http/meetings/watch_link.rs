@@ -2,6 +2,7 @@
 
 use crate::http::access::query;
 use crate::http::clock;
+use crate::http::egress_facts::started_ns;
 use crate::http::other_nodes::other_nodes;
 use crate::http::pasted_links::encode;
 use crate::http::recording_access::{for_viewers, is_link, lasting_link, short_link};
@@ -28,7 +29,9 @@ pub(super) async fn stream(
     uri: Uri,
 ) -> Result<Response, Refusal> {
     let meeting = webinar(&state, &room, &uri).await?;
-    let id = state.meetings.streams.of_room(state.node()?, &room).await?;
+    let stream = state.meetings.streams.of_room(state.node()?, &room).await?;
+    let own = stream.filter(|info| meeting.took_place_in(&info.room_id, started_ns(info) / 1_000_000));
+    let id = own.map(|info| info.egress_id);
     let playlist = |id| Ok::<_, Refusal>(format!("/hls/{id}/{}/index.m3u8", short_link(&state, &for_viewers(id))?));
     let schedule = meeting.schedule();
     let next_start = schedule.as_ref().and_then(|schedule| schedule.next_start(clock::now_s()));

@@ -87,10 +87,10 @@ pub(super) async fn open(
 async fn start_session(state: &Arc<HttpState>, mut join: Join) -> Result<AcceptedSession, Refusal> {
     let rooms = &state.services_after_start().await?.rooms;
     door::joins::admit(state, &mut join).await?;
-    let (grants, is_resume) = (join.claims.video.clone(), join.parameters.reconnect);
+    let (claims, is_resume) = (join.claims.clone(), join.parameters.reconnect);
     let session = rooms.join(join).await?;
     if !is_resume {
-        running::record_join(state, &grants);
+        running::record_join(state, &claims);
     }
     Ok(session)
 }

@@ -43,6 +43,7 @@ async fn only_its_owner_sees_changes_and_deletes_a_meeting() {
         "room": room, "title": "Maths 7B", "path": path, "url": format!("http://node:7880{path}"), "entry": "waiting",
         "wait_for_host": false, "locks": ["chat", "notes"], "created_at": made["created_at"],
         "webinar": false, "watch_path": null, "dial_in": null, "keep_content": false, "schedule": null, "next_start": null,
+        "owner": "password:ada", "is_owner": true, "co_owners": [],
     });
     assert_eq!(get(&server, "/meet/meetings", &ada).await, json!({ "meetings": [expected] }));
     assert_eq!(get(&server, "/meet/meetings", &bob).await, json!({ "meetings": [] }));

@@ -2,6 +2,7 @@
 
 use super::claims::UserClaims;
 use crate::config::OpenId;
+use starling_access::Alias;
 
 /// Entra ID's tenant of personal Microsoft accounts, which anybody can create with an address at any domain.
 const PERSONAL_MICROSOFT_TENANT: &str = "9188040d-6c67-4c5b-b112-36a304b66dad";
@@ -36,9 +37,13 @@ pub(super) enum Denial {
 /// Whether UserInfo may have a claim that the login needs and the ID token lacks.
 pub(super) fn needs_user_info(claims: &UserClaims, config: &OpenId) -> bool {
     let lacks_address = claims.email().is_none() || claims.email_verified().is_none() && !config.trust_email;
+    let requests = |scope: &str| config.scopes.iter().any(|it| it == scope);
+    // Co-owners are named by address and by group.
+    let uses_address = !config.domains.is_empty() || requests("email");
+    let uses_groups = !config.groups.is_empty() || requests("groups");
     claims.name().is_none()
-        || !config.domains.is_empty() && lacks_address && claims.tenant().is_none()
-        || !config.groups.is_empty() && claims.groups().is_none()
+        || uses_address && lacks_address && claims.tenant().is_none()
+        || uses_groups && claims.groups().is_none()
 }
 
 /// Checks the user's domain and groups.
@@ -55,8 +60,17 @@ pub(super) fn check(claims: &UserClaims, config: &OpenId) -> Result<(), Denial> 
     Ok(())
 }
 
+/// The address and the groups by which the user can be a co-owner. An address counts only if `domains` would trust it.
+pub(super) fn aliases(claims: &UserClaims, config: &OpenId) -> Vec<Alias> {
+    let address = claims.email().filter(|_| check_domain(claims, config).is_ok());
+    let groups = claims.groups().unwrap_or_default().into_iter().map(Alias::of_group);
+    address.map(Alias::of_email).into_iter().chain(groups).collect()
+}
+
 fn check_domain(claims: &UserClaims, config: &OpenId) -> Result<(), Denial> {
-    let is_allowed = |domain: &str| config.domains.iter().any(|allowed| allowed.eq_ignore_ascii_case(domain));
+    let is_allowed = |domain: &str| {
+        config.domains.is_empty() || config.domains.iter().any(|allowed| allowed.eq_ignore_ascii_case(domain))
+    };
     let (_, domain) = claims.email().and_then(|email| email.rsplit_once('@')).ok_or(Denial::NoEmail)?;
     if !is_allowed(domain) {
         return Err(Denial::Domain(domain.to_owned()));

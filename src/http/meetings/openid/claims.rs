@@ -89,7 +89,7 @@ impl UserClaims {
     pub(super) fn user(&self) -> MeetingUser {
         let name = self.name().or_else(|| text(&self.preferred_username)).or_else(|| self.email());
         let name = name.unwrap_or(&self.sub).chars().take(NAME_LETTERS_MAX).collect();
-        MeetingUser { id: self.sub.clone(), name, by_password: false }
+        MeetingUser { id: self.sub.clone(), name, by_password: false, aliases: Vec::new() }
     }
 }
 

@@ -230,7 +230,7 @@ fn admit(claims: &UserClaims, config: &OpenId, user_info_error: Option<LoginErro
             if let Some(error) = error {
                 tracing::warn!(error = %causes(&error), "login continues without UserInfo");
             }
-            Ok(claims.user())
+            Ok(MeetingUser { aliases: admission::aliases(claims, config), ..claims.user() })
         }
     }
 }

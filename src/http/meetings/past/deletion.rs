@@ -5,7 +5,7 @@ use crate::audit::AuditAction;
 use crate::erasure::{Name, Subject};
 use crate::http::egress_facts::has_file;
 use crate::http::meetings::own_recordings::own_recording;
-use crate::http::meetings::ownership::own_meeting;
+use crate::http::meetings::ownership::{LoggedIn, own_meeting};
 use crate::http::meetings::refusal::MeetingRefusal;
 use crate::http::meetings::user_audit::UserAudit;
 use crate::http::refusal::Refusal;
@@ -13,9 +13,10 @@ use crate::http::response::json;
 use crate::http::state::HttpState;
 use crate::stored_meetings::StoredMeeting;
 use axum::extract::{Path, State};
-use axum::http::{HeaderMap, StatusCode};
+use axum::http::StatusCode;
 use axum::response::Response;
 use serde_json::json;
+use starling_access::OwnerAction;
 use starling_egress::EgressError;
 use starling_meeting::breakouts::room_name;
 use starling_objects::{Entry, Kind};
@@ -28,9 +29,9 @@ pub(super) async fn delete_session(
     State(state): State<Arc<HttpState>>,
     Path((room, id)): Path<(String, String)>,
     audit: UserAudit,
-    headers: HeaderMap,
+    LoggedIn(user): LoggedIn,
 ) -> Result<Response, MeetingRefusal> {
-    let meeting = own_meeting(&state, &headers, &room).await?;
+    let meeting = own_meeting(&state, &user, &room, OwnerAction::Delete).await?;
     let subject = erase(&state, &meeting, vec![Archive::open(&state).await?.session(&meeting, &id)?], &audit).await?;
     purge(&state, &subject).await?;
     let stored = state.stored_meetings().await?;
@@ -46,9 +47,9 @@ pub(super) async fn delete_recording(
     State(state): State<Arc<HttpState>>,
     Path(id): Path<String>,
     audit: UserAudit,
-    headers: HeaderMap,
+    LoggedIn(user): LoggedIn,
 ) -> Result<Response, MeetingRefusal> {
-    let info = own_recording(&state, &headers, &id).await?;
+    let info = own_recording(&state, &user, &id, OwnerAction::Delete).await?;
     require_finished(&info)?;
     state.services()?.rooms.delete_recording(&id).await.map_err(Refusal::from)?;
     tracing::info!(recording = id, room = info.room_name, "recording deleted by its owner");

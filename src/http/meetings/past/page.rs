@@ -5,8 +5,7 @@ use super::sharing::{page_path, share_of_link, shared_path};
 use crate::http::access::query;
 use crate::http::egress_facts::{duration_s, started_ns, status};
 use crate::http::meetings::attendance::{RoomAttendance, running_room, session as attendance};
-use crate::http::meetings::login::owner;
-use crate::http::meetings::ownership::own_meeting;
+use crate::http::meetings::ownership::{LoggedIn, own_meeting, permit};
 use crate::http::meetings::refusal::MeetingRefusal;
 use crate::http::recording_access::{for_owner, for_page, is_unshared, lasting_link, short_link};
 use crate::http::refusal::Refusal;
@@ -14,10 +13,11 @@ use crate::http::response::json;
 use crate::http::state::HttpState;
 use crate::stored_meetings::{Share, StoredMeeting};
 use axum::extract::{Path, Query, State};
-use axum::http::{HeaderMap, StatusCode, Uri};
+use axum::http::{StatusCode, Uri};
 use axum::response::Response;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use starling_access::OwnerAction;
 use starling_objects::{Objects, Post, SharedContent};
 use std::cmp::Reverse;
 use std::collections::BTreeSet;
@@ -37,11 +37,10 @@ struct ListQuery {
 pub(super) async fn list(
     State(state): State<Arc<HttpState>>,
     uri: Uri,
-    headers: HeaderMap,
+    LoggedIn(user): LoggedIn,
 ) -> Result<Response, MeetingRefusal> {
-    let owner = owner(&state, &headers)?;
     let Query(ListQuery { before }) = Query::try_from_uri(&uri).map_err(|error| Refusal::Query(error.body_text()))?;
-    let (meetings, archive) = (state.stored_meetings().await?.of_owner(&owner), Archive::open(&state).await?);
+    let (meetings, archive) = (state.stored_meetings().await?.of_user(&user), Archive::open(&state).await?);
     let mut newest: Vec<(&StoredMeeting, Session)> = Vec::new();
     for meeting in &meetings {
         let is_listed = |it: &Session| {
@@ -70,11 +69,17 @@ pub(super) async fn read(
     State(state): State<Arc<HttpState>>,
     Path((room, id)): Path<(String, String)>,
     uri: Uri,
-    headers: HeaderMap,
+    login: Result<LoggedIn, MeetingRefusal>,
 ) -> Result<Response, MeetingRefusal> {
+    let mut may_delete = false;
     let (meeting, share) = match query(&uri).get("link") {
         Some(link) => share_of_link(&state, &room, &id, link).await.map(|(meeting, share)| (meeting, Some(share)))?,
-        None => (own_meeting(&state, &headers, &room).await?, None),
+        None => {
+            let LoggedIn(user) = login?;
+            let meeting = own_meeting(&state, &user, &room, OwnerAction::Read).await?;
+            may_delete = permit(&user, &meeting, OwnerAction::Delete).is_ok();
+            (meeting, None)
+        }
     };
     let archive = Archive::open(&state).await?;
     let (session, objects) = (archive.session(&meeting, &id)?, archive.objects);
@@ -97,6 +102,7 @@ pub(super) async fn read(
             .is_some_and(|(sid, (created_s, _))| *sid == id && !state.meetings.retention.has_passed(*created_s)))
     .into();
     if share.is_none() {
+        body["is_owner"] = may_delete.into();
         body["link"] = json!(meeting.share(&id).map(|share| shared_path(&state, &meeting, &id, share)).transpose()?);
     }
     Ok(json(StatusCode::OK, &body))

@@ -85,12 +85,14 @@ fn group(meeting: &StoredMeeting, objects: Vec<Entry>, mut egresses: Vec<EgressI
     let recorded =
         egresses.iter().rev().map(|it| (&it.room_id, (started_ns(it) / 1_000_000, number_of(&it.room_name))));
     let joined = meeting.rooms.iter().map(|(sid, (created_s, number))| (sid, (created_s * 1_000 + 999, *number)));
+    // Without these, the files and breakout rooms of other people would count for the session before theirs.
+    let others = meeting.other_rooms.iter().map(|(sid, room)| (sid, (room.created_s * 1_000 + 999, room.breakout)));
     let reports = objects.iter().filter(|entry| entry.kind() == Kind::Report);
     let reported = reports.map(|it| (&it.id, (it.about.started_ms, number_of(&it.about.room))));
-    let mut rooms = Vec::from_iter(BTreeMap::from_iter(recorded.chain(joined).chain(reported)));
+    let mut rooms = Vec::from_iter(BTreeMap::from_iter(recorded.chain(others).chain(joined).chain(reported)));
     rooms.sort_by_key(|(_, start)| *start);
     let mut sessions: Vec<Session> = rooms
-        .chunk_by(|_, (_, (_, number))| *number > 0)
+        .chunk_by(|_, (sid, (_, number))| *number > 0 && !meeting.other_rooms.contains_key(*sid))
         .map(|rooms| Session {
             id: rooms[0].0.clone(),
             started_ms: rooms[0].1.0,

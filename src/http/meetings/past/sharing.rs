@@ -3,7 +3,7 @@
 use super::sessions::Archive;
 use crate::audit::AuditAction;
 use crate::http::admin::read_json;
-use crate::http::meetings::ownership::own_meeting;
+use crate::http::meetings::ownership::{LoggedIn, own_meeting};
 use crate::http::meetings::refusal::MeetingRefusal;
 use crate::http::meetings::settings::require_upgraded;
 use crate::http::meetings::user_audit::UserAudit;
@@ -19,6 +19,7 @@ use axum::http::{HeaderMap, StatusCode};
 use axum::response::Response;
 use serde::Deserialize;
 use serde_json::{Value, json};
+use starling_access::OwnerAction;
 use std::sync::Arc;
 
 #[derive(Debug, Default, Deserialize)]
@@ -33,10 +34,11 @@ pub(super) async fn share(
     State(state): State<Arc<HttpState>>,
     Path((room, id)): Path<(String, String)>,
     audit: UserAudit,
+    LoggedIn(user): LoggedIn,
     headers: HeaderMap,
     body: Bytes,
 ) -> Result<Response, MeetingRefusal> {
-    let meeting = own_meeting(&state, &headers, &room).await?;
+    let meeting = own_meeting(&state, &user, &room, OwnerAction::Manage).await?;
     let ShareRequest { complete } = read_json(&headers, &body)?;
     Archive::open(&state).await?.session(&meeting, &id)?;
     let share = Share { key: meeting.share(&id).map_or_else(rand::random, |share| share.key), is_complete: complete };
@@ -53,9 +55,9 @@ pub(super) async fn unshare(
     State(state): State<Arc<HttpState>>,
     Path((room, id)): Path<(String, String)>,
     audit: UserAudit,
-    headers: HeaderMap,
+    LoggedIn(user): LoggedIn,
 ) -> Result<Response, MeetingRefusal> {
-    let meeting = own_meeting(&state, &headers, &room).await?;
+    let meeting = own_meeting(&state, &user, &room, OwnerAction::Manage).await?;
     let session = Archive::open(&state).await?.session(&meeting, &id)?;
     let stored = state.stored_meetings().await?;
     stored.set_share(&room, &id, None).await?;

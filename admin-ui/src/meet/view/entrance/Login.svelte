@@ -10,7 +10,8 @@
   import LanguageSelect from '../common/LanguageSelect.svelte';
 
   let { problem, isAtStart, entry, failure, loggedIn, back }: LoginScreen = $props();
-  const isForHosts = $derived(isAtStart && (entry.passwords || entry.openid));
+  // A user whom a private meeting refuses has logged in already, and needs a link.
+  const isForHosts = $derived(isAtStart && !entry.user && (entry.passwords || entry.openid));
   const [heading, advice] = $derived(problem && !isForHosts ? ENTRY_TEXTS[problem] : (['logIn', undefined] as const));
   const task = new Task();
   let user = $state('');
@@ -39,7 +40,7 @@
       <p>{t('logInToHost')}</p>
     {:else if advice}
       <p>{t(advice)}</p>
-      {#if entry.passwords || entry.openid}
+      {#if !entry.user && (entry.passwords || entry.openid)}
         <p class="hint">{t('logInInstead')}</p>
       {/if}
     {/if}

@@ -26,6 +26,10 @@
   const task = new Task();
   // The field would drop a line break, and join two words.
   const firstTitle = first.title.replaceAll('\n', ' ');
+  // A released node has no co-owners, and a co-owner cannot change them.
+  const mayNameCoOwners = untrack(() => !meeting || meeting.is_owner);
+  const firstCoOwners = first.co_owners ?? [];
+  let coOwners = $state(firstCoOwners.map(shortName).join('\n'));
   let title = $state(firstTitle);
   let hasDate = $state(Boolean(first.schedule));
   let schedule = $state<ScheduleFields>();
@@ -34,6 +38,17 @@
   let hasWaitingRoom = $state(first.entry === 'waiting');
   let waitsForHost = $state(first.wait_for_host);
   const choices = $state(LOCKS.map(lock => ({ lock, isAllowed: !first.locks.includes(lock) })));
+
+  function shortName(name: string): string {
+    return name.replace(/^(password|email):/, '');
+  }
+
+  /** The field for the request, if the co-owners have changed. */
+  function changedCoOwners(): Pick<MeetingSettings, 'co_owners'> {
+    const lines = coOwners.split('\n').map(line => line.trim());
+    const names = lines.filter(Boolean).map(line => firstCoOwners.find(name => shortName(name) === line) ?? line);
+    return names.join('\n') === firstCoOwners.join('\n') ? {} : { co_owners: names };
+  }
 
   function onsubmit(event: SubmitEvent): void {
     event.preventDefault();
@@ -46,6 +61,7 @@
       webinar: isWebinar,
       keep_content: keepsContent,
       schedule: schedule?.value() ?? null,
+      ...changedCoOwners(),
     };
     void task.run(() => (meeting ? changeMeeting(meeting.room, settings) : createMeeting(settings)).then(saved));
   }
@@ -80,6 +96,15 @@
         <Checkbox label={t(LOCK_TEXTS[choice.lock].allow)} bind:checked={choice.isAllowed} />
       {/each}
     </fieldset>
+    {#if mayNameCoOwners}
+      <div>
+        <Field label={t('coOwners')}
+          ><textarea name="co_owners" rows="2" dir="auto" spellcheck="false" autocapitalize="off" aria-describedby="co-owners-hint" bind:value={coOwners}
+          ></textarea></Field
+        >
+        <p class="note" id="co-owners-hint">{t('coOwnersHint')}</p>
+      </div>
+    {/if}
     <footer>
       <p class="note error" role="alert">{task.problem}</p>
       <button type="submit" class="primary" data-control="save-meeting" aria-busy={task.busy}>{t(meeting ? 'save' : 'createMeeting')}</button>

@@ -21,8 +21,14 @@
   }: { meeting: StoredMeeting; notices: Notices; edit: () => void; invite: () => void; deleted: () => Promise<void> } = $props();
   const title = $derived(meeting.title || meeting.room);
   const link = $derived(location.origin + basePath + meeting.path);
+  const isCoOwner = $derived(meeting.is_owner === false);
   const rules = $derived(
-    [meeting.webinar && t('webinar'), meeting.entry === 'waiting' && t('waitingRoom'), meeting.wait_for_host && t('waitsForHost')]
+    [
+      isCoOwner && t('isCoOwner'),
+      meeting.webinar && t('webinar'),
+      meeting.entry === 'waiting' && t('waitingRoom'),
+      meeting.wait_for_host && t('waitsForHost'),
+    ]
       .filter(Boolean)
       .join(' · '),
   );
@@ -43,7 +49,7 @@
     { name: 'invitation', icon: 'send', label: t('invitation'), act: invite },
     { name: 'edit', icon: 'settings', label: t('settings'), act: edit },
     { name: 'attendance', icon: 'save', label: t('downloadAttendance'), act: () => notices.run(downloadAttendance()) },
-    { name: 'delete', icon: 'trash', label: t('delete'), isDangerous: true, act: askToDelete },
+    ...(isCoOwner ? [] : [{ name: 'delete', icon: 'trash', label: t('delete'), isDangerous: true, act: askToDelete } as const]),
   ]);
 </script>
 

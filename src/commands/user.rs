@@ -1,0 +1,60 @@
+//! `starling user`.
+
+use crate::commands::admin_client::encode_segment;
+use crate::commands::operate::{print_answer, run};
+use crate::commands::operator_cli::ApiFlags;
+use crate::commands::status::{list, text};
+use clap::{Args, Subcommand};
+use serde_json::{Value, json};
+
+type AnyError = Box<dyn std::error::Error + Send + Sync>;
+
+#[derive(Subcommand)]
+pub(crate) enum UserCommand {
+    /// End a user's logins on all nodes, give the user's meetings to somebody else, and name what remains.
+    Offboard(Offboard),
+}
+
+#[derive(Args)]
+pub(crate) struct Offboard {
+    /// A name in meetings.users or admin.users, or an account as `starling meeting list` prints it, such as openid:ID.
+    user: String,
+    /// The user who gets the meetings, with their past meetings and recordings.
+    #[arg(long, value_name = "USER")]
+    to: Option<String>,
+    /// The user's address at the provider, by which owners may have named the user as a co-owner.
+    #[arg(long, value_name = "ADDRESS")]
+    email: Option<String>,
+    /// Accept openid:ID for an account that no stored meeting names.
+    #[arg(long)]
+    force: bool,
+    /// Only print what would change.
+    #[arg(long)]
+    dry_run: bool,
+    #[command(flatten)]
+    flags: ApiFlags,
+}
+
+pub(crate) fn offboard(arguments: &Offboard, now_s: fn() -> i64) -> Result<(), AnyError> {
+    let Offboard { user, to, email, force, dry_run, flags } = arguments;
+    let path = format!("/admin/api/v1/users/{}/offboard", encode_segment(user));
+    let body = json!({ "to": to, "email": email, "force": force, "dry_run": dry_run });
+    let done = run(flags, now_s, async |client| client.post_patiently(&path, &body).await)?;
+
+    let verb = if *dry_run { "A real run would end" } else { "Ended" };
+    let report = [
+        format!("{verb} the logins of {}.", text(&done["account"])),
+        section(&format!("Meetings that go to {}", text(&done["to"])), &done["transferred"]),
+        section("Meetings that lose this co-owner", &done["co_owner_removed"]),
+        section("Running meetings that lose this participant", &done["disconnected"]),
+        section("Remaining", &done["remaining"]),
+    ];
+    print_answer(flags, &done, &report.concat());
+    Ok(())
+}
+
+/// A heading with its items; empty without any.
+fn section(heading: &str, items: &Value) -> String {
+    let lines: String = list(items).iter().map(|item| format!("\n  {}", text(item))).collect();
+    if lines.is_empty() { lines } else { format!("\n{heading}:{lines}") }
+}

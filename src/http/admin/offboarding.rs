@@ -1,0 +1,201 @@
+//! Ends a user's logins, gives the user's meetings to somebody else, and names what remains.
+
+use super::answer::{Answer, COMMON, answer};
+use super::change_request::ChangeRequest;
+use crate::audit::AuditAction;
+use crate::http::meetings::co_owners::require_ownership;
+use crate::http::meetings::presence::devices_of;
+use crate::http::refusal::Refusal;
+use crate::http::state::HttpState;
+use crate::stored_meetings::{StoredMeeting, StoredMeetings};
+use serde::{Deserialize, Serialize};
+use starling_access::email_name;
+use starling_runtime::journal::EventFacts;
+use std::collections::BTreeSet;
+use utoipa::ToSchema;
+
+/// Length of a user's name, bytes. OpenID Connect allows ids of 255.
+const NAME_BYTES_MAX: usize = 270;
+
+/// Request to offboard a user.
+#[derive(Debug, Default, Deserialize, ToSchema)]
+#[serde(default, deny_unknown_fields)]
+pub(super) struct OffboardingRequest {
+    /// The user who gets the meetings, in the same forms as in the path. Needed if there are any.
+    to: Option<String>,
+    /// The user's address at the provider, by which owners may have named the user as a co-owner.
+    email: Option<String>,
+    /// Accept `openid:ID` for an account that no stored meeting names.
+    force: bool,
+    /// Only list what would change.
+    dry_run: bool,
+}
+
+/// The result of an offboarding.
+#[derive(Debug, Serialize, ToSchema)]
+struct Offboarding {
+    /// The account whose logins have ended, such as `password:ada`.
+    account: String,
+    /// The account that has received the meetings.
+    to: Option<String>,
+    /// Rooms of the meetings that have changed their owner.
+    transferred: Vec<String>,
+    /// Rooms of the meetings of which the user is no longer a co-owner.
+    co_owner_removed: Vec<String>,
+    /// Running rooms from which the user was removed.
+    disconnected: BTreeSet<String>,
+    /// The access that the user still has or may have, each with the remedy.
+    remaining: Vec<String>,
+}
+
+/// Ends the logins of a user on all nodes, gives the user's meetings to another one, and removes the user from running meetings and as a
+/// co-owner.
+#[utoipa::path(post, path = "/users/{user}/offboard", tag = "act", request_body = OffboardingRequest,
+    params(("user" = String, Path, description = "A name in meetings.users or admin.users, password:NAME, or openid:ID")),
+    responses((status = 200, body = Offboarding), (status = "default", description = COMMON)))]
+pub(super) async fn offboard(change: ChangeRequest<OffboardingRequest>) -> Answer {
+    let state = &*change.state;
+    let request = &change.body;
+    let stored = state.stored_meetings().await?;
+    let account = find_account(state, stored, &change.target, request.force)?;
+    let to = request.to.as_deref().map(|name| find_successor(state, stored, name, request.force)).transpose()?;
+    if to.as_ref() == Some(&account) {
+        return Err(Refusal::Body(format!("to must be another user than {account}")));
+    }
+
+    let transferred = rooms_where(stored, |meeting| meeting.owner() == Some(&account));
+    if to.is_none() && !transferred.is_empty() {
+        return Err(Refusal::Body(format!("to is missing, but {account} owns {} meetings", transferred.len())));
+    }
+    if let Some(email) = &request.email
+        && !email.contains('@')
+    {
+        return Err(Refusal::Body("email must be an email address".into()));
+    }
+    let names: BTreeSet<String> =
+        request.email.as_deref().map(email_name).into_iter().chain([account.clone()]).collect();
+    let co_owner_removed = rooms_where(stored, |meeting| !meeting.co_owners().is_disjoint(&names));
+    require_ownership(state, "offboarding").await?;
+
+    if !request.dry_run {
+        // The logins end first, so that the user cannot create further meetings or join again.
+        state.end_logins(&account).await?;
+        stored.offboard(&account, &names, to.as_deref()).await;
+        stored.store().await?;
+
+        change.record("offboard user", EventFacts::default());
+        for room in &transferred {
+            let event = change.event(AuditAction::OwnersChanged).detail("new owner");
+            state.audit(event.room(room).object(to.as_deref().unwrap_or_default()));
+        }
+    }
+
+    let mut remaining = remaining_access(state, &account, request);
+    let disconnected = disconnect(state, &account, request.dry_run, &mut remaining).await;
+    answer(Offboarding { account, to, transferred, co_owner_removed, disconnected, remaining })
+}
+
+fn rooms_where(stored: &StoredMeetings, is_wanted: impl Fn(&StoredMeeting) -> bool) -> Vec<String> {
+    stored.page("", usize::MAX, is_wanted).into_iter().map(|meeting| meeting.room).collect()
+}
+
+/// The account with this name. Nodes have no list of the provider's users, so they know only those that a meeting names.
+fn find_account(state: &HttpState, stored: &StoredMeetings, name: &str, is_forced: bool) -> Result<String, Refusal> {
+    if name.len() > NAME_BYTES_MAX {
+        return Err(Refusal::Body(format!("a user's name has {} bytes, but may have {NAME_BYTES_MAX}", name.len())));
+    }
+
+    let mut candidates = match name.split_once(':') {
+        Some(("password" | "openid", id)) if !id.is_empty() => vec![name.to_owned()],
+        _ => vec![format!("password:{name}"), format!("openid:{name}")],
+    };
+    let is_vouched_for = is_forced && candidates.len() == 1 && name.starts_with("openid:");
+    candidates.retain(|account| is_vouched_for || !settings_with(state, account).is_empty() || stored.names(account));
+
+    match candidates.as_slice() {
+        [account] => Ok(account.clone()),
+        [] => Err(Refusal::Body(format!(
+            "no such user: neither the configuration nor a stored meeting has {name:?}; an account at the provider without meetings \
+             needs the form openid:ID, and force"
+        ))),
+        _ => Err(Refusal::Body(format!("{name:?} is ambiguous: write {}", candidates.join(" or ")))),
+    }
+}
+
+/// The account with this name, if it can log in to the meeting page.
+fn find_successor(state: &HttpState, stored: &StoredMeetings, name: &str, is_forced: bool) -> Result<String, Refusal> {
+    let account = find_account(state, stored, name, is_forced)?;
+    let config = &state.meetings.config;
+    let can_log_in = match account.strip_prefix("password:") {
+        Some(name) => config.users.iter().any(|user| user.name == name),
+        None => !config.openid.issuer.is_empty(),
+    };
+    if !can_log_in {
+        return Err(Refusal::Body(format!("to is {account}, who cannot log in to the meeting page")));
+    }
+    Ok(account)
+}
+
+/// The settings that have the user of this account.
+fn settings_with(state: &HttpState, account: &str) -> Vec<&'static str> {
+    let Some(name) = account.strip_prefix("password:") else { return Vec::new() };
+    let mut settings = Vec::new();
+    if state.meetings.config.users.iter().any(|user| user.name == name) {
+        settings.push("meetings.users");
+    }
+    if state.admin.config.get().users.iter().any(|user| user.name == name) {
+        settings.push("admin.users");
+    }
+    settings
+}
+
+fn remaining_access(state: &HttpState, account: &str, request: &OffboardingRequest) -> Vec<String> {
+    let login = |setting| format!("the user can log in again: remove the entry in {setting} on every node");
+    let mut remaining: Vec<String> = settings_with(state, account).into_iter().map(login).collect();
+    if account.starts_with("openid:") {
+        remaining.push(
+            "the user can log in again, and is then a co-owner by any group: disable the account at the provider"
+                .into(),
+        );
+        if request.email.is_none() {
+            remaining
+                .push("meetings that name the user as a co-owner by address: repeat with the email address".into());
+        }
+    }
+    remaining
+        .push("host links, guest links and PINs that the user has: `starling meeting withdraw ROOM` ends them".into());
+    remaining
+        .push("links to recordings and shared pages that the user has: the new owner can stop sharing them".into());
+    remaining
+}
+
+/// Removes the user's devices from all running rooms, and returns these rooms. Failures go to `remaining`.
+async fn disconnect(
+    state: &HttpState,
+    account: &str,
+    is_dry_run: bool,
+    remaining: &mut Vec<String>,
+) -> BTreeSet<String> {
+    let mut rooms = BTreeSet::new();
+    let devices = match devices_of(state, account).await {
+        Ok(devices) => devices,
+        Err(error) => {
+            remaining.push(format!("running meetings, which could not be searched ({error}): repeat the request"));
+            return rooms;
+        }
+    };
+
+    for device in devices {
+        let removal = async {
+            if !is_dry_run {
+                state.services()?.rooms.remove_participant(&device.room, &device.identity).await?;
+            }
+            Ok::<_, Refusal>(())
+        };
+        match removal.await {
+            Ok(()) => drop(rooms.insert(device.room)),
+            Err(error) => remaining.push(format!("the running meeting {} ({error}): repeat the request", device.room)),
+        }
+    }
+    rooms
+}

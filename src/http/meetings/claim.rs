@@ -1,0 +1,46 @@
+//! Changes by which a host becomes the owner of a room's name.
+
+use super::refusal::MeetingRefusal;
+use super::settings::{ask_room, origin};
+use crate::http::refusal::Refusal;
+use crate::http::state::HttpState;
+use crate::stored_meetings::{Change, SeenRoom, StoredMeeting};
+use serde::Deserialize;
+use serde_json::json;
+use starling_node::RoomCall;
+use starling_objects::Report;
+use starling_protocol::livekit as lk;
+
+/// The answer to `attendance/recorded`.
+#[derive(Deserialize)]
+struct Recorded {
+    report: Report,
+}
+
+/// Changes the meeting of a room. If the room has none, it gets one that belongs to `owner`, without a running room of other people.
+pub(super) async fn change_or_claim(
+    state: &HttpState,
+    room: &str,
+    owner: Option<String>,
+    change: Change,
+) -> Result<StoredMeeting, MeetingRefusal> {
+    let stored = state.stored_meetings().await?;
+    let foreign_room = match &owner {
+        Some(owner) if stored.get(room).is_none() => room_of_others(state, room, owner).await?,
+        _ => None,
+    };
+    Ok(stored.change(room, origin(owner), &Change { foreign_room, ..change }).await?)
+}
+
+/// The running room with this name, unless nobody but this account has been in it.
+async fn room_of_others(state: &HttpState, name: &str, account: &str) -> Result<Option<SeenRoom>, Refusal> {
+    let answer = state.services()?.rooms.call_room(name, RoomCall::Room).await?;
+    let Some(room) = answer.message::<lk::Room>() else { return Ok(None) };
+
+    let reply = ask_room(state, name, "attendance/recorded", &json!({})).await?;
+    let recorded = reply.and_then(|reply| serde_json::from_slice::<Recorded>(reply.body.as_ref()).ok());
+    if recorded.is_some_and(|it| it.report.participants.iter().all(|stay| stay.account == account)) {
+        return Ok(None);
+    }
+    Ok(Some(SeenRoom { sid: room.sid, created_s: room.creation_time, breakout: 0 }))
+}

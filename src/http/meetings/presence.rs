@@ -1,0 +1,31 @@
+//! The devices with which a user is in running rooms.
+
+use super::attendance::{RoomAttendance, running_room};
+use crate::http::refusal::Refusal;
+use crate::http::state::HttpState;
+use futures_util::{StreamExt, TryStreamExt, stream};
+
+/// Rooms that are asked at the same time.
+const PARALLEL_CALLS: usize = 16;
+
+/// A participant of a running room.
+#[derive(Debug)]
+pub(crate) struct Device {
+    pub(crate) room: String,
+    pub(crate) identity: String,
+}
+
+/// The devices of an account in all rooms of the cluster, except those in a waiting room.
+pub(crate) async fn devices_of(state: &HttpState, account: &str) -> Result<Vec<Device>, Refusal> {
+    let rooms = state.services()?.rooms.list_rooms(Vec::new()).await?;
+    let names: Vec<String> = rooms.into_iter().map(|room| room.name).collect();
+    let calls = stream::iter(names).map(|room| devices_in(state, room, account));
+    calls.buffer_unordered(PARALLEL_CALLS).try_concat().await
+}
+
+async fn devices_in(state: &HttpState, room: String, account: &str) -> Result<Vec<Device>, Refusal> {
+    let RoomAttendance { report, present } = running_room(state, room.clone()).await?;
+    let stays = report.into_iter().flat_map(|report| report.participants);
+    let own = stays.filter(|stay| stay.account == account && present.contains(&stay.identity));
+    Ok(own.map(|stay| Device { room: room.clone(), identity: stay.identity }).collect())
+}

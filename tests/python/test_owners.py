@@ -1,0 +1,210 @@
+"""Whose a meeting is: private meetings, co-owners, names that others use too, and offboarding."""
+
+import asyncio
+import json
+from contextlib import closing
+from functools import cache
+
+import pytest
+import requests
+from node import Node, token
+from openid_provider import OpenIdProvider
+from participant import joined
+from released import releases_with
+from signal_client import Session
+from test_meetings import LINKS, join
+from test_objects import run
+from test_past_meetings import write_notes
+from test_storage import ask
+from test_stored_meetings import User, entry_of, with_login
+
+from cluster import Cluster, admin, cluster_of, command, operate, post, until
+
+PRIVATE = ("--set", "meetings.private=true")
+
+
+@cache
+def with_staff() -> tuple[str, ...]:
+    """Flags of a node at which ada, bob and cem have the same password."""
+    ada = with_login()[-1].removeprefix("meetings.users=[").removesuffix("]")
+    users = ", ".join(ada.replace("name: ada", f"name: {name}") for name in ("ada", "bob", "cem"))
+    return (*LINKS, "--set", f"meetings.users=[{users}]")
+
+
+class Colleague(User):
+    """A browser after a login with a password, or with these claims at the provider."""
+
+    def __init__(self, node, name: str, provider: OpenIdProvider | None = None, **claims) -> None:
+        self.browser = requests.Session()
+        if provider:
+            provider.claims = {"sub": name, "name": name, **claims}
+            self.browser.get(f"http://{node.address}/meet/login", timeout=30)
+        else:
+            self.ask(node, "POST", "session", user=name, password="correct horse")
+
+    def role(self, node, room: str, **more) -> str:
+        """The role in a meeting, or the code of the refusal."""
+        answer = self.send(node, "POST", "join", room=room, **more).json()
+        return answer.get("role") or answer["code"]
+
+    def token(self, node, room: str, **more) -> str:
+        return self.ask(node, "POST", "join", room=room, **more)["token"]
+
+    def rooms(self, node) -> list[str]:
+        return [meeting["room"] for meeting in self.ask(node, "GET", "meetings")["meetings"]]
+
+    def past(self, node) -> list[str]:
+        return [each["id"] for each in self.ask(node, "GET", "past")["past"]]
+
+
+def close(node, room: str, session: Session) -> str:
+    """Ends a room, and returns its sid once its report is written."""
+    operate(node, f"rooms/{room}/close")
+    until("the report is written", lambda: session.join.room.sid in str(admin(node, "reports")))
+    return session.join.room.sid
+
+
+@pytest.mark.gate
+def test_private_meeting_belongs_to_its_owner_and_co_owners():
+    with cluster_of("one", "two", args=(*with_staff(), *PRIVATE)) as cluster:
+        one, two = cluster.nodes.values()
+        ada, bob, cem = (Colleague(one, name) for name in ("ada", "bob", "cem"))
+        made = ada.ask(one, "POST", "meetings", title="Board", entry="waiting", keep_content=True, co_owners=["bob"])
+        room, link = made["path"].split("/")[2:]
+        own = f"meetings/{room}"
+        assert [user.role(two, room) for user in (ada, bob, cem)] == ["host", "host", "link_required"]
+        assert [cem.role(two, f"{room}/breakout-1"), cem.role(two, "unowned")] == ["link_required", "host"]
+        assert cem.send(two, "POST", "live", room=room).json()["code"] == "link_required"
+        assert cem.browser.get(f"http://{two.address}/meet/session?room={room}", timeout=10).json()["title"] is None
+        assert entry_of(two, cem.token(two, room, link=link)) == "waiting"
+
+        with Session(two, host := bob.token(two, room)) as session:
+            write_notes(two, host, "minutes")
+            past = f"past/{room}/{close(two, room, session)}"
+        until("the co-owner reads the notes", lambda: "minutes" in bob.send(one, "GET", past).text)
+        assert [(user.rooms(one), len(user.past(one))) for user in (bob, cem)] == [([room], 1), ([], 0)]
+        assert bob.ask(one, "PATCH", own, title="The Board", co_owners=["bob"])["is_owner"] is False
+        for method, path, body in [("DELETE", own, {}), ("DELETE", past, {}), ("PATCH", own, {"co_owners": ["bob", "cem"]})]:
+            assert [user.send(two, method, path, **body).status_code for user in (bob, cem)] == [403, 404], path
+        for wrong, text in [(["bobby"], "bobby"), (["group:staff"], "meetings.openid"), (["bob"] * 51, "may have 50")]:
+            assert text in ada.send(one, "PATCH", own, co_owners=wrong).text
+
+        ada.ask(one, "PATCH", own, co_owners=[])
+        assert (bob.role(two, room), bob.rooms(two), bob.send(two, "GET", past).status_code) == ("link_required", [], 404)
+
+
+def test_co_owners_are_named_by_address_id_or_group():
+    with closing(OpenIdProvider()) as provider, Node((*with_staff(), *PRIVATE, *provider.settings())) as node:
+        named = ["Eve@example.org", "openid:u-7", "group:Year 7"]
+        room = Colleague(node, "ada").ask(node, "POST", "meetings", title="Maths", co_owners=named)["room"]
+        many = [f"group {number}" for number in range(300)]
+        for name, claims, role in [
+            ("u-1", {"email": "eve@Example.org", "email_verified": True}, "host"),
+            ("u-2", {"email": "eve@example.org", "email_verified": False}, "link_required"),
+            ("u-7", {}, "host"),
+            ("ada", {"groups": ["Year 8"]}, "link_required"),
+            ("u" * 255, {"groups": [*many, "Year 7"]}, "host"),
+        ]:
+            user = Colleague(node, name, provider, **claims)
+            assert (user.role(node, room), user.rooms(node)) == (role, [room] * (role == "host")), name
+            assert len(user.browser.cookies["starling_meetings"]) < 3_000
+
+        assert "no such user" in command(node, "user", "offboard", "openid:u-1").stderr
+        assert run(node, "user", "offboard", "openid:u-1", "--force", "--email", "eve@example.org")["co_owner_removed"] == [room]
+        assert run(node, "user", "offboard", "u-7")["account"] == "openid:u-7"
+        assert admin(node, "meetings")["meetings"][0]["co_owners"] == ["group:Year 7"]
+
+
+@pytest.mark.gate
+def test_typed_name_gives_no_rooms_of_applications_or_colleagues():
+    with cluster_of("one", args=with_staff()) as cluster:
+        node = cluster.nodes["one"]
+        ada, bob = Colleague(node, "ada"), Colleague(node, "bob")
+        foreign = []
+        with Session(node, token("team", "patient")) as running, Session(node, ada.token(node, "team", title="Team")):
+            assert ada.ask(node, "GET", "meetings/team/attendance")["sessions"] == []
+            foreign.append(close(node, "team", running))
+        with Session(node, ada.token(node, "team")) as first, Session(node, token("team", "patient")):
+            foreign.append(close(node, "team", first))
+        with Session(node, bob.token(node, "team", title="Mine")) as later:
+            foreign.append(close(node, "team", later))
+        with Session(node, bob.token(node, "team")) as early, Session(node, ada.token(node, "team")):
+            until("the room is hers", lambda: ada.ask(node, "GET", "meetings/team/attendance")["sessions"])
+            own = close(node, "team", early)
+        with Session(node, token("locked", "patient")) as running, Session(node, host := ada.token(node, "locked")):
+            headers = {"Authorization": f"Bearer {host}"}
+            assert ada.browser.post(f"http://{node.address}/meet/room/locks/set", json={"locks": {"chat": True}}, headers=headers, timeout=10).ok
+            foreign.append(close(node, "locked", running))
+        assert (ada.rooms(node), ada.past(node)) == (["locked", "team"], [own])
+
+        with Session(node, patient := token("team", "patient")):
+            assert ask(node, "/files?name=scan.txt", patient, b"a scan")[0] == 201
+            for room in ("team", "locked"):
+                ada.ask(node, "DELETE", f"meetings/{room}?erase=true")
+        reports = str(admin(node, "reports"))
+        assert [sid in reports for sid in (own, *foreign)] == [False, True, True, True, True]
+        assert "scan.txt" in str(admin(node, "files"))
+
+
+async def test_title_gives_no_later_recordings_of_an_application(tmp_path):
+    with Node((*with_staff(), "--data-dir", str(tmp_path))) as node:
+        ada = Colleague(node, "ada")
+        ada.token(node, "clinic", title="Clinic")
+        recorder = token("", "ops", {"roomJoin": False, "roomRecord": True})
+        request = {"room_name": "clinic", "audio_only": True, "file_outputs": [{}]}
+        async with joined(f"ws://{node.address}", token("clinic", "patient")) as patient:
+            await patient.publish_audio()
+            recording = json.loads(post(node, "/twirp/livekit.Egress/StartRoomCompositeEgress", recorder, request)[1])["egress_id"]
+            with Session(node, ada.token(node, "clinic")):
+                await asyncio.to_thread(until, "the recording is listed", lambda: recording in str(admin(node, "recordings")))
+                assert (ada.ask(node, "GET", "recordings")["recordings"], ada.past(node)) == ([], [])
+                assert ada.send(node, "DELETE", f"recordings/{recording}").status_code == 404
+
+
+def test_offboarding_outlives_an_absent_node_a_restart_and_an_older_backup(tmp_path):
+    with cluster_of("one", "two", "three", args=(*with_staff(), *PRIVATE)) as cluster:
+        one, two, three = cluster.nodes.values()
+        ada, bob, cem = (Colleague(one, name) for name in ("ada", "bob", "cem"))
+        made = ada.ask(one, "POST", "meetings", title="Board")
+        room = made["room"]
+        shared = cem.ask(one, "POST", "meetings", title="Shared", co_owners=["ada"])["room"]
+        with Session(one, ada.token(one, room)) as session:
+            past = close(one, room, session)
+        run(one, "backup", tmp_path / "before.tar")
+        three.kill()
+        cluster.await_all()
+
+        for words, text in [(("adda", "--to", "bob"), "no such user"), (("ada", "--to", "bobby"), "no such user"), (("ada",), "to is missing")]:
+            refused = command(one, "user", "offboard", *words)
+            assert refused.returncode == 1 and text in refused.stderr, refused
+        with Session(two, ada.token(two, shared)) as present:
+            planned = run(one, "user", "offboard", "ada", "--to", "bob", "--dry-run")
+            assert present.answers() and ada.rooms(two) == [shared, room]
+            done = run(one, "user", "offboard", "ada", "--to", "bob")
+            present.receive("leave")
+        assert done == planned and "meetings.users" in done["remaining"][0]
+        assert [done[key] for key in ("transferred", "co_owner_removed", "disconnected")] == [[room], [shared], [shared]]
+        assert (ada.role(two, room), bob.role(two, room), bob.past(two)) == ("link_required", "host", [past])
+
+        for node in (one, two):
+            node.kill()
+        three, one, two = (cluster.start(name) for name in ("three", "one", "two"))
+        cluster.await_all()
+        run(three, "restore", tmp_path / "before.tar")
+        for node in (one, two, three):
+            until("the meeting is bob's", lambda node=node: bob.rooms(node) == [room] and bob.past(node) == [past])
+            assert (ada.send(node, "GET", "meetings").status_code, Colleague(node, "ada").rooms(node)) == (401, [])
+            assert join(node, made["path"])[1]["role"] == "guest"
+
+
+@pytest.mark.parametrize("release", releases_with("starling.xz", ("1fe9454",)))
+def test_released_node_blocks_co_owners_and_offboarding(release):
+    with Cluster(with_staff()) as cluster:
+        cluster.start("old", binary=release.binary())
+        new = cluster.start("new", *PRIVATE)
+        cluster.await_all()
+        ada = Colleague(new, "ada")
+        assert "node old needs an upgrade" in ada.send(new, "POST", "meetings", title="Board", co_owners=["bob"]).text
+        assert ada.ask(new, "POST", "meetings", title="Board", co_owners=[])["co_owners"] == []
+        assert "node old needs an upgrade" in command(new, "user", "offboard", "ada", "--to", "bob").stderr
+        assert admin(new, "settings")["differing"]["meetings.private"] == [["new"], ["old"]]
