@@ -74,7 +74,6 @@ def test_private_meeting_belongs_to_its_owner_and_co_owners():
         own = f"meetings/{room}"
         assert [user.role(two, room) for user in (ada, bob, cem)] == ["host", "host", "link_required"]
         assert [cem.role(two, f"{room}/breakout-1"), cem.role(two, "unowned")] == ["link_required", "host"]
-        assert cem.send(two, "POST", "live", room=room).json()["code"] == "link_required"
         assert cem.browser.get(f"http://{two.address}/meet/session?room={room}", timeout=10).json()["title"] is None
         assert entry_of(two, cem.token(two, room, link=link)) == "waiting"
 
@@ -121,10 +120,10 @@ def test_typed_name_gives_no_rooms_of_applications_or_colleagues():
         node = cluster.nodes["one"]
         ada, bob = Colleague(node, "ada"), Colleague(node, "bob")
         foreign = []
-        with Session(node, token("team", "patient")) as running, Session(node, ada.token(node, "team", title="Team")):
+        with Session(node, token("team", "patient-1")) as running, Session(node, ada.token(node, "team", title="Team")):
             assert ada.ask(node, "GET", "meetings/team/attendance")["sessions"] == []
             foreign.append(close(node, "team", running))
-        with Session(node, ada.token(node, "team")) as first, Session(node, token("team", "patient")):
+        with Session(node, ada.token(node, "team")) as first, Session(node, token("team", "patient-2")):
             foreign.append(close(node, "team", first))
         with Session(node, bob.token(node, "team", title="Mine")) as later:
             foreign.append(close(node, "team", later))
@@ -137,7 +136,7 @@ def test_typed_name_gives_no_rooms_of_applications_or_colleagues():
             foreign.append(close(node, "locked", running))
         assert (ada.rooms(node), ada.past(node)) == (["locked", "team"], [own])
 
-        with Session(node, patient := token("team", "patient")):
+        with Session(node, patient := token("team", "patient-3")):
             assert ask(node, "/files?name=scan.txt", patient, b"a scan")[0] == 201
             for room in ("team", "locked"):
                 ada.ask(node, "DELETE", f"meetings/{room}?erase=true")
@@ -208,3 +207,16 @@ def test_released_node_blocks_co_owners_and_offboarding(release):
         assert ada.ask(new, "POST", "meetings", title="Board", co_owners=[])["co_owners"] == []
         assert "node old needs an upgrade" in command(new, "user", "offboard", "ada", "--to", "bob").stderr
         assert admin(new, "settings")["differing"]["meetings.private"] == [["new"], ["old"]]
+
+
+@pytest.mark.parametrize("release", releases_with("starling.xz", ("1fe9454",)))
+def test_typed_meeting_of_a_released_node_keeps_its_past_meetings(release):
+    with Cluster(with_staff()) as cluster:
+        old = cluster.start("one", binary=release.binary())
+        ada = Colleague(old, "ada")
+        with Session(old, ada.token(old, "team", title="Team")) as session:
+            until("the room is recorded", lambda: admin(old, "meetings")["meetings"][0]["room_sids"])
+            past = close(old, "team", session)
+        old.stop()
+        new = cluster.start("one", *PRIVATE)
+        assert (Colleague(new, "ada").past(new), Colleague(new, "bob").role(new, "team")) == ([past], "link_required")

@@ -10,8 +10,7 @@
   import LanguageSelect from '../common/LanguageSelect.svelte';
 
   let { problem, isAtStart, entry, failure, loggedIn, back }: LoginScreen = $props();
-  // A user whom a private meeting refuses has logged in already, and needs a link.
-  const isForHosts = $derived(isAtStart && !entry.user && (entry.passwords || entry.openid));
+  const isForHosts = $derived(isAtStart && (entry.passwords || entry.openid));
   const [heading, advice] = $derived(problem && !isForHosts ? ENTRY_TEXTS[problem] : (['logIn', undefined] as const));
   const task = new Task();
   let user = $state('');
