@@ -1,8 +1,8 @@
 //! `GET /meet/meetings/{room}/attendance`: the participants of each session of a meeting, from the reports of its rooms.
 
 use super::ownership::{LoggedIn, own_meeting};
+use super::presence::{RoomAttendance, running_room};
 use super::refusal::MeetingRefusal;
-use super::settings::ask_room;
 use crate::http::refusal::Refusal;
 use crate::http::response::json;
 use crate::http::state::HttpState;
@@ -11,7 +11,7 @@ use axum::extract::{Path, State};
 use axum::http::StatusCode;
 use axum::response::Response;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use serde_json::json;
 use starling_access::OwnerAction;
 use starling_meeting::breakouts::{main_room, room_name};
@@ -21,15 +21,6 @@ use std::sync::Arc;
 
 /// Reports that are read at the same time.
 const PARALLEL_READS: usize = 16;
-
-/// The report of a room that has ended, or the answer of a running one to `attendance/state`.
-#[derive(Debug, Default, Deserialize)]
-pub(super) struct RoomAttendance {
-    /// `None` if nobody has joined.
-    pub(super) report: Option<Report>,
-    /// Identities of the participants who are in the room now.
-    pub(super) present: BTreeSet<String>,
-}
 
 /// One time that a meeting took place. Times are seconds since the epoch.
 #[derive(Debug, PartialEq, Serialize)]
@@ -75,13 +66,6 @@ async fn read_rooms(state: &HttpState, meeting: &StoredMeeting) -> Result<Vec<Ro
     found.extend(reports.into_iter().map(|report| RoomAttendance { report, present: BTreeSet::new() }));
     found.retain(|room| room.report.as_ref().is_some_and(|it| meeting.took_place_in(&it.sid, it.started_ms)));
     Ok(found)
-}
-
-pub(super) async fn running_room(state: &HttpState, room: String) -> Result<RoomAttendance, Refusal> {
-    let Some(reply) = ask_room(state, &room, "attendance/state", &json!({})).await? else {
-        return Ok(RoomAttendance::default());
-    };
-    serde_json::from_slice(&reply.body.bytes()).map_err(|_| Refusal::Unreadable)
 }
 
 /// Each main room is a session, to which the breakout rooms belong that opened before the next one.
