@@ -85,6 +85,15 @@
     {#if hasDate}
       <ScheduleFields schedule={first.schedule} bind:this={schedule} />
     {/if}
+    {#if mayNameCoOwners}
+      <div>
+        <Field label={t('coOwners')}
+          ><textarea name="co_owners" rows="2" dir="auto" spellcheck="false" autocapitalize="off" aria-describedby="co-owners-hint" bind:value={coOwners}
+          ></textarea></Field
+        >
+        <p class="note" id="co-owners-hint">{t('coOwnersHint')}</p>
+      </div>
+    {/if}
     <fieldset class="choices">
       <legend>{t('whoCanJoin')}</legend>
       <Checkbox label={t('useWaitingRoom')} bind:checked={hasWaitingRoom} />
@@ -96,15 +105,6 @@
         <Checkbox label={t(LOCK_TEXTS[choice.lock].allow)} bind:checked={choice.isAllowed} />
       {/each}
     </fieldset>
-    {#if mayNameCoOwners}
-      <div>
-        <Field label={t('coOwners')}
-          ><textarea name="co_owners" rows="2" dir="auto" spellcheck="false" autocapitalize="off" aria-describedby="co-owners-hint" bind:value={coOwners}
-          ></textarea></Field
-        >
-        <p class="note" id="co-owners-hint">{t('coOwnersHint')}</p>
-      </div>
-    {/if}
     <footer>
       <p class="note error" role="alert">{task.problem}</p>
       <button type="submit" class="primary" data-control="save-meeting" aria-busy={task.busy}>{t(meeting ? 'save' : 'createMeeting')}</button>
