@@ -202,3 +202,10 @@ fn ice_servers(stun_servers: &[String]) -> Vec<Arc<dyn IceServer>> {
     let urls = stun_servers.iter().map(|server| format!("stun:{server}")).collect();
     vec![Arc::new(lk::IceServer { urls, ..lk::IceServer::default() })]
 }
+
+/// The URLs of the webhooks that the presets of rooms have for their automatic recordings.
+pub(crate) fn preset_webhook_urls(config: &Config) -> std::collections::BTreeSet<String> {
+    let presets = config.room.room_configurations.values().map(starling_core::RoomSettings::from_json);
+    let recordings = presets.filter_map(|settings| settings.egress.room);
+    recordings.flat_map(|request| request.webhooks).map(|webhook| webhook.url).collect()
+}

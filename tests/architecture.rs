@@ -43,8 +43,9 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it. All may use the first.
-const CRATES: [(&str, &str); 40] = [
+const CRATES: [(&str, &str); 41] = [
     ("protocol/backoff", ""),
+    ("protocol/address", ""),
     ("protocol", ""),
     ("cluster/types", "protocol"),
     ("cluster/heartbeats", "cluster-types"),
@@ -53,12 +54,12 @@ const CRATES: [(&str, &str); 40] = [
     ("media", "media-types"),
     ("media/recording", ""),
     ("media/live", "recording"),
-    ("media/sip", ""),
+    ("media/sip", "address"),
     ("media/voice", "live media sip"),
     ("media/speech", "recording voice"),
     ("media/rtmp", ""),
     ("media/turn", ""),
-    ("actors/types", "cluster-types media-types protocol"),
+    ("actors/types", "address cluster-types media-types protocol"),
     ("actors/access", "actor-types protocol"),
     ("actors/placement", "cluster-types protocol"),
     ("actors/scaling", "cluster-types"),
@@ -121,8 +122,9 @@ const STATE_MACHINES: [&str; 11] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 67] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 68] = [
     ("protocol", &["starling_"]),
+    ("protocol/address", EFFECTS),
     ("protocol/backoff", EFFECTS),
     ("cluster/types", EFFECTS),
     ("cluster/heartbeats", EFFECTS),

@@ -57,8 +57,8 @@ pub use error::JoinError;
 pub use host::HostedRoom;
 pub use input::{ImportedSession, MergeSource, RoomInput};
 pub use recording::output::FileOutput;
-pub use recording::plan::{Plan, set_layout};
-pub use recording::plan_error::PlanError;
+pub use recording::plan::{Plan, requested_webhooks, set_layout};
+pub use recording::plan_error::{PlanError, WEBHOOKS_MAX};
 pub use recording::secrets::hide_secrets;
 pub use recording::selection::Selection;
 pub use recording::{

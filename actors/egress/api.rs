@@ -27,7 +27,7 @@ use starling_runtime::address::AddressRefused;
 use starling_runtime::calls::{Unavailable, ask, ask_within};
 use starling_runtime::inspection::{ACTOR_ANSWER_TIMEOUT, InspectedActor};
 use starling_runtime::node_calls::{call_all, other_nodes};
-use starling_storage::{ObjectPart, check_host};
+use starling_storage::{ObjectPart, check_host, check_url};
 use starling_streams::{Streams, StreamsConfig};
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -58,7 +58,7 @@ pub enum EgressError {
     /// The request names a server to which nodes must not connect.
     #[error("{destination}: {source}")]
     Address {
-        /// The bucket, or the server of a stream.
+        /// The bucket, or the server of a stream or webhook.
         destination: String,
         /// The server's address.
         source: AddressRefused,
@@ -179,6 +179,14 @@ impl Egress {
         for url in plan.streams.iter().flatten() {
             let refused = |source| EgressError::Address { destination: url.host.clone(), source };
             starling_streams::resolve(url, &self.delivery.allowed).await.map_err(refused)?;
+        }
+
+        let configured = self.shared.config.webhook_urls.get();
+        let named = plan.webhook_urls.iter().filter(|url| !configured.contains(url));
+        for url in named.filter_map(|url| reqwest::Url::parse(url).ok()).collect::<Vec<_>>() {
+            let destination = format!("the webhook at {}", url.host_str().unwrap_or_default());
+            let refused = |source| EgressError::Address { destination, source };
+            check_url(&url, &self.delivery.allowed).await.map_err(refused)?;
         }
         Ok(())
     }

@@ -88,7 +88,11 @@ pub async fn check_host(bucket: &Bucket, allowed: &AllowedAddresses) -> Result<(
     check_url(&url, allowed).await
 }
 
-async fn check_url(url: &Url, allowed: &AllowedAddresses) -> Result<(), AddressRefused> {
+/// Like [`check_host`], for a URL.
+///
+/// # Errors
+/// [`AddressRefused`] if no address is allowed.
+pub async fn check_url(url: &Url, allowed: &AllowedAddresses) -> Result<(), AddressRefused> {
     check_literal(url, allowed)?;
     let Some(name) = url.domain() else { return Ok(()) };
     match tokio::time::timeout(LOOKUP_TIMEOUT, resolve(name, allowed)).await {

@@ -22,7 +22,7 @@ mod upload;
 
 pub use database::{Database, RowChange};
 pub use destination::{Content, Destination};
-pub use destination_client::{GuardedClient, UploadError, check_host};
+pub use destination_client::{GuardedClient, UploadError, check_host, check_url};
 pub use directory::Directory;
 pub use failures::{failure, log_failure};
 pub use object_store::Error as ObjectError;

@@ -13,6 +13,7 @@ use crate::shared::gateways;
 use starling_protocol::livekit as lk;
 use starling_registry::Table as _;
 use starling_runtime::ids::Ids;
+use starling_sip::Uri;
 use std::time::Duration;
 
 /// Time in which a call joins its room, or fails to.
@@ -34,6 +35,7 @@ impl Telephone {
                 plan(self.shared.routing.outbound(&request.sip_trunk_id).await?, request)?
             }
         };
+        settings.check_server(&plan.next_hop, "the trunk")?;
         let (limits, claims) = (settings.limits.get(), &plan.claims);
         let names = limits
             .check_room_name(&claims.video.room)
@@ -131,6 +133,7 @@ impl Telephone {
     ) -> Result<lk::TransferSipParticipantResponse> {
         let target = request.transfer_to.trim_start_matches('<').trim_end_matches('>');
         let uri = checked_uri(if is_number(target) { format!("tel:{target}") } else { target.into() }, "transfer_to")?;
+        self.shared.routing.settings.check_server(&Uri::parse(&uri).unwrap_or_default(), "transfer_to")?;
         check_headers(&request.headers, &Default::default()).and(check_durations(&[request.ringing_timeout]))?;
         self.shared.calls.complete().await?;
         let is_meant =

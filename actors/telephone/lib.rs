@@ -9,6 +9,7 @@
 
 mod call;
 mod call_table;
+mod destinations;
 mod dial_out;
 mod dial_plan;
 mod error;

@@ -4,6 +4,7 @@ use crate::routing::numbers::network;
 use serde::{Deserialize, Serialize};
 use starling_protocol::keys::Secret;
 use starling_protocol::limits::Limits;
+use starling_runtime::address::AllowedAddresses;
 use starling_runtime::live_setting::LiveSetting;
 use starling_sip::digest::Credentials;
 use starling_sip::{Encryption, Transport, Uri, check_header};
@@ -18,6 +19,8 @@ pub struct Settings {
     pub calls_max: usize,
     /// Limits of names and attributes.
     pub limits: LiveSetting<Limits>,
+    /// The addresses that trunks and transfers of the API may have.
+    pub allowed: AllowedAddresses,
 }
 
 /// An account at a provider or an exchange.

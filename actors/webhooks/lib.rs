@@ -25,6 +25,7 @@ pub use callback::Callback;
 pub use config::{Webhook, WebhookFilter};
 pub use erasure::QueuedEvent;
 pub use queue::{EarlierEvents, OrderQuery, RoomStage, WebhookMessage, WebhookQueue};
-pub use sender::{WebhookError, WebhookSender, check_webhooks, is_https, requested_webhooks, url_problem};
+pub use sender::{WebhookError, WebhookSender, check_webhooks, is_https, url_problem};
 pub use service::{WEBHOOK, Webhooks};
+pub use starling_core::requested_webhooks;
 pub use table::WEBHOOK_TABLE;

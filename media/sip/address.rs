@@ -2,6 +2,7 @@
 
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_decode_str, utf8_percent_encode};
 use serde::{Deserialize, Serialize};
+use starling_address::is_public;
 use std::fmt;
 use std::net::{IpAddr, SocketAddr};
 
@@ -64,8 +65,7 @@ impl Peer {
         let scope = |ip: IpAddr| match ip.to_canonical() {
             ip if ip.is_unspecified() || ip.is_multicast() => 0,
             ip if ip.is_loopback() => 1,
-            IpAddr::V4(ip) if ip.is_private() || ip.is_link_local() || matches!(ip.octets(), [100, 64..128, ..]) => 2,
-            IpAddr::V6(ip) if ip.is_unique_local() || ip.is_unicast_link_local() => 2,
+            ip if !is_public(ip) => 2,
             _ => 3,
         };
         ip.is_ipv4() == self.source.is_ipv4() && scope(ip) >= scope(self.source.ip())

@@ -2,7 +2,8 @@
 
 use starling_cluster::View;
 use starling_cluster::member::{MediaAddresses, Member, Role};
-use std::net::{IpAddr, SocketAddr};
+use starling_runtime::address::is_public;
+use std::net::SocketAddr;
 
 /// Addresses of one node that are probed.
 pub(super) const ADDRESSES_MAX: usize = 4;
@@ -41,16 +42,5 @@ pub(super) fn media(member: &Member) -> &[MediaAddresses] {
 fn prefer(addresses: &mut Vec<SocketAddr>, is_better: impl Fn(&SocketAddr) -> bool) {
     if addresses.len() > 1 && addresses.iter().any(&is_better) {
         addresses.retain(is_better);
-    }
-}
-
-fn is_public(ip: IpAddr) -> bool {
-    match ip {
-        IpAddr::V4(ip) => {
-            // RFC 6598, which overlay networks use.
-            let is_shared = matches!(ip.octets(), [100, 64..=127, ..]);
-            !(ip.is_private() || ip.is_loopback() || ip.is_link_local() || is_shared)
-        }
-        IpAddr::V6(ip) => !(ip.is_loopback() || ip.is_unique_local()),
     }
 }

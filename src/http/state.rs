@@ -28,6 +28,7 @@ use starling_protocol::keys::{KeyRing, Secret};
 use starling_protocol::limits::Limits;
 use starling_protocol::response::EncodedResponse;
 use starling_registry::Calls;
+use starling_runtime::address::AllowedAddresses;
 use starling_runtime::live_setting::LiveSetting;
 use starling_storage::{GuardedClient, Storage};
 use starling_telephone::Telephone;
@@ -56,6 +57,8 @@ pub struct HttpState {
     pub(crate) audit_trail: Arc<AuditTrail>,
     pub(super) meetings: MeetingState,
     pub(crate) ingress: IngressState,
+    /// The addresses that requests may name.
+    pub(crate) allowed_addresses: AllowedAddresses,
     pub(crate) telephone_settings: crate::config::Telephone,
     /// Set once the node has joined its cluster.
     pub(crate) telephone: OnceLock<Arc<Telephone>>,
@@ -117,6 +120,7 @@ impl HttpState {
             audit_trail: AuditTrail::new(config.audit.keep),
             meetings: MeetingState::new(config),
             ingress: IngressState::new(config.ingress.clone()),
+            allowed_addresses: config.egress.delivery(config.development).allowed,
             telephone_settings: config.telephone.clone(),
             telephone: OnceLock::new(),
             integrations: config.integrations.clone(),

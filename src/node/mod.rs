@@ -206,9 +206,16 @@ impl Node {
         rooms.settings.send_replace(fingerprints(&config));
         let (context, webhooks) = (Arc::clone(rooms.context()), Arc::clone(&rooms.context().webhooks));
         let report = Box::new(move |room, id: &str, url: &str| context.webhook_delivered(room, id, url));
-        let client = GuardedClient::new(config.egress.delivery(config.development).allowed);
-        let webhook =
-            WebhookSender::start(config.webhook.clone(), state.keys.clone(), client.clone(), webhooks, report);
+        let client = GuardedClient::new(state.allowed_addresses.clone());
+        let preset_urls = crate::rooms::preset_webhook_urls(&config);
+        let webhook = WebhookSender::start(
+            config.webhook.clone(),
+            preset_urls,
+            state.keys.clone(),
+            client.clone(),
+            webhooks,
+            report,
+        );
         state.start_bigbluebutton(
             rooms.clone(),
             client,

@@ -66,6 +66,7 @@ pub(super) fn start(
         providers: section.providers.clone(),
         calls_max: section.calls_max.into(),
         limits: state.limits.clone(),
+        allowed: state.allowed_addresses.clone(),
     };
     let meetings = Arc::new(DialIn { state: Arc::downgrade(state), rooms: rooms.clone() });
     let service =

@@ -5,7 +5,7 @@ use crate::recording::encoding;
 use crate::recording::encoding::Format;
 use crate::recording::media_source;
 use crate::recording::output::{self, Content, FileOutput, Outputs};
-use crate::recording::plan_error::{FILEPATH_BYTES_MAX, PlanError};
+use crate::recording::plan_error::{FILEPATH_BYTES_MAX, PlanError, WEBHOOKS_MAX};
 use crate::recording::selection::{Selection, VideoSource};
 use crate::recording::streams;
 use starling_actor_types::bucket::Bucket;
@@ -30,9 +30,25 @@ pub struct Plan {
     pub streams: Option<Vec<StreamUrl>>,
     /// The segment and image outputs, which make it a live stream too.
     pub cuts: Cuts,
+    /// The URLs of the request's own webhooks.
+    pub webhook_urls: Vec<String>,
     /// The first option that Starling does not serve. A new request is refused for it. Recordings that earlier versions have started in
     /// spite of it are composed without it.
     pub refused: Option<PlanError>,
+}
+
+/// The webhooks that a request names for the events of its recording.
+#[must_use]
+pub fn requested_webhooks(request: &Request) -> &[lk::WebhookConfig] {
+    match request {
+        Request::RoomComposite(request) => &request.webhooks,
+        Request::Participant(request) => &request.webhooks,
+        Request::TrackComposite(request) => &request.webhooks,
+        Request::Track(request) => &request.webhooks,
+        Request::Egress(request) => &request.webhooks,
+        // Such requests are refused.
+        Request::Web(_) | Request::Replay(_) => &[],
+    }
 }
 
 /// Parses LiveKit's name of a layout. Its colour scheme is ignored.
@@ -133,6 +149,11 @@ impl Plan {
             Request::Replay(_) => return Err(PlanError::Unsupported("a replay")),
         };
         plan.streams = streams::destinations(request)?;
+        let webhooks = requested_webhooks(request);
+        if webhooks.len() > WEBHOOKS_MAX {
+            plan.refused = Some(PlanError::TooManyWebhooks(webhooks.len()));
+        }
+        plan.webhook_urls = webhooks.iter().take(WEBHOOKS_MAX).map(|webhook| webhook.url.clone()).collect();
         if plan.streams.is_some() && plan.composition.is_none() {
             return Err(PlanError::Unsupported("a stream output with PASSTHROUGH"));
         }
@@ -183,6 +204,7 @@ impl Plan {
             files,
             streams: None,
             cuts,
+            webhook_urls: Vec::new(),
             refused: refused.map(PlanError::Unsupported),
         })
     }
@@ -205,6 +227,7 @@ impl Plan {
             files,
             streams: None,
             cuts: Cuts::default(),
+            webhook_urls: Vec::new(),
             refused: None,
         })
     }

@@ -8,6 +8,8 @@ use starling_recording::compose::LayoutError;
 pub(super) const FILES_MAX: usize = 4;
 /// Longest template of a file's name: the limit for names in S3.
 pub(super) const FILEPATH_BYTES_MAX: usize = 1_024;
+/// Webhooks that one request may name: each of them costs the node a request for every event.
+pub const WEBHOOKS_MAX: usize = 10;
 
 /// Errors in a request.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -21,6 +23,9 @@ pub enum PlanError {
     /// The request has too many files.
     #[error("{0} file outputs are named, at most {FILES_MAX} are allowed")]
     TooManyFiles(usize),
+    /// The request has too many webhooks.
+    #[error("webhooks: {0} are named, at most {WEBHOOKS_MAX} are allowed")]
+    TooManyWebhooks(usize),
     /// Options do not fit together.
     #[error("{0}")]
     Conflict(&'static str),

@@ -23,8 +23,9 @@ impl Gateway {
             options,
             page_calls_max,
         } = plan;
-        let mut peers =
+        let peers =
             self.resolve(&next_hop, transport).await.map_err(|reason| TelephoneError::Sip(Status(503, reason)))?;
+        let mut peers = self.shared.routing.settings.allowed_peers(&next_hop, peers)?;
         // The lock makes the count and the call's first entry one step.
         let _counting = self.shared.counting.lock();
         let from_page = self

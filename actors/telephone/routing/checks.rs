@@ -33,7 +33,10 @@ impl RoutingTable {
         }
         match item {
             Item::Inbound(trunk) => self.check_inbound(trunk, settings),
-            Item::Outbound(trunk) => check_outbound(trunk),
+            Item::Outbound(trunk) => {
+                check_outbound(trunk)?;
+                settings.check_server(&Uri::of_server(&trunk.address).unwrap_or_default(), "address")
+            }
             Item::Rule(rule) => self.check_rule(rule, settings),
         }
     }

@@ -7,7 +7,7 @@ pub(crate) mod fields;
 pub(crate) mod numbers;
 pub(crate) mod table;
 
-use crate::error::{Result, TelephoneError, invalid};
+use crate::error::{Result, TelephoneError, invalid, require};
 use crate::settings::Settings;
 use numbers::allows;
 use starling_protocol::livekit as lk;
@@ -15,6 +15,9 @@ use starling_protocol::livekit::sip_trunk_info::TrunkKind;
 use starling_registry::{ExportedTable, Registry, Table as _, next_version};
 use starling_runtime::ids::Ids;
 use table::{Entry, Item, RoutingTable, TRUNK_PREFIX};
+
+/// Ids or numbers in the filter of a list. Each id gets an item in the response, and each value is compared with every item.
+const FILTER_VALUES_MAX: usize = 1_000;
 
 /// The trunks and dispatch rules of the cluster.
 #[derive(Debug)]
@@ -204,6 +207,7 @@ impl Routing {
         &self,
         request: lk::ListSipInboundTrunkRequest,
     ) -> Result<lk::ListSipInboundTrunkResponse> {
+        check_filters(&[&request.trunk_ids, &request.numbers])?;
         self.registry.complete().await?;
         let table = self.registry.table();
         let all = table.inbound().filter(|it| passes(&it.numbers, &request.numbers));
@@ -217,6 +221,7 @@ impl Routing {
         &self,
         request: lk::ListSipOutboundTrunkRequest,
     ) -> Result<lk::ListSipOutboundTrunkResponse> {
+        check_filters(&[&request.trunk_ids, &request.numbers])?;
         self.registry.complete().await?;
         let table = self.registry.table();
         let all = table.outbound().filter(|it| passes(&it.numbers, &request.numbers));
@@ -227,6 +232,7 @@ impl Routing {
 
     /// `ListSIPDispatchRule`.
     pub async fn list_rules(&self, request: lk::ListSipDispatchRuleRequest) -> Result<lk::ListSipDispatchRuleResponse> {
+        check_filters(&[&request.dispatch_rule_ids, &request.trunk_ids])?;
         self.registry.complete().await?;
         let table = self.registry.table();
         let all = table.rules().filter(|it| passes(&it.trunk_ids, &request.trunk_ids));
@@ -265,6 +271,11 @@ fn update_list(list: &mut Vec<String>, update: Option<lk::ListUpdate>) {
     let mut seen: std::collections::BTreeSet<String> = remove.into_iter().collect();
     list.extend(add);
     list.retain(|value| seen.insert(value.clone()));
+}
+
+fn check_filters(filters: &[&Vec<String>]) -> Result<()> {
+    let are_short = filters.iter().all(|values| values.len() <= FILTER_VALUES_MAX);
+    require(are_short, &format!("a list can be filtered by up to {FILTER_VALUES_MAX} ids or numbers"))
 }
 
 /// Items that apply to all numbers or trunks pass every filter.

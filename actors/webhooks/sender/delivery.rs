@@ -12,7 +12,7 @@ use reqwest::{Client, Method, RequestBuilder, Response, StatusCode, Url};
 use starling_protocol::keys::KeyRing;
 use starling_runtime::clock;
 use starling_runtime::live_setting::LiveSetting;
-use starling_storage::GuardedClient;
+use starling_storage::{GuardedClient, UploadError};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
@@ -31,7 +31,7 @@ const REDIRECTS_MAX: usize = 10;
 #[derive(Debug)]
 pub(super) struct DeliveryClient {
     client: reqwest::Result<Client>,
-    /// For callbacks.
+    /// For callbacks, and the webhooks that requests name.
     guarded: GuardedClient,
     callback_permits: Semaphore,
     keys: LiveSetting<KeyRing>,
@@ -90,8 +90,15 @@ impl DeliveryClient {
             Ok(client) => client,
             Err(error) => return Attempt::Refused(format!("cannot create an HTTP client: {error}")),
         };
+        let is_trusted = event.trusted_urls.contains(url);
         follow(&first, |target| {
-            let request = client.post(without_credentials(target.clone())).body(body.clone());
+            let url = without_credentials(target.clone());
+            let request = if is_trusted {
+                client.post(url)
+            } else {
+                self.guarded.request(Method::POST, url).map_err(|error| error.to_string())?.timeout(RESPONSE_TIMEOUT)
+            };
+            let request = request.body(body.clone());
             let request = request.header(CONTENT_TYPE, "application/webhook+json").header(USER_AGENT, "LiveKit");
             Ok(if gets_token(&first, target) { request.header(AUTHORIZATION, &token) } else { request })
         })
@@ -181,7 +188,7 @@ fn judge_error(error: reqwest::Error) -> Attempt {
     let error = error.without_url();
     let causes = std::iter::successors(Some(&error as &dyn std::error::Error), |error| error.source());
     let reason = causes.map(ToString::to_string).collect::<Vec<_>>().join(": ");
-    if error.is_builder() {
+    if error.is_builder() || matches!(UploadError::of(&error), UploadError::Address(_)) {
         Attempt::Refused(reason)
     } else if error.is_connect() {
         Attempt::Failed(Failure::Unavailable(None), reason)

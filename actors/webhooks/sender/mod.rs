@@ -7,7 +7,7 @@ mod receiver;
 mod send_queue;
 mod signature;
 
-pub use receiver::{WebhookError, check_webhooks, is_https, requested_webhooks, url_problem};
+pub use receiver::{WebhookError, check_webhooks, is_https, url_problem};
 
 use crate::callback::Callback;
 use crate::config::Webhook;
@@ -49,6 +49,8 @@ pub struct WebhookSender {
     client: DeliveryClient,
     /// Receivers of later events.
     pub config: LiveSetting<Webhook>,
+    /// URLs in the operator's presets of rooms.
+    preset_urls: BTreeSet<String>,
     keys: LiveSetting<KeyRing>,
     webhooks: Arc<Webhooks>,
     report_to_room: ReportToRoom,
@@ -69,6 +71,7 @@ impl WebhookSender {
     /// Sends events until the node stops.
     pub fn start(
         config: Webhook,
+        preset_urls: BTreeSet<String>,
         keys: LiveSetting<KeyRing>,
         guarded: GuardedClient,
         webhooks: Arc<Webhooks>,
@@ -78,6 +81,7 @@ impl WebhookSender {
         let sender = Arc::new(Self {
             client: DeliveryClient::new(config.clone(), keys.clone(), guarded),
             config,
+            preset_urls,
             keys,
             webhooks: Arc::clone(&webhooks),
             report_to_room,
@@ -184,12 +188,24 @@ impl WebhookSender {
         let mut receivers: BTreeSet<Receiver> = wanted.chain(receiver::requested(&event, &default_key)).collect();
         receivers.extend(callback.as_ref().map(|it| Receiver { url: it.url.clone(), api_key: String::new() }));
         let urls = receivers.iter().map(|receiver| receiver.url.clone()).collect();
+        let trusted_urls = config.urls.iter().chain(&self.preset_urls).cloned().collect();
         let room_name = webhook_room_name(&event).to_owned();
         let PendingWebhook { room_created_ms, follows_other_parts, at_ms, .. } = *pending;
         let lk::WebhookEvent { id, event: name, created_at, .. } = event;
         let entry = Entry::new(
             room,
-            Arc::new(Event { id, name, created_at, room_created_ms, follows_other_parts, at_ms, body, callback, urls }),
+            Arc::new(Event {
+                id,
+                name,
+                created_at,
+                room_created_ms,
+                follows_other_parts,
+                at_ms,
+                body,
+                callback,
+                urls,
+                trusted_urls,
+            }),
         );
         if entry.awaits_other_nodes {
             // Even if it is not sent, it keeps the room's events behind those of an earlier room.

@@ -41,6 +41,8 @@ pub(super) struct Event {
     pub(super) body: Vec<u8>,
     /// The request that is sent in place of the body.
     pub(super) callback: Option<crate::callback::Callback>,
+    /// The URLs of the configuration when the event was queued. Only these may have any address.
+    pub(super) trusted_urls: Vec<String>,
     /// All URLs that receive the event.
     pub(super) urls: BTreeSet<String>,
 }

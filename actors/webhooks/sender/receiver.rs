@@ -3,12 +3,10 @@
 use crate::config::{Webhook, WebhookFilter};
 use reqwest::Url;
 use starling_certificates::root_certificates;
+use starling_core::{WEBHOOKS_MAX, requested_webhooks};
 use starling_protocol::keys::KeyRing;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::egress_info::Request;
-
-/// Webhooks that one request may name: each of them costs the node a request for every event.
-const REQUEST_WEBHOOKS_MAX: usize = 10;
 
 /// A URL, and the API key that signs the events for it.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -25,24 +23,10 @@ pub enum WebhookError {
     Url(String),
     #[error("webhooks: signing_key {0:?} is not one of the API keys")]
     SigningKey(String),
-    #[error("webhooks: {0} are named, at most {REQUEST_WEBHOOKS_MAX} are allowed")]
+    #[error("webhooks: {0} are named, at most {WEBHOOKS_MAX} are allowed")]
     TooMany(usize),
     #[error("webhooks: a URL needs HTTPS, but {0}")]
     Roots(String),
-}
-
-/// The webhooks that a request names for the events of its recording.
-#[must_use]
-pub fn requested_webhooks(request: &Request) -> &[lk::WebhookConfig] {
-    match request {
-        Request::RoomComposite(request) => &request.webhooks,
-        Request::Participant(request) => &request.webhooks,
-        Request::TrackComposite(request) => &request.webhooks,
-        Request::Track(request) => &request.webhooks,
-        Request::Egress(request) => &request.webhooks,
-        // Such requests are refused.
-        Request::Web(_) | Request::Replay(_) => &[],
-    }
 }
 
 /// Checks the webhooks that the request of a recording names.
@@ -51,7 +35,7 @@ pub fn requested_webhooks(request: &Request) -> &[lk::WebhookConfig] {
 /// [`WebhookError`] names the first invalid value.
 pub fn check_webhooks(request: &Request, keys: &KeyRing) -> Result<(), WebhookError> {
     let webhooks = requested_webhooks(request);
-    if webhooks.len() > REQUEST_WEBHOOKS_MAX {
+    if webhooks.len() > WEBHOOKS_MAX {
         return Err(WebhookError::TooMany(webhooks.len()));
     }
     for lk::WebhookConfig { url, signing_key, .. } in webhooks {
@@ -101,7 +85,9 @@ pub(super) fn requested(event: &lk::WebhookEvent, default_key: &str) -> Vec<Rece
         let key = if webhook.signing_key.is_empty() { default_key } else { &webhook.signing_key };
         Receiver { url: webhook.url.clone(), api_key: key.to_owned() }
     };
-    request.map(requested_webhooks).unwrap_or_default().iter().filter(wants_event).map(receiver).collect()
+    // An automatic recording starts even if it names too many.
+    let webhooks = request.map(requested_webhooks).unwrap_or_default().iter().take(WEBHOOKS_MAX);
+    webhooks.filter(wants_event).map(receiver).collect()
 }
 
 #[cfg(test)]
