@@ -348,7 +348,7 @@ integrations:
 
 # Uploads of recordings to the buckets of applications.
 egress:
-  # Private addresses, or blocks such as 10.0.0.0/8, that the bucket or the stream URL in a request may have.
+  # Private addresses, or blocks such as 10.0.0.0/8, that a bucket, stream, webhook or SIP trunk in a request may have.
   allowed_networks: []
   # Encoder of live streams: x264, nvenc, qsv or vaapi. A node on which it does not work uses x264.
   video_encoder: x264
@@ -385,7 +385,7 @@ egress:
 
 # Files that participants send in the chat of the meeting page.
 upload:
-  # Largest file, and largest total size of a room's files, megabytes; max_size_mb 0 = no files are accepted.
+  # Largest file, and largest total size of a meeting's files, megabytes; max_size_mb 0 = no files are accepted.
   max_size_mb: 50
   max_room_mb: 1000
   # Accepted file name extensions, such as [pdf, png]; empty = all.

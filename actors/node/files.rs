@@ -3,6 +3,7 @@
 use crate::rooms::Rooms;
 use starling_core::RoomCall;
 use starling_objects::{ChatFile, FileBody, FileError, NewFile, Objects};
+use starling_protocol::livekit as lk;
 use std::sync::Arc;
 
 impl Rooms {
@@ -16,7 +17,11 @@ impl Rooms {
     ///
     /// # Errors
     /// [`FileError`]. Nothing of the file is stored then.
-    pub async fn store_file(&self, new: NewFile, body: &mut FileBody) -> Result<ChatFile, FileError> {
+    pub async fn store_file(&self, mut new: NewFile, body: &mut FileBody) -> Result<ChatFile, FileError> {
+        if new.meeting_start_ms.is_none() {
+            let room: Option<lk::Room> = self.call(&new.room, RoomCall::Room).await?.message();
+            new.meeting_start_ms = room.map(|room| room.creation_time_ms);
+        }
         let (room, identity) = (new.room.clone(), new.identity.clone());
         let is_permitted = async { Ok(self.call(&room, RoomCall::MayWrite { identity }).await?.is_done()) };
         self.objects().store_file(new, body, is_permitted).await

@@ -22,6 +22,7 @@ impl Objects {
         let promises_to_stay = match &call {
             StorageCall::List { folder } => folder == STAYING,
             StorageCall::Read { .. } | StorageCall::Apply { .. } => false,
+            StorageCall::Reserve { .. } | StorageCall::Release { .. } => false,
             _ => true,
         };
         let refuses = move || promises_to_stay && (self.is_leaving() || self.home(Kind::File).is_err());
@@ -63,6 +64,14 @@ impl Objects {
             StorageCall::Report { report: json } => {
                 let report: Report = from_json(&json).ok_or_else(unreadable)?;
                 self.add_report(&report.sid.clone(), report).await.map(|()| StorageAnswer::Report(json))
+            }
+            StorageCall::Reserve { reservation } => {
+                self.complete().await?;
+                Ok(StorageAnswer::Reserved(self.grant(reservation)))
+            }
+            StorageCall::Release { id } => {
+                self.reservations.lock().release(&id);
+                Ok(StorageAnswer::Done)
             }
             StorageCall::List { folder } => self.list_for_older(&folder).await,
             StorageCall::Copy { key } => {

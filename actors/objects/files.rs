@@ -2,6 +2,8 @@
 
 use crate::entry::{Description, Entry, Person};
 use crate::keys::{Kind, room_folder, room_tag};
+use crate::quota::{QuotaError, Reservation};
+use crate::reservations::UploadSpace;
 use crate::service::{Objects, now_ms};
 use crate::writes::PutError;
 use bytes::Bytes;
@@ -12,11 +14,8 @@ use starling_runtime::clock;
 use starling_runtime::ids::{Ids, is_sid};
 use starling_storage::ObjectPart;
 use std::io;
+use std::sync::Arc;
 use std::time::Duration;
-use tokio::time::timeout;
-
-/// An upload is aborted if no data arrives for this time.
-const UPLOAD_IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Prefix of a file's id. The time of the upload follows, seconds since the epoch in eight hexadecimal digits.
 const ID_PREFIX: &str = "FI_";
@@ -24,15 +23,13 @@ const ID_PREFIX: &str = "FI_";
 const TIME_DIGITS: usize = 8;
 /// Bytes of a file name; longer ones are truncated before their extension. File systems allow 255, but temporary names are longer.
 const NAME_BYTES_MAX: usize = 200;
-/// Files in the chat of one room; further uploads are refused.
-const FILES_MAX: usize = 1_000;
 
 /// Limits for chat files.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UploadLimits {
     /// Bytes of a file; 0 = no uploads.
     pub bytes_max: u64,
-    /// Bytes of all files of a room.
+    /// Bytes of all files of a meeting.
     pub room_bytes_max: u64,
     /// Allowed extensions in lower case; empty = any.
     pub types: Vec<String>,
@@ -47,16 +44,22 @@ impl Default for UploadLimits {
     }
 }
 
-/// Body of an upload.
+/// Body of an upload. Its source has the time limit.
 pub type FileBody = BoxStream<'static, io::Result<Bytes>>;
 
 /// Request to upload a file to the chat.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct NewFile {
     /// The room's name.
     pub room: String,
     /// Identity of the sender.
     pub identity: String,
+    /// The sender's person, whose devices have one share of the meeting's space.
+    pub person: String,
+    /// Whether the sender may use all of that space: a host or an application.
+    pub is_host: bool,
+    /// Time before which the room's files belong to earlier meetings; `None` if the caller does not have it.
+    pub meeting_start_ms: Option<i64>,
     /// Name that the sender has given the file.
     pub name: String,
     /// Length according to the request's `Content-Length`.
@@ -98,18 +101,9 @@ pub enum FileError {
         /// The limit.
         limit: u64,
     },
-    /// All files of the room together are too large.
-    #[error("the files of this room are too large together: the limit is {limit} bytes")]
-    RoomFull {
-        /// The limit.
-        limit: u64,
-    },
-    /// The room has too many files.
-    #[error("the room has {limit} files, which is the limit")]
-    TooMany {
-        /// The limit.
-        limit: usize,
-    },
+    /// The meeting has no space for the file.
+    #[error(transparent)]
+    Quota(#[from] QuotaError),
     /// The sender is not in the room, or has no permission to publish data.
     #[error("only participants with permission to publish data can send files")]
     NotPermitted,
@@ -131,7 +125,7 @@ impl Objects {
     /// # Errors
     /// [`FileError`]. Nothing of the file is stored then.
     pub async fn store_file(
-        &self,
+        self: &Arc<Self>,
         new: NewFile,
         body: &mut FileBody,
         is_permitted: impl Future<Output = Result<bool, Unavailable>> + Send,
@@ -144,7 +138,7 @@ impl Objects {
 
     /// Checks limits and permission, then writes the body. An interrupted upload leaves no object.
     async fn receive_file(
-        &self,
+        self: &Arc<Self>,
         new: NewFile,
         body: &mut FileBody,
         is_permitted: impl Future<Output = Result<bool, Unavailable>> + Send,
@@ -156,16 +150,25 @@ impl Objects {
             return Err(FileError::NotPermitted);
         }
         self.complete().await?;
-        let sizes: Vec<u64> =
-            self.catalog().of_room(&new.room).filter(|it| it.kind() == Kind::File).map(Entry::bytes).collect();
-        if sizes.len() >= FILES_MAX {
-            return Err(FileError::TooMany { limit: FILES_MAX });
-        }
-        let left = limits.room_bytes_max.saturating_sub(sizes.iter().sum());
-        if left == 0 || new.length.is_some_and(|length| length > left) {
-            return Err(FileError::RoomFull { limit: limits.room_bytes_max });
-        }
-        let (id, time_ms, people) = (new_file_id(), now_ms(), vec![Person::with_identity(&new.identity)]);
+
+        let id = new_file_id();
+        let person = Person::with_identity(&new.person);
+        let meeting_start_ms = new.meeting_start_ms.unwrap_or_default();
+        let reservation = Reservation {
+            id: id.clone(),
+            room: new.room.clone(),
+            meeting_start_ms,
+            person,
+            is_host: new.is_host,
+            bytes: new.length.unwrap_or_default(),
+        };
+        let mut space = UploadSpace::reserve(self, reservation).await?;
+
+        // This node's clock may be behind that of the room's host.
+        let time_ms = now_ms().max(meeting_start_ms);
+        let mut people = vec![Person::with_identity(&new.identity), person];
+        people.sort_unstable();
+        people.dedup();
         let key = format!("{}/{id}/{name}", room_folder(&new.room));
         let about = Description {
             version: 1,
@@ -175,11 +178,14 @@ impl Objects {
             sender: new.identity,
             ..Description::default()
         };
-        match self.put(Entry { people, ..Entry::new(key, about) }, &mut limited(body, limits.bytes_max.min(left))).await
-        {
-            Ok(bytes) => Ok(ChatFile { id, name, bytes }),
-            Err(PutError::Body(error)) if error.kind() == io::ErrorKind::FileTooLarge => Err(limits.size_error(left)),
-            Err(PutError::Body(_)) => Err(FileError::Incomplete),
+        let entry = Entry { people, ..Entry::new(key, about) };
+        let stored = self.put(entry, &mut limited(body, limits.bytes_max, &mut space)).await;
+        match stored {
+            Ok(bytes) => {
+                space.keep();
+                Ok(ChatFile { id, name, bytes })
+            }
+            Err(PutError::Body(error)) => Err(error.downcast().unwrap_or(FileError::Incomplete)),
             Err(PutError::Storage(_)) => Err(FileError::Storage),
         }
     }
@@ -206,12 +212,21 @@ impl Objects {
     }
 }
 
-/// A body that fails when it stalls or grows too large.
-fn limited(body: &mut FileBody, bytes_max: u64) -> BoxStream<'_, io::Result<Bytes>> {
-    stream::try_unfold((body, bytes_max), |(body, left)| async move {
-        let Some(bytes) = timeout(UPLOAD_IDLE_TIMEOUT, body.next()).await?.transpose()? else { return Ok(None) };
-        let left = left.checked_sub(bytes.len() as u64).ok_or(io::ErrorKind::FileTooLarge)?;
-        Ok(Some((bytes, (body, left))))
+/// A body that fails with a [`FileError`] when it outgrows the limit of a file or the meeting's space.
+fn limited<'a>(body: &'a mut FileBody, limit: u64, space: &'a mut UploadSpace) -> BoxStream<'a, io::Result<Bytes>> {
+    let refused = |error: QuotaError| io::Error::other(FileError::Quota(error));
+    stream::try_unfold((body, space, 0), move |(body, space, received)| async move {
+        let Some(bytes) = body.next().await.transpose()? else {
+            // This returns the margin, and reaches the successor of a node that has died with the reservation.
+            space.resize(received).await.map_err(refused)?;
+            return Ok(None);
+        };
+        let received = received + bytes.len() as u64;
+        if received > limit {
+            return Err(io::Error::other(FileError::TooLarge { limit }));
+        }
+        space.cover(received).await.map_err(refused)?;
+        Ok(Some((bytes, (body, space, received))))
     })
     .boxed()
 }
@@ -231,15 +246,6 @@ impl UploadLimits {
             return Err(FileError::TooLarge { limit: self.bytes_max });
         }
         Ok(name)
-    }
-
-    /// The error for a file that is larger than allowed, if the room has `left` bytes left.
-    fn size_error(&self, left: u64) -> FileError {
-        if left < self.bytes_max {
-            FileError::RoomFull { limit: self.room_bytes_max }
-        } else {
-            FileError::TooLarge { limit: self.bytes_max }
-        }
     }
 }
 
@@ -294,7 +300,7 @@ mod tests {
     #[test]
     fn refused_uploads_have_a_reason() {
         let limits = UploadLimits { bytes_max: 10, types: vec!["pdf".into(), "png".into()], ..UploadLimits::default() };
-        let new = |name: &str, length| NewFile { room: "r".into(), identity: "ada".into(), name: name.into(), length };
+        let new = |name: &str, length| NewFile { room: "r".into(), name: name.into(), length, ..NewFile::default() };
         assert_eq!(limits.check(&new("Plan.PDF", Some(10))).as_deref(), Ok("Plan.PDF"));
         assert_eq!(limits.check(&new("plan.exe", None)), Err(FileError::Type { accepted: "pdf, png".into() }));
         assert_eq!(limits.check(&new("plan.pdf", Some(11))), Err(FileError::TooLarge { limit: 10 }));

@@ -8,6 +8,7 @@
 //! - `repair`: the loop that compares disks with the catalog; `evacuation`: the same for a node that leaves
 //! - `import`: adds objects that the catalog lacks
 //! - `files`, `reports` with `report_json`, `recordings`, `transcripts`: the kinds
+//! - `quota`: decides whether a chat file fits; `reservations` asks the node that decides for its room
 //! - `wire`, `answers`: calls between nodes
 
 mod answers;
@@ -20,11 +21,13 @@ mod import;
 mod keys;
 mod own_copies;
 mod plan;
+mod quota;
 mod reads;
 mod recordings;
 mod repair;
 mod report_json;
 mod reports;
+mod reservations;
 mod restore;
 mod service;
 #[cfg(test)]
@@ -40,6 +43,7 @@ pub use evacuation::{Evacuation, Unsecured};
 pub use files::{ChatFile, FileBody, FileError, NewFile, UploadLimits};
 pub use keys::{Kind, room_tag, status_key};
 pub use plan::Shortage;
+pub use quota::{QuotaError, Reservation};
 pub use recordings::EndedRecording;
 pub use repair::{CopyStatus, RunningRooms};
 pub use service::{Objects, ObjectsConfig};

@@ -5,6 +5,7 @@ use crate::entry::Entry;
 use crate::files::UploadLimits;
 use crate::keys::Kind;
 use crate::plan::{Measured, Nodes};
+use crate::quota::Reservations;
 use crate::wire::{NODE_CALL_TIMEOUT, NodeCall, StorageAnswer, StorageCall};
 use futures_util::future::BoxFuture;
 use parking_lot::{Mutex, MutexGuard};
@@ -71,6 +72,7 @@ pub struct Objects {
     pub(crate) me: MemberId,
     pub(crate) registry: Registry<Catalog>,
     pub(crate) verified: Mutex<BTreeMap<String, Verified>>,
+    pub(crate) reservations: Mutex<Reservations>,
     pub(crate) import: watch::Sender<Import>,
     pub(crate) needs_import: Notify,
     pub(crate) needs_copies: Notify,
@@ -102,6 +104,7 @@ impl Objects {
             cluster,
             send_to_older_node: OnceLock::new(),
             verified: Mutex::default(),
+            reservations: Mutex::default(),
             import: watch::Sender::default(),
             needs_import: Notify::new(),
             needs_copies: Notify::new(),

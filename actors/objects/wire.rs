@@ -1,5 +1,6 @@
 //! Requests between nodes about objects.
 
+use crate::quota::{QuotaError, Reservation};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use starling_runtime::blob::Blob;
@@ -53,6 +54,16 @@ pub enum StorageCall {
         /// A JSON list.
         entries: Blob,
     },
+    /// Reserve space for a chat file.
+    Reserve {
+        /// The upload.
+        reservation: Reservation,
+    },
+    /// End the reservation of an upload that has failed.
+    Release {
+        /// The file's id.
+        id: String,
+    },
 }
 
 /// A [`StorageCall`] as one of the calls that `relay::wire::Call` in `actors/node` lists, by whose name the receiver finds its storage.
@@ -87,6 +98,8 @@ pub enum StorageAnswer {
     Busy,
     /// The checksum of each file that the node claims and has.
     Checksums(Vec<Option<u32>>),
+    /// The decision about a reservation.
+    Reserved(Result<(), QuotaError>),
 }
 
 pub(crate) fn to_json(value: &impl Serialize) -> Blob {

@@ -439,7 +439,7 @@ impl Default for Signal {
 pub struct Upload {
     /// Largest file, megabytes; 0 = no files are accepted.
     pub max_size_mb: u32,
-    /// Largest total size of a room's files, megabytes.
+    /// Largest total size of a meeting's files, megabytes.
     pub max_room_mb: u32,
     /// Accepted file name extensions such as `pdf`; empty = all.
     pub types: Vec<String>,

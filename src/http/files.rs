@@ -79,7 +79,11 @@ async fn take(
     let (room, identity) = (claims.video.room.clone(), claims.identity().to_owned());
     let name = access::query(uri).remove("name").unwrap_or_default();
     let length = headers.get(header::CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
-    let file = state.services()?.rooms.store_file(NewFile { room, identity, name, length }, body).await?;
+    let person = claims.person().to_owned();
+    // An application's meeting has a room name of its own, and gets its slides before the room starts.
+    let meeting_start_ms = starling_integrations::bigbluebutton::is_meeting_room(&room).then_some(0);
+    let new = NewFile { room, identity, person, is_host: claims.video.room_admin, meeting_start_ms, name, length };
+    let file = state.services()?.rooms.store_file(new, body).await?;
     Ok(json(StatusCode::CREATED, &json!({ "id": file.id, "name": file.name, "bytes": file.bytes })))
 }
 

@@ -189,9 +189,7 @@ fn file_status(error: &FileError) -> StatusCode {
         FileError::Disabled | FileError::NotPermitted => StatusCode::FORBIDDEN,
         FileError::Name | FileError::Incomplete => StatusCode::BAD_REQUEST,
         FileError::Type { .. } => StatusCode::UNSUPPORTED_MEDIA_TYPE,
-        FileError::TooLarge { .. } | FileError::RoomFull { .. } | FileError::TooMany { .. } => {
-            StatusCode::PAYLOAD_TOO_LARGE
-        }
+        FileError::TooLarge { .. } | FileError::Quota(_) => StatusCode::PAYLOAD_TOO_LARGE,
         FileError::NoStorage | FileError::Storage | FileError::Unavailable(_) => StatusCode::SERVICE_UNAVAILABLE,
     }
 }

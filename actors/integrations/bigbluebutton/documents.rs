@@ -19,6 +19,12 @@ use starling_objects::{FileBody, FileError, NewFile};
 use std::time::Duration;
 
 const DOCUMENTS_MAX: usize = 40;
+/// Elements of a body.
+const ELEMENTS_MAX: usize = 10_000;
+/// Tags, texts and references of a body. Some applications end each line of base64 with a reference.
+const EVENTS_MAX: usize = 2_500_000;
+/// Bytes of all start tags with their attributes.
+const TAG_BYTES_MAX: usize = 1_000_000;
 const NAME_CHARS_MAX: usize = 120;
 const REDIRECTS_MAX: usize = 5;
 const FETCH_TIMEOUT: Duration = Duration::from_secs(120);
@@ -40,10 +46,18 @@ pub(super) fn read_offers(body: &[u8]) -> Result<Vec<Offer>, Failure> {
     let (mut reader, mut offers) = (quick_xml::Reader::from_reader(body), Vec::<Offer>::new());
     reader.config_mut().expand_empty_elements = true;
     let (mut depth, mut is_inside) = (0_usize, false);
-    loop {
+    let mut elements = 0;
+    let mut tag_bytes = 0;
+    for _ in 0..EVENTS_MAX {
         let text = match reader.read_event().map_err(|error| invalid(&error))? {
             Event::DocType(_) => return Err(Failure::invalid("the body must not have a DOCTYPE or entities")),
             Event::Start(element) => {
+                elements += 1;
+                tag_bytes += element.len();
+                if elements > ELEMENTS_MAX || tag_bytes > TAG_BYTES_MAX {
+                    let limit = format!("{ELEMENTS_MAX} elements with {TAG_BYTES_MAX} bytes of names and attributes");
+                    return Err(Failure::invalid(format!("the body exceeds the limit of {limit}")));
+                }
                 (depth, is_inside) = (depth + 1, element.local_name().as_ref() == b"document");
                 offers.extend(is_inside.then(|| offer(&element)).transpose().map_err(|error| invalid(&error))?);
                 check_count(offers.len())?;
@@ -66,11 +80,13 @@ pub(super) fn read_offers(body: &[u8]) -> Result<Vec<Offer>, Failure> {
             _ => continue,
         };
         if let Some(offer) = offers.last_mut().filter(|_| is_inside) {
-            offer.base64.extend(text.iter().filter(|byte| !byte.is_ascii_whitespace()));
+            offer.base64.reserve(text.len());
+            text.split(u8::is_ascii_whitespace).for_each(|line| offer.base64.extend_from_slice(line));
         } else if depth == 0 && !text.trim_ascii().is_empty() {
             return Err(invalid(&"it has text outside of its elements, or is not UTF-8"));
         }
     }
+    Err(Failure::invalid(format!("the body exceeds the limit of {EVENTS_MAX} tags, texts and references")))
 }
 
 fn offer(element: &BytesStart<'_>) -> Result<Offer, quick_xml::Error> {
@@ -145,6 +161,9 @@ impl BigBlueButton {
         let new = NewFile {
             room: meeting.room(),
             identity: meeting.origin.application.clone(),
+            person: meeting.origin.application.clone(),
+            is_host: true,
+            meeting_start_ms: Some(0),
             name: name.into(),
             length: None,
         };
