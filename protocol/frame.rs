@@ -1,6 +1,7 @@
 //! Conversion between WebSocket messages and signalling messages: protobuf in binary messages, protojson (camelCase) in
 //! text messages.
 
+use crate::complexity::{ComplexityError, check_json, check_protobuf};
 use crate::json;
 use crate::limits::SIGNAL_FRAME_BYTES_MAX;
 use crate::livekit::{SignalRequest, SignalResponse};
@@ -36,6 +37,9 @@ pub enum FrameError {
         /// Length found, bytes.
         length: usize,
     },
+    /// The frame has too many values.
+    #[error("signalling frame: {0}")]
+    Complexity(#[from] ComplexityError),
     /// Not a protobuf message of the expected type.
     #[error("signalling frame is not a valid protobuf message")]
     Protobuf(#[from] prost::DecodeError),
@@ -50,6 +54,7 @@ pub enum FrameError {
 /// [`FrameError`] for frames too long or not protobuf.
 pub fn decode_binary(bytes: &[u8]) -> Result<SignalRequest, FrameError> {
     check_length(bytes.len())?;
+    check_protobuf("livekit.SignalRequest", bytes)?;
     Ok(SignalRequest::decode(bytes)?)
 }
 
@@ -59,6 +64,7 @@ pub fn decode_binary(bytes: &[u8]) -> Result<SignalRequest, FrameError> {
 /// [`FrameError`] for frames too long or not protojson.
 pub fn decode_text(text: &str) -> Result<SignalRequest, FrameError> {
     check_length(text.len())?;
+    check_json(text.as_bytes())?;
     Ok(json::from_str(text)?)
 }
 

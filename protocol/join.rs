@@ -1,5 +1,6 @@
 //! Parameters of a join, which a client sends when it opens `/rtc` (query parameters) or `/rtc/v1` (`join_request`).
 
+use crate::complexity::{ComplexityError, check_json, check_protobuf};
 use crate::limits::{JOIN_ADD_TRACKS_MAX, JOIN_REQUEST_BYTES_MAX};
 use crate::livekit as lk;
 use base64::Engine;
@@ -86,6 +87,9 @@ pub enum JoinParseError {
     /// Larger than the limit, compressed or decompressed.
     #[error("join_request is too large, at most {JOIN_REQUEST_BYTES_MAX} bytes are allowed")]
     TooLarge,
+    /// `join_request` or `attributes` has too many values.
+    #[error("cannot unmarshal the parameters of the join: {0}")]
+    Complexity(#[from] ComplexityError),
     /// The inner message is not valid protobuf.
     #[error("cannot unmarshal join_request")]
     Request(#[source] prost::DecodeError),
@@ -166,6 +170,7 @@ impl JoinParameters {
         if inner.len() > JOIN_REQUEST_BYTES_MAX {
             return Err(JoinParseError::TooLarge);
         }
+        check_protobuf("livekit.JoinRequest", &inner)?;
         let request = lk::JoinRequest::decode(inner.as_slice()).map_err(JoinParseError::Request)?;
         if request.add_track_requests.len() > JOIN_ADD_TRACKS_MAX {
             return Err(JoinParseError::TooManyTracks { count: request.add_track_requests.len() });
@@ -214,6 +219,7 @@ fn gunzip(bytes: &[u8]) -> Result<Vec<u8>, JoinParseError> {
 
 fn attributes(text: &str) -> Result<HashMap<String, String>, JoinParseError> {
     let bytes = BASE64URL.decode(text).map_err(|_| JoinParseError::Attributes)?;
+    check_json(&bytes)?;
     serde_json::from_slice(&bytes).map_err(|_| JoinParseError::Attributes)
 }
 

@@ -1,6 +1,7 @@
 //! LiveKit's client protocol: tokens, join parameters, signalling messages, ids and limits. This crate has no sockets
 //! and no clock, and depends on no other crate of this repository.
 
+pub mod complexity;
 pub mod frame;
 pub mod fuzz;
 pub mod id;

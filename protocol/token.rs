@@ -1,5 +1,6 @@
 //! LiveKit access tokens: JWTs with grants, signed with HS256.
 
+use crate::complexity::{ComplexityError, check_json};
 use crate::limits::{TOKEN_BYTES_MAX, TOKEN_LEEWAY_SECONDS};
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -162,6 +163,9 @@ pub enum TokenError {
         /// Length found, bytes.
         length: usize,
     },
+    /// The header or the claims have too many values.
+    #[error("invalid authorization token: {0}")]
+    Complexity(#[from] ComplexityError),
     /// Not three base64url parts, of which the first two are JSON objects.
     #[error("invalid authorization token")]
     Malformed,
@@ -337,6 +341,7 @@ fn is_zero(number: &i64) -> bool {
 
 fn json_object(part: &str) -> Result<Value, TokenError> {
     let bytes = URL_SAFE_NO_PAD.decode(part).map_err(|_| TokenError::Malformed)?;
+    check_json(&bytes)?;
     let value: Value = serde_json::from_slice(&bytes).map_err(|_| TokenError::Malformed)?;
     if value.is_object() { Ok(value) } else { Err(TokenError::Malformed) }
 }

@@ -36,6 +36,13 @@ impl<T: Table> ExportedTable for Registry<T> {
     fn import<'a>(&'a self, json: &'a [u8]) -> BoxFuture<'a, Result<(), Unavailable>> {
         Box::pin(async {
             self.complete().await?;
+            // An entry takes far more memory than its shortest JSON.
+            if parse::<Vec<serde::de::IgnoredAny>>(T::KEY, json)?.len() > PAGE_ENTRIES {
+                return Err(Unavailable::new(format!(
+                    "a page of the {} has more than {PAGE_ENTRIES} entries",
+                    T::NAME
+                )));
+            }
             self.publish_all(&parse::<Vec<T::Entry>>(T::KEY, json)?).await;
             self.store()
                 .await

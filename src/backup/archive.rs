@@ -5,6 +5,7 @@ use futures_util::stream::{self, BoxStream, StreamExt};
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use starling_objects::Kind;
+use starling_protocol::complexity::{Complexity, check_json_within};
 use std::io::{self, ErrorKind};
 use tar::Header;
 use tokio::sync::mpsc;
@@ -15,6 +16,8 @@ const LAST_FILE: &str = "end.json";
 const BLOCK: u64 = 512;
 /// Largest file that is read into memory.
 const JSON_BYTES_MAX: u64 = 64 << 20;
+/// Values of such a file: more than the largest page of a table has.
+const JSON_COMPLEXITY_MAX: Complexity = Complexity { values: 4_000_000, messages: 1_000_000 };
 
 /// The first file.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -196,6 +199,8 @@ impl<'a> Reader<'a> {
         while let Some(part) = self.part().await? {
             whole.extend_from_slice(&part);
         }
+        check_json_within(&whole, JSON_COMPLEXITY_MAX)
+            .map_err(|error| invalid(&format!("a file of the backup has {error}")))?;
         Ok(whole)
     }
 

@@ -9,6 +9,7 @@ use axum::response::Response;
 use prost::Message as _;
 use starling_agents::{Agents, Registration};
 use starling_core::{AgentKind, check_deployment};
+use starling_protocol::complexity::{check_json, check_protobuf};
 use starling_protocol::frame::Encoding;
 use starling_protocol::livekit::worker_message::Message as FromWorker;
 use starling_protocol::livekit::{JobType, server_message};
@@ -116,10 +117,12 @@ impl WorkerSocket {
         match frame {
             Message::Binary(bytes) => {
                 self.encoding = Encoding::Binary;
+                check_protobuf("livekit.WorkerMessage", bytes).map_err(|error| unreadable(&error))?;
                 lk::WorkerMessage::decode(bytes.clone()).map(Some).map_err(|error| unreadable(&error))
             }
             Message::Text(text) => {
                 self.encoding = Encoding::Text;
+                check_json(text.as_bytes()).map_err(|error| unreadable(&error))?;
                 json::from_str(text).map(Some).map_err(|error| unreadable(&error))
             }
             Message::Ping(_) | Message::Pong(_) => Ok(None),

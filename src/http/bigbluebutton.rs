@@ -6,22 +6,24 @@ use super::refusal::Refusal;
 use super::response::{json, text};
 use super::state::HttpState;
 use axum::Router;
-use axum::body::{Body, Bytes, to_bytes};
+use axum::body::{Body, Bytes, HttpBody};
 use axum::extract::{Path, State};
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::get;
+use futures_util::StreamExt;
 use starling_integrations::bigbluebutton::{self, Answer, Failure, PARAMETERS_BYTES_MAX, Request};
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::sync::Semaphore;
+use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::timeout;
 
 /// Largest XML body, bytes: a file of 50 MB in base64.
 const BODY_BYTES_MAX: usize = 70_000_000;
-const BODY_TIMEOUT: Duration = Duration::from_secs(120);
-/// Large bodies that are in memory at the same time.
-static LARGE_BODIES: Semaphore = Semaphore::const_new(2);
+/// Time for which a large body waits for its turn.
+const TURN_TIMEOUT: Duration = Duration::from_secs(120);
+/// Large bodies that are in memory at the same time. Each needs twice its size.
+static LARGE_BODIES: Semaphore = Semaphore::const_new(1);
 
 pub(super) fn router() -> Router<Arc<HttpState>> {
     Router::new()
@@ -75,9 +77,12 @@ async fn perform(
         (verify(format!("{}&{query}", String::from_utf8_lossy(&form)).trim_matches('&'))?, Bytes::new(), None)
     } else if matches!(call, "create" | "insertDocument") {
         let request = verify(query)?;
-        let is_small =
-            axum::body::HttpBody::size_hint(&body).upper().is_some_and(|bytes| bytes <= PARAMETERS_BYTES_MAX as u64);
-        let permit = if is_small { None } else { LARGE_BODIES.acquire().await.ok() };
+        let length = headers.get(header::CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse::<usize>().ok());
+        if length.is_some_and(|length| length > BODY_BYTES_MAX) {
+            return Err(too_large(BODY_BYTES_MAX));
+        }
+        let is_small = body.is_end_stream() || length.is_some_and(|length| length <= PARAMETERS_BYTES_MAX);
+        let permit = if is_small { None } else { Some(await_turn().await?) };
         (request, read(body, BODY_BYTES_MAX).await?, permit)
     } else if read(body, PARAMETERS_BYTES_MAX).await?.contains(&b'=') {
         return Err(Failure::invalid("the parameters must be in the query or in the body, but not in both"));
@@ -93,9 +98,32 @@ async fn perform(
     result
 }
 
+async fn await_turn() -> Result<SemaphorePermit<'static>, Failure> {
+    let permit = timeout(TURN_TIMEOUT, LARGE_BODIES.acquire()).await.ok().and_then(Result::ok);
+    permit.ok_or_else(|| Failure::unavailable("the node is receiving the documents of another call"))
+}
+
+/// Reads a body without the second copy that `to_bytes` makes.
 async fn read(body: Body, bytes_max: usize) -> Result<Bytes, Failure> {
-    let bytes = timeout(BODY_TIMEOUT, to_bytes(body, bytes_max)).await.ok().and_then(Result::ok);
-    bytes.ok_or_else(|| Failure::invalid(format!("the body is incomplete, or exceeds the limit of {bytes_max} bytes")))
+    let mut pieces = body.into_data_stream();
+    let mut bytes = Vec::new();
+    while let Some(piece) = pieces.next().await {
+        let piece = piece.map_err(|_| Failure::invalid("the body is incomplete"))?;
+        let length = bytes.len() + piece.len();
+        if length > bytes_max {
+            return Err(too_large(bytes_max));
+        }
+        if length > PARAMETERS_BYTES_MAX {
+            // Growing in steps would copy the body. Pages that stay unwritten cost no memory.
+            bytes.reserve_exact(bytes_max - bytes.len());
+        }
+        bytes.extend_from_slice(&piece);
+    }
+    Ok(bytes.into())
+}
+
+fn too_large(bytes_max: usize) -> Failure {
+    Failure::invalid(format!("the body exceeds the limit of {bytes_max} bytes"))
 }
 
 fn response(result: Result<Answer, Failure>) -> Response {

@@ -5,7 +5,7 @@ use axum::extract::{ConnectInfo, Request};
 use axum::http::{HeaderValue, Uri, header};
 use hyper::body::Incoming;
 use hyper::server::conn::http2;
-use hyper::service::{Service as _, service_fn};
+use hyper::service::service_fn;
 use hyper_util::rt::{TokioExecutor, TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use std::net::SocketAddr;
@@ -43,7 +43,7 @@ pub(super) async fn serve(
         }
         *request.uri_mut() = request.uri().path_and_query().cloned().map(Uri::from).unwrap_or_default();
         super::dot_names::restore(request.uri_mut());
-        routes.call(request)
+        super::request_body::serve(&routes, request)
     });
     let mut connection = pin!(http.serve_connection(TokioIo::new(connection), service));
     tokio::select! {

@@ -9,16 +9,15 @@ use axum::http::HeaderValue;
 use axum::middleware::map_request;
 use hyper::body::Incoming;
 use hyper::server::conn::http1;
-use hyper::service::{Service as _, service_fn};
+use hyper::service::service_fn;
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
 use starling_media::worker::MediaPlane;
 use starling_turn::TurnServer;
 use std::net::SocketAddr;
-use std::pin::pin;
 use std::sync::Arc;
 use std::time::Duration;
-use tokio::io::AsyncBufReadExt;
+use tokio::io::{AsyncBufReadExt, AsyncWriteExt};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, watch};
 use tokio::time::timeout;
@@ -42,6 +41,9 @@ const IDLE_TIME: Duration = Duration::from_secs(75);
 const FIRST_REQUEST_TIME: Duration = Duration::from_millis(300);
 /// Pause after a failed accept: without free descriptors, the next one would fail at once.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
+
+/// Response to a request whose head has begun but not ended in time. hyper would only close the connection.
+const HEAD_TIMEOUT_RESPONSE: &[u8] = b"HTTP/1.1 408 Request Timeout\r\nconnection: close\r\ncontent-length: 0\r\n\r\n";
 
 /// First byte of a TLS connection. ICE-TCP begins with the length of a STUN message, whose first byte is below 6.
 const TLS_HANDSHAKE: u8 = 0x16;
@@ -288,16 +290,30 @@ async fn serve_http1(
     let service = service_fn(move |mut request: Request<Incoming>| {
         request.extensions_mut().insert(ConnectInfo(remote));
         super::dot_names::restore(request.uri_mut());
-        routes.call(request)
+        super::request_body::serve(&routes, request)
     });
-    let mut connection = pin!(http.serve_connection(TokioIo::new(connection), service).with_upgrades());
-    tokio::select! {
-        ended = connection.as_mut() => ended,
+    let mut connection = http.serve_connection(TokioIo::new(connection), service).with_upgrades();
+    let ended = tokio::select! {
+        ended = &mut connection => ended,
         () = stop => {
-            connection.as_mut().graceful_shutdown();
-            connection.await
+            std::pin::Pin::new(&mut connection).graceful_shutdown();
+            (&mut connection).await
         }
+    };
+
+    if ended.as_ref().is_err_and(hyper::Error::is_timeout)
+        && let Some(parts) = connection.into_parts()
+        && !parts.read_buf.trim_ascii().is_empty()
+    {
+        let mut stream = parts.io.into_inner();
+        let respond = async {
+            stream.write_all(HEAD_TIMEOUT_RESPONSE).await?;
+            stream.shutdown().await
+        };
+        // The connection ends whether or not the client reads this.
+        let _ = timeout(HEAD_TIME, respond).await;
     }
+    ended
 }
 
 #[cfg(test)]
@@ -345,6 +361,7 @@ mod tests {
             let mut rest = Vec::new();
             let ended = tokio::time::timeout(Duration::from_secs(5), stream.read_to_end(&mut rest)).await;
             assert!(ended.is_ok(), "the connection is closed");
+            assert_eq!(rest, HEAD_TIMEOUT_RESPONSE);
         }
     }
 

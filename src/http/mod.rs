@@ -32,6 +32,7 @@ mod recording_access;
 mod recording_link;
 pub(crate) mod redirect;
 mod refusal;
+mod request_body;
 mod response;
 pub(crate) mod rtc;
 mod start_wait;

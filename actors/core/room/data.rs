@@ -15,6 +15,7 @@ use starling_actor_types::blob::Blob;
 use starling_media_types::codec::Channel;
 use starling_media_types::credit::Credit;
 use starling_media_types::id::PeerId;
+use starling_protocol::complexity::check_protobuf;
 use starling_protocol::livekit as lk;
 use starling_protocol::livekit::data_packet::Value;
 use starling_protocol::livekit::data_stream::header::ContentHeader;
@@ -89,6 +90,7 @@ impl RoomState {
         if channel == Channel::DataTrack {
             return self.forward_data_track(sid, payload);
         }
+        check_protobuf("livekit.DataPacket", payload).map_err(|_| DropReason::Malformed)?;
         let packet = lk::DataPacket::decode(payload.clone()).map_err(|_| DropReason::Malformed)?;
         if channel != Channel::Reliable || packet.sequence == 0 {
             return self.forward(sid, channel, packet, now);

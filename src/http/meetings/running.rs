@@ -113,8 +113,9 @@ fn room_use(meeting: &StoredMeeting, claims: &Claims, breakout: usize) -> Option
     })
 }
 
-/// Refuses a host's request for a lock that would end if the room moved to an older node.
+/// Refuses a body with too many values, and a host's request for a lock that would end if the room moved to an older node.
 pub(super) fn check_request(state: &HttpState, path: &str, body: &[u8]) -> Result<(), Refusal> {
+    starling_protocol::complexity::check_json(body).map_err(|error| Refusal::Body(error.to_string()))?;
     // The room refuses an invalid body.
     let request = (path == "locks/set").then(|| serde_json::from_slice::<HostRequest>(body).unwrap_or_default());
     request.map_or(Ok(()), |request| enforceable(state, &request.locks).map(drop))

@@ -9,6 +9,7 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use prost::Message;
 use prost_reflect::{DeserializeOptions, DynamicMessage, MethodDescriptor, SerializeOptions};
+use starling_protocol::complexity::{check_json, check_protobuf};
 use starling_protocol::json::DESCRIPTORS;
 
 /// One call of a method.
@@ -42,12 +43,14 @@ impl Call {
     fn decode(&self) -> Result<DynamicMessage, TwirpError> {
         let invalid = |why: String| TwirpError::new(Code::InvalidArgument, why);
         let mut message = if self.is_json {
+            check_json(&self.body).map_err(malformed)?;
             let mut json = serde_json::from_slice(&self.body).map_err(malformed)?;
             adapt_json(&mut json, &self.method.input()).map_err(invalid)?;
             // Newer clients may send fields that this version does not know.
             let options = DeserializeOptions::new().deny_unknown_fields(false);
             DynamicMessage::deserialize_with_options(self.method.input(), json, &options).map_err(malformed)?
         } else {
+            check_protobuf(self.method.input().full_name(), &self.body).map_err(malformed)?;
             DynamicMessage::decode(self.method.input(), self.body.clone()).map_err(malformed)?
         };
         adapt(&mut message).map_err(invalid)?;

@@ -190,6 +190,7 @@ pub(crate) fn read<T: DeserializeOwned + Default>(headers: &HeaderMap, body: &By
     if body.is_empty() {
         return Ok(T::default());
     }
+    starling_protocol::complexity::check_json(body).map_err(|error| Refusal::Body(error.to_string()))?;
     serde_json::from_slice(body).map_err(|error| Refusal::Body(error.to_string()))
 }
 

@@ -1,0 +1,199 @@
+"""Large, nested and slow bodies: each gets an answer, and the node needs less than 256 MB more than at its start."""
+
+import gzip
+import json
+import subprocess
+from concurrent.futures import ThreadPoolExecutor
+
+import pytest
+from bodies import (
+    DEFINITIONS,
+    MESSAGES_MAX,
+    MIB,
+    ROOM,
+    VALUES_MAX,
+    MeasuredNode,
+    Route,
+    answer_of,
+    bodies_at_limit,
+    connect,
+    field,
+    filled_list,
+    full_token,
+    lists_of,
+    repeat,
+    routes,
+    send,
+    trickle,
+)
+from certificates import write_certificate
+from livekit.protocol import room as room_proto
+from node import token
+from signal_client import Session, join_request, open_socket
+from websockets.exceptions import ConnectionClosed
+
+from cluster import get
+
+SPARE_BYTES = 256_000_000
+# CPU time of an unoptimised node for a request, or for 10 MiB of a larger one. A release is at least ten times as fast.
+CPU_S = 2
+PROTOBUF = "application/protobuf"
+CREATE_ROOM = Route("POST", "/twirp/livekit.RoomService/CreateRoom")
+SEND_DATA = Route("POST", "/twirp/livekit.RoomService/SendData")
+UPLOAD = Route("POST", "/files?name=a")
+GROUPS = {
+    "CreateRoom": lambda route: route == CREATE_ROOM,
+    "server API": lambda route: route.path.startswith("/twirp/"),
+    "others": lambda route: not route.path.startswith("/twirp/"),
+}
+
+
+class Meter:
+    """A node with one participant, and the CPU time of each request."""
+
+    def __init__(self, node: MeasuredNode, session: Session) -> None:
+        self.node, self.session = node, session
+        self.costs: list[tuple[float, str]] = []
+
+    def send(self, name: str, route: Route, content_type: str, body: bytes, times: int = 1, has_token: bool = True) -> tuple[int, str]:
+        name = f"{route.method} {route.path[:60]}, {name}, {times} x {len(body)} bytes"
+        before = self.node.cpu_s()
+        status, text = send(self.node, route.head(times * len(body), has_token, content_type), body, times)
+        self.costs.append((self.node.cpu_s() - before, name))
+        assert self.costs[-1][0] < CPU_S * max(1, len(body) / (10 * MIB)), name
+        assert self.node.growth() < SPARE_BYTES, name
+        assert status != 500, (name, text)
+        return status, text
+
+
+@pytest.fixture
+def meter(say):
+    with MeasuredNode() as node, Session(node, token(ROOM, "ada")) as session:
+        meter = Meter(node, session)
+        yield meter
+        slowest = "".join(f"\n      {seconds:.2f} s of CPU: {name}" for seconds, name in sorted(meter.costs, reverse=True)[:5])
+        say(f"{len(meter.costs)} requests, {node.growth() / 1e6:.0f} MB more memory{slowest}")
+        assert node.growth() < SPARE_BYTES and get(node, "/ready")[0] == 200
+
+
+@pytest.mark.gate("CreateRoom")
+@pytest.mark.timeout(900)
+@pytest.mark.parametrize("group", GROUPS)
+def test_every_route_answers_at_its_limit_and_at_ten_times_that(meter, group):
+    chosen = list(filter(GROUPS[group], routes()))
+    assert len(chosen) > (0 if group == "CreateRoom" else 40)
+    for route in chosen:
+        for name, content_type, body in bodies_at_limit(route):
+            for times, has_token in ((1, False), (10, False), (1, True), (10, True)):
+                status, text = meter.send(name, route, content_type, body, times, has_token)
+                if has_token and route.path.startswith("/twirp/"):
+                    assert status == (400 if times == 1 else 413), (route, name, text)
+                    assert times > 1 or name == "nested groups" or "the limit is" in text, (route, name, text)
+        assert meter.session.answers()
+
+
+@pytest.mark.timeout(900)
+def test_every_list_of_the_server_api_is_answered_at_the_longest_that_is_decoded(meter):
+    for route in filter(GROUPS["server API"], routes()):
+        for path in lists_of(route.message):
+            binary, text = filled_list(route.message, path, (MESSAGES_MAX if path[-1].message_type else VALUES_MAX) - 10)
+            for content_type, body in ((PROTOBUF, binary), ("application/json", text)):
+                _, answer = meter.send(f"{'.'.join(each.name for each in path)} as {content_type}", route, content_type, body)
+                assert "could not be decoded: too many" not in answer, (route, path[-1].name)
+        assert meter.session.answers()
+
+
+@pytest.mark.gate
+def test_data_for_ten_thousand_identities_is_accepted(meter):
+    identities = [f"participant-{number}" for number in range(9_999)] + ["ada"]
+    request = room_proto.SendDataRequest(room=ROOM, data=b"hi", destination_identities=identities)
+    assert meter.send("protobuf", SEND_DATA, PROTOBUF, request.SerializeToString())[0] == 200
+    text = json.dumps({"room": ROOM, "data": "aGk=", "destination_identities": identities})
+    assert meter.send("JSON", SEND_DATA, "application/json", text.encode())[0] == 200
+
+
+@pytest.mark.gate
+def test_websockets_joins_and_tokens_with_too_many_values_are_refused(meter):
+    request = DEFINITIONS.FindMessageTypeByName("livekit.SignalRequest").fields_by_name["sync_state"]
+    tracks = request.message_type.fields_by_name["publish_tracks"]
+    objects = repeat(b'{"syncState":{"publishTracks":[', b"{},", b"{}]}}", 2 * MIB).decode()
+    for frame in (field(request.number, field(tracks.number, b"") * 1_000_000), objects):
+        with Session(meter.node, token(ROOM, "bob")) as session, pytest.raises(ConnectionClosed, match="the limit is 20000"):
+            session.socket.send(frame)
+            session.receive("pong_resp")
+    with open_socket(meter.node, full_token(), "/agent") as worker, pytest.raises(ConnectionClosed):
+        worker.send(objects)
+        worker.recv(5)
+    assert "the limit is 20000" in meter.node.tail()
+
+    added = DEFINITIONS.FindMessageTypeByName("livekit.JoinRequest").fields_by_name["add_track_requests"]
+    packed = join_request(gzip.compress(field(added.number, b"") * 500_000), compression=1)
+    status, text, _ = get(meter.node, f"/rtc/v1/validate?join_request={packed}", token(ROOM, "bob"))
+    assert status == 400 and "the limit is 20000" in text, text
+    status, text, _ = get(meter.node, "/rtc/validate", token(ROOM, "bob", roomConfig={"agents": [{}] * 50_000}))
+    assert status == 401 and "the limit is 20000" in text, text
+    assert meter.node.growth() < 64_000_000 and meter.session.answers()
+
+
+def test_a_burst_of_the_largest_signalling_messages_is_survived(meter):
+    request = DEFINITIONS.FindMessageTypeByName("livekit.SignalRequest")
+    for path in lists_of(request):
+        frame, _ = filled_list(request, path, (MESSAGES_MAX if path[-1].message_type else VALUES_MAX) - 10)
+        with Session(meter.node, token(ROOM, "bob")) as session:
+            try:
+                for _ in range(60):
+                    session.socket.send(frame)
+                session.send(ping=1)
+                session.receive("pong", 120)
+            except ConnectionClosed:
+                pass
+        assert meter.node.growth() < SPARE_BYTES and meter.session.answers(), path[-1].full_name
+
+
+def test_many_large_bodies_at_once_are_all_answered(meter):
+    # An unknown field, which the method skips.
+    body = field(1, ROOM.encode()) + field(100, bytes(10_000_000))
+    requests = [(SEND_DATA.head(len(body), content_type=PROTOBUF), body)] * 40 + [(UPLOAD.head(len(body)), body)] * 20
+    with ThreadPoolExecutor(len(requests)) as pool:
+        statuses = [status for status, _ in pool.map(lambda request: send(meter.node, *request), requests)]
+    assert statuses == [200] * 40 + [201] * 20
+
+
+def test_a_body_in_chunks_of_one_byte_needs_no_more_memory_than_others(meter):
+    body = b"1\r\n \r\n" * 300_000 + b"2\r\n{}\r\n0\r\n\r\n"
+    before = meter.node.growth()
+    assert send(meter.node, Route("POST", "/meet/room/polls/list").head(None), body)[0] == 200
+    assert meter.node.growth() - before < 10_000_000
+
+
+def test_unfinished_requests_get_408_and_a_slow_steady_upload_succeeds(tmp_path):
+    certificate, key = write_certificate(tmp_path)
+    flags = ("--set", "tls.port=0", "--set", f"tls.cert_file={certificate}", "--set", f"tls.key_file={key}")
+    with MeasuredNode(flags) as node, Session(node, token(ROOM, "ada")) as session, ThreadPoolExecutor(2) as pool:
+        curl = ["curl", "-s", "--http2", "--noproxy", "*", "--cacert", certificate, "-w", " %{http_version} %{http_code}", "-XPOST", "-T."]
+        curl += ["-H", f"authorization: Bearer {full_token()}", f"https://{node.port_address('https')}{CREATE_ROOM.path}"]
+        with subprocess.Popen([*curl, "--max-time", "60"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as http2:
+            head, steady = connect(node), connect(node)
+            head.sendall(b"POST /files HTTP/1.1\r\nhost: ")
+            steady.sendall(UPLOAD.head(80_000))
+            silent, dripping = ({route: connect(node) for route in routes()} for _ in range(2))
+            for route, connection in (*silent.items(), *dripping.items()):
+                connection.sendall(route.head(10_000) + b" ")
+
+            dripped = pool.submit(trickle, list(dripping.values()), b" ", 45)
+            for _ in range(40):
+                trickle([steady], bytes(2_000), 0.5)
+                assert session.answers()
+            status, text = answer_of(steady)
+            assert (status, json.loads(text)["bytes"]) == (201, 80_000)
+            dripped.result()
+
+            for connections in (silent, dripping):
+                for connection in connections.values():
+                    connection.settimeout(5)
+                # Routes that do not read the body answer at once.
+                statuses = {route: answer_of(connection)[0] for route, connection in connections.items()}
+                late = {route.path.split("/")[1].split("?")[0] for route, status in statuses.items() if status == 408}
+                assert late >= {"twirp", "files", "meet", "admin", "whip", "bigbluebutton"}, statuses
+            assert http2.stdout.read().endswith("bytes per second 2 408")
+            assert answer_of(head)[0] == 408
