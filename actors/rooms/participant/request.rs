@@ -114,15 +114,19 @@ impl ParticipantState {
 
     /// Applies the client's settings for received tracks.
     pub(crate) fn apply_track_settings(&mut self, request: &lk::UpdateTrackSettings) {
+        let mut refused = 0;
         for track_sid in &request.track_sids {
             let is_full = self.settings.len() >= TRACK_CHOICES_MAX && !self.settings.contains_key(track_sid);
             if is_full || track_sid.len() > SID_BYTES_MAX {
-                metrics::counter!("starling_actors_settings_refused_total").increment(1);
+                refused += 1;
                 continue;
             }
             let settings = lk::UpdateTrackSettings { track_sids: Vec::new(), ..*request };
             self.settings.insert(track_sid.clone(), settings);
             self.update_preference(track_sid);
+        }
+        if refused > 0 {
+            metrics::counter!("starling_actors_settings_refused_total").increment(refused);
         }
     }
 }
