@@ -19,6 +19,8 @@ use tokio::time::{sleep, timeout};
 const ROOMS_READ_AT_ONCE: usize = 64;
 /// Pause before the nodes are asked again.
 const SURVEY_PAUSE: Duration = Duration::from_millis(100);
+/// Names of a list that are located one by one. Beyond it, one survey of all nodes costs less.
+const NAMES_LOCATED_MAX: usize = 1_000;
 
 impl Rooms {
     /// Rooms of the cluster with these names; without names, all.
@@ -27,9 +29,14 @@ impl Rooms {
     /// [`Unavailable`] if a room could be missing from the list.
     pub async fn list_rooms(&self, names: Vec<String>) -> Result<Vec<lk::Room>, Unavailable> {
         in_time(async {
+            let is_long = names.len() > NAMES_LOCATED_MAX;
             let mut names = if names.is_empty() { Vec::from_iter(self.complete_survey().await.names()) } else { names };
             let mut seen = BTreeSet::new();
             names.retain(|name| seen.insert(name.clone()));
+            if is_long {
+                let running = self.complete_survey().await.names();
+                names.retain(|name| running.contains(name));
+            }
             self.read_rooms(names).await
         })
         .await

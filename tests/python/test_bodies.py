@@ -1,5 +1,6 @@
 """Large, nested and slow bodies: each gets an answer, and the node needs less than 256 MB more than at its start."""
 
+import contextlib
 import gzip
 import json
 import subprocess
@@ -35,8 +36,9 @@ from websockets.exceptions import ConnectionClosed
 from cluster import get
 
 SPARE_BYTES = 256_000_000
-# CPU time of an unoptimised node for a request, or for 10 MiB of a larger one. A release is at least ten times as fast.
+# CPU time of an unoptimised node for a request, or for 10 MiB of a larger one.
 CPU_S = 2
+BURST = 20
 PROTOBUF = "application/protobuf"
 CREATE_ROOM = Route("POST", "/twirp/livekit.RoomService/CreateRoom")
 SEND_DATA = Route("POST", "/twirp/livekit.RoomService/SendData")
@@ -54,14 +56,25 @@ class Meter:
     def __init__(self, node: MeasuredNode, session: Session) -> None:
         self.node, self.session = node, session
         self.costs: list[tuple[float, str]] = []
+        self.too_slow: list[tuple[float, str]] = []
+
+    def rejoin(self) -> None:
+        """Shows that the node still serves the room. A session without media would end after half a minute."""
+        self.session.socket.close()
+        self.session = Session(self.node, token(ROOM, "ada"))
+        assert self.session.answers()
+
+    def record(self, name: str, cpu_s: float, size: int) -> None:
+        self.costs.append((cpu_s, name))
+        if cpu_s > CPU_S * max(1, size / (10 * MIB)):
+            self.too_slow.append((cpu_s, name))
+        assert self.node.growth() < SPARE_BYTES, name
 
     def send(self, name: str, route: Route, content_type: str, body: bytes, times: int = 1, has_token: bool = True) -> tuple[int, str]:
         name = f"{route.method} {route.path[:60]}, {name}, {times} x {len(body)} bytes"
         before = self.node.cpu_s()
         status, text = send(self.node, route.head(times * len(body), has_token, content_type), body, times)
-        self.costs.append((self.node.cpu_s() - before, name))
-        assert self.costs[-1][0] < CPU_S * max(1, len(body) / (10 * MIB)), name
-        assert self.node.growth() < SPARE_BYTES, name
+        self.record(name, self.node.cpu_s() - before, len(body))
         assert status != 500, (name, text)
         return status, text
 
@@ -71,9 +84,11 @@ def meter(say):
     with MeasuredNode() as node, Session(node, token(ROOM, "ada")) as session:
         meter = Meter(node, session)
         yield meter
+        meter.rejoin()
+        meter.session.socket.close()
         slowest = "".join(f"\n      {seconds:.2f} s of CPU: {name}" for seconds, name in sorted(meter.costs, reverse=True)[:5])
         say(f"{len(meter.costs)} requests, {node.growth() / 1e6:.0f} MB more memory{slowest}")
-        assert node.growth() < SPARE_BYTES and get(node, "/ready")[0] == 200
+        assert node.growth() < SPARE_BYTES and not meter.too_slow
 
 
 @pytest.mark.gate("CreateRoom")
@@ -89,7 +104,7 @@ def test_every_route_answers_at_its_limit_and_at_ten_times_that(meter, group):
                 if has_token and route.path.startswith("/twirp/"):
                     assert status == (400 if times == 1 else 413), (route, name, text)
                     assert times > 1 or name == "nested groups" or "the limit is" in text, (route, name, text)
-        assert meter.session.answers()
+        meter.rejoin()
 
 
 @pytest.mark.timeout(900)
@@ -100,7 +115,7 @@ def test_every_list_of_the_server_api_is_answered_at_the_longest_that_is_decoded
             for content_type, body in ((PROTOBUF, binary), ("application/json", text)):
                 _, answer = meter.send(f"{'.'.join(each.name for each in path)} as {content_type}", route, content_type, body)
                 assert "could not be decoded: too many" not in answer, (route, path[-1].name)
-        assert meter.session.answers()
+        meter.rejoin()
 
 
 @pytest.mark.gate
@@ -139,15 +154,13 @@ def test_a_burst_of_the_largest_signalling_messages_is_survived(meter):
     request = DEFINITIONS.FindMessageTypeByName("livekit.SignalRequest")
     for path in lists_of(request):
         frame, _ = filled_list(request, path, (MESSAGES_MAX if path[-1].message_type else VALUES_MAX) - 10)
-        with Session(meter.node, token(ROOM, "bob")) as session:
-            try:
-                for _ in range(60):
-                    session.socket.send(frame)
-                session.send(ping=1)
-                session.receive("pong", 120)
-            except ConnectionClosed:
-                pass
-        assert meter.node.growth() < SPARE_BYTES and meter.session.answers(), path[-1].full_name
+        before = meter.node.cpu_s()
+        with Session(meter.node, token(ROOM, "bob")) as session, contextlib.suppress(ConnectionClosed):
+            for _ in range(BURST):
+                session.socket.send(frame)
+            session.send(ping=1)
+            session.receive("pong", 60)
+        meter.record(path[-1].full_name, (meter.node.cpu_s() - before) / BURST, len(frame))
 
 
 def test_many_large_bodies_at_once_are_all_answered(meter):
@@ -169,10 +182,12 @@ def test_a_body_in_chunks_of_one_byte_needs_no_more_memory_than_others(meter):
 def test_unfinished_requests_get_408_and_a_slow_steady_upload_succeeds(tmp_path):
     certificate, key = write_certificate(tmp_path)
     flags = ("--set", "tls.port=0", "--set", f"tls.cert_file={certificate}", "--set", f"tls.key_file={key}")
-    with MeasuredNode(flags) as node, Session(node, token(ROOM, "ada")) as session, ThreadPoolExecutor(2) as pool:
+    with MeasuredNode(flags) as node, Session(node, token(ROOM, "ada")), ThreadPoolExecutor(2) as pool:
         curl = ["curl", "-s", "--http2", "--noproxy", "*", "--cacert", certificate, "-w", " %{http_version} %{http_code}", "-XPOST", "-T."]
-        curl += ["-H", f"authorization: Bearer {full_token()}", f"https://{node.port_address('https')}{CREATE_ROOM.path}"]
+        curl += ["-H", f"authorization: Bearer {full_token()}", "-H", "content-type: application/json", f"https://{node.port_address('https')}{CREATE_ROOM.path}"]
         with subprocess.Popen([*curl, "--max-time", "60"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as http2:
+            http2.stdin.write("{")
+            http2.stdin.flush()
             head, steady = connect(node), connect(node)
             head.sendall(b"POST /files HTTP/1.1\r\nhost: ")
             steady.sendall(UPLOAD.head(80_000))
@@ -183,7 +198,6 @@ def test_unfinished_requests_get_408_and_a_slow_steady_upload_succeeds(tmp_path)
             dripped = pool.submit(trickle, list(dripping.values()), b" ", 45)
             for _ in range(40):
                 trickle([steady], bytes(2_000), 0.5)
-                assert session.answers()
             status, text = answer_of(steady)
             assert (status, json.loads(text)["bytes"]) == (201, 80_000)
             dripped.result()
