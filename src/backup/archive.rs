@@ -192,10 +192,10 @@ impl<'a> Reader<'a> {
     }
 
     pub(super) async fn whole(&mut self) -> io::Result<Vec<u8>> {
-        let mut whole = Vec::new();
         if self.left > JSON_BYTES_MAX {
             return Err(damaged());
         }
+        let mut whole = Vec::with_capacity(self.left as usize);
         while let Some(part) = self.part().await? {
             whole.extend_from_slice(&part);
         }

@@ -8,6 +8,7 @@ import os
 import re
 import select
 import socket
+import ssl
 import tarfile
 import time
 from collections.abc import Iterator
@@ -194,6 +195,31 @@ def send(node, head: bytes, body: bytes, times: int = 1) -> tuple[int, str]:
                 while rest and not select.select([connection], [connection], [], 150)[0]:
                     rest = rest[connection.send(rest[:MIB]) :]
         return answer_of(connection)
+
+
+def answer_to_unfinished_http2(node, security: ssl.SSLContext, route: Route) -> str:
+    """Begins a request over HTTP/2 (RFC 9113), and returns the first data of its response."""
+    data, headers, settings = 0, 1, 4
+
+    def frame(kind: int, flags: int, stream: int, content: bytes) -> bytes:
+        return len(content).to_bytes(3) + bytes([kind, flags]) + stream.to_bytes(4) + content
+
+    def literal(text: str) -> bytes:
+        return (bytes([len(text)]) if len(text) < 127 else b"\x7f" + varint(len(text) - 127)) + text.encode()
+
+    head = {":method": route.method, ":scheme": "https", ":path": route.path, ":authority": "localhost"}
+    head |= {"authorization": f"Bearer {full_token()}", "content-type": route.content_type}
+    block = b"".join(b"\0" + literal(name) + literal(value) for name, value in head.items())
+    security.set_alpn_protocols(["h2"])
+    host, port = node.port_address("https").rsplit(":", 1)
+    with security.wrap_socket(socket.create_connection((host, int(port)), 60), server_hostname="localhost") as connection:
+        connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + frame(settings, 0, 0, b"") + frame(headers, 4, 1, block) + frame(data, 0, 1, b"{"))
+        received = connection.makefile("rb")
+        while True:
+            start = received.read(9)
+            content = received.read(int.from_bytes(start[:3]))
+            if start[3] == data:
+                return content.decode()
 
 
 class MeasuredNode(Node):

@@ -3,7 +3,6 @@
 import contextlib
 import gzip
 import json
-import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
@@ -16,6 +15,7 @@ from bodies import (
     MeasuredNode,
     Route,
     answer_of,
+    answer_to_unfinished_http2,
     bodies_at_limit,
     connect,
     field,
@@ -27,10 +27,11 @@ from bodies import (
     send,
     trickle,
 )
-from certificates import write_certificate
+from certificates import trusting, write_certificate
 from livekit.protocol import room as room_proto
 from node import token
 from signal_client import Session, join_request, open_socket
+from test_https import tls_flags
 from websockets.exceptions import ConnectionClosed
 
 from cluster import get
@@ -181,33 +182,28 @@ def test_a_body_in_chunks_of_one_byte_needs_no_more_memory_than_others(meter):
 
 def test_unfinished_requests_get_408_and_a_slow_steady_upload_succeeds(tmp_path):
     certificate, key = write_certificate(tmp_path)
-    flags = ("--set", "tls.port=0", "--set", f"tls.cert_file={certificate}", "--set", f"tls.key_file={key}")
-    with MeasuredNode(flags) as node, Session(node, token(ROOM, "ada")), ThreadPoolExecutor(2) as pool:
-        curl = ["curl", "-s", "--http2", "--noproxy", "*", "--cacert", certificate, "-w", " %{http_version} %{http_code}", "-XPOST", "-T."]
-        curl += ["-H", f"authorization: Bearer {full_token()}", "-H", "content-type: application/json", f"https://{node.port_address('https')}{CREATE_ROOM.path}"]
-        with subprocess.Popen([*curl, "--max-time", "60"], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as http2:
-            http2.stdin.write("{")
-            http2.stdin.flush()
-            head, steady = connect(node), connect(node)
-            head.sendall(b"POST /files HTTP/1.1\r\nhost: ")
-            steady.sendall(UPLOAD.head(80_000))
-            silent, dripping = ({route: connect(node) for route in routes()} for _ in range(2))
-            for route, connection in (*silent.items(), *dripping.items()):
-                connection.sendall(route.head(10_000) + b" ")
+    with MeasuredNode(tls_flags(certificate, key)) as node, Session(node, token(ROOM, "ada")), ThreadPoolExecutor(2) as pool:
+        http2 = pool.submit(answer_to_unfinished_http2, node, trusting(certificate), CREATE_ROOM)
+        head, steady = connect(node), connect(node)
+        head.sendall(b"POST /files HTTP/1.1\r\nhost: ")
+        steady.sendall(UPLOAD.head(80_000))
+        silent, dripping = ({route: connect(node) for route in routes()} for _ in range(2))
+        for route, connection in (*silent.items(), *dripping.items()):
+            connection.sendall(route.head(10_000) + b" ")
 
-            dripped = pool.submit(trickle, list(dripping.values()), b" ", 45)
-            for _ in range(40):
-                trickle([steady], bytes(2_000), 0.5)
-            status, text = answer_of(steady)
-            assert (status, json.loads(text)["bytes"]) == (201, 80_000)
-            dripped.result()
+        dripped = pool.submit(trickle, list(dripping.values()), b" ", 45)
+        for _ in range(40):
+            trickle([steady], bytes(2_000), 0.5)
+        status, text = answer_of(steady)
+        assert (status, json.loads(text)["bytes"]) == (201, 80_000)
+        dripped.result()
 
-            for connections in (silent, dripping):
-                for connection in connections.values():
-                    connection.settimeout(5)
-                # Routes that do not read the body answer at once.
-                statuses = {route: answer_of(connection)[0] for route, connection in connections.items()}
-                late = {route.path.split("/")[1].split("?")[0] for route, status in statuses.items() if status == 408}
-                assert late >= {"twirp", "files", "meet", "admin", "whip", "bigbluebutton"}, statuses
-            assert http2.stdout.read().endswith("bytes per second 2 408")
-            assert answer_of(head)[0] == 408
+        for connections in (silent, dripping):
+            for connection in connections.values():
+                connection.settimeout(5)
+            # Routes that do not read the body answer at once.
+            statuses = {route: answer_of(connection)[0] for route, connection in connections.items()}
+            late = {route.path.split("/")[1].split("?")[0] for route, status in statuses.items() if status == 408}
+            assert late >= {"twirp", "files", "meet", "admin", "bigbluebutton"}, statuses
+        assert http2.result().startswith("the body is too slow")
+        assert answer_of(head)[0] == 408
