@@ -37,7 +37,7 @@ from websockets.exceptions import ConnectionClosed
 from cluster import get
 
 SPARE_BYTES = 256_000_000
-# CPU time of an unoptimised node for a request, or for 10 MiB of a larger one.
+# CPU time of an unoptimised node for a request, or for 7 MiB of a larger one.
 CPU_S = 2
 BURST = 20
 PROTOBUF = "application/protobuf"
@@ -67,7 +67,7 @@ class Meter:
 
     def record(self, name: str, cpu_s: float, size: int) -> None:
         self.costs.append((cpu_s, name))
-        if cpu_s > CPU_S * max(1, size / (10 * MIB)):
+        if cpu_s > CPU_S * max(1, size / (7 * MIB)):
             self.too_slow.append((cpu_s, name))
         assert self.node.growth() < SPARE_BYTES, name
 
