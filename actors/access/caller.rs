@@ -3,7 +3,7 @@
 use starling_actor_types::standing::{Participation, Standing};
 use starling_protocol::token::{Claims, VideoGrants};
 
-/// Time for which a host's token may invite people before its holder has entered, milliseconds: the validity of a new token.
+/// Time for which a host's token may prepare a meeting before its holder has entered, milliseconds: the validity of a new token.
 const PREPARATION_MS: i64 = 600_000;
 
 /// The sender of a request.
@@ -36,6 +36,12 @@ impl Caller {
     #[must_use]
     pub fn is_host(&self) -> bool {
         self.grants().room_admin && (!self.has_meeting_role() || self.has_entered())
+    }
+
+    /// Whether the holder may read and change the settings of the token's room, which a host may do before entering it.
+    #[must_use]
+    pub fn may_prepare(&self) -> bool {
+        self.is_host() || (self.grants().room_admin && self.is_preparing())
     }
 
     /// The token's grants, without those of *Make host* once the meeting no longer confirms them.

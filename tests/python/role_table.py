@@ -85,8 +85,8 @@ MEETING = [
     in_room("chat/history", PRESENT | SERVER),
     in_room("polls/list", PRESENT | SERVER),
     in_room("live/preview", PRESENT | INVITEE | SERVER),
-    in_room("entry/state", HOSTS | SERVER),
-    in_room("locks/set", HOSTS | SERVER, locks={"notes": False}),
+    in_room("entry/state", HOSTS | INVITEE | SERVER),
+    in_room("locks/set", HOSTS | INVITEE | SERVER, locks={"notes": False}),
     in_room("documents/versions", HOSTS | SERVER, document="notes"),
     Row("POST /files", PRESENT, "hello", "/files?name=hello.txt", succeeds=True),
     Row("GET /files/{id}", PRESENT, path="/files/{file}", succeeds=True),
@@ -143,7 +143,10 @@ SERVER_API = [
     twirp("RoomService/UpdateParticipant", SERVER, {**NOBODY_IN_ROOM, "name": "Eve"}),
     twirp("RoomService/UpdateParticipant", SERVER, {**NOBODY_IN_ROOM, "permission": {"hidden": True}}),
     *(twirp(f"RoomService/{method}", SERVER, NOBODY_IN_ROOM) for method in ("UpdateSubscriptions", "SendData", "PerformRpc", "UpdateRoomMetadata")),
-    *(twirp(f"RoomService/{method}", SERVER, {**NOBODY_IN_ROOM, "destination_room": "another"}) for method in ("ForwardParticipant", "MoveParticipant")),
+    *(
+        twirp(f"RoomService/{method}", SERVER, {**NOBODY_IN_ROOM, "destination_room": "another"})
+        for method in ("ForwardParticipant", "MoveParticipant")
+    ),
     *(twirp(f"AgentDispatchService/{method}", SERVER, INVALID) for method in ("CreateDispatch", "DeleteDispatch", "ListDispatch")),
     twirp("Egress/StartRoomCompositeEgress", HOSTS | SERVER, RECORD),
     twirp("Egress/StartRoomCompositeEgress", SERVER, {**RECORD, "file_outputs": [{"filepath": "other.mp4"}]}),
@@ -153,7 +156,13 @@ SERVER_API = [
     twirp("Egress/ListEgress", SERVER, {}, succeeds=True),
     *(
         row
-        for method in ("Egress/StopEgress", "Egress/UpdateLayout", "Egress/UpdateStream", "starling.Egress/PauseEgress", "starling.Egress/ResumeEgress")
+        for method in (
+            "Egress/StopEgress",
+            "Egress/UpdateLayout",
+            "Egress/UpdateStream",
+            "starling.Egress/PauseEgress",
+            "starling.Egress/ResumeEgress",
+        )
         for row in (twirp(method, HOSTS | SERVER, INVALID), twirp(method, SERVER, {"egress_id": "{earlier_recording}"}))
     ),
     twirp("Ingress/CreateIngress", HOSTS | SERVER, OBS, succeeds=True),

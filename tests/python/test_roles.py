@@ -60,7 +60,9 @@ class School:
         self.room = self.ask(self.owner, "/meet/meetings", title="Maths", entry="open", schedule=SCHEDULE)["room"]
         grants = dict.fromkeys(("roomCreate", "roomList", "roomRecord", "roomAdmin", "ingressAdmin", "agent"), True)
         self.server = sign(claims(sub=None, video={**grants, "room": self.room, "destinationRoom": "another"}, sip={"admin": True, "call": True}))
-        self.links = {role: self.ask(bearer(self.server), "/meet/links", room=self.room, role=role)["path"].split("/")[-1] for role in ("guest", "host")}
+        self.links = {
+            role: self.ask(bearer(self.server), "/meet/links", room=self.room, role=role)["path"].split("/")[-1] for role in ("guest", "host")
+        }
         self.names = {"meeting": self.room}
 
         earlier = self.ask(self.owner, "/meet/join", room=self.room, name="Ada")["token"]
@@ -214,7 +216,9 @@ def test_lesson_has_its_rules_whoever_arrives_first(production):
             sdp = {"Content-Type": "application/sdp"}
             if first == "encoder":
                 ingress = {"input_type": "WHIP_INPUT", "room_name": room, "participant_identity": "obs"}
-                key = json.loads(post(node, "/twirp/livekit.Ingress/CreateIngress", token(room, "app", {"ingressAdmin": True}), ingress)[1])["stream_key"]
+                key = json.loads(post(node, "/twirp/livekit.Ingress/CreateIngress", token(room, "app", {"ingressAdmin": True}), ingress)[1])[
+                    "stream_key"
+                ]
                 assert request(node, "POST", "/whip", {**bearer(key), **sdp}, OFFER)[0] == 201
             else:
                 access = pupil if first == "pupil" else token(room, "viewer")

@@ -50,9 +50,10 @@ fn host_controls_only_the_meeting_that_it_has_entered() {
 fn host_who_has_not_entered_invites_only_with_a_new_token() {
     let mut caller = host(Participation::Absent);
     assert_eq!(allowed(&caller, Object::Room("maths")), [Action::Invite]);
-    assert!(!caller.is_host());
+    assert!(!caller.is_host() && caller.may_prepare());
 
     caller.now_ms += 600_001;
+    assert!(!caller.may_prepare());
     assert_eq!(caller.may(Action::Invite, Object::Room("maths")), Err(Denial::NotInMeeting));
 }
 

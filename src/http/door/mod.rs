@@ -18,6 +18,7 @@ use axum::http::{HeaderMap, Uri, header};
 use standing::standing_of;
 use starling_access::{Action, Caller, Denial, Object};
 use starling_core::JoinError;
+use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_meeting::breakouts::main_room;
 use starling_protocol::token::{self, Claims};
 use starling_runtime::clock;
@@ -96,6 +97,13 @@ async fn identify(state: &HttpState, claims: Claims, action: Action) -> Result<C
     }
 
     let rooms = &state.services_after_start().await?.rooms;
+    // An application's meeting reports its end itself: in the lobby, and with 404 to a join.
+    let room = &caller.claims.video.room;
+    let main = main_room(room).map_or(room.as_str(), |(main, _)| main);
+    if matches!(action, Action::Join | Action::ReadLobby) && is_meeting_room(main) && rooms.meeting_ended_ms(main) > 0 {
+        return Ok(caller);
+    }
+
     // People in a meeting do not wait until a node that has just started has read its tables.
     if action.needs_standing() && action != Action::UseRoom && action != Action::UseFiles {
         rooms.complete_revocations().await?;

@@ -17,6 +17,7 @@ use axum::middleware::from_fn;
 use axum::response::{IntoResponse, Response};
 use axum::routing::post;
 use serde::Deserialize;
+use starling_access::Denial;
 use starling_meeting::breakouts::main_room;
 use starling_meeting::{Caller, Meeting, Reply, WEBINAR_PREVIEW};
 use starling_node::{RoomAnswer, RoomCall};
@@ -25,6 +26,9 @@ use std::sync::Arc;
 
 /// Largest body of a request, bytes: a long whiteboard drawing.
 const BODY_BYTES_MAX: usize = 1024 * 1024;
+/// The requests for the settings of a meeting, which show none of its content.
+const SETTINGS_PATHS: [&str; 7] =
+    ["entry/mode", "entry/state", "locks/set", "locks/state", "microphones/rule", "webinar/mode", "webinar/state"];
 
 /// The participant whom a request concerns.
 #[derive(Debug, Deserialize)]
@@ -93,7 +97,8 @@ async fn forward(
             return Ok(reply);
         }
     }
-    let from = Caller { identity: identity.to_owned(), is_host: caller.is_host(), ..Caller::default() };
+    let is_host = if SETTINGS_PATHS.contains(&path) { caller.may_prepare() } else { caller.is_host() };
+    let from = Caller { identity: identity.to_owned(), is_host, ..Caller::default() };
     if path == WEBINAR_PREVIEW {
         // The answer is about the role after the join.
         let from = Caller { is_host: caller.grants().room_admin, ..from };
@@ -104,6 +109,7 @@ async fn forward(
     let call = RoomCall::Meeting { from, path: path.to_owned(), body: body.into() };
     match state.services()?.rooms.call_room(room, call).await? {
         RoomAnswer::Meeting(reply) => Ok(reply),
+        _ if caller.standing.is_some() && caller.grants().room_admin => Err(Denial::NotInMeeting.into()),
         _ => Err(Refusal::Unknown("participant in the room")),
     }
 }
