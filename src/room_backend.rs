@@ -12,7 +12,7 @@ use starling_objects::{ChatFile, FileBody, FileError, NewFile, Report};
 use starling_protocol::livekit as lk;
 use starling_protocol::response::EncodedResponse;
 use starling_protocol::token::Claims;
-use starling_revocation::{Revocation, TooManyLinks};
+use starling_revocation::{MeetingDates, Revocation, TooManyLinks};
 use starling_rooms::{RelocateError, Session, SessionError, SessionInput, SessionOutput, Successor};
 use starling_runtime::journal::{EventFacts, EventKind};
 use starling_storage::ObjectPart;
@@ -200,8 +200,8 @@ room_backend! {
         rooms.revocations().withdraws(room, link, created_at);
     /// Whether a token is revoked in this room: its own, or the main room of its breakout room.
     fn is_token_revoked(room: &str, claims: &Claims) -> bool = rooms.revocations().refuses_in(room, claims);
-    /// Unix time in milliseconds at which a host or an operator last ended a meeting in this room; 0 = not recently.
-    fn meeting_ended_ms(room: &str) -> i64 = rooms.revocations().meeting_ended_ms(room);
+    /// The issue times up to which a room's tokens of the meeting page have ended.
+    fn meeting_dates(room: &str) -> MeetingDates = rooms.revocations().meeting_dates(room);
     /// Unix time up to which the meeting links of a room are withdrawn; 0 = none.
     fn links_withdrawn_until(room: &str) -> i64 = rooms.revocations().links_until(room);
     /// Records an event in this node's journal.

@@ -79,6 +79,11 @@ pub enum Object<'a> {
         /// Whether the meeting's breakout rooms are open.
         is_open: bool,
     },
+    /// A chat file of the token's room.
+    File {
+        /// Unix time of its upload, milliseconds.
+        uploaded_ms: i64,
+    },
     /// A recording or a live stream.
     Recording(Recording<'a>),
 }

@@ -15,6 +15,8 @@ pub struct Caller {
     pub is_revoked: bool,
     /// The meeting's facts about the holder; `None` if the meeting is not running, or was not asked.
     pub standing: Option<Standing>,
+    /// Issue time up to which the tokens of hosts who have not entered have ended, because the links were withdrawn or a co-owner removed.
+    pub unused_hosts_ms: i64,
     /// Unix time of the request, milliseconds.
     pub now_ms: i64,
 }
@@ -56,6 +58,14 @@ impl Caller {
         grants
     }
 
+    /// Whether the token counts only if its holder has entered the meeting, because the right behind it may have ended.
+    #[must_use]
+    pub fn must_have_entered(&self) -> bool {
+        let grants = &self.claims.video;
+        let is_older = self.unused_hosts_ms > 0 && self.claims.issue_time_ms() <= self.unused_hosts_ms;
+        grants.meeting_page && grants.room_admin && is_older && !self.is_refreshed()
+    }
+
     pub(crate) fn participation(&self) -> Participation {
         self.standing.as_ref().map_or(Participation::Absent, |standing| standing.participation)
     }
@@ -67,9 +77,12 @@ impl Caller {
 
     /// Whether the token is new, and does not come from a room. Its holder could get it again.
     pub(crate) fn is_preparing(&self) -> bool {
+        !self.is_refreshed() && self.now_ms.saturating_sub(self.claims.issue_time_ms()) <= PREPARATION_MS
+    }
+
+    /// A room writes both of these grants into the tokens that it refreshes.
+    fn is_refreshed(&self) -> bool {
         let grants = &self.claims.video;
-        // A room writes both grants into the tokens that it refreshes.
-        let is_refreshed = grants.can_subscribe_metrics.is_some() && grants.can_manage_agent_session.is_some();
-        !is_refreshed && self.now_ms.saturating_sub(self.claims.issue_time_ms()) <= PREPARATION_MS
+        grants.can_subscribe_metrics.is_some() && grants.can_manage_agent_session.is_some()
     }
 }

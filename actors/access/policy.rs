@@ -17,7 +17,7 @@ impl Caller {
     /// # Errors
     /// [`Denial`] with the reason.
     pub fn may(&self, action: Action, object: Object<'_>) -> Result<(), Denial> {
-        if self.is_revoked {
+        if self.is_revoked || (self.must_have_entered() && !self.has_entered()) {
             return Err(Denial::Revoked);
         }
         if self.has_meeting_role() && self.participation() == Participation::Removed {
@@ -31,6 +31,7 @@ impl Caller {
         }
         match object {
             Object::Recording(recording) => check_recording(self, &grants, action, &recording),
+            Object::File { uploaded_ms } if grants.meeting_page => check_file(self, uploaded_ms),
             _ => Ok(()),
         }
     }
@@ -162,6 +163,13 @@ fn check_breakout_room(caller: &Caller, grants: &VideoGrants, object: Object<'_>
     if belongs_there || grants.room_admin || !is_open { Ok(()) } else { Err(Denial::OtherBreakoutRoom) }
 }
 
+/// A role opens no file of an earlier meeting in the same room. A token from before the upload is of a room that was lost and rebuilt.
+fn check_file(caller: &Caller, uploaded_ms: i64) -> Result<(), Denial> {
+    let started_ms = caller.standing.as_ref().map_or(i64::MAX, |standing| standing.started_ms);
+    let is_of_this_meeting = uploaded_ms >= started_ms.min(caller.claims.issue_time_ms());
+    if is_of_this_meeting { Ok(()) } else { Err(Denial::NotInMeeting) }
+}
+
 /// A token for one room opens no recording of another room, and a role none of another meeting in the same room.
 fn check_recording(
     caller: &Caller,
@@ -188,12 +196,12 @@ fn check_recording(
                 recording.room_sid == standing.room_sid
             }
         });
-    if caller.has_meeting_role() && !is_of_this_meeting {
-        return Err(Denial::OtherRecording);
-    }
     // A host's token must not get around the owner's decisions.
     if is_reading && (recording.is_unshared || (recording.has_owner && !is_of_this_meeting)) {
         return Err(Denial::Unauthorized);
+    }
+    if caller.has_meeting_role() && !is_of_this_meeting {
+        return Err(Denial::OtherRecording);
     }
     Ok(())
 }

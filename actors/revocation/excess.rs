@@ -59,7 +59,9 @@ pub(crate) fn excess(revocations: &BTreeMap<String, Revocation>) -> Vec<String> 
 
 /// The room with the most revocations loses its oldest ones first.
 fn beyond_limit(mut rows: Vec<Row<'_>>) -> impl Iterator<Item = String> {
-    rows.sort_by_key(|(_, it)| Reverse(it.issued_until.max(it.newest_link).max(it.meeting_ended_ms / 1_000)));
+    rows.sort_by_key(|(_, it)| {
+        Reverse(it.issued_until.max(it.newest_link).max(it.meeting_ended_ms.max(it.unused_hosts_ms) / 1_000))
+    });
 
     let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
     let mut ranked = Vec::new();

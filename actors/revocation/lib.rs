@@ -7,7 +7,7 @@
 mod excess;
 mod state;
 
-pub use state::{Revocation, TooManyLinks};
+pub use state::{MeetingDates, Revocation, TooManyLinks};
 
 use crate::state::RevocationState;
 use starling_cluster::messaging::{ClusterHandle, IncomingMessage, Topic};
@@ -84,9 +84,9 @@ impl Revocations {
         self.registry.table().refuses_in(room, claims)
     }
 
-    /// Unix time in milliseconds up to which the meeting page's tokens for a room belong to a meeting that has ended; 0 = none.
-    pub fn meeting_ended_ms(&self, room: &str) -> i64 {
-        self.registry.table().meeting_ended_ms(room)
+    /// The issue times up to which a room's tokens of the meeting page have ended.
+    pub fn meeting_dates(&self, room: &str) -> MeetingDates {
+        self.registry.table().meeting_dates(room)
     }
 
     /// Whether this meeting link was withdrawn.

@@ -52,6 +52,10 @@ pub struct Revocation {
     /// Released nodes skip this field.
     #[serde(skip_serializing_if = "is_zero")]
     pub meeting_ended_ms: i64,
+    /// Ends the hosts' tokens that were issued up to this Unix time in milliseconds, unless their holders have entered the meeting. The
+    /// access policy applies it. Released nodes skip this field.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub unused_hosts_ms: i64,
 }
 
 /// Nodes compare their tables by hashes, so a row that a released node stores whole has the hash that it has there.
@@ -68,10 +72,11 @@ impl Hash for Revocation {
             valid_from,
             newest_link,
             meeting_ended_ms,
+            unused_hosts_ms,
         } = self;
         (room, identity, issued_until, expires_until, ends_at, link, links_until, valid_from, newest_link).hash(hasher);
-        if *meeting_ended_ms != 0 {
-            meeting_ended_ms.hash(hasher);
+        if *meeting_ended_ms != 0 || *unused_hosts_ms != 0 {
+            (meeting_ended_ms, unused_hosts_ms).hash(hasher);
         }
     }
 }
@@ -121,6 +126,12 @@ impl Revocation {
     pub fn of_meeting(room: &str, ended_ms: i64) -> Self {
         let ends_at = ended_ms / 1_000 + REVOCATION_KEPT_MIN_S;
         Self { room: room.into(), meeting_ended_ms: ended_ms, ends_at, ..Self::default() }
+    }
+
+    /// Ends the hosts' tokens that were issued up to `until_ms` and have not been used.
+    pub fn of_unused_hosts(room: &str, until_ms: i64) -> Self {
+        let ends_at = until_ms / 1_000 + REVOCATION_KEPT_MIN_S;
+        Self { room: room.into(), unused_hosts_ms: until_ms, ends_at, ..Self::default() }
     }
 
     /// Withdraws one meeting link, which expires at `ends_at`.
@@ -175,6 +186,24 @@ impl Revocation {
         self.valid_from = self.valid_from.max(other.valid_from);
         self.newest_link = self.newest_link.max(other.newest_link);
         self.meeting_ended_ms = self.meeting_ended_ms.max(other.meeting_ended_ms);
+        self.unused_hosts_ms = self.unused_hosts_ms.max(other.unused_hosts_ms);
+    }
+}
+
+/// The issue times up to which a room's tokens of the meeting page have ended, in Unix milliseconds; 0 = none.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct MeetingDates {
+    /// All tokens, because their meeting has ended.
+    pub ended_ms: i64,
+    /// The tokens of hosts who have not entered.
+    pub unused_hosts_ms: i64,
+}
+
+impl MeetingDates {
+    /// The time after which a new token has to be dated.
+    #[must_use]
+    pub fn latest_ms(self) -> i64 {
+        self.ended_ms.max(self.unused_hosts_ms)
     }
 }
 
@@ -239,8 +268,10 @@ impl RevocationState {
         self.revocations.get(&key(room, "", "")).map_or(0, |it| it.links_until)
     }
 
-    pub(crate) fn meeting_ended_ms(&self, room: &str) -> i64 {
-        self.revocations.get(&key(room, "", "")).map_or(0, |it| it.meeting_ended_ms)
+    pub(crate) fn meeting_dates(&self, room: &str) -> MeetingDates {
+        let dates =
+            |it: &Revocation| MeetingDates { ended_ms: it.meeting_ended_ms, unused_hosts_ms: it.unused_hosts_ms };
+        self.revocations.get(&key(room, "", "")).map(dates).unwrap_or_default()
     }
 
     /// Checks whether further links can be withdrawn without displacing others.

@@ -56,6 +56,8 @@ pub struct Standing {
     pub is_cohost: bool,
     /// Whether a device of the person is in the meeting as a host by link, login or role. Co-hosts cannot remove such a person.
     pub is_host_by_token: bool,
+    /// See [`Claims::person`].
+    pub person: String,
     /// Number of the breakout room to which the person belongs; 0 = the main room.
     pub breakout_room: usize,
     /// Id of the main room, which differs for each meeting of the same name.

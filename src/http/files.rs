@@ -15,8 +15,9 @@ use axum::response::Response;
 use axum::routing::get;
 use futures_util::{StreamExt, TryStreamExt};
 use serde_json::json;
-use starling_access::Caller;
+use starling_access::{Action, Caller, Object};
 use starling_core::permission;
+use starling_integrations::bigbluebutton::is_meeting_room;
 use starling_meeting::breakouts::{main_room, room_name};
 use starling_meeting::internal::{FILE_ACCESS, FIND_PICTURE};
 use starling_meeting::{FileRequest, MeetingError, Reply};
@@ -81,8 +82,8 @@ async fn take(
     let length = headers.get(header::CONTENT_LENGTH).and_then(|value| value.to_str().ok()?.parse().ok());
     let person = claims.person().to_owned();
     // An application's meeting has a room name of its own, and gets its slides before the room starts.
-    let meeting_start_ms = starling_integrations::bigbluebutton::is_meeting_room(&room).then_some(0);
-    let new = NewFile { room, identity, person, is_host: claims.video.room_admin, meeting_start_ms, name, length };
+    let meeting_start_ms = is_meeting_room(&room).then_some(0);
+    let new = NewFile { room, identity, person, is_host: caller.is_host(), meeting_start_ms, name, length };
     let file = state.services()?.rooms.store_file(new, body).await?;
     Ok(json(StatusCode::CREATED, &json!({ "id": file.id, "name": file.name, "bytes": file.bytes })))
 }
@@ -97,6 +98,14 @@ async fn download(
 ) -> Result<Response, Refusal> {
     let file = Arc::new(find(&state, &caller, &id).await?);
     let rooms = Arc::clone(&state.services()?.rooms);
+    let entry = rooms.node().and_then(|node| node.objects().entry(&id));
+    // An application's meeting has a room name of its own, and gets its slides before the room starts.
+    if let Some(entry) = entry
+        && !is_meeting_room(&caller.claims.video.room)
+    {
+        caller.may(Action::UseFiles, Object::File { uploaded_ms: entry.about.time_ms })?;
+    }
+
     // Once the response has begun, a failure can only break it off.
     let first = rooms.read_file(&file, 0).await.ok_or_else(|| Unavailable::new("the file cannot be read"))?;
     let content_type = "application/octet-stream";

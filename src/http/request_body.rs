@@ -3,7 +3,7 @@
 use axum::Router;
 use axum::body::{Body, BodyDataStream, Bytes, HttpBody};
 use axum::extract::Request;
-use axum::http::{HeaderValue, StatusCode, header};
+use axum::http::{HeaderValue, StatusCode, Version, header};
 use axum::response::Response;
 use futures_util::{StreamExt, stream};
 use hyper::body::Incoming;
@@ -57,9 +57,14 @@ pub(super) fn serve(
     request: Request<Incoming>,
 ) -> impl Future<Output = Result<Response, Infallible>> + use<> {
     let reception = Arc::new(Reception::default());
+    let may_be_cut = request.version() <= Version::HTTP_11 && !request.body().is_end_stream();
     let response = routes.call(request.map(|body| limited(Body::new(body), &reception)));
     async move {
-        let response = response.await?;
+        let mut response = response.await?;
+        // Hyper closes a connection whose body was not read. Without the header, the client would send its next request there.
+        if may_be_cut && reception.retained.lock().is_none() && !response.status().is_informational() {
+            response.headers_mut().insert(header::CONNECTION, HeaderValue::from_static("close"));
+        }
         Ok(match reception.failure.get() {
             Some(failure) => refusal(response, *failure),
             None => response,

@@ -14,8 +14,9 @@ from node import KEY, SECRET, Node, token
 from participant import participants, until
 from s3 import s3_server
 from test_admin import run
+from test_audit import entries
 
-from cluster import admin, cluster_of, members, metric, rooms
+from cluster import admin, cluster_of, members, metric, request, rooms
 
 RECORDED_S = 4
 COMPOSED_S = 120  # ffmpeg runs with a low priority
@@ -147,6 +148,11 @@ async def test_the_command_line_starts_a_recording_once_stops_and_deletes_it(nod
         assert info.status == api.EgressStatus.EGRESS_COMPLETE, info
         line = next(line for line in (await order("list")).splitlines() if begun in line)
         assert "complete" in line and info.file_results[0].filename in line
+        for reader, element in (("bob", "video"), ("cem", "document")):
+            headers = {"Authorization": f"Bearer {token(room_name, reader, {'roomRecord': True})}", "Sec-Fetch-Dest": element}
+            assert request(node, "GET", f"/recordings/{begun}", headers)[0] == 200
+        readers = {("bob", "recording_watched"), ("cem", "recording_downloaded")}
+        await until("the trail names both", lambda: readers <= {(each["actor"], each["action"]) for each in entries(node, search=begun)})
         await order("delete", begun)
         assert begun not in await order("list")
 

@@ -8,9 +8,10 @@ from contextlib import ExitStack
 
 import pytest
 from bigbluebutton import FLAGS, Application, ask_room
-from node import KEY, ROOT, SECRET, Node, admin_token, claims, sign, token
+from node import KEY, ROOT, SECRET, Node, admin_token, claims, server_token, sign, token
 from role_table import TABLE, Row
 from signal_client import Session, join_path
+from test_audit import entries
 from test_ingress import OFFER
 from test_passwords import hash_of
 from test_persons import claims_of, identity_of, next_token, refusal, room_service
@@ -43,6 +44,11 @@ def documented_routes() -> set[str]:
 @pytest.mark.gate
 def test_every_route_has_a_row_in_the_table():
     assert {row.route for row in TABLE} == documented_routes()
+
+
+def private_meetings() -> tuple[str, ...]:
+    users = json.dumps([{"name": name, "password_hash": hash_of("correct horse")} for name in ("ada", "bob")])
+    return ("--set", "meetings.access=link", "--set", "meetings.private=true", "--set", f"meetings.users={users}")
 
 
 def bearer(access: str) -> dict:
@@ -159,9 +165,7 @@ class School:
 
 @pytest.mark.gate
 def test_roles_have_their_rights_until_a_removal_or_the_end_also_after_a_dead_host(production):
-    users = json.dumps([{"name": name, "password_hash": hash_of("correct horse")} for name in ("ada", "bob")])
-    flags = (*FLAGS, "--set", "meetings.access=link", "--set", "meetings.private=true", "--set", f"meetings.users={users}")
-    with cluster_of("one", "two", "three", args=flags) as cluster, ExitStack() as stack:
+    with cluster_of("one", "two", "three", args=(*FLAGS, *private_meetings())) as cluster, ExitStack() as stack:
         school = School(cluster, stack)
         host = school.by_link("host")
         school.enter(host)
@@ -270,3 +274,57 @@ def test_host_revokes_only_the_tokens_that_exist(production):
         assert revoke("bob", now + 50)[0] == 404
         assert get(node, "/rtc/validate", old)[0] == 401
         assert get(node, "/rtc/validate", token("maths", "bob", nbf=int(time.time()) + 2))[0] == 200
+
+
+@pytest.mark.gate
+def test_private_meeting_stays_closed_to_former_hosts_and_later_guests(production):
+    with cluster_of("one", args=private_meetings()) as cluster, ExitStack() as stack:
+        school = School(cluster, stack)
+        node = school.node
+        path = f"/meet/meetings/{school.room}"
+        bob = school.log_in("bob")
+
+        def join_as(user: dict, **fields) -> str:
+            return school.ask(user, "/meet/join", room=school.room, **fields)["token"]
+
+        def name_co_owners(names: list[str]) -> None:
+            assert request(node, "PATCH", path, {**school.owner, **JSON}, json.dumps({"co_owners": names}))[0] == 200
+
+        def uses_of(access: str) -> tuple[int, int]:
+            return post(node, "/meet/links", access, {"room": school.room, "role": "host"})[0], get(node, "/rtc/validate", access)[0]
+
+        owner = join_as(school.owner)
+        school.enter(owner)
+        status, text, _ = request(node, "DELETE", path, school.owner)
+        assert (status, json.loads(text)["code"]) == (409, "meeting_running")
+
+        name_co_owners(["bob"])
+        unused = join_as(bob)
+        assert uses_of(unused) == (200, 200)
+        name_co_owners([])
+        assert uses_of(unused) == (403, 401)
+
+        guest = join_as(bob, link=school.links["guest"])
+        school.enter(guest)
+        ask_room(node, owner, "entry/ban", identity=identity_of(guest))
+        until("the trail names the person", lambda: [each["object"] for each in entries(node, action="banned")] == ["password:bob"])
+
+        unused = school.by_link("host")
+        school.ask(bearer(owner), "/meet/links/withdraw", room=school.room)
+        assert (uses_of(unused), uses_of(owner)) == ((403, 401), (200, 200))
+
+        file = school.ask(bearer(owner), "/files?name=plan.txt")["id"]
+        assert room_service(node, "DeleteRoom", owner)[0] == 200
+        later = join_as(school.owner)
+        school.enter(later)
+        assert get(node, f"/files/{file}", later)[0] == 403
+
+        expected = {"recording_started", "meeting_ended", "link_created", "link_withdrawn", "owners_changed", "banned"}
+        until("the trail has all acts", lambda: expected <= {each["action"] for each in entries(node)})
+
+
+@pytest.mark.gate
+def test_refusal_before_the_body_announces_that_the_connection_closes(node):
+    path = "/twirp/livekit.RoomService/ListRooms"
+    assert request(node, "POST", path, JSON, "{}")[2]["connection"] == "close"
+    assert "connection" not in request(node, "POST", path, {**JSON, **bearer(server_token(roomList=True))}, "{}")[2]

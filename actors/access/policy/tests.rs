@@ -17,7 +17,7 @@ const CONTROLS: [Action; 6] = [
 fn holder(video: VideoGrants, participation: Participation) -> Caller {
     let claims = Claims { iss: "key".into(), sub: "ada".into(), issued_ms: NOW_MS, video, ..Claims::default() };
     let standing = Standing { participation, room_sid: "RM_now".into(), started_ms: NOW_MS, ..Standing::default() };
-    Caller { claims, is_revoked: false, standing: Some(standing), now_ms: NOW_MS }
+    Caller { claims, standing: Some(standing), now_ms: NOW_MS, ..Caller::default() }
 }
 
 fn host(participation: Participation) -> Caller {
@@ -55,6 +55,13 @@ fn host_who_has_not_entered_invites_only_with_a_new_token() {
     caller.now_ms += 600_001;
     assert!(!caller.may_prepare());
     assert_eq!(caller.may(Action::Invite, Object::Room("maths")), Err(Denial::NotInMeeting));
+}
+
+#[test]
+fn withdrawal_of_all_links_ends_only_unused_tokens_of_hosts() {
+    let withdrawn = |participation| Caller { unused_hosts_ms: NOW_MS, ..host(participation) };
+    assert_eq!(withdrawn(Participation::Absent).may(Action::Join, Object::Any), Err(Denial::Revoked));
+    assert_eq!(allowed(&withdrawn(Participation::Present), Object::Room("maths")), CONTROLS);
 }
 
 #[test]

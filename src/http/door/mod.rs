@@ -100,7 +100,8 @@ async fn identify(state: &HttpState, claims: Claims, action: Action) -> Result<C
     // An application's meeting reports its end itself: in the lobby, and with 404 to a join.
     let room = &caller.claims.video.room;
     let main = main_room(room).map_or(room.as_str(), |(main, _)| main);
-    if matches!(action, Action::Join | Action::ReadLobby) && is_meeting_room(main) && rooms.meeting_ended_ms(main) > 0 {
+    let dates = rooms.meeting_dates(main);
+    if matches!(action, Action::Join | Action::ReadLobby) && is_meeting_room(main) && dates.ended_ms > 0 {
         return Ok(caller);
     }
 
@@ -109,7 +110,9 @@ async fn identify(state: &HttpState, claims: Claims, action: Action) -> Result<C
         rooms.complete_revocations().await?;
     }
     caller.is_revoked = is_revoked(state, &caller.claims)?;
-    if caller.has_meeting_role() && action.needs_standing() && !caller.is_revoked {
+    caller.unused_hosts_ms = dates.unused_hosts_ms;
+    let needs_standing = action.needs_standing() || caller.must_have_entered();
+    if caller.has_meeting_role() && needs_standing && !caller.is_revoked {
         caller.standing = standing_of(state, &caller.claims).await?;
     }
     Ok(caller)

@@ -25,14 +25,15 @@ pub(crate) async fn standing_of(state: &HttpState, claims: &Claims) -> Result<Op
     }
 }
 
-/// Whether a participant in this room is a host by link, login or role.
+/// The meeting's facts about the participant whom a request names. Without a meeting, the identity is the person.
 ///
 /// # Errors
 /// [`Refusal`] if the room does not answer.
-pub(crate) async fn is_host_by_token(state: &HttpState, room: &str, identity: &str) -> Result<bool, Refusal> {
+pub(crate) async fn standing_of_target(state: &HttpState, room: &str, identity: &str) -> Result<Standing, Refusal> {
     let video = VideoGrants { room: room.into(), ..VideoGrants::default() };
     let claims = Claims { sub: identity.into(), video, ..Claims::default() };
-    Ok(standing_of(state, &claims).await?.is_some_and(|standing| standing.is_host_by_token))
+    let standing = standing_of(state, &claims).await?;
+    Ok(standing.unwrap_or_else(|| Standing { person: identity.into(), ..Standing::default() }))
 }
 
 async fn ask(rooms: &dyn RoomBackend, room: &str, claims: &Claims) -> Result<Option<Standing>, Refusal> {
@@ -62,5 +63,6 @@ async fn ask_released_host(rooms: &dyn RoomBackend, room: &str, claims: &Claims)
         room_sid: info.sid,
         started_ms: info.creation_time_ms,
         is_host_by_token: false,
+        person: claims.person().into(),
     }))
 }

@@ -99,8 +99,8 @@ pub(super) async fn join(
     let identity = browser.map_or_else(|| random_identity(name), |browser| browser.identity(role, secret));
     let mut claims = role.claims(&request.room, identity, name.to_owned(), now);
     claims.account = entitlement.user.clone().unwrap_or_default();
-    // The clock of the node that ended the previous meeting may be ahead.
-    let ended_ms = state.services()?.rooms.meeting_ended_ms(&request.room);
+    // The clock of the node that ended earlier tokens may be ahead.
+    let ended_ms = state.services()?.rooms.meeting_dates(&request.room).latest_ms();
     claims.issued_ms = state.date_meeting_token(&claims.account).await.max(ended_ms + 1);
     claims.room_config = room_config(&settings);
     if let Some(visitor) = entitlement.visitor {

@@ -7,7 +7,7 @@ use super::ownership::{LoggedIn, own_meeting, permit};
 use super::past::deletion::{erase, purge};
 use super::past::sessions::Archive;
 use super::refusal::MeetingRefusal;
-use super::removal::delete_stored;
+use super::removal::{delete_stored, end_unused_host_tokens, is_private_and_running};
 use super::settings::{self, Entry, SettingsRequest, check_nodes, origin};
 use super::user_audit::UserAudit;
 use super::watch_link::watch_path;
@@ -98,6 +98,9 @@ pub(super) async fn change(
 
     let change = Change { co_owners, ..request.change()? };
     let meeting = settings::change(&state, &room, &change).await?;
+    if !before.co_owners().is_subset(meeting.co_owners()) {
+        end_unused_host_tokens(&state, &room).await?;
+    }
     record_co_owners(&audit, &room, before.co_owners(), meeting.co_owners());
     Ok(json(StatusCode::OK, &body(&state, &headers, &user, &meeting)?))
 }
@@ -122,6 +125,11 @@ pub(super) async fn delete(
     {
         erased = Some(erase(&state, &meeting, Archive::open(&state).await?.sessions(&meeting), &audit).await?);
     }
+    if let Some(meeting) = state.stored_meetings().await?.get(&room)
+        && is_private_and_running(&state, &meeting).await?
+    {
+        return Err(MeetingRefusal::Running);
+    }
     delete_stored(&state, &room, |meeting| permit(&user, meeting, OwnerAction::Delete).is_ok()).await?;
     if let Some(subject) = erased {
         purge(&state, &subject).await?;
@@ -145,7 +153,8 @@ pub(super) async fn exists(
 
 fn record_co_owners(audit: &UserAudit, room: &str, before: &BTreeSet<String>, after: &BTreeSet<String>) {
     for name in after.symmetric_difference(before) {
-        audit.record(AuditAction::OwnersChanged, room, name);
+        let detail = if after.contains(name) { "co-owner added" } else { "co-owner removed" };
+        audit.record_with(AuditAction::OwnersChanged, room, name, detail);
     }
 }
 

@@ -17,8 +17,27 @@ pub(super) async fn withdraw_all(state: &HttpState, room: &str) -> Result<(), Re
     let stored = state.stored_meetings().await?;
     let until = until.max(stored.get(room).map_or(0, |meeting| meeting.created_ms() / 1_000));
     rooms.withdraw_links(Revocation::of_all_links(room, until, until + TOKEN_LEEWAY_SECONDS + VALIDITY_MAX_S)).await?;
+    end_unused_host_tokens(state, room).await?;
     stored.record_withdrawal(room, rooms.links_withdrawn_until(room)).await;
     tokio::try_join!(rooms.store_withdrawn_links(), stored.store())?;
+    Ok(())
+}
+
+/// Without its stored meeting, the running room would be open to every user as a host.
+pub(super) async fn is_private_and_running(state: &HttpState, meeting: &StoredMeeting) -> Result<bool, Refusal> {
+    if !state.meetings.config.private || meeting.owner().is_none() {
+        return Ok(false);
+    }
+    let running = state.services()?.rooms.list_rooms(vec![meeting.room.clone()]).await?;
+    Ok(!running.is_empty())
+}
+
+/// Ends the hosts' tokens for a room that have not been used to enter it. Their holders could create new links with them.
+pub(super) async fn end_unused_host_tokens(state: &HttpState, room: &str) -> Result<(), Refusal> {
+    let rooms = &state.services()?.rooms;
+    // Newer tokens are dated after the previous end, whatever the clocks say.
+    let until_ms = starling_runtime::clock::calendar().unix_ms.max(rooms.meeting_dates(room).latest_ms() + 1);
+    rooms.revoke_tokens(Revocation::of_unused_hosts(room, until_ms)).await;
     Ok(())
 }
 
@@ -31,6 +50,9 @@ pub(crate) async fn delete_stored(
     let stored = state.stored_meetings().await?;
     let meeting = stored.get(room).filter(may_delete);
     if let Some(meeting) = &meeting {
+        if is_private_and_running(state, meeting).await? {
+            return Err(Refusal::InUse("this private meeting is still running: end it first".into()));
+        }
         // Without the meeting, its owner could no longer stop the sharing.
         if meeting.owner().is_some() && state.services()?.rooms.node().is_some() {
             let sessions = Archive::open(state).await?.sessions(meeting);

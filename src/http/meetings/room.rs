@@ -5,6 +5,7 @@ use super::refusal::MeetingRefusal;
 use super::settings::is_success;
 use super::{breakouts, live_preview, running, webinar};
 use crate::audit::{AuditAction, AuditEvent, actor_of};
+use crate::http::door::standing::standing_of_target;
 use crate::http::door::{Permitted, UseRoom};
 use crate::http::refusal::Refusal;
 use crate::http::response::{open_to_pages, preflight, text};
@@ -21,7 +22,6 @@ use starling_access::Denial;
 use starling_meeting::breakouts::main_room;
 use starling_meeting::{Caller, Meeting, Reply, WEBINAR_PREVIEW};
 use starling_node::{RoomAnswer, RoomCall};
-use starling_protocol::token::Claims;
 use std::sync::Arc;
 
 /// Largest body of a request, bytes: a long whiteboard drawing.
@@ -55,10 +55,13 @@ async fn perform(
     let performed = async {
         let path = format!("{feature}/{method}");
         running::check_request(&state, &path, &body)?;
+        let event = audit_event(&state, &caller, &path, &body).await?;
         let reply = forward(&state, &path, &caller, body.clone()).await?;
         // The room decides who is a host, so it comes first.
         if is_success(&reply) {
-            audit(&state, &caller.claims, &path, &body);
+            if let Some(event) = event {
+                state.audit(event);
+            }
             running::store_change(&state, &headers, &caller.claims, &path, &body).await?;
         }
         Ok::<_, MeetingRefusal>(response(reply))
@@ -114,16 +117,24 @@ async fn forward(
     }
 }
 
-/// Records a change of roles, or a ban, that the room has performed.
-fn audit(state: &HttpState, claims: &Claims, path: &str, body: &[u8]) {
+/// The audit trail's entry for a change of roles, or a ban. The room knows the person only before it has performed the request.
+async fn audit_event(
+    state: &HttpState,
+    caller: &starling_access::Caller,
+    path: &str,
+    body: &[u8],
+) -> Result<Option<AuditEvent>, Refusal> {
     let action = match path {
         "entry/cohost" => AuditAction::HostMade,
         "entry/demote" => AuditAction::HostTakenBack,
         "entry/ban" => AuditAction::Banned,
-        _ => return,
+        _ => return Ok(None),
     };
-    let Ok(Target { identity }) = serde_json::from_slice(body) else { return };
-    state.audit(AuditEvent::new(actor_of(claims), action).room(&claims.video.room).object(identity));
+    let Ok(Target { identity }) = serde_json::from_slice(body) else { return Ok(None) };
+
+    let room = &caller.claims.video.room;
+    let person = standing_of_target(state, room, &identity).await?.person;
+    Ok(Some(AuditEvent::new(actor_of(&caller.claims), action).room(room).object(person)))
 }
 
 fn response(reply: Reply) -> Response {

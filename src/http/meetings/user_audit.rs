@@ -31,6 +31,12 @@ impl FromRequestParts<Arc<HttpState>> for UserAudit {
 impl UserAudit {
     /// Records an act in a room. `object` is the id of a past meeting or a recording, or empty.
     pub(super) fn record(&self, action: AuditAction, room: &str, object: &str) {
-        self.state.audit(AuditEvent::new(&self.account, action).room(room).object(object).address(self.address));
+        self.record_with(action, room, object, "");
+    }
+
+    /// Like [`Self::record`], with a few fixed words.
+    pub(super) fn record_with(&self, action: AuditAction, room: &str, object: &str, detail: &str) {
+        let event = AuditEvent::new(&self.account, action).room(room).object(object);
+        self.state.audit(event.detail(detail).address(self.address));
     }
 }

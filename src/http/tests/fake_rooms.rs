@@ -19,7 +19,7 @@ use starling_placement::MoveRefusal;
 use starling_protocol::id::NodeId;
 use starling_protocol::livekit as lk;
 use starling_protocol::token::Claims;
-use starling_revocation::{Revocation, TooManyLinks};
+use starling_revocation::{MeetingDates, Revocation, TooManyLinks};
 use starling_rooms::{RelocateError, SessionError, SessionOutput, Successor};
 use starling_runtime::blob::Blob;
 use starling_runtime::journal::{EventFacts, EventKind};
@@ -418,8 +418,8 @@ impl RoomBackend for FakeRooms {
         withdrawn.iter().any(|it| it.room == room && it.identity == claims.sub && it.refuses(claims))
     }
 
-    fn meeting_ended_ms(&self, _: &str) -> i64 {
-        0
+    fn meeting_dates(&self, _: &str) -> MeetingDates {
+        MeetingDates::default()
     }
 
     fn links_withdrawn_until(&self, room: &str) -> i64 {

@@ -4,7 +4,7 @@ use super::agent_dispatch::check_agent;
 use super::call::Call;
 use super::error::{Code, TwirpError};
 use crate::audit::{AuditAction, AuditEvent, actor_of};
-use crate::http::door::standing::is_host_by_token;
+use crate::http::door::standing::standing_of_target;
 use crate::http::state::HttpState;
 use crate::room_backend::RoomBackend;
 use axum::response::Response;
@@ -162,22 +162,27 @@ impl RoomService<'_> {
     ) -> Result<lk::RemoveParticipantResponse, TwirpError> {
         self.caller.may(Action::Moderate, Object::Room(&request.room))?;
         let lk::RoomParticipantIdentity { room, identity, revoke_token_ts } = request;
-        self.check_target(&room, &identity).await?;
+        let person = self.check_target(&room, &identity).await?;
         // Without a time, an application's participant may join again with the same token, as with LiveKit's server.
         if revoke_token_ts != 0 {
             self.revoke_tokens(&room, &identity, revoke_token_ts).await?;
         }
-        call_room(self.rooms, &room, RoomCall::Disconnect { identity: identity.clone() }).await?;
-        self.audit(AuditAction::Removed, &room, &identity);
+        call_room(self.rooms, &room, RoomCall::Disconnect { identity }).await?;
+        self.audit(AuditAction::Removed, &room, &person);
         Ok(lk::RemoveParticipantResponse {})
     }
 
-    /// Asks the policy again if the participant is a host. Only co-hosts cost a call to the room.
-    async fn check_target(&self, room: &str, identity: &str) -> Result<(), TwirpError> {
-        let Err(denial) = self.caller.may(Action::ModerateHost, Object::Room(room)) else { return Ok(()) };
-        let is_host = is_host_by_token(self.state, room, identity).await;
-        let is_host = is_host.map_err(|refusal| TwirpError::new(Code::Unavailable, refusal.to_string()))?;
-        if is_host { Err(denial.into()) } else { Ok(()) }
+    /// Asks the policy again if the participant is a host, and returns the person. An application's call costs no second call to the room.
+    async fn check_target(&self, room: &str, identity: &str) -> Result<String, TwirpError> {
+        if !self.caller.has_meeting_role() {
+            return Ok(identity.to_owned());
+        }
+        let target = standing_of_target(self.state, room, identity).await;
+        let target = target.map_err(|refusal| TwirpError::new(Code::Unavailable, refusal.to_string()))?;
+        if target.is_host_by_token {
+            self.caller.may(Action::ModerateHost, Object::Room(room))?;
+        }
+        Ok(target.person)
     }
 
     fn audit(&self, action: AuditAction, room: &str, object: &str) {
