@@ -10,7 +10,7 @@ from urllib.parse import parse_qs, urlsplit
 
 import pytest
 from bigbluebutton import FLAGS, SECRETS, SLIDES, Application, ask_room, fields, signed
-from node import BINARY, admin_token
+from node import BINARY, admin_token, server_token
 from participant import joined
 from released import releases_with
 from signal_client import Session
@@ -172,7 +172,9 @@ def test_people_in_breakout_rooms_count_and_keep_their_locks():
         host, guest = (app.join(**MEETING, fullName=role, role=role) for role in ("MODERATOR", "VIEWER"))
         with Session(app.node, guest) as pupil:
             assert "private_chat" not in pupil.join.participant.attributes["starling.locks"]
-            ask_room(app.node, host, "breakouts/open", id="b", rooms=["Red"], places={pupil.join.participant.identity: 1})
+            # The moderator has no place in the meeting, and so no control of it.
+            server = server_token(roomAdmin=True, room=pupil.join.room.name)
+            ask_room(app.node, server, "breakouts/open", id="b", rooms=["Red"], places={pupil.join.participant.identity: 1})
             moved = pupil.receive("room_moved").room_moved.token
         with Session(app.node, moved) as pupil:
             assert {"people", "private_chat"} <= set(pupil.join.participant.attributes["starling.locks"].split(","))

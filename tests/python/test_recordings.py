@@ -14,7 +14,6 @@ from node import KEY, SECRET, Node, token
 from participant import participants, until
 from s3 import s3_server
 from test_admin import run
-from test_audit import entries
 
 from cluster import admin, cluster_of, members, metric, request, rooms
 
@@ -152,7 +151,9 @@ async def test_the_command_line_starts_a_recording_once_stops_and_deletes_it(nod
             headers = {"Authorization": f"Bearer {token(room_name, reader, {'roomRecord': True})}", "Sec-Fetch-Dest": element}
             assert request(node, "GET", f"/recordings/{begun}", headers)[0] == 200
         readers = {("bob", "recording_watched"), ("cem", "recording_downloaded")}
-        await until("the trail names both", lambda: readers <= {(each["actor"], each["action"]) for each in entries(node, search=begun)})
+        await until(
+            "the trail names both", lambda: readers <= {(each["actor"], each["action"]) for each in admin(node, f"audit?search={begun}")["audit"]}
+        )
         await order("delete", begun)
         assert begun not in await order("list")
 
