@@ -30,6 +30,7 @@ mod slides;
 mod tags;
 mod text_stream;
 mod throttle;
+mod token_facts;
 mod webinar;
 
 pub use breakouts::BreakoutEffect;
@@ -39,11 +40,11 @@ pub use entry::{EntryMode, People, WAITING_MAX};
 pub use files::{FileRequest, Presence};
 pub use lock_set::{Lock, Locks};
 pub use messages::{MessageKind, OtherStreams};
-pub use person::TokenFacts;
 pub use records::{RECORDS_BYTES_MAX, Record, Records};
 pub use removals::{BANS_MAX, Exclusion, REVOKED_MAX};
 pub use request::{Caller, MeetingError, Reply};
 pub use tags::TagSource;
+pub use token_facts::TokenFacts;
 pub use webinar::WEBINAR_PREVIEW;
 
 use documents::Documents;

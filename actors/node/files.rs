@@ -1,9 +1,12 @@
 //! Files that participants send to the chat of their room.
 
+use crate::room_calls::CallFailure;
 use crate::rooms::Rooms;
 use starling_core::RoomCall;
 use starling_objects::{ChatFile, FileBody, FileError, NewFile, Objects};
+use starling_placement::RoomHints;
 use starling_protocol::livekit as lk;
+use starling_runtime::calls::Unavailable;
 use std::sync::Arc;
 
 impl Rooms {
@@ -19,7 +22,11 @@ impl Rooms {
     /// [`FileError`]. Nothing of the file is stored then.
     pub async fn store_file(&self, mut new: NewFile, body: &mut FileBody) -> Result<ChatFile, FileError> {
         if new.meeting_start_ms.is_none() {
-            let room: Option<lk::Room> = self.call(&new.room, RoomCall::Room).await?.message();
+            let room: Option<lk::Room> = match self.route_call(&new.room, RoomCall::Room, &RoomHints::default()).await {
+                // The oldest released hosts lack this call, so all files of the room count.
+                Err(CallFailure::Unreadable(_)) => None,
+                answer => answer.map_err(Unavailable::from)?.message(),
+            };
             new.meeting_start_ms = room.map(|room| room.creation_time_ms);
         }
         let (room, identity) = (new.room.clone(), new.identity.clone());

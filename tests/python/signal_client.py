@@ -59,6 +59,11 @@ def open_socket(node, token: str, path: str, security: ssl.SSLContext | None = N
     return connect(url, ssl=security, additional_headers=headers, open_timeout=FRAME_S, close_timeout=2, max_size=None, compression=None)
 
 
+def open_feed(node, headers: dict, query: str = "") -> ClientConnection:
+    """The admin page's feed, with a cookie or other credentials in `headers`."""
+    return connect(f"ws://{node.address}/admin/api/v1/live{query}", additional_headers=headers, subprotocols=["starling.admin"])
+
+
 class Session:
     """Open WebSocket that has received its `first` response: that of a join, or any after a request to resume the session `sid`."""
 

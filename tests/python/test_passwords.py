@@ -11,9 +11,9 @@ from functools import cache
 import pytest
 from node import BINARY, Node, admin_token
 from released import releases_with
+from signal_client import open_feed
 from test_cluster_join import with_clock
 from websockets.exceptions import ConnectionClosed
-from websockets.sync.client import connect
 
 from cluster import Cluster, cluster_of, command, get, request
 
@@ -75,10 +75,6 @@ PAGES = (MEET, ADMIN)
 def in_parallel(count: int, attempt) -> Counter:
     with ThreadPoolExecutor(count) as pool:
         return Counter(pool.map(attempt, range(count)))
-
-
-def open_feed(node, login: dict, query: str = ""):
-    return connect(f"ws://{node.address}/admin/api/v1/live{query}", additional_headers=login, subprotocols=["starling.admin"])
 
 
 def ticket_of(feed) -> dict:

@@ -9,6 +9,7 @@ from contextlib import ExitStack
 import pytest
 from bigbluebutton import FLAGS, Application, ask_room
 from node import KEY, ROOT, SECRET, Node, admin_token, claims, server_token, sign, token
+from released import releases_with
 from role_table import TABLE, Row
 from signal_client import Session, join_path
 from test_audit import entries
@@ -328,3 +329,20 @@ def test_refusal_before_the_body_announces_that_the_connection_closes(node):
     path = "/twirp/livekit.RoomService/ListRooms"
     assert request(node, "POST", path, JSON, "{}")[2]["connection"] == "close"
     assert "connection" not in request(node, "POST", path, {**JSON, **bearer(server_token(roomList=True))}, "{}")[2]
+
+
+@pytest.mark.gate("0058223", "1fe9454")
+@pytest.mark.parametrize("release", releases_with("starling.xz"))
+def test_host_controls_a_meeting_on_a_released_node_once_it_has_entered(release):
+    with cluster_of() as cluster:
+        new = cluster.start("new", "--roles=", "--set", "meetings.access=open")
+        cluster.start("old", binary=release.binary())
+        cluster.await_all()
+        host = json.loads(post(new, "/meet/join", "", {"room": "board", "name": "Ada"})[1])["token"]
+        lower_hand = {"identity": "bob", "attributes": {"starling.hand": "-1"}}
+
+        with Session(new, token("board", "bob")):
+            assert rooms(new)["board"]["host"] == "old"
+            assert room_service(new, "UpdateParticipant", host, **lower_hand)[0] == 401
+            with Session(new, host):
+                assert room_service(new, "UpdateParticipant", host, **lower_hand)[0] == 200

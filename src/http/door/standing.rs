@@ -51,18 +51,31 @@ async fn ask(rooms: &dyn RoomBackend, room: &str, claims: &Claims) -> Result<Opt
 
 /// A host of a released version knows only who is connected.
 async fn ask_released_host(rooms: &dyn RoomBackend, room: &str, claims: &Claims) -> Result<Option<Standing>, Refusal> {
-    let Some(info) = rooms.call_room(room, RoomCall::Room).await?.message::<lk::Room>() else { return Ok(None) };
-    let own_room = &claims.video.room;
-    let find = RoomCall::Participant { identity: claims.identity().into() };
-    let is_present = rooms.call_room(own_room, find).await?.is_done();
+    let info = match rooms.call_room(room, RoomCall::Room).await {
+        Ok(answer) => answer.message::<lk::Room>(),
+        Err(error) => return Ok(Some(find_in_list(rooms, room, claims).await.ok_or(error)?)),
+    };
+    let Some(info) = info else { return Ok(None) };
 
-    Ok(Some(Standing {
+    let find = RoomCall::Participant { identity: claims.identity().into() };
+    let is_present = rooms.call_room(&claims.video.room, find).await?.is_done();
+    Ok(Some(Standing { started_ms: info.creation_time_ms, ..by_presence(claims, info.sid, is_present) }))
+}
+
+/// The oldest released hosts answer no call that reads a room, but list their rooms.
+async fn find_in_list(rooms: &dyn RoomBackend, room: &str, claims: &Claims) -> Option<Standing> {
+    let found = rooms.cluster_rooms().await.rooms.into_iter().find(|it| it.name == room)?;
+    let is_present = found.participants.iter().any(|it| it.identity == claims.identity());
+    Some(by_presence(claims, found.sid, is_present))
+}
+
+fn by_presence(claims: &Claims, room_sid: String, is_present: bool) -> Standing {
+    Standing {
         participation: if is_present { Participation::Present } else { Participation::Absent },
         is_cohost: is_present && claims.video.cohost,
-        breakout_room: main_room(own_room).map_or(0, |(_, number)| number),
-        room_sid: info.sid,
-        started_ms: info.creation_time_ms,
-        is_host_by_token: false,
         person: claims.person().into(),
-    }))
+        breakout_room: main_room(&claims.video.room).map_or(0, |(_, number)| number),
+        room_sid,
+        ..Standing::default()
+    }
 }

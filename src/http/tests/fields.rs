@@ -86,9 +86,11 @@ fn token_fields() -> Vec<Field> {
 /// The parameters that the code of a join looks up.
 fn query_fields() -> Vec<Field> {
     let sources =
-        [include_str!("../../../protocol/join.rs"), include_str!("../rtc/join.rs"), include_str!("../access.rs")];
+        [include_str!("../../../protocol/join.rs"), include_str!("../rtc/join.rs"), include_str!("../door/mod.rs")];
     let code = sources.map(|source| source.split("#[cfg(test)]").next().unwrap()).concat();
-    let names = ["query.get(\"", "text(\"", "flag(\"", "number(\""].iter().flat_map(|call| code.split(call).skip(1));
+    let names = ["query.get(\"", "query(uri).remove(\"", "text(\"", "flag(\"", "number(\""]
+        .iter()
+        .flat_map(|call| code.split(call).skip(1));
     names.map(|rest| ("query".to_owned(), rest.split('"').next().unwrap().to_owned())).collect()
 }
 
