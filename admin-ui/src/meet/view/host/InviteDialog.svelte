@@ -35,7 +35,9 @@
   <Field label={t('role')}>
     <select name="role" bind:value={role}>
       <option value="guest">{t('guest')}</option>
-      {#if links.mayInviteHosts()}<option value="host">{t('host')}</option>{/if}
+      {#if links.mayInviteHosts()}
+        <option value="host">{t('host')}</option>
+      {/if}
     </select>
   </Field>
   <Field label={t('validFor')}>

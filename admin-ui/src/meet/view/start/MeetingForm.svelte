@@ -88,7 +88,14 @@
     {#if mayNameCoOwners}
       <div>
         <Field label={t('coOwners')}
-          ><textarea name="co_owners" rows="2" dir="auto" spellcheck="false" autocapitalize="off" aria-describedby="co-owners-hint" bind:value={coOwners}
+          ><textarea
+            name="co_owners"
+            rows="2"
+            dir="auto"
+            spellcheck="false"
+            autocapitalize="off"
+            aria-describedby="co-owners-hint"
+            bind:value={coOwners}
           ></textarea></Field
         >
         <p class="note" id="co-owners-hint">{t('coOwnersHint')}</p>
