@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 use starling_protocol::token::Claims;
 
-/// The claims of a device's token that the meeting needs beside its [`Caller`].
+/// The claims of a device's token that the meeting needs beside its [`crate::Caller`].
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
 pub struct TokenFacts {
