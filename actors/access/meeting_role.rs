@@ -1,4 +1,4 @@
-//! Who gets a token for a meeting without an application, and with which role.
+//! The admission and the role of people who join a meeting without an application.
 
 use crate::ownership::Relation;
 
@@ -49,7 +49,7 @@ pub enum ShownLink {
     Host,
 }
 
-/// Somebody who requests a token.
+/// A person who requests a token.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Applicant {
     /// A browser on the meeting page.

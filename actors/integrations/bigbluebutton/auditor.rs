@@ -14,9 +14,9 @@ pub enum Change<'a> {
     Ended,
     /// The recording with this egress id was published.
     Published(&'a str),
-    /// It was unpublished.
+    /// The recording was unpublished.
     Unpublished(&'a str),
-    /// It was deleted.
+    /// The recording was deleted.
     Deleted(&'a str),
 }
 

@@ -98,7 +98,7 @@ async fn create(
     let LinkRequest { expires_s } = read_json(&headers, &body)?;
     let rooms = Arc::clone(&state.services()?.rooms);
     let recording = find(&*rooms, &id).await?.ok_or(Refusal::Unknown("recording"))?;
-    // Nobody creates a link to a recording that is no longer shared, so the refusal below applies to all callers.
+    // The check below refuses a recording that is no longer shared, for every caller.
     check_recording(&state, &caller, &recording, false).await?;
     if is_unshared(&state, &id).await? {
         return Err(Refusal::InUse("the owner of the meeting has stopped sharing this recording".into()));
