@@ -43,9 +43,10 @@ fn rust_files(folder: &str) -> Vec<PathBuf> {
 const CRATE_FOLDERS: [&str; 6] = ["protocol", "cluster", "media", "actors", "src", "chaos"];
 
 /// Crates of a node, lowest first, each with those that it may use: only crates before it. All may use the first.
-const CRATES: [(&str, &str); 41] = [
+const CRATES: [(&str, &str); 42] = [
     ("protocol/backoff", ""),
     ("protocol/address", ""),
+    ("protocol/slides", ""),
     ("protocol", ""),
     ("cluster/types", "protocol"),
     ("cluster/heartbeats", "cluster-types"),
@@ -87,7 +88,7 @@ const CRATES: [(&str, &str); 41] = [
     ("media/client", "media protocol"),
     ("media/crowd", "client media protocol"),
     ("media/load", "certificates crowd protocol"),
-    ("actors/integrations", "cluster core egress meeting node objects protocol registry runtime storage webhooks"),
+    ("actors/integrations", "cluster core egress meeting node objects protocol registry runtime slides storage webhooks"),
     ("actors/ingress", "client cluster core live media node protocol recording registry rooms rtmp runtime"),
     ("actors/telephone", "certificates client cluster core node placement protocol registry runtime sip voice"),
     (".", ANY),
@@ -122,10 +123,11 @@ const STATE_MACHINES: [&str; 11] = [
 ];
 
 /// The code map's column "what it must not know", as paths that do not occur in the folder's code.
-const MUST_NOT_KNOW: [(&str, &[&str]); 68] = [
+const MUST_NOT_KNOW: [(&str, &[&str]); 69] = [
     ("protocol", &["starling_"]),
     ("protocol/address", EFFECTS),
     ("protocol/backoff", EFFECTS),
+    ("protocol/slides", EFFECTS),
     ("cluster/types", EFFECTS),
     ("cluster/heartbeats", EFFECTS),
     ("media/types", EFFECTS),

@@ -6,109 +6,27 @@ use super::request::Request;
 use super::service::BigBlueButton;
 use super::settings::random_key;
 use crate::web_address;
-use base64::prelude::{BASE64_STANDARD, Engine};
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
-use html_escape::decode_html_entities;
 use percent_encoding::percent_decode_str;
-use quick_xml::events::{BytesStart, Event};
 use reqwest::Method;
 use reqwest::header::LOCATION;
 use starling_backoff::Backoff;
 use starling_objects::{FileBody, FileError, NewFile};
+use starling_slides::{DOCUMENTS_MAX, Offer, SlidesError, read_offers};
 use std::time::Duration;
+use tokio::task::spawn_blocking;
 
-const DOCUMENTS_MAX: usize = 40;
-/// Elements of a body.
-const ELEMENTS_MAX: usize = 10_000;
-/// Tags, texts and references of a body. Some applications end each line of base64 with a reference.
-const EVENTS_MAX: usize = 2_500_000;
-/// Bytes of all start tags with their attributes.
-const TAG_BYTES_MAX: usize = 1_000_000;
 const NAME_CHARS_MAX: usize = 120;
 const REDIRECTS_MAX: usize = 5;
 const FETCH_TIMEOUT: Duration = Duration::from_secs(120);
 const FETCH_ATTEMPTS: u32 = 4;
 const BACKOFF: Backoff = Backoff::from_secs(1, 4);
 
-/// A `document` element.
-#[derive(Debug, Default, PartialEq)]
-pub(super) struct Offer {
-    pub(super) name: Option<String>,
-    pub(super) url: Option<String>,
-    pub(super) base64: Vec<u8>,
-    pub(super) is_current: bool,
-}
-
-/// The documents of a body, which may be empty.
-pub(super) fn read_offers(body: &[u8]) -> Result<Vec<Offer>, Failure> {
-    let invalid = |error: &dyn std::fmt::Display| Failure::invalid(format!("the body is not valid XML: {error}"));
-    let (mut reader, mut offers) = (quick_xml::Reader::from_reader(body), Vec::<Offer>::new());
-    reader.config_mut().expand_empty_elements = true;
-    let (mut depth, mut is_inside) = (0_usize, false);
-    let mut elements = 0;
-    let mut tag_bytes = 0;
-    for _ in 0..EVENTS_MAX {
-        let text = match reader.read_event().map_err(|error| invalid(&error))? {
-            Event::DocType(_) => return Err(Failure::invalid("the body must not have a DOCTYPE or entities")),
-            Event::Start(element) => {
-                elements += 1;
-                tag_bytes += element.len();
-                if elements > ELEMENTS_MAX || tag_bytes > TAG_BYTES_MAX {
-                    let limit = format!("{ELEMENTS_MAX} elements with {TAG_BYTES_MAX} bytes of names and attributes");
-                    return Err(Failure::invalid(format!("the body exceeds the limit of {limit}")));
-                }
-                (depth, is_inside) = (depth + 1, element.local_name().as_ref() == b"document");
-                offers.extend(is_inside.then(|| offer(&element)).transpose().map_err(|error| invalid(&error))?);
-                check_count(offers.len())?;
-                if depth > 8 {
-                    return Err(invalid(&"it has more than 8 levels"));
-                }
-                continue;
-            }
-            Event::End(_) => {
-                (depth, is_inside) = (depth.saturating_sub(1), false);
-                continue;
-            }
-            Event::Text(text) => text.into_inner(),
-            Event::CData(text) => text.into_inner(),
-            Event::GeneralRef(name) => {
-                decode_html_entities(&format!("&{};", String::from_utf8_lossy(&name))).as_bytes().to_vec().into()
-            }
-            Event::Eof if depth > 0 => return Err(invalid(&"it is incomplete")),
-            Event::Eof => return Ok(offers),
-            _ => continue,
-        };
-        if let Some(offer) = offers.last_mut().filter(|_| is_inside) {
-            offer.base64.reserve(text.len());
-            text.split(u8::is_ascii_whitespace).for_each(|line| offer.base64.extend_from_slice(line));
-        } else if depth == 0 && !text.trim_ascii().is_empty() {
-            return Err(invalid(&"it has text outside of its elements, or is not UTF-8"));
-        }
+impl From<SlidesError> for Failure {
+    fn from(error: SlidesError) -> Self {
+        Self::invalid(error.to_string())
     }
-    Err(Failure::invalid(format!("the body exceeds the limit of {EVENTS_MAX} tags, texts and references")))
-}
-
-fn offer(element: &BytesStart<'_>) -> Result<Offer, quick_xml::Error> {
-    let mut offer = Offer::default();
-    for attribute in element.attributes().with_checks(false) {
-        let attribute = attribute?;
-        // Moodle does not escape the ampersands of an address.
-        let value = Some(decode_html_entities(&String::from_utf8_lossy(&attribute.value)).into_owned())
-            .filter(|value| !value.is_empty());
-        match attribute.key.as_ref() {
-            b"name" | b"filename" => offer.name = value.or(offer.name),
-            b"url" => offer.url = value,
-            b"current" => offer.is_current = value.is_some_and(|flag| flag.eq_ignore_ascii_case("true")),
-            _ => {}
-        }
-    }
-    Ok(offer)
-}
-
-fn check_count(count: usize) -> Result<(), Failure> {
-    let error = || Failure::invalid(format!("a meeting may have {DOCUMENTS_MAX} documents"));
-    (count <= DOCUMENTS_MAX).then_some(()).ok_or_else(error)
 }
 
 impl BigBlueButton {
@@ -119,19 +37,23 @@ impl BigBlueButton {
         request: &Request,
         body: Bytes,
     ) -> Result<usize, Failure> {
-        let mut offers = blocking(move || read_offers(&body)).await?;
+        // A body may have tens of megabytes.
+        let mut offers = spawn_blocking(move || read_offers(&body)).await.map_err(Failure::unavailable)??;
         let name = request.get("preUploadedPresentationName").map(String::from);
         offers.extend(request.address("preUploadedPresentation")?.map(|url| Offer {
             name,
             url: Some(url),
             ..Offer::default()
         }));
-        check_count(meeting.documents.len() + offers.len())?;
+        if meeting.documents.len() + offers.len() > DOCUMENTS_MAX {
+            return Err(SlidesError::Documents.into());
+        }
+
         let current = offers.iter().position(|it| it.is_current).or(meeting.documents.is_empty().then_some(0));
         let count = offers.len();
         self.check_addresses(offers.iter().filter_map(|it| web_address(it.url.as_ref()?)).map(String::from).collect())
             .await?;
-        for (index, Offer { name, url, base64, .. }) in offers.into_iter().enumerate() {
+        for (index, Offer { name, url, content, .. }) in offers.into_iter().enumerate() {
             let error = || Failure::invalid("the url of a document must have http or https, and up to 2000 bytes");
             let url = url.map(|url| web_address(&url).ok_or_else(error)).transpose()?;
             let last = url.as_ref().and_then(|url| url.path_segments()?.rfind(|segment| !segment.is_empty()));
@@ -140,17 +62,17 @@ impl BigBlueButton {
             let name: String = name.chars().skip(name.chars().count().saturating_sub(NAME_CHARS_MAX)).collect();
             let content = match url {
                 Some(url) => Content::Url(url.into()),
-                None => self.store_embedded(meeting, &name, base64).await?,
+                None => self.store_embedded(meeting, &name, content).await?,
             };
             meeting.documents.insert(random_key(), Document { content, name, is_current: current == Some(index) });
         }
         Ok(count)
     }
 
-    async fn store_embedded(&self, meeting: &Meeting, name: &str, base64: Vec<u8>) -> Result<Content, Failure> {
-        let error = Failure::invalid(format!("{name}: a document needs a url, or its content in base64"));
-        let bytes =
-            blocking(move || BASE64_STANDARD.decode(base64).ok().filter(|it| !it.is_empty()).ok_or(error)).await?;
+    async fn store_embedded(&self, meeting: &Meeting, name: &str, bytes: Option<Vec<u8>>) -> Result<Content, Failure> {
+        let Some(bytes) = bytes else {
+            return Err(Failure::invalid(format!("{name}: a document needs a url, or its content in base64")));
+        };
         self.store_file(meeting, name, stream::iter([Ok(bytes.into())]).boxed()).await.map_err(|error| match error {
             FileError::Storage | FileError::Unavailable(_) => Failure::unavailable(format!("{name}: {error}")),
             _ => Failure::invalid(format!("{name}: {error}")),
@@ -219,9 +141,4 @@ impl BigBlueButton {
         }
         Err(format!("more than {REDIRECTS_MAX} redirects"))
     }
-}
-
-/// A body may have tens of megabytes.
-async fn blocking<T: Send + 'static>(work: impl FnOnce() -> Result<T, Failure> + Send + 'static) -> Result<T, Failure> {
-    tokio::task::spawn_blocking(work).await.map_err(Failure::unavailable)?
 }

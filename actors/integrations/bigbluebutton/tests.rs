@@ -1,6 +1,5 @@
 //! Requests, settings, merges and timers of meetings.
 
-use super::documents::read_offers;
 use super::events::Visits;
 use super::lifetime::{Lifetime, Presence};
 use super::meeting::{Meeting, Stage};
@@ -56,18 +55,6 @@ fn restriction_is_applied_or_refused() {
     );
     for wrong in "lockSettingsNew=true lockSettingsDisableCam=yes disabledFeatures=new guestPolicy=ASK maxParticipants=x logoutURL=javascript:1 meta_a%3E=1 meetingID=n".split(' ') {
         assert!(create(wrong).unwrap_err().message.contains(&wrong[..6]), "{wrong}");
-    }
-}
-
-#[test]
-fn body_has_documents_but_no_entities() {
-    let body = "\u{feff}<?xml version='1.0'?>\r\n<modules><module><document url='http://a/?b=1&c=2&amp;d'/><document name='a'>YW\r\n&#13;Jj</document></module></modules>";
-    let offers = read_offers(body.as_bytes()).unwrap();
-    assert_eq!((offers[0].url.as_deref(), &*offers[1].base64), (Some("http://a/?b=1&c=2&d"), &b"YWJj"[..]));
-    for wrong in
-        ["<!DOCTYPE a [<!ENTITY b 'c'>]><a>&b;</a>", "<modules>", "{}", &"<document/>".repeat(41), &"<a>".repeat(9)]
-    {
-        assert!(read_offers(wrong.as_bytes()).is_err(), "{wrong}");
     }
 }
 
