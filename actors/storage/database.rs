@@ -342,6 +342,41 @@ mod tests {
     }
 
     #[tokio::test]
+    async fn a_crash_at_each_step_of_a_rewrite_keeps_all_rows() {
+        let folder = std::env::temp_dir().join(format!("starling-rewrite-crash-{}", std::process::id()));
+        let crashed = folder.join("crashed");
+        fs::create_dir_all(&folder).unwrap();
+        let rows = [1, 2, 3].map(|byte| vec![byte; COPIED_BYTES_MAX]);
+        let database = Database::new(&folder);
+        database.write("rows", rows.iter().map(|row| (row[0].to_string(), Some(row.clone()))).collect()).await.unwrap();
+
+        // The files of an open database are those that a killed process leaves.
+        let check_crash = async || {
+            fs::create_dir(&crashed).unwrap();
+            for name in [FILE, REWRITTEN_FILE].into_iter().filter(|name| folder.join(name).exists()) {
+                fs::copy(folder.join(name), crashed.join(name)).unwrap();
+            }
+            let restarted = Database::new(&crashed);
+            assert!(restarted.read("rows").await.unwrap() == rows);
+            restarted.rewrite().await.unwrap();
+            assert!(restarted.read("rows").await.unwrap() == rows && !crashed.join(REWRITTEN_FILE).exists());
+            drop(restarted);
+            fs::remove_dir_all(&crashed).unwrap();
+        };
+
+        database.file.lock().begin_rewrite().unwrap();
+        let mut next = Some(String::new());
+        while let Some(from) = next {
+            check_crash().await;
+            next = database.file.lock().copy_rows("rows", &from).unwrap();
+        }
+        check_crash().await;
+        database.file.lock().finish_rewrite().unwrap();
+        check_crash().await;
+        fs::remove_dir_all(folder).unwrap();
+    }
+
+    #[tokio::test]
     async fn a_damaged_file_gives_all_rows_or_reports_their_loss() {
         let folder = std::env::temp_dir().join(format!("starling-database-{}", std::process::id()));
         fs::create_dir_all(&folder).unwrap();
