@@ -7,20 +7,22 @@ from dataclasses import dataclass, field
 
 # Tokens of the meeting page. An invitee has a new host's token, and has not entered.
 HOST, COHOST, GUEST, INVITEE, REMOVED = {"host"}, {"cohost"}, {"guest"}, {"invitee"}, {"removed"}
+# Tokens that BigBlueButton's `join` gives. The users of Jitsi are hosts and guests.
+MODERATOR, ATTENDEE, FORMER_ATTENDEE = {"moderator"}, {"attendee"}, {"former attendee"}
 # Tokens that an application signs: of a participant, and of its server, with all grants.
 MEMBER, SERVER = {"member"}, {"server"}
 # Logins to the meeting page, without a token.
 OWNER, COLLEAGUE = {"owner"}, {"colleague"}
 MONITOR, VIEWER, OPERATOR = {"monitor"}, {"viewer"}, {"operator"}
 
-HOSTS = HOST | COHOST
-PRESENT = HOSTS | GUEST | MEMBER
+HOSTS = HOST | COHOST | MODERATOR
+PRESENT = HOSTS | GUEST | ATTENDEE | MEMBER
 USERS = OWNER | COLLEAGUE
 READERS = VIEWER | OPERATOR
 ADMINS = MONITOR | READERS
 INVITERS = HOSTS | INVITEE | SERVER | OPERATOR
 NOBODY: set[str] = set()
-EVERYBODY = PRESENT | INVITEE | REMOVED | SERVER | USERS | ADMINS | {"stranger"}
+EVERYBODY = PRESENT | INVITEE | REMOVED | FORMER_ATTENDEE | SERVER | USERS | ADMINS | {"stranger"}
 
 
 @dataclass(frozen=True)
@@ -80,8 +82,8 @@ OWN_SECRETS = [
 ]
 
 MEETING = [
-    Row("GET /meet/nodes", PRESENT | INVITEE | REMOVED, succeeds=True),
-    Row("GET /meet/welcome", PRESENT | INVITEE | REMOVED),
+    Row("GET /meet/nodes", PRESENT | INVITEE | REMOVED | FORMER_ATTENDEE, succeeds=True),
+    Row("GET /meet/welcome", PRESENT | INVITEE | REMOVED | FORMER_ATTENDEE),
     in_room("chat/history", PRESENT | SERVER),
     in_room("polls/list", PRESENT | SERVER),
     in_room("live/preview", PRESENT | INVITEE | SERVER),
@@ -103,13 +105,15 @@ MEETING = [
     Row("GET /debug/rooms", SERVER, succeeds=True),
 ]
 
+# An application decides itself how its meetings are recorded, and who watches the recordings.
+RECORDING_HOSTS = HOSTS - MODERATOR
 RECORDINGS = [
     *(
         Row(f"GET /recordings/{{id}}{part}", allowed, path=f"/recordings/{recording}{part}")
-        for recording, allowed in (("{recording}", HOSTS | SERVER | READERS), ("{earlier_recording}", SERVER | READERS))
+        for recording, allowed in (("{recording}", RECORDING_HOSTS | SERVER | READERS), ("{earlier_recording}", SERVER | READERS))
         for part in ("", "/transcript.json", "/transcript.txt", "/transcript.vtt")
     ),
-    Row("POST /recordings/{id}/links", HOSTS | SERVER, path="/recordings/{recording}/links", succeeds=True),
+    Row("POST /recordings/{id}/links", RECORDING_HOSTS | SERVER, path="/recordings/{recording}/links", succeeds=True),
     Row("POST /recordings/{id}/links", SERVER, path="/recordings/{earlier_recording}/links"),
 ]
 
@@ -131,7 +135,7 @@ START_PAGE = [
 SERVER_API = [
     twirp("RoomService/CreateRoom", SERVER, INVALID),
     twirp("RoomService/ListRooms", SERVER, {}, succeeds=True),
-    twirp("RoomService/DeleteRoom", HOST | SERVER, INVALID),
+    twirp("RoomService/DeleteRoom", HOST | MODERATOR | SERVER, INVALID),
     twirp("RoomService/DeleteRoom", SERVER, {"room": "another"}),
     twirp("RoomService/ListParticipants", HOSTS | SERVER, ROOM, succeeds=True),
     twirp("RoomService/ListParticipants", NOBODY, {"room": "another"}),
@@ -148,7 +152,7 @@ SERVER_API = [
         for method in ("ForwardParticipant", "MoveParticipant")
     ),
     *(twirp(f"AgentDispatchService/{method}", SERVER, INVALID) for method in ("CreateDispatch", "DeleteDispatch", "ListDispatch")),
-    twirp("Egress/StartRoomCompositeEgress", HOSTS | SERVER, RECORD),
+    twirp("Egress/StartRoomCompositeEgress", RECORDING_HOSTS | SERVER, RECORD),
     twirp("Egress/StartRoomCompositeEgress", SERVER, {**RECORD, "file_outputs": [{"filepath": "other.mp4"}]}),
     twirp("Egress/StartRoomCompositeEgress", SERVER, {**RECORD, "room_name": "another"}),
     *(twirp(f"Egress/Start{kind}Egress", SERVER, INVALID) for kind in ("", "Participant", "TrackComposite", "Track")),
@@ -201,8 +205,20 @@ ADMIN_API = [
 
 # Last, because they let the invitee enter, and end the logins.
 ENTRANCES = [
-    *rows(PRESENT | INVITEE, "ANY /rtc/validate", "ANY /rtc/v1/validate", "ANY /rtc", "ANY /rtc/v1"),
+    *(Row(f"ANY /rtc{path}", PRESENT | INVITEE, succeeds=True) for path in ("/validate", "/v1/validate", "", "/v1")),
     *rows(EVERYBODY, "DELETE /meet/session", "DELETE /admin/api/v1/session"),
 ]
 
 TABLE = [*PUBLIC, *OWN_SECRETS, *MEETING, *RECORDINGS, *START_PAGE, *SERVER_API, *ADMIN_API, *ENTRANCES]
+
+# The entrances without HTTP, by the secret that their user presents: whether it opens the meeting at each moment.
+MOMENTS = ("in the meeting", "after a removal", "after a dead host", "after the end", "after its withdrawal")
+SECRETS = {
+    ("telephone", "the meeting's PIN"): (True, True, True, True, False),
+    ("telephone", "another meeting's PIN"): (False, False, False, False, False),
+    ("RTMP", "the meeting's stream key"): (True, True, True, True, False),
+    ("RTMP", "a host's token"): (False, False, False, False, False),
+    ("RTMP", "a guest's token"): (False, False, False, False, False),
+    ("RTMP", "an application's token"): (False, False, False, False, False),
+    ("WHIP", "the meeting's stream key"): (True, True, True, True, False),
+}

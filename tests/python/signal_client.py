@@ -9,6 +9,7 @@ import time
 from urllib.parse import urlencode
 
 from livekit.protocol import rtc as proto
+from websockets.exceptions import ConnectionClosed
 from websockets.sync.client import ClientConnection, connect
 
 FRAME_S = 5
@@ -90,6 +91,13 @@ class Session:
         while self.receive("pong_resp").pong_resp.last_ping_timestamp != 7:
             pass  # response to an earlier ping
         return True
+
+    def leave(self) -> None:
+        """Leaves on purpose, and waits until the node has closed the WebSocket."""
+        self.send(leave=proto.LeaveRequest())
+        with contextlib.suppress(ConnectionClosed):
+            while True:
+                self.receive()
 
     def __enter__(self):
         return self

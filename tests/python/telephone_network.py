@@ -57,7 +57,7 @@ class TelephoneNetwork(contextlib.ExitStack):
             for number in range(nodes):
                 self.start(number)
             self.cluster.await_all()
-            until("one node keeps the account", self._is_settled)
+            self.await_account()
             on_failure.pop_all()
 
     def _serve_names(self, records: tuple) -> tuple[str, ...]:
@@ -68,6 +68,9 @@ class TelephoneNetwork(contextlib.ExitStack):
         server.await_ready("the name server runs", lambda: "started" in server.tail())
         (self.folder / "resolv.conf").write_text(f"nameserver 127.0.0.1\nnameserver {self.provider}\n")
         return ("unshare", "--mount", "sh", "-ec", 'mount --bind "$0" /etc/resolv.conf; exec "$@"', str(self.folder / "resolv.conf"))
+
+    def await_account(self) -> None:
+        until("one node keeps the account", self._is_settled)
 
     def _is_settled(self) -> bool:
         """While nodes join, the account changes hands, and the provider forks calls."""

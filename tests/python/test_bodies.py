@@ -37,7 +37,7 @@ from websockets.exceptions import ConnectionClosed
 from cluster import get
 
 SPARE_BYTES = 256_000_000
-# CPU time of an unoptimised node for a request, or for 7 MiB of a larger one.
+# CPU time of an unoptimised node for one request.
 CPU_S = 2
 BURST = 20
 PROTOBUF = "application/protobuf"
@@ -65,9 +65,9 @@ class Meter:
         self.session = Session(self.node, token(ROOM, "ada"))
         assert self.session.answers()
 
-    def record(self, name: str, cpu_s: float, size: int) -> None:
+    def record(self, name: str, cpu_s: float) -> None:
         self.costs.append((cpu_s, name))
-        if cpu_s > CPU_S * max(1, size / (7 * MIB)):
+        if cpu_s > CPU_S:
             self.too_slow.append((cpu_s, name))
         assert self.node.growth() < SPARE_BYTES, name
 
@@ -75,7 +75,7 @@ class Meter:
         name = f"{route.method} {route.path[:60]}, {name}, {times} x {len(body)} bytes"
         before = self.node.cpu_s()
         status, text = send(self.node, route.head(times * len(body), has_token, content_type), body, times)
-        self.record(name, self.node.cpu_s() - before, len(body))
+        self.record(name, self.node.cpu_s() - before)
         assert status != 500, (name, text)
         return status, text
 
@@ -161,7 +161,7 @@ def test_a_burst_of_the_largest_signalling_messages_is_survived(meter):
                 session.socket.send(frame)
             session.send(ping=1)
             session.receive("pong", 60)
-        meter.record(path[-1].full_name, (meter.node.cpu_s() - before) / BURST, len(frame))
+        meter.record(path[-1].full_name, (meter.node.cpu_s() - before) / BURST)
 
 
 def test_many_large_bodies_at_once_are_all_answered(meter):

@@ -5,13 +5,12 @@ import base64
 import contextlib
 import json
 import re
-import time
 import zlib
 from collections.abc import Iterator
 from pathlib import Path
 
 import bigbluebutton
-import jwt
+import jitsi
 import pytest
 import requests
 from node import Node, claims, sign, token
@@ -32,7 +31,6 @@ from test_webhooks import receiver
 from cluster import Cluster, admin, cluster_of, command, operate, post, request, rooms, until
 
 NODES = ("one", "two", "three")
-JITSI_SECRET = "secret-of-mattermost".ljust(64, "x")
 # The login, the identity, the BigBlueButton userID and Jitsi's id of one person.
 PERSON = "quokka"
 OF_PERSON = {PERSON, "Nightjar", "platypus", "narwhal", "axolotl"}
@@ -96,8 +94,7 @@ def all_flags(webhooks) -> tuple[str, ...]:
     *flags, users = with_login()
     ada = users.removeprefix("meetings.users=[").removesuffix("]")
     both = f"meetings.users=[{ada}, {ada.replace('name: ada', f'name: {PERSON}')}]"
-    jitsi = f"integrations.jitsi={json.dumps({'mattermost': JITSI_SECRET})}"
-    return (*flags, both, "--set", jitsi, "--set", "cluster.drain_notice=0s", *bigbluebutton.FLAGS, *webhooks.flags)
+    return (*flags, both, *jitsi.FLAGS, "--set", "cluster.drain_notice=0s", *bigbluebutton.FLAGS, *webhooks.flags)
 
 
 def page_token(node, browser=requests, **body) -> str:
@@ -161,9 +158,7 @@ def hold_lesson(node, app, may_record: bool) -> str:
 
 
 def hold_others(node) -> None:
-    user = {"id": PERSON, "name": "Zoe Nightjar"}
-    signed = jwt.encode({"iss": "mattermost", "room": "standup", "exp": int(time.time()) + 600, "context": {"user": user}}, JITSI_SECRET)
-    visit(node, page_token(node, room="standup", name="Zoe Nightjar", jwt=signed))
+    visit(node, jitsi.join(node, "standup", id=PERSON, name="Zoe Nightjar"))
     close(node, "standup")
     visit(node, token("support", PERSON, name="Zoe Nightjar"), ("narwhal.txt", b"an axolotl"))
     visit(node, token("support", "agent"))

@@ -1,0 +1,19 @@
+"""An application that signs Jitsi's tokens."""
+
+import json
+import time
+
+import jwt
+
+from cluster import post
+
+SECRET = "secret-of-mattermost".ljust(64, "x")
+FLAGS = ("--set", f"integrations.jitsi={json.dumps({'mattermost': SECRET})}")
+
+
+def join(node, room: str, **user) -> str:
+    """The access token that the meeting page gets for a user of the application."""
+    signed = jwt.encode({"iss": "mattermost", "room": room, "exp": int(time.time()) + 600, "context": {"user": user}}, SECRET)
+    status, text = post(node, "/meet/join", "", {"room": room, "name": user["name"], "jwt": signed})
+    assert status == 200, text
+    return json.loads(text)["token"]
